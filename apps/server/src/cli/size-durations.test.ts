@@ -2,11 +2,17 @@ import { expect, test } from 'vitest'
 import { durationsOf } from './size-durations.js'
 import { measured } from './size-figures.js'
 
-const workload = { keys: 1e9, opsPerSecond: 0, recordBytes: 100, pipeline: 16 }
+const workload = { keys: 1e9, opsPerSecond: 0, recordBytes: 100, pipeline: 16, replicas: 3 }
 
 test('more machines shorten a restore until the command is the slowest part', () => {
   expect(durationsOf(workload, 3, 1).restoreSeconds).toBeCloseTo((1000 * measured.restoreNodesUs) / 3, -1)
   expect(durationsOf(workload, 100, 1).restoreSeconds).toBeCloseTo(1000 * measured.restoreCommandUs, -1)
+})
+
+test('the nodes restore each replica', () => {
+  expect(durationsOf({ ...workload, replicas: 5 }, 5, 1).restoreSeconds).toBe(
+    durationsOf(workload, 3, 1).restoreSeconds,
+  )
 })
 
 test('a replacement follows the records of one machine, and is never faster than its network', () => {

@@ -1,6 +1,6 @@
 // The arithmetic of docs/operations/sizing.md#backups-and-replacements.
 import { measured } from './size-figures.js'
-import { copies, simulatedRecordBytes, type Workload } from './size-policy.js'
+import { measuredReplicas, simulatedRecordBytes, type Workload } from './size-policy.js'
 
 /** 10 Gbit/s, less the overhead of the protocols. */
 const networkBytesPerSecond = 1e9
@@ -17,7 +17,7 @@ export interface Durations {
 }
 
 /** Each is the time of its slowest resource. The command runs on one more machine of the same kind. */
-export function durationsOf({ keys, recordBytes }: Workload, machines: number, cores: number): Durations {
+export function durationsOf({ keys, recordBytes, replicas }: Workload, machines: number, cores: number): Durations {
   const [nodes, jobs, bytes] = [machines * cores, Math.min(cores, jobsMax), keys * recordBytes]
   const cpuSeconds = (us: number): number => (keys * us * Math.max(1, recordBytes / simulatedRecordBytes)) / 1e6
   const slowest = (...seconds: number[]): number => Math.max(bytes / networkBytesPerSecond, ...seconds)
@@ -26,8 +26,10 @@ export function durationsOf({ keys, recordBytes }: Workload, machines: number, c
     cpuSeconds(measured.backupCommandUs) / jobs,
     bytes / (backupBytesPerLeader * nodes),
   )
-  const restore = slowest(cpuSeconds(measured.restoreNodesUs) / nodes, cpuSeconds(measured.restoreCommandUs) / jobs)
-  // A new node works all the time, and each of its two neighbours with its spare share.
-  const replace = (copies / machines) * slowest(cpuSeconds(measured.copyUs) / (cores * (1 + 2 * spareShare)))
+  const restoreNodesUs = (measured.restoreNodesUs * replicas) / measuredReplicas
+  const restore = slowest(cpuSeconds(restoreNodesUs) / nodes, cpuSeconds(measured.restoreCommandUs) / jobs)
+  // A new node works all the time, and each of its neighbours with its spare share. A sole copy comes from the old node.
+  const senders = Math.max(1, replicas - 1)
+  const replace = (replicas / machines) * slowest(cpuSeconds(measured.copyUs) / (cores * (1 + senders * spareShare)))
   return { backupSeconds: Math.ceil(backup), restoreSeconds: Math.ceil(restore), replaceSeconds: Math.ceil(replace) }
 }

@@ -4,6 +4,7 @@ import { measured } from './size-figures.js'
 import {
   cpuUsPerOp,
   machinesFor,
+  type Needs,
   needsOfMachine,
   rateOfNode,
   rewritesOf,
@@ -11,7 +12,7 @@ import {
   simulatedRecordBytes,
 } from './size-policy.js'
 
-const small = { keys: 1000, opsPerSecond: 10, recordBytes: 100, pipeline: 16 }
+const small = { keys: 1000, opsPerSecond: 10, recordBytes: 100, pipeline: 16, replicas: 3 }
 const machine = { cores: 2, memoryBytes: 64e9 }
 
 test('the number of machines is three, or what the processors or the memory need and one more', () => {
@@ -23,6 +24,31 @@ test('the number of machines is three, or what the processors or the memory need
   // 360 GB, and a quarter more in runs.
   expect(machinesFor({ ...small, keys: 1e9 }, machine)).toBe(9)
   expect(machinesFor({ ...small, keys: 1e13 }, machine)).toBeUndefined()
+})
+
+test('the replication factor sets the fewest machines, the copies, the traffic and the backlog', () => {
+  const factors = [1, 3, 5]
+  expect(factors.map((replicas) => machinesFor({ ...small, replicas }, machine))).toEqual(factors)
+  const backlog = { seconds: 1, bytesMax: 1e9 }
+  const needs = factors.map((replicas) =>
+    needsOfMachine({ ...small, keys: 1e9, opsPerSecond: 1000, backlog, replicas }, 10),
+  )
+  // 120 GB for each copy, on the 10, 9 or 8 machines that remain.
+  const dataOf = ({ diskBytes, backlogDiskBytes }: Needs) =>
+    Math.round((diskBytes - backlogDiskBytes - 2 ** 30) / 2.25e9)
+  expect(needs.map(dataOf)).toEqual([12, 40, 75])
+  expect(needs.map((each) => each.backlogDiskBytes)).toEqual([0, 2 * 60 * 120, 2 * 120 * 120])
+  expect(needs.map((each) => each.networkBytesPerSecond)).toEqual([16_000, 39_112, 68_000])
+})
+
+test('more replicas need more cores, for their copies and for a second dead machine', () => {
+  const [one, three, five] = [1, 3, 5].map(
+    (replicas) => needsOfMachine({ ...small, opsPerSecond: 1e6, replicas }, 10).cores,
+  )
+  expect(one).toBeLessThan(three!)
+  expect(five).toBeGreaterThan(three!)
+  expect(takeoverFactor(4, 2, 1024, 1).balanced).toBe(1)
+  expect(takeoverFactor(5, 1, 1024, 5).balanced).toBeCloseTo(5 / 3, 1)
 })
 
 test('no machine has more than one copy of the records', () => {

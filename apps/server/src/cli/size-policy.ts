@@ -22,7 +22,10 @@ export const simulatedRecordBytes = 120
 /** Fewer records on a node save no more CPU time. */
 const recordsMin = 300_000
 const writeShare = 0.3
-export const copies = 3
+/** The replication factor of the benchmarks. */
+export const measuredReplicas = 3
+/** The share of the measured main-thread time that each follower causes. */
+const followerShare = 0.18
 /** In addition to key and value. */
 const storedBytes = 20
 const sentBytes = 60
@@ -41,6 +44,8 @@ export interface Workload {
   /** Key and value. */
   readonly recordBytes: number
   readonly pipeline: number
+  /** The replication factor. */
+  readonly replicas: number
   /** For how long writes are kept for an absent machine, and how many bytes of them on each node. */
   readonly backlog?: { readonly seconds: number; readonly bytesMax: number }
 }
@@ -66,18 +71,18 @@ export function rewritesOf(nodeDataBytes: number): number {
 }
 
 /** Of all nodes and threads. Each copy of a write is flushed once, and then rewritten. */
-export function cpuUsPerOp(pipeline: number, nodeDataBytes: number): number {
+export function cpuUsPerOp(pipeline: number, nodeDataBytes: number, replicas = measuredReplicas): number {
   const measuredUs =
     pipeline < 16 ? measured.pipeline1Us : pipeline < 64 ? measured.pipeline16Us : measured.pipeline64Us
   const tenfolds = Math.log10(Math.max(recordsMin, nodeDataBytes / simulatedRecordBytes) / measured.nodeRecords)
-  const us = measuredUs + tenfolds * measured.tenfoldUs
-  return Math.round(10 * (us + writeShare * copies * (1 + rewritesOf(nodeDataBytes)) * measured.recordUs)) / 10
+  const us = measuredUs * (1 + (replicas - measuredReplicas) * followerShare) + tenfolds * measured.tenfoldUs
+  return Math.round(10 * (us + writeShare * replicas * (1 + rewritesOf(nodeDataBytes)) * measured.recordUs)) / 10
 }
 
 /** Operations a second that a node leads with p99 below 10 ms: the measured rate, scaled by CPU time. */
-export const rateOfNode = (pipeline: number, nodeDataBytes: number): number =>
+export const rateOfNode = (pipeline: number, nodeDataBytes: number, replicas = measuredReplicas): number =>
   (measured.below10MsPerSecond * cpuUsPerOp(16, measured.nodeRecords * simulatedRecordBytes)) /
-  cpuUsPerOp(pipeline, nodeDataBytes)
+  cpuUsPerOp(pipeline, nodeDataBytes, replicas)
 
 /** Enough to map all tables, also when level 0 is full. Each of its tables has the size of a memtable. */
 export function memoryOfNode(nodeDataBytes: number): number {
@@ -86,29 +91,41 @@ export function memoryOfNode(nodeDataBytes: number): number {
   return memoryForTables(sortedBytes + level0Tables * Math.min(memtableBytes, nodeDataBytes))
 }
 
-const dataBytesOf = ({ keys, recordBytes }: Workload, machines: number): number =>
-  Math.ceil((keys * (recordBytes + storedBytes) * copies) / Math.max(copies, machines - 1))
+/** How many machines may fail. The others need the capacity to take over. */
+export const failuresOf = ({ replicas }: Workload): number => replicas >> 1
+
+function dataBytesOf(workload: Workload, machines: number): number {
+  const { keys, recordBytes, replicas } = workload
+  return Math.ceil(
+    (keys * (recordBytes + storedBytes) * replicas) / Math.max(replicas, machines - failuresOf(workload)),
+  )
+}
 
 /** The same if each of so many machines has so many nodes. */
 export const cpuUsPerOpAt = (workload: Workload, machines: number, cores: number): number =>
-  cpuUsPerOp(workload.pipeline, dataBytesOf(workload, machines) / cores)
+  cpuUsPerOp(workload.pipeline, dataBytesOf(workload, machines) / cores, workload.replicas)
 
-/** A neighbour of the absent machine keeps the writes of the two copysets that they share. A backlog leaves as much free as it uses. */
-function backlogDiskBytesOf({ opsPerSecond, recordBytes, backlog }: Workload, machines: number, cores: number): number {
-  if (backlog === undefined || opsPerSecond === 0) return 0
-  const sharedWrites = opsPerSecond * writeShare * (machines === copies ? 1 : 2 / machines)
+/** A neighbour of the absent machine keeps the writes of the copysets that they share. A backlog leaves as much free as it uses. */
+function backlogDiskBytesOf(
+  { opsPerSecond, recordBytes, replicas, backlog }: Workload,
+  machines: number,
+  cores: number,
+): number {
+  if (backlog === undefined || opsPerSecond === 0 || replicas === 1) return 0
+  const sharedWrites = opsPerSecond * writeShare * (machines === replicas ? 1 : (replicas - 1) / machines)
   return 2 * Math.ceil(Math.min(sharedWrites * (recordBytes + storedBytes) * backlog.seconds, cores * backlog.bytesMax))
 }
 
-/** The fewest nodes on each machine with which the busiest one keeps its latency while a machine is dead. */
+/** The fewest nodes on each machine with which the busiest one keeps its latency while machines are dead. */
 function coresOf(workload: Workload, machines: number, coresMax: number): number {
+  const { pipeline, replicas } = workload
   let cores = 1
   for (; cores <= coresMax && machines * cores <= nodesMax; cores++) {
-    const rate = rateOfNode(workload.pipeline, dataBytesOf(workload, machines) / cores)
+    const rate = rateOfNode(pipeline, dataBytesOf(workload, machines) / cores, replicas)
     const headroom = (machines * cores * rate) / workload.opsPerSecond
     // The factor takes long to compute. It is at least this, because partitions are whole.
-    const least = (Math.ceil(nodesMax / ((machines - 1) * cores)) * machines * cores) / nodesMax
-    if (headroom >= least && headroom >= takeoverFactor(machines, cores).balanced) break
+    const least = (Math.ceil(nodesMax / ((machines - failuresOf(workload)) * cores)) * machines * cores) / nodesMax
+    if (headroom >= least && headroom >= takeoverFactor(machines, cores, nodesMax, replicas).balanced) break
   }
   return cores
 }
@@ -116,14 +133,14 @@ function coresOf(workload: Workload, machines: number, coresMax: number): number
 const memoryOfMachine = (workload: Workload, machines: number, cores: number): number =>
   Math.round(cores * memoryOfNode(dataBytesOf(workload, machines) / cores))
 
-/** What each of so many machines needs, so that the others can take over for one of them. */
+/** What each of so many machines needs, so that the others can take over for those that may fail. */
 export function needsOfMachine(workload: Workload, machines: number): Needs {
-  const { opsPerSecond, recordBytes } = workload
-  const working = machines - 1
+  const { opsPerSecond, recordBytes, replicas } = workload
+  const working = machines - failuresOf(workload)
   const cores = coresOf(workload, machines, nodesMax)
   const dataBytes = dataBytesOf(workload, machines)
   // A write also leaves one machine, and arrives at another one, for each further copy.
-  const transfers = 1 + writeShare * (copies - 1) * 2
+  const transfers = 1 + writeShare * (replicas - 1) * 2
   const backlogDiskBytes = backlogDiskBytesOf(workload, machines, cores)
   return {
     cores,
@@ -139,7 +156,7 @@ export const nodesMax = 1024
 
 /** The fewest machines of this kind that are enough. `undefined`: a cluster cannot have so many. */
 export function machinesFor(workload: Workload, machine: Pick<Needs, 'cores' | 'memoryBytes'>): number | undefined {
-  for (let machines = copies; machines <= nodesMax; machines++) {
+  for (let machines = workload.replicas; machines <= nodesMax; machines++) {
     const fits = (cores: number): boolean => memoryOfMachine(workload, machines, cores) <= machine.memoryBytes
     let coresMax = Math.min(machine.cores, Math.floor(nodesMax / machines))
     while (coresMax > 0 && !fits(coresMax)) coresMax--

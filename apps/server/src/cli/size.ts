@@ -1,8 +1,9 @@
+import { replicationFactorOf } from '../config/replication-factor.js'
 import { bytesText, countOf, countText, durationText } from '../number-text.js'
 import type { Command } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
 import { durationsOf } from './size-durations.js'
-import { cpuUsPerOpAt, machinesFor, needsOfMachine, nodesMax } from './size-policy.js'
+import { cpuUsPerOpAt, failuresOf, machinesFor, needsOfMachine, nodesMax } from './size-policy.js'
 
 export const size: Command = async ({ config, out }) => {
   if (!config.has('keys') || !config.has('ops'))
@@ -12,9 +13,15 @@ export const size: Command = async ({ config, out }) => {
     opsPerSecond: config.number('ops'),
     recordBytes: config.number('record-bytes'),
     pipeline: config.number('pipeline'),
+    replicas: replicationFactorOf(config.optionalNumber('replicas')),
   }
   const machine = { cores: config.number('cores'), memoryBytes: config.number('memory-bytes') }
   const machines = config.optionalNumber('machine-count') ?? machinesFor(workload, machine)
+  if (machines !== undefined && machines < workload.replicas)
+    throw new CliError(
+      exitCode.usage,
+      `${workload.replicas} replicas need as many machines, and --machine-count is ${machines}: raise it, or lower --replicas`,
+    )
   const seconds = config.number('recopy-after-seconds') || Number.POSITIVE_INFINITY
   const backlog = { seconds, bytesMax: config.number('backlog-bytes-max') }
   const each = needsOfMachine({ ...workload, backlog }, machines ?? nodesMax)
@@ -25,12 +32,16 @@ export const size: Command = async ({ config, out }) => {
     )
   const cpuUs = cpuUsPerOpAt(workload, machines, each.cores)
   const durations = durationsOf(workload, machines, each.cores)
+  const backlogText =
+    workload.replicas === 1
+      ? ''
+      : `, with ${bytesText(each.backlogDiskBytes)} for the journal that is kept for an absent machine`
   const lines = [
-    `${countText(machines)} machines, of which one may fail. Each needs:`,
+    `${countOf(machines, 'machine')}, of which ${['none', 'one', 'two'][failuresOf(workload)]} may fail. Each needs:`,
     '',
     `processor  ${countOf(each.cores, 'core')}, with one node on each (--nodes auto), for p99 below 10 ms`,
     `memory     ${bytesText(each.memoryBytes)}, so that all its records are cached`,
-    `disk       ${bytesText(each.diskBytes)}, with ${bytesText(each.backlogDiskBytes)} for the journal that is kept for an absent machine`,
+    `disk       ${bytesText(each.diskBytes)}${backlogText}`,
     `network    ${bytesText(each.networkBytesPerSecond)} a second`,
     '',
     `backup     ${durationText(1000 * durations.backupSeconds)} for a base`,

@@ -1184,9 +1184,9 @@ export const settings = [
   {
     name: 'machine-count',
     type: 'integer',
-    min: 3,
+    min: 1,
     unset: 'computed from cores and memory-bytes',
-    help: 'machines in the cluster',
+    help: 'machines in the cluster; at least as many as replicas',
     commands: ['size'],
   },
 ] as const satisfies readonly Setting[]

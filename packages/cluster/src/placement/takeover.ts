@@ -34,19 +34,27 @@ export function leadersWithout(
 }
 
 /**
- * The leaderships of the busiest surviving node with one machine dead, as a multiple of the average before. For equal
- * machines without zones, and three replicas. Fewer than three machines do not survive the loss of one: the factor is 1.
+ * The leaderships of the busiest surviving node as a multiple of the average before, with as many neighbouring machines
+ * dead as `replicas` tolerate. For equal machines without zones. With fewer machines than replicas, the factor is 1.
  */
-export function takeoverFactor(machines: number, nodesPerMachine: number, partitions = 1024): Takeover<number> {
-  if (machines < 3) return { atFailover: 1, balanced: 1 }
+export function takeoverFactor(
+  machines: number,
+  nodesPerMachine: number,
+  partitions = 1024,
+  replicas = 3,
+): Takeover<number> {
+  if (machines < replicas) return { atFailover: 1, balanced: 1 }
   const members = Array.from({ length: machines * nodesPerMachine }, (_, i) => ({
     number: i + 1,
     id: `${i}`,
     host: `${i % machines}`,
     zone: '',
   }))
-  const { circle, target } = firstPlacement(members, partitions, 3)
-  const dead = members.filter(({ host }) => host === '0').map(({ number }) => number)
+  const { circle, target } = firstPlacement(members, partitions, replicas)
+  const start = circle.indexOf(1)
+  const hosts = new Set([...circle.slice(start), ...circle.slice(0, start)].map((number) => members[number - 1]!.host))
+  const deadHosts = [...hosts].slice(0, replicas >> 1)
+  const dead = members.filter(({ host }) => deadHosts.includes(host)).map(({ number }) => number)
   const { atFailover, balanced } = leadersWithout(target, preferredLeaders(target, circle), dead)
   const factorOf = (leaders: readonly MemberNumber[]): number =>
     (Math.max(...countLeaders(leaders).values()) * members.length) / partitions
