@@ -201,6 +201,24 @@ test('a backup has all databases, expiries, buckets with their settings, and sib
     expect(await call(restored.cluster, ...commands)).toBe(await call(cluster, ...commands))
 })
 
+test('records go from five replicas to one and back, and a bucket gets the N that its cluster allows', async () => {
+  const inside = scratch()
+  const [five, one] = [await clusterOf(5, undefined, 5), await clusterOf(2, undefined, 1)]
+  await ask(five.cluster, 'PUT', 'buckets/cart:', { kind: 'multi-master' })
+  const keys = ['cart:', 'key:'].flatMap((prefix) => Array.from({ length: 20 }, (_, i) => `${prefix}${i}`))
+  for (const name of keys) await five.db.put(name, name)
+  await backup(five.db, inside('five'), { key: writeKey, once: true })
+  expect(await restore(inside('five'), one.db, { key })).toMatchObject({ records: 40, loweredBuckets: ['cart:'] })
+  expect(await ask(one.cluster, 'GET', 'buckets/cart:')).toMatchObject({ n: 1, r: 1, w: 1 })
+
+  const { path } = await ask(one.cluster, 'POST', 'checkpoint', {})
+  expect((await recordsIn(path as string)).size).toBe(20)
+  await backup(one.db, inside('one'), { key: writeKey, once: true })
+  const again = await clusterOf(1, undefined, 5)
+  expect(await restore(inside('one'), again.db, { key })).not.toHaveProperty('loweredBuckets')
+  expect(await Promise.all(keys.map((name) => again.db.get(name)))).toEqual(keys)
+})
+
 test('buckets and indexes come back as they were at the moment, also before the next base is complete', async () => {
   const inside = scratch()
   const { cluster, db } = await clusterOf(1)

@@ -13,9 +13,11 @@ export const urlOf = ({ nodes }: TestCluster): `caskade://${string}` =>
 export async function clusterOf(
   nodes: number,
   configOf: (node: number) => object = () => ({}),
+  replicas = 3,
 ): Promise<{ cluster: TestCluster; db: RemoteDatabase }> {
   const cluster = await createTestCluster({
     nodes,
+    replicas,
     config: (node) => ({ requestTimeoutMs: 30_000, ...configOf(node) }),
   })
   onTestFinished(() => cluster.close())

@@ -39,6 +39,8 @@ export interface Destination extends AsyncDisposable {
   write(batches: readonly Batch[]): Promise<void>
   note(plan: RestorePlan): Promise<void>
   finish(settings: Settings): Promise<void>
+  /** Only of a server: the buckets that it has now. */
+  buckets?(): Promise<Settings['buckets']>
 }
 
 /** Resolves when the indexes are ready. */

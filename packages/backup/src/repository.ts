@@ -19,6 +19,7 @@ export interface TargetOptions {
 export interface BucketSettings {
   readonly prefix: string
   readonly kind: 'strong' | 'multi-master'
+  readonly n?: number
   readonly rule?: string
   readonly ttlSeconds?: number
 }

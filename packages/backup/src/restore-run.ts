@@ -47,6 +47,8 @@ export interface Restored {
   readonly records: number
   /** Prefixes of the buckets that a directory has not got. */
   readonly omittedBuckets: readonly string[]
+  /** Prefixes of the multi-master buckets whose N was above the replication factor of the destination, and is that now. */
+  readonly loweredBuckets?: readonly string[]
   /** The original had a `maxmemory`, which no restore sets. */
   readonly omitsEviction?: true
 }
@@ -126,11 +128,25 @@ export async function restoreTo(
     throw error
   })
   await removeRuns()
+  const lowered = loweredBuckets(settings, (await destination.buckets?.()) ?? [])
   await destination.finish(settings)
   const sure = sureUpTo(chain.unsure, time)
   const beyond = sure < time && { inexactUpTo: new Date(wholeMsOf(time)) }
   const eviction = Boolean(settings.catalog?.eviction?.maxmemory) && ({ omitsEviction: true } as const)
-  return { at: new Date(wholeMsOf(sure)), ...beyond, records, omittedBuckets, ...eviction }
+  return {
+    at: new Date(wholeMsOf(sure)),
+    ...beyond,
+    records,
+    omittedBuckets,
+    ...(lowered.length > 0 && { loweredBuckets: lowered }),
+    ...eviction,
+  }
+}
+
+function loweredBuckets({ buckets }: Settings, restored: Settings['buckets']): string[] {
+  return restored
+    .filter(({ prefix, n = 0 }) => buckets.some((each) => each.prefix === prefix && (each.n ?? 0) > n))
+    .map(({ prefix }) => prefix)
 }
 
 /** Prefixes of the multi-master buckets that were deleted after the base. Each was empty then. */

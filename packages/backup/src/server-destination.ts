@@ -64,7 +64,7 @@ export class ServerDestination implements Destination {
         )
       after = page.last
     }
-    if ((await source.settings()).buckets.length > 0)
+    if ((await this.buckets()).length > 0)
       throw new BackupError(
         'CASKADE_BAD_DESTINATION',
         'the database has buckets: delete them, since a restore brings its own',
@@ -105,6 +105,10 @@ export class ServerDestination implements Destination {
       restoreCatalog(this, this.#client.indexes(callWith(this.#signal)), catalog, this.#signal),
     )
     await this.#ask(['DEL', restoreKey])
+  }
+
+  async buckets(): Promise<Settings['buckets']> {
+    return (await this.#patiently(() => clientSource(this.#client, this.#signal).settings())).buckets
   }
 
   #putBucket({ prefix, ...settings }: BucketSettings): Promise<unknown> {

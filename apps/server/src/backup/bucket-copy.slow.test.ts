@@ -66,6 +66,29 @@ test('the backup of four nodes has all keys and buckets, and another node joins 
   await expect.poll(() => stateOf(second.node), { timeout: 60_000 }).toEqual(wanted)
 })
 
+test('a node with a lower replication factor restores the buckets with that N, and warns', async () => {
+  const cluster = await filledCluster(1)
+  const wanted = await stateOf(cluster.node(1).server)
+  const path = await backUp('--url', cluster.url)
+  const directory = await temporaryDirectory()
+  const [dataDir, logFile] = [join(directory, 'restored'), join(directory, 'log')]
+  await caskade(['restore', path, '--data-dir', dataDir])
+  const { node } = await testNode({
+    ...config,
+    dataDir,
+    peerPort: 0,
+    partitions: 8,
+    replicas: 1,
+    logLevel: 'warn',
+    logFile,
+  })
+  const { records, buckets } = await stateOf(node)
+  expect(records).toEqual(wanted.records)
+  const lowered = (bucket: object) => ('n' in bucket ? { ...bucket, n: 1, r: 1, w: 1 } : bucket)
+  expect(buckets.buckets).toEqual(wanted.buckets.buckets.map(lowered))
+  await expect.poll(() => readFile(logFile, 'utf8')).toMatch(/"restored-bucket-lowered","prefix":"cart:","n":3/)
+})
+
 test('buckets are loaded once, also after a start that could not or did not complete that', async () => {
   const cluster = await filledCluster(1)
   const wanted = await stateOf(cluster.node(1).server)

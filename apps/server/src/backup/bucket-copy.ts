@@ -7,6 +7,7 @@ import type { NodeConfig } from '../config/node-config.js'
 import type { Operation } from '../keyspace/operations.js'
 import type { Logger } from '../log.js'
 import type { BucketSettings } from '../routing/buckets/bucket-schema.js'
+import { restorableSettings } from '../routing/buckets/bucket-settings.js'
 import type { Router } from '../routing/router.js'
 import { type BucketBlocks, bucketBlocksIn, bucketFileOf } from './bucket-file.js'
 import { bucketSettingsOf, encodeEntries, rawPage } from './raw-listing.js'
@@ -54,7 +55,7 @@ export async function loadRestoredBuckets(
     return warn(`${file}.unused`, 'restore it again, and start this node alone at first')
   }
   try {
-    await load(router, blocks, signal)
+    await load(router, blocks, log, signal)
   } catch (error) {
     signal?.throwIfAborted()
     throw new ConfigError(
@@ -66,8 +67,11 @@ export async function loadRestoredBuckets(
   await syncDirectory(directory)
 }
 
-async function load(router: Router, blocks: BucketBlocks, signal: AbortSignal | undefined): Promise<void> {
-  const { bucketChanges } = router.partitions!
+async function load(router: Router, blocks: BucketBlocks, log: Logger, signal: AbortSignal | undefined): Promise<void> {
+  const { bucketChanges, node } = router.partitions!
+  const { replicas } = node.settings
+  const put = (prefix: string, settings: BucketSettings) =>
+    bucketChanges.put(prefix, restorableSettings(settings, replicas))
   let buckets: (BucketSettings & { prefix: string })[] | undefined
   for await (const block of blocks) {
     signal?.throwIfAborted()
@@ -80,7 +84,15 @@ async function load(router: Router, blocks: BucketBlocks, signal: AbortSignal | 
     }
     buckets = JSON.parse(Buffer.from(block).toString())
     // Their expiry comes last: it would be given to the records that have none.
-    for (const { prefix, ...settings } of buckets!) await bucketChanges.put(prefix, { ...settings, ttlSeconds: 0 })
+    for (const { prefix, ...settings } of buckets!) await put(prefix, { ...settings, ttlSeconds: 0 })
   }
-  for (const { prefix, ...settings } of buckets ?? []) await bucketChanges.put(prefix, settings)
+  for (const { prefix, ...settings } of buckets ?? []) {
+    await put(prefix, settings)
+    const { n = replicas } = settings
+    if (n > replicas)
+      log.warn(
+        { event: 'restored-bucket-lowered', prefix, n, replicas },
+        `a bucket had n=${n} in the backup, and is restored with the replication factor of this node, n=${replicas}`,
+      )
+  }
 }

@@ -44,6 +44,12 @@ export function changedSettings(bucket: KeyBucket, wanted: BucketSettings): Buck
   return { ...present, ...wanted }
 }
 
+/** The settings of a restored bucket. An `n` above the replication factor becomes the factor, with majorities as quorums. */
+export function restorableSettings(settings: BucketSettings, replicas: number): BucketSettings {
+  const { n = replicas, r: _r, w: _w, ...rest } = settings
+  return n > replicas ? { ...rest, n: replicas } : settings
+}
+
 /** `replicas`: owners of each partition. Returns `undefined` for a strong bucket. */
 export function replicationOf(settings: BucketSettings, replicas: number): BucketOptions | undefined {
   const { kind, n = replicas, rule = 'lww', siblingsMax } = settings

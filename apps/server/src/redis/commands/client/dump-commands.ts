@@ -14,7 +14,7 @@ import { loadRecords, putOf } from '../../../backup/raw-load.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import type { Operation } from '../../../keyspace/operations.js'
 import { BucketSettings } from '../../../routing/buckets/bucket-schema.js'
-import { checkPrefix } from '../../../routing/buckets/bucket-settings.js'
+import { checkPrefix, restorableSettings } from '../../../routing/buckets/bucket-settings.js'
 import type { Router } from '../../../routing/router.js'
 import type { Reply } from '../../command.js'
 import type { Session } from '../../sessions/session.js'
@@ -138,5 +138,5 @@ async function putBucket({ partitions }: Router, prefix: string, json: string): 
   const settings = parsed(json)
   const { Check } = await import('typebox/value')
   if (!Check(BucketSettings, settings)) throw new RangeError('these are not the settings of a bucket')
-  await partitions.bucketChanges.put(prefix, settings)
+  await partitions.bucketChanges.put(prefix, restorableSettings(settings, partitions.node.settings.replicas))
 }
