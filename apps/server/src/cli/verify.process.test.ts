@@ -25,6 +25,30 @@ test('verify checks both kinds of bucket, runs the --chaos command, and leaves o
   expect(await run('bucket', 'list')).toMatchObject({ code: 0, out: expect.not.stringContaining('caskade-verify') })
 })
 
+test.for([1, 5])('with the replication factor %i, the multi-master buckets have that N', async (replicas) => {
+  await using other = await createTestCluster({
+    nodes: Math.max(3, replicas),
+    replicas,
+    partitions: 4,
+    config: { requestTimeoutMs: 30_000 },
+  })
+  const file = join(other.directory, 'buckets')
+  const chaos = `curl -s -o '${file}' ${other.url}/api/v1/buckets`
+  const { code, out, err } = await caskade([
+    'verify',
+    '--seconds',
+    '1',
+    '--request-timeout-ms',
+    '30000',
+    '--url',
+    other.url,
+    '--chaos',
+    chaos,
+  ])
+  expect(code, out + err).toBe(0)
+  expect(readFileSync(file, 'utf8')).toContain(replicas === 1 ? '"n":1,"r":1,"w":1' : '"n":5,"r":3,"w":3')
+})
+
 test('the strong keys have a bucket of their own', async () => {
   const file = join(cluster.directory, 'buckets')
   const { code, err } = await verify(

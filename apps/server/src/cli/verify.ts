@@ -29,7 +29,7 @@ export const verify: Command = async (context) => {
   const { length: nodes } = cluster.nodes()
   try {
     if (nodes > 1) await verification.addStrongBucket()
-    if (config.boolean('multi-master') && nodes >= 3) await verification.addMultiMaster()
+    if (config.boolean('multi-master') && nodes >= 3) await verification.addMultiMaster(await cluster.copies())
     await verification.addChangeStream()
     err.write(`Clients use ${countOf(nodes, 'node')} for ${countOf(config.number('seconds'), 'second')}.\n`)
     const faults = await watch(cluster, verification, context, interrupt.signal)

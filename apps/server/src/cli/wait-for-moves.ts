@@ -43,8 +43,10 @@ async function askAny(nodes: NodeClient[]): Promise<{ moves: Moves; summary: str
   }
 }
 
-export function progressText({ copiesLeft, waitsFor }: Moves, total: number, elapsedMs: number): string {
+export function progressText({ copiesLeft, surplusCopies, waitsFor }: Moves, total: number, elapsedMs: number): string {
   if (waitsFor.length > 0) return `Waiting for dead ${nodeNames(waitsFor)} to be started again, or to be removed.`
+  if (copiesLeft === 0 && surplusCopies !== undefined)
+    return `Dropping surplus copies of partitions: ${countText(surplusCopies)} left.`
   if (copiesLeft === 0) return 'The copies are complete. The partitions are changing their owners.'
   const part = 1 - copiesLeft / total
   const left = part > 0.02 ? `, about ${durationText(Math.max(1000, elapsedMs / part - elapsedMs))} left` : ''

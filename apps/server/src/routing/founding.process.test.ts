@@ -32,6 +32,20 @@ test('new nodes with the same --join wait for each other, say so, and found one 
   await untilWhole(await start(3, { join }), [1, 2, 3, 4])
 })
 
+test('new nodes found a cluster only with the same --replicas, and the default equals 3', async () => {
+  const { start, peer, untilProbe } = await fixedNodes()
+  const join = [peer(0), peer(1)]
+  const stopping = new AbortController()
+  const [first, other] = [start(0, { join, replicas: 5 }), start(1, { join, signal: stopping.signal })]
+  await untilProbe(0, '--replicas and release on all new nodes')
+  stopping.abort()
+  await expect(other).rejects.toThrow('aborted')
+  const withFive = await Promise.all([first, start(1, { join, replicas: 5 })])
+  const others = [peer(2), peer(3)]
+  const withThree = await Promise.all([start(2, { join: others, replicas: 3 }), start(3, { join: others })])
+  expect([...withFive, ...withThree].map(({ partitions }) => partitions!.node.settings.replicas)).toEqual([5, 5, 3, 3])
+})
+
 test('an emptied node founds nothing while the others are down, and then takes the place of its former self', async () => {
   const { start, empty, untilProbe, run, settings, running } = await founded()
   const former = running[0]!.partitions!.node.member

@@ -75,6 +75,9 @@ export type MaintenanceReport = Static<typeof MaintenanceAnswer>
 export const MovesAnswer = Type.Object({
   done: Type.Boolean({ description: 'Every partition is on the nodes where it should be.' }),
   copiesLeft: Type.Number({ description: 'Copies of partitions that have yet to be made. One half made counts 0.5.' }),
+  surplusCopies: Type.Optional(
+    Type.Integer({ description: 'Copies beyond the replication factor that have yet to be dropped. Absent: none.' }),
+  ),
   waitsFor: Type.Array(Type.Integer(), { description: 'Dead nodes that should get partitions.' }),
   sentBytes: Type.Integer({ description: 'Of all copies that the living nodes have sent since they started.' }),
 })

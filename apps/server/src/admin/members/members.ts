@@ -189,9 +189,13 @@ export class Members {
     const leaders = [partitions.copying, ...(await partitions.askOthers<Copying>({ about: 'copying' }))]
     const { topology } = partitions.node
     const left = copiesLeft(topology, leaders)
+    const surplusCopies = sum(
+      topology.rows.map((rows) => Math.max(0, rows.at(-1)!.owners.length - topology.settings.replicas)),
+    )
     return {
       done: left.size === 0 && hasWantedOwners(topology),
       copiesLeft: sum([...left.values()]),
+      ...(surplusCopies > 0 && { surplusCopies }),
       waitsFor: this.#dead.filter((node) => left.has(node)),
       sentBytes: sum(leaders.map(({ sentBytes }) => sentBytes)),
     }

@@ -3,11 +3,13 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { foundTogether } from '@caskade/cluster'
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { progressText } from '../../cli/wait-for-moves.js'
 import type { NodeConfig } from '../../config/node-config.js'
 import type { Node } from '../../node.js'
 import { caskade } from '../../testing/caskade-process.js'
 import { temporaryDirectory, testNode } from '../../testing/test-node.js'
+import type { Moves } from './member-schema.js'
 
 const patiently = { timeout: 60_000 }
 const partitions = 8
@@ -86,6 +88,18 @@ test('other factors are refused with the reason', async () => {
   expect(await a.run('replicas many')).toMatchObject({ code: 2, err: expect.stringContaining('is a number') })
   expect(await a.post({ replicas: 7 })).toMatchObject(refusal('at most five voters'))
   expect(await a.post({ replicas: 0 })).toMatchObject(refusal('must be 1, 3 or 5, not 0'))
+})
+
+test('the progress of lowering counts the surplus copies', async () => {
+  const a = (await found(3))[0]!
+  const { node } = a.node.partitions!
+  const moves = async () => (await (await fetch(`${a.url}/api/v1/cluster/moves`)).json()) as Moves
+  const justLowered = { ...node.topology!, settings: { ...node.settings, replicas: 1 } }
+  const topology = vi.spyOn(node, 'topology', 'get').mockReturnValue(justLowered)
+  expect(progressText(await moves(), 0, 1000)).toBe('Dropping surplus copies of partitions: 16 left.')
+  topology.mockRestore()
+  await a.ok('replicas 1 --confirm --wait')
+  expect(await moves()).toEqual({ done: true, copiesLeft: 0, waitsFor: [], sentBytes: 0 })
 })
 
 test('a change waits for the upgrade', async () => {

@@ -81,10 +81,11 @@ export class Verification {
     await this.#addBucket(this.context.prefix, { kind: 'strong' })
   }
 
-  /** Creates a multi-master bucket for each rule, and starts their clients. The cluster needs three nodes. */
-  async addMultiMaster(): Promise<void> {
+  /** Creates a multi-master bucket for each rule, and starts their clients. The cluster needs `n` replicas, and as many nodes. */
+  async addMultiMaster(n = 3): Promise<void> {
+    const majority = (n >> 1) + 1
     const rules = ['siblings', 'lww'] as const
-    const buckets = rules.map((rule) => ({ name: `${this.prefix}${rule}`, rule, n: 3, r: 2, w: 2 }))
+    const buckets = rules.map((rule) => ({ name: `${this.prefix}${rule}`, rule, n, r: majority, w: majority }))
     for (const { name, ...settings } of buckets)
       await this.#addBucket(`${name}/`, { kind: 'multi-master', ...settings })
     this.multiMaster = new MultiMasterLoad(this.context, this.#http, buckets)

@@ -62,6 +62,11 @@ export class WatchedCluster implements Target {
     return this.isComplete
   }
 
+  /** How many copies each partition should have. */
+  async copies(): Promise<number> {
+    return (await this.#get<ClusterReport>(this.#access.url, '/api/v1/cluster')).copiesWanted
+  }
+
   async pidOf(node: TargetNode): Promise<number> {
     return (await this.#get<{ pid: number }>(this.#urlOf(node), '/api/v1/status')).pid
   }
