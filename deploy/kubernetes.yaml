@@ -93,7 +93,7 @@ spec:
               value: 0.0.0.0
             - name: CASKADE_ADVERTISE
               value: $(POD_NAME).caskade-peers.$(POD_NAMESPACE).svc
-            # These three found the cluster. It stays the same with more replicas.
+            # These three found the cluster. It stays the same with more pods.
             - name: CASKADE_JOIN
               value: caskade-0.caskade-peers,caskade-1.caskade-peers,caskade-2.caskade-peers
             - name: CASKADE_PASSWORD_FILE
