@@ -50,6 +50,14 @@ groups:
           summary: The cluster cannot make new copies by itself, because of the brake {{ $labels.brake }}.
           description: Run "caskade status", and follow the runbook for a dead machine.
 
+      - alert: CaskadeLinkBroken
+        expr: caskade_cluster_broken_links > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} hears another node only through a third one.
+          description: Run "caskade status" for the link, and check the firewall and the route between its nodes.
+
       - alert: CaskadeEtcdUnusable
         expr: caskade_cluster_etcd_unusable == 1
         for: 1m

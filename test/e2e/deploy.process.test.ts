@@ -38,6 +38,7 @@ const histories = {
   CaskadeWritesRefused: ['caskade_store_writes_refused', '0x30 1x30'],
   CaskadeFewerCopies: ['caskade_cluster_partitions_with_fewer_copies', '0x25 1024x35'],
   CaskadeNoNewCopies: ['caskade_cluster_recopy_nodes{phase="held"}', '0x25 1x35'],
+  CaskadeLinkBroken: ['caskade_cluster_broken_links', '0x30 1x30'],
   CaskadeEtcdUnusable: ['caskade_cluster_etcd_unusable', '0x30 1x30'],
   CaskadeNotReady: ['caskade_ready', '1x30 0x30'],
   CaskadeOverloaded: ['caskade_event_loop_delay_p99_seconds', '0.01x30 0.3x30'],

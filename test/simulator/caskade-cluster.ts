@@ -22,7 +22,7 @@ import type { MakeCluster } from './cluster-under-test.js'
 import { inPlace } from './command-ways.js'
 import { firstCatalog } from './history-load.js'
 import { isIndexCommand, runIndexCommand } from './index-commands.js'
-import type { Plan } from './plan.js'
+import { locationOf, type Plan } from './plan.js'
 import { randomStream } from './random-stream.js'
 import { wallClockBeginsMs } from './simulated-node.js'
 import { runCommand } from './strong-load.js'
@@ -53,22 +53,24 @@ function topologyOf(plan: Plan): Topology {
   const { circle = [], ...topology } = createTopology({
     nodes: Array.from({ length: nodes }, (_, index) => ({
       id: nodeIdOf(seed, index),
-      host: `host${index}`,
-      zone: 'zone',
+      ...locationOf(plan.locations, index),
       address: `node${index}`,
     })),
     partitions,
     buckets,
     settings: { ...defaultSettings, replicas },
   })
+  // In zones the placement is the real one.
   const claimOf = (owners: number) =>
-    Array.from({ length: partitions }, (_, partition) =>
-      Array.from({ length: Math.min(owners, nodes) }, (_, i) => number(partition * 7 + i)),
-    )
+    plan.locations !== undefined && owners === replicas
+      ? topology.claim
+      : Array.from({ length: partitions }, (_, partition) =>
+          Array.from({ length: Math.min(owners, nodes) }, (_, i) => number(partition * 7 + i)),
+        )
   const claim = claimOf(replicas)
   const rows = strong === undefined ? [] : firstRows(claimOf(strong.owners))
   // The other seeds begin like an upgraded cluster, which gets its circle with the first change of members.
-  const founded = seed % 4 === 0 && { circle }
+  const founded = (seed % 4 === 0 || plan.locations !== undefined) && { circle }
   return { ...topology, ...founded, claim, target: claim, rows, ...(strong?.history && { catalog: firstCatalog }) }
 }
 
@@ -110,8 +112,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
       const node: CoordinatedNode = new Node({
         clusterId: identity.clusterId,
         id: identity.id,
-        host: `host${index}`,
-        zone: 'zone',
+        ...locationOf(plan.locations, index),
         address,
         config,
         random,

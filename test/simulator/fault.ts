@@ -33,6 +33,8 @@ interface TypedFault<Details> {
   begin(world: World, details: Details, durationMs: number): () => void
   /** The fault may destroy synced data of the victim. */
   readonly damages?: true
+  /** It makes nothing fail that `status` does not show at once. */
+  readonly isHarmless?: true
   /** Only for runs with strong partitions. */
   readonly strong?: true
   /** Each strong partition must have so many owners, because one of them may lose everything. */

@@ -1,8 +1,9 @@
 import type { PlannedFault } from './fault.js'
 import { faultKinds } from './faults/all-faults.js'
 import { badBlocks, coldStart, grayFaults } from './faults/gray.js'
-import { operator } from './faults/operator.js'
+import { operator, statedFailures } from './faults/operator.js'
 import { bucketAltered } from './faults/topology.js'
+import { linkCut, zoneLost } from './faults/zones.js'
 import { outage } from './recopy-plans.js'
 import type { World } from './world.js'
 
@@ -31,13 +32,14 @@ export class Nemesis {
   #begin({ kind, durationMs, details }: PlannedFault): void {
     if (this.#healed) return
     const fault =
-      [bucketAltered, outage, operator, badBlocks, coldStart, ...grayFaults].find(({ name }) => name === kind) ??
-      faultKinds.get(kind)
+      [bucketAltered, outage, operator, statedFailures, zoneLost, linkCut, badBlocks, coldStart, ...grayFaults].find(
+        ({ name }) => name === kind,
+      ) ?? faultKinds.get(kind)
     if (fault === undefined) throw new RangeError(`unknown fault ${kind}`)
     const world = this.#world
     world.trace.log(world.nowMs, `fault ${kind} for ${durationMs} ms: ${JSON.stringify(details)}`)
     this.injected[kind] = (this.injected[kind] ?? 0) + 1
-    if (fault !== operator) world.lastFaultAtMs = world.nowMs
+    if (!fault.isHarmless) world.lastFaultAtMs = world.nowMs
     if (fault.damages) this.damagedNodes = 1
     const stop = fault.begin(world, details, durationMs)
     const end = () => {

@@ -1,3 +1,4 @@
+import type { ClusterOverview } from '@caskade/cluster'
 import type {
   ClientRequest,
   CoordinatedNodeSink,
@@ -21,6 +22,10 @@ export interface NodeProcess {
   tick(now: Now): void
   request(request: ClientRequest, now: Now): void
   readonly node?: { disconnected(id: NodeId, mayHaveArrived: boolean, now: Now): void } | undefined
+  /** As `node.disconnected`, and also tells the relay and the strong partitions. */
+  disconnected?(id: NodeId, mayHaveArrived: boolean, now: Now): void
+  readonly overview?: ClusterOverview | undefined
+  readonly brokenLinks?: readonly { readonly node: number }[]
   /** For the checkers. */
   readonly topology?: Topology | undefined
   /** Absent if the cluster has no topology changes. */

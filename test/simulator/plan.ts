@@ -46,10 +46,21 @@ export interface StrongPlan {
   readonly hasOnlyCached?: boolean
 }
 
+export interface Location {
+  readonly host: string
+  readonly zone: string
+}
+
+/** Where the node with this index runs. */
+export const locationOf = (locations: readonly Location[] | undefined, index: number): Location =>
+  locations?.[index % locations.length] ?? { host: `host${index}`, zone: 'zone' }
+
 /** All input of a run. The same plan gives the same run. */
 export interface Plan {
   readonly seed: number
   readonly nodes: number
+  /** By node, also for those that join. Absent: each has a machine of its own, and all are in one zone. */
+  readonly locations?: readonly Location[]
   readonly latencyMs: readonly [min: number, max: number]
   /** Nodes hear at once of lost frames and ended processes. Otherwise they only miss the answers. */
   readonly reportsDisconnects: boolean

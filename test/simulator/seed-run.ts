@@ -14,6 +14,7 @@ import { withShapes } from './shape-policy.js'
 import { type RunResult, simulationRun } from './simulation-run.js'
 import { drawNodes, drawPlan, hasStrong } from './swarm-policy.js'
 import { type MakeDisk, modelDisk } from './world.js'
+import { statusPlan, withZones } from './zone-plans.js'
 
 /** The options of a run besides its seed. They are plain data, because they are passed to worker threads. */
 export interface SeedRunOptions {
@@ -60,13 +61,18 @@ export const isFidelity = (name: string): name is Fidelity => Object.hasOwn(make
 
 export function planOf(seed: number, options: SeedRunOptions): Plan {
   const { nodes, faults, fidelity, cluster } = options
-  if (isGray(seed) && nodes === undefined && faults === undefined && fidelity === 'model') return grayPlan(seed)
+  const isFree = nodes === undefined && faults === undefined && fidelity === 'model'
+  if (isFree && isGray(seed)) return grayPlan(seed)
+  if (isFree && checksStatus(seed)) return statusPlan(seed)
   // A fifth run as a cluster does before protocol 8, where nothing corrects a clock.
   return { ...swarmPlan(seed, options), hasHealth: cluster === 'caskade' && seed % 5 !== 0 }
 }
 
 /** These seeds have strong partitions and gray failures, in place of the other faults. */
 export const isGray = (seed: number): boolean => hasStrong(seed) && seed % 7 === 3
+
+/** In these seeds an operator causes the failures that `status` says are tolerated. */
+export const checksStatus = (seed: number): boolean => hasStrong(seed) && seed % 7 === 5
 
 function swarmPlan(seed: number, { nodes, faults, fidelity }: SeedRunOptions): Plan {
   const possible = (faults ?? [...faultKinds.keys()]).filter((name) => !withoutFaults[fidelity].includes(name))
@@ -75,7 +81,8 @@ function swarmPlan(seed: number, { nodes, faults, fidelity }: SeedRunOptions): P
   const plan = hasCollections(indexed) ? withCollections(indexed) : indexed
   if (faults !== undefined) return plan
   const altered = seed % 8 === 0 ? withAlteredBuckets(plan) : plan
-  return seed % 9 === 0 ? withRecopy(altered) : altered
+  const zoned = seed % 3 === 1 && plan.nodes >= 3 ? withZones(altered) : altered
+  return seed % 9 === 0 ? withRecopy(zoned) : zoned
 }
 
 export function runPlan(

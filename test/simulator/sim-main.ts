@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util'
 import { faultKinds } from './faults/all-faults.js'
 import { shrinkPlan } from './plan-shrink.js'
 import { describeHistory, describePlan } from './run-report.js'
-import { isFidelity, isGray, planOf, runPlan, type SeedRunOptions, type SeedSummary } from './seed-run.js'
+import { checksStatus, isFidelity, isGray, planOf, runPlan, type SeedRunOptions, type SeedSummary } from './seed-run.js'
 import { seedsRun } from './seeds-run.js'
 import { hasStrong } from './swarm-policy.js'
 
@@ -15,8 +15,8 @@ The same seed gives the same run. The last line is one JSON object; exit code 1 
 
   --seeds A..B     seeds to run, default 1..100
   --seed S         one seed
-  --only KIND      only those of the seeds that have strong partitions (strong), collections (collections) or
-                   gray failures (gray), or only those without strong partitions (multi-master)
+  --only KIND      only those of the seeds that have strong partitions (strong), collections (collections), gray failures
+                   (gray), zones (zones) or a check of status (status), or only those without strong partitions (multi-master)
   --trace          with --seed: every frame, fault and event, in order
   --nodes N        nodes of the cluster, 1 to 64; default: 10, in some runs fewer
   --faults LIST    only these kinds of fault, separated by commas: ${[...faultKinds.keys()].join(', ')}
@@ -72,18 +72,20 @@ const faults = values.faults?.split(',').filter((name) => name !== '')
 for (const fault of faults ?? []) if (!faultKinds.has(fault)) fail(`there is no fault ${fault}`)
 
 const { fidelity, only } = values
-if (only !== undefined && !['strong', 'collections', 'gray', 'multi-master'].includes(only))
-  fail(`--only must be strong, collections, gray or multi-master, not ${only}`)
 if (!isFidelity(fidelity)) fail(`--fidelity must be model or engine, not ${fidelity}`)
 
 const options: SeedRunOptions = { nodes, cluster: 'caskade', faults, fidelity }
-const seeds = Array.from({ length: last - first + 1 }, (_, i) => first + i).filter((seed) =>
-  only === 'collections'
-    ? planOf(seed, options).strong?.collections
-    : only === 'gray'
-      ? isGray(seed)
-      : only === undefined || hasStrong(seed) === (only === 'strong'),
-)
+const kinds = new Map<string, (seed: number) => boolean>([
+  ['strong', hasStrong],
+  ['collections', (seed) => planOf(seed, options).strong?.collections === true],
+  ['gray', isGray],
+  ['zones', (seed) => planOf(seed, options).locations !== undefined],
+  ['status', checksStatus],
+  ['multi-master', (seed) => !hasStrong(seed)],
+])
+const isWanted = only === undefined ? () => true : kinds.get(only)
+if (isWanted === undefined) fail(`--only must be one of ${[...kinds.keys()].join(', ')}, not ${only}`)
+const seeds = Array.from({ length: last - first + 1 }, (_, i) => first + i).filter(isWanted)
 const print = (line: string) => values.json || console.log(line)
 
 let ended = 0

@@ -219,7 +219,10 @@ export class SimulatedNode {
   }
 
   disconnected(from: NodeId, mayHaveArrived: boolean): void {
-    this.#input((process) => process.node?.disconnected(from, mayHaveArrived, this.#now()))
+    // Plans that aim at a bug have no health verdict, and keep their timing.
+    this.#input((process) =>
+      (this.#around.hasHealth ? process : process.node)?.disconnected?.(from, mayHaveArrived, this.#now()),
+    )
   }
 
   /**

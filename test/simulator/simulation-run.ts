@@ -89,6 +89,7 @@ class SimulationRun {
       owners,
       makeDisk: options.makeDisk ?? modelDisk,
       hasHealth: plan.hasHealth === true,
+      locations: plan.locations,
       clockDrift: plan.clockDrift,
       reportsDisconnects: plan.reportsDisconnects,
       losesDisks: plan.faults.some(({ kind }) => kind === diskLost.name),

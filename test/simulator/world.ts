@@ -11,6 +11,7 @@ import type { Disk } from './disk.js'
 import { ModelDisk } from './disk.js'
 import { type Link, linkOf, Network } from './network.js'
 import type { NodeFactory } from './node-process.js'
+import { type Location, locationOf } from './plan.js'
 import { randomStream } from './random-stream.js'
 import { SimulatedNode, type Surroundings } from './simulated-node.js'
 import { StrongDisk } from './strong-disk.js'
@@ -38,6 +39,7 @@ export interface WorldOptions {
   readonly clockDrift?: number
   /** See `Plan`. */
   readonly reportsDisconnects?: boolean
+  readonly locations?: readonly Location[] | undefined
   readonly hasHealth?: boolean
   /** The plan contains the loss of a disk. */
   readonly losesDisks?: boolean
@@ -144,6 +146,10 @@ export class World {
 
   reached(milestone: Milestone): void {
     for (const watcher of this.#watchers) watcher(milestone)
+  }
+
+  locationOf(index: number): Location {
+    return locationOf(this.options.locations, index)
   }
 
   nodeOf(id: NodeId): SimulatedNode {

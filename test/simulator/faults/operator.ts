@@ -1,83 +1,132 @@
-import { nodesThatMayEnd } from '@caskade/cluster/internal'
+import { type Tolerance, toleratedFailures } from '@caskade/cluster/internal'
 import { defineFault } from '../fault.js'
+import { randomStream } from '../random-stream.js'
 import type { SimulatedNode } from '../simulated-node.js'
 import type { World } from '../world.js'
+import { probeWrites } from '../write-probe.js'
+import { fullPartition } from './partition.js'
 
 /** `status` cannot know of a fault that is younger. */
 const detectionMs = 20_000
 /** After the end of a node, each partition must take a write within this time. */
 const recoveryMs = 15_000
 const lookEveryMs = 250
+const nothing: Tolerance = { nodes: 0, machines: 0, zones: 0 }
 
-/** Whether `status` at this node says that any node may end. */
-export function saysAnyMayEnd(world: World, { process, isPaused }: SimulatedNode): boolean {
-  const overview = isPaused ? undefined : process?.strong?.overview()
-  if (overview === undefined || overview.withoutLeader > 0) return false
-  const members = overview.members.map(({ number, deadForMs, unfitReasons = [] }) => {
-    const strong = world.nodeOf(process!.topology!.members.find((each) => each.number === number)!.id).process?.strong
+/** The failures that `status` at this node says are tolerated. */
+export function statedTolerance(world: World, { process, isPaused }: SimulatedNode): Tolerance {
+  const overview = isPaused ? undefined : process?.overview
+  if (overview === undefined || overview.withoutLeader > 0) return nothing
+  const members = overview.members.map(({ number, host, zone, deadForMs, unfitReasons = [] }) => {
+    const other = world.nodeOf(process!.topology!.members.find((each) => each.number === number)!.id).process
+    const strong = other?.strong
     return {
+      node: number,
+      host,
+      zone,
       state: deadForMs === undefined ? ('alive' as const) : ('dead' as const),
       unfitReasons,
       isSilent: strong === undefined,
       refusesWrites: strong?.refusesWrites ?? false,
       damagedPartitions: strong?.damage.partitions ?? 0,
       partitionsBehind: strong?.partitionsBehind ?? 0,
+      brokenLinks: other?.brokenLinks ?? [],
     }
   })
-  return nodesThatMayEnd(overview.spareNodes, members) > 0
+  const { spareNodes: nodes, spareMachines: machines, spareZones: zones } = overview
+  return toleratedFailures({ nodes, machines, zones }, members)
 }
 
-/** Writes to each partition until it answers. `ended` gets those that have not by `recoveryMs`. */
-function probe(world: World, ended: (down: number[]) => void): void {
-  const down = new Set(world.topology!.rows.keys())
-  const untilMs = world.nowMs + recoveryMs
-  const attempt = (turn: number) => {
-    if (down.size === 0 || world.nowMs >= untilMs) return ended([...down])
-    for (const partition of down) {
-      const sent = {
-        key: `${String.fromCharCode(partition)}operator`,
-        command: { kind: 'set', value: `${world.nowMs}` },
-      }
-      const bytes = Buffer.from(JSON.stringify(sent), 'latin1')
-      const node = world.nodes[turn % world.nodes.length]!
-      node.command(partition, bytes, true, 2000, (outcome) => outcome === 'ok' && down.delete(partition))
-    }
-    world.after(2 * lookEveryMs, () => attempt(turn + 1))
+export const saysAnyMayEnd = (world: World, node: SimulatedNode): boolean => statedTolerance(world, node).nodes > 0
+
+/** Failures that an operator causes, and how they end. */
+interface Strike {
+  readonly nodes: readonly SimulatedNode[]
+  readonly event: string
+  end(): void
+}
+
+/** Causes one failure after the other. Each ends only when all partitions have recovered without its nodes. */
+function strikeRepeatedly(world: World, next: () => Strike | undefined): () => void {
+  let hasEnded = false
+  let open: Strike | undefined
+  const look = () => {
+    if (hasEnded) return
+    open = next()
+    if (open === undefined) return world.after(lookEveryMs, look)
+    const [{ nodes, event }, atMs] = [open, world.nowMs]
+    const names = nodes.map(({ index }) => index)
+    world.trace.log(atMs, `the operator ends nodes ${names}`)
+    const others = world.nodes.filter((node) => !nodes.includes(node))
+    probeWrites(world, others, recoveryMs, (down) => {
+      if (down.length > 0 && world.lastFaultAtMs < atMs - detectionMs)
+        world.failures.push(`status said at ${atMs} that nodes ${names} may end, but ${down.join(', ')} are down`)
+      world.events[event] = (world.events[event] ?? 0) + 1
+      open?.end()
+      open = undefined
+      world.after(lookEveryMs, look)
+    })
   }
-  attempt(0)
+  look()
+  return () => {
+    hasEnded = true
+    open?.end()
+    open = undefined
+  }
 }
 
-/**
- * A rolling restart by an operator who believes `status`: whenever it says that any node may end, the next one is stopped or
- * killed. It starts again only when all partitions have recovered without it.
- */
+/** A rolling restart by an operator who believes `status`: whenever it says that any node may end, the next one does. */
 export const operator = defineFault<{ first: number; kills: boolean }>({
   name: 'operator',
   durationMaxMs: 60_000,
+  isHarmless: true,
   draw: (random, { nodes }) => ({ first: random.below(nodes), kills: random.chance(0.5) }),
   begin(world, { first, kills }) {
-    let [hasEnded, next] = [false, first]
-    const look = () => {
-      if (hasEnded) return
-      if (!world.nodes.some((node) => saysAnyMayEnd(world, node))) return world.after(lookEveryMs, look)
-      const [node, atMs] = [world.nodes[next++ % world.nodes.length]!, world.nowMs]
-      if (!node.isUp) return world.after(lookEveryMs, look)
-      world.trace.log(atMs, `the operator ends node ${node.index}`)
+    let next = first
+    return strikeRepeatedly(world, () => {
+      if (!world.nodes.some((node) => saysAnyMayEnd(world, node))) return undefined
+      const node = world.nodes[next++ % world.nodes.length]!
+      if (!node.isUp) return undefined
       if (kills) node.kill()
       else node.stop()
-      probe(world, (down) => {
-        if (down.length > 0 && world.lastFaultAtMs < atMs - detectionMs)
-          world.failures.push(
-            `status said at ${atMs} that any node may end, but without node ${node.index} partitions ${down} are down`,
-          )
-        world.events['operator-restart'] = (world.events['operator-restart'] ?? 0) + 1
-        node.start()
-        world.after(lookEveryMs, look)
-      })
-    }
-    look()
-    return () => {
-      hasEnded = true
-    }
+      return { nodes: [node], event: 'operator-restart', end: () => node.start() }
+    })
+  },
+})
+
+/** Whatever `status` at some node says is tolerated happens: so many nodes, machines or zones are killed or cut off. */
+export const statedFailures = defineFault<{ stream: number }>({
+  name: 'stated-failures',
+  durationMaxMs: 60_000,
+  isHarmless: true,
+  draw: (random) => ({ stream: random.below(1000) }),
+  begin(world, { stream }) {
+    const random = randomStream(world.options.seed, `stated failures ${stream}`)
+    let restedAtMs = 0
+    return strikeRepeatedly(world, () => {
+      // Nobody can know of a change of the topology before it is made.
+      if (world.openChanges > 0 || world.nowMs < restedAtMs) return undefined
+      const tolerance = statedTolerance(world, random.pick(world.nodes))
+      const kind = random.pick(['nodes', 'machines', 'zones', 'zones'] as const)
+      if (tolerance[kind] === 0) return undefined
+      const domainOf = ({ index }: SimulatedNode) => {
+        const { host, zone } = world.locationOf(index)
+        return { nodes: `${index}`, machines: `${zone} ${host}`, zones: zone }[kind]
+      }
+      const failed = new Set<string>()
+      while (failed.size < tolerance[kind]) failed.add(domainOf(random.pick(world.nodes)))
+      const nodes = world.nodes.filter((node) => failed.has(domainOf(node)))
+      const heal = random.chance(0.3)
+        ? fullPartition.begin(world, { side: nodes.map(({ index }) => index) }, 0)
+        : undefined
+      if (heal === undefined) for (const node of nodes) node.kill()
+      const end = () => {
+        // Nor can `status` know at once that a node which was cut off has fallen behind.
+        restedAtMs = world.nowMs + 2000
+        heal?.()
+        for (const node of nodes) node.start()
+      }
+      return { nodes, event: `stated-failure-of-${kind}`, end }
+    })
   },
 })

@@ -40,6 +40,7 @@ function change(world: World, change: TopologyChange, changeId: string, through:
 export const join = defineFault<Record<string, never>>({
   name: 'join',
   durationMaxMs: 1,
+  isHarmless: true,
   draw: () => ({}),
   begin(world) {
     if (world.nodes.length < nodesMax) world.addNode().start()
@@ -143,6 +144,7 @@ export const abortedMove = defineFault<{ partitions: number; ids: string[]; thro
 export const replicas = defineFault<{ replicas: number; id: string; through: number }>({
   name: 'replicas',
   durationMaxMs: 1,
+  isHarmless: true,
   strong: true,
   draw: (random, { nodes }) => ({
     replicas: random.between(1, 6),

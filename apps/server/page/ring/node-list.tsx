@@ -25,6 +25,12 @@ export function NodeList({ live: { nodes, ring, self, isDemo }, chosen, onChoose
                 </button>
                 <span class={state === 'dead' ? 'badge bad' : 'badge good'}>{state}</span>
                 {facts.unfitReasons && <span class="badge bad">unfit: {facts.unfitReasons.join(', ')}</span>}
+                {state === 'alive' &&
+                  facts.brokenLinks?.map((link) => (
+                    <span key={link.node} class="badge bad">
+                      no link to node {link.node}
+                    </span>
+                  ))}
                 {zone && <span class="badge">zone {zone}</span>}
               </span>
               {node === self && <span class="hint">serves this page</span>}

@@ -41,6 +41,11 @@ const ownFacts = {
       description: 'Partitions in which it has seen writes wait for 10 seconds, and none end.',
     }),
   ),
+  brokenLinks: Type.Optional(
+    Type.Array(Type.Object({ node: NodeNumber, relay: NodeNumber }), {
+      description: 'The nodes whose messages reach it only through a relay, which is a third node.',
+    }),
+  ),
   damagedPartitions: Type.Optional(Type.Integer({ description: 'Partitions that it is learning again after damage.' })),
   lastingDamage: Type.Optional(Type.String({ description: 'Where it has damage that does not heal. Empty: nowhere.' })),
   partitionsWithLosses: Type.Optional(
@@ -73,6 +78,7 @@ const Recopy = Type.Object(
         [
           Type.Literal('upgrade'),
           Type.Literal('off'),
+          Type.Literal('only-copy'),
           Type.Literal('majority'),
           Type.Literal('many-away'),
           Type.Literal('machines'),
@@ -102,11 +108,17 @@ export const ClusterAnswer = Type.Object({
   summary: Summary,
   partitions: Type.Integer(),
   withoutLeader: Type.Integer({ description: 'Partitions that no living node leads: their keys wait.' }),
+  replicas: Type.Optional(Type.Integer({ description: 'The replication factor. A node alone has 1.' })),
+  voters: Type.Optional(
+    Type.Array(NodeNumber, { description: 'A majority of them appoints leaders. Empty with etcd.' }),
+  ),
   copiesWanted: Type.Integer({ description: 'Copies that each partition should have.' }),
   withFewerCopies: Type.Integer({ description: 'Partitions with fewer copies on living nodes.' }),
   fewestCopies: Type.Integer({ description: 'Copies of the partition that has the fewest.' }),
   copyingTo: Type.Array(NodeNumber, { description: 'Nodes that are getting copies.' }),
   spareNodes: Type.Integer({ description: 'Whichever so many nodes end, the others go on with all keys.' }),
+  spareMachines: Type.Optional(Type.Integer({ description: 'The same for whole machines.' })),
+  spareZones: Type.Optional(Type.Integer({ description: 'The same for whole zones.' })),
   pair: Type.Optional(
     Type.Object(
       { owner: NodeNumber, copy: NodeNumber },

@@ -1,9 +1,10 @@
-import { lacksData, nodesThatMayEnd } from '@caskade/cluster/internal'
+import { lacksData } from '@caskade/cluster/internal'
 import { countText } from '../number-text.js'
 import type { ClusterReport, Explanation } from './cluster-schema.js'
 import { clockSentences, unfitSentences, warmupSentences } from './health-summary.js'
 import { nodeNames } from './node-names.js'
 import { recopySentences } from './recopy-summary.js'
+import { linkSentences, noRedundancySentences, toleranceSentences } from './redundancy-summary.js'
 import { lackSentences, lossSentences } from './scrub/damage-summary.js'
 
 const copies = (count: number) => `${count} ${count === 1 ? 'copy' : 'copies'}`
@@ -33,9 +34,11 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
   sentences.push(...stalls)
   if (withFewerCopies > 0) {
     const few =
-      fewestCopies === copiesWanted - 1
-        ? `only ${copies(fewestCopies)}`
-        : `fewer than ${copies(copiesWanted)}, some only ${fewestCopies}`
+      copiesWanted === 1
+        ? 'no copy on a living node'
+        : fewestCopies === copiesWanted - 1
+          ? `only ${copies(fewestCopies)}`
+          : `fewer than ${copies(copiesWanted)}, some only ${fewestCopies}`
     const begun = nodes.flatMap(({ recopy }) => (recopy?.partitionsLeft === undefined ? [] : recopy.phase))
     const isHeld = begun.includes('held') && !begun.includes('copying')
     const reason =
@@ -53,11 +56,12 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
   if (report.etcdProblem !== undefined)
     sentences.push(`Node ${report.node} cannot change leaders or members: ${report.etcdProblem}.`)
   const unfit = nodes.filter((node) => lacksData(node) || unfitSentences(node).length > 0).length
-  const spareNodes = nodesThatMayEnd(report.spareNodes, nodes)
   if (withoutLeader + stalls.length === 0 && report.pair === undefined)
-    sentences.push(spareSentence(spareNodes, dead.length + unfit))
+    sentences.push(...toleranceSentences(report, dead.length + unfit))
   return [
     ...sentences,
+    ...noRedundancySentences(report),
+    ...linkSentences(nodes),
     ...recopySentences(nodes),
     ...losses,
     ...pairSentences(report.pair),
@@ -86,12 +90,6 @@ export function pairSentences(pair: ClusterReport['pair']): string[] {
     `Node ${pair.copy} keeps a copy and does not vote: writes do not wait for it.`,
     `If node ${pair.owner} ends, requests wait until it is back. With a third node, any one may end.`,
   ]
-}
-
-function spareSentence(spareNodes: number, dead: number): string {
-  if (spareNodes === 0)
-    return `If ${dead > 0 ? 'one more' : 'a'} node ends, requests for some keys wait until it is back.`
-  return `Any ${spareNodes === 1 ? 'node' : `${spareNodes} nodes`} may end: the others go on with all keys.`
 }
 
 /** Why a read of a key answers as it does, in sentences. */

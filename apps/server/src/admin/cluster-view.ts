@@ -66,11 +66,15 @@ export class ClusterView {
       members: [self],
       partitions: count,
       withoutLeader: 0,
+      replicas: 1,
+      voters: [1],
       copiesWanted: 1,
       withFewerCopies: 0,
       fewestCopies: 1,
       copyingTo: [],
       spareNodes: 0,
+      spareMachines: 0,
+      spareZones: 0,
     }
   }
 
@@ -116,7 +120,7 @@ export class ClusterView {
         }
       }),
     )
-    const report = { node: self, ...figures, copyingTo: [...figures.copyingTo], nodes }
+    const report = { node: self, ...figures, voters: [...figures.voters], copyingTo: [...figures.copyingTo], nodes }
     const summary = this.#options.isStranger?.() === true ? [isStranger] : clusterSummary(report)
     return { summary, ...report, ...withoutLackingCopies(report) }
   }

@@ -23,6 +23,7 @@ export function metricSources(node: ReportedNode): MetricSources {
     cluster: () => cluster.overview,
     clockOffsetMs: () => partitions?.node.clockOffsetMs ?? 0,
     certificateExpiresAt: () => certificate?.expiresAt ?? 0,
+    brokenLinks: () => partitions?.node.brokenLinks.length ?? 0,
     backlogBytes: () => partitions?.node.strong?.backlogBytes ?? 0,
     stalledPartitions: () => partitions?.node.strong?.stalledPartitions.length ?? 0,
     damage: () => partitions?.node.files?.damage,

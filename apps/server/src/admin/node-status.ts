@@ -49,6 +49,7 @@ export function nodeFacts(node: ReportedNode, addresses: ClientAddresses): NodeF
     tasks: taskStatuses(router),
     refusesWrites: health.writesRefused !== undefined,
     stalledPartitions: partitions?.node.strong?.stalledPartitions ?? [],
+    brokenLinks: partitions?.node.brokenLinks ?? [],
     ...damageFacts(partitions?.node.files?.damage),
     residentMemoryBytes: process.memoryUsage.rss(),
   }

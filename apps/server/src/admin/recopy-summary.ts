@@ -5,8 +5,9 @@ import { nodeNames } from './node-names.js'
 const reasons: Record<NonNullable<Recopy['brake']>, (node: number | undefined) => string> = {
   upgrade: () => 'that begins with "caskade upgrade finish"',
   off: () => '--recopy-after-seconds is 0',
+  'only-copy': () => 'no other node has them. If their disk is lost, see "caskade node give-up"',
   majority: () => 'no majority of the voters agrees',
-  'many-away': () => 'more than a third of the machines are away',
+  'many-away': () => 'more than a third of the machines are away, or two fifths with five replicas',
   machines: () => 'no living machine is left without a copy',
   zones: () => 'too many copies would be in one zone',
   disk: (node) => `the disk of node ${node} would be fuller than --recopy-disk-percent`,

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterReport, TaskReport } from '../admin/cluster-schema.js'
+import { layoutSentences } from '../admin/redundancy-summary.js'
 import type { TargetReport } from '../backup/target-state.js'
 import { bytesText, countOf, countText, evictionText, historyText } from '../number-text.js'
 import type { EvictionFigures } from '../routing/node-eviction.js'
@@ -87,7 +88,8 @@ function nodeText(found: Status): string {
   ])
 }
 
-function clusterText({ node, nodes, summary }: ClusterReport): string {
+function clusterText(report: ClusterReport): string {
+  const { node, nodes, summary } = report
   const right = true
   const table = new Table(
     [
@@ -113,7 +115,9 @@ function clusterText({ node, nodes, summary }: ClusterReport): string {
     each.state === 'dead' || each.residentMemoryBytes === undefined ? '-' : bytesText(each.residentMemoryBytes),
   ])
   table.fit(rows)
-  return `${summary.join('\n')}\n\n${table.header()}${table.rows(rows)}\nNode ${node}, which has answered:\n\n`
+  const layout = layoutSentences(report).join(' ')
+  const members = `${table.header()}${table.rows(rows)}${layout && `\n${layout}\n`}`
+  return `${summary.join('\n')}\n\n${members}\nNode ${node}, which has answered:\n\n`
 }
 
 interface Found {

@@ -172,6 +172,7 @@ const warnings = [
   'away-too-long',
   'recopy-held',
   'node-unfit',
+  'link-broken',
   'clock-differs',
   'writes-may-be-lost',
   'journal-damaged',

@@ -6,7 +6,7 @@ import { gates, highestProtocol, unnamedProtocol } from '../port/protocol.js'
 import { type Bucket, defaultSettings, type Member, type Settings, type Topology } from '../port/topology.js'
 import { firstRows } from './row-changes.js'
 import { pairOf, wantedOwners } from './two-nodes.js'
-import { chooseVoters } from './voter-policy.js'
+import { chooseVoters, legacyFirstVoters } from './voter-policy.js'
 
 /** What a node says about itself when it asks to join. */
 export interface NewNode {
@@ -63,7 +63,10 @@ export function createTopology({
   const placement =
     protocol >= gates.copysets.protocol ? firstPlacement(members, partitions, settings.replicas) : undefined
   const claim = placement?.target ?? claimPartitions(members, partitions, settings.replicas)
-  const voters = chooseVoters(members, [])
+  const voters =
+    protocol >= gates.firstVotersByZone.protocol
+      ? chooseVoters(members, [], settings.replicas)
+      : legacyFirstVoters(members)
   const topology: Topology = {
     epoch: 1,
     ...(protocol !== unnamedProtocol && { protocol }),

@@ -1,12 +1,14 @@
+import { type Tolerance, toleranceOf } from '../placement/failure-domains.js'
 import { targetWithHeld } from '../placement/replacement-policy.js'
 import type { Claim } from '../port/claim.js'
 import { type MemberNumber, type NodeId, sameMembers } from '../port/identity.js'
 import { gates, protocolOf } from '../port/protocol.js'
-import { ownsAny } from '../port/row.js'
+import { majorityOf, ownsAny } from '../port/row.js'
 import {
   type ClientAddresses,
   type ClientPorts,
   hasAll,
+  isPlaced,
   type Member,
   type MemberState,
   type Topology,
@@ -157,21 +159,37 @@ export function promote(topology: Topology): Topology {
 }
 
 /**
- * Fills up the voters to the wanted number and replaces those that leave. Others stay, also those set by an
+ * Fills up the voters, replaces those that leave, and spreads them over hosts and zones. Others stay, also those set by an
  * administrator. `isUrgent`: those that leave will never vote again.
  */
 export function renewVoters(topology: Topology, isUrgent = false): Topology {
+  const { members, settings, voters: before } = topology
   const all = candidates(topology)
-  // `markOut` has chosen them, and knew who is alive.
-  const areFit =
-    topology.voters.length >= 3 && topology.voters.every((voter) => all.some(({ number }) => number === voter))
-  if (areFit && topology.members.some(({ state }) => state === 'out')) return topology
   const eligible = all.filter(({ number }) => number !== pairOf(topology)?.copy)
-  const voters = chooseVoters(isUrgent && eligible.length === 0 ? all : eligible, topology.voters)
+  const voters = chooseVoters(isUrgent && eligible.length === 0 ? all : eligible, before, settings.replicas)
+  // `markOut` has chosen them, and knew who is alive.
+  const areFit = before.length >= 3 && before.every((voter) => all.some(({ number }) => number === voter))
+  if (areFit && members.some(({ state }) => state === 'out') && !isBetterSpread(members, voters, before))
+    return topology
   // Of three voters one may end. So one that is replaced goes on voting until its successor can.
-  const awaitsSuccessor = voters.length < 3 && topology.voters.length === 3 && topology.target[0]!.length >= 3
+  const awaitsSuccessor = voters.length < 3 && before.length === 3 && members.filter(isPlaced).length >= 3
   // No member is up if all of them are being replaced. Then the old voters stay too.
   return voters.length === 0 || (awaitsSuccessor && !isUrgent) ? topology : { ...topology, voters }
+}
+
+/** Whether a majority of `voters` survives the loss of any zone or machine, and one of `before` does not. */
+function isBetterSpread(
+  members: readonly Member[],
+  voters: readonly MemberNumber[],
+  before: readonly MemberNumber[],
+): boolean {
+  const [now, then] = [voters, before].map((numbers) =>
+    toleranceOf(
+      members.filter(({ number }) => numbers.includes(number)),
+      majorityOf(numbers),
+    ),
+  ) as [Tolerance, Tolerance]
+  return (now.zones > 0 && then.zones === 0) || (now.machines > 0 && then.machines === 0)
 }
 
 /** Leaving members that own nothing and do not vote become `removed`. */

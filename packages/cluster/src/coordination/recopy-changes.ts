@@ -1,4 +1,3 @@
-import { hostOf } from '../placement/quota-policy.js'
 import { targetWithout } from '../placement/replacement-policy.js'
 import { inRingOrder } from '../placement/ring.js'
 import type { MemberNumber } from '../port/identity.js'
@@ -64,16 +63,10 @@ function withLivingVoters(topology: Topology, dead: readonly MemberNumber[]): To
   const eligible = candidates(topology).filter(
     ({ number }) => topology.voters.includes(number) || !dead.includes(number),
   )
-  const voters = chooseVoters(eligible, topology.voters)
+  const livingFirst = topology.voters.toSorted((a, b) => Number(dead.includes(a)) - Number(dead.includes(b)))
+  const voters = chooseVoters(eligible, livingFirst, topology.settings.replicas)
   // `renewVoters` has the rule for too few.
-  if (voters.length < 3) return topology
-  const hostAt = (voter: MemberNumber) => hostOf(memberOf(topology, voter))
-  const hosts = voters.map(hostAt)
-  const isCrowded = hosts.some((host) => 2 * hosts.filter((each) => each === host).length >= hosts.length)
-  const living = voters.filter((voter) => !dead.includes(voter))
-  const apart = [...new Map(living.map((voter) => [hostAt(voter), voter])).values()].sort((a, b) => a - b)
-  // Otherwise no leader could be appointed after that machine fails.
-  return { ...topology, voters: isCrowded && apart.length >= 3 ? apart : voters }
+  return voters.length < 3 ? topology : { ...topology, voters }
 }
 
 /** Not those that an operator has drained or removed meanwhile. */

@@ -1,14 +1,18 @@
+import { hostOf, type Spread, spreadOf } from '../placement/quota-policy.js'
 import type { MemberNumber } from '../port/identity.js'
 import { ownsAny } from '../port/row.js'
 import type { Member, Topology } from '../port/topology.js'
+
+/* Which members vote: docs/cluster/topology.md#voters. */
+
+const votersMax = 5
 
 /**
  * The number of voters for a cluster of this size. It is odd, because an even number tolerates no more failures than
  * the next lower odd one. More than five would only slow down the agreement.
  */
-export function votersWanted(members: number): number {
-  return members >= 5 ? 5 : members >= 3 ? 3 : Math.min(members, 1)
-}
+const votersWanted = (members: number): number =>
+  members >= votersMax ? votersMax : members >= 3 ? 3 : Math.min(members, 1)
 
 /**
  * The members that can be voters: those that are up, and joining ones that own a strong partition already. A node that is
@@ -20,29 +24,43 @@ export function candidates({ members, rows }: Pick<Topology, 'members' | 'rows'>
 }
 
 /**
- * Chooses the voters among the candidates. Present ones stay, unless they crowd a host. New ones are taken from hosts and
- * zones without a voter first, then by member number. Empty if there are no candidates.
+ * Chooses voters that are spread over hosts and zones as far as `eligible` allows. Present voters stay unless they exceed
+ * these limits; those that come first in `voters` are preferred. Empty if nobody is eligible.
  */
-export function chooseVoters(eligible: readonly Member[], voters: readonly MemberNumber[]): MemberNumber[] {
-  const wanted = votersWanted(eligible.length)
-  const chosen = eligible.filter(({ number }) => voters.includes(number)).slice(0, Math.max(wanted, voters.length))
-  while (chosen.length < wanted) {
-    const crowding = (member: Member) =>
-      4 * chosen.filter(({ host }) => host === member.host).length +
-      chosen.filter(({ zone }) => zone === member.zone).length
-    const others = eligible.filter((each) => !chosen.includes(each))
-    chosen.push(others.reduce((best, each) => (crowding(each) < crowding(best) ? each : best)))
-  }
-  spreadOverHosts(chosen, eligible)
-  return chosen.map(({ number }) => number).sort((a, b) => a - b)
+export function chooseVoters(
+  eligible: readonly Member[],
+  voters: readonly MemberNumber[],
+  replicas: number,
+): MemberNumber[] {
+  const present = voters.flatMap((voter) => eligible.filter(({ number }) => number === voter))
+  // Only an administrator sets more than five.
+  const count = present.length > votersMax ? present.length : voterCount(eligible, replicas)
+  return pick([present, eligible], count, spreadOf(eligible, count))
 }
 
-/** The nodes of the first machine are the first voters. If they stayed so, no leader could be appointed after it fails. */
-function spreadOverHosts(chosen: Member[], eligible: readonly Member[]): void {
-  const votersBeside = (member: Member) => chosen.filter(({ host }) => host === member.host).length
-  for (const other of eligible) {
-    const counts = chosen.map(votersBeside)
-    const most = Math.max(...counts)
-    if (!chosen.includes(other) && most >= votersBeside(other) + 2) chosen[counts.lastIndexOf(most)] = other
-  }
+/** The first voters before protocol 9. Founders that run different releases must compute the same ones. */
+export const legacyFirstVoters = (members: readonly Member[]): MemberNumber[] =>
+  pick([members], votersWanted(members.length), { perHost: votersMax, perZone: votersMax })
+
+/** Three voters are better than five if only three survive the loss of a zone or host, unless five replicas need five. */
+function voterCount(eligible: readonly Member[], replicas: number): number {
+  const wanted = votersWanted(eligible.length)
+  if (wanted < votersMax || replicas >= votersMax) return wanted
+  const [three, five] = [spreadOf(eligible, 3), spreadOf(eligible, votersMax)]
+  return (three.perZone === 1 && five.perZone > 2) || (three.perHost === 1 && five.perHost > 2) ? 3 : votersMax
+}
+
+/** Takes members from one pool after the other, each from the host and zone with the fewest voters so far. */
+function pick(pools: readonly (readonly Member[])[], count: number, { perHost, perZone }: Spread): MemberNumber[] {
+  const chosen: Member[] = []
+  const onHost = (member: Member): number => chosen.filter((each) => hostOf(each) === hostOf(member)).length
+  const inZone = (member: Member): number => chosen.filter(({ zone }) => zone === member.zone).length
+  const crowding = (member: Member): number => 4 * onHost(member) + inZone(member)
+  for (const pool of pools)
+    while (chosen.length < count) {
+      const allowed = pool.filter((each) => !chosen.includes(each) && onHost(each) < perHost && inZone(each) < perZone)
+      if (allowed.length === 0) break
+      chosen.push(allowed.reduce((best, each) => (crowding(each) < crowding(best) ? each : best)))
+    }
+  return chosen.map(({ number }) => number).sort((a, b) => a - b)
 }

@@ -22,6 +22,8 @@ import { type ClientAddresses, presentMembers, type Topology } from '../port/top
 import { type ClusterOverview, withRecopy } from '../rebalance/cluster-overview.js'
 import { Recopy } from '../rebalance/recopy.js'
 import { type DiskUse, recopyType } from '../rebalance/recopy-format.js'
+import { type BrokenLink, Relay } from '../relay/relay.js'
+import { relayType } from '../relay/relay-format.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { storeErrorCode } from '../store/store-error.js'
 import { strongType } from '../strong/commands/command-format.js'
@@ -77,8 +79,10 @@ export interface CoordinatedNodeOptions {
   readonly merges?: ReadonlyMap<string, MergeFunction>
   /** Absent: the node takes no part in strong partitions. */
   readonly strong?: StrongOptions
-  /** Absent: the node has no health verdict, and uses `Now.wallMs` unchecked. */
+  /** Absent: the node has no health verdict, uses `Now.wallMs` unchecked, and takes no part in relaying. */
   readonly health?: HealthOptions | undefined
+  /** Relayed frames of such a node are dropped. The caller drops its direct ones. */
+  readonly isGivenUp?: (id: NodeId) => boolean
   /** Absent: the disk has room for anything. */
   readonly diskUse?: () => DiskUse
   /** About how many records the store of the strong partitions has, to tell the progress of copies. */
@@ -109,6 +113,7 @@ export class CoordinatedNode {
   #strong: StrongPartitions | undefined
   #recopy: Recopy | undefined
   #health: Health | undefined
+  #relay: Relay | undefined
   /** Multi-master requests that wait for the time. */
   readonly #held: ClientRequest[] = []
   /** The first of their deadlines. */
@@ -194,7 +199,16 @@ export class CoordinatedNode {
     const [overview, etcdProblem] = [this.strong?.overview(), this.etcdProblem]
     if (overview === undefined) return undefined
     const members = overview.members.map((member) => withRecopy(member, this.#recopy!.statuses))
-    return { ...overview, members, ...(etcdProblem !== undefined && { etcdProblem, spareNodes: 0 }) }
+    return {
+      ...overview,
+      members,
+      ...(etcdProblem !== undefined && { etcdProblem, spareNodes: 0, spareMachines: 0, spareZones: 0 }),
+    }
+  }
+
+  /** The members whose frames reach this node only through a relay. */
+  get brokenLinks(): BrokenLink[] {
+    return this.#relay?.brokenLinks ?? []
   }
 
   /** See `JoiningNode.refusal`. */
@@ -244,7 +258,29 @@ export class CoordinatedNode {
   receive(from: NodeId, frame: Uint8Array, now: Now): void {
     if (this.#halted !== undefined) return
     if (this.#joining !== undefined) this.#joining.receive(from, frame, now)
-    else this.#node!.receive(from, frame, now)
+    else {
+      const relay = this.#relay
+      relay?.heardDirectly(from)
+      this.#node!.receive(from, frame, now)
+      for (let relayed = relay?.takeArrived(); relayed !== undefined; relayed = relay!.takeArrived())
+        this.#node!.receive(...relayed, now)
+    }
+  }
+
+  /** The connection to a node has ended, or could not be made. `hasLeft`: what was sent there may have arrived. */
+  disconnected(id: NodeId, hasLeft: boolean, now: Now): void {
+    const mayHaveArrived = this.#relay === undefined ? hasLeft : this.#relay.disconnected(id, hasLeft, now)
+    if (mayHaveArrived !== undefined) this.#interrupt(id, mayHaveArrived, now)
+  }
+
+  /** The node's machine refuses connections. Its process has ended, unless it answers through a relay. */
+  absent(id: NodeId): void {
+    if (this.#relay?.reaches(id) !== true) this.strong?.absent(id)
+  }
+
+  #interrupt(id: NodeId, mayHaveArrived: boolean, now: Now): void {
+    this.strong?.disconnected(id, mayHaveArrived)
+    this.#node?.disconnected(id, mayHaveArrived, now)
   }
 
   /** The answer is given to the sink, possibly before this call returns. */
@@ -325,6 +361,7 @@ export class CoordinatedNode {
       if (this.#coordination === undefined) this.#takePart(now)
       else if (now.monotonicMs >= this.#readdressAtMs) this.#readdress(now)
       this.#membership?.onTimer(now)
+      this.#relay?.onTimer(now)
       this.#recopy?.onTimer(now)
       this.#coordination?.onTimer(now)
       this.#coordination?.onDurable(now)
@@ -381,20 +418,43 @@ export class CoordinatedNode {
 
   #makeNode(topology: Topology): MultiMasterNode {
     const { config, random, store, sink, merges } = this.#options
+    const relay = this.#options.health && this.#makeRelay()
     const node = new MultiMasterNode({
       identity: this.#identity,
       config: config.node,
       random,
       store,
-      sink,
+      sink:
+        relay === undefined
+          ? sink
+          : {
+              send: relay.send,
+              isFull: relay.isFull,
+              reply: (id, result) => sink.reply(id, result),
+              event: (name, details) => sink.event(name, details),
+            },
       topology,
       liveness: { of: (id) => this.#membership?.of(id) ?? 'alive' },
       ...(merges === undefined ? {} : { merges }),
     })
+    if (relay !== undefined) node.register(Object.values(relayType), relay)
+    this.#relay = relay
     const clock = this.#options.health?.clock
     if (clock !== undefined) node.holdWritesWhile((now) => this.#health?.awaitsTime(now) === true || !clock.isKnown)
     sink.adopted(topology)
     return node
+  }
+
+  #makeRelay(): Relay {
+    return new Relay({
+      self: this.#identity.member,
+      sink: this.#options.sink,
+      frameOf: (type, body) => this.#node!.outbox.bulkFrame(type, body),
+      isDead: (id) => ['dead', 'left'].includes(this.#membership!.of(id)),
+      isRefused: (id) => this.#options.isGivenUp?.(id) === true,
+      interrupted: (id, now) => this.#interrupt(id, true, now),
+      reached: (id) => this.strong?.present(id),
+    })
   }
 
   #makeHealth(options: HealthOptions, node: MultiMasterNode, now: Now): Health {
@@ -581,7 +641,8 @@ export class CoordinatedNode {
       fitness: this.#health,
       clock: this.#options.health?.clock,
       send: node.send,
-      sendBulk: sink.sendBulk && ((to, type, body) => sink.sendBulk!(to, node.outbox.bulkFrame(type, body))),
+      sendBulk:
+        sink.sendBulk && ((to, type, body) => (this.#relay ?? sink).sendBulk!(to, node.outbox.bulkFrame(type, body))),
       propose: node.rebalance.propose!,
       recopyAfterMs: this.#options.config.node.recopyAfterMs,
       multiMasterRequests: () => node.requestCount,
@@ -597,6 +658,7 @@ export class CoordinatedNode {
   #follow(topology: Topology, now: Now): void {
     const newest = presentMembers(topology)
     this.#membership!.follow([...newest.values()], now)
+    this.#relay?.adopt(topology)
     this.#strong?.adopt(topology, now)
     if (protocolOf(topology) > this.#readdressProtocol) this.#readdressAtMs = 0
     if (newest.get(this.#identity.id)?.number !== this.#identity.member) this.#halt('removed')

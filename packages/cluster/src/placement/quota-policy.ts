@@ -34,9 +34,9 @@ function leastLimit(copies: number, sizes: readonly number[]): number {
 const capacityOf = (zone: readonly PlacementMember[], perHost: number) =>
   groupsBy(zone, hostOf).reduce((sum, host) => sum + Math.min(perHost, host.length), 0)
 
-export const zoneOf = ({ zone }: PlacementMember): string => zone
+export const zoneOf = ({ zone }: Pick<PlacementMember, 'zone'>): string => zone
 /** Hosts of the same name in two zones are two hosts. */
-export const hostOf = ({ zone, host }: PlacementMember): string => `${zone}\0${host}`
+export const hostOf = ({ zone, host }: Pick<PlacementMember, 'zone' | 'host'>): string => `${zone}\0${host}`
 
 /**
  * The fair share of each member, in partitions; a fraction. Equal for all, unless hosts or zones differ in size:

@@ -1,6 +1,7 @@
 import type { Claim } from '../port/claim.js'
 import { firstIndex } from '../port/first-index.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
+import { crowdingOf } from './failure-domains.js'
 
 /** The part of a topology's member that placement uses. */
 export interface PlacementMember {
@@ -66,16 +67,30 @@ export function membersFrom(ring: Ring, point: number): PlacementMember[] {
   return Array.from(seen, (holder) => members[holder]!)
 }
 
-/** Sorts the owners of each partition as `membersFrom` does, without building the whole ring. */
+/**
+ * Sorts the owners of each partition as `membersFrom` does, without building the whole ring. A bucket with fewer replicas
+ * uses the first owners, so among more than three those in other zones and hosts come first.
+ */
 export function inRingOrder(members: readonly PlacementMember[], claim: Claim): Claim {
   const tokens = new Map(
     members.map(({ number, id }) => [number, new Uint32Array(tokensPerMember).map((_, i) => tokenOf(id, i)).sort()]),
   )
+  const byNumber = new Map(members.map((member) => [member.number, member]))
   return claim.map((owners, partition) => {
     const point = pointOf(partition, claim.length)
     const distance = (own: Uint32Array): number => (own[firstTokenFrom(own, point)]! - point) >>> 0
-    return owners.toSorted((a, b) => distance(tokens.get(a)!) - distance(tokens.get(b)!) || a - b)
+    const sorted = owners.toSorted((a, b) => distance(tokens.get(a)!) - distance(tokens.get(b)!) || a - b)
+    return sorted.length <= 3 ? sorted : spreadFirst(sorted.map((owner) => byNumber.get(owner)!))
   })
+}
+
+function spreadFirst(owners: readonly PlacementMember[]): MemberNumber[] {
+  const ordered: PlacementMember[] = []
+  while (ordered.length < owners.length) {
+    const left = owners.filter((owner) => !ordered.includes(owner))
+    ordered.push(left.reduce((best, each) => (crowdingOf(each, ordered) < crowdingOf(best, ordered) ? each : best)))
+  }
+  return ordered.map(({ number }) => number)
 }
 
 /** The index of the first token at or after `point`; 0 if there is none. */

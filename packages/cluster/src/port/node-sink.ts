@@ -9,6 +9,8 @@ export interface NodeSink {
   sendBulk?(peer: NodeId, frame: Uint8Array): void
   /** Frames for this peer should wait: it does not take what was sent. `tick` must be called when it does. */
   isFull?(peer: NodeId): boolean
+  /** Bytes have lately arrived from this peer, perhaps of a frame that is not complete yet. */
+  isReceiving?(peer: NodeId): boolean
   /** The answer to the request with this id. Called once for each request. */
   reply(id: number, result: Result): void
   /** A rare event that belongs in a log or a counter. Never called for each operation. */

@@ -106,6 +106,9 @@ export const gates = {
   manifestV5: { protocol: 9 },
   /** Older programs assume three replicas in their status, and when they repair damage. */
   replicationFactor: { protocol: 9, text: 'The replication factor can be changed, with "caskade replicas".' },
+  /** Founders spread the first voters over zones. Later changes of the topology do so with any protocol. */
+  firstVotersByZone: { protocol: 9 },
+  relay: { protocol: 9, text: 'If the link between two nodes is broken, a third node relays their messages.' },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -142,6 +142,16 @@ export const heldBy = (topology: Topology, member: MemberNumber): number[] =>
     (i) => isOwnerIn(topology.rows[i] ?? [], member) || (usesClaim(topology) && topology.claim[i]!.includes(member)),
   )
 
+/** The partitions in which the member has the only copy of the strong or of the multi-master records. */
+export const heldOnlyBy = (topology: Topology, member: MemberNumber): number[] =>
+  heldBy(topology, member).filter((partition) => {
+    const strong = topology.rows[partition]?.at(-1)?.owners
+    // The second of two nodes keeps a copy without being an owner.
+    const isStrongAlone = strong?.length === 1 && strong[0] === member && topology.target[partition]!.length !== 2
+    const claimed = topology.claim[partition]!
+    return isStrongAlone || (usesClaim(topology) && claimed.length === 1 && claimed[0] === member)
+  })
+
 /**
  * A partition that moves from `claim[partition]` to other owners. Writes go to both sets of owners. Reads go to the old
  * owners in the phase `readOld`, and to the new ones in the phase `readNew`.

@@ -1,6 +1,7 @@
 import { isAlive, type SharedParts } from '../multi-master/replication/shared-parts.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
+import { heldOnlyBy } from '../port/topology.js'
 import type { Propose } from './rebalance.js'
 
 const lookEveryMs = 1000
@@ -38,7 +39,9 @@ export class Absences {
       if (isNew) sink.event('collection-stopped', { member })
       if (isNew || !mayJudge || now.wallMs < (outages?.maintenanceUntilMs ?? 0)) this.sinceMs.set(member, nowMs)
       const isOverdue = state !== 'leaving' && nowMs - this.sinceMs.get(member)! > config.awayMaxMs
-      if (isOverdue && propose !== undefined && !this.#isProposing) this.#remove(member, propose, now)
+      if (!isOverdue || propose === undefined || this.#isProposing) continue
+      // Only an operator may give up an only copy.
+      if (heldOnlyBy(routes.topology, member).length === 0) this.#remove(member, propose, now)
     }
   }
 

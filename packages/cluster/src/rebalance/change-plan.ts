@@ -5,7 +5,7 @@ import { type Pair, pairOf } from '../coordination/two-nodes.js'
 import { loadsOf, ownerChanges } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
 import { majorityOf } from '../port/row.js'
-import type { Settings, Topology } from '../port/topology.js'
+import { heldOnlyBy, type Settings, type Topology } from '../port/topology.js'
 
 /** What changes of the members would move. */
 export interface ChangePlan {
@@ -33,6 +33,12 @@ export function planChanges(
 ): ChangePlan | Extract<ChangeOutcome, { status: 'refused' }> {
   let next = topology
   for (const [i, change] of changes.entries()) {
+    const isDeparture = ['leave', 'remove', 'drain', 'replace'].includes(change.type)
+    const lost = dead.find((member) => isDeparture && 'member' in change && member === change.member)
+    if (lost !== undefined && heldOnlyBy(topology, lost).length > 0) {
+      const message = `node ${lost} is dead and has the only copy of its partitions: start it, or see "caskade node give-up"`
+      return { status: 'refused', code: 'CASKADE_LAST_MEMBER', message }
+    }
     const outcome = changeTopology(next, change, hex(i + 1))
     if (outcome.status === 'refused') return outcome
     if (outcome.status === 'unchanged') continue

@@ -1,9 +1,11 @@
-import { type Pair, pairOf } from '../coordination/two-nodes.js'
+import { isDeleted } from '../coordination/prefix-changes.js'
+import { type Pair, pairOf, wantedOwners } from '../coordination/two-nodes.js'
+import { lowerTolerance, type Tolerance, toleranceOf } from '../placement/failure-domains.js'
 import { countLeaders } from '../placement/leader-policy.js'
 import { isFit } from '../port/fitness.js'
 import type { MemberNumber } from '../port/identity.js'
 import { majorityOf, type Rows } from '../port/row.js'
-import type { Member, Topology } from '../port/topology.js'
+import type { Bucket, Member, Topology } from '../port/topology.js'
 import type { RecopyStatus } from './recopy-policy.js'
 import { type Alive, isAlive, works } from './row-policy.js'
 
@@ -30,7 +32,11 @@ export interface ClusterOverview {
   readonly partitions: number
   /** Of so many partitions no living node is known that takes their commands. */
   readonly withoutLeader: number
-  /** How many copies each partition should have. */
+  /** The replication factor. */
+  readonly replicas: number
+  /** Empty if etcd keeps the topology. */
+  readonly voters: readonly MemberNumber[]
+  /** How many copies each partition should have: fewer than `replicas` in a cluster with fewer members. */
   readonly copiesWanted: number
   /** How many partitions have fewer copies on living nodes, and how many copies the worst of them has. */
   readonly withFewerCopies: number
@@ -39,6 +45,9 @@ export interface ClusterOverview {
   readonly copyingTo: readonly MemberNumber[]
   /** Whichever so many nodes end now, the others go on with all partitions. */
   readonly spareNodes: number
+  /** The same for whole machines, and for whole zones. */
+  readonly spareMachines: number
+  readonly spareZones: number
   /** With exactly two nodes: which one votes, and which one only keeps a copy. */
   readonly pair?: Pair
   /** See `Topology.etcd`. */
@@ -61,35 +70,26 @@ export function clusterOverview(
   const pair = pairOf(topology)
   const last = topology.rows.map((rows) => rows.at(-1)!)
   const leaders = countLeaders(last.map(({ leader }) => leader))
-  const buckets = topology.buckets.filter(({ name }) =>
-    topology.prefixes?.some(({ multiMaster }) => multiMaster === name),
-  )
+  const buckets = topology.buckets.filter((bucket) => !isDeleted(topology, bucket))
   const held = new Map<MemberNumber, number>()
   const copyingTo = new Set<MemberNumber>()
   const copiesWanted = Math.max(...topology.target.map((owners) => owners.length))
   const livingOf = (nodes: readonly MemberNumber[]) => nodes.filter((node) => isAlive(alive, node)).length
-  const fitOf = (nodes: readonly MemberNumber[]) => livingOf(nodes.filter((node) => isFit(alive.fitness, node)))
-  const spareOf = (nodes: readonly MemberNumber[]) => Math.max(0, fitOf(nodes) - majorityOf(nodes))
-  // A majority of the voters appoints new leaders.
-  let spareNodes = topology.etcd === undefined ? spareOf(topology.voters) : topology.members.length
   let [withoutLeader, withFewerCopies, fewestCopies] = [0, 0, copiesWanted]
   for (const [partition, { owners }] of last.entries()) {
     const hasCopy = pair !== undefined && !owners.includes(pair.copy) && isCopied(partition, pair.copy)
     const holders = hasCopy ? [...owners, pair.copy] : owners
     for (const holder of holders) held.set(holder, (held.get(holder) ?? 0) + 1)
     if (!hasLeader(topology.rows[partition]!, self, alive, () => leads(partition))) withoutLeader++
-    spareNodes = Math.min(spareNodes, spareOf(owners))
     // Multi-master records move by themselves, and may arrive later than the strong ones.
     const claimed = topology.claim[partition]!
     const isBehind = buckets.length > 0 && livingOf(claimed) < livingOf(holders)
     const complete = isBehind ? claimed : holders
-    for (const { n, r, w } of buckets)
-      spareNodes = Math.min(spareNodes, Math.max(0, fitOf(claimed.slice(0, n)) - Math.max(r, w)))
     const copies = livingOf(complete)
     if (copies >= copiesWanted) continue
     withFewerCopies++
     fewestCopies = Math.min(fewestCopies, copies)
-    for (const member of topology.target[partition]!)
+    for (const member of copies === 0 ? [] : topology.target[partition]!)
       if (!complete.includes(member) && isAlive(alive, member)) copyingTo.add(member)
   }
   const members = topology.members
@@ -106,19 +106,51 @@ export function clusterOverview(
       leads: leaders.get(number) ?? 0,
       holds: held.get(number) ?? 0,
     }))
+  const spare = quorumTolerance(topology, buckets, alive)
   return {
     self,
     members,
     partitions: topology.partitions,
     withoutLeader,
+    replicas: topology.settings.replicas,
+    voters: topology.etcd === undefined ? topology.voters : [],
     copiesWanted,
     withFewerCopies,
     fewestCopies,
     copyingTo: [...copyingTo].sort((a, b) => a - b),
-    spareNodes,
+    spareNodes: spare.nodes,
+    spareMachines: spare.machines,
+    spareZones: spare.zones,
     ...(pair && { pair }),
     ...(topology.etcd !== undefined && { etcd: topology.etcd }),
   }
+}
+
+/** The failures after which every quorum still has enough members that are alive and fit. */
+function quorumTolerance(topology: Topology, buckets: readonly Bucket[], alive: Alive): Tolerance {
+  const { members, rows, claim, moves, voters, etcd } = topology
+  const fit = members.filter(({ number }) => isAlive(alive, number) && isFit(alive.fitness, number))
+  const seen = new Set<string>()
+  let tolerance: Tolerance = { nodes: fit.length, machines: fit.length, zones: fit.length }
+  const need = (numbers: readonly MemberNumber[], needed: number): void => {
+    // Many partitions have the same owners.
+    const quorum = `${needed} of ${numbers}`
+    if (seen.has(quorum)) return
+    seen.add(quorum)
+    const usable = fit.filter(({ number }) => numbers.includes(number))
+    tolerance = lowerTolerance(tolerance, toleranceOf(usable, needed))
+  }
+  // A majority of the voters appoints new leaders.
+  if (etcd === undefined) need(voters, majorityOf(voters))
+  // A new leader needs the promises of a majority in each row since the last settled one.
+  for (const { owners } of rows.flat()) need(owners, majorityOf(owners))
+  // While the replication factor is lowered, the surplus owners may be gone at any moment.
+  for (const [partition, wanted] of wantedOwners(topology).entries())
+    if (wanted.length < (rows[partition]?.at(-1)?.owners.length ?? 0)) need(wanted, majorityOf(wanted))
+  // During a move, writes need a quorum of the old and of the new owners.
+  for (const owners of buckets.length === 0 ? [] : [...claim, ...moves.map(({ to }) => to)])
+    for (const { n, r, w } of buckets) need(owners.slice(0, n), Math.max(r, w))
+  return tolerance
 }
 
 function unfitReasonsOf(alive: Alive, member: MemberNumber): Pick<MemberOverview, 'unfitReasons'> {

@@ -4,7 +4,7 @@ import { type NoPlace, targetWithout } from '../placement/replacement-policy.js'
 import type { MemberNumber } from '../port/identity.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import { isOwnerIn, keepsMajority, majorityOf, ownsAny } from '../port/row.js'
-import { heldBy, isPlaced, type Member, type Topology } from '../port/topology.js'
+import { heldBy, heldOnlyBy, isPlaced, type Member, type Topology } from '../port/topology.js'
 import { gainsOf, holdingsOf, withoutRoom } from './disk-room.js'
 import { awaitsOutOwner } from './move-policy.js'
 import type { Finding, RecopyReport } from './recopy-format.js'
@@ -26,6 +26,7 @@ export interface RecopyView {
 export type Brake =
   | 'upgrade'
   | 'off'
+  | 'only-copy'
   | 'majority'
   | 'many-away'
   | NoPlace
@@ -76,8 +77,12 @@ export function planRecopy(topology: Topology, view: RecopyView): RecopyPlan {
     out.filter((member) => !isDead(member)),
   )
   const copying = out.filter(isDead).map((member) => copyStatus(topology, view, member))
-  const { statuses: missed, full } = planMissed(topology, view, copying)
-  const statuses = [...missed, ...returned, ...copying].sort((a, b) => a.member - b.member)
+  const missing = topology.members.filter((member) => isPlaced(member) && isDead(member))
+  const irreplaceable = missing.filter(({ number }) => heldOnlyBy(topology, number).length > 0)
+  const held = irreplaceable.map(({ number }): RecopyStatus => ({ member: number, phase: 'held', brake: 'only-copy' }))
+  const replaceable = missing.filter((member) => !irreplaceable.includes(member))
+  const { statuses: missed, full } = planMissed(topology, view, replaceable, copying)
+  const statuses = [...held, ...missed, ...returned, ...copying].sort((a, b) => a.member - b.member)
   const due = (those: RecopyStatus[]) => those.filter(({ inMs }) => inMs === 0).map(({ member }) => member)
   if (due(missed).length > 0)
     return { statuses, change: { type: 'markOut', members: due(missed), dead: view.dead, full, atMs: view.wallMs } }
@@ -93,8 +98,12 @@ interface MissedPlan {
 }
 
 /** Nodes without room are left out if the others can then take all copies. */
-function planMissed(topology: Topology, view: RecopyView, out: readonly RecopyStatus[]): MissedPlan {
-  const members = topology.members.filter((member) => isPlaced(member) && view.dead.includes(member.number))
+function planMissed(
+  topology: Topology,
+  view: RecopyView,
+  members: readonly Member[],
+  out: readonly RecopyStatus[],
+): MissedPlan {
   const brake = members.length === 0 ? undefined : generalBrake(topology, view, out)
   if (brake !== undefined)
     return { statuses: members.map(({ number }) => ({ member: number, phase: 'held', brake })), full: [] }
@@ -150,7 +159,9 @@ function generalBrake(topology: Topology, { dead }: RecopyView, out: readonly Re
   const owners = topology.members.filter(({ number }) => loads.has(number))
   const machines = new Set(owners.map(hostOf))
   const living = new Set(owners.filter(({ number }) => !dead.includes(number)).map(hostOf))
-  return 3 * (machines.size - living.size) > machines.size ? 'many-away' : undefined
+  // The share of its copies that a partition may lose: one of three, or two of five.
+  const [lost, of] = topology.settings.replicas >= 5 ? [2, 5] : [1, 3]
+  return of * (machines.size - living.size) > lost * machines.size ? 'many-away' : undefined
 }
 
 const valueIn = (report: RecopyReport | undefined, member: MemberNumber, kind: Finding['kind']) =>

@@ -6,6 +6,7 @@ import { type Fitness, isFit } from '../port/fitness.js'
 import type { MemberNumber } from '../port/identity.js'
 import { majorityOf, mayOwnNext, type Row, type Rows } from '../port/row.js'
 import { isDeparting, type Topology } from '../port/topology.js'
+import { ownerChange } from './owner-policy.js'
 
 /** After each further so many milliseconds, one more member proposes a successor for a dead leader. */
 const turnMs = 500
@@ -273,7 +274,7 @@ function changeOwners(layout: Layout, view: RowView, most: number): RowStep[] {
     if (steps.length === most) break
     const row = last[partition]!
     if (!row.settled || hasOwners(row, wanted[partition]!)) continue
-    const change = ownerChange(row, wanted[partition]!, view)
+    const change = ownerChange(row, wanted[partition]!, topology.members, (member) => isAlive(view, member))
     if (change === undefined || !works(view, row)) continue
     const { add, remove } = change
     const { term, leader, owners } = row
@@ -310,22 +311,6 @@ function isNeeded(partition: number, owners: readonly MemberNumber[], owner: Mem
 export function hasOwners({ owners }: Row, wanted: readonly MemberNumber[]): boolean {
   for (const member of wanted) if (!owners.includes(member)) return false
   return owners.length === wanted.length
-}
-
-/** The next change of owners in a partition on the way to the `target`. */
-function ownerChange(
-  { leader, owners }: Row,
-  target: readonly MemberNumber[],
-  alive: Alive,
-): { readonly add?: MemberNumber; readonly remove?: MemberNumber } | undefined {
-  if (owners.length <= target.length) {
-    const add = target.find((member) => !owners.includes(member) && isAlive(alive, member))
-    return add === undefined ? undefined : { add }
-  }
-  const leaving = owners.filter((owner) => !target.includes(owner))
-  const remove =
-    leaving.find((owner) => !isAlive(alive, owner)) ?? leaving.find((owner) => owner !== leader) ?? leaving[0]!
-  return hasMajority(alive, without(owners, remove)) ? { remove } : undefined
 }
 
 const without = (owners: readonly MemberNumber[], gone: MemberNumber) => owners.filter((owner) => owner !== gone)

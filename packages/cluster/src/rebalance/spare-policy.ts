@@ -1,3 +1,6 @@
+import { byDomain, type Location, lowerTolerance, type Tolerance, toleranceOf } from '../placement/failure-domains.js'
+import type { MemberNumber } from '../port/identity.js'
+
 /** What `status` knows about a member. */
 export interface MemberCondition {
   readonly state: 'alive' | 'dead'
@@ -10,21 +13,36 @@ export interface MemberCondition {
   readonly partitionsBehind?: number
 }
 
+export interface LocatedCondition extends MemberCondition, Location {
+  readonly node: MemberNumber
+  /** The members whose messages reach it only through a third one. */
+  readonly brokenLinks?: readonly { readonly node: MemberNumber }[]
+}
+
 /** Whether a living member cannot replace a failed one, because its disk is full or its copies are incomplete. */
 export const lacksData = (member: MemberCondition): boolean =>
   member.state === 'alive' &&
   Boolean(member.refusesWrites || member.damagedPartitions || member.lastingDamage || member.partitionsBehind)
 
+/** Whether `clusterOverview` counts on the member although it cannot help. It has left out dead and unfit ones. */
+const isOverrated = (member: MemberCondition): boolean =>
+  (lacksData(member) || (member.state === 'alive' && member.isSilent === true)) && !member.unfitReasons?.length
+
 /**
- * How many nodes may end, whichever they are. `status` says it, and the simulator acts on it. `spareNodes` is that of
- * `clusterOverview`, which has already left out dead and unfit members.
+ * The failures that the cluster tolerates now. `status` states them, and the simulator causes them. `spare` comes from
+ * `clusterOverview`, which knows only the topology and the verdicts.
  */
-export const nodesThatMayEnd = (spareNodes: number, members: readonly MemberCondition[]): number =>
-  Math.max(
-    0,
-    spareNodes -
-      members.filter(
-        (member) =>
-          (lacksData(member) || (member.state === 'alive' && member.isSilent)) && !member.unfitReasons?.length,
-      ).length,
-  )
+export function toleratedFailures(spare: Tolerance, members: readonly LocatedCondition[]): Tolerance {
+  let tolerance = byDomain(members.filter(isOverrated), ({ length }, kind) => Math.max(0, spare[kind] - length))
+  const living = members.filter(({ state, isSilent }) => state === 'alive' && isSilent !== true)
+  const misses = (a: LocatedCondition, b: LocatedCondition): boolean =>
+    a.brokenLinks?.some(({ node }) => node === b.node) === true
+  const areLinked = (a: LocatedCondition, b: LocatedCondition): boolean => a !== b && !misses(a, b) && !misses(b, a)
+  // Each broken link needs a relay that survives.
+  for (const a of living)
+    for (const b of living.filter((each) => misses(a, each))) {
+      const relays = living.filter((each) => areLinked(each, a) && areLinked(each, b))
+      tolerance = lowerTolerance(tolerance, toleranceOf(relays, 1))
+    }
+  return tolerance
+}

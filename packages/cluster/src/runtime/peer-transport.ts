@@ -181,6 +181,12 @@ export class PeerTransport {
     return this.#peers.get(id)?.link !== undefined
   }
 
+  /** See `NodeSink.isReceiving`. */
+  isReceiving(from: NodeId): boolean {
+    const link = this.#peers.get(from)?.link
+    return link !== undefined && performance.now() - link.receivedAtMs < quietMs
+  }
+
   /** While this is true, messages for the node should wait. */
   isFull(to: NodeId): boolean {
     const peer = this.#peers.get(to)

@@ -16,6 +16,7 @@ import { gates, highestProtocol, lowestProtocol, protocolOf } from '../port/prot
 import { replicationFactorRefusal } from '../port/replication-factor.js'
 import { type ClientAddresses, defaultSettings, firstSettings, type Settings, type Topology } from '../port/topology.js'
 import type { ClusterOverview } from '../rebalance/cluster-overview.js'
+import type { BrokenLink } from '../relay/relay.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { clusterRecordBytesMax } from '../strong/commands/command-format.js'
 import { defaultStrongConfig, journalSizesFor } from '../strong/journal/strong-parts.js'
@@ -203,6 +204,11 @@ export class RunningNode extends NodeRequests {
     return this.core?.overview
   }
 
+  /** The members whose messages reach this node only through a relay. */
+  get brokenLinks(): BrokenLink[] {
+    return this.core?.brokenLinks ?? []
+  }
+
   /** Why this node is unfit. Empty if it is fit, and also if no other member is: probes must not take all nodes out. */
   get unfitReasons(): readonly string[] {
     const health = this.core?.health
@@ -359,12 +365,11 @@ export class RunningNode extends NodeRequests {
         ...this.#finder.sink,
         received: (from, frame) => this.#receive(from, frame),
         disconnected: (from, hasLeft) => {
-          this.strong?.disconnected(from, hasLeft)
-          this.core?.node?.disconnected(from, hasLeft, this.now)
+          this.core?.disconnected(from, hasLeft, this.now)
           this.wake()
         },
         absent: (id) => {
-          this.strong?.absent(id)
+          this.core?.absent(id)
           this.wake()
         },
         present: (id) => this.strong?.present(id),
@@ -448,6 +453,7 @@ export class RunningNode extends NodeRequests {
         warmupBytesLeft: () => this.#stores.records?.warmupBytesLeft ?? 0,
         ignoresCrashes: this.#options.ignoresCrashes,
       },
+      isGivenUp: (id) => this.givenUp!.has(id),
       diskUse: () => diskUseOf(this.#options.directory, [this.records, this.#stores.stateStore!]),
       recordCount: () => this.records.stats().keysEstimate,
       ...(this.#seeds.size === 0 && {
@@ -475,6 +481,7 @@ export class RunningNode extends NodeRequests {
           else this.#longRecords.report((reason) => sink.event('record-not-copied', { reason }))
         },
         isFull: (to) => transport.isFull(to),
+        isReceiving: (from) => transport.isReceiving(from),
         reply: this.requests.reply,
         changed: this.progress.changed,
         adopted: (topology) => {

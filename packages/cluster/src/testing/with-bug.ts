@@ -55,6 +55,9 @@ export const withHealthBug = (bug: StrongBug): Promise<{ CoordinatedNode: typeof
 export const withClockBug = (bug: StrongBug): Promise<ClockModules> =>
   withBug(bug, ['health'], ['health/health', 'health/cluster-clock'])
 
+export const withZoneBug = (bug: StrongBug): Promise<{ CoordinatedNode: typeof CoordinatedNode }> =>
+  withBug(bug, ['node', 'coordination', 'rebalance', 'relay', ...commandFolders], ['node/coordinated-node'])
+
 export const withRecopyBug = (
   bug: StrongBug,
 ): Promise<{ planRecopy: typeof planRecopy; changeTopology: typeof changeTopology }> =>

@@ -10,12 +10,19 @@ export const messageType = {
   pull: 75,
   pulled: 76,
   repairReport: 77,
-  // 32-47 membership, 48-63 coordination, 80-95 rebalance, 96-111 strong partitions, 112-119 health. Each of these has
-  // its own list in its *-format.ts.
+  // 32-47 membership, 48-63 coordination, 80-95 rebalance, 96-111 strong partitions, 112-119 health, 120-123 relay.
+  // Each of these has its own list in its *-format.ts.
 } as const
 
 /** The first type of each module that registers its own messages. */
-export const messageTypeBase = { membership: 32, coordination: 48, rebalance: 80, strong: 96, health: 112 } as const
+export const messageTypeBase = {
+  membership: 32,
+  coordination: 48,
+  rebalance: 80,
+  strong: 96,
+  health: 112,
+  relay: 120,
+} as const
 
 const vouching: ReadonlySet<number> = new Set([
   messageType.promise,

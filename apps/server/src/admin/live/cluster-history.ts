@@ -1,6 +1,7 @@
 import { countOf, durationText } from '../../number-text.js'
 import type { ClusterReport } from '../cluster-schema.js'
 import { stallSentences } from '../cluster-summary.js'
+import { linkSentences } from '../redundancy-summary.js'
 import { lossSentences } from '../scrub/damage-summary.js'
 import { transferText } from './transfers.js'
 import type { Change, Health, LiveNode, Transfer } from './update.js'
@@ -64,7 +65,8 @@ export class ClusterHistory {
       refusing.length > 0 ||
       nodes.length === 0 ||
       nodes.some((node) => node.lastingDamage)
-    const troubles = dead.length + silent.length + behind.length + withFewerCopies + nodes.flatMap(lossSentences).length
+    const troubles =
+      [...dead, ...silent, ...behind, ...nodes.flatMap(lossSentences), ...linkSentences(nodes)].length + withFewerCopies
     const level = isBad ? 'bad' : troubles > 0 ? 'warning' : 'good'
     return { level, sentences: [...refusing, ...dead, ...silent, ...behind, ...summary] }
   }

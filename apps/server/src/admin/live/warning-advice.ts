@@ -162,6 +162,11 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     '"caskade status" names the reason. Stop no other node meanwhile.',
   ],
   [
+    /^link-broken$/,
+    'This node hears another one only through a third node, which relays their messages.',
+    '"caskade status" names the link. Check the firewall and the route between the two nodes.',
+  ],
+  [
     /^clock-differs$/,
     'The clock of this node differs from those of the others. Unless they outvote it, records expire at wrong times.',
     'Stop the node, set the clock of its machine, and start it again.',

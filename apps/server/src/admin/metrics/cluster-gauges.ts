@@ -15,6 +15,7 @@ export const clusterGauges: [name: string, help: string, read: (overview: Cluste
     ({ members }) => members.filter(({ deadForMs }) => deadForMs === undefined).length,
   ],
   ['nodes', 'Nodes of the cluster, dead ones included.', ({ members }) => members.length],
+  ['replicas', 'The replication factor.', ({ replicas }) => replicas],
   [
     'etcd_unusable',
     '1 while this node cannot use the etcd that keeps the topology.',

@@ -46,6 +46,7 @@ export interface MetricSources {
   /** `undefined`: the node has not joined its cluster yet. */
   cluster: () => ClusterOverview | undefined
   stalledPartitions: () => number
+  brokenLinks: () => number
   backlogBytes: () => number
   /** `undefined`: the node is alone. */
   damage: () => MemberDamage | undefined
@@ -219,6 +220,11 @@ export function createMetrics(sources: MetricSources): Metrics {
     'caskade_cluster_partitions_stalled',
     'Partitions that commit nothing although writes wait, as this node sees them.',
     sources.stalledPartitions,
+  )
+  gauge(
+    'caskade_cluster_broken_links',
+    'Nodes whose messages reach this node only through a third one.',
+    sources.brokenLinks,
   )
   gauge(
     'caskade_cluster_backlog_bytes',

@@ -1,7 +1,7 @@
 import type { MemberDamage } from '@caskade/cluster'
-import { nodesThatMayEnd } from '@caskade/cluster/internal'
 import { countOf } from '../../number-text.js'
 import type { ClusterReport, NodeFacts } from '../cluster-schema.js'
+import { toleranceOf } from '../redundancy-summary.js'
 
 type DamageFacts = Pick<NodeFacts, 'damagedPartitions' | 'lastingDamage' | 'partitionsWithLosses'>
 type Member = Pick<
@@ -39,11 +39,12 @@ export function lossSentences({ node, partitionsWithLosses = 0 }: Member): strin
   ]
 }
 
-type Figures = Pick<ClusterReport, 'withFewerCopies' | 'fewestCopies' | 'spareNodes'>
+type Figures = Pick<ClusterReport, 'withFewerCopies' | 'fewestCopies' | 'spareNodes' | 'spareMachines' | 'spareZones'>
 
 /** A copy that is damaged or catching up does not count. Programs wait for these figures before they stop the next node. */
 export function withoutLackingCopies(report: Omit<ClusterReport, 'summary'>): Figures {
-  const { nodes, withFewerCopies, fewestCopies, spareNodes } = report
+  const { nodes, withFewerCopies, fewestCopies } = report
+  const tolerance = toleranceOf(report)
   const counts = nodes
     .filter(({ state }) => state === 'alive')
     .map(({ damagedPartitions = 0, partitionsBehind = 0 }) => Math.max(damagedPartitions, partitionsBehind))
@@ -51,6 +52,8 @@ export function withoutLackingCopies(report: Omit<ClusterReport, 'summary'>): Fi
   return {
     withFewerCopies: Math.max(withFewerCopies, ...counts),
     fewestCopies: Math.max(0, fewestCopies - counts.length),
-    spareNodes: nodesThatMayEnd(spareNodes, nodes),
+    spareNodes: tolerance.nodes,
+    spareMachines: tolerance.machines,
+    spareZones: tolerance.zones,
   }
 }

@@ -4,10 +4,12 @@ import type { ClusterReport } from '../../admin/cluster-schema.js'
 import { stallSentences } from '../../admin/cluster-summary.js'
 import { unfitSentences } from '../../admin/health-summary.js'
 import { nodeNames } from '../../admin/node-names.js'
+import { linkSentences } from '../../admin/redundancy-summary.js'
 import { damageSentences, lossSentences } from '../../admin/scrub/damage-summary.js'
 import { bytesText, countOf, countText, durationText } from '../../number-text.js'
 import { partitionWarnings } from '../../redis/partition-notes/partition-advice.js'
 import { ofEncryption } from './encryption-findings.js'
+import { layoutFindings } from './layout-findings.js'
 import { tlsFindings } from './tls-findings.js'
 import { userFindings } from './user-findings.js'
 import type { Listener, Visit } from './visit.js'
@@ -43,6 +45,7 @@ export function findingsOf(
         refusal ? [problem('The node is a stranger.', `In full: ${refusal}.`)] : [],
       ),
       ...ofCluster(report),
+      ...layoutFindings(report),
     ],
     addresses: visits.flatMap((visit) => [...ofAddresses(visit, checkups)]),
     tls: tlsFindings(checkups),
@@ -66,6 +69,7 @@ function* ofCluster({
   withFewerCopies,
   summary,
   etcdProblem,
+  replicas,
 }: ClusterReport): Generator<Finding> {
   if (nodes.length === 0) yield problem(summary.join(' '), 'Check its --join and its password, and read its log.')
   if (etcdProblem !== undefined)
@@ -83,7 +87,7 @@ function* ofCluster({
   if (withoutLeader > 0)
     yield problem(
       `There is no leader for ${countOf(withoutLeader, 'partition')}.`,
-      'If this lasts for more than some seconds, most of their nodes are dead or cut off: bring them back.',
+      `If this lasts for more than some seconds, ${replicas === 1 ? 'their' : 'most of their'} nodes are dead or cut off: bring them back.`,
     )
   for (const text of stallSentences(nodes)) yield problem(text, 'The runbook for a stalled partition has the steps.')
   for (const text of nodes.filter(({ unfitReasons }) => unfitReasons).flatMap(unfitSentences))
@@ -98,12 +102,8 @@ function* ofCluster({
     for (const text of damageSentences(node)) yield (node.lastingDamage ? problem : warning)(text, advice)
     for (const text of lossSentences(node)) yield warning(text, 'Its log names the partitions and the cause.')
   }
-  const machines = new Set(nodes.map(({ machine }) => machine)).size
-  if (nodes.length > 1 && machines < 3)
-    yield warning(
-      `The nodes are on ${countOf(machines, 'machine')}.`,
-      'To go on when a machine fails, a cluster needs three.',
-    )
+  for (const text of linkSentences(nodes))
+    yield problem(text, 'Check the firewall and the route between the two nodes.')
   const versions = new Set(nodes.flatMap(({ version }) => version ?? []))
   if (versions.size > 1)
     yield warning(`The nodes have different versions: ${[...versions].join(', ')}.`, 'Finish the upgrade.')

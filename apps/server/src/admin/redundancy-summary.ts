@@ -1,0 +1,58 @@
+import { type Tolerance, toleratedFailures } from '@caskade/cluster/internal'
+import type { ClusterReport } from './cluster-schema.js'
+import { nodeNames } from './node-names.js'
+
+type Report = Omit<ClusterReport, 'summary'>
+type Member = ClusterReport['nodes'][number]
+
+/** The failures that the cluster tolerates, with what the nodes have told about themselves. */
+export const toleranceOf = ({ spareNodes, spareMachines = 0, spareZones = 0, nodes }: Report): Tolerance =>
+  toleratedFailures(
+    { nodes: spareNodes, machines: spareMachines, zones: spareZones },
+    nodes.map((node) => ({ ...node, host: node.machine })),
+  )
+
+/** The number of different machines or zones among the nodes. */
+export const countDomains = (nodes: readonly Member[], kind: 'machine' | 'zone'): number =>
+  new Set(nodes.map(({ machine, zone }) => JSON.stringify([zone, kind === 'machine' && machine]))).size
+
+const any = (count: number, name: string): string => (count === 1 ? name : `${count} ${name}s`)
+
+/** Which failures are tolerated. `troubled`: the number of nodes that are dead or cannot help. */
+export function toleranceSentences(report: Report, troubled: number): string[] {
+  const { nodes, machines, zones } = toleranceOf(report)
+  if (nodes === 0)
+    return [`If ${troubled > 0 ? 'one more' : 'a'} node ends, requests for some keys wait until it is back.`]
+  const sentence = `Any ${any(nodes, 'node')} may end: the others go on with all keys.`
+  if (report.spareMachines === undefined || countDomains(report.nodes, 'machine') === 1) return [sentence]
+  if (machines === 0) return [sentence, 'If a whole machine fails, requests for some keys may wait until it is back.']
+  const ofZones = zones === 0 ? ', but not every zone' : `, or any ${any(zones, 'zone')}`
+  return [sentence, `Any ${any(machines, 'machine')} may fail${countDomains(report.nodes, 'zone') > 1 ? ofZones : ''}.`]
+}
+
+export const noRedundancySentences = ({ replicas }: Report): string[] =>
+  replicas === 1 ? ['There is no redundancy: with one replica, the records on a lost disk are lost.'] : []
+
+/** One sentence for each broken link, whichever of its two nodes report it. */
+export function linkSentences(nodes: readonly Member[]): string[] {
+  const relays = new Map<string, Set<number>>()
+  for (const { node, state, brokenLinks = [] } of nodes)
+    for (const { node: other, relay } of state === 'alive' ? brokenLinks : []) {
+      const link = nodeNames([node, other].sort((a, b) => a - b))
+      relays.set(link, (relays.get(link) ?? new Set<number>()).add(relay))
+    }
+  return Array.from(relays, ([link, through]) => {
+    const names = nodeNames([...through].sort((a, b) => a - b))
+    return `The link between ${link} is broken: their messages go through ${names}.`
+  })
+}
+
+/** The replication factor and the voters, for `caskade status`. Empty for a node of an earlier release. */
+export function layoutSentences({ replicas, voters = [], nodes }: Report): string[] {
+  if (replicas === undefined) return []
+  return [
+    `Replication factor: ${replicas}.`,
+    voters.length === 0 ? 'The topology is in etcd.' : `Voters: ${nodeNames(voters)}.`,
+    ...(countDomains(nodes, 'machine') === 1 ? ['All nodes are on one machine, which must not fail.'] : []),
+  ]
+}

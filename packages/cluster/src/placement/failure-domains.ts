@@ -1,0 +1,47 @@
+import { groupsBy, hostOf, zoneOf } from './quota-policy.js'
+import type { PlacementMember } from './ring.js'
+
+/** How many nodes, machines or zones may fail at the same time, whichever they are. Each figure holds by itself. */
+export interface Tolerance {
+  readonly nodes: number
+  readonly machines: number
+  readonly zones: number
+}
+
+/** Where a member runs. */
+export type Location = Pick<PlacementMember, 'host' | 'zone'>
+
+/** Calls `count` for each kind of failure domain, with the members grouped by it. */
+export const byDomain = <Member extends Location>(
+  members: readonly Member[],
+  count: (groups: Member[][], kind: keyof Tolerance) => number,
+): Tolerance => ({
+  nodes: count(
+    members.map((member) => [member]),
+    'nodes',
+  ),
+  machines: count(groupsBy(members, hostOf), 'machines'),
+  zones: count(groupsBy(members, zoneOf), 'zones'),
+})
+
+/** The failures after which `needed` of these members are left. */
+export const toleranceOf = (members: readonly Location[], needed: number): Tolerance =>
+  byDomain(members, (groups) => {
+    let left = members.length
+    const sizes = groups.map(({ length }) => length).sort((a, b) => b - a)
+    return sizes.filter((size) => {
+      left -= size
+      return left >= needed
+    }).length
+  })
+
+export const lowerTolerance = (a: Tolerance, b: Tolerance): Tolerance => ({
+  nodes: Math.min(a.nodes, b.nodes),
+  machines: Math.min(a.machines, b.machines),
+  zones: Math.min(a.zones, b.zones),
+})
+
+/** Ranks a member by how many of `others` share its zone, and then its host. */
+export const crowdingOf = (member: Location, others: readonly Location[]): number =>
+  others.length * others.filter(({ zone }) => zone === member.zone).length +
+  others.filter((other) => hostOf(other) === hostOf(member)).length

@@ -1,0 +1,40 @@
+import { crowdingOf } from '../placement/failure-domains.js'
+import type { MemberNumber } from '../port/identity.js'
+import { majorityOf, type Row } from '../port/row.js'
+import type { Member } from '../port/topology.js'
+
+export interface OwnerChange {
+  readonly add?: MemberNumber
+  readonly remove?: MemberNumber
+}
+
+/**
+ * The next change of a partition's owners on the way to `target`. Owners are added in the zone and host that have the
+ * fewest, and removed from those that have the most, so that no zone has a majority meanwhile.
+ */
+export function ownerChange(
+  { leader, owners }: Row,
+  target: readonly MemberNumber[],
+  members: readonly Member[],
+  isAlive: (member: MemberNumber) => boolean,
+): OwnerChange | undefined {
+  const located = members.filter(({ number }) => owners.includes(number))
+  const crowding = (member: MemberNumber): number =>
+    crowdingOf(members.find(({ number }) => number === member)!, located)
+  if (owners.length <= target.length) {
+    const [add] = target
+      .filter((member) => !owners.includes(member) && isAlive(member))
+      .sort((a, b) => crowding(a) - crowding(b))
+    return add === undefined ? undefined : { add }
+  }
+  const remove = owners
+    .filter((owner) => !target.includes(owner))
+    .sort(
+      (a, b) =>
+        Number(isAlive(a)) - Number(isAlive(b)) ||
+        crowding(b) - crowding(a) ||
+        Number(a === leader) - Number(b === leader),
+    )[0]!
+  const left = owners.filter((owner) => owner !== remove)
+  return left.filter(isAlive).length >= majorityOf(left) ? { remove } : undefined
+}

@@ -1,0 +1,167 @@
+import { expect, test } from 'vitest'
+import { createTopology } from '../coordination/create-topology.js'
+import { MalformedFrameError } from '../wire/malformed-frame-error.js'
+import { Relay } from './relay.js'
+import { decodeEnvelope, encodeEnvelope } from './relay-format.js'
+
+const pingType = 1
+const dataType = 2
+
+/** Nodes 1 to `count` that ping each other once a second. A frame is its type and its body, and takes 10 ms. */
+function cluster(count: number, protocol = 9) {
+  const numbers = Array.from({ length: count }, (_, i) => i + 1)
+  const topology = createTopology({
+    nodes: numbers.map((n) => ({ id: `${n}`, host: `${n}`, zone: '', address: '' })),
+    partitions: 4,
+    protocol,
+  })
+  const [cut, slow, paused, refused] = [new Set<string>(), new Set<string>(), new Set<number>(), new Set<string>()]
+  const log: string[] = []
+  const received: number[] = []
+  let flying: { atMs: number; from: number; to: number; frame: Uint8Array }[] = []
+  let nowMs = 0
+  const now = () => ({ monotonicMs: nowMs, wallMs: nowMs })
+  const relays = numbers.map((self) => {
+    const send = (to: string, frame: Uint8Array) => {
+      const atMs = nowMs + (slow.has(`${self}${to}`) ? 200 : 10)
+      if (!cut.has(`${self}${to}`)) flying.push({ atMs, from: self, to: Number(to), frame })
+    }
+    const relay = new Relay({
+      self,
+      sink: { send, event: (name, details) => log.push(`${self} ${name} ${Object.values(details).join(' ')}`) },
+      frameOf: (type, body) => Uint8Array.of(type, ...body),
+      isDead: () => false,
+      isRefused: (id) => refused.has(`${self}${id}`),
+      interrupted: (id) => log.push(`${self} interrupted ${id}`),
+      reached: () => {},
+    })
+    relay.adopt(topology)
+    return relay
+  })
+  const node = (number: number) => relays[number - 1]!
+  const handle = (to: number, from: string, frame: Uint8Array) => {
+    if (frame[0] === dataType) received.push(256 * frame[1]! + frame[2]!)
+    else if (frame[0] !== pingType) node(to).receive(from, frame[0]!, frame.subarray(1), now(), Number(from))
+  }
+  let sent = 0
+  /** Node 1 sends a numbered frame to node 2 every 10 ms. */
+  function run(ms: number): void {
+    for (const untilMs = nowMs + ms; nowMs < untilMs; nowMs += 10) {
+      const due = flying.filter(({ atMs, to }) => atMs <= nowMs && !paused.has(to))
+      flying = flying.filter((each) => !due.includes(each))
+      for (const { from, to, frame } of due) {
+        node(to).heardDirectly(`${from}`)
+        handle(to, `${from}`, frame)
+        for (let inner = node(to).takeArrived(); inner; inner = node(to).takeArrived()) handle(to, ...inner)
+      }
+      for (const self of numbers.filter((each) => !paused.has(each))) {
+        node(self).onTimer(now())
+        for (const to of numbers)
+          if (to !== self && nowMs % 1000 === 0 && !node(self).isFull(`${to}`))
+            node(self).send(`${to}`, Uint8Array.of(pingType))
+      }
+      if (!paused.has(1) && !node(1).isFull('2')) node(1).send('2', Uint8Array.of(dataType, ++sent >> 8, sent))
+    }
+  }
+  const sever = (...links: string[]) => {
+    for (const link of links) cut.add(link).add(link[1]! + link[0]!)
+  }
+  const isDelivering = () => {
+    const before = received.length
+    run(500)
+    return received.length > before
+  }
+  run(1000)
+  return { node, run, sever, cut, slow, paused, refused, log, received, now, isDelivering }
+}
+
+test('frames go through a third node within 3 s, and keep their order when the link is back', () => {
+  const { node, run, sever, cut, slow, log, received, isDelivering } = cluster(3)
+  sever('12')
+  slow.add('13')
+  run(3000)
+  received.length = 0
+  expect(isDelivering()).toBe(true)
+  expect([1, 2, 3].map((number) => node(number).brokenLinks)).toEqual([
+    [{ node: 2, relay: 3 }],
+    [{ node: 1, relay: 3 }],
+    [],
+  ])
+  log.length = 0
+  cut.clear()
+  run(5000)
+  sever('13')
+  run(300)
+  expect(isDelivering()).toBe(true)
+  expect(received).toEqual(received.map((_, i) => received[0]! + i))
+  expect(log.sort()).toEqual(['1 link-restored 2', '2 link-restored 1'])
+})
+
+test('only the direction that is broken is relayed', () => {
+  const { node, run, cut, isDelivering } = cluster(3)
+  cut.add('12')
+  run(3000)
+  expect(isDelivering()).toBe(true)
+  expect([node(1).brokenLinks, node(2).brokenLinks]).toEqual([[], [{ node: 1, relay: 3 }]])
+})
+
+test('the one node that reaches both is found, and another one when it fails', () => {
+  const { node, run, sever, cut, isDelivering } = cluster(9)
+  sever('12', '13', '14', '15', '26', '27', '28')
+  run(4000)
+  expect(node(2).brokenLinks).toContainEqual({ node: 1, relay: 9 })
+  cut.delete('13')
+  cut.delete('31')
+  sever('19')
+  run(7000)
+  expect(node(2).brokenLinks).toContainEqual({ node: 1, relay: 3 })
+  expect(isDelivering()).toBe(true)
+})
+
+test('a frame takes at most one more hop', () => {
+  const { run, sever, isDelivering } = cluster(4)
+  sever('12', '14', '23')
+  run(10_000)
+  expect(isDelivering()).toBe(false)
+})
+
+test('a pause of a node is no broken link', () => {
+  const { run, paused, log } = cluster(3)
+  paused.add(1)
+  run(6000)
+  paused.clear()
+  run(3000)
+  expect(log).toEqual([])
+})
+
+test('a failed direct connection does not make relayed commands run twice', () => {
+  const { node, run, sever, cut, log, now } = cluster(3)
+  expect(node(1).disconnected('2', false, now())).toBe(false)
+  sever('12')
+  run(3000)
+  expect([node(1).disconnected('2', false, now()), node(1).reaches('2')]).toEqual([undefined, true])
+  log.length = 0
+  node(1).disconnected('3', true, now())
+  expect(log).toEqual(['1 interrupted 2'])
+  cut.clear()
+  run(5000)
+  expect([0, 1].map(() => node(1).disconnected('2', false, now()))).toEqual([true, false])
+})
+
+test('nothing is relayed from a node that was given up, nor before protocol 9', () => {
+  const [current, old] = [cluster(3), cluster(3, 8)]
+  for (const each of [current, old]) {
+    each.sever('12')
+    each.run(3000)
+  }
+  current.refused.add('21')
+  expect([current.isDelivering(), old.isDelivering()]).toEqual([false, false])
+})
+
+test('the bytes of an envelope', () => {
+  const envelope = { kind: 'bulk', member: 258, frame: Uint8Array.of(7, 8) } as const
+  expect(Buffer.from(encodeEnvelope(envelope)).toString('hex')).toBe('01020100000708')
+  expect(decodeEnvelope(encodeEnvelope(envelope))).toEqual(envelope)
+  for (const hex of ['0702010000', '010201'])
+    expect(() => decodeEnvelope(Buffer.from(hex, 'hex'))).toThrow(MalformedFrameError)
+})
