@@ -149,6 +149,27 @@ describe('buckets', () => {
     changed(cluster(3), { type: 'createBucket', name: 'b', options: { n, r, w, resolution: lww } })
   const alter = (topology: Topology, options: object) => changed(topology, { type: 'alterBucket', name: 'b', options })
 
+  test('the replication factor goes below the n of a bucket only after its deletion, and no new prefix reuses that bucket', () => {
+    const options = { n: 3, r: 2, w: 2, resolution: lww }
+    const creation = { type: 'prefix', step: 'create', prefix: 'cart:', ttlMs: 0, options } as const
+    const lowering = { type: 'setSettings', settings: { replicas: 1 } } as const
+    const created = changed(cluster(3), creation)
+    expect(changeTopology(created, lowering, hex(++ids))).toMatchObject({
+      message: expect.stringContaining('the bucket "cart:" has n=3'),
+    })
+    const deleted = changed(created, {
+      type: 'prefix',
+      step: 'end',
+      prefix: 'cart:',
+      since: created.epoch,
+      stays: false,
+    })
+    const lowered = allMoved(changed(deleted, lowering))
+    expect([lowered.buckets[0]!.n, lowered.claim[0]!.length]).toEqual([3, 1])
+    expect(decodeTopology(encodeTopology(lowered))).toEqual(lowered)
+    expect(refusal(lowered, creation)).toBe('CASKADE_BAD_REQUEST')
+  })
+
   test('an altered bucket has quorums that meet the old and the new ones, until all partitions have moved', () => {
     let topology = alter(create(3, 3, 1), { n: 2, r: 1, w: 2 })
     const partitions = [...topology.claim.keys()]

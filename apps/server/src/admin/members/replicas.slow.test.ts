@@ -7,6 +7,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { progressText } from '../../cli/wait-for-moves.js'
 import type { NodeConfig } from '../../config/node-config.js'
 import type { Node } from '../../node.js'
+import { createTestCluster } from '../../test-cluster/index.js'
 import { caskade } from '../../testing/caskade-process.js'
 import { temporaryDirectory, testNode } from '../../testing/test-node.js'
 import type { Moves } from './member-schema.js'
@@ -86,6 +87,13 @@ test('other factors are refused with the reason', async () => {
   const a = await start('a')
   expect(await a.run('replicas 4')).toMatchObject({ code: 2, err: expect.stringContaining('no more failures than 3') })
   expect(await a.run('replicas many')).toMatchObject({ code: 2, err: expect.stringContaining('is a number') })
+  const size = (flags: string) => caskade(`size --keys 1000 --ops 1000 ${flags}`.split(' '))
+  expect(await size('--replicas 4')).toMatchObject({ code: 2, err: expect.stringContaining('no more failures than 3') })
+  expect(await size('--replicas 5 --machine-count 4')).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('need as many machines'),
+  })
+  await expect(createTestCluster({ replicas: 2 })).rejects.toThrow(RangeError)
   expect(await a.post({ replicas: 7 })).toMatchObject(refusal('at most five voters'))
   expect(await a.post({ replicas: 0 })).toMatchObject(refusal('must be 1, 3 or 5, not 0'))
 })
