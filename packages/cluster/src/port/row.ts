@@ -35,8 +35,9 @@ export function isOwnerIn(rows: Rows, member: MemberNumber): boolean {
 
 /** The highest number that a majority of the owners has reached. */
 export function reachedByMajority(owners: readonly MemberNumber[], reachedBy: (owner: MemberNumber) => number): number {
+  if (owners.length === 1) return reachedBy(owners[0]!)
   if (owners.length !== 3) return owners.map(reachedBy).sort((a, b) => (a > b ? -1 : 1))[majorityOf(owners) - 1]!
-  // Each write needs this, so the usual case makes no list.
+  // Each write needs this, so the usual cases make no list.
   const a = reachedBy(owners[0]!)
   const b = reachedBy(owners[1]!)
   return Math.max(Math.min(a, b), Math.min(Math.max(a, b), reachedBy(owners[2]!)))

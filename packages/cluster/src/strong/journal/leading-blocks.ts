@@ -84,7 +84,7 @@ export class LeadingBlocks {
   readonly #groupOf: (readonly Lane[])[] = []
   readonly #groups: (readonly Lane[])[] = []
   readonly #writer = new ByteWriter()
-  /** Followers have taken these in this turn, and they were not committed yet. */
+  /** Entries to commit at the end of this turn: followers have taken them, or their partition has no other owner. */
   #taken: number[] = []
 
   constructor(
@@ -113,6 +113,7 @@ export class LeadingBlocks {
     }
     const serial = this.#data.appendPacked(entry, id, deadlineMs)
     const lanes = this.#groupOf[entry.partition]!
+    if (lanes.length === 0) this.#taken.push(serial)
     let added = 0
     for (let i = 0; i < lanes.length; i++) if (this.#addTo(lanes[i]!, entry, serial, 0)) added++
     if (added < lanes.length) this.#turns.touch(owner)
@@ -126,7 +127,7 @@ export class LeadingBlocks {
     if (!this.isOn || owner.isTouched || commit < journal.last || storage.version === 1) return false
     const { progress, first, row, reads, term } = owner.leaderState!
     if (this.#needsSync(owner) || owner.waits.length > 0 || reads.length > 0 || owner.locks!.isAny) return false
-    if (progress.length === 0 || progress.length !== row.owners.length - 1 || !row.owners.includes(self)) return false
+    if (progress.length !== row.owners.length - 1 || !row.owners.includes(self)) return false
     // A new learner has no progress before the partition has been looked at, and packing would put that off.
     if (this.#leading.followersOf(owner, owner.leaderState!).length !== progress.length) return false
     for (const { member, flow } of progress)
@@ -294,7 +295,8 @@ export class LeadingBlocks {
     const { now, config } = this.#parts
     // Blocks that were sent until then have waited too long.
     const overdueMs = now.monotonicMs - config.retryMs
-    let needed = 0
+    // A sole owner may have run commands since `commit`, in reaction to its answers.
+    let needed = this.#taken.length > 0 ? this.#ring.countFrom(this.#taken[0]!) : 0
     for (const lane of this.#lanes) {
       this.#noteOverdue(lane, overdueMs)
       const hasWaited = lane.untold.length > 0 && lane.untold[0]!.sentAtMs <= overdueMs

@@ -22,7 +22,7 @@ function withPacked(options?: StrongHistoryOptions) {
   return { history, objects, keysAt, answers: () => onAnswer.mock.calls.map(([, answer]) => answer) }
 }
 
-test.each([3, 5])(
+test.each([1, 3, 5])(
   'while all goes well with %i owners, no entry becomes an object, although writes never pause',
   (count) => {
     const { history, objects, answers } = withPacked({ rates: Array(count).fill(1) })
@@ -43,6 +43,36 @@ test('a read of a packed write sees it, and waits for its commit', () => {
   expect(answers()).toEqual([])
   history.work(3, all)
   expect(answers()).toEqual(Array(5).fill('ok'))
+})
+
+test('a sole owner answers packed writes at the end of their turn, and they survive the end of its process', () => {
+  const { history, answers, keysAt } = withPacked({ rates: [1] })
+  expect(answers()).toEqual([])
+  history.turn(1)
+  expect(answers()).toEqual(thrice('ok'))
+  history.write(1, 'd')
+  history.start(history.member(1))
+  history.appoint(1)
+  history.work(20, [1])
+  expect(keysAt(1)).toBe('abc')
+})
+
+test('a sole owner commits a write that an answer has caused in the next turn', () => {
+  const { history, answers, keysAt } = withPacked({ rates: [1] })
+  vi.mocked(history.partition.onAnswer).mockImplementationOnce(() => history.write(1, 'd'))
+  history.work(2, [1])
+  expect([answers(), keysAt(1)]).toEqual([Array(4).fill('ok'), 'abcd'])
+})
+
+test('a sole owner answers no packed write while its store refuses it', () => {
+  const { history, answers, keysAt } = withPacked({ rates: [1] })
+  const { storage } = history.member(1)
+  storage.isFull = true
+  history.work(30, [1])
+  expect(answers()).toEqual([])
+  storage.isFull = false
+  history.work(30, [1])
+  expect([answers(), keysAt(1)]).toEqual([thrice('ok'), 'abc'])
 })
 
 test('a refused block is sent again at once, and later writes are packed again', () => {
