@@ -51,6 +51,9 @@ const ownFacts = {
   partitionsWithLosses: Type.Optional(
     Type.Integer({ description: 'In so many it has reported since its start that writes may be lost.' }),
   ),
+  keptRecords: Type.Optional(
+    Type.Array(Type.String(), { description: 'Directories in which it has saved records that the cluster may lack.' }),
+  ),
   clockOffsetMs: Type.Optional(Type.Number({ description: 'How far its clock is ahead of those of most others.' })),
   isClockCorrected: Type.Optional(
     Type.Boolean({ description: 'It uses the time of the others instead of its clock.' }),

@@ -56,10 +56,14 @@ test.each(cells(damages, 1, 2, 7))(
   async (_, damage) => {
     const { start, run, data, state } = await withEndedFirst()
     damage(state)
+    mkdirSync(join(data, 'lost/member'), { recursive: true })
+    writeFileSync(join(data, 'lost/member/earlier'), '')
     const again = await start(0)
     expect(await run(again, 'SET lock B NX GET')).toBe('A')
     await untilWhole(again, [2, 3, 4])
     expect(readdirSync(join(data, 'lost/member'))).toContain('CURRENT')
+    const earlier = readdirSync(join(data, 'lost')).filter((name) => name.startsWith('member-'))
+    expect(earlier.map((name) => readdirSync(join(data, 'lost', name)))).toEqual([['earlier']])
     await again.close()
     await untilWhole(await start(0), [2, 3, 4])
   },

@@ -179,6 +179,8 @@ const warnings = [
   'backlog-dropped',
   'store-behind',
   'store-damaged',
+  'records-kept',
+  'records-not-kept',
   'only-copy-damaged',
   'damage-not-removed',
 ]

@@ -109,6 +109,11 @@ export const gates = {
   /** Founders spread the first voters over zones. Later changes of the topology do so with any protocol. */
   firstVotersByZone: { protocol: 9 },
   relay: { protocol: 9, text: 'If the link between two nodes is broken, a third node relays their messages.' },
+  /** The message `keep`, and the flag `kept` in promises. */
+  keptRecords: {
+    protocol: 9,
+    text: 'A node with a damaged journal saves its records under lost/ if they may be the last copy of some writes.',
+  },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
-import { existsSync } from 'node:fs'
-import { mkdir, open, readdir, rename, rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import { existsSync, statSync } from 'node:fs'
+import { mkdir, open, readdir, rename } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import type { Store } from '@caskade/engine'
 import { type Runtime, sleepUnless } from '@caskade/engine/internal'
 import { hasForgottenLife, storedIdentity } from '../node/identity-store.js'
@@ -11,6 +11,7 @@ import { StoreError, storeErrorCode } from '../store/store-error.js'
 import { type Address, addressFrom, addressText } from './address.js'
 import type { ClusterFinderOptions } from './cluster-finder.js'
 import { askList } from './join-list.js'
+import { timeName } from './kept-records.js'
 import { type Note, readNote, writeNote } from './member-note.js'
 import { deafSink, PeerTransport, type PeerTransportOptions } from './peer-transport.js'
 
@@ -110,7 +111,11 @@ export async function setMemberAside(options: DamagedStateOptions, damage: Damag
       addresses,
       `its state is damaged, and it waits for a cluster that works without it: ${damage.message}; ${runbook}`,
     )
-    await rm(aside, { recursive: true, force: true })
+    // Files from an earlier time may be the last copy of some records.
+    if (existsSync(aside)) {
+      await rename(aside, `${aside}-${timeName(statSync(aside).mtimeMs)}`)
+      await syncDirectory(dirname(aside))
+    }
     await noteStep(directory, { ...note, addresses: addresses.map(addressText), step: 'moving' })
   }
   await mkdir(join(aside, 'cluster'), { recursive: true })

@@ -4,9 +4,10 @@ import { partitionOfSlot } from '../placement/partition.js'
 import { storeErrorOf } from '../store/store-error.js'
 import { BlockCursor } from '../strong/journal/block-format.js'
 import type { Entry } from '../strong/journal/entry.js'
-import type { StrongStore } from '../strong/journal/journal-storage.js'
+import type { KeepResult, StrongStore } from '../strong/journal/journal-storage.js'
 import { hiddenKey, hiddenKind } from '../strong/journal/locks.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
+import { KeptRecords } from './kept-records.js'
 
 /** The keys of hidden records begin with it. */
 export const hiddenKeys = Buffer.from('\0caskade\0{')
@@ -69,6 +70,7 @@ export function tokenKeys(partitions: number): (token: Uint8Array, partition?: n
 /** The records of the strong partitions in a store of the engine, under their own keys. */
 export class EngineStrongStore implements StrongStore {
   readonly records: Store
+  readonly kept: KeptRecords
   /** Of the newest write. */
   sequence: number
   /** Writes up to it survive the end of the machine. */
@@ -93,6 +95,7 @@ export class EngineStrongStore implements StrongStore {
 
   constructor(store: Store, options: EngineStrongStoreOptions) {
     this.records = store
+    this.kept = new KeptRecords(store)
     store.catalog?.handOver()
     this.sequence = store.stats().sequence
     this.#options = options
@@ -220,6 +223,13 @@ export class EngineStrongStore implements StrongStore {
     await this.records.sync()
     this.durableTicket = Math.max(this.durableTicket, ticket)
     this.syncedSequence = Math.max(this.syncedSequence, sequence)
+  }
+
+  keep(wallMs: number, done: (result: KeepResult) => void): void {
+    this.kept.add(wallMs).then(
+      (directory) => done({ directory }),
+      ({ message }: Error) => done({ failure: message }),
+    )
   }
 
   discardDamaged(checksAll: boolean, done: (lost: LostKeys | undefined) => void): void {

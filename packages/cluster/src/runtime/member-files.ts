@@ -20,6 +20,8 @@ export interface MemberDamage {
   readonly lasting: string | undefined
   /** In so many partitions it has reported since its start that writes may be lost. */
   readonly partitionsWithLosses: number
+  /** Directories under `lost/` with records that may be the last copy of acknowledged writes. */
+  readonly keptRecords?: readonly string[]
 }
 
 export interface MemberParts {
@@ -76,6 +78,7 @@ export class MemberFiles {
       partitions: Math.max(partitions, node?.repair.damagedPartitions ?? 0, Number(isBusy)),
       lasting: ofOnlyCopy ?? this.#lastingDamage ?? this.#manifestDamage,
       partitionsWithLosses: withLosses,
+      keptRecords: this.#parts.disk.store.kept.directories,
     }
   }
 

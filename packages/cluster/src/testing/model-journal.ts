@@ -19,6 +19,7 @@ import { journalVersions } from '../strong/journal/journal-format.js'
 import { JournalReplay } from '../strong/journal/journal-replay.js'
 import type {
   JournalStorage,
+  KeepResult,
   PartitionState,
   RecordReader,
   StoredPartition,
@@ -289,6 +290,12 @@ export class ModelStrongStore implements StrongStore {
   #rottenBlocks: { readonly gte: string; readonly lte: string }[] = []
   /** Ends the `discardDamaged` that is under way. */
   #endDiscarding: (() => void) | undefined
+  /** The checkpoints of `keep`: for each, the values by key. */
+  readonly checkpoints: ReadonlyMap<string, Uint8Array>[] = []
+  /** Set: `keep` fails with this reason. */
+  keepFailure: string | undefined
+  /** Ends the `keep` that is under way. */
+  #endKeeping: (() => void) | undefined
   /** What `borrowRange` has read: records, and bytes of all values but the last. */
   scanned = { records: 0, bytes: 0 }
   onApply: (partition: number, number: number, entry: Entry) => void = () => {}
@@ -385,6 +392,16 @@ export class ModelStrongStore implements StrongStore {
     if (this.#storage.isQuick) this.#endDiscarding()
   }
 
+  keep(_wallMs: number, done: (result: KeepResult) => void): void {
+    const values = new Map(Array.from(this.#records, ([key, { value }]) => [key, value]))
+    this.#endKeeping = () => {
+      this.#endKeeping = undefined
+      const failure = this.#storage.isFull ? 'the disk is full' : this.keepFailure
+      done(failure === undefined ? { directory: `lost/records-${this.checkpoints.push(values)}` } : { failure })
+    }
+    if (this.#storage.isQuick) this.#endKeeping()
+  }
+
   /** Between two processes: as `repairStore`, and the next start. */
   repair(): void {
     if (this.#rotten.size === 0) return
@@ -404,11 +421,13 @@ export class ModelStrongStore implements StrongStore {
     }
     this.#rotten.clear()
     this.#rottenBlocks = []
-    this.endProcess()
+    this.#endDiscarding = undefined
+    this.damage = undefined
   }
 
   endProcess(): void {
     this.#endDiscarding = undefined
+    this.#endKeeping = undefined
     this.damage = undefined
   }
 
@@ -485,12 +504,13 @@ export class ModelStrongStore implements StrongStore {
   }
 
   get isSyncing(): boolean {
-    return this.#syncing > this.durableTicket || this.#endDiscarding !== undefined
+    return this.#syncing > this.durableTicket || (this.#endDiscarding ?? this.#endKeeping) !== undefined
   }
 
   /** Records reach the disk after the journal. */
   becomeSynced(): void {
     this.#storage.becomeSynced()
+    this.#endKeeping?.()
     this.#endDiscarding?.()
     this.#undo.splice(0, this.#syncing - this.durableTicket)
     this.durableTicket = Math.max(this.durableTicket, this.#syncing)

@@ -161,12 +161,13 @@ export abstract class StrongCluster {
     for (const { node } of this.members) node.beginBlocks()
   }
 
-  /** From now on the members repair ranges in place and keep a backlog, as with protocol 8. */
+  /** From now on the members repair ranges in place, keep a backlog and save last copies, as with protocol 9. */
   beginRepairs(): void {
     this.#hasRepairs = true
     for (const { node } of this.members) {
       node.raiseVersion(journalVersions.ranges)
       node.backlog.isOn = true
+      node.keeper.isOn = true
     }
   }
 

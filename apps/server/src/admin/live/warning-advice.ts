@@ -76,6 +76,16 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Check its disk. Delete lost/member in its data directory when "caskade status" shows all copies.',
   ],
   [
+    /^records-kept$/,
+    'The node has saved its records under lost/, because they may include writes that the cluster has lost.',
+    'Load what is missing, then delete the directory. The runbook for a damaged member has the steps.',
+  ],
+  [
+    /^records-not-kept$/,
+    'The node must save its records under lost/ before they are replaced, and cannot. Its partitions wait.',
+    'Check the free space and the permissions of its data directory.',
+  ],
+  [
     /^store-behind$/,
     'The store had lost its newest writes. They were applied again from the journal.',
     'Check the disk, unless the machine has lost power.',

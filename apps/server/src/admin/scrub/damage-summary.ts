@@ -3,7 +3,7 @@ import { countOf } from '../../number-text.js'
 import type { ClusterReport, NodeFacts } from '../cluster-schema.js'
 import { toleranceOf } from '../redundancy-summary.js'
 
-type DamageFacts = Pick<NodeFacts, 'damagedPartitions' | 'lastingDamage' | 'partitionsWithLosses'>
+type DamageFacts = Pick<NodeFacts, 'damagedPartitions' | 'lastingDamage' | 'partitionsWithLosses' | 'keptRecords'>
 type Member = Pick<
   ClusterReport['nodes'][number],
   'node' | 'state' | 'partitionsBehind' | 'refusesWrites' | keyof DamageFacts
@@ -14,6 +14,7 @@ export const damageFacts = (damage: MemberDamage | undefined): DamageFacts => ({
   damagedPartitions: damage?.partitions ?? 0,
   lastingDamage: damage?.lasting ?? '',
   partitionsWithLosses: damage?.partitionsWithLosses ?? 0,
+  keptRecords: [...(damage?.keptRecords ?? [])],
 })
 
 export function damageSentences({ node, state, damagedPartitions = 0, lastingDamage = '' }: Member): string[] {
@@ -32,10 +33,14 @@ export function lackSentences(member: Member): string[] {
   return [`Node ${node} is catching up in ${countOf(partitionsBehind, 'partition')}.`]
 }
 
-export function lossSentences({ node, partitionsWithLosses = 0 }: Member): string[] {
-  if (partitionsWithLosses === 0) return []
+export function lossSentences({ node, partitionsWithLosses = 0, keptRecords = [] }: Member): string[] {
+  const kept = keptRecords.map(
+    (directory) => `Node ${node} has saved records that the cluster may lack in ${directory}: load or delete them.`,
+  )
+  if (partitionsWithLosses === 0) return kept
   return [
     `Since its start, node ${node} has found that writes may be lost in ${countOf(partitionsWithLosses, 'partition')}.`,
+    ...kept,
   ]
 }
 

@@ -100,7 +100,8 @@ function* ofCluster({
   for (const node of nodes) {
     const advice = 'Check its disk. The runbook for a damaged member has the steps.'
     for (const text of damageSentences(node)) yield (node.lastingDamage ? problem : warning)(text, advice)
-    for (const text of lossSentences(node)) yield warning(text, 'Its log names the partitions and the cause.')
+    for (const text of lossSentences(node))
+      yield warning(text, 'Its log names the cause. The runbook for a damaged member has the steps.')
   }
   for (const text of linkSentences(nodes))
     yield problem(text, 'Check the firewall and the route between the two nodes.')

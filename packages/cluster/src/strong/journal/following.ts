@@ -3,6 +3,7 @@ import type { Entry, EntryId } from './entry.js'
 import { noRanges } from './key-ranges.js'
 import type { Owner } from './owner.js'
 import type { OwnerData } from './owner-data.js'
+import type { RecordKeeper } from './record-keeper.js'
 import { type KeptKeys, type ResumePoint, samePoint } from './resume-point.js'
 import { Eraser } from './store-pass.js'
 import type { StorePasses } from './store-passes.js'
@@ -30,6 +31,7 @@ export class Following {
   readonly #parts: StrongParts
   readonly #data: OwnerData
   readonly #pass: StorePasses
+  readonly #keeper: RecordKeeper
   /** Ends the leadership of this node, if it has any. */
   readonly #leave: (owner: Owner) => void
   /** The partition is looked at when the turn ends. */
@@ -39,6 +41,7 @@ export class Following {
     parts: StrongParts,
     data: OwnerData,
     pass: StorePasses,
+    keeper: RecordKeeper,
     leave: (owner: Owner) => void,
     touch: (owner: Owner) => void,
   ) {
@@ -46,6 +49,7 @@ export class Following {
     this.#parts = parts
     this.#data = data
     this.#pass = pass
+    this.#keeper = keeper
     this.#leave = leave
   }
 
@@ -94,7 +98,7 @@ export class Following {
 
   /**
    * Compares a message of the leader with what was applied here. Returns false if the message cannot be used now: none of
-   * its entries is known any more, or it is not known whether this node is an owner.
+   * its entries is known any more, it is not known whether this node is an owner, or its records are not saved yet.
    *
    * With a difference this node begins anew. Rule 13 does not ask learners, so they may have what all owners have lost. After
    * a start, a learner does not know which of its entries the store has: it may be any. At an owner, a difference shows that
@@ -112,12 +116,12 @@ export class Following {
       // Of entries before the base it is only known that their terms are not higher.
       if (number < journal.base ? term <= journal.termAt(journal.base)! : (journal.termAt(number) ?? term) === term)
         continue
-      if (number > commit) {
-        if (row === undefined || row.term < promised) return false
-        // An owner only has to cut its journal, unless an earlier process has applied the entry.
-        if (owner.isOwner && !this.#data.wasApplied(owner, number)) break
-        if (owner.isOwner) this.#noteOverwritten(owner)
-      } else if (owner.isOwner || row === undefined) this.#noteOverwritten(owner)
+      if (number > commit && (row === undefined || row.term < promised)) return false
+      if (number <= commit || this.#data.wasApplied(owner, number)) {
+        // Rule 43: this node may have the last copy of the write.
+        if (!this.#keeper.keep(owner)) return false
+        if (owner.isOwner || row === undefined) this.#noteOverwritten(owner)
+      } else if (owner.isOwner) break // It only has to cut its journal.
       this.#data.markWhole(owner, false)
       this.giveUp(owner)
       return true

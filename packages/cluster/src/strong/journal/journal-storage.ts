@@ -99,6 +99,8 @@ export interface StoredPartition {
   readonly journal: PartitionJournal
 }
 
+export type KeepResult = { readonly directory: string } | { readonly failure: string }
+
 export type RecordReader = Pick<Store, 'borrow' | 'getEntry' | 'borrowRange' | 'prepareScan' | 'loader'> &
   Partial<Pick<Store, 'prefetch'>>
 
@@ -134,6 +136,11 @@ export interface StrongStore {
   remove(key: Uint8Array, start: number, end: number): void
   /** The error for new values, if the disk is nearly full. The store still takes those of entries that are under way. */
   fullError(): Error | undefined
+  /**
+   * Saves all present records for an operator, and calls `done` when they are durable, at once or later (rule 43).
+   * Absent: records are erased without that.
+   */
+  keep?(wallMs: number, done: (result: KeepResult) => void): void
   /** Where the store has met damage. A read that meets it sets this, and throws. */
   readonly damage: string | undefined
   /** Whether `discardDamaged` will follow damage. The node sets it. */

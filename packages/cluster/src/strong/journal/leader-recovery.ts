@@ -2,9 +2,10 @@ import type { MemberNumber } from '../../port/identity.js'
 import { majorityOf, ownersSinceSettled, rowsSinceSettled } from '../../port/row.js'
 import { isHealing } from './healing.js'
 import { LeaderState } from './leader-state.js'
-import type { Owner } from './owner.js'
+import { lacksEntries, type Owner } from './owner.js'
 import type { OwnerData } from './owner-data.js'
-import type { Ask, Fetch, Fetched, Promised } from './strong-message.js'
+import type { RecordKeeper } from './record-keeper.js'
+import type { Ask, Fetch, Fetched, Keep, Promised } from './strong-message.js'
 import type { StrongParts } from './strong-parts.js'
 
 /**
@@ -17,6 +18,7 @@ const askPatienceMax = 10
 export class LeaderRecovery {
   readonly #parts: StrongParts
   readonly #data: OwnerData
+  readonly #keeper: RecordKeeper
   readonly #leave: (owner: Owner) => void
   /** The new leader may serve once its first entry is committed. */
   readonly #lead: (owner: Owner, leaderState: LeaderState) => void
@@ -24,11 +26,13 @@ export class LeaderRecovery {
   constructor(
     parts: StrongParts,
     data: OwnerData,
+    keeper: RecordKeeper,
     leave: (owner: Owner) => void,
     lead: (owner: Owner, leaderState: LeaderState) => void,
   ) {
     this.#parts = parts
     this.#data = data
+    this.#keeper = keeper
     this.#leave = leave
     this.#lead = lead
   }
@@ -47,7 +51,14 @@ export class LeaderRecovery {
   #promised(owner: Owner, term: number): Promised {
     const { partition, journal, whole, damaged, time } = owner
     const last = { number: journal.last, term: journal.lastTerm }
-    return { kind: 'promised', partition, term, last, whole, damaged, time }
+    const kept = this.#keeper.isOn && lacksEntries(owner) && this.#keeper.isKept(owner)
+    return { kind: 'promised', partition, term, last, whole, damaged, kept, time }
+  }
+
+  /** Rule 43. While the checkpoint is not durable there is no answer, and the leader asks again. */
+  onKeep(owner: Owner, from: MemberNumber, { term }: Keep): void {
+    if (this.#keeper.isOn && term === owner.promised && lacksEntries(owner) && this.#keeper.keep(owner))
+      this.#parts.send(owner, from, this.#promised(owner, term))
   }
 
   /** Whether the term may be promised now. If not, at least no new lease delays it. */
@@ -154,6 +165,7 @@ export class LeaderRecovery {
       sink.unfit(owner.partition, term, from)
       return
     }
+    if (!isCertain && this.#awaitsKeep(owner, leaderState)) return
     const { damaged } = owner
     if (damaged && !this.#keepsDamage(owner, leaderState, isCertain)) return
     leaderState.hasKeptDamage ||= damaged
@@ -161,6 +173,18 @@ export class LeaderRecovery {
     leaderState.source = { from, isCertain, after: owner.commit }
     if (from === self) this.#finishRecovery(owner, leaderState)
     else this.#fetch(owner, leaderState)
+  }
+
+  /**
+   * Rule 43: the chosen journal may lack writes that the records of an owner with a damaged journal have. This leader's
+   * first append makes such an owner erase them, so it must save them before.
+   */
+  #awaitsKeep(owner: Owner, { promises, term }: LeaderState): boolean {
+    if (!this.#keeper.isOn) return false
+    const { self } = this.#parts
+    const awaited = [...promises].filter(([member, each]) => member !== self && lacksEntries(each) && !each.kept)
+    for (const [member] of awaited) this.#parts.send(owner, member, { kind: 'keep', partition: owner.partition, term })
+    return awaited.length > 0
   }
 
   /** Rule 29: this node has the best journal, and damaged records. Returns whether it goes on with them now. */
@@ -250,9 +274,6 @@ function hasEverything({ rows }: Owner, { promises, term, row }: LeaderState): b
     ({ owners }) => owners.filter((member) => !promises.get(member)?.whole).length < majorityOf(owners),
   )
 }
-
-/** Damage may have taken entries from the middle of its journal. */
-const lacksEntries = ({ damaged, whole }: Pick<Promised, 'damaged' | 'whole'>): boolean => damaged && !whole
 
 /** Of equal ones the first: it is this node's own. */
 const bestOf = (promises: readonly (readonly [MemberNumber, Promised])[]) =>

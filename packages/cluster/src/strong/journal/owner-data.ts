@@ -340,7 +340,7 @@ export class OwnerData {
     if (isHealing(store)) return false
     if (owner.storeTicket === 0) {
       owner.soundKeys = undefined
-      for (let number = owner.commit + 1; number <= last; number++) this.#restore(owner.journal.entry(number)!)
+      this.restoreEntries(owner, last)
       owner.storeTicket = store.ticket
       store.sync()
     }
@@ -352,6 +352,13 @@ export class OwnerData {
     }
     this.complete(owner, { number: last + 1, term })
     return true
+  }
+
+  /** Writes the entries after `commit`, up to `end`, to the store. They do not count as applied. */
+  restoreEntries({ commit, journal }: Owner, end: number): void {
+    // If the process ends now, the store must have nothing of an entry that the journal lacks.
+    this.#parts.storage.commit()
+    for (let number = commit + 1; number <= Math.min(end, journal.last); number++) this.#restore(journal.entry(number)!)
   }
 
   /** Applies an entry, unless the records are newer: they may come from later entries, which the journal has lost. */
@@ -373,6 +380,7 @@ export class OwnerData {
     owner.journal.reset(end)
     owner.locks = undefined
     owner.outdated = []
+    owner.checkpoint = undefined
     owner.soundKeys = undefined
     owner.appliedBefore = 0
     owner.committedBefore = 0

@@ -55,6 +55,8 @@ export class Owner {
   soundKeys: KeptKeys | undefined
   /** While it is damaged: owners that are too far behind to take over its entries. */
   outdated: readonly MemberNumber[] = []
+  /** The checkpoint that has its records as of the entry `commit`: see `RecordKeeper`. */
+  checkpoint: { readonly commit: number; readonly progress: { readonly isDurable: boolean } } | undefined
   rows: Rows = []
   /** The last of the rows, and whether this node is one of its owners. */
   row: Row | undefined
@@ -192,6 +194,9 @@ export interface Wait {
   readonly wrote: boolean
   readonly deadlineMs: number
 }
+
+/** Damage may have taken entries from the middle of its journal. */
+export const lacksEntries = ({ damaged, whole }: Pick<Owner, 'damaged' | 'whole'>): boolean => damaged && !whole
 
 export function copyOf(member: MemberNumber, owner: Owner): PartitionCopy {
   const { partition, promised, asked, journal, appliedTime, leaderState, whole } = owner

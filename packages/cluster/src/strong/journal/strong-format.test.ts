@@ -21,7 +21,15 @@ const messages: StrongMessage[] = [
   { kind: 'lacks', ...about, before: 9, applied: 8 },
   { kind: 'lacks', ...about, before: 9, applied: 0, resume },
   { kind: 'ask', ...about },
-  { kind: 'promised', ...about, last: { number: 5, term: 2 }, whole: false, damaged: false, time: 2 ** 52 },
+  {
+    kind: 'promised',
+    ...about,
+    last: { number: 5, term: 2 },
+    whole: false,
+    damaged: false,
+    kept: false,
+    time: 2 ** 52,
+  },
   { kind: 'fetch', ...about, after: 5, afterTerm: 1 },
   { kind: 'fetched', ...about, after: 5, last: 7, entries },
   {
@@ -102,6 +110,21 @@ const plain = (message: StrongMessage) =>
 
 test.each(messages)('$kind arrives as it was sent', (message) => {
   expect(plain(read(written(message)))).toEqual(plain(message))
+})
+
+test.each<[StrongMessage, string]>([
+  [{ kind: 'keep', ...about }, '16ff0703'],
+  [
+    { kind: 'promised', ...about, last: resume.newest, whole: false, damaged: true, kept: true, time: 9 },
+    '04ff070305020609',
+  ],
+  [
+    { kind: 'promised', ...about, last: resume.newest, whole: false, damaged: true, kept: false, time: 9 },
+    '04ff070305020209',
+  ],
+])('%o has fixed bytes', (message, hex) => {
+  expect(written(message).toString('hex')).toBe(hex)
+  expect(read(Buffer.from(hex, 'hex'))).toEqual(message)
 })
 
 test('damaged messages are refused, or are other messages', () => {

@@ -43,6 +43,7 @@ const kinds = [
   'repairing',
   'positionsRequest',
   'positions',
+  'keep',
 ] as const satisfies readonly StrongMessage['kind'][]
 
 export function writeStrong(writer: ByteWriter, message: StrongMessage): void {
@@ -158,7 +159,7 @@ function writeOfPartition(writer: ByteWriter, message: PartitionMessage): void {
       return
     case 'promised':
       writeId(writer, message.last)
-      writer.u8((message.whole ? 1 : 0) | (message.damaged ? 2 : 0))
+      writer.u8((message.whole ? 1 : 0) | (message.damaged ? 2 : 0) | (message.kept ? 4 : 0))
       writer.varint(message.time)
       return
     case 'fetch':
@@ -262,7 +263,8 @@ export function readStrong(reader: ByteReader): StrongMessage {
       const last = readId(reader)
       const flags = reader.u8()
       const time = reader.varint()
-      return { kind, partition, term, last, whole: (flags & 1) !== 0, damaged: (flags & 2) !== 0, time }
+      const has = (flag: number): boolean => (flags & flag) !== 0
+      return { kind, partition, term, last, whole: has(1), damaged: has(2), kept: has(4), time }
     }
     case 'fetch':
       return { kind, partition, term, after: reader.varint(), afterTerm: reader.varint() }
@@ -276,6 +278,7 @@ export function readStrong(reader: ByteReader): StrongMessage {
     case 'taken':
       return { kind, partition, term, snapshot: reader.varint(), next: reader.varint() }
     case 'ask':
+    case 'keep':
     case 'release':
       return { kind, partition, term }
   }

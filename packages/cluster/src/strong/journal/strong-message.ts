@@ -21,8 +21,15 @@ export interface Promised extends OfPartition {
   readonly whole: boolean
   /** Its records cannot be used. Unless it is whole, parts of its journal may be lost too: any other one is better. */
   readonly damaged: boolean
+  /** Its journal is damaged, and it has saved its records, so they may be replaced. Since protocol 9. */
+  readonly kept: boolean
   /** No leader before has used a later one in an answer, as far as this owner's leases allowed. */
   readonly time: number
+}
+
+/** The new leader asks an owner with a damaged journal to save its records. `Promised` answers it. Since protocol 9. */
+export interface Keep extends OfPartition {
+  readonly kind: 'keep'
 }
 
 /** The new leader asks the owner with the best journal for the entries after `after`. */
@@ -216,5 +223,16 @@ export interface Positions {
 }
 
 export type RepairMessage = RangeRequest | RangeAnswer | Repairing | PositionsRequest | Positions
-export type PartitionMessage = Ask | Promised | Fetch | Fetched | Append | Appended | Lacks | Piece | Taken | Release
+export type PartitionMessage =
+  | Ask
+  | Promised
+  | Keep
+  | Fetch
+  | Fetched
+  | Append
+  | Appended
+  | Lacks
+  | Piece
+  | Taken
+  | Release
 export type StrongMessage = PartitionMessage | Beat | Beaten | Hello | Block | Took | Note | Noted | RepairMessage

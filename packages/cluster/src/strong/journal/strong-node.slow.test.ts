@@ -759,6 +759,7 @@ test.each(['none', 'process', 'machine'])(
     history.tell(first)
     history.work(600, [1, 2, 3])
     expect(losses).toEqual(['overwritten'])
+    expect(first.store.checkpoints.map((values) => values.has('\x01a'))).toEqual([true])
     expect(first.store.contents(1)).toEqual(third.store.contents(1))
   },
 )

@@ -29,6 +29,7 @@ import { PartitionJournal } from './partition-journal.js'
 import { PartitionTable } from './partition-table.js'
 import type { Progress } from './progress.js'
 import { RangeRepair } from './range-repair.js'
+import { RecordKeeper } from './record-keeper.js'
 import { Refusals } from './refusals.js'
 import { repairsInPlace } from './store-loss.js'
 import type { PassReader } from './store-pass.js'
@@ -98,6 +99,7 @@ export class StrongNode {
   readonly heartbeats: Heartbeats
   readonly backlog: Backlog
   readonly repair: RangeRepair
+  readonly keeper: RecordKeeper
   readonly #turns: OwnerTurns
   readonly #queues: MessageQueues
   readonly #foundTimes: readonly number[]
@@ -147,13 +149,14 @@ export class StrongNode {
     const touch = (owner: Owner) => this.#turns.touch(owner)
     this.#leading = new Leading(parts, this.#data, this.#pass, this.backlog, touch)
     this.repair = new RangeRepair(parts, this.#data, this.#leading, this.#owners, touch)
-    this.#following = new Following(parts, this.#data, this.#pass, leave, touch)
+    this.keeper = new RecordKeeper(parts, this.#data, () => this.#present())
+    this.#following = new Following(parts, this.#data, this.#pass, this.keeper, leave, touch)
     this.#leadingBlocks = new LeadingBlocks(parts, this.#data, this.#leading, this.#owners, {
       touch,
       close: (owner) => this.#turns.close(owner),
     })
     this.#followingBlocks = new FollowingBlocks(parts, this.#data, this.#owners)
-    this.#leaderRecovery = new LeaderRecovery(parts, this.#data, leave, (owner, leaderState) => {
+    this.#leaderRecovery = new LeaderRecovery(parts, this.#data, this.keeper, leave, (owner, leaderState) => {
       if (owner.needsRepair) this.repair.begin(owner)
       this.#leading.lead(owner, leaderState)
       this.#beatenAtMs = Number.NEGATIVE_INFINITY
@@ -681,6 +684,7 @@ export class StrongNode {
     if (message.kind === 'lacks') this.#leading.onLacks(owner, from, message)
     else if (message.kind === 'ask') this.#leaderRecovery.onAsk(owner, from, message)
     else if (message.kind === 'promised') this.#leaderRecovery.onPromised(owner, from, message)
+    else if (message.kind === 'keep') this.#leaderRecovery.onKeep(owner, from, message)
     else if (message.kind === 'fetch') this.#leaderRecovery.onFetch(owner, from, message)
     else if (message.kind === 'fetched') this.#leaderRecovery.onFetched(owner, from, message)
     else if (message.kind === 'piece') this.#following.onPiece(owner, from, message)

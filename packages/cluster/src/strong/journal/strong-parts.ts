@@ -2,7 +2,7 @@ import type { Catalog } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { PaceConfig } from '../../rebalance/planned-pace.js'
-import type { JournalStorage, StrongStore } from './journal-storage.js'
+import type { JournalStorage, KeepResult, StrongStore } from './journal-storage.js'
 import type { LeaseConfig, Leases } from './leases.js'
 import type { Owner } from './owner.js'
 import type { PartitionTable } from './partition-table.js'
@@ -55,6 +55,8 @@ export interface StrongSink {
   hasLost(partition: number, why: 'overwritten' | 'damaged'): void
   /** The store has met damage. `willHeal`: other nodes own all of its partitions too. */
   damaged(where: string, willHeal: boolean): void
+  /** The node has saved records that may be the last copy of acknowledged writes, or has failed to. */
+  kept?(result: KeepResult): void
   /** All partitions that were damaged are whole again. */
   healed(): void
   /** Entries that a replica lacks are no longer kept, so it will need snapshots. */

@@ -163,6 +163,7 @@ export class StrongPartitions implements ColdReceiver {
           event(willHeal ? 'store-damaged' : 'only-copy-damaged', { where })
           this.#reconciler.changed(this.#now)
         },
+        kept: (result) => event('directory' in result ? 'records-kept' : 'records-not-kept', result),
         healed: () => event('damage-healed', {}),
         backlogDropped: (reason) => event('backlog-dropped', { reason }),
       },
@@ -254,6 +255,7 @@ export class StrongPartitions implements ColdReceiver {
     if (protocolOf(topology) >= gates.blocks.protocol) this.#node.beginBlocks()
     if (protocolOf(topology) >= gates.rangeRepair.protocol) this.#node.raiseVersion(journalVersions.ranges)
     this.#node.backlog.isOn = protocolOf(topology) >= gates.backlog.protocol
+    this.#node.keeper.isOn = protocolOf(topology) >= gates.keptRecords.protocol
     this.#node.adoptCatalog(topology.catalog?.value, topology.rows.length)
     this.#history.catalog = topology.catalog
     this.#router.hasLargeCommands = protocolOf(topology) >= gates.largeCommands.protocol
@@ -446,7 +448,7 @@ export class StrongPartitions implements ColdReceiver {
     const { damage, willHeal } = this.#options.store
     return {
       partitions: this.#node.damagedPartitions,
-      ofOnlyCopy: (willHeal ? undefined : damage) ?? this.#node.repair.obstacle,
+      ofOnlyCopy: (willHeal ? undefined : damage) ?? this.#node.keeper.obstacle ?? this.#node.repair.obstacle,
       withLosses: this.#losses.size,
     }
   }
