@@ -5,8 +5,8 @@ import { RespClient } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { canRunMachines, Machine } from './machine.js'
 import { Machines, patience } from './machines.js'
-import { followRunbook, type Reading, type RunbookCluster } from './runbook-steps.js'
-import { Writer } from './writer.js'
+import { followRunbook, type Reading, type RunbookCluster, type } from './runbook-steps.js'
+import { groups, Writer } from './writer.js'
 
 let machines: Machines
 const largeFile = 'old-export.ndjson'
@@ -115,4 +115,43 @@ describe.skipIf(!canRunMachines)('runbooks (need root and loop devices)', () => 
       await follow('wrong-clock', { adapt: (text) => text.replace(/(?<=node |10\.0\.0\.)2/g, '4') })
       expect(machines.at(1).output).not.toContain('clock-differs')
     }))
+})
+
+describe.skipIf(!canRunMachines)('with one replica (needs root and loop devices)', () => {
+  const statusHas = (text: string) =>
+    vi.waitFor(async () => expect(await type(cluster, 'caskade status')).toContain(text), patience)
+
+  beforeAll(async () => {
+    machines = await Machines.create(4)
+    machines.at(1).config.replicas = 1
+    machines.at(4).config.join = []
+    for (const number of [1, 2, 3]) await machines.at(number).start()
+    await type(cluster, 'caskade node add --wait')
+    await type(cluster, 'caskade bucket put {15} --kind multi-master')
+  })
+  afterAll(() => machines.end())
+
+  test('a crash, a restart and a drain lose nothing, and a lost disk only its own partitions', async () => {
+    const writer = new Writer(machines.at(1), 'alone')
+    await writer.more(50)
+    await machines.at(2).stop('SIGKILL')
+    await machines.at(2).start()
+    expect(await type(cluster, 'caskade node drain 3 --wait')).toContain('Every partition has a leader and 1 copy.')
+    await remoteCommands['systemctl restart caskade']!(machines.at(3))
+    await type(cluster, 'caskade node add 3 --wait')
+    await writer.more(50)
+    expect(await writer.lost(machines.at(1))).toEqual([])
+
+    const ownerOf = async (key: string) =>
+      (await machines.at(1).get<{ leader: number }>(`explain/${encodeURIComponent(key)}`)).leader
+    const owners = await Promise.all(Array.from({ length: groups }, (_, group) => ownerOf(`{${group}}`)))
+    await Machine.cutPower([machines.at(3)])
+    await statusHas('because node 3 is dead')
+    expect(await type(cluster, 'caskade node remove 3')).toContain('has the only copy of its partitions')
+    await follow('lost-disk')
+    expect(await writer.lost(machines.at(4))).toEqual(writer.acknowledged.filter(({ group }) => owners[group] === 3))
+    const again = new Writer(machines.at(4), 'again')
+    await again.more(50)
+    expect([await again.lost(machines.at(1)), again.errors]).toEqual([[], []])
+  })
 })

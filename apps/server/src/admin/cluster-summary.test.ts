@@ -58,6 +58,30 @@ describe('the cluster in words', () => {
         'All 1,024 partitions have fewer than 3 copies, some only 1, because nodes 2 and 3 are dead.',
     ],
     [
+      'three zones',
+      { spareMachines: 1, spareZones: 1, nodes: nodes([]).map((each) => ({ ...each, zone: each.machine })) },
+      'Every partition has a leader and 3 copies. Any node may end: the others go on with all keys. ' +
+        'Any machine may fail, or any zone.',
+    ],
+    [
+      'two machines',
+      { spareMachines: 0, spareZones: 0, nodes: nodes([]).map((each) => ({ ...each, machine: `${each.node % 2}` })) },
+      'Every partition has a leader and 3 copies. Any node may end: the others go on with all keys. ' +
+        'If a whole machine fails, requests for some keys may wait until it is back.',
+    ],
+    [
+      'a link is broken',
+      { nodes: nodes([]).map((each) => ({ ...each, brokenLinks: each.node === 3 ? [{ node: 1, relay: 2 }] : [] })) },
+      'Every partition has a leader and 3 copies. If a node ends, requests for some keys wait until it is back. ' +
+        'The link between nodes 1 and 3 is broken: their messages go through node 2.',
+    ],
+    [
+      'one replica',
+      { replicas: 1, copiesWanted: 1, fewestCopies: 1, spareNodes: 0 },
+      'Every partition has a leader and 1 copy. If a node ends, requests for some keys wait until it is back. ' +
+        'There is no redundancy: with one replica, the records on a lost disk are lost.',
+    ],
+    [
       'one node',
       { nodes: nodes([]).slice(0, 1) },
       'One node has all records. Others join it with: --join 127.0.0.1:7381',
