@@ -128,6 +128,7 @@ describe.skipIf(!canRunMachines)('with one replica (needs root and loop devices)
     for (const number of [1, 2, 3]) await machines.at(number).start()
     await type(cluster, 'caskade node add --wait')
     await type(cluster, 'caskade bucket put {15} --kind multi-master')
+    expect(await type(cluster, 'caskade bucket list')).toContain('multi-master')
   })
   afterAll(() => machines.end())
 

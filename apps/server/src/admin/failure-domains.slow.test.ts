@@ -21,7 +21,12 @@ async function found(configs: Partial<NodeConfig>[]) {
     nodes.map(({ node }) => node.partitions!.node.founder),
     partitions,
   )
-  const run = async (...args: string[]) => (await caskade([...args, '--url', nodes.at(-1)!.url])).out
+  const run = async (...args: string[]) => {
+    const { out, err, code } = await caskade([...args, '--url', nodes.at(-1)!.url])
+    // These two report problems with their exit code.
+    if (!['status', 'doctor'].includes(args[0]!)) expect(code, err).toBe(0)
+    return out
+  }
   await expect.poll(() => run('status'), patiently).toContain('Every partition has a leader')
   return { nodes, run }
 }
@@ -35,7 +40,7 @@ async function writesAll({ node, url }: Awaited<ReturnType<typeof testNode>>, va
       expect(await redis.call('SET', key, value)).toBe('+OK\r\n')
       const headers = { 'content-type': 'application/json' }
       const body = JSON.stringify({ value })
-      expect((await fetch(`${url}/api/v1/keys/${key}`, { method: 'PUT', headers, body })).status).toBe(200)
+      expect((await fetch(`${url}/api/v1/kv/${key}`, { method: 'PUT', headers, body })).ok).toBe(true)
     }
   }, patiently)
 }
