@@ -106,7 +106,9 @@ export const repair: Command = async ({ config, args, out }) => {
   if (report.manifestRebuilt) out.write('the manifest was rebuilt: deleted records may be back\n')
   out.write(`${directory} opens again; ${count(report.recordsSalvaged)} records were copied out of damaged files\n`)
   if (storeExists(stateDirectoryOf(directory)))
-    out.write('This node is a member of a cluster. At its next start it learns its records again from the others.\n')
+    out.write(
+      'This node is a member of a cluster. At its next start it learns its records again from the other replicas. Without any, what was unreadable may be lost.\n',
+    )
   return exitCode.ok
 }
 

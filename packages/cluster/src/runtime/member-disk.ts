@@ -25,7 +25,10 @@ export function memberDiskParts(
 
 const losses: Record<StoreLoss, readonly [event: string, message: string]> = {
   tail: ['store-behind', 'the store has lost its newest writes: they are applied again from the journal'],
-  records: ['store-damaged', 'the store was repaired, or has lost synced writes: all partitions are learned again'],
+  records: [
+    'store-damaged',
+    'the store was repaired, or has lost synced writes: its records are compared with the other replicas, if there are any',
+  ],
 }
 
 /** Passes what `openStrongDisk` finds on to the log of the node. */

@@ -71,13 +71,16 @@ export class MemberFiles {
   get damage(): MemberDamage {
     const { strong, node } = this.#parts.node
     const { partitions = 0, ofOnlyCopy, withLosses = 0 } = strong?.damage ?? {}
+    const irreparable = node?.repair.irreparablePartition
+    const ofBuckets =
+      irreparable === undefined ? undefined : `the only copy of some multi-master records of partition ${irreparable}`
     // Until the damaged partitions have been found, and the damaged blocks are gone.
     const isBusy =
       this.#cancelHealing !== undefined || this.#cancelHealingLog !== undefined || strong?.isHealing === true
     return {
       partitions: Math.max(partitions, node?.repair.damagedPartitions ?? 0, Number(isBusy)),
-      lasting: ofOnlyCopy ?? this.#lastingDamage ?? this.#manifestDamage,
-      partitionsWithLosses: withLosses,
+      lasting: ofOnlyCopy ?? this.#lastingDamage ?? this.#manifestDamage ?? ofBuckets,
+      partitionsWithLosses: Math.max(withLosses, node?.repair.partitionsWithLosses ?? 0),
       keptRecords: this.#parts.disk.store.kept.directories,
     }
   }

@@ -67,7 +67,7 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^(store-damaged|journal-damaged|repaired|copies-differ|scrub-ended)$/,
-    'Damage was found. The damaged node learns its records again from the other owners.',
+    'Damage was found. The damaged node learns its records again from the other owners, if there are any.',
     'Check its disk. Stop no other node until "caskade status" shows all copies.',
   ],
   [

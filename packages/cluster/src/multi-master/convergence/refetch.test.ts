@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SmallCluster, type SmallClusterOptions, text, valuesOf } from '../../testing/small-cluster.js'
+import { defaultBucket, SmallCluster, type SmallClusterOptions, text, valuesOf } from '../../testing/small-cluster.js'
 import { storedKey } from '../replication/stored-key.js'
 
 const cluster = (options: SmallClusterOptions = {}) =>
@@ -87,6 +87,50 @@ test('while another owner is dead, only the damaged keys are unavailable', () =>
   damage(of, 2, 'damaged')
   expect(of.get(1, 'damaged').status).toBe('error')
   expect(valuesOf(of.get(1, 'readable'))).toEqual(['value'])
+})
+
+const single = { ...defaultBucket, n: 1, r: 1, w: 1 }
+const losses = (of: SmallCluster) => of.events.filter((each) => each.includes('writes-may-be-lost'))
+
+/** Member 1 has the only copy of two keys, and cannot read one of them. */
+function withDamagedOnlyCopy(options: SmallClusterOptions): SmallCluster {
+  const of = cluster(options)
+  for (const key of ['damaged', 'readable']) of.put(1, key, 'value')
+  damage(of, 1, 'damaged')
+  // This read finds the damage.
+  of.get(1, 'damaged')
+  return of
+}
+
+test('damage in the only copy stays although the partition is to move, until its node leaves', () => {
+  const of = withDamagedOnlyCopy({ owners: [1], buckets: [single] })
+  const { repair } = of.nodes[1]!
+  of.adopt({ ...of.topology, epoch: 2, moves: [{ partition: 0, to: [2], phase: 'readOld' }] })
+  of.run(3000)
+  expect(of.get(1, 'damaged').status).toBe('error')
+  expect(valuesOf(of.get(1, 'readable'))).toEqual(['value'])
+  expect([repair.irreparablePartition, repair.damagedPartitions, losses(of)]).toEqual([0, 0, []])
+  const members = of.topology.members.map((each) => (each.number === 1 ? { ...each, state: 'leaving' as const } : each))
+  of.adopt({ ...of.topology, epoch: 3, members })
+  of.run(3000)
+  expect([repair.irreparablePartition, repair.partitionsWithLosses, losses(of).length]).toEqual([undefined, 1, 1])
+})
+
+test('a refetch for another bucket reports that it may have discarded an only copy', () => {
+  const of = withDamagedOnlyCopy({ buckets: [single, { ...defaultBucket, name: 'other', number: 1 }] })
+  of.run(3000)
+  expect([refetches(of, 1), losses(of).length]).toEqual([1, 1])
+})
+
+test.each([
+  [1, 1, 0],
+  [3, 0, 1],
+])('with N=%i, writes that the log has lost give %i reports and %i refetches', (n, reports, refetched) => {
+  const of = cluster({ buckets: [{ ...single, n }] })
+  of.nodes[1]!.repair.refetchAll()
+  of.run(3000)
+  expect([losses(of).length, refetches(of, 1)]).toEqual([reports, refetched])
+  expect(of.nodes[1]!.repair.isDamaged(0)).toBe(false)
 })
 
 /** Expects all owners to have the same records. */

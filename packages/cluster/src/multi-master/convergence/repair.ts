@@ -82,7 +82,17 @@ export class Repair implements ColdReceiver {
     const { routes, self } = this.#parts
     const { claim, buckets } = routes.topology
     if (buckets.length === 0) return
-    for (const [partition, owners] of claim.entries()) if (owners.includes(self)) this.trees.damaged(partition)
+    for (const [partition, owners] of claim.entries()) if (owners.includes(self)) this.#refetch.onLostWrites(partition)
+  }
+
+  /** See `Refetch.irreparable`. */
+  get irreparablePartition(): number | undefined {
+    return this.#refetch.irreparable
+  }
+
+  /** See `Refetch.withLosses`. */
+  get partitionsWithLosses(): number {
+    return this.#refetch.withLosses.size
   }
 
   /** See `Refetch.partitions`. */

@@ -200,9 +200,11 @@ export class Healing {
   noteProgress(): void {
     if (this.#learning.size === 0 || isHealing(this.#parts.store)) return
     for (const owner of this.#learning) {
-      const { whole, damaged, needsRepair, partial, isOwner } = owner
+      const { whole, damaged, needsRepair, partial, isOwner, row, learners } = owner
+      // It only erases such a partition, and fetches nothing.
+      const isDropped = row !== undefined && !isOwner && !learners.includes(this.#parts.self)
       // A learner repairs its ranges when its snapshot is complete. Its copy does not count before that anyway.
-      if (whole && !damaged && (needsRepair ? partial && !isOwner : !partial)) this.#learning.delete(owner)
+      if (whole && !damaged && (needsRepair ? partial && !isOwner : !partial || isDropped)) this.#learning.delete(owner)
     }
     if (this.#learning.size === 0) this.#parts.sink.healed()
   }

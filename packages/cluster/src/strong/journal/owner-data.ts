@@ -1,5 +1,6 @@
 import { hybridTimeOf, versionOf } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
+import { storeErrorCode } from '../../store/store-error.js'
 import type { Backlog } from './backlog.js'
 import { entryHeaderBytes, paddedBytes } from './block-format.js'
 import { type Entry, type EntryId, NumberedEntry, noEntry, type SealedEntry, writesLength } from './entry.js'
@@ -363,14 +364,20 @@ export class OwnerData {
 
   /** Applies an entry, unless the records are newer: they may come from later entries, which the journal has lost. */
   #restore({ writes, time }: Entry): void {
-    const { records } = this.#parts.store
     const list = new WriteListBuilder()
-    list.addEntry(
-      writes,
-      time,
-      ({ bytes, keyStart, keyEnd }) => versionOf(records.borrow(bytes, keyStart, keyEnd)) < time,
-    )
+    list.addEntry(writes, time, ({ bytes, keyStart, keyEnd }) => this.#readableVersion(bytes, keyStart, keyEnd) < time)
     if (list.count > 0) this.#parts.store.restore(list.take())
+  }
+
+  /** 0: there is no record, or it is damaged and no repair will follow. */
+  #readableVersion(key: Uint8Array, start: number, end: number): number {
+    const { store } = this.#parts
+    try {
+      return versionOf(store.records.borrow(key, start, end))
+    } catch (error) {
+      if (storeErrorCode(error) !== 'CASKADE_CORRUPTION' || store.willHeal) throw error
+      return 0
+    }
   }
 
   #begin(owner: Owner, end: EntryId, partial: boolean): void {

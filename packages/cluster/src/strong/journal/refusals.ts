@@ -10,6 +10,8 @@ const refusalMs = 5000
 export class Refusals {
   /** The process is about to end, so this node should not lead. */
   isStopping = false
+  /** Passes over the store pause until then, because one has met damage that stays. */
+  passesAtMs = 0
   readonly #parts: StrongParts
   readonly #healing: Healing
   #isFull = false
@@ -64,7 +66,12 @@ export class Refusals {
     if (storeErrorCode(error) === undefined) throw error
     if (storeErrorCode(error) === 'CASKADE_CORRUPTION' && (this.#hasMetDamagedEntry() || isHealing(this.#parts.store)))
       return
-    const { self, now, sink } = this.#parts
+    const { self, now, sink, store, config } = this.#parts
+    if (storeErrorCode(error) === 'CASKADE_CORRUPTION' && store.damage !== undefined) {
+      // A sole owner keeps its damage. Its disk still takes writes.
+      this.passesAtMs = now.monotonicMs + config.pieceRetryMs
+      return
+    }
     sink.storageFailed(error)
     this.#refusedAtMs.set(self, now.monotonicMs)
   }

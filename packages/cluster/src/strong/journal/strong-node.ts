@@ -613,7 +613,7 @@ export class StrongNode {
     const passAtMs =
       this.refusals.isPausing || this.isHealing
         ? Number.POSITIVE_INFINITY
-        : Math.min(this.#pass.wakeAtMs, this.repair.wakeAtMs)
+        : Math.min(Math.max(this.#pass.wakeAtMs, this.refusals.passesAtMs), this.repair.wakeAtMs)
     const { looksAtMs } = this.#turns
     if (this.#owners.length === 0) return looksAtMs
     return Math.min(
@@ -717,6 +717,7 @@ export class StrongNode {
   #scan(): void {
     const { config, now } = this.#parts
     if (this.repair.wakeAtMs <= now.monotonicMs && this.repair.work()) return
+    if (now.monotonicMs < this.refusals.passesAtMs) return
     this.#pass.work(config.scannedPerTurn, config.messageBytes, now.monotonicMs)
   }
 
