@@ -58,6 +58,21 @@ async function loseZone(zone: string, Node = CoordinatedNode) {
 
 test.for(cells([...'abc'], 0))('a cluster that has grown zone by zone loses zone %s', (zone) => loseZone(zone))
 
+test('a zone fails while it has two of the four owners of moving partitions', async () => {
+  const down: string[][] = []
+  await run(planOf('abca', 20, [fault('join', {}, 1000)], { nodes: 3 }), (world) => {
+    const stop = world.watch(() => {
+      if (!world.topology!.rows.some((rows) => rows.at(-1)!.settled && rows.at(-1)!.owners.length === 4)) return
+      stop()
+      world.after(0, () => {
+        for (const index of [0, 3]) world.nodes[index]!.crash()
+        probeWrites(world, world.nodes.slice(1, 3), 8000, (each) => down.push(each))
+      })
+    })
+  })
+  expect(down).toEqual([[]])
+})
+
 async function cutLink(zones: string, isOneWay: boolean, Node = CoordinatedNode) {
   const plan = planOf(zones, 10, [fault('link-cut', { from: 0, to: 1, isOneWay }, 2000)])
   const { counts } = await expectWrites(plan, [0, 1, 2], 5500, 7000, Node)

@@ -4,9 +4,10 @@ import { firstPlacement } from '../placement/copyset-policy.js'
 import type { NodeId } from '../port/identity.js'
 import { gates, highestProtocol, unnamedProtocol } from '../port/protocol.js'
 import { type Bucket, defaultSettings, type Member, type Settings, type Topology } from '../port/topology.js'
+import { legacyFirstVoters } from './legacy-voters.js'
 import { firstRows } from './row-changes.js'
 import { pairOf, wantedOwners } from './two-nodes.js'
-import { chooseVoters, legacyFirstVoters } from './voter-policy.js'
+import { chooseVoters } from './voter-policy.js'
 
 /** What a node says about itself when it asks to join. */
 export interface NewNode {
@@ -64,8 +65,8 @@ export function createTopology({
     protocol >= gates.copysets.protocol ? firstPlacement(members, partitions, settings.replicas) : undefined
   const claim = placement?.target ?? claimPartitions(members, partitions, settings.replicas)
   const voters =
-    protocol >= gates.firstVotersByZone.protocol
-      ? chooseVoters(members, [], settings.replicas)
+    protocol >= gates.fewerVoters.protocol
+      ? chooseVoters(members, [], { protocol, settings })
       : legacyFirstVoters(members)
   const topology: Topology = {
     epoch: 1,

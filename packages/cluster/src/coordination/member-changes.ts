@@ -159,14 +159,14 @@ export function promote(topology: Topology): Topology {
 }
 
 /**
- * Fills up the voters, replaces those that leave, and spreads them over hosts and zones. Others stay, also those set by an
- * administrator. `isUrgent`: those that leave will never vote again.
+ * Fills up the voters, replaces those that leave, and spreads them over hosts and zones.
+ * `isUrgent`: those that leave will never vote again.
  */
 export function renewVoters(topology: Topology, isUrgent = false): Topology {
-  const { members, settings, voters: before } = topology
+  const { members, voters: before } = topology
   const all = candidates(topology)
   const eligible = all.filter(({ number }) => number !== pairOf(topology)?.copy)
-  const voters = chooseVoters(isUrgent && eligible.length === 0 ? all : eligible, before, settings.replicas)
+  const voters = chooseVoters(isUrgent && eligible.length === 0 ? all : eligible, before, topology)
   // `markOut` has chosen them, and knew who is alive.
   const areFit = before.length >= 3 && before.every((voter) => all.some(({ number }) => number === voter))
   if (areFit && members.some(({ state }) => state === 'out') && !isBetterSpread(members, voters, before))

@@ -64,7 +64,7 @@ function withLivingVoters(topology: Topology, dead: readonly MemberNumber[]): To
     ({ number }) => topology.voters.includes(number) || !dead.includes(number),
   )
   const livingFirst = topology.voters.toSorted((a, b) => Number(dead.includes(a)) - Number(dead.includes(b)))
-  const voters = chooseVoters(eligible, livingFirst, topology.settings.replicas)
+  const voters = chooseVoters(eligible, livingFirst, topology)
   // `renewVoters` has the rule for too few.
   return voters.length < 3 ? topology : { ...topology, voters }
 }

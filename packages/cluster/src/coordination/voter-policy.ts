@@ -1,5 +1,6 @@
 import { hostOf, type Spread, spreadOf } from '../placement/quota-policy.js'
 import type { MemberNumber } from '../port/identity.js'
+import { gates, protocolOf } from '../port/protocol.js'
 import { ownsAny } from '../port/row.js'
 import type { Member, Topology } from '../port/topology.js'
 
@@ -11,7 +12,7 @@ const votersMax = 5
  * The number of voters for a cluster of this size. It is odd, because an even number tolerates no more failures than
  * the next lower odd one. More than five would only slow down the agreement.
  */
-const votersWanted = (members: number): number =>
+export const votersWanted = (members: number): number =>
   members >= votersMax ? votersMax : members >= 3 ? 3 : Math.min(members, 1)
 
 /**
@@ -30,17 +31,16 @@ export function candidates({ members, rows }: Pick<Topology, 'members' | 'rows'>
 export function chooseVoters(
   eligible: readonly Member[],
   voters: readonly MemberNumber[],
-  replicas: number,
+  topology: Pick<Topology, 'protocol' | 'settings'>,
 ): MemberNumber[] {
   const present = voters.flatMap((voter) => eligible.filter(({ number }) => number === voter))
-  // Only an administrator sets more than five.
-  const count = present.length > votersMax ? present.length : voterCount(eligible, replicas)
+  // Only an administrator sets more than five. Earlier releases would undo a reduction at their next change.
+  const mayReduce = present.length <= votersMax && protocolOf(topology) >= gates.fewerVoters.protocol
+  const count = mayReduce
+    ? voterCount(eligible, topology.settings.replicas)
+    : Math.max(present.length, votersWanted(eligible.length))
   return pick([present, eligible], count, spreadOf(eligible, count))
 }
-
-/** The first voters before protocol 9. Founders that run different releases must compute the same ones. */
-export const legacyFirstVoters = (members: readonly Member[]): MemberNumber[] =>
-  pick([members], votersWanted(members.length), { perHost: votersMax, perZone: votersMax })
 
 /** Three voters are better than five if only three survive the loss of a zone or host, unless five replicas need five. */
 function voterCount(eligible: readonly Member[], replicas: number): number {

@@ -269,7 +269,7 @@ export class CoordinatedNode {
 
   /** The connection to a node has ended, or could not be made. `hasLeft`: what was sent there may have arrived. */
   disconnected(id: NodeId, hasLeft: boolean, now: Now): void {
-    const mayHaveArrived = this.#relay === undefined ? hasLeft : this.#relay.disconnected(id, hasLeft, now)
+    const mayHaveArrived = this.#relay === undefined ? hasLeft : this.#relay.disconnected(id, hasLeft)
     if (mayHaveArrived !== undefined) this.#interrupt(id, mayHaveArrived, now)
   }
 
@@ -448,6 +448,7 @@ export class CoordinatedNode {
   #makeRelay(): Relay {
     return new Relay({
       self: this.#identity.member,
+      boot: () => this.#boot,
       sink: this.#options.sink,
       frameOf: (type, body) => this.#node!.outbox.bulkFrame(type, body),
       isDead: (id) => ['dead', 'left'].includes(this.#membership!.of(id)),

@@ -11,6 +11,8 @@ export interface NodeSink {
   isFull?(peer: NodeId): boolean
   /** Bytes have lately arrived from this peer, perhaps of a frame that is not complete yet. */
   isReceiving?(peer: NodeId): boolean
+  /** Closes the connection to this peer, and drops the frames that wait for one. */
+  disconnect?(peer: NodeId): void
   /** The answer to the request with this id. Called once for each request. */
   reply(id: number, result: Result): void
   /** A rare event that belongs in a log or a counter. Never called for each operation. */

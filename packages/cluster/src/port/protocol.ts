@@ -106,8 +106,8 @@ export const gates = {
   manifestV5: { protocol: 9 },
   /** Older programs assume three replicas in their status, and when they repair damage. */
   replicationFactor: { protocol: 9, text: 'The replication factor can be changed, with "caskade replicas".' },
-  /** Founders spread the first voters over zones. Later changes of the topology do so with any protocol. */
-  firstVotersByZone: { protocol: 9 },
+  /** Also for the first voters of a new cluster. Changes spread the voters over zones with any protocol. */
+  fewerVoters: { protocol: 9, text: 'There are three voters where five would have their majority in one zone.' },
   relay: { protocol: 9, text: 'If the link between two nodes is broken, a third node relays their messages.' },
   /** The message `keep`, and the flag `kept` in promises. */
   keptRecords: {

@@ -146,8 +146,10 @@ export const heldBy = (topology: Topology, member: MemberNumber): number[] =>
 export const heldOnlyBy = (topology: Topology, member: MemberNumber): number[] =>
   heldBy(topology, member).filter((partition) => {
     const strong = topology.rows[partition]?.at(-1)?.owners
+    const wanted = topology.target[partition]!
     // The second of two nodes keeps a copy without being an owner.
-    const isStrongAlone = strong?.length === 1 && strong[0] === member && topology.target[partition]!.length !== 2
+    const hasLearner = wanted.length === 2 && member === Math.min(...wanted)
+    const isStrongAlone = strong?.length === 1 && strong[0] === member && !hasLearner
     const claimed = topology.claim[partition]!
     return isStrongAlone || (usesClaim(topology) && claimed.length === 1 && claimed[0] === member)
   })

@@ -142,7 +142,7 @@ function quorumTolerance(topology: Topology, buckets: readonly Bucket[], alive: 
   }
   // A majority of the voters appoints new leaders.
   if (etcd === undefined) need(voters, majorityOf(voters))
-  // A new leader needs the promises of a majority in each row since the last settled one.
+  // A change of owners that is not settled may be undone, so the earlier rows count too.
   for (const { owners } of rows.flat()) need(owners, majorityOf(owners))
   // While the replication factor is lowered, the surplus owners may be gone at any moment.
   for (const [partition, wanted] of wantedOwners(topology).entries())

@@ -4,25 +4,37 @@ import type { MemberNumber, NodeId } from '../port/identity.js'
 
 /** Rounds without a direct frame after which relays are asked. Health pings arrive every two rounds. */
 const silentRounds = 3
-/** Rounds without a reply or a `drained` after which a relay is given up. */
+/** Rounds without an answer after which a relay is given up. */
 const answerRounds = 2
 /** Rounds for which a request is valid. */
 const leaseRounds = 4
+
+/** One use of a relay, for one direction. Like a TCP connection, it delivers a prefix of its frames, in order. */
+export interface Route {
+  readonly number: number
+  readonly relay: LinkState
+  /** Number of frames that were sent, or received. */
+  sequence: number
+}
 
 /** What this node knows of its link to one other member. The two directions are independent. */
 export class LinkState {
   readonly member: MemberNumber
   readonly id: NodeId
-  /** Inbound: the relay that this node has asked the peer to send through. */
-  inboundRelay: LinkState | undefined
-  /** Outbound: the relay through which this node sends to the peer. */
-  outboundRelay: LinkState | undefined
+  /** The only route from which this node accepts the peer's frames. */
+  inbound: Route | undefined
+  /** The route on which this node sends to the peer. */
+  outbound: Route | undefined
+  /** The highest route number that the peer has requested. */
+  lastOutbound = 0
+  /** The relay that `link-broken` has named, until `link-restored`. */
+  reportedRelay: LinkState | undefined
   /** Frames were relayed since the last disconnect that was reported, so they may have arrived. */
   hasRelayed = false
+  /** The first relay that has answered since the last direct frame, while it goes on answering. */
+  workingRelay: LinkState | undefined
   #silentFor = 0
-  /** The first relay that has answered since the last direct frame. */
-  #workingRelay: LinkState | undefined
-  #unansweredFor = 0
+  #unansweredFor = Number.POSITIVE_INFINITY
   #unrequestedFor = 0
 
   constructor(member: MemberNumber, id: NodeId) {
@@ -34,39 +46,38 @@ export class LinkState {
     return this.#silentFor > silentRounds
   }
 
+  /** The peer has lately answered through a relay. It stays true while another relay is sought. */
+  get isRelayed(): boolean {
+    return this.isSilent && this.#unansweredFor <= answerRounds + leaseRounds
+  }
+
   /** The lease has ended. Frames wait until those that were relayed have arrived, so that they keep their order. */
   get isDraining(): boolean {
-    return this.outboundRelay !== undefined && this.#unrequestedFor > leaseRounds
+    return this.outbound !== undefined && this.#unrequestedFor > leaseRounds
   }
 
   get hasDrainFailed(): boolean {
-    return this.outboundRelay !== undefined && this.#unrequestedFor > leaseRounds + answerRounds
-  }
-
-  /** The relay to send the next request through. Absent: none has answered lately. */
-  get workingRelay(): LinkState | undefined {
-    return this.#workingRelay
+    return this.outbound !== undefined && this.#unrequestedFor > leaseRounds + answerRounds
   }
 
   nextRound(): void {
     this.#silentFor++
     this.#unrequestedFor++
-    if (++this.#unansweredFor > answerRounds) this.#workingRelay = undefined
+    if (++this.#unansweredFor > answerRounds) this.workingRelay = undefined
   }
 
   heardDirectly(): void {
     this.#silentFor = 0
-    this.#workingRelay = undefined
+    this.workingRelay = undefined
   }
 
-  repliedThrough(relay: LinkState): void {
+  heardThrough(relay: LinkState): void {
     if (!this.isSilent) return
-    this.#workingRelay ??= relay
-    if (this.#workingRelay === relay) this.#unansweredFor = 0
+    this.workingRelay ??= relay
+    if (this.workingRelay === relay) this.#unansweredFor = 0
   }
 
-  requestedThrough(relay: LinkState): void {
-    this.outboundRelay = relay
+  renewLease(): void {
     this.#unrequestedFor = 0
   }
 }

@@ -6,37 +6,44 @@ import { messageTypeBase } from '../wire/message-type.js'
 
 /* docs/cluster/peer-formats.md#relay-format */
 
+/** The body of each is an envelope. */
 export const relayType = {
-  /** An envelope on its way to the relay. Its `member` is the receiver. */
+  /** On its way to the relay. Its `member` is the receiver. */
   forward: messageTypeBase.relay,
-  /** An envelope on its way from the relay. Its `member` is the sender. */
+  /** On its last hop. Its `member` is the sender. */
   deliver: messageTypeBase.relay + 1,
-  /** Tests the direct link. It has no body and no answer. */
-  probe: messageTypeBase.relay + 2,
 } as const
 
 /**
  * - `frame`, `bulk`: a whole frame, for the ordinary or the bulk connection.
- * - `query`: the sender hears nothing from the receiver, which answers with a `reply` and a direct probe.
- * - `request`: as `query`, and the receiver is to send its frames through this relay.
- * - `drain`: no more frames follow through this relay. The receiver answers with `drained`.
+ * - `query`: the sender hears nothing from the receiver, which answers with a `reply` and a direct `probe`.
+ * - `request`: as `query`, and the receiver is to send its frames through this relay. It answers `refused` if it has left
+ *   that route.
+ * - `drain`: no more frames follow on this route. The receiver answers `drained` if it has got them all.
+ * - `resume`: sent directly, ahead of the first direct frame after the route.
  *
  * The order is that of their numbers in the format.
  */
-const envelopeKinds = ['frame', 'bulk', 'query', 'request', 'reply', 'drain', 'drained'] as const
-export type EnvelopeKind = (typeof envelopeKinds)[number]
+const kinds = ['frame', 'bulk', 'query', 'request', 'reply', 'refused', 'probe', 'drain', 'drained', 'resume'] as const
+export type EnvelopeKind = (typeof kinds)[number]
 
 export interface Envelope {
   readonly kind: EnvelopeKind
   readonly member: MemberNumber
+  /** Identifies one use of a relay. The receiver of the frames chooses ascending numbers. */
+  readonly route: number
+  /** The number of frames that were sent on the route before this envelope. */
+  readonly sequence: number
   /** Empty unless the kind is `frame` or `bulk`. */
   readonly frame: Uint8Array
 }
 
-export const encodeEnvelope = ({ kind, member, frame }: Envelope): Uint8Array =>
+export const encodeEnvelope = ({ kind, member, route, sequence, frame }: Envelope): Uint8Array =>
   written((writer) => {
-    writer.u8(envelopeKinds.indexOf(kind))
+    writer.u8(kinds.indexOf(kind))
     writer.u32(member)
+    writer.u53(route)
+    writer.u53(sequence)
     writer.bytes(frame)
   })
 
@@ -44,7 +51,13 @@ export const encodeEnvelope = ({ kind, member, frame }: Envelope): Uint8Array =>
 export function decodeEnvelope(body: Uint8Array): Envelope {
   const reader = new ByteReader()
   reader.reset(body)
-  const kind = envelopeKinds[reader.u8()]
+  const kind = kinds[reader.u8()]
   if (kind === undefined) throw new MalformedFrameError(0, 'an envelope of an unknown kind')
-  return { kind, member: reader.u32(), frame: reader.bytes(reader.remaining) }
+  return {
+    kind,
+    member: reader.u32(),
+    route: reader.u53(),
+    sequence: reader.u53(),
+    frame: reader.bytes(reader.remaining),
+  }
 }

@@ -15,7 +15,13 @@ function cluster(count: number, protocol = 9) {
     partitions: 4,
     protocol,
   })
-  const [cut, slow, paused, refused] = [new Set<string>(), new Set<string>(), new Set<number>(), new Set<string>()]
+  const [cut, slow, paused, refused] = [
+    new Set<string>(),
+    new Map<string, number>(),
+    new Set<number>(),
+    new Set<string>(),
+  ]
+  const full = new Set<string>()
   const log: string[] = []
   const received: number[] = []
   let flying: { atMs: number; from: number; to: number; frame: Uint8Array }[] = []
@@ -23,12 +29,21 @@ function cluster(count: number, protocol = 9) {
   const now = () => ({ monotonicMs: nowMs, wallMs: nowMs })
   const relays = numbers.map((self) => {
     const send = (to: string, frame: Uint8Array) => {
-      const atMs = nowMs + (slow.has(`${self}${to}`) ? 200 : 10)
+      const atMs = nowMs + (slow.get(`${self}${to}`) ?? 10)
       if (!cut.has(`${self}${to}`)) flying.push({ atMs, from: self, to: Number(to), frame })
+    }
+    const disconnect = (id: string) => {
+      flying = flying.filter(({ from, to }) => `${from}${to}` !== `${id}${self}`)
     }
     const relay = new Relay({
       self,
-      sink: { send, event: (name, details) => log.push(`${self} ${name} ${Object.values(details).join(' ')}`) },
+      boot: () => 1,
+      sink: {
+        send,
+        disconnect,
+        isFull: (to) => full.has(`${self}${to}`),
+        event: (name, details) => log.push(`${self} ${name} ${Object.values(details).join(' ')}`),
+      },
       frameOf: (type, body) => Uint8Array.of(type, ...body),
       isDead: () => false,
       isRefused: (id) => refused.has(`${self}${id}`),
@@ -72,13 +87,13 @@ function cluster(count: number, protocol = 9) {
     return received.length > before
   }
   run(1000)
-  return { node, run, sever, cut, slow, paused, refused, log, received, now, isDelivering }
+  return { node, run, sever, cut, slow, full, paused, refused, log, received, isDelivering }
 }
 
 test('frames go through a third node within 3 s, and keep their order when the link is back', () => {
   const { node, run, sever, cut, slow, log, received, isDelivering } = cluster(3)
   sever('12')
-  slow.add('13')
+  slow.set('13', 200)
   run(3000)
   received.length = 0
   expect(isDelivering()).toBe(true)
@@ -134,18 +149,72 @@ test('a pause of a node is no broken link', () => {
   expect(log).toEqual([])
 })
 
-test('a failed direct connection does not make relayed commands run twice', () => {
-  const { node, run, sever, cut, log, now } = cluster(3)
-  expect(node(1).disconnected('2', false, now())).toBe(false)
+const isAscending = (numbers: number[]) => numbers.every((each, i) => i === 0 || each > numbers[i - 1]!)
+
+test('frames that were stuck in a relay or on the direct link never follow later ones', () => {
+  const { node, run, sever, slow, paused, received, isDelivering } = cluster(4)
+  slow.set('12', 5000)
+  run(1000)
+  sever('12')
+  run(6000)
+  const { relay } = node(2).brokenLinks[0]!
+  paused.add(relay)
+  run(5000)
+  expect(node(2).brokenLinks).toEqual([{ node: 1, relay: 7 - relay }])
+  paused.clear()
+  run(3000)
+  expect([isDelivering(), isAscending(received)]).toEqual([true, true])
+})
+
+test('after a relay has dropped a frame, nothing is delivered until the sender knows it', () => {
+  const { run, sever, full, log, received, isDelivering } = cluster(3)
   sever('12')
   run(3000)
-  expect([node(1).disconnected('2', false, now()), node(1).reaches('2')]).toEqual([undefined, true])
   log.length = 0
-  node(1).disconnected('3', true, now())
-  expect(log).toEqual(['1 interrupted 2'])
+  full.add('32')
+  run(20)
+  full.clear()
+  const before = received.length
+  while (!log.includes('1 interrupted 2')) {
+    expect(received).toHaveLength(before)
+    run(10)
+  }
+  expect([isDelivering(), log]).toEqual([true, ['2 interrupted 1', '1 interrupted 2']])
+})
+
+test('a short pause of the relay loses nothing, and interrupts nothing', () => {
+  const { run, sever, paused, log, received } = cluster(3)
+  sever('12')
+  run(3000)
+  log.length = received.length = 0
+  paused.add(3)
+  run(1500)
+  paused.clear()
+  run(3000)
+  expect([log, received.length > 400]).toEqual([[], true])
+  expect(received).toEqual(received.map((_, i) => received[0]! + i))
+})
+
+test('a route is begun again after the sender has given it up', () => {
+  const { run, sever, paused, isDelivering } = cluster(3)
+  sever('12')
+  run(3000)
+  paused.add(3)
+  run(6000)
+  paused.clear()
+  run(3000)
+  expect(isDelivering()).toBe(true)
+})
+
+test('a failed direct connection does not make relayed commands run twice', () => {
+  const { node, run, sever, cut } = cluster(3)
+  expect(node(1).disconnected('2', false)).toBe(false)
+  sever('12')
+  run(3000)
+  expect([node(1).disconnected('2', false), node(1).reaches('2')]).toEqual([undefined, true])
   cut.clear()
   run(5000)
-  expect([0, 1].map(() => node(1).disconnected('2', false, now()))).toEqual([true, false])
+  expect([0, 1].map(() => node(1).disconnected('2', false))).toEqual([true, false])
 })
 
 test('nothing is relayed from a node that was given up, nor before protocol 9', () => {
@@ -159,9 +228,9 @@ test('nothing is relayed from a node that was given up, nor before protocol 9', 
 })
 
 test('the bytes of an envelope', () => {
-  const envelope = { kind: 'bulk', member: 258, frame: Uint8Array.of(7, 8) } as const
-  expect(Buffer.from(encodeEnvelope(envelope)).toString('hex')).toBe('01020100000708')
+  const envelope = { kind: 'bulk', member: 258, route: 3, sequence: 4, frame: Uint8Array.of(7, 8) } as const
+  expect(Buffer.from(encodeEnvelope(envelope)).toString('hex')).toBe('0102010000030000000000000004000000000000000708')
   expect(decodeEnvelope(encodeEnvelope(envelope))).toEqual(envelope)
-  for (const hex of ['0702010000', '010201'])
+  for (const hex of ['0a0201000003000000000000000400000000000000', '010201'])
     expect(() => decodeEnvelope(Buffer.from(hex, 'hex'))).toThrow(MalformedFrameError)
 })

@@ -5,7 +5,7 @@ import type { Now } from '../port/now.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import { presentMembers, type Topology } from '../port/topology.js'
 import { frameBytesMaxOf } from '../wire/frame-format.js'
-import { LinkState } from './link-state.js'
+import { LinkState, type Route } from './link-state.js'
 import { decodeEnvelope, type Envelope, type EnvelopeKind, encodeEnvelope, relayType } from './relay-format.js'
 
 /** A member whose frames reach this node only through a third one. */
@@ -16,8 +16,10 @@ export interface BrokenLink {
 
 export interface RelayParts {
   readonly self: MemberNumber
+  /** The number of this start of the node. It is known before the first `adopt`. */
+  readonly boot: () => number
   /** The direct connections. */
-  readonly sink: Pick<NodeSink, 'send' | 'sendBulk' | 'isFull' | 'isReceiving' | 'event'>
+  readonly sink: Omit<NodeSink, 'reply'>
   /** Makes a frame with one message. */
   readonly frameOf: (type: number, body: Uint8Array) => Uint8Array
   /** No relay is sought for a dead node. */
@@ -33,6 +35,8 @@ export interface RelayParts {
 const roundMs = 500
 /** Number of members that are tried as a relay in one round. */
 const queriesPerRound = 3
+/** A process makes at most one route per link and round, so these last for 17 years. */
+const routesPerBoot = 2 ** 30
 const noBytes = new Uint8Array()
 
 /**
@@ -65,32 +69,32 @@ export class Relay implements ColdReceiver {
   }
 
   get brokenLinks(): BrokenLink[] {
-    return [...this.#links.values()].flatMap(({ member, inboundRelay }) =>
-      inboundRelay === undefined ? [] : { node: member, relay: inboundRelay.member },
+    return [...this.#links.values()].flatMap(({ member, reportedRelay, isRelayed }) =>
+      reportedRelay !== undefined && isRelayed ? { node: member, relay: reportedRelay.member } : [],
     )
   }
 
   // The sink of the other state machines
 
   readonly send = (to: NodeId, frame: Uint8Array): void => {
-    if (!this.#sendRelayed(to, 'frame', frame)) this.#parts.sink.send(to, frame)
+    const link = this.#links.get(to)
+    if (link?.outbound === undefined) this.#parts.sink.send(to, frame)
+    else {
+      link.hasRelayed = true
+      this.#post(link, 'frame', link.outbound, frame)
+      link.outbound.sequence++
+    }
   }
 
   readonly sendBulk = (to: NodeId, frame: Uint8Array): void => {
-    if (!this.#sendRelayed(to, 'bulk', frame)) this.#parts.sink.sendBulk!(to, frame)
+    const link = this.#links.get(to)
+    if (link?.outbound === undefined) this.#parts.sink.sendBulk!(to, frame)
+    else this.#post(link, 'bulk', link.outbound, frame)
   }
 
   readonly isFull = (to: NodeId): boolean => {
     const link = this.#links.get(to)
-    return link?.isDraining === true || this.#parts.sink.isFull?.(link?.outboundRelay?.id ?? to) === true
-  }
-
-  #sendRelayed(to: NodeId, kind: EnvelopeKind, frame: Uint8Array): boolean {
-    const link = this.#links.get(to)
-    if (link?.outboundRelay === undefined) return false
-    link.hasRelayed = true
-    this.#post(link, link.outboundRelay, kind, frame)
-    return true
+    return link?.isDraining === true || this.#parts.sink.isFull?.(link?.outbound?.relay.id ?? to) === true
   }
 
   // News from the transport
@@ -101,19 +105,17 @@ export class Relay implements ColdReceiver {
 
   /** Whether the node answers through a relay. Then a refused connection is the work of a firewall. */
   reaches(id: NodeId): boolean {
-    return this.#links.get(id)?.workingRelay !== undefined
+    return this.#links.get(id)?.isRelayed === true
   }
 
   /**
    * The direct connection to the node has ended. Returns whether frames for it may have arrived, or `undefined` if they
    * do not take that connection.
    */
-  disconnected(id: NodeId, hasLeft: boolean, now: Now): boolean | undefined {
-    for (const each of this.#links.values())
-      if (each.outboundRelay?.id === id || each.inboundRelay?.id === id) this.#parts.interrupted(each.id, now)
+  disconnected(id: NodeId, hasLeft: boolean): boolean | undefined {
     const link = this.#links.get(id)
     if (link === undefined) return hasLeft
-    if (link.outboundRelay !== undefined) return undefined
+    if (link.outbound !== undefined) return undefined
     const mayHaveArrived = hasLeft || link.hasRelayed
     link.hasRelayed = false
     return mayHaveArrived
@@ -133,49 +135,50 @@ export class Relay implements ColdReceiver {
     }
     for (const link of this.#links.values()) {
       this.#checkInbound(link, now)
-      this.#checkOutbound(link, now)
+      if (link.hasDrainFailed) {
+        this.#resume(link)
+        this.#parts.interrupted(link.id, now)
+      } else if (link.isDraining) this.#post(link, 'drain', link.outbound!)
     }
   }
 
   #checkInbound(link: LinkState, now: Now): void {
-    const { sink, interrupted, isDead } = this.#parts
-    const { member, workingRelay: relay, inboundRelay: before } = link
-    link.inboundRelay = relay
-    if (relay === undefined) {
-      if (before !== undefined && !link.isSilent) sink.event('link-restored', { member })
-      if (link.isSilent && !isDead(link.id)) for (const each of this.#candidates()) this.#post(link, each, 'query')
-      return
+    const { sink, interrupted, isDead, boot } = this.#parts
+    const { member, workingRelay: relay } = link
+    if (!link.isSilent) {
+      if (link.reportedRelay !== undefined) sink.event('link-restored', { member })
+      link.reportedRelay = undefined
+    } else if (relay === undefined) {
+      if (!isDead(link.id))
+        for (const each of this.#candidates()) this.#post(link, 'query', { relay: each, number: 0, sequence: 0 })
+    } else {
+      if (link.reportedRelay !== relay) sink.event('link-broken', { member, relay: relay.member })
+      link.reportedRelay = relay
+      if (link.inbound?.relay !== relay) {
+        link.inbound = { relay, number: boot() * routesPerBoot + this.#round, sequence: 0 }
+        interrupted(link.id, now)
+      }
+      this.#post(link, 'request', link.inbound)
     }
-    this.#post(link, relay, 'request')
-    if (relay === before) return
-    sink.event('link-broken', { member, relay: relay.member })
-    interrupted(link.id, now)
   }
 
   #candidates(): LinkState[] {
-    const heard = [...this.#links.values()].filter(({ isSilent, outboundRelay }) => !isSilent && !outboundRelay)
+    const heard = [...this.#links.values()].filter(({ isSilent, outbound }) => !isSilent && outbound === undefined)
     // Nodes begin at different members, so that they do not all choose the same relay.
     const first = this.#parts.self + this.#round * queriesPerRound
     return heard.slice(0, queriesPerRound).map((_, i) => heard[(first + i) % heard.length]!)
-  }
-
-  #checkOutbound(link: LinkState, now: Now): void {
-    if (link.hasDrainFailed) {
-      link.outboundRelay = undefined
-      this.#parts.interrupted(link.id, now)
-    } else if (link.isDraining) this.#post(link, link.outboundRelay!, 'drain')
   }
 
   // Messages
 
   receive(from: NodeId, type: number, body: Uint8Array, now: Now, member: MemberNumber): void {
     const hop = this.#links.get(from)
-    if (member === 0 || hop === undefined || type === relayType.probe) return
+    if (member === 0 || hop === undefined) return
     const envelope = decodeEnvelope(body)
     const link = [...this.#links.values()].find((each) => each.member === envelope.member)
     if (link === undefined || this.#parts.isRefused(link.id)) return
     if (type === relayType.deliver) this.#open(envelope, link, hop, now)
-    // The relay keeps no queue. A frame that it drops counts as lost by the network.
+    // The relay keeps no queue. The receiver notices a frame that was dropped, and begins a new route.
     else if (envelope.kind !== 'frame' || this.#parts.sink.isFull?.(link.id) !== true)
       this.#transmit(link, relayType.deliver, { ...envelope, member })
   }
@@ -185,27 +188,73 @@ export class Relay implements ColdReceiver {
     return this.#arrived.length === 0 ? undefined : this.#arrived.shift()
   }
 
-  #open({ kind, frame }: Envelope, link: LinkState, relay: LinkState, now: Now): void {
-    const { sink, frameOf, interrupted, reached } = this.#parts
-    if (kind === 'frame' || kind === 'bulk') this.#arrived.push([link.id, frame])
-    else if (kind === 'drain') this.#post(link, relay, 'drained')
-    else if (kind === 'drained') {
-      if (link.isDraining && link.outboundRelay === relay) link.outboundRelay = undefined
-    } else if (kind === 'reply') {
-      link.repliedThrough(relay)
-      reached(link.id)
-    } else {
-      if (sink.isFull?.(link.id) !== true) sink.send(link.id, frameOf(relayType.probe, noBytes))
-      this.#post(link, relay, 'reply')
-      if (kind === 'query') return
-      const isNewRoute = link.outboundRelay !== relay
-      link.requestedThrough(relay)
-      if (isNewRoute) interrupted(link.id, now)
+  #open({ kind, route: number, sequence, frame }: Envelope, link: LinkState, relay: LinkState, now: Now): void {
+    const route = { relay, number, sequence }
+    const inbound = link.inbound?.number === number ? link.inbound : undefined
+    switch (kind) {
+      case 'frame':
+        if (inbound !== undefined) this.#accept(link, inbound, sequence, frame)
+        return
+      case 'bulk':
+        this.#arrived.push([link.id, frame])
+        return
+      case 'query':
+      case 'request':
+        this.#sendDirectly(link, 'probe', 0)
+        this.#post(link, kind === 'query' || this.#follow(link, route, now) ? 'reply' : 'refused', route)
+        return
+      case 'reply':
+        link.heardThrough(relay)
+        this.#parts.reached(link.id)
+        return
+      case 'drain':
+        if (inbound?.sequence === sequence) this.#post(link, 'drained', route)
+        return
+      case 'drained':
+        if (link.isDraining && link.outbound!.number === number && link.outbound!.sequence === sequence)
+          this.#resume(link)
+        return
+      case 'refused':
+      case 'resume':
+        if (inbound !== undefined) link.inbound = undefined
     }
   }
 
-  #post(to: LinkState, relay: LinkState, kind: EnvelopeKind, frame: Uint8Array = noBytes): void {
-    this.#transmit(relay, relayType.forward, { kind, member: to.member, frame })
+  #accept(link: LinkState, route: Route, sequence: number, frame: Uint8Array): void {
+    link.heardThrough(route.relay)
+    // After a gap, later commands must not run: those that are lost may be sent again.
+    if (sequence !== route.sequence) link.inbound = undefined
+    else {
+      // Nor may earlier ones run later, when TCP retransmits them on the direct connection.
+      if (route.sequence++ === 0) this.#parts.sink.disconnect?.(link.id)
+      this.#arrived.push([link.id, frame])
+    }
+  }
+
+  /** Sends on the requested route from now on. Returns false if this node has left that route already. */
+  #follow(link: LinkState, { relay, number }: Route, now: Now): boolean {
+    if (number > link.lastOutbound) {
+      link.lastOutbound = number
+      link.outbound = { relay, number, sequence: 0 }
+      this.#parts.sink.disconnect?.(link.id)
+      this.#parts.interrupted(link.id, now)
+    }
+    if (link.outbound?.number !== number) return false
+    link.renewLease()
+    return true
+  }
+
+  #resume(link: LinkState): void {
+    this.#sendDirectly(link, 'resume', link.outbound!.number)
+    link.outbound = undefined
+  }
+
+  #sendDirectly(to: LinkState, kind: EnvelopeKind, route: number): void {
+    this.#transmit(to, relayType.deliver, { kind, member: this.#parts.self, route, sequence: 0, frame: noBytes })
+  }
+
+  #post(to: LinkState, kind: EnvelopeKind, { relay, number, sequence }: Route, frame: Uint8Array = noBytes): void {
+    this.#transmit(relay, relayType.forward, { kind, member: to.member, route: number, sequence, frame })
   }
 
   #transmit({ id }: LinkState, type: number, envelope: Envelope): void {

@@ -489,8 +489,16 @@ export class PeerTransport {
     else for (const frame of waiting) link.send(frame)
   }
 
+  /** Also drops the frames that wait for a connection. */
   disconnect(id: NodeId): void {
-    for (const peers of [this.#peers, this.#bulkPeers]) peers.get(id)?.link?.close()
+    for (const peer of [this.#peers.get(id), this.#bulkPeers.get(id)]) {
+      if (peer === undefined) continue
+      const hasDropped = peer.waiting.length > 0 && !peer.isBulk
+      this.#lose(peer)
+      peer.link?.close()
+      // Not from within the caller.
+      if (hasDropped) queueMicrotask(() => this.#options.sink.disconnected(id, true))
+    }
   }
 
   async close(): Promise<void> {

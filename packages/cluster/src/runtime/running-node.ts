@@ -481,6 +481,7 @@ export class RunningNode extends NodeRequests {
           else this.#longRecords.report((reason) => sink.event('record-not-copied', { reason }))
         },
         isFull: (to) => transport.isFull(to),
+        disconnect: (peer) => transport.disconnect(peer),
         isReceiving: (from) => transport.isReceiving(from),
         reply: this.requests.reply,
         changed: this.progress.changed,

@@ -4,5 +4,5 @@ import { inFile } from './strong-bugs.js'
 export const zoneBugs = {
   'the voters are not spread over zones': inFile('voter-policy.js')('inZone(each) < perZone', 'true'),
   'status counts the nodes of a zone as one': inFile('cluster-overview.js')('spare.zones', 'spare.nodes'),
-  'a relay is only asked, and never used': inFile('relay.js')("kind === 'query'", 'true'),
+  'a relay is only asked, and never used': inFile('relay.js')('number > link.lastOutbound', 'false'),
 }

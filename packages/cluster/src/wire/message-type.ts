@@ -10,7 +10,7 @@ export const messageType = {
   pull: 75,
   pulled: 76,
   repairReport: 77,
-  // 32-47 membership, 48-63 coordination, 80-95 rebalance, 96-111 strong partitions, 112-119 health, 120-123 relay.
+  // 32-47 membership, 48-63 coordination, 80-95 rebalance, 96-111 strong partitions, 112-119 health, 120-121 relay.
   // Each of these has its own list in its *-format.ts.
 } as const
 

@@ -41,6 +41,7 @@ test.each([
 
 test.each([
   ['a1 b2 c3', { spareMachines: 1, spareZones: 1 }, []],
+  ['a1 b2 c3', { spareNodes: 0, spareMachines: 0, spareZones: 0 }, ['There is a machine whose failure']],
   ['a1 a2 b3', { spareMachines: 1, spareZones: 0 }, ['The nodes are in 2 zones.']],
   ['a1 a1 a2', { spareMachines: 0, spareZones: 0 }, ['The nodes are on 2 machines.']],
   ['a1 a1 a1', { replicas: 1, spareNodes: 0 }, []],

@@ -1,3 +1,4 @@
+import { lacksData } from '@caskade/cluster/internal'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
 import { countDomains } from '../../admin/redundancy-summary.js'
 import { countOf } from '../../number-text.js'
@@ -7,7 +8,7 @@ const warning = (text: string, advice: string): Finding => ({ level: 'warning', 
 
 /** Warns of failures that the cluster cannot survive with these machines, zones and replicas, even while all is well. */
 export function* layoutFindings(report: ClusterReport): Generator<Finding> {
-  const { replicas = 3, spareMachines, spareZones, withFewerCopies, spareNodes } = report
+  const { replicas = 3, spareMachines, spareZones, withFewerCopies } = report
   const nodes = report.nodes.filter(({ change }) => change === undefined || change === 'joining')
   if (nodes.length < 2) return
   const [machines, zones] = [countDomains(nodes, 'machine'), countDomains(nodes, 'zone')]
@@ -32,16 +33,27 @@ export function* layoutFindings(report: ClusterReport): Generator<Finding> {
     )
   if (zones === 2) yield warning('The nodes are in 2 zones.', 'To go on when a zone fails, a cluster needs three.')
   // Otherwise the figures show a failure or a move, which other findings name.
-  const isAtRest = withFewerCopies === 0 && spareNodes > 0 && report.nodes.every(isSettled)
+  if (withFewerCopies > 0 || !report.nodes.every(isSettled)) return
   const exposed = machines >= 3 && spareMachines === 0 ? 'machine' : zones >= 3 && spareZones === 0 ? 'zone' : undefined
-  if (isAtRest && exposed !== undefined)
+  if (exposed !== undefined)
     yield warning(
       `There is a ${exposed} whose failure would leave some partitions without a quorum.`,
-      replicas > 3
-        ? `No ${exposed} may hold more than two of five replicas: add ${exposed === 'zone' ? 'machines to the small zones' : 'machines'}. Also check N, R and W of the buckets.`
-        : 'Check N, R and W of the multi-master buckets.',
+      adviceFor(report, exposed),
     )
 }
 
-const isSettled = ({ state, change, unfitReasons, brokenLinks = [] }: ClusterReport['nodes'][number]): boolean =>
-  state === 'alive' && (change === undefined || change === 'drained') && !unfitReasons && brokenLinks.length === 0
+function adviceFor({ replicas = 3, voters = [], nodes }: ClusterReport, kind: 'machine' | 'zone'): string {
+  const buckets = 'Check N, R and W of the multi-master buckets.'
+  if (replicas > 3)
+    return `Add machines${kind === 'zone' ? ' to the small zones' : ''}, so that no ${kind} holds three of five replicas. ${buckets}`
+  const voting = nodes.filter(({ node }) => voters.includes(node))
+  const isCrowded = voting.some(
+    (voter) => 2 * voting.filter((each) => countDomains([voter, each], kind) === 1).length >= voting.length,
+  )
+  return isCrowded ? 'It has too many voters. "caskade upgrade finish" corrects that.' : buckets
+}
+
+const isSettled = (node: ClusterReport['nodes'][number]): boolean =>
+  node.state === 'alive' &&
+  (node.change === undefined || node.change === 'drained') &&
+  !(node.unfitReasons || node.isSilent || lacksData(node) || node.brokenLinks?.length)
