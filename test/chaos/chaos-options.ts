@@ -1,5 +1,6 @@
 import { parseArgs } from 'node:util'
-import { type FaultName, faultNames, needsMachines } from './faults.js'
+import { type FaultName, faultNames, needsMachines, zoneFaultNames } from './faults.js'
+import { drawLayout } from './layout.js'
 import { plans } from './plans.js'
 
 export const usage = `npm run -s chaos -- [options]
@@ -8,17 +9,21 @@ Starts a cluster, each node in a process of its own. The clients of "caskade ver
 all nodes, while a plan causes faults. The last line is a JSON object. If it counts violations, the exit code is 1.
 
   --nodes N       at the beginning, default 3
+  --replicas N    in the plans zones and replicas: the first replication factor, 1, 3 or 5
+  --zones N       in the same plans: the number of zones, from 3
   --seconds N     how long faults go on, or the time before a single change; default 60
   --seed N        repeats the faults of an earlier run; what they interrupt still varies
   --plan NAME     default mixed
   --faults A,B    only these: ${faultNames.join(',')}
-  --partitions N  a power of two; default 1024 as in every cluster, but 128 in mixed, damage, gray and recopy, to save time
+                  in the plan zones: ${zoneFaultNames.join(',')}
+  --partitions N  a power of two; default 1024 as in every cluster, but 128 in mixed, damage, gray, recopy and zones, to save time
   --speed N       multiplies the requests per second: one for each partition, and about 200 more
   --rate N        requests per second of the load generator, with values of 1000 bytes; default 50
   --records N     the load generator first writes so many, and checks them in the end; default 0
   --strong-only   no multi-master buckets
   --indexes       also JSON records with two indexes, of which one is built again and again
   --history       switches the history on before the first node gets company, and reads the change stream
+  --backup        implies --history; runs a continuous backup, and finally compares a restore with the cluster
   --json          only the JSON line
 
 Plans:
@@ -35,6 +40,8 @@ export function chaosOptions(args: string[], hasMachines: boolean, hasLoopDevice
     args,
     options: {
       nodes: text,
+      replicas: text,
+      zones: text,
       seconds: text,
       seed: text,
       plan: text,
@@ -46,6 +53,7 @@ export function chaosOptions(args: string[], hasMachines: boolean, hasLoopDevice
       'strong-only': flag,
       indexes: flag,
       history: flag,
+      backup: flag,
       json: flag,
     },
   })
@@ -61,16 +69,35 @@ export function chaosOptions(args: string[], hasMachines: boolean, hasLoopDevice
   )
   if (leftOut.length > 0 && leftOut.length === wanted.length)
     throw new RangeError(`this machine cannot cause ${leftOut}: run it as root on Linux, with ip, nft and loop devices`)
-  const partitions = whole('partitions', ['mixed', 'damage', 'gray', 'recopy'].includes(plan) ? 128 : 1024, 32, 4096)
+  const partitions = whole(
+    'partitions',
+    ['mixed', 'damage', 'gray', 'recopy', 'zones'].includes(plan) ? 128 : 1024,
+    32,
+    4096,
+  )
   if (!Number.isInteger(Math.log2(partitions)))
     throw new RangeError(`--partitions must be a power of two, not ${partitions}`)
   const seed = whole('seed', Date.now() % 2 ** 32, 0, 2 ** 32 - 1)
+  const { layouts } = plans[plan]!
+  if (layouts === undefined && (values.replicas ?? values.zones) !== undefined)
+    throw new RangeError(`the plan ${plan} takes neither --replicas nor --zones`)
+  if (!['1', '3', '5', undefined].includes(values.replicas))
+    throw new RangeError(`--replicas must be 1, 3 or 5, not ${values.replicas}`)
+  const layout =
+    layouts &&
+    drawLayout(seed, {
+      ...layouts,
+      ...(values.nodes && { nodes: [whole('nodes', 5, 5, 30)] }),
+      ...(values.zones && { zones: [whole('zones', 3, 3, 5)] }),
+      ...(values.replicas && { replicas: [Number(values.replicas)] }),
+    })
   return {
     plan,
     faults: wanted.filter((name) => !leftOut.includes(name)),
     leftOut,
     seed,
-    nodes: whole('nodes', 3, 3, 30),
+    layout,
+    nodes: layout?.zones.length ?? whole('nodes', 3, 3, 30),
     seconds: whole('seconds', 60, 1, 86_400),
     partitions,
     speed: whole('speed', 1, 1, 50),
@@ -78,7 +105,8 @@ export function chaosOptions(args: string[], hasMachines: boolean, hasLoopDevice
     records: whole('records', 0, 0, 1e9),
     multiMaster: values['strong-only'] !== true,
     indexes: values.indexes === true,
-    history: values.history === true,
+    history: values.history === true || values.backup === true,
+    backup: values.backup === true,
     json: values.json === true,
     repeat: ['npm run -s chaos --', ...args, ...(values.seed === undefined ? ['--seed', seed] : [])].join(' '),
   }

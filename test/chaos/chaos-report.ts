@@ -45,6 +45,7 @@ export function chaosReport(
     operations: checks.reduce((sum, { operations }) => sum + operations, 0),
     undecided,
     partitions: options.partitions,
+    layout: options.layout,
     ...figures,
     leftOut: options.leftOut,
     longestWithoutWrite,
@@ -69,6 +70,7 @@ const missedAlways = (findings: Findings, pastDeadline: number) => [
   pastDeadline > 0 && 'no request past its deadline',
   findings.writableAfterKillMs.some((ms) => ms >= 2000) && 'writable within 2 s after a kill',
   findings.writableAfterCutMs.some((ms) => ms >= 5000) && 'writable within 5 s after a cut',
+  findings.writableWithBrokenLinkMs.some((ms) => ms >= 8000) && 'writable at every node within 8 s of a broken link',
   findings.demotedAfterMs.some((ms) => ms > 30_000) && 'an unfit node leads nothing after 30 s',
   findings.eventualWritesInSplit.some(({ acknowledged }) => acknowledged === 0) &&
     'eventual writes on both sides of a split',

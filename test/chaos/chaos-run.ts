@@ -3,11 +3,13 @@ import { SeededRandom } from '@caskade/engine/testing'
 import { type Verdict, Verification } from '@caskade/server/verify'
 import type { ChaosOptions } from './chaos-options.js'
 import { type ChaosReport, chaosReport, messagesMax } from './chaos-report.js'
+import { CheckedBackup } from './checked-backup.js'
 import { IndexedRecords } from './indexed-records.js'
+import { lowestReplicas } from './layout.js'
 import { GeneratedRecords } from './load-generator.js'
 import { addViolation, type Findings, printViolation } from './loaded-cluster.js'
 import { disksFor, Machines } from './machines.js'
-import { repairIntervalSeconds } from './node-process.js'
+import { type NodeProcess, repairIntervalSeconds } from './node-process.js'
 import { NodeProcesses } from './node-processes.js'
 import { plans } from './plans.js'
 import { ResourceWatch } from './resource-watch.js'
@@ -17,13 +19,14 @@ const requestTimeoutMs = 5000
 
 /** Starts a cluster in `directory`, and follows a plan while the clients of `caskade verify` use it. */
 export async function chaosRun(options: ChaosOptions, directory: string, isIsolated: boolean): Promise<ChaosReport> {
-  const { seconds, seed, speed, faults, records, rate, partitions } = options
+  const { seconds, seed, speed, faults, records, rate, partitions, layout } = options
   const print = (line: string) =>
     options.json || console.log(`${(performance.now() / 1000).toFixed(1).padStart(6)} s  ${line}`)
   process.env.CASKADE_TEST_PARTITIONS = String(partitions)
   Object.assign(process.env, plans[options.plan]!.env)
   const machines = isIsolated ? await Machines.create(directory, disksFor(faults)) : undefined
-  const nodes = await NodeProcesses.start(directory, options.nodes, machines)
+  const nodes = await NodeProcesses.start(directory, options.nodes, machines, layout)
+  if (layout) print(`replication factor ${layout.replicas}, zones in the order of joining: ${layout.zones.join(' ')}`)
   const write = (name: string, count: number, valueBytes: number) =>
     GeneratedRecords.write(name, count, valueBytes, nodes.members[0]!, directory)
   const stored = records > 0 ? await write('stored', records, 100) : undefined
@@ -36,7 +39,8 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     faults: {},
     writableAfterKillMs: [],
     writableAfterCutMs: [],
-    writableWithCoresMs: { writableAfterKillMs: [], writableAfterCutMs: [] },
+    writableWithBrokenLinkMs: [],
+    writableWithCoresMs: { writableAfterKillMs: [], writableAfterCutMs: [], writableWithBrokenLinkMs: [] },
     eventualWritesInSplit: [],
     demotedAfterMs: [],
     refusedStarts: 0,
@@ -44,16 +48,22 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
   }
   const indexed = options.indexes ? new IndexedRecords(() => nodes.members, new SeededRandom(seed)) : undefined
   let verdict: Verdict | undefined
+  let backup: CheckedBackup | undefined
   let endLoad: (() => Promise<void>) | undefined
   try {
     if (options.history) await clients.addChangeStream({ switchesOn: true })
     await nodes.join()
     await nodes.complete()
     await clients.addStrongBucket()
-    if (options.multiMaster) await clients.addMultiMaster()
+    if (options.multiMaster) {
+      nodes.bucketOwnersMin = layout ? lowestReplicas(layout) : 3
+      await clients.addMultiMaster(nodes.bucketOwnersMin)
+    }
     await indexed?.start()
+    if (options.backup) backup = await CheckedBackup.start(nodes, directory)
     endLoad = await used?.use(rate, nodes.members)
-    const cluster = { nodes, machines, clients, findings, print }
+    const checkStored = async (node: NodeProcess) => stored?.check(node)
+    const cluster = { nodes, machines, clients, findings, checkStored, print }
     await plans[options.plan]!.run(cluster, { seconds, faults, random: new SeededRandom(seed) })
     await nodes.complete()
     print('reading and checking')
@@ -63,12 +73,14 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     for (const each of [stored, used]) await each?.check(nodes.members[0]!)
     await indexed?.check()
     if (indexed) print(`the indexes are sound after ${indexed.writes} writes and ${indexed.builds} builds`)
+    if (backup) print(`a restore of the backup equals the cluster's ${await backup.check()} records`)
     const damage = await nodes.scrub()
     if (damage !== undefined) addViolation(findings, `in the end, check --cluster says: ${damage}`)
     for (const node of nodes.all) node.throwIfCrashed()
   } catch (error) {
     addViolation(findings, String((error as Error).stack ?? error))
   }
+  await backup?.stop().catch(() => {})
   await Promise.all([clients.close(), nodes.end(), endLoad?.().catch(() => {}), indexed?.stop().catch(() => {})])
   // A node that is paused cannot answer.
   const late =

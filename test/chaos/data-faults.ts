@@ -84,7 +84,7 @@ async function startDamaged(cluster: LoadedCluster, node: NodeProcess): Promise<
   await nodes.complete()
 }
 
-async function startEmptied(cluster: LoadedCluster, node: NodeProcess): Promise<void> {
+export async function startEmptied(cluster: LoadedCluster, node: NodeProcess): Promise<void> {
   allowLostCopy(cluster, 'lostDisks')
   node.emptyDirectory()
   cluster.nodes.shareJoinList()

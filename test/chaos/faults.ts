@@ -5,10 +5,11 @@ import type { SeededRandom } from '@caskade/engine/testing'
 import { succeedsWithin } from '@caskade/server/verify'
 import { dataFaults } from './data-faults.js'
 import { grayFaults, preparations } from './gray-faults.js'
-import { type LoadedCluster, measureWritable, othersThan } from './loaded-cluster.js'
-import type { CutLink } from './machines.js'
+import { cutFor, type LoadedCluster, measureWritable, othersThan } from './loaded-cluster.js'
+import { bothWays, oneWay } from './machines.js'
 import type { NodeProcess } from './node-process.js'
 import type { Cluster } from './node-processes.js'
+import { zoneFaults } from './zone-faults.js'
 
 export interface FaultChoices {
   /** The node that is hit, or the first of several. */
@@ -58,26 +59,9 @@ export const processFaults = {
   },
 } satisfies Record<string, Fault>
 
-const oneWay = (from: readonly NodeProcess[], to: readonly NodeProcess[]) =>
-  from.flatMap((a) => to.map((b): CutLink => [a.number, b.number]))
-export const bothWays = (a: readonly NodeProcess[], b: readonly NodeProcess[]): CutLink[] => [
-  ...oneWay(a, b),
-  ...oneWay(b, a),
-]
 /** The first half is the smaller one. */
 const halves = (nodes: readonly NodeProcess[]) =>
   [nodes.slice(0, nodes.length >> 1), nodes.slice(nodes.length >> 1)] as const
-
-async function cutFor(
-  { machines }: LoadedCluster,
-  links: readonly CutLink[],
-  ms: number,
-  work?: () => unknown,
-): Promise<void> {
-  await machines!.cut(links)
-  await Promise.all([delay(ms), work?.()])
-  await machines!.cut([])
-}
 
 export const networkFaults = {
   /** The cable of one node. */
@@ -185,12 +169,22 @@ async function needSpareNode({ nodes }: LoadedCluster): Promise<void> {
   if (nodes.members.length === 3) await nodes.add(1)
 }
 
-const faults = { ...processFaults, ...networkFaults, ...machineFaults, ...grayFaults, ...dataFaults, ...memberFaults }
+const generalFaults = {
+  ...processFaults,
+  ...networkFaults,
+  ...machineFaults,
+  ...grayFaults,
+  ...dataFaults,
+  ...memberFaults,
+}
+const faults = { ...generalFaults, ...zoneFaults }
 export type FaultName = keyof typeof faults
-export const faultNames = Object.keys(faults) as FaultName[]
+/** The faults of plans without zones. */
+export const faultNames = Object.keys(generalFaults) as FaultName[]
+export const zoneFaultNames = Object.keys(zoneFaults) as FaultName[]
 
 export const needsMachines = (name: FaultName): boolean =>
-  name in networkFaults || name === 'disk' || name === 'page-cache'
+  name in networkFaults || ['disk', 'page-cache', 'zone-cut', 'link'].includes(name)
 
 /** They begin with a complete cluster, and nothing else happens meanwhile. */
 export const needsCalm = (name: FaultName): boolean =>

@@ -17,7 +17,8 @@ const passingCodes = [
   'CASKADE_IO',
 ]
 
-const urlOf = (nodes: readonly TargetNode[]) => `caskade://${nodes.map(({ resp }) => `${resp.host}:${resp.port}`)}`
+export const urlOf = (nodes: readonly TargetNode[]) =>
+  `caskade://${nodes.map(({ resp }) => `${resp.host}:${resp.port}`)}`
 
 /** JSON records with two indexes. One lasts through all faults, and the other is dropped and built again and again. */
 export class IndexedRecords {

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { succeedsWithin, type Verification } from '@caskade/server/verify'
-import type { Machines } from './machines.js'
+import type { CutLink, Machines } from './machines.js'
 import type { NodeProcess } from './node-process.js'
 import type { NodeProcesses } from './node-processes.js'
 import { waitedMsOfAll } from './resource-watch.js'
@@ -10,7 +10,8 @@ export interface Findings {
   readonly faults: Record<string, number>
   readonly writableAfterKillMs: number[]
   readonly writableAfterCutMs: number[]
-  /** The same two, less the time for which the other nodes and the clients have waited for a core. */
+  readonly writableWithBrokenLinkMs: number[]
+  /** The same three, less the time for which the other nodes and the clients have waited for a core. */
   readonly writableWithCoresMs: Record<keyof typeof writableMsMax, number[]>
   readonly eventualWritesInSplit: { nodes: number; sent: number; acknowledged: number }[]
   readonly demotedAfterMs: number[]
@@ -25,11 +26,13 @@ export interface LoadedCluster {
   readonly machines: Machines | undefined
   readonly clients: Verification
   readonly findings: Findings
+  /** Rejects unless the node returns all records of `--records`. */
+  checkStored(node: NodeProcess): Promise<void>
   print(line: string): void
 }
 
 /** Far above the goals, so that a busy machine is no reason for a violation. */
-const writableMsMax = { writableAfterKillMs: 10_000, writableAfterCutMs: 20_000 }
+const writableMsMax = { writableAfterKillMs: 10_000, writableAfterCutMs: 20_000, writableWithBrokenLinkMs: 30_000 }
 /** A transaction whose node was killed may lock its keys for so long. */
 const lockedMsMax = 5000
 
@@ -44,27 +47,53 @@ export function addViolation(findings: Findings, message: string): void {
 export const othersThan = ({ nodes }: LoadedCluster, ...some: NodeProcess[]): NodeProcess[] =>
   nodes.members.filter((node) => !some.includes(node))
 
+export async function cutFor(
+  { machines }: LoadedCluster,
+  links: readonly CutLink[],
+  ms: number,
+  work?: () => unknown,
+): Promise<void> {
+  await machines!.cut(links)
+  await Promise.all([delay(ms), work?.()])
+  await machines!.cut([])
+}
+
 /** Resolves when many requests are under way. */
 export async function hurryClients({ clients }: LoadedCluster): Promise<void> {
   clients.context.pace.hurry(80)
   await delay(40)
 }
 
-/** Call it when one node of a complete cluster has just failed. Resolves when the others have written in all partitions. */
-export async function measureWritable(
+/** Call it when nodes of a complete cluster have just failed. Resolves when the others have written in all partitions. */
+export function measureWritable(
   cluster: LoadedCluster,
-  failed: NodeProcess,
-  figure: keyof typeof writableMsMax,
+  failed: NodeProcess | readonly NodeProcess[],
+  figure: 'writableAfterKillMs' | 'writableAfterCutMs',
 ): Promise<void> {
-  const others = othersThan(cluster, failed)
-  const pids = [process.pid, ...others.map(({ server }) => server!.pid)]
+  return measure(cluster, [othersThan(cluster, ...[failed].flat())], figure, `without ${failed}`)
+}
+
+/** Call it while a link is broken. Resolves when every single node has written in all partitions. */
+export function measureWritableAtEach(cluster: LoadedCluster): Promise<void> {
+  const groups = cluster.nodes.members.map((node) => [node])
+  return measure(cluster, groups, 'writableWithBrokenLinkMs', 'with a broken link')
+}
+
+/** Records the time until each group of nodes has written in all partitions. */
+async function measure(
+  cluster: LoadedCluster,
+  groups: readonly (readonly NodeProcess[])[],
+  figure: keyof typeof writableMsMax,
+  situation: string,
+): Promise<void> {
+  const pids = [process.pid, ...groups.flat().map(({ server }) => server!.pid)]
   const waitedBeforeMs = waitedMsOfAll(pids)
-  const ms = await cluster.clients.partitions.untilWritable(others)
+  const ms = Math.max(...(await Promise.all(groups.map((group) => cluster.clients.partitions.untilWritable(group)))))
   cluster.findings[figure].push(ms)
   cluster.findings.writableWithCoresMs[figure].push(ms - (waitedMsOfAll(pids) - waitedBeforeMs))
   cluster.print(`  all partitions writable after ${ms} ms`)
   if (ms > writableMsMax[figure])
-    addViolation(cluster.findings, `without ${failed}, a partition took no writes for ${ms} ms`)
+    addViolation(cluster.findings, `${situation}, a partition took no writes for ${ms} ms`)
 }
 
 /** Kills a node that has transactions under way, and lets the clients end. The others must remove its locks. */

@@ -5,8 +5,19 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { shutDown } from '../operations/machine.js'
 
+interface Numbered {
+  readonly number: number
+}
+
 /** Packets from the first node do not reach the second one. */
 export type CutLink = readonly [from: number, to: number]
+
+export const oneWay = (from: readonly Numbered[], to: readonly Numbered[]): CutLink[] =>
+  from.flatMap((a) => to.map((b): CutLink => [a.number, b.number]))
+export const bothWays = (a: readonly Numbered[], b: readonly Numbered[]): CutLink[] => [
+  ...oneWay(a, b),
+  ...oneWay(b, a),
+]
 
 const run = ([command, ...args]: readonly string[]) => promisify(execFile)(command!, args)
 const words = (text: string) => text.split(' ')

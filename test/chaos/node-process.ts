@@ -5,6 +5,7 @@ import type { Address } from '@caskade/cluster'
 import { freePorts } from '@caskade/loadgen/testing'
 import { nodeFlags, type ServerOptions, ServerProcess } from '@caskade/server/processes'
 import { NodeClient, type TargetNode } from '@caskade/server/verify'
+import type { Layout } from './layout.js'
 import type { Machines } from './machines.js'
 
 /** The end of a run may have to wait for a repair. */
@@ -14,6 +15,8 @@ export const repairIntervalSeconds = 60
 export class NodeProcess implements TargetNode {
   /** In the order of creation. The cluster has its own numbers. */
   readonly number: number
+  /** Empty: it was started without `--zone`. */
+  readonly zone: string
   readonly directory: string
   readonly resp: Address
   readonly http: Address
@@ -33,12 +36,15 @@ export class NodeProcess implements TargetNode {
     number: number,
     seeds: readonly NodeProcess[],
     machines?: Machines,
+    layout?: Layout,
   ): Promise<NodeProcess> {
     const directory = join(parent, `node${number}`)
     const { host = '127.0.0.1', wrapper = [] } = (await machines?.add(number, directory)) ?? {}
     const [respPort, httpPort, peerPort] = (await freePorts(3)) as [number, number, number]
     const args = ['--machine', `machine${number}`, '--log-file', `${directory}.log`]
     args.push('--repair-interval-seconds', String(repairIntervalSeconds))
+    const zone = layout?.zones[number] ?? ''
+    if (layout !== undefined) args.push('--zone', zone, '--replicas', String(layout.replicas))
     if (machines !== undefined) args.push('--insecure', '--resp-host', host, '--http-host', host, '--peer-host', host)
     const hooks = ['wrong-clock-main.js', 'hanging-sync-main.js']
     const nodeArgs = [...nodeFlags, ...hooks.flatMap((name) => ['--import', new URL(name, import.meta.url).href])]
@@ -47,7 +53,7 @@ export class NodeProcess implements TargetNode {
       HANGING_SYNC_FILE: `${directory}.hangs`,
       NODE_COMPILE_CACHE: join(parent, 'compiled'),
     }
-    return new NodeProcess(number, peerPort, seeds, {
+    return new NodeProcess(number, zone, peerPort, seeds, {
       directory,
       host,
       respPort,
@@ -59,8 +65,15 @@ export class NodeProcess implements TargetNode {
     })
   }
 
-  private constructor(number: number, peerPort: number, seeds: readonly NodeProcess[], options: ServerOptions) {
+  private constructor(
+    number: number,
+    zone: string,
+    peerPort: number,
+    seeds: readonly NodeProcess[],
+    options: ServerOptions,
+  ) {
     this.number = number
+    this.zone = zone
     this.directory = options.directory
     this.resp = { host: options.host!, port: options.respPort! }
     this.http = { host: options.host!, port: options.httpPort! }
@@ -141,12 +154,12 @@ export class NodeProcess implements TargetNode {
     if (this.#isMeantToRun && this.server!.exit !== undefined) throw this.#exitError()
   }
 
-  /** A request below `/api/v1/`: a POST if it has a body. */
-  async ask<Answer>(path: string, body?: object): Promise<Answer> {
+  /** A request below `/api/v1/`: a GET, unless it has a body. */
+  async ask<Answer>(path: string, body?: object, method: 'POST' | 'PUT' = 'POST'): Promise<Answer> {
     const url = new URL(`http://${this.http.host}:${this.http.port}`)
     const client = new NodeClient({ url, timeoutMs: 60_000, password: undefined })
     const post =
-      body && ({ method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) } as const)
+      body && ({ method, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) } as const)
     const answer = await client.ask({ path: `/api/v1/${path}`, ...post }).finally(() => client.close())
     return JSON.parse(answer.body.toString())
   }

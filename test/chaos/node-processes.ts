@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process'
 import { caskadePath } from '@caskade/server/processes'
 import { succeedsWithin } from '@caskade/server/verify'
+import type { Layout } from './layout.js'
 import type { Machines } from './machines.js'
 import { NodeProcess } from './node-process.js'
 
@@ -10,6 +11,7 @@ export interface Cluster {
   readonly withoutLeader: number
   readonly withFewerCopies: number
   readonly spareNodes: number
+  readonly spareZones: number
   readonly nodes: readonly {
     readonly node: number
     readonly leads: number
@@ -27,25 +29,47 @@ const changeMsMax = 600_000
 
 export const memberNumberOf = async (node: NodeProcess): Promise<number> => (await node.ask<Cluster>('cluster')).node
 
+/** Runs a `caskade` command against a node. Rejects unless its exit code is 0 or `acceptedCode`. */
+export function runCommand(
+  { http }: NodeProcess,
+  command: string,
+  acceptedCode = 0,
+): Promise<{ code: number; out: string }> {
+  const args = [caskadePath, ...command.split(' '), '--url', `http://${http.host}:${http.port}`]
+  return new Promise((resolve, reject) => {
+    execFile(process.execPath, args, { timeout: changeMsMax }, (error, out, errors) => {
+      if (error === null || error.code === acceptedCode) resolve({ code: error ? acceptedCode : 0, out: out.trim() })
+      else reject(new Error(`${command} has ended with ${error.code ?? error.signal}: ${out}${errors}`))
+    })
+  })
+}
+
 /** The nodes of a cluster, each in a process of its own, and what an operator does with them. */
 export class NodeProcesses {
   /** By number. Also those that were removed. */
   readonly all: NodeProcess[] = []
   /** Those that clients may use. */
   members: readonly NodeProcess[] = []
+  /** The replication factor that a complete cluster must have. */
+  replicas: number
+  /** The lowest N of any multi-master bucket. It also limits the failures that the cluster tolerates. */
+  bucketOwnersMin: number = Number.POSITIVE_INFINITY
+  readonly layout: Layout | undefined
   readonly #directory: string
   readonly #count: number
   readonly #machines: Machines | undefined
 
-  private constructor(directory: string, count: number, machines: Machines | undefined) {
+  private constructor(directory: string, count: number, machines: Machines | undefined, layout: Layout | undefined) {
+    this.layout = layout
+    this.replicas = layout?.replicas ?? 3
     this.#directory = directory
     this.#count = count
     this.#machines = machines
   }
 
   /** Starts the first of `count` nodes. */
-  static async start(directory: string, count: number, machines?: Machines): Promise<NodeProcesses> {
-    const nodes = new NodeProcesses(directory, count, machines)
+  static async start(directory: string, count: number, machines?: Machines, layout?: Layout): Promise<NodeProcesses> {
+    const nodes = new NodeProcesses(directory, count, machines, layout)
     // Paused processes would stay for ever.
     process.once('exit', () => void nodes.end())
     await nodes.add(1)
@@ -54,7 +78,9 @@ export class NodeProcesses {
 
   /** Starts the others, which join the first one. The cluster may not be complete yet. */
   async join(): Promise<void> {
-    await this.add(this.#count - 1)
+    // The order of joins decides where the voters are at first, so nodes with zones join one by one.
+    if (this.layout === undefined) await this.add(this.#count - 1)
+    else while (this.members.length < this.#count) await this.add(1)
   }
 
   /** From their next start on, all members have the same `--join`, which names them all. */
@@ -114,7 +140,7 @@ export class NodeProcesses {
 
   /**
    * Resolves when each node says that each partition has a leader and all its copies, that none moves, that each node
-   * leads some, and that any node may end.
+   * leads some, and that as many nodes may fail as the replication factor allows. With zones and redundancy, also any zone.
    */
   async complete(timeoutMs = changeMsMax): Promise<void> {
     const lack = async () => {
@@ -149,16 +175,9 @@ export class NodeProcesses {
    * Runs `caskade check --cluster`, which also waits until damage has healed. Returns what it has said if it has found damage
    * or copies that differ, and throws if it was not complete.
    */
-  scrub(): Promise<string | undefined> {
-    const { host, port } = this.members[0]!.http
-    const args = [caskadePath, 'check', '--cluster', '--no-progress', '--url', `http://${host}:${port}`]
-    return new Promise((resolve, reject) => {
-      execFile(process.execPath, args, { timeout: changeMsMax }, (error, out, errors) => {
-        if (error === null) resolve(undefined)
-        else if (error.code === corruptionExit) resolve(out.trim())
-        else reject(new Error(`check --cluster has ended with ${error.code ?? error.signal}: ${out}${errors}`))
-      })
-    })
+  async scrub(): Promise<string | undefined> {
+    const { code, out } = await runCommand(this.members[0]!, 'check --cluster --no-progress', corruptionExit)
+    return code === 0 ? undefined : out
   }
 
   /** Ends all processes. */
@@ -167,7 +186,7 @@ export class NodeProcesses {
   }
 
   async #create(seeds: readonly NodeProcess[]): Promise<NodeProcess> {
-    const node = await NodeProcess.create(this.#directory, this.all.length, seeds, this.#machines)
+    const node = await NodeProcess.create(this.#directory, this.all.length, seeds, this.#machines, this.layout)
     this.all.push(node)
     return node
   }
@@ -182,10 +201,13 @@ export class NodeProcesses {
   }
 
   #lackOf(cluster: Cluster): string | undefined {
-    const { withoutLeader, withFewerCopies, spareNodes } = cluster
+    const { withoutLeader, withFewerCopies, spareNodes, spareZones } = cluster
     const nodes = cluster.nodes.filter(({ recopy }) => recopy?.phase !== 'copied')
     const allLead = nodes.length === this.members.length && nodes.every(({ leads }) => leads > 0)
-    return withoutLeader + withFewerCopies === 0 && spareNodes > 0 && allLead ? undefined : JSON.stringify(cluster)
+    const minority = Math.min(this.replicas, this.bucketOwnersMin) >> 1
+    const maySpareZone = this.layout === undefined || minority === 0 || spareZones > 0
+    const isRedundant = spareNodes >= minority && maySpareZone
+    return withoutLeader + withFewerCopies === 0 && isRedundant && allLead ? undefined : JSON.stringify(cluster)
   }
 
   /** `lack` returns or throws what is still missing. */

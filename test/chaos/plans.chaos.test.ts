@@ -73,6 +73,27 @@ describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 
     expect(code, out + err).toBe(0)
   })
 
+  test('five nodes in three zones go to five replicas and back, lose a zone, and keep every record', async ({
+    expect,
+  }) => {
+    const args = '--plan replicas --nodes 5 --partitions 32 --records 2000 --rate 0 --indexes --backup'
+    const [[code], out, err] = await seeded(args).ended
+    expect(code, out + err).toBe(0)
+    const report: ChaosReport = JSON.parse(out.trimEnd().split('\n').at(-1)!)
+    expect(report.faults).toEqual({ replicas: 2, 'zone-wipe': 1 })
+    expect(report.writableAfterKillMs).toHaveLength(1)
+    expect(out).toMatch(/the indexes are sound.*a restore of the backup equals/s)
+  })
+
+  test('zones and links fail while the replication factor changes, and no write is lost', async ({ expect }) => {
+    const [[code], out, err] = await seeded('--plan zones --partitions 32 --records 2000 --rate 0 --seconds 1').ended
+    expect(code, out + err).toBe(0)
+    const report: ChaosReport = JSON.parse(out.trimEnd().split('\n').at(-1)!)
+    expect(report.missedWithCores, out).toEqual([])
+    expect(report.faults.replicas).toBe(5 - report.leftOut.length)
+    expect(report.writableWithBrokenLinkMs).toHaveLength(report.leftOut.includes('link') ? 0 : 2)
+  })
+
   test('a rolling restart outlasts the faults of other nodes', async ({ expect }) => {
     const args = '--plan rolling-restart --faults absence,hang-sync,rot --partitions 32 --seconds 1 --strong-only'
     const [[code], out, err] = await seeded(args).ended

@@ -1,8 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { SeededRandom } from '@caskade/engine/testing'
 import { dataFaults } from './data-faults.js'
-import { cause, type FaultName, faultNames, needsCalm, processFaults } from './faults.js'
+import { checkFollowingBucket, setReplicas } from './factor-changes.js'
+import { cause, type FaultName, faultNames, needsCalm, processFaults, zoneFaultNames } from './faults.js'
 import { grayFaults } from './gray-faults.js'
+import type { LayoutChoices } from './layout.js'
 import { endWithKill, hurryClients, type LoadedCluster } from './loaded-cluster.js'
 import { recopyWith, restartAsInRunbook, restartWith } from './operations-with-faults.js'
 import { recopyAfterSeconds, unattended } from './unattended.js'
@@ -24,6 +26,8 @@ export interface Plan {
   readonly possible?: readonly FaultName[]
   /** Settings of the nodes. */
   readonly env?: Readonly<Record<string, string>>
+  /** The values from which the seed draws. Absent: three replicas and no zones. */
+  readonly layouts?: LayoutChoices
   /** It begins with a complete cluster. */
   run(cluster: LoadedCluster, choices: PlanChoices): Promise<void>
 }
@@ -138,6 +142,31 @@ export const plans: Readonly<Record<string, Plan>> = {
     },
   },
 
+  zones: {
+    help: 'a random replication factor and zones: zones and links fail, and the factor changes during faults',
+    faults: zoneFaultNames,
+    possible: zoneFaultNames,
+    layouts: { nodes: [5, 6, 7], zones: [3, 3, 4], replicas: [1, 3, 5], otherReplicas: [1, 3, 5] },
+    run: zones,
+  },
+
+  replicas: {
+    help: 'ten nodes in three zones go from three replicas to five and back, and then a zone loses its disks',
+    layouts: { nodes: [10], zones: [3], replicas: [3], otherReplicas: [5, 3] },
+    async run(cluster, { random }) {
+      const { nodes } = cluster
+      const { replicas, otherReplicas } = nodes.layout!
+      for (const next of [otherReplicas, replicas]) {
+        beginPhase(cluster, `${nodes.replicas} to ${next} replicas`)
+        await setReplicas(cluster, next, nodes.members[0]!)
+      }
+      beginPhase(cluster, 'zone lost')
+      const largest = nodes.members.filter(({ zone }) => zone === 'a')
+      await cause(cluster, 'zone-wipe', { node: random.pick(largest), forMs: 3000, isAlone: true, random })
+      await checkFollowingBucket(cluster)
+    },
+  },
+
   steady: {
     help: 'no faults: do memory and descriptors grow?',
     async run(cluster, { seconds }) {
@@ -187,6 +216,27 @@ async function oneAtATime(
     // A node that has returned gets back its share of the leaders.
     await delay(2000)
     await cause(cluster, name, { node: random.pick(cluster.nodes.members), forMs, isAlone: true, random, untilDemoted })
+  }
+}
+
+/** Each fault happens alone, and then again while the replication factor changes. */
+async function zones(cluster: LoadedCluster, choices: PlanChoices): Promise<void> {
+  const { nodes } = cluster
+  const { replicas, otherReplicas } = nodes.layout!
+  beginPhase(cluster, 'faults')
+  for (const [name, random] of rounds({ ...choices, isEachCaused: true })) {
+    const draw = (isAlone: boolean) => ({
+      node: random.pick(nodes.members),
+      forMs: random.pick([1000, 5000]),
+      isAlone,
+      random,
+    })
+    await cause(cluster, name, draw(true))
+    await nodes.complete()
+    const during = draw(false)
+    await setReplicas(cluster, nodes.replicas === replicas ? otherReplicas : replicas, during.node, () =>
+      cause(cluster, name, during),
+    )
   }
 }
 

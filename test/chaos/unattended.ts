@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { bothWays } from './faults.js'
 import { type LoadedCluster, measureWritable, othersThan } from './loaded-cluster.js'
+import { bothWays } from './machines.js'
 import type { NodeProcess } from './node-process.js'
 import { memberNumberOf } from './node-processes.js'
 
