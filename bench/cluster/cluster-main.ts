@@ -12,6 +12,7 @@ import { cpuUsOfRound, forSeconds, load, type Round, runTrials, type Subject, ty
 
 const { options, report, progress, save } = startBench('cluster', {
   rows: option.someOf(['leaders', 'any', 'transaction', 'cluster-http', 'http'], 'see above'),
+  replicas: option.flag('instead of these rows, compares a standalone node with 1, 3 and 5 replicas'),
   nodes: option.count(3, 'only three are compared with Redis Cluster and etcd', 3),
   keys: option.count(0, 'default 1000000, with more than three nodes 200000', 1000),
   seconds: option.amount(2, 'of a round'),
@@ -29,7 +30,8 @@ const { options, report, progress, save } = startBench('cluster', {
   split: option.flag('adds a run with a profiler, which shows what the nodes use their processor time for'),
   profiles: option.text('', 'with --split, writes TEXT-BENCH-n1.cpuprofile and so on'),
 })
-const { rows, nodes, seconds, rounds, compactions, pipelines, distributions, kinds, against } = options
+const rows = options.replicas ? [] : options.rows
+const { nodes, seconds, rounds, compactions, pipelines, distributions, kinds, against } = options
 const keys = options.keys || (nodes > 3 ? 200_000 : 1_000_000)
 const connections = options.connections * nodes
 const peers = options.alone ? [] : options.peers
@@ -55,8 +57,8 @@ function reportRound({ bench, subject }: Trial, round: Round): void {
     cpuUsPerOp: rounded(cpuUsOfRound(round)),
     mainUsPerOp: rounded(round.mainUs),
     rssBytes: round.rssBytes,
-    // Each write goes to two more nodes.
-    ...(round.frames > 0 && { recordsPerFrame: rounded((2 * round.writes) / round.frames) }),
+    // With three replicas, each write goes to two more nodes.
+    ...(round.frames > 0 && !options.replicas && { recordsPerFrame: rounded((2 * round.writes) / round.frames) }),
   })
 }
 
@@ -195,6 +197,19 @@ class Subjects implements AsyncDisposable {
   }
 }
 
+if (options.replicas) {
+  await using subjects = new Subjects()
+  const names = ['standalone', '1 replica on 3 nodes', '3 replicas on 3 nodes', '5 replicas on 5 nodes']
+  await subjects.add('caskade', startCaskadeCluster(1, keys))
+  for (const replicas of [1, 3, 5])
+    await subjects.add('caskade', startCaskadeCluster(Math.max(replicas, 3), keys, { replicas }))
+  for (const [i, subject] of subjects.all.entries()) await measureLongRun(`${names[i]}, long run`, [subject])
+  const way = { pipeline: 16, connections }
+  await warmUp(subjects.all, way)
+  await compare(subjects.all.map((subject, i) => ({ bench: names[i]!, subject, way })))
+  settings.caskade = 'defaults (durability os), pipeline 16'
+}
+
 const hasRespRows = wants('leaders', 'any')
 await using bare = new Subjects()
 if (
@@ -243,4 +258,4 @@ if (kinds.includes('strong') && wants('http')) {
 }
 
 const part = rows.every((row) => row.endsWith('http')) ? 'http' : !kinds.includes('strong') && 'multi-master'
-save(settings, nodes > 3 ? `${nodes}` : part)
+save(settings, options.replicas ? 'replicas' : nodes > 3 ? `${nodes}` : part)

@@ -86,7 +86,10 @@ function facts(): NodeFacts {
   const isSettled = topology?.rows.every(([row, later], partition) => {
     const { settled, owners } = row!
     return (
-      !later && settled && owners.length === 3 && owners.every((owner) => topology.target[partition]!.includes(owner))
+      !later &&
+      settled &&
+      owners.length === topology.settings.replicas &&
+      owners.every((owner) => topology.target[partition]!.includes(owner))
     )
   })
   return {
