@@ -86,7 +86,9 @@ describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 
   })
 
   test('zones and links fail while the replication factor changes, and no write is lost', async ({ expect }) => {
-    const [[code], out, err] = await seeded('--plan zones --partitions 32 --records 2000 --rate 0 --seconds 1').ended
+    const [[code], out, err] = await seeded(
+      '--plan zones --nodes 5 --partitions 32 --records 2000 --rate 0 --seconds 1',
+    ).ended
     expect(code, out + err).toBe(0)
     const report: ChaosReport = JSON.parse(out.trimEnd().split('\n').at(-1)!)
     expect(report.missedWithCores, out).toEqual([])
