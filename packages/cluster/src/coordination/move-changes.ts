@@ -16,13 +16,27 @@ import { ChangeRefusal } from './change-outcome.js'
  */
 export type MoveStep = 'start' | 'advance' | 'finish' | 'abort'
 
-export function stepMoves(topology: Topology, step: MoveStep, partitions: readonly number[]): Topology {
+/**
+ * A proposal can be delayed. If a move has begun again after the epoch `readyAt`, it may be in the same phase although its
+ * owners have not pulled anything yet, so the step is refused.
+ */
+export function stepMoves(
+  topology: Topology,
+  step: MoveStep,
+  partitions: readonly number[],
+  readyAt = topology.epoch,
+): Topology {
   if (partitions.length === 0 || new Set(partitions).size !== partitions.length)
     throw new ChangeRefusal('CASKADE_BAD_REQUEST', 'name at least one partition, and each only once')
   const moves = new Map(topology.moves.map((move) => [move.partition, move]))
   const claim = [...topology.claim]
   const changedAt = [...(topology.changedAt ?? topology.claim.map(() => 1))]
   for (const partition of partitions) {
+    if (changedAt[partition]! > readyAt)
+      throw new ChangeRefusal(
+        'CASKADE_MOVE_CONFLICT',
+        `the move of partition ${partition} has changed since epoch ${readyAt}`,
+      )
     const next = step === 'start' ? begin(topology, partition) : after(moveOf(moves, partition), step)
     if (step === 'finish') claim[partition] = moves.get(partition)!.to
     if (step === 'abort' && isAltering(topology))

@@ -48,7 +48,13 @@ export type TopologyChange =
   | ({ readonly type: 'prefix' } & PrefixStep)
   | { readonly type: 'setVoters'; readonly voters: readonly MemberNumber[] }
   | { readonly type: 'setSettings'; readonly settings: Partial<Settings> }
-  | { readonly type: 'moves'; readonly step: MoveStep; readonly partitions: readonly number[] }
+  /** `readyAt`: the epoch in which the owners were ready for the step. See `stepMoves`. */
+  | {
+      readonly type: 'moves'
+      readonly step: MoveStep
+      readonly partitions: readonly number[]
+      readonly readyAt?: number
+    }
   /** Leaders and owners of strong partitions. */
   | { readonly type: 'rows'; readonly steps: readonly RowStep[] }
   | MarkOut
@@ -116,7 +122,7 @@ function apply(topology: Topology, change: TopologyChange): Topology {
     case 'setSettings':
       return setSettings(topology, change.settings)
     case 'moves':
-      return stepMoves(topology, change.step, change.partitions)
+      return stepMoves(topology, change.step, change.partitions, change.readyAt)
     case 'rows':
       return stepRows(topology, change.steps)
     case 'markOut':

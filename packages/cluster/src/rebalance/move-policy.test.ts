@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
-import { changeTopology } from '../coordination/topology-change.js'
+import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
 import type { Topology } from '../port/topology.js'
 import { driverOf, type MoveView, nextMoveStep } from './move-policy.js'
 
@@ -52,6 +52,7 @@ test('a move advances when all new owners are ready', () => {
     type: 'moves',
     step: 'advance',
     partitions: [0],
+    readyAt: moving.epoch,
   })
 })
 
@@ -60,13 +61,35 @@ test('a move finishes when all owners are ready, except old ones that are leavin
   const ready = { 1: [2, 3, 4] }
   expect(nextMoveStep(moving, view(ready))).toBeUndefined()
   expect(nextMoveStep(moving, view(ready, [1]))).toBeUndefined()
-  expect(nextMoveStep(moving, view({ 1: [1, 2, 3, 4] }))).toEqual({ type: 'moves', step: 'finish', partitions: [1] })
+  expect(nextMoveStep(moving, view({ 1: [1, 2, 3, 4] }))).toEqual({
+    type: 'moves',
+    step: 'finish',
+    partitions: [1],
+    readyAt: moving.epoch,
+  })
   const leaving: Topology = {
     ...moving,
     members: moving.members.map((each) => (each.number === 1 ? { ...each, state: 'leaving' } : each)),
   }
   expect(nextMoveStep(leaving, view(ready))).toBeUndefined()
-  expect(nextMoveStep(leaving, view(ready, [1]))).toEqual({ type: 'moves', step: 'finish', partitions: [1] })
+  expect(nextMoveStep(leaving, view(ready, [1]))).toEqual({
+    type: 'moves',
+    step: 'finish',
+    partitions: [1],
+    readyAt: moving.epoch,
+  })
+})
+
+test('a delayed step is refused if the move has begun again, for example because the N of a bucket has changed', () => {
+  const bucket = { name: 'b', number: 1, n: 1, r: 1, w: 1, resolution: { rule: 'lww' } } as const
+  const moving = after({ ...wanted, buckets: [bucket] }, view())
+  const advance = nextMoveStep(moving, view({ 0: [1, 2, 4] }))!
+  const outcomeAfter = (change: TopologyChange) => {
+    const { topology } = changeTopology(moving, change, 'a'.repeat(16)) as { topology: Topology }
+    return changeTopology(topology, advance, 'b'.repeat(16)).status
+  }
+  expect(outcomeAfter({ type: 'alterBucket', name: 'b', options: { n: 3, r: 2, w: 2 } })).toBe('refused')
+  expect(outcomeAfter({ type: 'moves', step: 'abort', partitions: [1] })).toBe('changed')
 })
 
 test('a move is aborted if the target has changed', () => {

@@ -33,9 +33,9 @@ export function nextMoveStep(topology: Topology, view: MoveView, stretch = 1): T
   const aborted = moves.filter(({ partition, to }) => !sameMembers(to, target[partition]!))
   if (aborted.length > 0) return step('abort', aborted)
   const finished = moves.filter((move) => move.phase === 'readNew' && isReady(topology, move, view))
-  if (finished.length > 0) return step('finish', finished)
+  if (finished.length > 0) return { ...step('finish', finished), readyAt: topology.epoch }
   const advanced = moves.filter((move) => move.phase === 'readOld' && isReady(topology, move, view))
-  if (advanced.length > 0) return step('advance', advanced)
+  if (advanced.length > 0) return { ...step('advance', advanced), readyAt: topology.epoch }
   const running = moves.filter(({ partition, to }) => [...to, ...topology.claim[partition]!].every(view.isAlive))
   const pacedRoom = Math.ceil(settings.movesMax / stretch) - running.length
   // The change of a bucket ends when no move is left.
@@ -48,7 +48,10 @@ export function nextMoveStep(topology: Topology, view: MoveView, stretch = 1): T
   return wanted.length > 0 ? { type: 'moves', step: 'start', partitions: wanted } : undefined
 }
 
-function step(kind: 'abort' | 'advance' | 'finish', moves: readonly Move[]): TopologyChange {
+function step(
+  kind: 'abort' | 'advance' | 'finish',
+  moves: readonly Move[],
+): Extract<TopologyChange, { type: 'moves' }> {
   return { type: 'moves', step: kind, partitions: moves.map(({ partition }) => partition) }
 }
 
