@@ -19,7 +19,7 @@ test('the tests of crashes, released data and upgrades are in every run', () => 
   const required = second.filter(
     (path) => /crash|killed|power-cut|golden|upgrade/.test(path) || read(path).includes('builtRelease('),
   )
-  for (const shard of '1234') expect(selectRun(plan, shard).files).toEqual(expect.arrayContaining(required))
+  for (const shard of '12345') expect(selectRun(plan, shard).files).toEqual(expect.arrayContaining(required))
 })
 
 test('the listed times fit the budget', () => {
@@ -28,16 +28,16 @@ test('the listed times fit the budget', () => {
   for (const { seconds } of samples) expect(seconds).toBeLessThanOrEqual(secondsMax.sample)
 })
 
-test('four consecutive counters cover all long files, with different seeds and samples', () => {
-  const runs = [0, 1, 2, 3].map((step) => selectRun({ ...plan, counter: plan.counter + step }))
+test('five consecutive counters cover all long files, with different seeds and samples', () => {
+  const runs = [0, 1, 2, 3, 4].map((step) => selectRun({ ...plan, counter: plan.counter + step }))
   expect(new Set(runs.flatMap(({ files }) => files))).toEqual(new Set(second))
-  for (const { shards, shardsLeftOut } of runs) expect([shards.length, shardsLeftOut.length]).toEqual([1, 3])
-  for (const i of [1, 2, 3]) expect(runs[i].simulatorSeeds[0]).toBe(runs[i - 1].simulatorSeeds[1] + 1)
-  expect(new Set(runs.map(({ sample }) => `${sample.files} ${sample.title}`)).size).toBe(4)
+  for (const { shards, shardsLeftOut } of runs) expect([shards.length, shardsLeftOut.length]).toEqual([1, 4])
+  for (const i of [1, 2, 3, 4]) expect(runs[i].simulatorSeeds[0]).toBe(runs[i - 1].simulatorSeeds[1] + 1)
+  expect(new Set(runs.map(({ sample }) => `${sample.files} ${sample.title}`)).size).toBe(5)
 })
 
-test.each(['0', '5', '', '1,2'])('the shard "%s" is refused', (shard) => {
-  expect(() => selectRun(plan, shard)).toThrow('--shard takes 1, 2, 3, 4 or all')
+test.each(['0', '6', '', '1,2'])('the shard "%s" is refused', (shard) => {
+  expect(() => selectRun(plan, shard)).toThrow('--shard takes 1, 2, 3, 4, 5 or all')
 })
 
 test('the samples name files and tests that exist', () => {

@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        tests: ${{ fromJSON(github.event_name == 'schedule' && '["--all"]' || '["--shard 1", "--shard 2", "--shard 3", "--shard 4"]') }}
+        tests: ${{ fromJSON(github.event_name == 'schedule' && '["--all"]' || '["--shard 1", "--shard 2", "--shard 3", "--shard 4", "--shard 5"]') }}
     runs-on: ubuntu-latest
     # Debian 12 has the Redis that the tests compare with. Some tests mount file systems and make namespaces.
     container:
