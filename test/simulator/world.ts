@@ -60,6 +60,8 @@ export function nodeIdOf(seed: number, index: number): NodeId {
   return [0, 1].map(() => random.between(0, 0x1_0000_0000).toString(16).padStart(8, '0')).join('')
 }
 
+const reconnectMs = 50
+
 /** A whole cluster on one thread, with a virtual clock. */
 export class World {
   readonly options: WorldOptions
@@ -93,6 +95,8 @@ export class World {
   readonly #byId = new Map<NodeId, SimulatedNode>()
   /** Links that have carried a frame since their sender last heard `disconnected`. */
   readonly #connected = new Set<Link>()
+  /** When each link last had, or will have, a refusal reported. */
+  readonly #refusedAtMs = new Map<Link, number>()
   #nowMs = 0
   /** A server has run, whose promises wait only for each other. */
   #hasSettled = false
@@ -290,11 +294,22 @@ export class World {
       trace.log(this.#nowMs, `${from.index} -> ${target.index}: ${frame.length} bytes, ${fate}`)
     }
     if (!isRefused) this.#connected.add(link)
-    if (atMs === undefined) this.#disconnect(from, target)
+    if (isRefused && this.options.hasHealth) this.#refuse(from, target)
+    else if (atMs === undefined) this.#disconnect(from, target)
     else
       this.#queue.add(atMs, () => {
         if (!this.network.isCut(link)) target.receive(from.identity.id, frame)
       })
+  }
+
+  /** Reports a refused connection. As in the transport, the next attempt waits, and all frames meanwhile share its fate. */
+  #refuse(node: SimulatedNode, peer: SimulatedNode): void {
+    const link = linkOf(node.index, peer.index)
+    const lastAtMs = this.#refusedAtMs.get(link) ?? Number.NEGATIVE_INFINITY
+    if (lastAtMs > this.#nowMs) return
+    const atMs = Math.max(this.#nowMs, lastAtMs + reconnectMs)
+    this.#refusedAtMs.set(link, atMs)
+    this.at(atMs, () => this.#disconnect(node, peer))
   }
 
   /** Tells a node that its connection has ended, as the transport does. Through a cut link it hears nothing. */

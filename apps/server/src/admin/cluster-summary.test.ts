@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { ClusterReport, Explanation } from './cluster-schema.js'
 import { clusterSummary, readSummary } from './cluster-summary.js'
+import { layoutSentences } from './redundancy-summary.js'
 
 describe('the cluster in words', () => {
   const nodes = (dead: readonly number[]) =>
@@ -88,6 +89,16 @@ describe('the cluster in words', () => {
     ],
   ])('%s', (_name, changes, sentences) => {
     expect(clusterSummary({ ...good, ...changes }).join(' ')).toBe(sentences)
+  })
+
+  test('the line below the table says how many machines may fail, unless the summary does', () => {
+    const line = (changes: Partial<ClusterReport>) =>
+      layoutSentences({ ...good, replicas: 3, voters: [1, 2, 3], spareMachines: 1, ...changes }).join(' ')
+    const start = 'Replication factor: 3. Voters: nodes 1, 2 and 3.'
+    expect(line({})).toBe(`${start} Any machine may fail.`)
+    expect(line({ spareMachines: 0 })).toBe(`${start} No machine may fail.`)
+    expect(line({ nodes: nodes([]).map((each) => ({ ...each, machine: 'm' })) })).toContain('on one machine')
+    expect(line({ nodes: nodes([]).map((each) => ({ ...each, zone: each.machine })) })).toBe(start)
   })
 })
 

@@ -18,13 +18,17 @@ export const countDomains = (nodes: readonly Member[], kind: 'machine' | 'zone')
 
 const any = (count: number, name: string): string => (count === 1 ? name : `${count} ${name}s`)
 
+/** Whether machines or zones fail otherwise than single nodes or the whole cluster do. */
+const hasDomains = (nodes: readonly Member[]): boolean =>
+  countDomains(nodes, 'zone') > 1 || ![1, nodes.length].includes(countDomains(nodes, 'machine'))
+
 /** Which failures are tolerated. `troubled`: the number of nodes that are dead or cannot help. */
 export function toleranceSentences(report: Report, troubled: number): string[] {
   const { nodes, machines, zones } = toleranceOf(report)
   if (nodes === 0)
     return [`If ${troubled > 0 ? 'one more' : 'a'} node ends, requests for some keys wait until it is back.`]
   const sentence = `Any ${any(nodes, 'node')} may end: the others go on with all keys.`
-  if (report.spareMachines === undefined || countDomains(report.nodes, 'machine') === 1) return [sentence]
+  if (report.spareMachines === undefined || !hasDomains(report.nodes)) return [sentence]
   if (machines === 0) return [sentence, 'If a whole machine fails, requests for some keys may wait until it is back.']
   const ofZones = zones === 0 ? ', but not every zone' : `, or any ${any(zones, 'zone')}`
   return [sentence, `Any ${any(machines, 'machine')} may fail${countDomains(report.nodes, 'zone') > 1 ? ofZones : ''}.`]
@@ -47,12 +51,16 @@ export function linkSentences(nodes: readonly Member[]): string[] {
   })
 }
 
-/** The replication factor and the voters, for `caskade status`. Empty for a node of an earlier release. */
-export function layoutSentences({ replicas, voters = [], nodes }: Report): string[] {
+/** The replication factor, the voters, and what the summary omits about machines. Empty for an earlier release. */
+export function layoutSentences({ replicas, voters = [], nodes, spareMachines = 0 }: Report): string[] {
   if (replicas === undefined) return []
+  const ofMachines =
+    countDomains(nodes, 'machine') === 1
+      ? 'All nodes are on one machine, which must not fail.'
+      : `${spareMachines === 0 ? 'No machine' : `Any ${any(spareMachines, 'machine')}`} may fail.`
   return [
     `Replication factor: ${replicas}.`,
     voters.length === 0 ? 'The topology is in etcd.' : `Voters: ${nodeNames(voters)}.`,
-    ...(countDomains(nodes, 'machine') === 1 ? ['All nodes are on one machine, which must not fail.'] : []),
+    ...(hasDomains(nodes) ? [] : [ofMachines]),
   ]
 }

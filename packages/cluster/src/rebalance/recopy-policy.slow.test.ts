@@ -340,7 +340,7 @@ const [policy, placement] = [inFile('recopy-policy.js'), inFile('replacement-pol
 test.for(
   Object.entries({
     'one voter is enough': policy('waits[majorityOf(voters) - 1]', 'waits[0]'),
-    'half of the machines may be away': policy('3 * (machines.size', '2 * (machines.size'),
+    'half of the machines may be away': policy('of * (machines.size', '2 * (machines.size'),
     'the nodes of a machine have a disk each': inFile('disk-room.js')('(added.get(diskName) ?? 0) + more', 'more'),
     'a machine gets two copies': placement('hosts.get(other) !== hosts.get(member)', 'other !== member'),
     'a zone gets a copy too many': placement('< perZone', '<= perZone'),

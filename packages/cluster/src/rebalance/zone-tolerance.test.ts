@@ -10,6 +10,7 @@ import { keepsMajority, type Row } from '../port/row.js'
 import { defaultSettings, isPlaced, type Member, type Topology } from '../port/topology.js'
 import { clusterOverview } from './cluster-overview.js'
 import { ownerChange } from './owner-policy.js'
+import { planRecopy } from './recopy-policy.js'
 import { toleratedFailures } from './spare-policy.js'
 
 const hex = (n: number) => n.toString(16).padStart(16, '0')
@@ -176,4 +177,19 @@ test('a broken link needs a relay that survives, and a node that catches up is n
   expect(toleratedFailures(spare, membersIn('abca'))).toEqual(spare)
   const behind = membersIn('abcabc').map((each) => ({ ...each, partitionsBehind: Number(each.zone === 'a') }))
   expect(toleratedFailures({ nodes: 2, machines: 2, zones: 2 }, behind)).toEqual({ nodes: 0, machines: 0, zones: 1 })
+})
+
+test.for([
+  [3, 3],
+  [5, 4],
+])('with %i replicas, new copies are made while up to %i of ten machines are away', ([replicas, most]) => {
+  const nodes = Array.from({ length: 10 }, (_, i) => nodeOf(i, 0, i))
+  const settings = { ...defaultSettings, replicas: replicas! }
+  const topology = createTopology({ nodes, partitions: 16, settings, strong: true })
+  const isBraked = (count: number) => {
+    const dead = [10, 9, 8, 7, 6].slice(0, count)
+    const { statuses } = planRecopy(topology, { self: 1, dead, reports: new Map(), wallMs: 0, diskShareMax: 1 })
+    return statuses[0]!.brake === 'many-away'
+  }
+  expect([isBraked(most!), isBraked(most! + 1)]).toEqual([false, true])
 })
