@@ -40,6 +40,27 @@ function absentKib(directory: string): number {
   return [...entries].reduce((sum, [, path, size, rss]) => sum + (path!.startsWith(directory) ? +size! - +rss! : 0), 0)
 }
 
+/** Pages that the kernel has reclaimed or migrated since boot. Either can unmap a file page, also with free memory. */
+function pagesTakenByKernel(): number {
+  const counters = readFileSync('/proc/vmstat', 'utf8').matchAll(/^(?:pgsteal_|pgmigrate_|thp_split_page)\w* (\d+)$/gm)
+  return [...counters].reduce((sum, [, pages]) => sum + +pages!, 0)
+}
+
+/**
+ * The warm-up does not reload evicted pages, so a failure of `check` proves nothing if the kernel took pages during it.
+ * Only then is it repeated. It has to pass once.
+ */
+async function withoutReclaim(check: () => Promise<void>): Promise<void> {
+  for (let attemptsLeft = 6; ; attemptsLeft--) {
+    const before = pagesTakenByKernel()
+    try {
+      return await check()
+    } catch (error) {
+      if (attemptsLeft === 1 || pagesTakenByKernel() === before) throw error
+    }
+  }
+}
+
 function damage(directory: string): void {
   const path = join(directory, tablesOf(directory)[0]!)
   const bytes = readFileSync(path)
@@ -72,16 +93,18 @@ describe.skipIf(!mmap.available())('the warm-up', () => {
     expect(checks).toHaveBeenCalledOnce()
   })
 
-  test.skipIf(process.platform !== 'linux')('takes the page faults of old and new tables', async () => {
-    const directory = await stored()
-    await using store = await openStore(directory, { warmupBytes })
-    const ingest = () => store.ingest(keys.map((key) => ({ key, value: randomBytes(1000) })))
-    for (const change of [() => {}, () => store.flush(), () => store.compactRange(), ingest]) {
-      await change()
-      await expect.poll(() => absentKib(directory), patience).toBe(0)
-      fill(store)
-    }
-  })
+  test.skipIf(process.platform !== 'linux')('takes the page faults of old and new tables', () =>
+    withoutReclaim(async () => {
+      const directory = await stored()
+      await using store = await openStore(directory, { warmupBytes })
+      const ingest = () => store.ingest(keys.map((key) => ({ key, value: randomBytes(1000) })))
+      for (const change of [() => {}, () => store.flush(), () => store.compactRange(), ingest]) {
+        await change()
+        await expect.poll(() => absentKib(directory), patience).toBe(0)
+        fill(store)
+      }
+    }),
+  )
 
   test.for<[string, OpenOptions]>([
     ['by default', {}],
