@@ -6,7 +6,7 @@ type Report = Omit<ClusterReport, 'summary'>
 type Member = ClusterReport['nodes'][number]
 
 /** The failures that the cluster tolerates, with what the nodes have told about themselves. */
-export const toleranceOf = ({ spareNodes, spareMachines = 0, spareZones = 0, nodes }: Report): Tolerance =>
+export const reportedTolerance = ({ spareNodes, spareMachines = 0, spareZones = 0, nodes }: Report): Tolerance =>
   toleratedFailures(
     { nodes: spareNodes, machines: spareMachines, zones: spareZones },
     nodes.map((node) => ({ ...node, host: node.machine })),
@@ -24,7 +24,7 @@ const hasDomains = (nodes: readonly Member[]): boolean =>
 
 /** Which failures are tolerated. `troubled`: the number of nodes that are dead or cannot help. */
 export function toleranceSentences(report: Report, troubled: number): string[] {
-  const { nodes, machines, zones } = toleranceOf(report)
+  const { nodes, machines, zones } = reportedTolerance(report)
   if (nodes === 0)
     return [`If ${troubled > 0 ? 'one more' : 'a'} node ends, requests for some keys wait until it is back.`]
   const sentence = `Any ${any(nodes, 'node')} may end: the others go on with all keys.`

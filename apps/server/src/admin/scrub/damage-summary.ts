@@ -1,7 +1,7 @@
 import type { MemberDamage } from '@caskade/cluster'
 import { countOf } from '../../number-text.js'
 import type { ClusterReport, NodeFacts } from '../cluster-schema.js'
-import { toleranceOf } from '../redundancy-summary.js'
+import { reportedTolerance } from '../redundancy-summary.js'
 
 type DamageFacts = Pick<NodeFacts, 'damagedPartitions' | 'lastingDamage' | 'partitionsWithLosses' | 'keptRecords'>
 type Member = Pick<
@@ -49,7 +49,7 @@ type Figures = Pick<ClusterReport, 'withFewerCopies' | 'fewestCopies' | 'spareNo
 /** A copy that is damaged or catching up does not count. Programs wait for these figures before they stop the next node. */
 export function withoutLackingCopies(report: Omit<ClusterReport, 'summary'>): Figures {
   const { nodes, withFewerCopies, fewestCopies } = report
-  const tolerance = toleranceOf(report)
+  const tolerance = reportedTolerance(report)
   const counts = nodes
     .filter(({ state }) => state === 'alive')
     .map(({ damagedPartitions = 0, partitionsBehind = 0 }) => Math.max(damagedPartitions, partitionsBehind))

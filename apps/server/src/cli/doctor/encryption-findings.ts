@@ -1,6 +1,6 @@
 import type { Checkup } from '../../admin/checkup.js'
 import { nodeNames } from '../../admin/node-names.js'
-import type { Finding } from './findings.js'
+import type { Finding } from './finding.js'
 
 /** Every node has copies of records, so one with plain files shows what the others hide. */
 export function* ofEncryption(checkups: readonly Checkup[]): Generator<Finding> {

@@ -9,22 +9,13 @@ import { damageSentences, lossSentences } from '../../admin/scrub/damage-summary
 import { bytesText, countOf, countText, durationText } from '../../number-text.js'
 import { partitionWarnings } from '../../redis/partition-notes/partition-advice.js'
 import { ofEncryption } from './encryption-findings.js'
+import { type Finding, problem, warning } from './finding.js'
 import { layoutFindings } from './layout-findings.js'
 import { tlsFindings } from './tls-findings.js'
 import { userFindings } from './user-findings.js'
 import type { Listener, Visit } from './visit.js'
 
 export const topics = ['cluster', 'addresses', 'tls', 'users', 'clocks', 'disks', 'limits', 'programs'] as const
-
-export interface Finding {
-  /** `problem`: something does not work now. `warning`: it may not later. */
-  readonly level: 'problem' | 'warning'
-  readonly text: string
-  readonly advice: string
-}
-
-const problem = (text: string, advice: string): Finding => ({ level: 'problem', text, advice })
-const warning = (text: string, advice: string): Finding => ({ level: 'warning', text, advice })
 
 const freeBytesMin = 2 ** 30
 const syncMsMax = 100

@@ -2,9 +2,7 @@ import { lacksData } from '@caskade/cluster/internal'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
 import { countDomains } from '../../admin/redundancy-summary.js'
 import { countOf } from '../../number-text.js'
-import type { Finding } from './findings.js'
-
-const warning = (text: string, advice: string): Finding => ({ level: 'warning', text, advice })
+import { type Finding, warning } from './finding.js'
 
 /** Warns of failures that the cluster cannot survive with these machines, zones and replicas, even while all is well. */
 export function* layoutFindings(report: ClusterReport): Generator<Finding> {

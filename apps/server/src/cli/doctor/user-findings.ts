@@ -1,7 +1,7 @@
 import type { Checkup } from '../../admin/checkup.js'
 import { nodeNames } from '../../admin/node-names.js'
 import type { UserRisk } from '../../redis/users/users.js'
-import type { Finding } from './findings.js'
+import type { Finding } from './finding.js'
 
 const warnings: Record<UserRisk, [text: string, advice: string]> = {
   'open-default': [
