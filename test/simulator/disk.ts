@@ -13,7 +13,7 @@ export interface Disk {
   close(): void
   /** Replaces the disk by an empty one. The node must be down. */
   replace(): void
-  /** Additional duration of each sync. */
+  /** Additional duration of each sync. On a `ModelDisk`, the first read of each record then needs a load too. */
   slownessMs: number
   /** No sync begins. Only `ModelDisk` has this fault. */
   hangs?: boolean
@@ -35,7 +35,6 @@ export type After = (delayMs: number, task: () => void) => void
 
 /** A disk over `ModelReplicaStore`, which is fast enough for thousands of seeds. It runs one sync at a time. */
 export class ModelDisk implements Disk {
-  slownessMs = 0
   hangs = false
   readonly rotsWhenOff = false
   readonly store = new ModelReplicaStore()
@@ -43,6 +42,7 @@ export class ModelDisk implements Disk {
   readonly #syncMs: readonly [min: number, max: number]
   readonly #after: After
   readonly #onDurable: () => void
+  #slownessMs = 0
   #syncing = false
   /** Counts openings, crashes and stops. A sync that was started before one of them has no effect. */
   #openings = 0
@@ -52,6 +52,24 @@ export class ModelDisk implements Disk {
     this.#syncMs = syncMs
     this.#after = after
     this.#onDurable = onDurable
+  }
+
+  get slownessMs(): number {
+    return this.#slownessMs
+  }
+
+  set slownessMs(ms: number) {
+    this.#slownessMs = ms
+    this.store.loadLater = ms > 0 ? (end) => this.#load(end) : undefined
+  }
+
+  #load(end: () => void): void {
+    const opening = this.#openings
+    this.#after(this.#slownessMs / 4, () => {
+      if (opening !== this.#openings) return
+      end()
+      this.#onDurable()
+    })
   }
 
   get full(): boolean {

@@ -40,6 +40,7 @@ const rules: Record<keyof OpenOptions, Rule> = {
   cacheBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
   mappedBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
   warmupBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
+  memoryGroup: { expected: 'an object', error: TypeError, allows: (value) => value instanceof Object },
   bloomBitsPerKey: wholeNumber('bits', 0, 64),
   compression: oneOf('lz4', 'none'),
   // A block holds at least one record, however small this is.

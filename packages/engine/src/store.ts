@@ -493,6 +493,11 @@ export interface OpenOptions extends LockWaitOptions {
    * reads are as fast as later ones. Default 0: only what is asked for is read. It does not keep the process alive.
    */
   warmupBytes?: number
+  /**
+   * For Caskade's own server: LSM stores that are opened with the same object share one `mappedBytes`, `warmupBytes` and
+   * `cacheBytes`. Any release may change it.
+   */
+  memoryGroup?: object
   /** LSM: bits of the bloom filter for each key, default 10 (about 1 % false positives). */
   bloomBitsPerKey?: number
   /** LSM: `lz4` (default) compresses each value in a table that becomes smaller by it. */

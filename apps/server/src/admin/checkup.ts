@@ -54,7 +54,7 @@ const fileSystems: Record<string, Checkup['fileSystem']> = {
 
 export async function checkup(
   config: NodeConfig,
-  store: Store,
+  store: Pick<Store, 'directory' | 'stats'>,
   { overview }: ClusterView,
   runId?: string,
 ): Promise<Checkup> {

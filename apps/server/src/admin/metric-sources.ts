@@ -1,5 +1,6 @@
 import { inTurns } from '@caskade/engine/internal'
 import { sampledKeys } from '../keyspace/database-sizes.js'
+import { storeStats } from '../routing/store-stats.js'
 import { version } from '../version.js'
 import type { MetricSources } from './metrics/node-metrics.js'
 import { taskStatuses } from './node-status.js'
@@ -14,7 +15,7 @@ export function metricSources(node: ReportedNode): MetricSources {
     startedAtSeconds: startedAt / 1000,
     http: node.http(),
     resp,
-    stats: () => store.stats(),
+    stats: () => storeStats(store, partitions),
     userKeys: () => inTurns(router.runtime, sampledKeys(store)),
     loopDelay: health.loopDelay,
     ready: () => health.isReady,

@@ -1,5 +1,6 @@
 import type { Store } from '@caskade/engine'
 import type { Partitions } from '../routing/partitions.js'
+import { storeStats } from '../routing/store-stats.js'
 import type { StrangerFile } from '../routing/stranger-file.js'
 import { type LoopDelay, watchLoopDelay } from './metrics/loop-delay.js'
 import {
@@ -34,7 +35,7 @@ export class NodeHealth {
   /** Why the node refuses writes. */
   get writesRefused(): string | undefined {
     return (
-      this.#store.stats().writesRefused ??
+      storeStats(this.#store, this.#partitions).writesRefused ??
       (this.#partitions?.node.strong?.refusesWrites === true ? 'the journals cannot be written' : undefined)
     )
   }

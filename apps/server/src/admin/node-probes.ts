@@ -1,3 +1,4 @@
+import { storeStats } from '../routing/store-stats.js'
 import type { Checkup } from './checkup.js'
 import { metricSources } from './metric-sources.js'
 import type { Metrics } from './metrics/node-metrics.js'
@@ -20,6 +21,7 @@ export interface NodeProbes {
 /** Metrics and the checkup are loaded on first use, so that the node starts faster. */
 export function nodeProbes(node: ReportedNode): NodeProbes {
   const { config, health, store, cluster, resp, partitionNotes } = node
+  const stores = { directory: store.directory, stats: () => storeStats(store, node.partitions) }
   let metrics: Metrics | undefined
   return {
     notReadyReasons: (scope) => health.notReadyReasons(scope),
@@ -31,7 +33,7 @@ export function nodeProbes(node: ReportedNode): NodeProbes {
     },
     status: () => nodeStatus(node),
     checkup: async () => ({
-      ...(await (await import('./checkup.js')).checkup(config, store, cluster, resp.runId)),
+      ...(await (await import('./checkup.js')).checkup(config, stores, cluster, resp.runId)),
       refusal: health.refusal,
       userRisks: resp.users.risks,
       transit: unsafeInTransit(node),

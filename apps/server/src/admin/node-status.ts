@@ -2,6 +2,7 @@ import type { ClientAddresses } from '@caskade/cluster'
 import { inTurns, type TaskStatus } from '@caskade/engine/internal'
 import { estimatedKeys } from '../keyspace/database-sizes.js'
 import type { Router } from '../routing/router.js'
+import { storeStats } from '../routing/store-stats.js'
 import { type TransitWarning, transitWarnings } from '../tls/transit-warnings.js'
 import { version } from '../version.js'
 import type { NodeFacts } from './cluster-schema.js'
@@ -30,7 +31,7 @@ export async function nodeStatus(node: ReportedNode): Promise<object> {
     http: { host: config.httpHost, port: ports?.http ?? config.httpPort },
     tls: certificate && { ports: ports?.tls, certificateExpiresAt: certificate.expiresAt },
     residentMemoryBytes: process.memoryUsage.rss(),
-    store: { ...store.stats(), keysEstimate: await inTurns(router.runtime, estimatedKeys(store)) },
+    store: { ...storeStats(store, node.partitions), keysEstimate: await inTurns(router.runtime, estimatedKeys(store)) },
     backup: backups.target.reported,
     history: router.history.figures(clusterClock.now()),
     eviction: router.eviction.figures,

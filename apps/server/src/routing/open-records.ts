@@ -45,21 +45,11 @@ export async function openRecords(
   }
   const open = (options: OpenOptions) =>
     openStore(directory, {
+      ...commonOptions(config),
       store: config.store,
-      durability: config.durability,
-      syncIntervalMs: config.syncIntervalMs,
-      memtableBytes: config.memtableBytes,
-      memtableBytesMax: config.memtableBytesMax,
-      mappedBytes: config.mappedBytes,
-      warmupBytes: config.warmupBytes,
-      cacheBytes: config.cacheBytes,
-      mmap: config.mmap,
-      encryption: config.encryption,
       clock: config.clock,
       runtime: config.runtime,
       uniqueVersions: true,
-      staggersFlushes: true,
-      blocksWriters: false,
       onEvent(event) {
         if (isWaitForTime(event, start.clusterClock)) return
         log[event.level]({ component: 'store', event: event.name, ...event.details })
@@ -117,10 +107,22 @@ export async function openRecords(
 const isWaitForTime = ({ name, details }: StoreEvent, { isKnown, machineMs }: ClusterClock): boolean =>
   name === 'clock-behind' && !isKnown && Number(details.timeMs) <= machineMs + clockOffsetMaxMs
 
-/** The store of the node's state and the multi-master buckets has the default sizes for the node's memory limit. */
-function stateSizes({ memoryLimitBytes, encryption }: NodeConfig): OpenOptions {
-  const { memtableBytes, memtableBytesMax, cacheBytes } = resolveNodeConfig({ memoryLimitBytes, encryption })
-  return { memtableBytes, memtableBytesMax, cacheBytes }
+/** For both stores of a node: that of the strong partitions, and that of its state and the multi-master buckets. */
+function commonOptions(config: NodeConfig): OpenOptions {
+  return {
+    durability: config.durability,
+    syncIntervalMs: config.syncIntervalMs,
+    memtableBytes: config.memtableBytes,
+    memtableBytesMax: config.memtableBytesMax,
+    mappedBytes: config.mappedBytes,
+    warmupBytes: config.warmupBytes,
+    cacheBytes: config.cacheBytes,
+    memoryGroup: config,
+    mmap: config.mmap,
+    encryption: config.encryption,
+    staggersFlushes: true,
+    blocksWriters: false,
+  }
 }
 
 /** Otherwise it is a second node on its machine that has the default port by chance, and the port belongs to the first. */
@@ -235,16 +237,13 @@ async function openPartitions(
     prefetch: partitions.prefetchHere,
     compilePattern: partitions.compilePattern,
     tell: partitions.answer,
-    stateOptions: {
-      ...stateSizes(config),
-      durability: config.durability,
-      syncIntervalMs: config.syncIntervalMs,
-      mmap: config.mmap,
-      encryption: config.encryption,
-      onEvent,
-    },
+    stateOptions: { ...commonOptions(config), onEvent },
     sink: {
       waits,
+      stateEvent({ level, name, details }) {
+        if (level !== 'info' || name.startsWith('warmup-'))
+          log[level]({ component: 'bucket-store', event: name, ...details })
+      },
       adopted(topology) {
         if (!hasTopology) warnOfIgnoredReplicas(config, topology, log)
         hasTopology = true

@@ -18,6 +18,7 @@ import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageType } from '../wire/message-type.js'
 import { asker, type Reply, readCopy, readKeyMessage, readReply, readWrite } from '../wire/replication-messages.js'
 import { EarlyRequests } from './early-requests.js'
+import { hasKey, prefetchKeys } from './key-prefetch.js'
 
 /** The state machines that receive messages of client requests. */
 export interface Receivers {
@@ -101,8 +102,11 @@ export class FrameReceiver {
     if (header.epoch > this.#own.epoch) this.newerEpoch?.(from, header.epoch, now)
     const member = this.#memberOf(from, header)
     const end = frame.length
+    let prefetchedTo = 0
     while (reader.position < end) {
+      const at = reader.position
       const type = reader.u8()
+      if (at >= prefetchedTo && hasKey(type)) prefetchedTo = prefetchKeys(this.#parts.store, frame, at)
       const length = reader.u32()
       const start = reader.position
       if (length > end - start)

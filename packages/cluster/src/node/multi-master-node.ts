@@ -10,6 +10,7 @@ import { Messenger } from '../multi-master/replication/messenger.js'
 import { Minter } from '../multi-master/replication/minter.js'
 import { MintingEpoch } from '../multi-master/replication/minting-epoch.js'
 import { Peers } from '../multi-master/replication/peers.js'
+import { RecordLoads } from '../multi-master/replication/record-loads.js'
 import { RepairStamps } from '../multi-master/replication/repair-stamps.js'
 import { Replica } from '../multi-master/replication/replica.js'
 import { RoutingTable } from '../multi-master/replication/route.js'
@@ -105,6 +106,7 @@ export class MultiMasterNode {
       config,
       store,
       local: this.local,
+      loads: new RecordLoads(store),
       clock,
       outbox: this.outbox,
       peers,
@@ -239,6 +241,7 @@ export class MultiMasterNode {
    */
   tick(exactly: Now): void {
     const now = inWholeMs(exactly)
+    if (now.monotonicMs >= this.#parts.loads.wakeAtMs) this.#parts.loads.onTimer(now)
     if (now.monotonicMs >= this.gets.table.wakeAtMs) this.gets.onTimer(now)
     if (now.monotonicMs >= this.minter.table.wakeAtMs) this.minter.onTimer(now)
     if (now.monotonicMs >= this.forwarder.table.wakeAtMs) this.forwarder.onTimer(now)
@@ -260,6 +263,7 @@ export class MultiMasterNode {
   /** The monotonic time at which `tick` must be called even without any input. */
   get wakeAtMs(): number {
     return Math.min(
+      this.#parts.loads.wakeAtMs,
       this.gets.table.wakeAtMs,
       this.minter.table.wakeAtMs,
       this.forwarder.table.wakeAtMs,

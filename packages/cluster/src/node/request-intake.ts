@@ -6,7 +6,7 @@ import type { Forwarder } from '../multi-master/replication/forwarder.js'
 import type { GetCoordinator, Read } from '../multi-master/replication/get-coordinator.js'
 import { membersMax } from '../multi-master/replication/quorum.js'
 import type { SharedParts } from '../multi-master/replication/shared-parts.js'
-import { keyBytesMax, storedKey } from '../multi-master/replication/stored-key.js'
+import { keyBytesMax, partitionOf, storedKey } from '../multi-master/replication/stored-key.js'
 import type { ClientRequest, DeleteRequest, GetManyRequest, GetRequest, PutRequest } from '../port/client-request.js'
 import type { Now } from '../port/now.js'
 import type { KeyResult } from '../port/result.js'
@@ -43,13 +43,27 @@ export class RequestIntake {
       if (request.type === 'getMany') this.#getMany(request, bucket, now)
       else if (request.type !== 'get') {
         const key = keyOf(bucket, request.key)
-        this.#forwarder.start(id, bucket, key, writeOf(request, bucket, key, now), request.deadlineMs, now)
+        this.#write(id, bucket, key, writeOf(request, bucket, key, now), request.deadlineMs, now)
       } else if (this.#admitsReads(id, 1))
         this.#gets.start(readOf(request, bucket, request.key, request.sessionContext, sink, id), now)
     } catch (error) {
       if (!(error instanceof BadRequest || error instanceof RecordError)) throw error
       sink.reply(id, errorAnswer('CASKADE_BAD_REQUEST', error.message))
     }
+  }
+
+  /** An owner first loads its record, which it needs to mint or to merge the write. */
+  #write(id: number, bucket: Bucket, key: Uint8Array, write: Write, deadlineMs: number, now: Now): void {
+    const { routes, loads, self, store } = this.#parts
+    if (store.needsLoads && now.monotonicMs < deadlineMs) {
+      const partition = partitionOf(key, routes.topology.partitions)
+      if (routes.route(partition, bucket.n).members.includes(self) && loads.mustWait(partition, key)) {
+        const resume = (later: Now): void => this.#write(id, bucket, key, write, deadlineMs, later)
+        loads.postpone(key, write.value.length, deadlineMs, resume)
+        return
+      }
+    }
+    this.#forwarder.start(id, bucket, key, write, deadlineMs, now)
   }
 
   #getMany(request: GetManyRequest, bucket: Bucket, now: Now): void {

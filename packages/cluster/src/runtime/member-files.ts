@@ -1,7 +1,8 @@
-import type { CaskadeError, Store, StoreEvent } from '@caskade/engine'
+import type { CaskadeError, Store, StoreEvent, StoreStats } from '@caskade/engine'
 import { type Cancel, every, type Runtime } from '@caskade/engine/internal'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { NodeSink } from '../port/node-sink.js'
+import { combinedStats } from './combined-stats.js'
 import type { NoteWriter } from './member-note.js'
 import type { StrongDisk } from './open-strong-disk.js'
 
@@ -98,6 +99,17 @@ export class MemberFiles {
   /** The store of the strong partitions, and the one with the node's state and the multi-master buckets. */
   get stores(): Store[] {
     return [this.#parts.disk.store.records, this.#parts.state]
+  }
+
+  /** `Store.stats` of both stores together. */
+  stats(): StoreStats {
+    const { disk, state, node } = this.#parts
+    return combinedStats(disk.store.records.stats(), state.stats(), (node.node?.topology.buckets.length ?? 0) > 0)
+  }
+
+  /** `Store.backpressure` for writers to multi-master buckets. */
+  bucketBackpressure(): Promise<void> | undefined {
+    return this.#parts.state.backpressure()
   }
 
   /** Approximate size of the stores' files. */

@@ -78,6 +78,7 @@ export class NodeStores {
         softDeletes: true,
         onEvent: (event) => {
           this.#options.stateOptions?.onEvent?.(event)
+          this.#options.sink.stateEvent?.(event)
           if (this.#files === undefined) this.#stateEvents.push(event)
           else this.#files.onStateEvent(event)
         },

@@ -1,4 +1,4 @@
-import type { Catalog, OpenOptions } from '@caskade/engine'
+import type { Catalog, OpenOptions, StoreEvent } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
 import type { ClusterClock } from '../health/cluster-clock.js'
 import type { NodeId } from '../port/identity.js'
@@ -86,6 +86,8 @@ export interface RunningNodeOptions {
 
 export interface RunningNodeSink {
   event(name: string, details: Readonly<Record<string, string | number>>): void
+  /** An event of the store with the node's own state and the multi-master buckets. */
+  stateEvent?(event: StoreEvent): void
   /** What `open` waits for now. There are no addresses before the first colon. */
   waits?(reason: string): void
   /** See `CoordinatedNodeSink.adopted`. */

@@ -450,7 +450,7 @@ export class RunningNode extends NodeRequests {
       health: {
         ...healthSources(this.#stores.stateStore!, sink.failed),
         clock: this.clusterClock,
-        warmupBytesLeft: () => this.#stores.records?.warmupBytesLeft ?? 0,
+        warmupBytesLeft: () => (this.records.warmupBytesLeft ?? 0) + (this.#stores.stateStore!.warmupBytesLeft ?? 0),
         ignoresCrashes: this.#options.ignoresCrashes,
       },
       isGivenUp: (id) => this.givenUp!.has(id),

@@ -1,12 +1,20 @@
 import type { KeyRange, OpenOptions, Store } from '@caskade/engine'
 import { copyBytes, ownedCopy } from '@caskade/engine'
-import { type KeyedRecord, type NamedBytes, type ReplicaStore, replicaKeyBytesMax } from './replica-store.js'
+import { keysPerPrefetch } from '@caskade/engine/internal'
+import {
+  type KeyedRecord,
+  type NamedBytes,
+  type RecordLoad,
+  type ReplicaStore,
+  replicaKeyBytesMax,
+} from './replica-store.js'
 import { StoreError, storeErrorCode } from './store-error.js'
 
 /** The partitions of a cluster are below 2^14. These two hold the node's metadata and the data of this class. */
 const metaPartition = 0xffff
 const ownPartition = 0xfffe
 const prefixBytes = 2
+const prefetchedKeyBytesMax = 512
 const nothing = new Uint8Array(0)
 const closedMark = Buffer.from('closed')
 
@@ -23,7 +31,7 @@ export const metaOf = (store: Store): Pick<ReplicaStore, 'getMeta'> => ({
 })
 
 export interface EngineReplicaStoreOptions {
-  /** Called when `durableTicket` has risen after `sync` had already returned. */
+  /** Called when `durableTicket` has risen after `sync` had already returned, and when a load has ended. */
   onDurable: () => void
   /** Called after a failed sync. No further write becomes durable, and the engine refuses all writes. */
   onSyncFailed: (error: unknown) => void
@@ -45,6 +53,10 @@ export class EngineReplicaStore implements ReplicaStore {
   readonly #options: EngineReplicaStoreOptions
   /** Scratch space for a key with its prefix. */
   readonly #key = Buffer.allocUnsafe(prefixBytes + replicaKeyBytesMax)
+  /** The keys for the next `prefetch`, with their prefixes. */
+  readonly #announced = Buffer.allocUnsafeSlow(keysPerPrefetch * prefetchedKeyBytesMax)
+  readonly #announcedBounds = new Int32Array(2 * keysPerPrefetch)
+  #announcedCount = 0
   #ticket = 0
   #durableTicket = 0
   #syncingTicket = 0
@@ -78,6 +90,39 @@ export class EngineReplicaStore implements ReplicaStore {
   borrow(partition: number, key: Uint8Array): Uint8Array | undefined {
     const found = this.#store.borrow(this.#key, 0, this.#compose(partition, key))
     return found?.bytes.subarray(found.valueStart, found.valueEnd)
+  }
+
+  get needsLoads(): boolean {
+    return this.#store.loader?.isNeeded === true
+  }
+
+  load(partition: number, key: Uint8Array): RecordLoad | undefined {
+    if (!this.needsLoads || key.length > replicaKeyBytesMax) return undefined
+    const loading = this.#store.loader!.load(this.#key, 0, this.#compose(partition, key))
+    if (loading === undefined) return undefined
+    const load: RecordLoad = {}
+    void loading.then(() => {
+      load.onEnd?.()
+      this.#options.onDurable()
+    })
+    return load
+  }
+
+  announce(partition: number, source: Uint8Array, start: number, end: number): boolean {
+    if (prefixBytes + end - start > prefetchedKeyBytesMax) return true
+    const index = this.#announcedCount++
+    const at = index * prefetchedKeyBytesMax
+    this.#announced[at] = partition >>> 8
+    this.#announced[at + 1] = partition
+    this.#announcedBounds[2 * index] = at
+    this.#announcedBounds[2 * index + 1] = copyBytes(source, start, end, this.#announced, at + prefixBytes)
+    return this.#announcedCount < keysPerPrefetch
+  }
+
+  prefetch(): void {
+    const count = this.#announcedCount
+    this.#announcedCount = 0
+    if (count > 1) this.#store.prefetch(this.#announced, this.#announcedBounds, count)
   }
 
   put(partition: number, key: Uint8Array, record: Uint8Array): void {

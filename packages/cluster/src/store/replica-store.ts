@@ -11,6 +11,17 @@ export interface ReplicaStore {
   get(partition: number, key: Uint8Array): Uint8Array | undefined
   /** As `get`, without a copy. The bytes must not be used after the next call of the store, or after this turn. */
   borrow(partition: number, key: Uint8Array): Uint8Array | undefined
+  /**
+   * `undefined`: a read of the key does not wait for the disk. Otherwise a block that it needs is being loaded: ask again when that
+   * has ended. It never throws.
+   */
+  load(partition: number, key: Uint8Array): RecordLoad | undefined
+  /** False: all records are in memory, and `load` has nothing to do. */
+  readonly needsLoads: boolean
+  /** Adds the key `source[start, end)` to the next `prefetch`. Returns whether there is room for another. */
+  announce?(partition: number, source: Uint8Array, start: number, end: number): boolean
+  /** `Store.prefetch` for the announced keys. */
+  prefetch?(): void
   /** Keys have 0 to `replicaKeyBytesMax` bytes. Key and record are copied. */
   put(partition: number, key: Uint8Array, record: Uint8Array): void
   /** Removes the record without a trace: no tombstone or history remains. Takes no ticket if the key is absent. */
@@ -48,6 +59,11 @@ export interface ReplicaStore {
   sync(): void
   /** Writes may have been lost before this open. The node must then mint under a new epoch. */
   readonly lostUnsynced: boolean
+}
+
+export interface RecordLoad {
+  /** Set by the caller of `load`. The store calls it in a later task, and then wakes the node. */
+  onEnd?: () => void
 }
 
 export interface KeyedRecord {

@@ -1,5 +1,5 @@
 import { firstIndex } from '../port/first-index.js'
-import type { KeyedRecord, NamedBytes, ReplicaStore } from '../store/replica-store.js'
+import type { KeyedRecord, NamedBytes, RecordLoad, ReplicaStore } from '../store/replica-store.js'
 import { StoreError } from '../store/store-error.js'
 
 const metaPartition = 0xffff
@@ -32,6 +32,11 @@ export class ModelReplicaStore implements ReplicaStore {
   slow = false
   /** Records that scans have returned. */
   scanned = 0
+  /** While it is set, records must be loaded from the disk. It gets a function that ends the load of one. */
+  loadLater: ((end: () => void) => void) | undefined
+  /** Records that were borrowed without a load while `loadLater` was set. */
+  blockingReads = 0
+  readonly #loaded = new Set<string>()
   #borrowed: Uint8Array | undefined
   #readOnly = false
   #ticket = 0
@@ -68,8 +73,28 @@ export class ModelReplicaStore implements ReplicaStore {
 
   /** The next read or write overwrites the bytes, so that a later use of them shows. */
   borrow(partition: number, key: Uint8Array): Uint8Array | undefined {
+    if (this.#isCold(key)) this.blockingReads++
     this.#borrowed = this.get(partition, key)
     return this.#borrowed
+  }
+
+  get needsLoads(): boolean {
+    return this.loadLater !== undefined
+  }
+
+  load(_partition: number, key: Uint8Array): RecordLoad | undefined {
+    if (!this.#isCold(key)) return undefined
+    const name = nameOf(key)
+    const load: RecordLoad = {}
+    this.loadLater!(() => {
+      this.#loaded.add(name)
+      load.onEnd?.()
+    })
+    return load
+  }
+
+  #isCold(key: Uint8Array): boolean {
+    return this.needsLoads && !this.#loaded.has(nameOf(key))
   }
 
   put(partition: number, key: Uint8Array, record: Uint8Array): void {
@@ -231,6 +256,7 @@ export class ModelReplicaStore implements ReplicaStore {
     this.#durableTicket = 0
     this.#syncWanted = 0
     this.#lostUnsynced = lostUnsynced
+    this.#loaded.clear()
     this.#readOnly = false
     this.full = false
     this.slow = false

@@ -40,6 +40,9 @@ export const readKeyMessage = (reader: ByteReader): KeyMessage => ({
   key: reader.shortBytes(),
 })
 
+/** Offsets in a `KeyMessage`, for a reader that wants only its key. */
+export const keyMessageLayout = { partitionAt: 9, keyLengthAt: 11, keyAt: 13 } as const
+
 /** The rest of `replicate`. */
 export interface Copy {
   /** The owner for which the receiver shall keep the record as a hint. 0: the receiver itself is the owner. */

@@ -94,6 +94,7 @@ export interface LsmOptions extends LogStoreOptions {
   cacheBytes: number
   mappedBytes: number
   warmupBytes: number
+  memoryGroup?: object
   tables: TableOptions
   tableBytes: number
   policy: PolicyOptions
@@ -335,7 +336,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         onEvent,
       })
       const { manifest, memtables } = recovered
-      const opener = new TableOpener(storage, directory, options.cacheBytes, options.mappedBytes)
+      const opener = new TableOpener(storage, directory, options.cacheBytes, options.mappedBytes, options.memoryGroup)
       const tables = await opener.openAll([...manifest.state.tables.values()]).catch((error: unknown) => {
         for (const memtable of memtables) memtable.release()
         manifest.close()

@@ -1,4 +1,8 @@
-import { expect, test } from 'vitest'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { openStore, type Store } from '../index.js'
 import { MappingBudget } from './mapping-budget.js'
 
 test('tables are mapped up to the budget, and further ones when others are dropped', () => {
@@ -27,4 +31,50 @@ test('a release can be undone', () => {
   expect(budget.take(3, 1, false)).toBe(false)
   budget.release(1)
   expect(budget.take(4, 800, false)).toBe(true)
+})
+
+const mappedBytes = 400_000
+const keyOf = (i: number): Buffer => Buffer.from(`key${String(i).padStart(5, '0')}`)
+const unmapped = (store: Store): number => store.stats().details['lsm.unmappedBytes']!
+const mapped = (store: Store): number => store.stats().details['lsm.level6.bytes']! - unmapped(store)
+
+/** Opens stores of one group. Each record has 1,000 bytes. */
+function storeGroup() {
+  const directory = mkdtempSync(join(tmpdir(), 'caskade-group-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const sizes = { mappedBytes, warmupBytes: mappedBytes, cacheBytes: 100_000, tableBytes: 20_000 }
+  const options = { ...sizes, memoryGroup: {}, mmap: 'on', compression: 'none' } as const
+  return async (name: string, records = 0): Promise<Store> => {
+    const store = await openStore(join(directory, name), options)
+    for (let i = 0; i < records; i++) store.putSync(keyOf(i), Buffer.alloc(1000, i))
+    if (records > 0) await store.compactRange()
+    return store
+  }
+}
+
+test('a store of a group maps what the other does not need, and gives it back when that grows', async () => {
+  const open = storeGroup()
+  await using first = await open('first', 350)
+  await using small = await open('small', 10)
+  await expect.poll(() => [unmapped(first), unmapped(small)]).toEqual([0, 0])
+  await small.close()
+  await using second = await open('second', 1000)
+  await expect.poll(() => Math.min(mapped(first), mapped(second))).toBeGreaterThan(0.35 * mappedBytes)
+  await expect.poll(() => mapped(first) + mapped(second)).toBeLessThanOrEqual(mappedBytes)
+  for (const store of [first, second]) for (let i = 0; i < 350; i++) expect(store.getSync(keyOf(i))![0]).toBe(i & 0xff)
+  const cached = (store: Store): number => store.stats().details['lsm.cache.bytes']!
+  expect(cached(first) + cached(second)).toBeLessThanOrEqual(100_000)
+  await second.close()
+  await expect.poll(() => unmapped(first)).toBe(0)
+})
+
+test('the store of a group that is opened first does not keep the whole budget', async () => {
+  const open = storeGroup()
+  for (const name of ['first', 'second']) await (await open(name, 380)).close()
+  await using first = await open('first')
+  await using second = await open('second')
+  await expect.poll(() => mapped(second)).toBeGreaterThan(0.35 * mappedBytes)
+  expect(mapped(first) + mapped(second)).toBeLessThanOrEqual(mappedBytes)
+  await expect.poll(() => first.warmupBytesLeft).toBe(0)
+  for (let i = 0; i < 380; i++) expect(first.getSync(keyOf(i))![0]).toBe(i & 0xff)
 })

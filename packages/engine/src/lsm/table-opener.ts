@@ -25,11 +25,11 @@ export class TableOpener {
   readonly #storage: Storage
   readonly #directory: string
 
-  constructor(storage: Storage, directory: string, cacheBytes: number, mappedBytes: number) {
+  constructor(storage: Storage, directory: string, cacheBytes: number, mappedBytes: number, group?: object) {
     this.#storage = storage
     this.#directory = directory
     this.cache = new BlockCache(cacheBytes)
-    this.mapping = new MappingBudget(mappedBytes)
+    this.mapping = new MappingBudget(mappedBytes, group)
   }
 
   /** For the start of the store, in steps. If it rejects, no table is open. */
@@ -37,6 +37,7 @@ export class TableOpener {
     const storeBytes = bytesOf(listed)
     const tables: LiveTable[] = []
     let stepBytes = 0
+    this.mapping.resize(storeBytes, 0)
     try {
       for (const meta of listed) {
         if (stepBytes >= openedBytesPerStep) {
@@ -49,6 +50,7 @@ export class TableOpener {
       return tables
     } catch (error) {
       for (const { reader } of tables) reader.close()
+      this.mapping.close()
       throw error
     }
   }

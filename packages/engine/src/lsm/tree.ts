@@ -46,6 +46,8 @@ export class Tree {
   readonly #snapshots: SnapshotSequences
   readonly #opener: TableOpener
   readonly #mapping: MappingBudget
+  /** Of the whole group. */
+  readonly #cacheBytes: number
   readonly #tables = new Map<number, LiveTable>()
   /** Dropped tables that are kept open, so that not all are closed at once. */
   readonly #closing: LiveTable[] = []
@@ -75,6 +77,10 @@ export class Tree {
     this.#mapping = opener.mapping
     for (const table of listed) this.#tables.set(table.meta.number, table)
     this.#version = new Version(undefined, listed, [], snapshots.distinct)
+    this.#cacheBytes = this.cache.bytesMax
+    this.#mapping.onShareChange = () => this.#followShare()
+    this.#reportSize()
+    this.#followShare()
   }
 
   get version(): Version {
@@ -88,7 +94,12 @@ export class Tree {
 
   /** The tables take more than half of what may be mapped, so the system may have to evict some of their pages. */
   get isLarge(): boolean {
-    return !this.#mapping.fits(2 * this.bytes)
+    return this.#mapping.isHalfUsed
+  }
+
+  /** Whether the tables fit into the store's share of a limit of its group. */
+  fitsInto(limitBytes: number): boolean {
+    return this.bytes <= this.#mapping.shareOf(limitBytes)
   }
 
   /** Flushed segments that are kept for `changes`, oldest first. */
@@ -209,41 +220,61 @@ export class Tree {
     const old = this.#version
     this.#version = new Version(old, added, removed, this.#snapshots.distinct)
     old.release()
+    this.#reportSize()
     this.onVersion?.()
   }
 
-  /** Once the store fits again, maps the tables that were opened while it did not: one in each turn. */
+  #reportSize(): void {
+    const unmappedBytes = this.#version.parts.reduce((sum, level) => sum + level.unmappedBytes, 0)
+    this.#mapping.resize(this.bytes, unmappedBytes)
+  }
+
+  #followShare(): void {
+    this.cache.bytesMax = this.#mapping.shareOf(this.#cacheBytes, 'unmappedBytes')
+    this.#mapLater()
+  }
+
+  /**
+   * Maps the tables that were opened while the budget had no room, or unmaps tables for another store of the group: one in each
+   * turn.
+   */
   #mapLater(): void {
-    if (this.#isMappingLater || this.#nextToMap() === undefined) return
+    if (this.#isMappingLater || this.#nextToReopen() === undefined) return
     this.#isMappingLater = true
     inNextTurn(() => {
       this.#isMappingLater = false
-      const meta = this.#nextToMap()
-      if (meta !== undefined) this.#map({ ...meta, checked: false })
+      const meta = this.#nextToReopen()
+      if (meta !== undefined) this.#reopen({ ...meta, checked: false })
       this.#mapLater()
     })
   }
 
-  #nextToMap(): TableMeta | undefined {
-    if (this.#isClosed || !this.#storage.mapped || this.#prepared.size > 0 || !this.#mapping.fits(this.bytes))
-      return undefined
-    if (this.#version.anyUnmapped)
-      for (const { meta } of this.#tables.values()) if (!this.#mapping.has(meta.number)) return meta
+  #nextToReopen(): TableMeta | undefined {
+    const mapping = this.#mapping
+    if (this.#isClosed || !this.#storage.mapped || this.#prepared.size > 0) return undefined
+    const { metas, anyUnmapped } = this.#version
+    if (mapping.isExceeded) return metas.flat().findLast(({ number }) => mapping.has(number))
+    const roomBytes = anyUnmapped ? mapping.roomBytes(!mapping.fits(this.bytes)) : 0
+    if (roomBytes <= 0) return undefined
+    for (const level of metas)
+      for (const meta of level) if (meta.fileBytes <= roomBytes && !mapping.has(meta.number)) return meta
     return undefined
   }
 
-  /** If this fails, the table keeps its reader. It still counts as mapped, so it is not tried again. */
-  #map(meta: TableMeta): void {
-    const unmapped = this.#tables.get(meta.number)!
-    this.#mapping.take(meta.number, meta.fileBytes, false)
+  /** Maps or unmaps a table. If this fails, the table keeps its reader. The budget still counts the change, so it is not tried again. */
+  #reopen(meta: TableMeta): void {
+    const before = this.#tables.get(meta.number)!
+    const maps = !this.#mapping.has(meta.number)
+    if (maps) this.#mapping.take(meta.number, meta.fileBytes, false)
+    else this.#mapping.release(meta.number)
     try {
-      this.#setTable(meta, this.#opener.openAs(meta, true))
+      this.#setTable(meta, this.#opener.openAs(meta, maps))
     } catch (error) {
       if (!(error instanceof CaskadeError)) throw error
       if (error instanceof CorruptionError) this.cache.onDamage?.(error)
       return
     }
-    this.#publish([this.#tables.get(meta.number)!], [unmapped])
+    this.#publish([this.#tables.get(meta.number)!], [before])
   }
 
   /** Closes dropped tables that no read needs. The rest follows in later turns. */
@@ -280,6 +311,7 @@ export class Tree {
 
   close(): void {
     this.#isClosed = true
+    this.#mapping.close()
     this.closeSome(Infinity)
     this.#version.release()
   }

@@ -61,7 +61,7 @@ export class Warmup {
 
   #addNewTables(): void {
     // In a store that is larger than memory, the warm-up would evict what clients read.
-    if (this.#tree.bytes > this.#options.warmupBytes) return
+    if (!this.#tree.fitsInto(this.#options.warmupBytes)) return
     const levels = this.#tree.version.parts.filter((level) => !this.#seen.has(level))
     for (const level of levels) this.#seen.add(level)
     // The upper levels come first. They get the most reads for each byte.
@@ -85,7 +85,8 @@ export class Warmup {
     while (!this.#isRunning && !this.#isStopped && this.#queue.length > 0) {
       const table = this.#queue.shift()!
       const live = this.#tree.table(table.job.number)
-      if (live !== undefined) this.#run(table, live)
+      // A table that was unmapped meanwhile has another reader.
+      if (live?.reader.contents.blocks === table.blocks) this.#run(table, live)
       else this.#end(table, false)
     }
   }

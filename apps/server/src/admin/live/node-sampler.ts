@@ -1,5 +1,6 @@
 import { statfsSync } from 'node:fs'
 import { kind } from '../../routing/operation-kinds.js'
+import { storeStats } from '../../routing/store-stats.js'
 import { BigKeys } from './big-keys.js'
 import { HotKeys } from './hot-keys.js'
 import type { LiveSources } from './live-view.js'
@@ -106,8 +107,8 @@ function totalsOf({ ground, resp, traffic }: LiveSources): Totals {
   }
 }
 
-function storageOf({ store, config }: LiveSources): Storage {
-  const { keysEstimate: keys, sequence, diskBytes, writesRefused, details } = store.stats()
+function storageOf({ store, partitions, config }: LiveSources): Storage {
+  const { keysEstimate: keys, sequence, diskBytes, writesRefused, details } = storeStats(store, partitions)
   return {
     keys,
     wasWritten: sequence > 0,

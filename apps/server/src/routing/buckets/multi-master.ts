@@ -63,7 +63,8 @@ export class MultiMaster {
 
   submitWrite(bucket: MultiMasterBucket, key: Uint8Array, write: Write, deadlineMs: number, done: Done): void {
     if (!this.#admits(bucket, done)) return
-    const { requests, records } = this.#partitions.node
+    const { node } = this.#partitions
+    const { requests, records } = node
     const name = bucket.multiMaster
     const { ttlMs } = bucket
     const { value, context, level, w, condition } = write
@@ -75,7 +76,11 @@ export class MultiMaster {
       value === undefined
         ? { type: 'delete', id, bucket: name, key, context, level, w, condition, deadlineMs }
         : { type: 'put', id, bucket: name, key, context, level, w, condition, deadlineMs, value, expiresAt },
-      done,
+      (result) => {
+        const pause = node.files?.bucketBackpressure()
+        if (pause === undefined) done(result)
+        else void pause.then(() => done(result))
+      },
     )
   }
 

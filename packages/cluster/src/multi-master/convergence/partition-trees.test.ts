@@ -5,7 +5,7 @@ import { SmallCluster, text } from '../../testing/small-cluster.js'
 function summary(of: SmallCluster, member: number) {
   const { trees } = of.nodes[member]!.repair
   while (trees.of(0) === undefined) trees.build()
-  return { root: trees.of(0)!.of(3).hashesOf(0, [0]), transient: trees.of(0)!.transientRecords }
+  return trees.of(0)!.of(3).hashesOf(0, [0])
 }
 
 test('after removals a tree equals the one that a restart builds', () => {
@@ -19,7 +19,7 @@ test('after removals a tree equals the one that a restart builds', () => {
   const kept = summary(of, 1)
   of.crash(1)
   expect(summary(of, 1)).toEqual(kept)
-  expect(kept.transient).toBe(1)
+  expect(of.nodes[1]!.repair.trees.of(0)!.collectable.takeDue(of.wallMs + 60_000)).toHaveLength(1)
 })
 
 test('writes during the scan count once, before and behind its cursor', () => {

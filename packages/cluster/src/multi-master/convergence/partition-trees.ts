@@ -1,9 +1,9 @@
 import type { ReplicaStore } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
-import { isTransient } from '../record/collectable.js'
 import type { RecordObserver } from '../replication/local-replica.js'
 import type { RoutingTable } from '../replication/route.js'
 import { bucketOfKey } from '../replication/stored-key.js'
+import { CollectableTimes } from './collectable-times.js'
 import { HashTree } from './hash-tree.js'
 
 const pageSize = 128
@@ -13,8 +13,7 @@ export class PartitionTree {
   /** The last key that was scanned. */
   cursor: Uint8Array = new Uint8Array(0)
   isReady = false
-  /** Number of records that can become collectable without another write. */
-  transientRecords = 0
+  readonly collectable = new CollectableTimes()
   readonly #trees: HashTree[] = []
 
   of(n: number): HashTree {
@@ -34,6 +33,7 @@ export class PartitionTrees implements RecordObserver {
   #routes: RoutingTable
   readonly #trees: (PartitionTree | undefined)[] = []
   readonly #building = new Set<number>()
+  #isSorting = false
 
   constructor(store: ReplicaStore, routes: RoutingTable) {
     this.#store = store
@@ -41,7 +41,13 @@ export class PartitionTrees implements RecordObserver {
   }
 
   get isBuilding(): boolean {
-    return this.#building.size > 0
+    return this.#building.size > 0 || this.#isSorting
+  }
+
+  /** Whether a scan of the store is short now. If not, `build` goes on sorting the store's newest writes. */
+  prepareScan(): boolean {
+    this.#isSorting = this.#store.prepareScan?.() === false
+    return !this.#isSorting
   }
 
   /** `undefined` while the partition is being scanned, which the first call starts, and while it is unreadable. */
@@ -49,7 +55,7 @@ export class PartitionTrees implements RecordObserver {
     if (this.#trees[partition] === undefined && !this.unreadable.has(partition)) {
       this.#trees[partition] = new PartitionTree()
       this.#building.add(partition)
-      this.#scan(partition)
+      if (this.prepareScan()) this.#scan(partition)
     }
     return this.#trees[partition]?.isReady ? this.#trees[partition] : undefined
   }
@@ -91,7 +97,7 @@ export class PartitionTrees implements RecordObserver {
 
   /** Scans one page for each tree under construction. */
   build(): void {
-    for (const partition of this.#building) this.#scan(partition)
+    if (this.prepareScan()) for (const partition of this.#building) this.#scan(partition)
   }
 
   #scan(partition: number): void {
@@ -109,7 +115,7 @@ export class PartitionTrees implements RecordObserver {
   #count(tree: PartitionTree, key: Uint8Array, record: Uint8Array, records: 1 | -1): void {
     const bucket = this.#routes.bucketNumbered(bucketOfKey(key))
     if (bucket === undefined) return
-    if (isTransient(record)) tree.transientRecords += records
+    if (records === 1) tree.collectable.add(key, record)
     tree.of(bucket.n).toggle(key, record)
   }
 }

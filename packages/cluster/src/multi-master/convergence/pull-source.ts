@@ -25,6 +25,7 @@ export function answerPull(parts: SharedParts, trees: PartitionTrees, pull: Pull
     const differing = trees.of(partition)?.of(n).differing(level, indexes, hashes)
     return differing === undefined ? later : { ...answer, differing }
   }
+  if (!trees.prepareScan()) return later
   const error = storeErrorOf(() => {
     answer = { ...answer, ...recordsFor(pull, store) }
   })

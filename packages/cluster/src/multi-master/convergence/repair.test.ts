@@ -136,6 +136,40 @@ test('expired records are collected like deleted ones', () => {
   expect([1, 2, 3].map((member) => records(of, member).length)).toEqual([1, 1, 1])
 })
 
+test('a round scans only the leaves that have something to collect', () => {
+  const of = cluster()
+  const scannedIn = (ms: number) => {
+    const before = of.stores[1]!.scanned
+    of.run(ms)
+    return of.stores[1]!.scanned - before
+  }
+  for (let i = 0; i < 1000; i++) of.put(1, `key${i}`, 'value', { level: 'all', expiresAt: of.wallMs + 1_000_000 })
+  of.put(1, 'soon', 'value', { bucket: 's', level: 'all', expiresAt: of.wallMs + 6000 })
+  of.run(2000)
+  expect(scannedIn(3000)).toBe(0)
+  expect(scannedIn(4000)).toBeLessThanOrEqual(129)
+  expect(of.stored(1, 'soon', 1)).toBeUndefined()
+  expect(scannedIn(2000)).toBe(0)
+  // The records that a scan has left are still collected later.
+  of.wallMs += 1_000_000
+  of.run(3000)
+  expect(records(of, 1)).toHaveLength(0)
+})
+
+test('a collection that the store interrupts is repeated in the next round', () => {
+  const of = cluster()
+  for (let i = 0; i < 300; i++) of.put(1, `key${i}`, 'value', { expiresAt: of.wallMs + 3000 })
+  of.run(1000)
+  of.wallMs += 3000
+  while (of.nodes[1]!.repair.collection.collected === 0) of.run(1)
+  of.stores[1]!.full = true
+  of.run(100)
+  of.stores[1]!.full = false
+  expect(records(of, 1).length).toBeGreaterThan(0)
+  of.run(3000)
+  expect(records(of, 1)).toHaveLength(0)
+})
+
 test('after a collection the node mints dots that no earlier context covers', () => {
   const of = cluster()
   of.put(1, 'key', 'value', { bucket: 's', level: 'all' })

@@ -1,16 +1,21 @@
 import { storeErrorOf } from '../../store/store-error.js'
 import { isCollectable } from '../record/collectable.js'
 import type { SharedParts } from '../replication/shared-parts.js'
+import { keyPrefix, leafOfKey } from '../replication/stored-key.js'
+import { CollectableTimes } from './collectable-times.js'
 import type { PartitionTrees } from './partition-trees.js'
 
 const pageSize = 128
 
-/** Removes the records of deleted and expired keys from partitions that are repaired past them (docs/cluster/repair.md). */
+/**
+ * Removes the records of deleted and expired keys from partitions that are repaired past them (docs/cluster/repair.md). It
+ * scans only the leaves that have such records.
+ */
 export class TombstoneCollection {
   /** Number of records removed. */
   collected = 0
-  /** The partitions to scan, each with the last key that was looked at. */
-  readonly cursors = new Map<number, Uint8Array | undefined>()
+  /** The partitions to scan. Each step of a scan reads one page. */
+  readonly cursors = new Map<number, Iterator<void>>()
   readonly #parts: SharedParts
   readonly #trees: PartitionTrees
 
@@ -20,23 +25,51 @@ export class TombstoneCollection {
   }
 
   look(partition: number): void {
-    if (!this.cursors.has(partition)) this.cursors.set(partition, undefined)
+    if (!this.cursors.has(partition)) this.cursors.set(partition, this.#collect(partition))
   }
 
   /** Scans one page of one partition. After an error the partition waits until it is repaired further. */
   step(): void {
-    const { store, local } = this.#parts
-    const [partition, after] = this.cursors.entries().next().value!
+    const [partition, scan] = this.cursors.entries().next().value!
     this.cursors.delete(partition)
-    if (this.#trees.of(partition)?.transientRecords === 0) return
     storeErrorOf(() => {
-      const page = store.scan(partition, after, pageSize)
-      for (const { key, record } of page) {
-        if (!isCollectable(record, local.stamps.repairedMs[partition]!)) continue
-        local.forget(partition, key, record)
-        this.collected++
-      }
-      if (page.length === pageSize) this.cursors.set(partition, page.at(-1)!.key)
+      if (scan.next().done !== true) this.cursors.set(partition, scan)
     })
+  }
+
+  *#collect(partition: number): Generator<void> {
+    const trees = this.#trees
+    while (trees.of(partition) === undefined && !trees.unreadable.has(partition)) yield
+    // A damaged partition has no tree, so any of its leaves may have something to collect.
+    const times = trees.of(partition)?.collectable ?? new CollectableTimes().forget()
+    const leaves = times.takeDue(this.#parts.local.stamps.repairedMs[partition]!)
+    if (leaves.length === 0) return
+    try {
+      for (const { number } of this.#parts.routes.topology.buckets) yield* this.#scan(partition, number, leaves, times)
+    } catch (error) {
+      times.forget()
+      throw error
+    }
+  }
+
+  /** Scans these leaves of a bucket, and gives `times` the records that stay. A page may cover many leaves. */
+  *#scan(partition: number, bucket: number, leaves: readonly number[], times: CollectableTimes): Generator<void> {
+    const { store, local } = this.#parts
+    let last: Uint8Array | undefined
+    for (const leaf of leaves)
+      while (last === undefined || leafOfKey(last) <= leaf) {
+        while (!this.#trees.prepareScan()) yield
+        const after = last !== undefined && leafOfKey(last) === leaf ? last : keyPrefix(bucket, leaf)
+        const page = store.scan(partition, after, pageSize, keyPrefix(bucket))
+        for (const { key, record } of page) {
+          if (isCollectable(record, local.stamps.repairedMs[partition]!)) {
+            local.forget(partition, key, record)
+            this.collected++
+          } else times.add(key, record)
+        }
+        yield
+        if (page.length < pageSize) return
+        last = page.at(-1)!.key
+      }
   }
 }

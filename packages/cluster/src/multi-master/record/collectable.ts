@@ -17,15 +17,18 @@ import {
  * to that time, and is a tombstone or expired by then. This depends on the record and on `throughMs` alone, which is
  * the same for all owners. So all owners decide alike, whatever their clocks say.
  */
-export function isCollectable(record: Uint8Array, throughMs: number): boolean {
+export const isCollectable = (record: Uint8Array, throughMs: number): boolean => collectableAtMs(record) <= throughMs
+
+/** The lowest `throughMs` with which the record is collectable. Infinity: it has a value that does not expire. */
+export function collectableAtMs(record: Uint8Array): number {
+  let atMs = 0
   let at = siblingsAt(record)
   for (let left = siblingCountOf(record); left > 0; left--, at = readSiblingEnd(record, at)) {
-    if (readStampMs(record, at) > throughMs) return false
     const flags = record[at + flagsAt]!
-    if (flags & tombstoneFlag) continue
-    if (!(flags & expiresFlag) || readExpiresAt(record, at) > throughMs) return false
+    if (!(flags & (tombstoneFlag | expiresFlag))) return Number.POSITIVE_INFINITY
+    atMs = Math.max(atMs, readStampMs(record, at), flags & tombstoneFlag ? 0 : readExpiresAt(record, at))
   }
-  return true
+  return atMs
 }
 
 /** Whether `copy` has a value that `own` has not seen, stamped up to `throughMs` and not expired by then. */
@@ -41,16 +44,5 @@ export function isStampedBy(record: Uint8Array, throughMs: number): boolean {
   let at = siblingsAt(record)
   for (let left = siblingCountOf(record); left > 0; left--, at = readSiblingEnd(record, at))
     if (readStampMs(record, at) > throughMs) return false
-  return true
-}
-
-/**
- * Whether the record can become collectable without another write, because each sibling is a tombstone or has an
- * expiry.
- */
-export function isTransient(record: Uint8Array): boolean {
-  let at = siblingsAt(record)
-  for (let left = siblingCountOf(record); left > 0; left--, at = readSiblingEnd(record, at))
-    if (!(record[at + flagsAt]! & (tombstoneFlag | expiresFlag))) return false
   return true
 }

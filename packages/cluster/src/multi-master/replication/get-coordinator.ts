@@ -152,9 +152,13 @@ export class GetCoordinator {
   }
 
   #askSelf(request: OpenRead, bit: number): void {
-    const { local } = this.#parts
+    const { local, loads } = this.#parts
     const { partition, key, bucket } = request
     if (request.ownTicket !== Number.POSITIVE_INFINITY) return
+    if (loads.mustWait(partition, key)) {
+      this.#askSelfLater(request, bit)
+      return
+    }
     const status = request.isWritingBack
       ? local.absorbCopy(partition, key, request.merged!, bucket)
       : local.readCopy(partition, key)
@@ -166,6 +170,16 @@ export class GetCoordinator {
     request.own = request.isWritingBack ? undefined : local.record
     request.ownTicket = local.ticketOf(partition, key)
     this.#countOwn(request)
+  }
+
+  /** Meanwhile a slow disk counts as a slow owner, so the read hedges with another one. */
+  #askSelfLater(request: OpenRead, bit: number): void {
+    this.#parts.loads.postpone(request.key, 0, request.deadlineMs, (now) => {
+      if (this.table.open.get(request.id) !== request || now.monotonicMs >= request.deadlineMs) return
+      this.#askSelf(request, bit)
+      if (!request.isWritingBack) this.#askEnough(request)
+      this.#check(request, now)
+    })
   }
 
   /** Returns false as long as a crash could undo this node's record. */

@@ -59,16 +59,28 @@ export class Minter {
   }
 
   onForward(from: MemberNumber, message: KeyMessage, leftMs: number, write: Write, now: Now): void {
-    const { routes, config } = this.#parts
+    const { routes, config, loads } = this.#parts
     let status = agreement(this.#parts, message, true)
     // The client's deadline has long passed. If the write were minted now, it would replace everything written since.
     if (now.wallMs > write.endsAtMs + config.clockSkewMaxMs) status = replyStatus.unavailable
+    if (status === replyStatus.ok && loads.mustWait(message.partition, message.key)) {
+      this.#postpone(from, message, now.monotonicMs + leftMs, write)
+      return
+    }
     if (status === replyStatus.ok) {
       const bucket = routes.bucketNumbered(bucketOfKey(message.key))!
       const route = routes.writeRoute(message.partition, bucket)
       status = this.start(from, message.id, bucket, route, message.key, write, now.monotonicMs + leftMs, now)
     }
     if (status !== replyStatus.ok) this.#messenger.reply(from, message, status)
+  }
+
+  /** Handles a forwarded write again when its record is in memory. */
+  #postpone(from: MemberNumber, message: KeyMessage, deadlineMs: number, write: Write): void {
+    this.#parts.loads.postpone(message.key, write.value.length, deadlineMs, (now) => {
+      if (now.monotonicMs >= deadlineMs) this.#messenger.reply(from, message, replyStatus.unavailable)
+      else this.onForward(from, message, deadlineMs - now.monotonicMs, write, now)
+    })
   }
 
   /** After `ok`, the origin will get an answer. After any other status nothing has happened. */

@@ -23,9 +23,13 @@ export class Replica {
   }
 
   onGet(from: MemberNumber, message: KeyMessage): void {
-    const { local, routes } = this.#parts
+    const { local, loads, routes } = this.#parts
     const { partition, key } = message
     let status = agreement(this.#parts, message, true)
+    if (status === replyStatus.ok && loads.mustWait(partition, key)) {
+      this.#postpone(from, message)
+      return
+    }
     if (status === replyStatus.ok) status = local.read(partition, key)
     if (status !== replyStatus.ok && status !== replyStatus.absent) {
       this.#messenger.reply(from, message, status)
@@ -36,15 +40,28 @@ export class Replica {
   }
 
   onReplicate(from: MemberNumber, message: KeyMessage, copy: Copy, now: Now): void {
-    const { local, routes } = this.#parts
+    const { local, loads, routes } = this.#parts
     const bucket = routes.bucketNumbered(bucketOfKey(message.key))
     let status = agreement(this.#parts, message, copy.hintFor === 0)
+    if (status === replyStatus.ok && copy.hintFor === 0 && loads.mustWait(message.partition, message.key)) {
+      this.#postpone(from, message, new Uint8Array(copy.record))
+      return
+    }
     if (status === replyStatus.ok) status = this.#store(message, copy, bucket!, now)
     // A minter must learn that its write has lost: see `Minter`.
     const kept = message.asker === asker.minter && bucket?.resolution.rule === 'lww' ? local.record : undefined
     if (status !== replyStatus.ok) this.#messenger.reply(from, message, status)
     else if (copy.hintFor !== 0) this.#messenger.confirmHint(from, message)
     else this.#messenger.confirmRecord(from, message, kept && !hasSameWinner(kept, copy.record) ? kept : undefined)
+  }
+
+  /** Handles the message again when its record is in memory. The key is copied, because it is a view of the frame. */
+  #postpone(from: MemberNumber, received: KeyMessage, record?: Uint8Array): void {
+    const message = { ...received, key: new Uint8Array(received.key) }
+    this.#parts.loads.postpone(message.key, record?.length ?? 0, Number.POSITIVE_INFINITY, (now) => {
+      if (record === undefined) this.onGet(from, message)
+      else this.onReplicate(from, message, { hintFor: 0, record }, now)
+    })
   }
 
   #store(message: KeyMessage, { record, hintFor }: Copy, bucket: Bucket, now: Now): ReplyStatus {

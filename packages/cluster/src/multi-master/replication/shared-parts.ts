@@ -7,6 +7,7 @@ import type { HybridClock } from '../causality/hybrid-clock.js'
 import type { Merges } from './answer.js'
 import type { LocalReplica } from './local-replica.js'
 import { doubt, type Peers } from './peers.js'
+import type { RecordLoads } from './record-loads.js'
 import type { RoutingTable } from './route.js'
 
 /** What the state machines of a node share. Only `MultiMasterNode` changes `routes`. */
@@ -15,6 +16,7 @@ export interface SharedParts {
   readonly config: NodeConfig
   readonly store: ReplicaStore
   readonly local: LocalReplica
+  readonly loads: RecordLoads
   readonly clock: HybridClock
   readonly outbox: Outbox
   readonly peers: Peers

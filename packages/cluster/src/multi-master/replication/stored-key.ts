@@ -9,6 +9,7 @@ export const keyBytesMax = 32_000
 
 const headBytes = 4
 const leafBits = 12
+export const leafCount: number = 1 << leafBits
 
 /**
  * A key as it is stored: the number of its bucket, its leaf of the hash tree (both u16, big-endian), then the client's
@@ -37,7 +38,7 @@ export const keyPrefix = (bucket: number, leaf?: number): Uint8Array =>
   Uint8Array.of(bucket >>> 8, bucket, ...(leaf === undefined ? [] : [leaf >>> 8, leaf]))
 
 export const clientKeyOf = (stored: Uint8Array): Uint8Array => stored.subarray(headBytes)
-export const leafOfKey = (stored: Uint8Array): number => ((stored[2]! << 8) | stored[3]!) & ((1 << leafBits) - 1)
+export const leafOfKey = (stored: Uint8Array): number => ((stored[2]! << 8) | stored[3]!) & (leafCount - 1)
 export const bucketOfKey = (stored: Uint8Array): number => (stored[0]! << 8) | stored[1]!
 
 export const partitionOf = (stored: Uint8Array, partitions: number): number =>

@@ -28,7 +28,8 @@ const none = 0
  * A hit costs two array loads and one store: each file has an array from block number to cell, so nothing is hashed.
  */
 export class BlockCache {
-  readonly bytesMax: number
+  /** If it is lowered, the next blocks that are kept evict the excess. */
+  bytesMax: number
   /** Hears of each damaged block that a table with this cache reads. */
   onDamage: ((error: Error) => void) | undefined
   /** By file number: an array with the cell of each block. Cells are numbered from 1; 0 is none. */

@@ -1,6 +1,7 @@
 import { totalmem } from 'node:os'
 import { evicts, type Steps, withinWork } from '@caskade/engine/internal'
 import { type DatabaseSize, databaseSizes, mayHaveDatabases, withExpiries } from '../../../keyspace/database-sizes.js'
+import { storeStats } from '../../../routing/store-stats.js'
 import { redisVersion } from '../../redis-version.js'
 import type { RespNode, Session } from '../../sessions/session.js'
 
@@ -61,7 +62,7 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
   }),
   memory: (node) => {
     const { rss, heapUsed } = process.memoryUsage()
-    const { memoryBytes } = node.store.stats()
+    const { memoryBytes } = storeStats(node.store, node.router.partitions)
     const { settings, bytes } = node.router.eviction
     // Tools compare it with `maxmemory`.
     const used = evicts(settings) ? (bytes ?? 0) : heapUsed + memoryBytes
@@ -85,7 +86,7 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
     }
   },
   persistence: (node) => {
-    const { diskBytes, writesRefused } = node.store.stats()
+    const { diskBytes, writesRefused } = storeStats(node.store, node.router.partitions)
     const { runningSince, completedAt, latestMs, latestFailed, completed, writesUnsaved } = node.backups
     const wholeSeconds = (ms: number) => Math.floor(ms / 1000)
     return {

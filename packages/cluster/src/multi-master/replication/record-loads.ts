@@ -1,0 +1,85 @@
+import type { Now } from '../../port/now.js'
+import type { ReplicaStore } from '../../store/replica-store.js'
+
+/** Beyond this, further requests read synchronously, which slows their senders down. */
+const waitingBytesMax = 16 << 20
+/** What a waiting request takes besides its key and value. */
+const overheadBytes = 512
+
+interface Waiter {
+  readonly bytes: number
+  readonly deadlineMs: number
+  readonly resume: (now: Now) => void
+}
+
+/**
+ * Postpones requests whose record must come from the disk, so that the event loop does not block. Requests for one key keep
+ * their order.
+ */
+export class RecordLoads {
+  wakeAtMs = Number.POSITIVE_INFINITY
+  readonly #store: ReplicaStore
+  /** By `nameOf`. A key is here from the start of its load until the turn after the end. */
+  readonly #waiting = new Map<string, Waiter[]>()
+  #loaded: string[] = []
+  #bytes = 0
+  #earliestDeadlineMs = Number.POSITIVE_INFINITY
+
+  constructor(store: ReplicaStore) {
+    this.#store = store
+  }
+
+  /** Starts loading the record if it is not in memory. If this returns true, the caller must call `postpone`. */
+  mustWait(partition: number, key: Uint8Array): boolean {
+    if (this.#bytes > waitingBytesMax) return false
+    if (this.#waiting.size > 0 && this.#waiting.has(nameOf(key))) return true
+    const load = this.#store.load(partition, key)
+    if (load === undefined) return false
+    const name = nameOf(key)
+    this.#waiting.set(name, [])
+    load.onEnd = () => {
+      this.#loaded.push(name)
+      this.wakeAtMs = 0
+    }
+    return true
+  }
+
+  /**
+   * Calls `resume` when the load has ended, or at the deadline. It must ask `mustWait` again, because a record can need several
+   * blocks. `valueBytes`: what the request keeps in memory besides its key.
+   */
+  postpone(key: Uint8Array, valueBytes: number, deadlineMs: number, resume: Waiter['resume']): void {
+    const bytes = overheadBytes + key.length + valueBytes
+    this.#waiting.get(nameOf(key))!.push({ bytes, deadlineMs, resume })
+    this.#bytes += bytes
+    this.#earliestDeadlineMs = Math.min(this.#earliestDeadlineMs, deadlineMs)
+    this.wakeAtMs = Math.min(this.wakeAtMs, deadlineMs)
+  }
+
+  onTimer(now: Now): void {
+    const due = now.monotonicMs >= this.#earliestDeadlineMs ? this.#takeOverdue(now) : []
+    for (const name of this.#loaded) {
+      for (const waiter of this.#waiting.get(name)!) due.push(waiter)
+      this.#waiting.delete(name)
+    }
+    this.#loaded = []
+    this.wakeAtMs = this.#earliestDeadlineMs
+    for (const { bytes } of due) this.#bytes -= bytes
+    for (const { resume } of due) resume(now)
+  }
+
+  #takeOverdue({ monotonicMs: nowMs }: Now): Waiter[] {
+    const overdue: Waiter[] = []
+    this.#earliestDeadlineMs = Number.POSITIVE_INFINITY
+    for (const [name, waiters] of this.#waiting) {
+      const others: Waiter[] = []
+      for (const waiter of waiters) (waiter.deadlineMs <= nowMs ? overdue : others).push(waiter)
+      for (const { deadlineMs } of others) this.#earliestDeadlineMs = Math.min(this.#earliestDeadlineMs, deadlineMs)
+      this.#waiting.set(name, others)
+    }
+    return overdue
+  }
+}
+
+/** A stored key determines its partition. */
+const nameOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1')

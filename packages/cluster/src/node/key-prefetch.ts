@@ -1,0 +1,31 @@
+import type { ReplicaStore } from '../store/replica-store.js'
+import { messageType } from '../wire/message-type.js'
+import { keyMessageLayout } from '../wire/replication-messages.js'
+
+/** The type and the length of a message. */
+const headBytes = 5
+
+/** Whether messages of this type begin with a `KeyMessage`. */
+export const hasKey = (type: number): boolean =>
+  type === messageType.get || type === messageType.replicate || type === messageType.forward
+
+/**
+ * Prefetches the records of one batch of messages, from the offset `from` of a frame. Returns the offset at which the batch
+ * ends. It skips what is malformed, which the decoder reports.
+ */
+export function prefetchKeys(store: ReplicaStore, frame: Uint8Array, from: number): number {
+  if (store.announce === undefined) return frame.length
+  const { partitionAt, keyLengthAt, keyAt } = keyMessageLayout
+  let at = from
+  for (let hasRoom = true; hasRoom && at + headBytes <= frame.length; ) {
+    const body = at + headBytes
+    const keyEnd = body + keyAt + u16At(frame, body + keyLengthAt)
+    if (hasKey(frame[at]!) && keyEnd <= frame.length)
+      hasRoom = store.announce(u16At(frame, body + partitionAt), frame, body + keyAt, keyEnd)
+    at = body + u16At(frame, at + 1) + 0x1_0000 * u16At(frame, at + 3)
+  }
+  store.prefetch?.()
+  return at
+}
+
+const u16At = (bytes: Uint8Array, at: number): number => bytes[at]! | (bytes[at + 1]! << 8)
