@@ -112,7 +112,12 @@ describe.each(fixtures.filter(hasHistory))('$name', (fixture) => {
       for (const answer of await readCollectionsAndIndexes(fixture, cluster.port))
         expect(answers).toContain(withoutVersions(JSON.stringify(answer)))
       if (fixture.nodes > 1) expect(await db.get('cart:expiring')).toEqual({ items: 2 })
-      await verifyBackup(path, { key, restore: true })
+      const startNode = async () => {
+        const node = await createTestCluster({ nodes: 1, partitions: 8 })
+        const database = await open(`caskade://127.0.0.1:${node.port}`, call)
+        return { database, close: () => database.close().finally(() => node.close()) }
+      }
+      expect(await verifyBackup(path, { key, restore: true, startNode })).toMatchObject({ problems: [] })
       expect((await listBackup(path)).provenAt).toBeDefined()
     }
   })

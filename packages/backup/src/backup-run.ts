@@ -11,7 +11,7 @@ import { type Base, type Contents, type Point, takeoverName } from './object-nam
 import { pause } from './pace.js'
 import { gapReasons, PieceWriter } from './piece-writer.js'
 import { pruneRepository } from './pruning.js'
-import type { Repository, Settings } from './repository.js'
+import { multiMasterPrefixes, type Repository, type Settings } from './repository.js'
 import type { RunnerReport } from './runner-report.js'
 import type { Source } from './source.js'
 import { SourcePast, StartAgain } from './source-past.js'
@@ -59,6 +59,7 @@ export class BackupRun {
   #pruning: Promise<unknown> | undefined
   #prunesAtMs = Number.POSITIVE_INFINITY
   #proofsAtMs = 0
+  #hasMultiMaster = false
   #wake = (): void => {}
 
   constructor(source: Source, repository: Repository, report: RunnerReport, timing: Timing, options: BackupOptions) {
@@ -92,6 +93,7 @@ export class BackupRun {
     // After the listing, so that no piece of this past is later.
     const now = await history.read({ signal: this.#signal })
     const settings = await this.#past.confirm()
+    this.#hasMultiMaster = multiMasterPrefixes(settings).length > 0
     await this.#takeOver(contents)
     const chain = this.#chainToContinue(contents, now)
     const bases = chain === undefined ? [] : basesOn(contents, chain).map(({ base }) => base)
@@ -185,6 +187,7 @@ export class BackupRun {
 
   async #beginBaseIfDue(): Promise<void> {
     const settings = await this.#past.confirm()
+    this.#hasMultiMaster = multiMasterPrefixes(settings).length > 0
     const base = this.#base
     const isRecent =
       base !== undefined && wholeMsOf(this.#pieces.written.time) - wholeMsOf(base.to) < this.#timing.baseEveryMs
@@ -293,6 +296,7 @@ export class BackupRun {
     if (time !== undefined) report.restorableAt = wholeMsOf(time)
     else if (report.restorableAt !== 0)
       report.restorableAt = wholeMsOf(sureUpTo(this.#unsure.spans, endOfMs(report.restorableAt)))
+    if (time !== undefined) report.multiMasterAt = this.#hasMultiMaster ? wholeMsOf(this.#base!.from) : undefined
     await report.aside('report', this.#signal, () => report.send())
     if (time !== undefined) this.#options.onEvent?.({ type: 'restorable', at: new Date(report.restorableAt) })
   }

@@ -2,10 +2,18 @@ import { createHash } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { damagedCollections, newEncryptionKey, openStore, type Store, type TimeSpan } from '@caskade/engine'
+import {
+  damagedCollections,
+  type EncryptionOptions,
+  newEncryptionKey,
+  openStore,
+  type Store,
+  type TimeSpan,
+} from '@caskade/engine'
 import { joinedSpans, recordIs } from '@caskade/engine/internal'
 import { checkAmount, jobsOf } from './backup-options.js'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
+import { proveBuckets } from './bucket-proof.js'
 import {
   basesOn,
   chooseMoment,
@@ -18,14 +26,15 @@ import {
 import { DirectoryDestination } from './directory-destination.js'
 import { codeOf } from './errors.js'
 import { JobPool } from './job-pool.js'
-import { allBuckets, momentWindows, type RestoreProgress } from './moment-reader.js'
+import { allBuckets, momentWindows, type RestoreProgress, settingsAt } from './moment-reader.js'
 import type { Contents } from './object-name-format.js'
 import { pieceStart } from './piece-writer.js'
 import { pruneRepository } from './pruning.js'
 import { ahead } from './read-ahead.js'
 import { mergeWindow } from './record-merge.js'
-import { Repository, type TargetOptions } from './repository.js'
+import { multiMasterPrefixes, Repository, type TargetOptions } from './repository.js'
 import { restoreTo } from './restore-run.js'
+import { clientOf, type Database } from './source.js'
 
 /* What can be done with a target alone: list, prune and verify. */
 
@@ -36,6 +45,8 @@ export interface BackupList {
   readonly unsure: readonly { readonly from: Date; readonly to: Date }[]
   /** The first moment of each base. */
   readonly bases: readonly Date[]
+  /** When the newest base began. Multi-master keys, if there are any, have the writes up to this time. */
+  readonly multiMasterAt: Date | undefined
   /** When `verifyBackup` has last restored it. */
   readonly provenAt: Date | undefined
 }
@@ -49,10 +60,12 @@ export async function listBackup(target: string, options: TargetOptions = {}): P
   await repository.attach('names')
   const contents = await repository.contents()
   const provenAt = await repository.lastProof()
+  const newest = wholeBases(contents).at(-1)?.base
   return {
     spans: datesOf(restorableSpans(contents)),
     bases: [...new Set(wholeBases(contents).map(({ base }) => base))].map(({ to }) => dateOf(to)),
     unsure: datesOf(usableBases(contents).at(-1)?.chain.unsure ?? []),
+    multiMasterAt: newest && dateOf(newest.from),
     provenAt: provenAt === 0 ? undefined : new Date(provenAt),
   }
 }
@@ -74,6 +87,16 @@ export interface VerifyOptions extends TargetOptions {
   restore?: boolean | undefined
   /** Where that happens. Default: the directory for temporary files. */
   workDirectory?: string | undefined
+  /**
+   * Starts an empty node in this directory, with these keys for its files, and connects to it. Only a node can hold
+   * multi-master buckets. Without this option they are not restored, and a target that has some is not noted as proven.
+   */
+  startNode?:
+    | ((
+        directory: string,
+        encryption: EncryptionOptions | undefined,
+      ) => Promise<{ database: Database; close(): Promise<void> }>)
+    | undefined
   onProgress?: ((progress: RestoreProgress) => void) | undefined
 }
 
@@ -81,8 +104,16 @@ export interface Verified {
   readonly objects: number
   /** Each names an object. */
   readonly problems: readonly string[]
-  /** `bases`: from how many the moment was made, with the same result. */
-  readonly restored?: { readonly at: Date; readonly records: number; readonly bases: number }
+  readonly restored?: {
+    readonly at: Date
+    readonly records: number
+    /** From how many the moment was made, with the same result. */
+    readonly bases: number
+    /** As in the result of `restore`. */
+    readonly multiMasterAt?: Date
+    /** Prefixes of the multi-master buckets that were not restored, for lack of `startNode`. */
+    readonly uncheckedBuckets?: readonly string[]
+  }
 }
 
 /** Reads every object that a restore may need. */
@@ -97,6 +128,7 @@ export async function verifyBackup(target: string, options: VerifyOptions = {}):
   try {
     const { problems, restored } = await prove(repository, contents, work, options)
     if (problems.length > 0) return { ...found, problems }
+    if (restored.uncheckedBuckets !== undefined) return { ...found, restored }
     const earlier = await repository.target.list('proofs')
     const name = `proofs/${Date.now()}`
     await repository.write(name, Buffer.from(JSON.stringify(restored)))
@@ -177,11 +209,48 @@ async function damageIn(store: Store): Promise<string[]> {
   )
 }
 
+interface Proof {
+  readonly problems: readonly string[]
+  readonly restored: NonNullable<Verified['restored']>
+}
+
+/** What is restored from an encrypted target gets a key that only this process has. */
+const throwawayKeys = ({ key }: VerifyOptions): EncryptionOptions | undefined =>
+  key === undefined ? undefined : { keys: [newEncryptionKey()] }
+
+/** Restores the strong keys to a directory, and the multi-master keys to a node. */
+async function prove(repository: Repository, contents: Contents, work: string, options: VerifyOptions): Promise<Proof> {
+  const { problems, restored } = await proveStrong(repository, contents, work, options)
+  const moment = chooseMoment(contents, undefined)
+  const summary = await repository.summaryOf(moment.base)
+  const settings = (await settingsAt(repository, moment)) ?? summary
+  const prefixes = multiMasterPrefixes(settings)
+  if (problems.length > 0 || prefixes.length === 0) return { problems, restored }
+  const { startNode, signal, onProgress } = options
+  if (startNode === undefined) return { problems, restored: { ...restored, uncheckedBuckets: prefixes } }
+  const node = await startNode(join(work, 'node'), throwawayKeys(options))
+  try {
+    const client = clientOf(node.database)
+    if (client === undefined) throw new TypeError("the database of startNode is what open('caskade://…') has returned")
+    const { records, isEqual } = await proveBuckets(client, { repository, summary, settings, signal, onProgress })
+    return {
+      problems: isEqual ? [] : [`a restore has other multi-master records than ${moment.base.name}`],
+      restored: { ...restored, records: restored.records + records, multiMasterAt: dateOf(moment.base.from) },
+    }
+  } finally {
+    await node.close()
+  }
+}
+
 /** Restores the newest moment, checks the store, and compares it with what the base before gives, or the same base if it is the only one. */
-async function prove(repository: Repository, contents: Contents, work: string, options: VerifyOptions) {
+async function proveStrong(
+  repository: Repository,
+  contents: Contents,
+  work: string,
+  options: VerifyOptions,
+): Promise<Proof> {
   const { key, signal, onProgress } = options
-  // The restored store gets a key that only this process has.
-  const encryption = key === undefined ? undefined : { keys: [newEncryptionKey()] }
+  const encryption = throwawayKeys(options)
   const { base, chain, time } = chooseMoment(contents, undefined)
   const directory = join(work, 'restored')
   await using destination = new DirectoryDestination(directory, signal, encryption)

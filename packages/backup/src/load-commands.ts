@@ -17,8 +17,8 @@ export interface Batch {
 /** A node runs a command in one turn of its event loop. A record counts at least `recordBytesMin`. */
 const commandBytes = 256 << 10
 const recordBytesMin = 256
-/** Each key of a multi-master bucket takes two quorum writes. */
-const siblingBytesMin = 2048
+/** Each key of a multi-master bucket takes a quorum write. */
+const siblingBytesMin = 512
 /** In RESP, a record or the start of a command takes at most so many bytes more than in a list. */
 const framingBytesMax = 40
 

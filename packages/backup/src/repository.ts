@@ -21,8 +21,12 @@ export interface BucketSettings {
   readonly kind: 'strong' | 'multi-master'
   readonly n?: number
   readonly rule?: string
+  readonly siblingsMax?: number
   readonly ttlSeconds?: number
 }
+
+export const multiMasterPrefixes = ({ buckets }: Settings): string[] =>
+  buckets.filter(({ kind }) => kind === 'multi-master').map(({ prefix }) => prefix)
 
 /** What a database has besides its records. */
 export interface Settings {

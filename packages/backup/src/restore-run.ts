@@ -17,7 +17,7 @@ import type { Batch } from './load-commands.js'
 import { allBuckets, type MomentOptions, momentWindows, type RestoreProgress, settingsAt } from './moment-reader.js'
 import type { Contents } from './object-name-format.js'
 import { bytesOfWindow } from './record-merge.js'
-import { Repository, type Settings, type TargetOptions } from './repository.js'
+import { multiMasterPrefixes, Repository, type Settings, type TargetOptions } from './repository.js'
 import { ServerDestination } from './server-destination.js'
 import { clientOf, type Database } from './source.js'
 
@@ -45,6 +45,8 @@ export interface Restored {
   /** Only after a wrong clock: so are those later writes whose own times are up to this one. */
   readonly inexactUpTo?: Date
   readonly records: number
+  /** Only with multi-master buckets: their keys have the writes up to this time, when the base began. */
+  readonly multiMasterAt?: Date
   /** Prefixes of the buckets that a directory has not got. */
   readonly omittedBuckets: readonly string[]
   /** Prefixes of the multi-master buckets whose N was above the replication factor of the destination, and is that now. */
@@ -133,8 +135,10 @@ export async function restoreTo(
   const sure = sureUpTo(chain.unsure, time)
   const beyond = sure < time && { inexactUpTo: new Date(wholeMsOf(time)) }
   const eviction = Boolean(settings.catalog?.eviction?.maxmemory) && ({ omitsEviction: true } as const)
+  const hasMultiMaster = omittedBuckets.length === 0 && multiMasterPrefixes(settings).length > 0
   return {
     at: new Date(wholeMsOf(sure)),
+    ...(hasMultiMaster && { multiMasterAt: new Date(wholeMsOf(base.from)) }),
     ...beyond,
     records,
     omittedBuckets,
@@ -150,10 +154,13 @@ function loweredBuckets({ buckets }: Settings, restored: Settings['buckets']): s
 }
 
 /** Prefixes of the multi-master buckets that were deleted after the base. Each was empty then. */
-function deletedBuckets(base: Settings, { buckets }: Settings): Buffer[] {
+export function deletedBuckets(base: Settings, { buckets }: Settings): Buffer[] {
   return base.buckets
     .filter(({ kind }) => kind === 'multi-master')
-    .filter(({ prefix, rule }) => !buckets.some((each) => each.prefix === prefix && each.rule === rule))
+    .filter(
+      ({ prefix, rule, siblingsMax }) =>
+        !buckets.some((each) => each.prefix === prefix && each.rule === rule && each.siblingsMax === siblingsMax),
+    )
     .map(({ prefix }) => Buffer.from(prefix))
 }
 

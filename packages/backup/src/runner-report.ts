@@ -8,6 +8,7 @@ export class RunnerReport {
   /** In milliseconds since 1970. 0: none. */
   restorableAt = 0
   provenAt = 0
+  multiMasterAt: number | undefined
   readonly #source: Source
   readonly #onEvent: ((event: BackupEvent) => void) | undefined
   /** Of the tasks whose last attempt has failed. */
@@ -60,6 +61,7 @@ export class RunnerReport {
     return this.#source.report({
       restorableAt,
       provenAt,
+      multiMasterAt: restorableAt === 0 ? undefined : this.multiMasterAt,
       problems,
       failures: this.#failures,
       lastFailure: this.#lastFailure,

@@ -72,9 +72,13 @@ export class ServerDestination implements Destination {
     return undefined
   }
 
-  /** The expiry of a bucket comes last: it would be given to the records that have none. */
-  async begin(plan: RestorePlan, { buckets }: Settings): Promise<void> {
+  async begin(plan: RestorePlan, settings: Settings): Promise<void> {
     await this.note(plan)
+    await this.createBuckets(settings)
+  }
+
+  /** The expiry of a bucket comes last: it would be given to the records that have none. */
+  async createBuckets({ buckets }: Settings): Promise<void> {
     for (const bucket of buckets)
       if (bucket.kind === 'multi-master') await this.#putBucket({ ...bucket, ttlSeconds: 0 })
   }

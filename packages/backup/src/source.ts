@@ -39,6 +39,8 @@ export interface DumpPage {
 export interface BackupState {
   readonly restorableAt: number
   readonly provenAt: number
+  /** Only with multi-master buckets: the backup has their writes up to this time. */
+  readonly multiMasterAt?: number | undefined
   /** What does not work now. */
   readonly problems: readonly string[]
   /** Since the start of the runner. */
@@ -110,7 +112,8 @@ export function clientSource(client: RawClient, signal: AbortSignal | undefined)
     cluster: { leaders: () => client.rawLeaders(), dump },
     async report({ restorableAt, provenAt, ...health }) {
       const args = ['CASKADE.BACKUP', 'REPORT', restorableAt, provenAt]
-      if (health.failures + health.problems.length === 0) return void (await client.rawCommand(args, call))
+      if (health.failures + health.problems.length === 0 && health.multiMasterAt === undefined)
+        return void (await client.rawCommand(args, call))
       await client.rawCommand([...args, JSON.stringify(health)], call).catch((error: unknown) => {
         // A node of the release before takes only the times.
         if (codeOf(error) === 'CASKADE_BAD_REQUEST') return client.rawCommand(args, call)

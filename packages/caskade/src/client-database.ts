@@ -11,6 +11,7 @@ import {
   Session,
   type StoredRecord,
 } from '@caskade/client'
+import { defaultTimeoutMs } from '@caskade/client/internal'
 import { checkOptionsObject, expiryAfter, type StoreHistory, type StoreIndexes } from '@caskade/engine'
 import { checkBatch, checkExpire, checkFunction, checkGetMany, checkOptions, clearedRange } from './call-options.js'
 import { changeHistory, changeStream } from './change-stream.js'
@@ -50,6 +51,10 @@ import type { RemoteDatabase, RemoteOptions, RemoteSession, RequestOptions } fro
 import { runTransaction, type TransactionKey } from './transaction.js'
 
 const conflictPauseMaxMs = 100
+
+/** Waits a random time, so that the same writers do not meet again. */
+const pauseAfter = (conflicts: number): Promise<void> =>
+  sleep(Math.random() * Math.min(2 ** conflicts, conflictPauseMaxMs))
 
 export async function openRemote<V>(url: string, options: RemoteOptions<V>): Promise<RemoteDatabase<V, never>> {
   const { encoding, keyEncoding, timeoutMs, signal, consistency, merge, ...ofClient } = options
@@ -183,13 +188,21 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     checkFunction('update', change)
     checkOptions('update', options)
     const ttlMs = ttlOf(options?.ttl) ?? 'keep'
-    for (let conflicts = 0; ; conflicts++) {
+    const deadlineMs = performance.now() + (this.#call.timeoutMs ?? defaultTimeoutMs)
+    for (let conflicts = 0, refusals = 0; ; ) {
       const record = await this.#client.get(checkedKey(key), conflicts === 0 ? this.#call : this.#atLeader)
       if (record?.siblings !== undefined && this.#call.merge === undefined)
         throw new TypeError('the record has siblings, and update would keep only one of them: give the option merge')
       refuseCollection('update', record)
       const value = await change(this.#value(record) as T | undefined)
-      if (await this.#commit([{ ...putOf(key, value), ttlMs, replaces: record ?? null }], conflicts)) return value
+      try {
+        if (await this.#commit([{ ...putOf(key, value), ttlMs, replaces: record ?? null }], conflicts)) return value
+        conflicts++
+      } catch (error) {
+        // Too many others have written since the read. This write was not applied, so a retry is safe.
+        if ((error as CaskadeError).code !== 'CASKADE_TOO_MANY_SIBLINGS' || performance.now() >= deadlineMs) throw error
+        await pauseAfter(++refusals)
+      }
     }
   }
 
@@ -214,10 +227,9 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     return (await this.#write(operations, conflicts)) !== undefined
   }
 
-  /** After a conflict it waits a random time, so that the same writers do not meet again. */
   async #write(operations: readonly Operation[], conflicts: number): Promise<number | undefined> {
     const version = await this.#client.write(operations, this.#call)
-    if (version === undefined) await sleep(Math.random() * Math.min(2 ** conflicts, conflictPauseMaxMs))
+    if (version === undefined) await pauseAfter(conflicts)
     return version
   }
 

@@ -1,5 +1,11 @@
 export { CaskadeError, type ErrorCode, valueTag } from '@caskade/engine'
 export { Client, connect } from './client.js'
-export { type CallOptions, type ClientOptions, type Consistency, checkCallOptions, type TlsOptions } from './options.js'
+export {
+  type CallOptions,
+  type ClientOptions,
+  type Consistency,
+  checkCallOptions,
+  type TlsOptions,
+} from './options.js'
 export type { Change, Operation, Sibling, StoredRecord } from './records.js'
 export { Session } from './session.js'

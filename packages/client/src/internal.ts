@@ -1,5 +1,6 @@
 // A plain connection to any Redis port, for Caskade's tools. This entry promises nothing: any release may change it.
 
+export { defaultTimeoutMs } from './options.js'
 export * from './resp-client.js'
 export * from './resp-reader.js'
 export * from './target-socket.js'

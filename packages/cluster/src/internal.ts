@@ -24,3 +24,4 @@ export const evictionProtocol: number = gates.eviction.protocol
 export const handBackProtocol: number = gates.handBack.protocol
 export const largeCommandProtocol: number = gates.largeCommands.protocol
 export const redisCommandsProtocol: number = gates.redisCommands.protocol
+export type { RecordCopy } from './port/client-request.js'

@@ -1,10 +1,13 @@
 import { isOfCollection, isPageKey } from '@caskade/engine'
 import { kindOf } from '@caskade/engine/internal'
-import { type Operation, withoutValue } from '../keyspace/operations.js'
+import type { Operation } from '../keyspace/operations.js'
 import { admitCollections } from '../routing/collection-gate.js'
 import type { SessionAsker } from '../routing/route.js'
 import type { Router } from '../routing/router.js'
 import { orInHalves, WriteSteps } from '../routing/write-steps.js'
+
+/** Well below the number of multi-master requests that a node keeps open. */
+const keysAtOnce = 2048
 
 const nobody: SessionAsker = { session: undefined, context: undefined, sawSession() {}, sawContext() {} }
 
@@ -33,11 +36,13 @@ export async function loadRecords(router: Router, puts: readonly Operation[]): P
     else if (siblings[0]?.key.equals(put.key)) siblings.push(put)
     else {
       siblings = [put]
-      operations.push(withoutValue('delete', put.key), { ...put, siblings })
+      operations.push({ ...put, siblings })
     }
   }
-  const write = (some: readonly Operation[]) => router.writeParts(some, {}, nobody)
+  const write = (some: readonly Operation[]) => router.writeParts(some, {}, nobody, 'restore')
   // A restore creates its indexes last, but the database may have some already.
   const isIndexed = (router.ground.catalog?.indexes?.length ?? 0) > 0
-  await (isIndexed ? new WriteSteps(router.runtime).run(operations, write) : orInHalves(operations, write))
+  if (isIndexed) return new WriteSteps(router.runtime, keysAtOnce).run(operations, write)
+  for (let at = 0; at < operations.length; at += keysAtOnce)
+    await orInHalves(operations.slice(at, at + keysAtOnce), write)
 }

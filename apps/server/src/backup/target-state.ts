@@ -22,9 +22,9 @@ export class TargetState {
 
   /** Throws a `RangeError` if a client has sent something else. */
   async report(report: TargetReport): Promise<void> {
-    const { restorableAt, provenAt, problems = [], failures = 0, lastFailure } = report
+    const { restorableAt, provenAt, multiMasterAt = 0, problems = [], failures = 0, lastFailure } = report
     const isValid =
-      [restorableAt, provenAt, lastFailure ? lastFailure.at : 0].every(isTime) &&
+      [restorableAt, provenAt, multiMasterAt, lastFailure ? lastFailure.at : 0].every(isTime) &&
       Array.isArray(problems) &&
       Number.isSafeInteger(failures) &&
       failures >= 0
@@ -33,11 +33,12 @@ export class TargetState {
     await this.#partitions?.askOthers({ about: 'backup-target', ...this.reported })
   }
 
-  #adopt({ restorableAt, provenAt, problems = [], failures = 0, lastFailure }: TargetReport): true {
+  #adopt({ restorableAt, provenAt, multiMasterAt, problems = [], failures = 0, lastFailure }: TargetReport): true {
     const last = lastFailure && { lastFailure: { at: lastFailure.at, reason: reasonOf(lastFailure.reason) } }
     this.reported = {
       restorableAt,
       provenAt,
+      ...(multiMasterAt !== undefined && { multiMasterAt }),
       problems: problems.slice(0, problemsMax).map(reasonOf),
       failures,
       ...last,

@@ -7,6 +7,7 @@ import type { EvictionFigures } from '../routing/node-eviction.js'
 import type { HistoryFigures } from '../routing/node-history.js'
 import { type Command, type Output, write } from './command-context.js'
 import { ConnectionError, exitCode } from './exit-code.js'
+import { multiMasterAgeText } from './multi-master-age.js'
 import { NodeClient } from './node-client.js'
 import { tasksText } from './status-tasks.js'
 import { watchOnScreen } from './status-watch.js'
@@ -50,10 +51,18 @@ function uptime(seconds: number): string {
 
 const timeText = (ms: number) => (ms === 0 ? 'never' : new Date(ms).toISOString())
 
-function backupRows({ restorableAt, provenAt, problems = [], failures = 0, lastFailure }: TargetReport): string[][] {
+function backupRows({
+  restorableAt,
+  provenAt,
+  multiMasterAt,
+  problems = [],
+  failures = 0,
+  lastFailure,
+}: TargetReport): string[][] {
   if (restorableAt + problems.length + failures === 0) return []
   const restorable = restorableAt === 0 ? 'no moment is restorable' : `restorable up to ${timeText(restorableAt)}`
   const lines = problems.map((problem) => `problem: ${problem}`)
+  if (multiMasterAt !== undefined) lines.unshift(multiMasterAgeText(multiMasterAt, restorableAt))
   if (lastFailure !== undefined) {
     const reason = problems.includes(lastFailure.reason) ? '' : `: ${lastFailure.reason}`
     lines.push(`${countOf(failures, 'failure')}, the last at ${timeText(lastFailure.at)}${reason}`)

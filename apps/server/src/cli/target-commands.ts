@@ -10,6 +10,7 @@ import {
   type RestoreProgress,
   restore,
   type TargetOptions,
+  type VerifyOptions,
   verifyBackup,
 } from '@caskade/backup'
 import { leftOutBy } from '@caskade/engine/internal'
@@ -19,6 +20,7 @@ import { countOf } from '../number-text.js'
 import { clientFrom } from './backup-client.js'
 import type { Command, CommandContext } from './command-context.js'
 import { CliError, type ExitCode, exitCode } from './exit-code.js'
+import { multiMasterAgeText } from './multi-master-age.js'
 import { createProgress, lineProgress, type Progress } from './progress.js'
 import { stopSignal } from './stop-signals.js'
 import { escapingOutput, warn } from './terminal-text.js'
@@ -123,6 +125,9 @@ export const run: Command = async (context) => {
   return exitCode.ok
 }
 
+const ageLines = (multiMasterAt: Date | undefined, at: Date | undefined): string[] =>
+  multiMasterAt && at ? [multiMasterAgeText(multiMasterAt.getTime(), at.getTime())] : []
+
 export const list: Command = async (context) => {
   const found = await listBackup(context.args[0]!, await targetOptions(context, 'stopped'))
   print(context, found, [
@@ -131,6 +136,7 @@ export const list: Command = async (context) => {
       ({ from, to }) =>
         `not exact between ${from.toISOString()} and ${to.toISOString()}: a clock was wrong, or writes were lost`,
     ),
+    ...ageLines(found.multiMasterAt, found.spans.at(-1)?.to).map((line) => `any ${line}`),
     `${countOf(found.bases.length, 'base')}; last proven: ${found.provenAt?.toISOString() ?? 'never'}`,
   ])
   return found.spans.length > 0 ? exitCode.ok : exitCode.failed
@@ -152,13 +158,16 @@ export const verify: Command = async (context) => {
     restore: config.boolean('restore'),
     workDirectory: config.optionalText('work-dir'),
   }
+  const startNode: VerifyOptions['startNode'] = async (...given) =>
+    (await import('./scratch-node.js')).startScratchNode(...given)
   const result = await withProgress(context, 'verify', (onProgress) =>
-    verifyBackup(args[0]!, { ...options, onProgress }),
+    verifyBackup(args[0]!, { ...options, startNode, onProgress }),
   )
   const { objects, problems, restored } = result
   print(context, result, [
     ...problems,
     `${countOf(objects, 'object')}, ${problems.length === 0 ? 'all verified' : countOf(problems.length, 'problem')}`,
+    ...ageLines(restored?.multiMasterAt, restored?.at),
     ...(restored
       ? [`proven: ${restored.at.toISOString()} was restored, with ${countOf(restored.records, 'record')}`]
       : []),
@@ -217,6 +226,7 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
         `with times up to ${result.inexactUpTo.toISOString()}\n`,
     )
   print(context, { ...result, directory }, [
+    ...ageLines(result.multiMasterAt, result.at),
     `${result.at.toISOString()} is restored${directory ? ` in ${directory}` : ''}: ${countOf(result.records, 'record')}`,
   ])
   return exitCode.ok

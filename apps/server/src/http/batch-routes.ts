@@ -174,7 +174,7 @@ export function batchRoutes({ router, valueBytesMax }: KvContext): FastifyPlugin
         const isAtomic = request.query.atomic ?? true
         const { version } = await (isAtomic
           ? router.transact(writes, request.query, askerOf(reply))
-          : router.writeParts(writes, request.query, askerOf(reply)))
+          : router.writeParts(writes, request.query, askerOf(reply), request.query.replace ? 'replace' : 'add'))
         const warning = pastExpiryWarning(writes)
         return reply.type(jsonType).send(JSON.stringify({ success: true, count: writes.length, version, warning }))
       },

@@ -299,6 +299,12 @@ export const WriteQuery = Type.Object(
           'false: in a cluster, each partition does all its operations or none. This is faster, and needed for multi-master buckets. Default true.',
       }),
     ),
+    replace: Type.Optional(
+      Type.Boolean({
+        description:
+          'true: in a bucket with the rule siblings, a put without a context replaces the values of its key. Default false.',
+      }),
+    ),
   },
   { additionalProperties: false },
 )

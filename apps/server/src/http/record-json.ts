@@ -20,25 +20,25 @@ export interface ValueJson {
 }
 
 /** A stored value as JSON text. A value that was written as JSON is unchanged; one that is not UTF-8 becomes base64. */
-export function valueJson(value: Uint8Array, tag: number): ValueJson {
+export function valueJson(value: Uint8Array, tag: number, escapedBytesMax = answerBytesMax): ValueJson {
   const bytes = bufferOf(value)
   if (tag === valueTag.json) return { json: bytes, encoding: undefined }
   const isText = tag !== valueTag.binary && isUtf8(bytes)
-  if (isText && !hasTooManyEscapes(bytes))
+  if (isText && !hasTooManyEscapes(bytes, escapedBytesMax))
     return { json: Buffer.from(JSON.stringify(bytes.toString())), encoding: undefined }
   return { json: Buffer.from(`"${bytes.toString('base64')}"`), encoding: isText ? 'base64-text' : 'base64' }
 }
 
 /** JSON has six bytes for a control character. The longest value would be more than a string of JavaScript holds. */
-function hasTooManyEscapes(text: Buffer): boolean {
-  if (6 * text.length <= answerBytesMax) return false
+function hasTooManyEscapes(text: Buffer, bytesMax: number): boolean {
+  if (6 * text.length <= bytesMax) return false
   let length = text.length
   for (let at = 0; at < text.length; at++) {
     const byte = text[at]!
     if (byte === 0x22 || byte === 0x5c || (byte >= 8 && byte <= 13 && byte !== 11)) length++
     else if (byte < 0x20) length += 5
   }
-  return length > Math.max(answerBytesMax, (text.length * 4) / 3)
+  return length > Math.max(bytesMax, (text.length * 4) / 3)
 }
 
 function pushValueJson(pieces: Buffer[], before: string, { value, tag }: Entry): void {
@@ -147,13 +147,15 @@ export function pushRecordLine(pieces: Buffer[], entry: BucketEntry, withValue: 
     pieces.push(Buffer.from(`{"key": ${keyJson(entry.key)}, "type": "${type}"${expires}}\n`))
     return
   }
-  pushLineValue(pieces, `{"key": ${keyJson(entry.key)}, `, entry, entry.siblings ? ', "siblings": [' : '}\n')
+  // Siblings share the room for escapes, so that an import can read their line.
+  const room = entry.siblings && answerBytesMax / 2 / (entry.siblings.length + 1)
+  pushLineValue(pieces, `{"key": ${keyJson(entry.key)}, `, entry, entry.siblings ? ', "siblings": [' : '}\n', room)
   for (const sibling of entry.siblings ?? [])
-    pushLineValue(pieces, '{', sibling, sibling === entry.siblings!.at(-1) ? '}]}\n' : '}, ')
+    pushLineValue(pieces, '{', sibling, sibling === entry.siblings!.at(-1) ? '}]}\n' : '}, ', room)
 }
 
-function pushLineValue(pieces: Buffer[], before: string, entry: Entry, after: string): void {
-  const { json, encoding } = valueJson(entry.value, entry.tag)
+function pushLineValue(pieces: Buffer[], before: string, entry: Entry, after: string, escapedBytesMax?: number): void {
+  const { json, encoding } = valueJson(entry.value, entry.tag, escapedBytesMax)
   const coded = encoding === undefined ? '' : `, "encoding": "${encoding}"`
   const expires = entry.expiresAt === 0 ? '' : `, "expiresAt": ${entry.expiresAt}`
   pieces.push(Buffer.from(`${before}"value": `), onOneLine(json), Buffer.from(`${coded}${expires}${after}`))

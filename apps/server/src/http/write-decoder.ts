@@ -134,7 +134,8 @@ function readType(scanner: JsonScanner, types: readonly OperationType[]): Operat
 
 const putMembers = ['value', 'encoding', 'condition', 'ttlSeconds', 'expiresAt']
 export const operationMembers: readonly string[] = ['type', 'key', ...putMembers, 'context', 'siblings']
-const siblingsMax = 255
+/** Each of 15 owners can accept 255 independently. */
+const siblingsMax = 15 * 255
 
 function readSiblings(scanner: JsonScanner, valueBytesMax: number, depthMax: number): Operation[] | undefined {
   const siblings: Operation[] = []

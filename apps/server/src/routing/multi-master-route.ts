@@ -1,4 +1,5 @@
-import { type CommandStore, joinContexts, type Level } from '@caskade/cluster'
+import { type CommandStore, joinContexts, type Level, protocolOf } from '@caskade/cluster'
+import { gates, type RecordCopy } from '@caskade/cluster/internal'
 import { type Entry, slotOfKey } from '@caskade/engine'
 import { type MultiMasterBucket, needsStrong } from '../keyspace/bucket-table.js'
 import { checkConditions } from '../keyspace/condition.js'
@@ -7,10 +8,18 @@ import { applyWrites, type Operation, OperationList, withoutValue } from '../key
 import { RequestError } from '../keyspace/request-error.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import { FetchedStore } from './buckets/fetched-store.js'
-import { type BucketEntry, checkValueBytes, entryOf, type Success, siblingsOf } from './buckets/multi-master.js'
+import {
+  type BucketEntry,
+  checkValueBytes,
+  entryOf,
+  type Success,
+  siblingsOf,
+  withTag,
+} from './buckets/multi-master.js'
 import { type QuorumRequest, QuorumRun } from './buckets/quorum-run.js'
 import { badContext, contextFrom, contextText } from './context-text.js'
 import type { Partitions } from './partitions.js'
+import { requireGate } from './protocol-gate.js'
 import { type CountedKeys, type RangeWatcher, reportTo } from './ranges/key-selection.js'
 import type { KeyObserver, SessionAsker } from './route.js'
 
@@ -36,10 +45,25 @@ export interface QuorumWrite {
   readonly context: Uint8Array | undefined
   readonly level: Level | undefined
   readonly w: number | undefined
+  /** A put without a context reads the key, and replaces the siblings that it finds. */
+  readonly readsFirst?: boolean
+  /** Written instead of the value of `operation`. */
+  readonly copy?: RecordCopy
 }
+
+/**
+ * What a put of a batch does with the siblings of its key, unless it has a context:
+ *
+ * - `add`: keeps them.
+ * - `replace`: replaces those that a quorum read finds.
+ * - `restore`: replaces those of the minter without a read, because only an earlier attempt can have written the key.
+ */
+export type PutMode = 'add' | 'replace' | 'restore'
 
 /** So many keys are listed and deleted at a time. */
 const deletedAtOnce = 1000
+
+const noValue = Buffer.alloc(0)
 
 /** In a multi-master bucket a body runs on this node, between a read and a write at a quorum of the owners. */
 export class MultiMasterRoute {
@@ -96,9 +120,36 @@ export class MultiMasterRoute {
     return { version, timestamp, context, ...(siblings.length > 0 && { siblings }) }
   }
 
+  /** The writes for an operation of a batch, in their order. Throws if the bucket cannot take them. */
+  batchWrites(whole: Operation, bucket: MultiMasterBucket, quorum: Quorum, mode: PutMode): QuorumWrite[] {
+    const { resolution } = bucket.replication
+    const { siblings } = whole
+    if (resolution.rule === 'lww') return checkedWrites(whole, bucket, quorum)
+    if (siblings !== undefined && protocolOf(this.#partitions.node.topology!) >= gates.recordCopies.protocol) {
+      if (siblings.some(({ conditions }) => conditions.length > 0)) throw needsStrongError('a condition', bucket)
+      const now = this.#partitions.node.records.clock.now()
+      const values = siblings.map(({ tag, value, expiresAt, ttlMs }) => ({
+        value: withTag(tag, value),
+        expiresAt: ttlMs === 0 ? expiresAt : now + ttlMs,
+      }))
+      // This put only causes the keyspace events.
+      const [write] = checkedWrites({ ...whole, value: noValue, siblings: undefined }, bucket, quorum)
+      const replaces = mode !== 'add' && write!.context === undefined
+      return [{ ...write!, readsFirst: mode === 'replace', copy: { values, replaces } }]
+    }
+    if (siblings !== undefined && siblings.length > resolution.siblingsMax)
+      requireGate(
+        this.#partitions,
+        gates.recordCopies,
+        `copies of keys with more than ${resolution.siblingsMax} siblings`,
+      )
+    const [first, ...others] = checkedWrites(whole, bucket, quorum)
+    return [{ ...first!, readsFirst: mode !== 'add' }, ...others]
+  }
+
   /** `mustExist`: the deletion of a missing key is no write. Its result is then that of the read. */
   write(bucket: MultiMasterBucket, key: Buffer, given: QuorumWrite, mustExist = false): Promise<Success> {
-    const { operation, context, level, w } = given
+    const { operation, context, level, w, readsFirst, copy } = given
     const isPut = operation.type === 'put'
     // A deletion without a context would replace no sibling. So it deletes those that a read finds.
     const looksFirst = mustExist || (!isPut && context === undefined && bucket.replication.resolution.rule !== 'lww')
@@ -111,8 +162,8 @@ export class MultiMasterRoute {
       new QuorumRun(this.#partitions, observer, store, {
         access: looksFirst ? 'replace' : 'overwrite',
         read: { level: level === 'session' ? 'quorum' : level, r: w },
-        write: { level, w, context },
-        addsSibling: isPut,
+        write: { level, w, context, copy },
+        addsSibling: isPut && !readsFirst,
         body(fetched: CommandStore) {
           observer.observe(fetched, (view) => applyWrites(view, operations, clock.now(), looksFirst))
           return true

@@ -20,7 +20,14 @@ import { answerBytesMax } from './answer-limits.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import { type BucketEntry, valueBytesOf } from './buckets/multi-master.js'
 import { contextFrom } from './context-text.js'
-import { checkedWrites, MultiMasterRoute, type Quorum, type QuorumWrite, type Written } from './multi-master-route.js'
+import {
+  checkedWrites,
+  MultiMasterRoute,
+  type PutMode,
+  type Quorum,
+  type QuorumWrite,
+  type Written,
+} from './multi-master-route.js'
 import { NodeEviction } from './node-eviction.js'
 import { NodeGround } from './node-ground.js'
 import { NodeHistory } from './node-history.js'
@@ -239,7 +246,12 @@ export class Router {
    * Writes many records, without a promise for all of them together: each partition does all its operations or none, and so
    * does each key of a multi-master bucket. With keys of many partitions, this takes much less time than `transact`.
    */
-  async writeParts(operations: readonly Operation[], quorum: Quorum, asker: SessionAsker): Promise<Done> {
+  async writeParts(
+    operations: readonly Operation[],
+    quorum: Quorum,
+    asker: SessionAsker,
+    mode: PutMode = 'add',
+  ): Promise<Done> {
     this.#admit(new OperationsRequest(operations), asker)
     const strong: number[] = []
     const byKey = new Map<string, { bucket: MultiMasterBucket; key: Buffer; writes: QuorumWrite[] }>()
@@ -253,7 +265,7 @@ export class Router {
       }
       const name = keyName(key)
       if (!byKey.has(name)) byKey.set(name, { bucket, key, writes: [] })
-      byKey.get(name)!.writes.push(...checkedWrites(operation, bucket, quorum))
+      byKey.get(name)!.writes.push(...this.multiMaster!.batchWrites(operation, bucket, quorum, mode))
     }
     const results = await Promise.allSettled(
       Array.from(byKey.values(), async ({ bucket, key, writes }) => {

@@ -1,4 +1,5 @@
 import { checkContextKey, decodeContext, decodeSession } from '../multi-master/record/context-format.js'
+import { copySiblingsMax } from '../multi-master/record/mint-copy.js'
 import { RecordError } from '../multi-master/record/record-error.js'
 import { expiresAtMax } from '../multi-master/record/record-format.js'
 import { errorAnswer } from '../multi-master/replication/answer.js'
@@ -7,8 +8,16 @@ import type { GetCoordinator, Read } from '../multi-master/replication/get-coord
 import { membersMax } from '../multi-master/replication/quorum.js'
 import type { SharedParts } from '../multi-master/replication/shared-parts.js'
 import { keyBytesMax, partitionOf, storedKey } from '../multi-master/replication/stored-key.js'
-import type { ClientRequest, DeleteRequest, GetManyRequest, GetRequest, PutRequest } from '../port/client-request.js'
+import type {
+  ClientRequest,
+  DeleteRequest,
+  GetManyRequest,
+  GetRequest,
+  PutRequest,
+  RecordCopy,
+} from '../port/client-request.js'
 import type { Now } from '../port/now.js'
+import { gates, protocolOf } from '../port/protocol.js'
 import type { KeyResult } from '../port/result.js'
 import type { Bucket } from '../port/topology.js'
 import { recordBytesMax } from '../wire/frame-format.js'
@@ -42,6 +51,8 @@ export class RequestIntake {
         throw new BadRequest(`there is no bucket ${JSON.stringify(request.bucket)}: create it first`)
       if (request.type === 'getMany') this.#getMany(request, bucket, now)
       else if (request.type !== 'get') {
+        if (request.type === 'put' && request.copy && protocolOf(routes.topology) < gates.recordCopies.protocol)
+          throw new BadRequest(`a copy of a record needs protocol ${gates.recordCopies.protocol}`)
         const key = keyOf(bucket, request.key)
         this.#write(id, bucket, key, writeOf(request, bucket, key, now), request.deadlineMs, now)
       } else if (this.#admitsReads(id, 1))
@@ -126,13 +137,23 @@ function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8
     w: request.w === undefined ? writeNeeds[level] : wholeNumber('w', request.w, 1, bucket.n),
     sloppy: level === 'eventual',
     tombstone: put === undefined,
-    expiresAt: wholeNumber('expiresAt', Math.min(Math.ceil(put?.expiresAt ?? 0), expiresAtMax), 0, expiresAtMax),
+    expiresAt: expiryOf(put?.expiresAt ?? 0),
     requestHigh: (requestId?.high ?? 0) >>> 0,
     requestLow: (requestId?.low ?? 0) >>> 0,
     ifVersion: ifVersion === undefined ? -1 : wholeNumber('ifVersion', ifVersion, 0, 2 ** 52),
     context,
     value,
+    copy: put?.copy && checkedCopy(put.copy, bucket),
   }
+}
+
+const expiryOf = (expiresAt: number): number =>
+  wholeNumber('expiresAt', Math.min(Math.ceil(expiresAt), expiresAtMax), 0, expiresAtMax)
+
+function checkedCopy({ values, replaces }: RecordCopy, { resolution }: Bucket): RecordCopy {
+  if (resolution.rule === 'lww') throw new BadRequest('a bucket with the rule lww has no siblings')
+  wholeNumber('the number of siblings', values.length, 1, copySiblingsMax)
+  return { values: values.map(({ value, expiresAt }) => ({ value, expiresAt: expiryOf(expiresAt) })), replaces }
 }
 
 function keyOf(bucket: Bucket, key: Uint8Array): Uint8Array {

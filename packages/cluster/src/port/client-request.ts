@@ -63,11 +63,21 @@ interface Write extends Request {
   readonly condition?: Condition
 }
 
+/** All values of a key from a backup or export. `siblingsMax` does not apply to them. */
+export interface RecordCopy {
+  /** At least one, the latest first. An `expiresAt` of 0 means never. */
+  readonly values: readonly { readonly value: Uint8Array; readonly expiresAt: number }[]
+  /** It also replaces the minter's siblings that the context does not cover, so repeating it is harmless. */
+  readonly replaces: boolean
+}
+
 export interface PutRequest extends Write {
   readonly type: 'put'
   readonly value: Uint8Array
   /** Milliseconds since 1970. */
   readonly expiresAt?: number
+  /** Written instead of `value`. Not for the rule `lww`. Needs the protocol gate `recordCopies`. */
+  readonly copy?: RecordCopy | undefined
 }
 
 export interface DeleteRequest extends Write {

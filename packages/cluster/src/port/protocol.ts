@@ -109,6 +109,8 @@ export const gates = {
   /** Also for the first voters of a new cluster. Changes spread the voters over zones with any protocol. */
   fewerVoters: { protocol: 9, text: 'There are three voters where five would have their majority in one zone.' },
   relay: { protocol: 9, text: 'If the link between two nodes is broken, a third node relays their messages.' },
+  /** A forwarded write can have all siblings of a key. */
+  recordCopies: { protocol: 9, text: 'Restores and imports can write keys with more siblings than siblingsMax.' },
   /** The message `keep`, and the flag `kept` in promises. */
   keptRecords: {
     protocol: 9,

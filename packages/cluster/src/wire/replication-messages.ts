@@ -1,3 +1,4 @@
+import type { RecordCopy } from '../port/client-request.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { ByteReader } from './byte-reader.js'
 import type { ByteWriter } from './byte-writer.js'
@@ -76,33 +77,65 @@ export interface Write {
   readonly ifVersion: number
   readonly context: Uint8Array | undefined
   readonly value: Uint8Array
+  /** Written instead of `value`. */
+  readonly copy?: RecordCopy | undefined
 }
 
+const writeKind = { put: 0, tombstone: 1, addingCopy: 2, replacingCopy: 3 } as const
+/** The expiry and length of a copied value. */
+const copiedFixedBytesMax = 12
+
+/** The most bytes of a write beyond `fixedBytesMax`. */
+export const variableBytesOf = ({ context, value, copy }: Write): number =>
+  (context?.length ?? 0) +
+  value.length +
+  (copy?.values.reduce((sum, each) => sum + copiedFixedBytesMax + each.value.length, 0) ?? 0)
+
 export function writeWrite(writer: ByteWriter, write: Write): void {
+  const { copy } = write
   writer.u53(write.endsAtMs)
   writer.u8(write.w)
   writer.u8(Number(write.sloppy))
-  writer.u8(Number(write.tombstone))
+  if (copy === undefined) writer.u8(write.tombstone ? writeKind.tombstone : writeKind.put)
+  else writer.u8(copy.replaces ? writeKind.replacingCopy : writeKind.addingCopy)
   writer.varint(write.expiresAt)
   writer.varint(write.requestHigh)
   writer.varint(write.requestLow)
   writer.varint(write.ifVersion + 1)
   writeOptional(writer, write.context)
   writer.longBytes(write.value)
+  if (copy === undefined) return
+  writer.u16(copy.values.length - 1)
+  for (const { expiresAt, value } of copy.values) {
+    writer.varint(expiresAt)
+    writer.longBytes(value)
+  }
 }
 
-export const readWrite = (reader: ByteReader): Write => ({
-  endsAtMs: reader.u53(),
-  w: reader.u8(),
-  sloppy: reader.u8() === 1,
-  tombstone: reader.u8() === 1,
-  expiresAt: reader.varint(),
-  requestHigh: reader.varint(),
-  requestLow: reader.varint(),
-  ifVersion: reader.varint() - 1,
-  context: readOptional(reader),
-  value: reader.longBytes(),
-})
+export function readWrite(reader: ByteReader): Write {
+  const endsAtMs = reader.u53()
+  const w = reader.u8()
+  const sloppy = reader.u8() === 1
+  const kind = reader.u8()
+  const write = {
+    endsAtMs,
+    w,
+    sloppy,
+    tombstone: kind === writeKind.tombstone,
+    expiresAt: reader.varint(),
+    requestHigh: reader.varint(),
+    requestLow: reader.varint(),
+    ifVersion: reader.varint() - 1,
+    context: readOptional(reader),
+    value: reader.longBytes(),
+  }
+  if (kind !== writeKind.addingCopy && kind !== writeKind.replacingCopy) return write
+  const values = Array.from({ length: reader.u16() + 1 }, () => ({
+    expiresAt: reader.varint(),
+    value: reader.longBytes(),
+  }))
+  return { ...write, copy: { values, replaces: kind === writeKind.replacingCopy } }
+}
 
 export interface Reply extends Asked {
   readonly status: number

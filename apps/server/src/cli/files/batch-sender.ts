@@ -8,13 +8,14 @@ import { type BadLine, shortLines, type Write } from './line-writes.js'
 export interface SenderOptions extends RequestLimits {
   failover: Failover
   nodeClockMs: number
-  /** As latin1. In these buckets, a repeated put adds a second value. */
+  /** As latin1. In these buckets, a retried put can leave a second value. */
   siblingPrefixes: readonly string[]
   /** The longest body that the node takes. */
   bodyBytesMax: number
   /** Concurrent requests, if they are spread over so many nodes. */
   flightsMax(nodes: number): number
   start: InputPosition
+  warn(message: string): void
   /** Absent: a line that the node refuses ends the import. */
   onRefused: ((bad: BadLine) => void) | undefined
   /** The node has stored this line, and before it all up to `before`. */
@@ -28,8 +29,8 @@ export class RefusedError extends CliError {
   }
 }
 
-/** `plain` requests may be split. `repeatable` ones are also regrouped and retried. */
-type RequestKind = 'conditional' | 'plain' | 'repeatable'
+/** `plain` requests may be split. `repeatable` ones are also regrouped and retried. A `continued` one adds siblings to the line before. */
+type RequestKind = 'conditional' | 'continued' | 'plain' | 'repeatable'
 
 /** A round has so many batches: by default about 60 records for each of 1,024 partitions. */
 const roundBatches = 64
@@ -47,6 +48,9 @@ export class BatchSender {
   readonly #window: ImportWindow
   #writes: Write[] = []
   #bytes = 0
+  /** The keys of the first `#keyed` writes, as latin1. They are collected only for conditions. */
+  readonly #keys = new Set<string>()
+  #keyed = 0
   #end: InputPosition
   readonly #writer: LeaderWriter
   #round: { lines: PackedLine[]; bytes: number; end: InputPosition; timer: NodeJS.Timeout } | undefined
@@ -58,7 +62,11 @@ export class BatchSender {
   constructor(options: SenderOptions) {
     this.#options = options
     this.#window = new ImportWindow(options.flightsMax(1), options.start)
-    this.#writer = new LeaderWriter(options.failover, options.nodeClockMs)
+    this.#writer = new LeaderWriter(
+      options.failover,
+      options.nodeClockMs,
+      options.siblingPrefixes.length > 0 ? options.warn : undefined,
+    )
     this.#queuedEnd = options.start
     this.#end = options.start
   }
@@ -73,17 +81,26 @@ export class BatchSender {
     // Only the node can tell whether it takes such a line. It must not take others down with it.
     const mayBeRefused = !isPlain(write)
     if (write.bytes.length >= bytesMax || (mayBeRefused && onRefused !== undefined)) return this.#addAlone(write)
-    const sent = this.#bytes + write.bytes.length >= bytesMax ? this.#flush() : undefined
+    // A node checks conditions against the state before the batch, so they would not see an earlier line of it.
+    const needsEarlier = write.operation.conditions.length > 0 && this.#hasKey(write.operation.key)
+    const sent = needsEarlier || this.#bytes + write.bytes.length >= bytesMax ? this.#flush() : undefined
     this.#push(write, 1)
     return this.#writes.length < recordsMax ? sent : (sent?.then(() => this.#flush()) ?? this.#flush())
   }
 
+  #hasKey(key: Buffer): boolean {
+    for (; this.#keyed < this.#writes.length; this.#keyed++)
+      this.#keys.add(this.#writes[this.#keyed]!.operation.key.toString('latin1'))
+    return this.#keys.has(key.toString('latin1'))
+  }
+
   async #addAlone(write: Write): Promise<void> {
     await this.#flush()
-    const lines = write.bytes.length < this.#options.bodyBytesMax ? [write.bytes] : shortLines(write)
+    const { bodyBytesMax } = this.#options
+    const lines = write.bytes.length < bodyBytesMax ? [write.bytes] : shortLines(write, bodyBytesMax)
     for (const bytes of lines) {
       this.#push({ ...write, bytes }, bytes === lines.at(-1) ? 1 : 0)
-      await this.#flush()
+      await this.#flush(bytes !== lines[0])
     }
   }
 
@@ -105,18 +122,19 @@ export class BatchSender {
     await this.#queue.finally(() => this.#window.finish())
   }
 
-  async #flush(): Promise<void> {
+  async #flush(isContinued = false): Promise<void> {
     const [writes, bytes, end] = [this.#writes, this.#bytes, this.#end]
     if (writes.length === 0) return
     this.#writes = []
-    this.#bytes = 0
+    this.#bytes = this.#keyed = 0
+    this.#keys.clear()
     const { failover, siblingPrefixes, recordsMax } = this.#options
     const lines = pack(writes)
     const arePlain = writes.every(isPlain)
     const addsSiblings = siblingPrefixes.some((prefix) => lines.some(({ key }) => key.startsWith(prefix)))
     if (!failover.isCluster || !arePlain || addsSiblings) {
       this.#sendRound()
-      this.#enqueue(end, arePlain ? 'plain' : 'conditional', async () => [lines])
+      this.#enqueue(end, isContinued ? 'continued' : arePlain ? 'plain' : 'conditional', async () => [lines])
       return this.#queue
     }
     void failover.leaders.keepFresh()
@@ -170,7 +188,9 @@ export class BatchSender {
     const before = this.acknowledged
     const body = bodyOf(writes)
     const { slot, bytes, start, end } = writes.at(-1)!
-    const answer = await (kind === 'repeatable' ? this.#writer.retried(body, slot) : this.#writer.once(body))
+    const answer = await (kind === 'repeatable'
+      ? this.#writer.retried(body, slot)
+      : this.#writer.once(body, kind !== 'continued'))
     if (answer.status === 200) return onStored(bytes.subarray(start, end), before)
     const message = failover.leaders.fallback.refusal(answer)
     // The node counts the lines and operations of one batch.

@@ -18,7 +18,7 @@ import {
   type Write,
   writeOf,
 } from './line-writes.js'
-import { longBytes, offsetBeyond, tooLarge } from './long-records.js'
+import { longBytes, longSiblingsBytes, offsetBeyond, tooLarge } from './long-records.js'
 import { guardedSuffix, unguarded, unguardedInside } from './spreadsheet-text.js'
 
 type RowMembers = (cells: readonly string[]) => Member[]
@@ -77,7 +77,7 @@ function recordMembers(names: readonly string[], { warn, valueBytesMax }: Import
       const name = cell(encodingAt).trim()
       const isGuarded = name.endsWith(guardedSuffix)
       const kind = isGuarded ? name.slice(0, -guardedSuffix.length) : name
-      const [raw, lengthMax] = [cells[at] ?? '', longBytes(valueBytesMax)]
+      const [raw, lengthMax] = [cells[at] ?? '', (kind === 'siblings' ? longSiblingsBytes : longBytes)(valueBytesMax)]
       const isJson = kind === 'json' || kind === 'siblings'
       if (isJson ? offsetBeyond(raw, lengthMax) !== undefined : raw.length > lengthMax)
         throw tooLarge(at, 'the cell', valueBytesMax)

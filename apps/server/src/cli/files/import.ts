@@ -132,6 +132,7 @@ async function store(context: CommandContext, text: InputText, client: NodeClien
     bodyBytesMax,
     flightsMax: (nodes) => flightsMaxOf(config, nodes),
     start,
+    warn,
     onRefused: skips
       ? (bad) => {
           refused++

@@ -18,7 +18,7 @@ import {
   type Write,
   writeOf,
 } from './line-writes.js'
-import { besidesValueBytes, longBytes, offsetBeyond, tooLarge } from './long-records.js'
+import { besidesValueBytes, longBytes, longSiblingsBytes, offsetBeyond, tooLarge } from './long-records.js'
 
 /** A value that takes several lines loses its white space, so that it does not depend on indents and line ends. */
 function oneLine(json: Buffer): string {
@@ -179,8 +179,8 @@ function firstNotUtf8(bytes: Buffer): number {
 /** Refuses an object that is surely too long, and reads only its beginning. */
 function checkLength(bytes: Buffer, { valueBytesMax, keyFields }: ImportRules): void {
   if (bytes.length <= longBytes(valueBytesMax)) return
-  const isEncoded = bytes.includes('"encoding"') || bytes.includes('"siblings"')
-  const end = offsetBeyond(bytes, isEncoded ? longBytes(valueBytesMax) : valueBytesMax + besidesValueBytes)
+  const valueMax = bytes.includes('"encoding"') ? longBytes(valueBytesMax) : valueBytesMax + besidesValueBytes
+  const end = offsetBeyond(bytes, bytes.includes('"siblings"') ? longSiblingsBytes(valueBytesMax) : valueMax)
   if (end === undefined) return
   const members: Member[] = []
   const scanner = new JsonScanner(bytes, 0, end)

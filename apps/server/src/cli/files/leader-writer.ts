@@ -1,5 +1,6 @@
+import type { OutgoingHttpHeaders } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Answer } from '../node-client.js'
+import type { Answer, NodeClient } from '../node-client.js'
 import { checkAnswer, type Failover, settleMs, transientStatuses } from './failover.js'
 
 /** Their cause is in the lines. */
@@ -12,14 +13,34 @@ export class LeaderWriter {
   #clockOffsetMs: number
   /** The time in which a request must reach its node. It grows on a slow network. */
   #transitMs = 5000
+  /** Nodes of 0.3.0 and earlier, which refuse the parameter `replace`. */
+  readonly #oldNodes = new WeakSet<NodeClient>()
+  #warn: ((message: string) => void) | undefined
 
-  constructor(failover: Failover, nodeClockMs: number) {
+  /** `warn` is called once, if a node cannot replace siblings. */
+  constructor(failover: Failover, nodeClockMs: number, warn?: (message: string) => void) {
+    this.#warn = warn
     this.#failover = failover
     this.#clockOffsetMs = nodeClockMs - performance.now()
   }
 
-  once(body: Buffer): Promise<Answer> {
-    return this.#failover.leaders.fallback.writeLines(body, refusals)
+  /** `replaces`: false if the lines add siblings to their keys. */
+  once(body: Buffer, replaces = true): Promise<Answer> {
+    const client = this.#failover.leaders.fallback
+    return replaces ? this.#replace(client, body, refusals) : client.writeLines(body, refusals)
+  }
+
+  async #replace(client: NodeClient, body: Buffer, accept: number[], headers?: OutgoingHttpHeaders): Promise<Answer> {
+    if (!this.#oldNodes.has(client)) {
+      const answer = await client.writeLines(body, accept, 'replace=true', headers)
+      if (answer.status !== 400 || !/unknown .*parameter "replace"/.test(client.refusal(answer))) return answer
+      this.#oldNodes.add(client)
+      this.#warn?.(
+        'the node has an earlier release: in buckets with the rule siblings, lines are added to the values of their keys',
+      )
+      this.#warn = undefined
+    }
+    return client.writeLines(body, accept, '', headers)
   }
 
   /** For lines that may be stored twice. Resolves when no failed attempt can overwrite a later write any more. */
@@ -34,7 +55,7 @@ export class LeaderWriter {
       const deadlineMs = performance.now() + transitMs
       deadlines.push(deadlineMs)
       const headers = { 'caskade-deadline': Math.ceil(deadlineMs + this.#clockOffsetMs) }
-      const answer = await client.writeLines(body, [...refusals, ...transientStatuses], '', headers)
+      const answer = await this.#replace(client, body, [...refusals, ...transientStatuses], headers)
       if (answer.status < 500) deadlines.pop()
       if (answer.status === 408) this.#noteLate(answer, transitMs, deadlineMs)
       return checkAnswer(client, answer)

@@ -124,8 +124,8 @@ function shortMembers({ value, tag, expiresAt, ttlMs }: Operation): string {
   return `${expiry},"value":"${value.toString('base64')}","encoding":"${encoding}"`
 }
 
-/** The same write in lines that fit into a request: text in base64 instead of escapes, and a line for each sibling. */
-export function shortLines({ operation }: Write): Buffer[] {
+/** The same write in lines that fit into a request: text in base64 instead of escapes, and siblings in groups, the oldest first. */
+export function shortLines({ operation }: Write, bytesMax: number): Buffer[] {
   const { type, key, conditions, context, siblings } = operation
   const [condition] = conditions
   const start = JSON.stringify({
@@ -136,5 +136,18 @@ export function shortLines({ operation }: Write): Buffer[] {
   }).slice(0, -1)
   if (type === 'delete') return [Buffer.from(`${start}}`)]
   if (siblings === undefined) return [Buffer.from(`${start},${shortMembers(operation)}}`)]
-  return siblings.toReversed().map((each) => Buffer.from(`${start},"value":0,"siblings":[{${shortMembers(each)}}]}`))
+  const lineOf = (group: readonly string[]) => Buffer.from(`${start},"value":0,"siblings":[${group.join()}]}`)
+  const groups: string[][] = []
+  let room = 0
+  for (const sibling of siblings) {
+    const json = `{${shortMembers(sibling)}}`
+    const bytes = Buffer.byteLength(json) + 1
+    if (bytes > room) {
+      groups.unshift([])
+      room = bytesMax - lineOf([]).length
+    }
+    groups[0]!.push(json)
+    room -= bytes
+  }
+  return groups.map(lineOf)
 }

@@ -5,11 +5,13 @@ import { Fault } from './line-writes.js'
 export const besidesValueBytes: number = 1 << 20
 
 /**
- * No record is longer, apart from blanks and escapes. Base64 or the apostrophes of an export add at most half to a value,
- * and siblings have 4 MiB together.
+ * No record is longer, apart from blanks and escapes. Base64 or the apostrophes of an export add at most half to a value.
  */
 export const longBytes = (valueBytesMax: number): number =>
   Math.ceil(1.5 * Math.max(valueBytesMax, 4 << 20)) + besidesValueBytes
+
+/** The same for a record with siblings. Each of five replicas can accept 4 MiB, and the line repeats the latest value. */
+export const longSiblingsBytes = (valueBytesMax: number): number => longBytes(Math.max(valueBytesMax, 24 << 20))
 
 /** Where JSON gets longer than `lengthMax`, if it does. Blanks between tokens do not count, and an escape counts as 1. */
 export function offsetBeyond(json: Buffer | string, lengthMax: number): number | undefined {

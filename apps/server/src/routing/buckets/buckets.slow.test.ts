@@ -157,6 +157,26 @@ describe('on the Redis port', () => {
     expect((await a.get('s:two')).status).toBe(200)
   })
 
+  test('commands that replace what they read retry when concurrent writers fill the siblings', async () => {
+    await a.create('hot:', { rule: 'siblings', siblingsMax: 1 })
+    const clients = await Promise.all(Array.from({ length: 12 }, (_, i) => redisClient(i % 2 ? a.node : b.node)))
+    const replies = await Promise.all(
+      clients.map(({ all }, i) =>
+        all(`SET hot:a ${i}`, `MSET hot:${i} ${i} hot:a ${i} hot:b ${i}`, 'EXPIRE hot:b 500', `DEL hot:${i} hot:a`),
+      ),
+    )
+    // Each DEL counts its own key, also if it had to retry for the shared one.
+    for (const each of replies) expect(each).toEqual(['+OK', '+OK', ':1', expect.stringMatching(/^:[12]$/)])
+    const replacing = (value: number) =>
+      a.ask(
+        'POST',
+        '/api/v1/kv/batch/write?atomic=false&replace=true',
+        JSON.stringify({ operations: [{ key: 'hot:c', value }] }),
+      )
+    const answers = await Promise.all([...clients.keys()].flatMap((i) => [replacing(i), b.del('hot:c')]))
+    expect(answers.filter(({ status }) => status !== 200)).toEqual([])
+  })
+
   test('EXPIRE does not bring back the value that a SET has replaced meanwhile', async () => {
     const [one, other] = [await redisClient(a.node), await redisClient(b.node)]
     for (let i = 0; i < 30; i++) {

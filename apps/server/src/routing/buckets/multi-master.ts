@@ -1,4 +1,5 @@
 import type { ErrorResult, KeyResult, Level, ValueResult } from '@caskade/cluster'
+import type { RecordCopy } from '@caskade/cluster/internal'
 import { copyBytes, type Entry, type StoreClock } from '@caskade/engine'
 import { changingError, type MultiMasterBucket, nameOf } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
@@ -20,6 +21,8 @@ export interface Write {
   readonly level?: Level
   readonly w?: number
   readonly condition?: { readonly ifVersion: number }
+  /** Written instead of `value`. */
+  readonly copy?: RecordCopy | undefined
 }
 
 /** A record of any bucket. Of several siblings it has the value of the latest one. */
@@ -66,16 +69,20 @@ export class MultiMaster {
     const { node } = this.#partitions
     const { requests, records } = node
     const name = bucket.multiMaster
-    const { ttlMs } = bucket
     const { value, context, level, w, condition } = write
-    const expiresAt = write.expiresAt || (ttlMs && records.clock.now() + ttlMs)
-    // So that the node keeps its time for the next start.
-    if (expiresAt) records.clock.hasExpired(expiresAt)
+    const expiresAt = expiryIn(bucket, write.expiresAt, records.clock)
+    const copy = write.copy && {
+      ...write.copy,
+      values: write.copy.values.map((each) => ({
+        ...each,
+        expiresAt: expiryIn(bucket, each.expiresAt, records.clock),
+      })),
+    }
     const id = requests.nextId()
     requests.submit(
       value === undefined
         ? { type: 'delete', id, bucket: name, key, context, level, w, condition, deadlineMs }
-        : { type: 'put', id, bucket: name, key, context, level, w, condition, deadlineMs, value, expiresAt },
+        : { type: 'put', id, bucket: name, key, context, level, w, condition, deadlineMs, value, expiresAt, copy },
       (result) => {
         const pause = node.files?.bucketBackpressure()
         if (pause === undefined) done(result)
@@ -96,6 +103,13 @@ export class MultiMaster {
     queueMicrotask(() => done({ status: 'error', code: 'CASKADE_UNAVAILABLE', message: changingError(bucket).message }))
     return false
   }
+}
+
+function expiryIn({ ttlMs }: MultiMasterBucket, given: number | undefined, clock: StoreClock): number {
+  const expiresAt = given || (ttlMs && clock.now() + ttlMs)
+  // So that the node keeps its time for the next start.
+  if (expiresAt) clock.hasExpired(expiresAt)
+  return expiresAt
 }
 
 /** The buckets judge by the clock of the machine, which may have been set back. The time of the node's store never is. */
@@ -133,6 +147,11 @@ export function checkValueBytes(bucket: MultiMasterBucket, bytes: number): void 
 /** A value as the bucket stores it: one byte with its `valueTag`, then its bytes. Throws if it is too long. */
 export function taggedValue(bucket: MultiMasterBucket, tag: number, source: Uint8Array, start: number, end: number) {
   checkValueBytes(bucket, end - start)
+  return withTag(tag, source, start, end)
+}
+
+/** `taggedValue` without a limit. */
+export function withTag(tag: number, source: Uint8Array, start = 0, end: number = source.length): Buffer {
   const value = Buffer.allocUnsafe(1 + end - start)
   value[0] = tag
   copyBytes(source, start, end, value, 1)

@@ -1,4 +1,5 @@
 import type { CommandStore, ErrorResult, KeyResult, Level } from '@caskade/cluster'
+import type { RecordCopy } from '@caskade/cluster/internal'
 import type { Partitions } from '../partitions.js'
 import type { KeyObserver } from '../route.js'
 import type { FetchedKey, FetchedStore } from './fetched-store.js'
@@ -20,7 +21,12 @@ export interface QuorumRequest {
   /** How its keys are read. Absent: as their buckets say. */
   readonly read?: ReadOptions
   /** How they are written. Without a context, a write replaces the siblings that the read has found. */
-  readonly write?: { readonly level?: Level; readonly w?: number; readonly context?: Uint8Array }
+  readonly write?: {
+    readonly level?: Level
+    readonly w?: number
+    readonly context?: Uint8Array
+    readonly copy?: RecordCopy
+  }
   /** Without a context, its write replaces no sibling. */
   readonly addsSibling?: boolean
   /** It sees the latest sibling of each key, and may run several times. False: its writes are dropped. */
@@ -33,6 +39,7 @@ export interface QuorumRequest {
 /** As for commands in strong buckets of a cluster. */
 const readBytesMax = 12 << 20
 const rewritesMax = 8
+const retryPauseMsMax = 100
 const quorum: ReadOptions = {}
 
 const failure = (code: ErrorResult['code'], message: string): ErrorResult => ({ status: 'error', code, message })
@@ -55,6 +62,9 @@ export class QuorumRun {
   #missing = 0
   #readBytes = 0
   #rewrites = 0
+  #retries = 0
+  /** Keys that were not written, because concurrent writers have added too many siblings since the read. */
+  #refused: FetchedKey[] | undefined
   #hasWritten = false
   #error: ErrorResult | undefined
   #effect: (() => void) | undefined
@@ -79,12 +89,13 @@ export class QuorumRun {
     else earlier.#next = this
   }
 
-  #read(options: ReadOptions): void {
-    const { access, write, addsSibling } = this.#request
+  #read(options: ReadOptions, keys: readonly FetchedKey[] = this.#store.keys): void {
+    const { access } = this.#request
     // The events `new` and `del` depend on the record before.
     const isBlind = access === 'overwrite' && !this.#observer.isOn
-    const needsContext = write?.context === undefined && addsSibling !== true
-    for (const fetched of this.#store.keys) {
+    const needsContext = this.#replacesOwnRead
+    this.#readBytes = 0
+    for (const fetched of keys) {
       const { bucket, key } = fetched
       // Siblings are replaced only with their context.
       if (isBlind && (!needsContext || bucket.replication.resolution.rule === 'lww')) continue
@@ -100,17 +111,21 @@ export class QuorumRun {
     if (result.status === 'error') this.#error = result
     else fetched.result = result
     if (result.status === 'ok') for (const { value } of result.values) this.#readBytes += value.length
-    if (this.#readBytes > readBytesMax) this.#error = tooLong
+    // A single key can always be read and replaced, however many siblings merges have given it.
+    if (this.#readBytes > readBytesMax && this.#store.keys.length > 1) this.#error = tooLong
     fetched.found = result.status === 'ok' && this.#error === undefined ? result : undefined
     fetched.isWritten = false
     if (--this.#missing > 0) return
-    if (this.#error === undefined) this.#run()
-    else this.#end()
+    if (this.#error !== undefined) this.#end()
+    // Once some keys are written, the body must not run again: its reply and its writes to the other keys stand.
+    else if (this.#hasWritten) for (const refused of this.#refused!.splice(0)) this.#write(refused)
+    else this.#run()
   }
 
   #run(): void {
     const { effects } = this.#partitions
     let writes: boolean
+    this.#refused = undefined
     effects.hold()
     try {
       writes = this.#request.body(this.#store)
@@ -135,7 +150,7 @@ export class QuorumRun {
     // The old value must not replace one that was written meanwhile.
     const condition = isRewrite ? { ifVersion: found!.version } : undefined
     const context = given?.context ?? (addsSibling ? undefined : found?.context)
-    const write = { value, expiresAt, context, condition, level: given?.level, w: given?.w }
+    const write = { value, expiresAt, context, condition, level: given?.level, w: given?.w, copy: given?.copy }
     this.#missing++
     this.#partitions.multiMaster.submitWrite(bucket, key, write, this.#deadlineMs, (result) =>
       this.#onWritten(fetched, result),
@@ -146,15 +161,35 @@ export class QuorumRun {
     if (result.status !== 'error') {
       this.#hasWritten = true
       fetched.result = result
+    } else if (result.code === 'CASKADE_TOO_MANY_SIBLINGS' && this.#replacesOwnRead) {
+      this.#refused ??= []
+      this.#refused.push(fetched)
     } else if (this.#error?.code !== 'CASKADE_UNCERTAIN') this.#error = result
     if (--this.#missing > 0) return
     if (this.#error?.code === 'CASKADE_CONDITION') this.#rewrite()
+    else if (this.#error === undefined && this.#refused?.length) this.#retry(this.#refused)
     else this.#end()
+  }
+
+  get #replacesOwnRead(): boolean {
+    return this.#request.write?.context === undefined && this.#request.addsSibling !== true
+  }
+
+  /** Reads again after a random pause, until the deadline. A refused write was not applied, so this is safe. */
+  #retry(refused: readonly FetchedKey[]): void {
+    const { runtime } = this.#partitions
+    const pauseMs = runtime.random() * Math.min(2 ** ++this.#retries, retryPauseMsMax)
+    // A write that starts just before the deadline would end as UNCERTAIN.
+    if (runtime.nowMs() + pauseMs + retryPauseMsMax < this.#deadlineMs) {
+      runtime.after(pauseMs, () => this.#read(this.#request.read ?? quorum, this.#hasWritten ? refused : undefined))
+      return
+    }
+    this.#error = contended
+    this.#end()
   }
 
   /** The owner that mints had another record than the quorum. If that stays so, a read of all owners makes them equal. */
   #rewrite(): void {
-    this.#readBytes = 0
     this.#error = ++this.#rewrites < rewritesMax ? undefined : contended
     if (this.#error === undefined) this.#read(this.#rewrites === rewritesMax / 2 ? { level: 'all' } : quorum)
     else this.#end()

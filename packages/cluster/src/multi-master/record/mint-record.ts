@@ -80,7 +80,7 @@ const holdsRequest = ({ siblings }: RecordState, { requestHigh, requestLow }: Ne
  * Checks a context. It may cover writes of other actors that this replica has not received yet, but not unknown writes
  * of this actor itself. If it covers nothing new, its stamp is ignored: the record's own stamps are at least as late.
  */
-function acceptContext(
+export function acceptContext(
   context: Context,
   before: RecordState,
   { actor, counterFloor = 0, clock }: Mint,

@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
+import { gates } from '../../port/protocol.js'
 import { SmallCluster, succeeded, text, valuesOf } from '../../testing/small-cluster.js'
 import { joinContexts } from '../record/context-format.js'
+import { copySiblingsMax } from '../record/mint-copy.js'
 import { decodeRecord, encodeRecord } from '../record/record-format.js'
 import { storedKey } from './stored-key.js'
 
@@ -45,6 +47,55 @@ test('a write beyond siblingsMax is refused, and merges keep all that were ackno
   expect(cluster.put(3, 'k', 'more', siblings)).toMatchObject({ code: 'CASKADE_TOO_MANY_SIBLINGS' })
   succeeded(cluster.put(3, 'k', 'merged', { ...siblings, context: read.context }))
   expect(valuesOf(cluster.get(2, 'k', siblings))).toEqual(['merged'])
+})
+
+const copyOf = (values: readonly string[], replaces = true) => ({
+  ...siblings,
+  copy: { values: values.map((value) => ({ value: text(value), expiresAt: 0 })), replaces },
+})
+
+function upgradedCluster(): SmallCluster {
+  const cluster = new SmallCluster()
+  cluster.adopt({ ...cluster.topology, epoch: cluster.topology.epoch + 1, protocol: gates.recordCopies.protocol })
+  return cluster
+}
+
+test('a copy has any number of siblings in their order, also equal ones, and clients stay limited', () => {
+  const cluster = upgradedCluster()
+  const values = Array.from({ length: 48 }, (_, i) => `${i >> 1}`)
+  succeeded(cluster.put(1, 'k', 'old', siblings))
+  for (const member of [3, 1]) {
+    succeeded(cluster.put(member, 'k', '', copyOf(values)))
+    expect(valuesOf(cluster.get(2, 'k', siblings))).toEqual(values)
+  }
+  expect(cluster.put(2, 'k', 'more', siblings)).toMatchObject({ code: 'CASKADE_TOO_MANY_SIBLINGS' })
+  succeeded(cluster.put(2, 'k', '', copyOf(['0', '0'], false)))
+  expect(valuesOf(cluster.get(3, 'k', siblings))).toEqual(['0', '0', ...values])
+  const excess = copyOf(Array(copySiblingsMax).fill(''), false)
+  expect(cluster.put(2, 'k', '', excess)).toMatchObject({ code: 'CASKADE_TOO_MANY_SIBLINGS' })
+})
+
+test('a copy that two owners have minted independently shows each value once', () => {
+  const cluster = upgradedCluster()
+  for (const member of [1, 2]) succeeded(putAlone(cluster, member, '', copyOf(['b', 'a', 'a'])))
+  cluster.away()
+  expect(valuesOf(cluster.get(3, 'k', { ...siblings, level: 'all' }))).toEqual(['b', 'a', 'a'])
+})
+
+test('a copy raises the counter floor past all its dots', () => {
+  const cluster = upgradedCluster()
+  succeeded(cluster.put(1, 'k', '', copyOf(['c', 'b', 'a'])))
+  succeeded(cluster.put(1, 'next', 'x', siblings))
+  const counters = ['k', 'next'].flatMap((key) =>
+    decodeRecord(cluster.stored(1, key, 1)!).siblings.map((each) => each.counter),
+  )
+  expect(new Set(counters).size).toBe(4)
+})
+
+test('a copy is refused until the upgrade is finished', () => {
+  const cluster = new SmallCluster()
+  cluster.adopt({ ...cluster.topology, epoch: cluster.topology.epoch + 1, protocol: gates.recordCopies.protocol - 1 })
+  expect(cluster.put(2, 'k', '', copyOf(['a']))).toMatchObject({ code: 'CASKADE_BAD_REQUEST' })
 })
 
 test('a session that has written at two owners which know nothing of each other reads both writes', () => {

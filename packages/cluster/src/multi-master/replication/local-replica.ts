@@ -9,6 +9,7 @@ import type { HybridClock } from '../causality/hybrid-clock.js'
 import { hasUnknownValue, isCollectable, isStampedBy } from '../record/collectable.js'
 import { foldEpochs } from '../record/fold-epochs.js'
 import { mergeRecords } from '../record/merge-records.js'
+import { copyBytesMax, mintCopy } from '../record/mint-copy.js'
 import { type Mint, mintRecord } from '../record/mint-record.js'
 import { recordVersion } from '../record/read-record.js'
 import { RecordError } from '../record/record-error.js'
@@ -141,8 +142,10 @@ export class LocalReplica {
     wallMs: number,
     other?: Uint8Array,
   ): ReplyStatus {
+    const { copy } = write
+    const dots = copy?.values.length ?? 1
     try {
-      this.#epoch.ensure()
+      this.#epoch.ensure(dots)
     } catch (error) {
       return statusOf(error)
     }
@@ -152,9 +155,12 @@ export class LocalReplica {
     let record: Uint8Array
     try {
       this.#mint.actor = this.#epoch.actor
-      this.#mint.counterFloor = this.#epoch.counterFloor
+      this.#mint.counterFloor = this.#epoch.counterFloor + 1 - dots
       this.#mint.resolution = bucket.resolution
-      record = mintRecord(known, write.context, write, this.#mint, wallMs)
+      record =
+        copy === undefined
+          ? mintRecord(known, write.context, write, this.#mint, wallMs)
+          : mintCopy(known, write.context, copy, this.#mint, wallMs)
     } catch (error) {
       if (!(error instanceof RecordError)) throw error
       return error.code === 'CASKADE_TOO_MANY_SIBLINGS' ? replyStatus.tooManySiblings : replyStatus.badContext
@@ -165,7 +171,9 @@ export class LocalReplica {
       return replyStatus.condition
     if (this.#epoch.mayFold(this.stamps.repairedMsFor(partition, bucket), this.#mint.clock.ms))
       record = foldEpochs(record, this.#epoch.actor)
-    return record.length > recordBytesMax ? replyStatus.tooLarge : this.put(partition, key, before, record)
+    return record.length > (copy === undefined ? recordBytesMax : copyBytesMax)
+      ? replyStatus.tooLarge
+      : this.put(partition, key, before, record)
   }
 
   /** Stores a record in place of `before`, which the caller has read in the same turn. */

@@ -7,6 +7,7 @@ import {
   asker,
   fixedBytesMax,
   type KeyMessage,
+  variableBytesOf,
   type Write,
   writeCopy,
   writeKeyMessage,
@@ -38,7 +39,7 @@ export class Messenger {
 
   /** `leftMs`: for how long the client still waits. */
   forward(to: MemberNumber, message: KeyMessage, leftMs: number, write: Write): boolean {
-    const writer = this.#ask(to, messageType.forward, message, (write.context?.length ?? 0) + write.value.length, 0)
+    const writer = this.#ask(to, messageType.forward, message, variableBytesOf(write), 0)
     if (writer === undefined) return false
     writer.u32(Math.min(leftMs, 0x3fff_ffff))
     writeWrite(writer, write)

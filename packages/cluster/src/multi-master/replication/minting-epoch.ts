@@ -47,10 +47,11 @@ export class MintingEpoch {
     if (store.lostUnsynced) storeErrorOf(() => this.raise())
   }
 
-  /** Call this before minting each dot. @throws the store's errors: then nothing may be minted */
-  ensure(): void {
+  /** Call this before minting so many dots. @throws the store's errors: then nothing may be minted */
+  ensure(dots = 1): void {
     if (this.#isStale || this.counterFloor > counterMax / 2) this.raise()
-    if (++this.counterFloor >= this.#reserved) this.#keep(this.#epoch, this.counterFloor + reservedCounters)
+    this.counterFloor += dots
+    if (this.counterFloor >= this.#reserved) this.#keep(this.#epoch, this.counterFloor + reservedCounters)
   }
 
   /** @throws the store's errors: then no records may be given up */

@@ -1,0 +1,172 @@
+import { createHash } from 'node:crypto'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { listBackup, verifyBackup } from '@caskade/backup'
+import type { Client } from '@caskade/client'
+import { foundTogether } from '@caskade/cluster'
+import { gates } from '@caskade/cluster/internal'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { startScratchNode } from '../cli/scratch-node.js'
+import type { Node } from '../node.js'
+import { createTestCluster, type TestCluster } from '../test-cluster/index.js'
+import { bucketClient } from '../testing/bucket-client.js'
+import { caskade } from '../testing/caskade-process.js'
+import { redisClient } from '../testing/redis-client.js'
+import { temporaryDirectory, testNode } from '../testing/test-node.js'
+
+/* Copies of keys that only merges can produce: five replicas have each accepted `siblingsMax` values in isolation. */
+
+const config = { requestTimeoutMs: 60_000 }
+const longKey = 'many:'.padEnd(32_000, 'k')
+const buckets = {
+  'large:': { rule: 'siblings', siblingsMax: 2 },
+  'lww:': {},
+  'many:': { rule: 'siblings', siblingsMax: 52 },
+}
+const keys = ['large:1', 'lww:1', 'many:1', 'many:single', longKey]
+let source: TestCluster
+let wanted: string[][]
+let directory: string
+
+const writeParts = (server: Node, query: string, operations: readonly object[]) =>
+  bucketClient({ server }).ask('POST', `/api/v1/kv/batch/write?atomic=false${query}`, JSON.stringify({ operations }))
+
+async function stateOf({ partitions }: Node): Promise<string[][]> {
+  const state: string[][] = []
+  for (const key of keys.map((each) => Buffer.from(each))) {
+    const result = await partitions!.multiMaster.read(partitions!.buckets!.multiMasterOf(key)!, key, { level: 'all' })
+    const values = result.status === 'ok' ? result.values : []
+    state.push(values.map(({ value, expiresAt }) => `${createHash('sha1').update(value).digest('hex')} ${expiresAt}`))
+  }
+  return state
+}
+
+async function succeeds(...args: string[]): Promise<string> {
+  const { code, out, err } = await caskade(args)
+  expect(code, out + err).toBe(0)
+  return out
+}
+
+async function emptyCluster(nodes: number): Promise<TestCluster> {
+  const cluster = await createTestCluster({ nodes, partitions: 4, config })
+  onTestFinished(() => cluster.close())
+  return cluster
+}
+
+beforeAll(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'caskade-siblings-'))
+  source = await createTestCluster({ nodes: 5, replicas: 5, partitions: 4, config })
+  const client = bucketClient(source.node(1))
+  for (const [prefix, settings] of Object.entries(buckets)) await client.create(prefix, settings)
+  await writeParts(
+    source.node(1).server,
+    '',
+    ['lww:1', 'many:single', 'strong'].map((key) => ({ key, value: key })),
+  )
+  for (const node of source.nodes.slice(1)) source.partition(node)
+  for (const { server, number } of source.nodes) {
+    // As JSON text, these control characters would take 120 MiB.
+    const large = { key: 'large:1', value: Buffer.alloc(2 << 20, number).toString('base64'), encoding: 'base64-text' }
+    const many = Array.from({ length: 52 }, (_, i) => ({ key: 'many:1', value: i % 7, expiresAt: i % 2 && 4e12 + i }))
+    const { text } = await writeParts(server, '&w=1', [large, large, ...many, { key: longKey, value: number }])
+    expect(text).toContain('"success":true')
+  }
+  source.heal()
+  await source.ready()
+  wanted = await vi.waitFor(() => stateOf(source.node(1).server), { timeout: 90_000, interval: 200 })
+  expect(wanted.map(({ length }) => length)).toEqual([10, 1, 260, 1, 5])
+  await client.create('many:', { ttlSeconds: 1000 })
+  await succeeds('backup', 'run', join(directory, 'target'), '--once', '--no-encryption', '--url', source.url)
+}, 240_000)
+
+afterAll(async () => {
+  await source?.close()
+  await rm(directory, { recursive: true, force: true })
+})
+
+const age = /multi-master keys date from the base of \S+, \d+ s before the recovery point\n/
+
+test('a continuous backup restores them to fewer nodes, and says how old they are', async () => {
+  const target = join(directory, 'target')
+  const cluster = await emptyCluster(3)
+  expect(await succeeds('restore', target, '--url', cluster.url)).toMatch(age)
+  expect(await stateOf(cluster.node(2).server)).toEqual(wanted)
+  expect(await succeeds('backup', 'list', target)).toMatch(age)
+  expect(await succeeds('status', '--url', source.node(2).url)).toMatch(age)
+
+  expect((await bucketClient(cluster.node(1)).set('many:1', 'more')).body.error.code).toBe('CASKADE_TOO_MANY_SIBLINGS')
+  const { all } = await redisClient(cluster.node(1).server)
+  expect(await all('SET large:1 merged', 'GET large:1')).toEqual(['+OK', 'merged'])
+})
+
+test('a target is proven only if its buckets were restored and compared', async () => {
+  const target = join(directory, 'target')
+  const { restored } = await verifyBackup(target, { restore: true })
+  expect(restored).toMatchObject({ records: 1, uncheckedBuckets: Object.keys(buckets) })
+
+  // This node acknowledges the records, but one of them is gone when they are compared.
+  const startNode: typeof startScratchNode = async (...given) => {
+    const node = await startScratchNode(...given)
+    const client = node.database as Client
+    const send = client.rawCommand.bind(client)
+    vi.spyOn(client, 'rawCommand').mockImplementation(async (args, ...rest) => {
+      if (args[0] === 'DEL') await send(['DEL', 'many:single'])
+      return send(args, ...rest)
+    })
+    return node
+  }
+  const { problems } = await verifyBackup(target, { restore: true, startNode })
+  expect(problems).toEqual([expect.stringContaining('other multi-master records')])
+  expect((await listBackup(target)).provenAt).toBeUndefined()
+
+  expect(await succeeds('backup', 'verify', target, '--restore')).toContain('was restored, with 6 records')
+  expect((await listBackup(target)).provenAt).toBeDefined()
+})
+
+test('a backup directory restores them', async () => {
+  const { path } = JSON.parse(await succeeds('backup', '--url', source.url, '-o', 'json'))
+  const dataDir = join(await temporaryDirectory(), 'restored')
+  await succeeds('restore', path, '--data-dir', dataDir)
+  const { node } = await testNode({ ...config, dataDir, peerPort: 0, partitions: 4 })
+  expect(await stateOf(node)).toEqual(wanted)
+})
+
+test.for(['ndjson', 'csv'])('an export as %s is imported, and replaces what the keys had', async (format) => {
+  const file = join(await temporaryDirectory(), `all.${format}`)
+  await succeeds('export', file, '--url', source.url)
+  const cluster = await emptyCluster(1)
+  const client = bucketClient(cluster.node(1))
+  for (const [prefix, settings] of Object.entries(buckets)) await client.create(prefix, settings)
+  for (const key of keys.slice(0, -1)) await client.set(key, 'old')
+  await succeeds('import', file, '--url', cluster.url)
+  expect(await stateOf(cluster.node(1).server)).toEqual(wanted)
+})
+
+test('before the upgrade is finished, copies within siblingsMax work and others name the remedy', async () => {
+  const settings = { ...config, peerPort: 0, partitions: 4, testCluster: { isFounder: true }, drainMs: 0 }
+  const nodes = await Promise.all([1, 2].map((i) => testNode({ ...settings, machine: `m${i}` })))
+  const protocol = gates.recordCopies.protocol - 1
+  await foundTogether(
+    nodes.map(({ node }) => {
+      const { founder } = node.partitions!.node
+      return { ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol }) }
+    }),
+    settings.partitions,
+  )
+  const { node, url } = nodes[0]!
+  const client = bucketClient({ server: node })
+  const create = async () => (await client.create('s:', { rule: 'siblings', siblingsMax: 2 })).body.state
+  await expect.poll(create, { timeout: 60_000 }).toBe('active')
+  const { last } = await redisClient(node)
+  const load = (...values: string[]) => last(`CASKADE.LOAD ${values.map((value) => `s:1 ${value} 0 0`).join(' ')}`)
+  expect([await load('b', 'a'), await load('b', 'a')]).toEqual(['+OK', '+OK'])
+  expect(await load('c', 'b', 'a')).toContain('caskade upgrade finish')
+  const file = join(await temporaryDirectory(), 'in.ndjson')
+  await writeFile(file, JSON.stringify({ key: 's:1', value: 3, siblings: [3, 2, 1].map((value) => ({ value })) }))
+  expect(await caskade(['import', file, '--url', url])).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('upgrade finish'),
+  })
+  expect((await client.get('s:1')).body.siblings).toMatchObject([{ value: 'b' }, { value: 'a' }])
+})

@@ -1,0 +1,90 @@
+import { Buffer } from 'node:buffer'
+import { createHash } from 'node:crypto'
+import { compareBytes } from '@caskade/engine'
+import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
+import { listSegments } from './base-listing.js'
+import { loadCommands } from './load-commands.js'
+import type { RestoreProgress } from './moment-reader.js'
+import { ahead } from './read-ahead.js'
+import { mergeWindow } from './record-merge.js'
+import type { Repository, Settings, Summary } from './repository.js'
+import { deletedBuckets } from './restore-run.js'
+import { ServerDestination } from './server-destination.js'
+import { clientSource, type RawClient } from './source.js'
+
+interface BucketProofOptions {
+  readonly repository: Repository
+  readonly summary: Summary
+  /** At the restored moment. */
+  readonly settings: Settings
+  readonly signal: AbortSignal | undefined
+  readonly onProgress: ((progress: RestoreProgress) => void) | undefined
+}
+
+/** Restores the multi-master keys of a base to an empty node, lists them again, and compares. */
+export async function proveBuckets(
+  client: RawClient,
+  { repository, summary, settings, signal, onProgress }: BucketProofOptions,
+): Promise<{ records: number; isEqual: boolean }> {
+  const startMs = Date.now()
+  const [wanted, found] = [new SiblingDigest(startMs), new SiblingDigest(startMs)]
+  const deleted = deletedBuckets(summary, settings)
+  const isRestored = ({ kind, key }: BackupRecord) =>
+    kind === 'sibling' && !deleted.some((prefix) => compareBytes(key.subarray(0, prefix.length), prefix) === 0)
+  await using destination = new ServerDestination(client, { workDirectory: '', bytesPerSecond: 0, signal })
+  await destination.createBuckets(settings)
+  let [done, records] = [0, 0]
+  for await (const part of ahead(summary.parts, 2, ({ name, sha256 }) => repository.read(name, sha256))) {
+    const siblings: BackupRecord[] = []
+    for (const record of decodeRecords(part)) if (isRestored(record)) siblings.push(record)
+    for (const sibling of siblings) wanted.add(sibling)
+    const batch = loadCommands(encodeRecords(siblings), destination.leaders())
+    await destination.write([batch])
+    records += batch.records
+    onProgress?.({ done: ++done, total: summary.parts.length, records })
+    signal?.throwIfAborted()
+  }
+  await destination.finish({ buckets: settings.buckets, catalog: undefined })
+  const listing = { buckets: settings.buckets, windowBytes: 1 << 20, pace: async () => {} }
+  for await (const { window } of listSegments(clientSource(client, signal), new Uint8Array(), listing))
+    for (const record of decodeRecords(mergeWindow(window))) found.add(record)
+  return { records, isEqual: found.equals(wanted, Date.now()) }
+}
+
+/** Allows for a node whose clock is ahead of this one. */
+const expiryMarginMs = 60_000
+
+/**
+ * A digest that depends on the order of each key's siblings, but not on the order of the keys. Values expire during the
+ * test, so it has one sum for each power of two of their remaining lifetime.
+ */
+class SiblingDigest {
+  readonly #startMs: number
+  readonly #sums = new Map<number, bigint>()
+  /** For each sum, the last key and the number of its values. */
+  readonly #last = new Map<number, { key: Uint8Array; count: number }>()
+
+  constructor(startMs: number) {
+    this.#startMs = startMs
+  }
+
+  add(record: BackupRecord): void {
+    const { key, expiresAt } = record
+    const lifetimeMs = expiresAt === 0 ? Number.POSITIVE_INFINITY : Math.max(1, expiresAt - this.#startMs)
+    const power = Math.floor(Math.log2(lifetimeMs))
+    const last = this.#last.get(power)
+    const count = last !== undefined && compareBytes(last.key, key) === 0 ? last.count + 1 : 1
+    this.#last.set(power, { key: Buffer.from(key), count })
+    const hash = createHash('sha256')
+      .update(encodeRecords([{ ...record, stamp: count }]))
+      .digest('hex')
+    this.#sums.set(power, (this.#sums.get(power) ?? 0n) + BigInt(`0x${hash}`))
+  }
+
+  /** Compares the values that cannot have expired by `nowMs`. */
+  equals(other: SiblingDigest, nowMs: number): boolean {
+    return [...this.#sums.keys(), ...other.#sums.keys()]
+      .filter((power) => this.#startMs + 2 ** power > nowMs + expiryMarginMs)
+      .every((power) => this.#sums.get(power) === other.#sums.get(power))
+  }
+}

@@ -1,0 +1,58 @@
+import { crc32 } from 'node:zlib'
+import type { RecordCopy } from '../../port/client-request.js'
+import { emptyVector, withDot } from '../causality/version-vector.js'
+import { decodeContext } from './context-format.js'
+import { acceptContext, type Mint, mintState } from './mint-record.js'
+import { isVisible } from './read-record.js'
+import { RecordError } from './record-error.js'
+import { checkMintable, decodeRecord, encodeRecord, expiresAtMax } from './record-format.js'
+import { compareDots, type RecordState, type Sibling } from './record-state.js'
+
+/** Limits of a copied record. They are above what 15 owners can accept independently: 255 siblings and 4 MiB each. */
+export const copySiblingsMax = 4096
+export const copyBytesMax: number = 64 << 20
+
+/**
+ * Returns the record after a restore or import has written all values of a key, each with its own dot. `siblingsMax` does
+ * not apply, because merges can exceed it. The caller must have reserved a counter above `counterFloor` for each value.
+ *
+ * Two owners may mint the same copy, if it is retried after UNCERTAIN. So a replacing copy derives request ids from its
+ * values, and reads return each value once.
+ */
+export function mintCopy(
+  existing: Uint8Array | undefined,
+  context: Uint8Array | undefined,
+  { values, replaces }: RecordCopy,
+  mint: Mint,
+  wallMs: number,
+): Uint8Array {
+  const before: RecordState = existing === undefined ? { history: emptyVector, siblings: [] } : decodeRecord(existing)
+  const seen = context && acceptContext(decodeContext(context), before, mint, wallMs)
+  // An ordinary write yields the history, the first dot and stamp, and the siblings that the context does not cover.
+  const unlimited = { ...mint, resolution: { rule: 'siblings', siblingsMax: Number.POSITIVE_INFINITY } as const }
+  const { history, siblings } = mintState(before, seen, placeholder, unlimited, wallMs)
+  const first = siblings.find(({ value }) => value === placeholder.value)!
+  const kept = replaces ? [] : siblings.filter((each) => isVisible(each, wallMs))
+  if (kept.length + values.length > copySiblingsMax)
+    throw new RecordError('CASKADE_TOO_MANY_SIBLINGS', `the key has ${kept.length} other siblings`)
+  const { clock, actor } = mint
+  const copied = values.toReversed().map(({ value, expiresAt }, index): Sibling => {
+    if (index > 0) clock.tick(wallMs, clock.stampMs, clock.stampLogical)
+    return {
+      actor,
+      counter: first.counter + index,
+      stampMs: clock.stampMs,
+      stampLogical: clock.stampLogical,
+      expiresAt: Math.min(expiresAt, expiresAtMax),
+      tombstone: false,
+      requestHigh: replaces ? crc32(value) : 0,
+      requestLow: replaces ? index + 1 : 0,
+      value,
+    }
+  })
+  const { counter } = copied.at(-1)!
+  checkMintable(counter, history.length / 2)
+  return encodeRecord({ history: withDot(history, actor, counter), siblings: [...kept, ...copied].sort(compareDots) })
+}
+
+const placeholder = { value: new Uint8Array(0), tombstone: true, expiresAt: 0, requestHigh: 0, requestLow: 0 }
