@@ -117,15 +117,15 @@ test('one SCAN reads one page of a multi-master bucket, also if no key matches',
 test('DBSIZE does not share a count that began before a write of its client', async () => {
   const { server, port } = cluster.node(1)
   const [first, second] = [await RespClient.connect(port), await RespClient.connect(port)]
-  const { partitions } = server
-  const list = partitions!.multiMasterPage.bind(partitions)
+  const { bucketPages } = server.partitions!
+  const next = bucketPages.next.bind(bucketPages)
   let later: Promise<unknown> | undefined
   // By then, the first count has all strong keys.
-  vi.spyOn(partitions!, 'multiMasterPage').mockImplementationOnce(async (range) => {
+  vi.spyOn(bucketPages, 'next').mockImplementationOnce(async (...given) => {
     await second.call('SET', 'k', '1')
     later = second.call('DBSIZE')
     await redis('GET', 'k')
-    return list(range)
+    return next(...given)
   })
   expect([await first.call('DBSIZE'), await later]).toEqual([':0\r\n', ':1\r\n'])
   first.close()

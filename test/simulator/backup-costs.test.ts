@@ -2,18 +2,20 @@ import { decodeRecords, encodeRecords } from '@caskade/backup/node-side'
 import { listSegments, loadCommands, mergeWindow } from '@caskade/backup/testing'
 import { partitionOfSlot } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'
-import { expect, test, vi } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { bulkStrings } from '../backup/bulk-strings.js'
 import { partitions } from './caskade-cluster.js'
 import { cluster } from './places.js'
+import { write } from './range-job-places.js'
 
-const keys = Array.from({ length: 1500 }, (_, i) => `{${1000 + i}}`)
 const fields = { kind: 'put', value: Buffer.alloc(1000), tag: 0, expiresAt: 0, stamp: 0, time: 0 } as const
+const keys = Array.from({ length: 1500 }, (_, i) => `{${1000 + i}}`)
 const list = encodeRecords(keys.map((key) => ({ ...fields, key: Buffer.from(key) })))
 
-/** Restores the records and lists a base. The work of a node is the bytes that it exchanges with clients and peers. */
-async function costsAt(nodes: number): Promise<{ restore: number; backup: number; entries: number }> {
-  const { world, routers, use } = await cluster(1, nodes)
+/** The work of a node is the bytes that it exchanges with clients and peers. */
+async function measuredCluster(nodes: number) {
+  const place = await cluster(1, nodes)
+  const { world, routers, use } = place
   const members = routers.map((router) => router.partitions!.node)
   const leaders = () => members[0]!.topology!.rows.map((rows) => rows.at(-1)!.leader)
   const work = members.map(() => 0)
@@ -40,13 +42,6 @@ async function costsAt(nodes: number): Promise<{ restore: number; backup: number
     await use(task)
     return Math.max(...work)
   }
-  const restore = await busiest(async () => {
-    const { bytes, commands } = loadCommands(list, leaders())
-    const replies = commands
-      .flat()
-      .map(({ slot, start, end }) => atLeader(slot, bulkStrings(bytes.subarray(start, end))))
-    expect(new Set((await Promise.all(replies)).map(String))).toEqual(new Set(['+OK\r\n']))
-  })
   const dump = async (slot: number, args: readonly (string | Uint8Array)[]) => {
     const [last, records] = bulkStrings(
       await atLeader(
@@ -56,6 +51,19 @@ async function costsAt(nodes: number): Promise<{ restore: number; backup: number
     )
     return { records: records!, last: last!.length > 0 ? last : undefined }
   }
+  return { ...place, leaders, atLeader, busiest, dump }
+}
+
+/** Restores the records and lists a base. */
+async function costsAt(nodes: number): Promise<{ restore: number; backup: number; entries: number }> {
+  const { routers, use, leaders, atLeader, busiest, dump } = await measuredCluster(nodes)
+  const restore = await busiest(async () => {
+    const { bytes, commands } = loadCommands(list, leaders())
+    const replies = commands
+      .flat()
+      .map(({ slot, start, end }) => atLeader(slot, bulkStrings(bytes.subarray(start, end))))
+    expect(new Set((await Promise.all(replies)).map(String))).toEqual(new Set(['+OK\r\n']))
+  })
   const listed: string[] = []
   const entries = new Set<string>()
   const listBase = async (atSlot: typeof dump) => {
@@ -88,4 +96,61 @@ test('the work of the busiest node for a backup and a restore falls with the num
   expect(ten.restore).toBeLessThan(0.5 * three.restore)
   expect(three.backup, 'no record passes through a second node').toBeLessThan(0.45 * list.length)
   expect(three.entries, 'a journal entry has many records').toBeLessThan(1.5 * partitions)
+})
+
+describe('a base with multi-master buckets', () => {
+  const buckets = ['m:', 'n:'].map((prefix) => ({ prefix, kind: 'multi-master' as const }))
+  const inBuckets = keys.slice(0, 600).map((key, i) => `${i < 500 ? 'm:' : 'n:'}${key}`)
+  const all = [...inBuckets, ...keys.slice(0, 20)].sort()
+
+  async function filled(nodes: number) {
+    const place = await measuredCluster(nodes)
+    for (const { prefix, kind } of buckets)
+      await place.use(({ partitions }) => partitions!.bucketChanges.put(prefix, { kind }))
+    await write(place, all, fields.value)
+    await place.advance(500)
+    /** The keys of each segment, and the position after it. */
+    const segments = async (from: { after?: Uint8Array; bucket?: never } = {}, dump = place.dump) => {
+      const source = { dump: (after: Uint8Array) => dump(0, [after]), cluster: { leaders: place.leaders, dump } }
+      const options = { buckets, bucket: from.bucket, windowBytes: 5000, async pace() {} }
+      const found = []
+      for await (const { window, ...position } of listSegments(source, from.after ?? new Uint8Array(), options))
+        found.push({
+          position,
+          keys: Array.from(decodeRecords(mergeWindow(window)), ({ key }) => Buffer.from(key).toString()),
+        })
+      return found
+    }
+    return { ...place, segments }
+  }
+  const keysIn = (segments: { keys: string[] }[]) => segments.flatMap(({ keys }) => keys).sort()
+
+  test('takes less work at the busiest node with more nodes', async () => {
+    const backupAt = async (nodes: number) => {
+      const { busiest, segments } = await filled(nodes)
+      return busiest(async () => expect(keysIn(await segments())).toEqual(all))
+    }
+    const [three, ten] = [await backupAt(3), await backupAt(10)]
+    expect(ten).toBeLessThan(0.5 * three)
+    expect(three, 'no value passes through a second node').toBeLessThan(0.5 * all.length * fields.value.length)
+  })
+
+  test.each(['this release', 'version 0.3'])('goes on after a segment of %s, with one node dead', async (release) => {
+    const { use, segments, dump, world, advance } = await filled(3)
+    const older: typeof dump = (slot, args) => dump(slot, args.includes('BUCKET') ? [...args, 'unknown'] : args)
+    // Short pages, so that there are positions inside of partitions.
+    for (const { process } of world.nodes) {
+      const { bucketPages } = process!.server!.router.partitions!
+      const next = bucketPages.next.bind(bucketPages)
+      bucketPages.next = (bucket, range) => next(bucket, { ...range, limit: 12 })
+    }
+    const whole = await use(() => segments({}, release === 'this release' ? dump : older))
+    expect(keysIn(whole)).toEqual(all)
+    world.nodes[2]!.kill()
+    await advance(8000)
+    for (let at = 1; at < whole.length - 1; at += 13) {
+      const rest = await use(() => segments(whole[at]!.position as never))
+      expect(keysIn([...whole.slice(0, at + 1), ...rest])).toEqual(all)
+    }
+  })
 })

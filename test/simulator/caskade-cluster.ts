@@ -151,7 +151,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
               },
             }),
       })
-      if (server !== undefined) server.member.core = node
+      if (server !== undefined) Object.assign(server.member, { core: node, replicaStore: store })
       return Object.assign(node, { server })
     },
     owners: (world, bucket, key) => ownersOf(world.topology ?? topology, world, bucket, partitionOf(key)),
@@ -170,6 +170,8 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
 
 const sinkWith = (server: SimulatedServer, sink: CoordinatedNodeSink): CoordinatedNodeSink => ({
   ...sink,
+  // A plan has requests of the simulator's clients, or those of the server.
+  reply: (id, result) => (server.router.partitions!.buckets ? server.member.requests : sink).reply(id, result),
   changed: (id, result) => server.member.progress.changed(id, result) || sink.changed(id, result),
   adopted(topology) {
     server.adopt(topology)

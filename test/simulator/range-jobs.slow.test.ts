@@ -2,50 +2,14 @@ import { hiddenPrefix, hiddenSpace, pageKeys } from '@caskade/engine'
 import { rounds } from '@caskade/engine/testing'
 import type { Router } from '@caskade/server/simulated'
 import { describe, expect, test, vi } from 'vitest'
-import { linkOf } from './network.js'
 import { cluster, stored } from './places.js'
-import type { World } from './world.js'
-
-type Place = Awaited<ReturnType<typeof cluster>>
-
-const nobody = { session: undefined, context: undefined, sawSession() {}, sawContext() {} }
-const keysOf = (count: number, name = (i: number) => `{${i}}marker`) => Array.from({ length: count }, (_, i) => name(i))
-const count = ({ use }: Place) => use((router) => router.count({ database: 0 }))
-const clear = ({ use }: Place) => use((router) => router.clear(undefined))
-
-function write({ use }: Place, keys: string[]) {
-  const put = { type: 'put' as const, value: Buffer.from('{"n":1}'), tag: 0, expiresAt: 0, ttlMs: 0, conditions: [] }
-  const puts = keys.map((key) => ({ ...put, key: Buffer.from(key) }))
-  return use((router) => router.writeParts(puts, {}, nobody))
-}
+import { clear, count, faults, keysOf, type Place, workOf, write } from './range-job-places.js'
 
 async function filled(seed: number, nodes: number, keys: string[]) {
   const place = await cluster(seed, nodes)
   await write(place, keys)
   await place.advance(500)
   return place
-}
-
-/** For each node: the records that it scans, and the keys in the frames that it receives. */
-async function workOf({ world }: Place, run: () => Promise<unknown>) {
-  const work = world.nodes.map((node) => {
-    const counts = { scanned: 0, received: 0 }
-    const { records } = node.strongDisk.store
-    const [borrowRange, receive] = [records.borrowRange, node.receive.bind(node)]
-    vi.spyOn(records, 'borrowRange').mockImplementation(function* (range) {
-      for (const record of borrowRange(range)) {
-        counts.scanned++
-        yield record
-      }
-    })
-    vi.spyOn(node, 'receive').mockImplementation((from, frame) => {
-      counts.received += Buffer.from(frame).toString('latin1').split('marker').length - 1
-      receive(from, frame)
-    })
-    return counts
-  })
-  await run().finally(() => vi.restoreAllMocks())
-  return { work, busiest: Math.max(...work.map(({ scanned, received }) => scanned + received)) }
 }
 
 async function buildIndex({ use, advance, routers }: Place) {
@@ -108,29 +72,6 @@ describe('a listing at ten nodes', () => {
     expect((await list(place, { reverse })).sizes).toEqual([500, 500, 200])
   })
 })
-
-const linksOf = (world: World, node: number, others = world.nodes.map(({ index }) => index)) =>
-  new Set(others.flatMap((other) => [linkOf(node, other), linkOf(other, node)]))
-
-/** Each strikes the third node, and returns its repair. */
-const faults: Record<string, (world: World) => () => void> = {
-  killed({ nodes }) {
-    nodes[2]!.kill()
-    return () => nodes[2]!.start()
-  },
-  paused({ nodes }) {
-    nodes[2]!.pause()
-    return () => nodes[2]!.resume()
-  },
-  'suspended with its clocks': ({ nodes }) => nodes[2]!.suspend(),
-  'cut off': (world) => world.network.cut(linksOf(world, 2)),
-  'behind a link that delays frames': (world) =>
-    world.network.disturb(linksOf(world, 2, [0]), { loss: 0, reorder: 0, delay: 0.05, delayMs: 1500 }),
-  drained(world) {
-    world.change(0, { type: 'drain', member: 3 }, '0123456789abcdef', 5000)
-    return () => {}
-  },
-}
 
 /** Slows the subtasks down, and calls `strike` at the third node's `nth` page. */
 function atPage({ routers, world }: Place, nth: number, strike: () => void) {

@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer'
-import { compareBytes } from '@caskade/engine'
+import { compareBytes, slotCount, slotOfKey } from '@caskade/engine'
 import { tallyRecords } from './backup-record-format.js'
 import { codeOf } from './errors.js'
 import { groupsOf } from './leader-groups.js'
@@ -8,14 +8,25 @@ import type { BucketSettings } from './repository.js'
 import { SortedStreams } from './sorted-streams.js'
 import type { DumpPage, Source } from './source.js'
 
+/** How far the listing of a multi-master bucket is. All buckets before it are complete. */
+export interface BucketProgress {
+  readonly prefix: string
+  /** By partition: its last listed key in base64. Empty: it has not begun. `null`: it is complete. */
+  readonly cursors: readonly (string | null)[]
+}
+
 /** Consecutive records of a base. */
 interface Segment {
   readonly window: MergeWindow
   /** A listing of any kind can go on after it. `undefined`: nothing follows. */
   readonly after: Uint8Array | undefined
+  /** `after` stays before a multi-master bucket while its partitions are listed. This has the rest of the position. */
+  readonly bucket?: BucketProgress | undefined
 }
 
 export interface ListingOptions {
+  /** Of the segment after which the listing goes on. */
+  readonly bucket?: BucketProgress | undefined
   readonly buckets: readonly BucketSettings[]
   readonly windowBytes: number
   /** Called after each page. `leaders`: so many share the work. */
@@ -33,10 +44,22 @@ const segmentOf = ({ records, last }: DumpPage): Segment => ({
   after: last,
 })
 
+/** While a leader waits for other owners to compare one page, it scans the next. */
+const readsPerLeader = 2
+
+/** Version 0.3 lists a bucket partition by partition, and its position is a key of the bucket. */
+function cursorsAt(after: Uint8Array, prefix: Uint8Array, count: number): (string | null)[] {
+  const cursors = Array<string | null>(count).fill('')
+  if (placeOfKey(after, prefix) !== 0) return cursors
+  const partition = Math.floor((slotOfKey(after, 0, after.length) * count) / slotCount)
+  cursors[partition] = Buffer.from(after).toString('base64')
+  return cursors.fill(null, 0, partition)
+}
+
 /** A node of an earlier release knows only the plain CASKADE.DUMP. */
 const isUnknownForm = (error: unknown): boolean => codeOf(error) === 'CASKADE_BAD_REQUEST'
 
-/** The records after `start` in the order of the plain CASKADE.DUMP, from all leaders at once if the nodes can do that. */
+/** The records after `start`, those of strong buckets in key order, from all leaders at once if the nodes can do that. */
 export async function* listSegments(
   source: ListedSource,
   start: Uint8Array,
@@ -65,11 +88,12 @@ class ClusterListing {
   readonly #options: ListingOptions
   /** Of the multi-master buckets, ascending. */
   readonly #prefixes: readonly Uint8Array[]
-  #turn = 0
+  #progress: BucketProgress | undefined
 
   constructor(cluster: NonNullable<Source['cluster']>, options: ListingOptions) {
     this.#cluster = cluster
     this.#options = options
+    this.#progress = options.bucket
     const buckets = options.buckets.filter(({ kind }) => kind === 'multi-master')
     this.#prefixes = buckets.map(({ prefix }) => Buffer.from(prefix)).sort(compareBytes)
   }
@@ -77,8 +101,15 @@ class ClusterListing {
   async *segments(start: Uint8Array): AsyncGenerator<Segment, undefined> {
     let after = start
     for (const prefix of this.#prefixes) {
+      if (this.#progress !== undefined && compareBytes(prefix, Buffer.from(this.#progress.prefix)) < 0) continue
       if (placeOfKey(after, prefix) < 0) after = yield* this.#strong(after, prefix)
-      if (placeOfKey(after, prefix) <= 0) after = yield* this.#bucket(after, prefix)
+      if (placeOfKey(after, prefix) > 0) continue
+      try {
+        yield* this.#bucket(after, prefix)
+      } catch (error) {
+        if (!isUnknownForm(error)) throw error
+        after = yield* this.#bucketAtOneNode(after, prefix)
+      }
     }
     yield* this.#strong(after, undefined)
   }
@@ -99,52 +130,59 @@ class ClusterListing {
         if (last === limit) {
           // The prefix itself would name a place inside the bucket, whose keys are in the order of their hashes.
           after = (limit && tallyRecords(mergeWindow(window)).lastKey) ?? after
-          yield { window, after: limit && after }
+          yield { window, after: limit && after, bucket: this.#progress }
           return after
         }
         // For the same reason, a window that ends among the deleted strong keys of the bucket before is left out.
         if (this.#prefixes.some((prefix) => placeOfKey(last!, prefix) === 0)) continue
         after = last!
-        yield { window, after }
+        yield { window, after, bucket: this.#progress }
       } while (String(this.#cluster.leaders()) === String(leaders))
     }
   }
 
-  /** The keys are listed page by page. Their quorum reads, which cost more, run at all nodes at once. */
-  async *#bucket(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<Segment, Uint8Array> {
-    const groups = groupsOf(this.#cluster.leaders())
-    const dump = (from: Uint8Array, form: string, argument: Uint8Array) =>
-      this.#dump(groups[this.#turn++ % groups.length]?.slot ?? 0, groups.length, from, form, argument)
-    const noKey = new Uint8Array()
-    const reads: { readonly keys: DumpPage; readonly first: Promise<DumpPage> }[] = []
-    let after = start
+  /** Each leader reads its partitions of a multi-master bucket one after another, and all do so at once. */
+  async *#bucket(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<Segment, undefined> {
+    const name = Buffer.from(prefix).toString()
+    const count = this.#cluster.leaders().length
+    const cursors = this.#progress?.prefix === name ? [...this.#progress.cursors] : cursorsAt(start, prefix, count)
+    const running = new Map<number, Promise<{ partition: number; page: DumpPage }>>()
+    const read = async (partition: number, groups: number) => {
+      const args = [Buffer.from(cursors[partition]!, 'base64'), 'BUCKET', prefix, String(partition)]
+      return { partition, page: await this.#dump((partition * slotCount) / count, groups, ...args) }
+    }
     try {
-      for (let listed: Uint8Array | undefined = start; listed !== undefined || reads.length > 0; ) {
-        if (listed !== undefined && reads.length <= groups.length) {
-          const keys: DumpPage = await dump(listed, 'KEYS', prefix)
-          listed = keys.last
-          if (listed === undefined) continue
-          // The node that has listed the keys also reads them.
-          this.#turn--
-          reads.push({ keys, first: dump(noKey, 'SIBLINGS', keys.records) })
-          reads.at(-1)!.first.catch(() => {})
-          continue
-        }
-        const { keys, first } = reads.shift()!
-        for (let page = await first; ; page = await dump(after, 'SIBLINGS', keys.records)) {
-          after = page.last!
-          yield segmentOf(page)
-          if (compareBytes(after, keys.last!) === 0) break
-        }
+      for (;;) {
+        const groups = groupsOf(
+          this.#cluster.leaders().length === count ? this.#cluster.leaders() : cursors.map(() => 0),
+        )
+        for (const { partitions } of groups)
+          for (const partition of partitions.filter((each) => cursors[each] !== null).slice(0, readsPerLeader))
+            if (!running.has(partition)) running.set(partition, read(partition, groups.length))
+        if (running.size === 0) return
+        const { partition, page } = await Promise.race(running.values())
+        running.delete(partition)
+        cursors[partition] = page.last === undefined ? null : Buffer.from(page.last).toString('base64')
+        this.#progress = { prefix: name, cursors: [...cursors] }
+        yield { ...segmentOf(page), after: start, bucket: this.#progress }
       }
     } finally {
-      await Promise.allSettled(reads.map(({ first }) => first))
+      await Promise.allSettled(running.values())
     }
-    return after
+  }
+
+  /** Before protocol 9, one node lists the bucket. Returns the position after it. */
+  async *#bucketAtOneNode(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<Segment, Uint8Array> {
+    for (let after = start; ; ) {
+      const page = await this.#dump(0, 1, after)
+      if (page.last === undefined || placeOfKey(page.last, prefix) > 0) return after
+      after = page.last
+      yield segmentOf(page)
+    }
   }
 
   /** At the leader of `slot`. If that is of an earlier release, another node fetches the page from it. */
-  async #dump(slot: number, leaders: number, ...args: [Uint8Array, string, string | Uint8Array]): Promise<DumpPage> {
+  async #dump(slot: number, leaders: number, ...args: (string | Uint8Array)[]): Promise<DumpPage> {
     let others: number[] | undefined
     for (let at = slot; ; at = others.pop()!)
       try {

@@ -3,7 +3,7 @@ import { createHash, randomBytes } from 'node:crypto'
 import { slotCount, slotOfKey, wallMsOf } from '@caskade/engine'
 import { definitionsIn } from '@caskade/engine/internal'
 import type { BackupEvent, BackupOptions, Timing } from './backup-options.js'
-import { listSegments, placeOfKey } from './base-listing.js'
+import { type BucketProgress, listSegments, placeOfKey } from './base-listing.js'
 import { endOfMs } from './coverage-policy.js'
 import { codeOf } from './errors.js'
 import { InOrder } from './in-order.js'
@@ -26,6 +26,7 @@ export interface BaseProgress {
   readonly parts: readonly Part[]
   /** In base64: the listing goes on after it. */
   readonly after: string
+  readonly bucket?: BucketProgress | undefined
   /** No part has a later version. Absent: the release before has written it. */
   readonly latest?: Point
 }
@@ -79,18 +80,28 @@ export async function unfinishedBase(
 
 const base64Of = (key: Uint8Array): string => Buffer.from(key).toString('base64')
 
+/** Where a listing goes on. */
+interface Position {
+  readonly after: Uint8Array | undefined
+  readonly bucket?: BucketProgress | undefined
+}
+
 type Estimate = Pick<Extract<BackupEvent, { type: 'progress' }>, 'fraction' | 'bucket'>
 
-/** Tells how far a listing is at a key. */
-function estimator(source: Source, { buckets }: Settings): (after: Uint8Array | undefined) => Promise<Estimate> {
+/** Tells how far a listing is. */
+function estimator(source: Source, { buckets }: Settings): (position: Position) => Promise<Estimate> {
   let fraction: number | undefined
   let dueMs = 0
-  return async (after) => {
+  return async ({ after, bucket: progress }) => {
     if (after === undefined) return { fraction: 1 }
+    if (progress !== undefined && placeOfKey(after, Buffer.from(progress.prefix)) <= 0) {
+      const { prefix, cursors } = progress
+      return { bucket: prefix, fraction: cursors.filter((cursor) => cursor === null).length / cursors.length }
+    }
     const bucket = buckets.find(
       ({ kind, prefix }) => kind === 'multi-master' && placeOfKey(after, Buffer.from(prefix)) === 0,
     )
-    // Such a bucket is listed partition by partition.
+    // Before protocol 9, such a bucket is listed partition by partition.
     if (bucket !== undefined) return { bucket: bucket.prefix, fraction: slotOfKey(after, 0, after.length) / slotCount }
     if (performance.now() >= dueMs) {
       const told = await source.fractionAt(after)
@@ -126,16 +137,16 @@ export async function listBase(
   const estimate = estimator(source, settings)
   let total = parts.reduce((sum, { records }) => sum + records, 0)
   let notedAtMs = Number.NEGATIVE_INFINITY
-  const noteIfDue = async (after: Uint8Array) => {
+  const noteIfDue = async (after: Uint8Array, bucket: BucketProgress | undefined) => {
     if (performance.now() - notedAtMs < (progressEveryMs ?? noteEveryMs(parts.length))) return
     const latest = past.pointAt(await latestTime())
-    const progress: BaseProgress = { from, settingsHash, parts, after: base64Of(after), latest }
+    const progress: BaseProgress = { from, settingsHash, parts, after: base64Of(after), bucket, latest }
     await repository.write(`${nameOf(parts.length)}.progress`, Buffer.from(JSON.stringify(progress)))
     notedAtMs = performance.now()
   }
   await using pool = new JobPool(jobs)
   await using uploads = new InOrder(jobs + uploadsMax)
-  const upload = (name: string, windows: MergeWindow[], inputBytes: number, after: Uint8Array | undefined) =>
+  const upload = (name: string, windows: MergeWindow[], inputBytes: number, position: Position) =>
     uploads.add(
       async () => {
         const { bytes, ...part } = await pool.run(
@@ -149,21 +160,22 @@ export async function listBase(
       async ({ sha256, records, lastKey }) => {
         parts.push({ name, records, lastKey: lastKey ? base64Of(lastKey) : (parts.at(-1)?.lastKey ?? ''), sha256 })
         total += records
-        if (after !== undefined) await noteIfDue(after)
-        onEvent?.({ type: 'progress', records: total, ...(await estimate(after)) })
+        if (position.after !== undefined) await noteIfDue(position.after, position.bucket)
+        onEvent?.({ type: 'progress', records: total, ...(await estimate(position)) })
         signal.throwIfAborted()
       },
     )
   const start = Buffer.from(begun.after, 'base64')
   const windows: MergeWindow[] = []
   let [number, bytes] = [parts.length, 0]
-  for await (const { window, after } of listSegments(source, start, { ...settings, windowBytes: partBytes, pace })) {
+  const options = { ...settings, bucket: begun.bucket, windowBytes: partBytes, pace }
+  for await (const { window, ...position } of listSegments(source, start, options)) {
     const added = bytesOfWindow(window)
     if (added > 0) windows.push(window)
     bytes += added
     // Windows have `partBytes` only on average.
-    if (bytes < partBytes / 2 && after !== undefined) continue
-    await upload(nameOf(number++), windows.splice(0), bytes, after)
+    if (bytes < partBytes / 2 && position.after !== undefined) continue
+    await upload(nameOf(number++), windows.splice(0), bytes, position)
     bytes = 0
   }
   await uploads.finish()

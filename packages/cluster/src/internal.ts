@@ -5,6 +5,15 @@ import { gates } from './port/protocol.js'
 export { clockOffsetMaxMs, clockOffsetMs } from './health/clock-policy.js'
 export { ClusterClock } from './health/cluster-clock.js'
 export { type UnfitReason, unfitReasons } from './health/verdict-policy.js'
+export type {
+  QuorumScanHost,
+  QuorumScanRange,
+  ScannedKey,
+  ScannedPage,
+  ScanRequest,
+  ScanRounds,
+} from './multi-master/listing/quorum-scan.js'
+export type { CompareQuestion, ScanQuestion } from './multi-master/listing/scan-format.js'
 export type { Tolerance } from './placement/failure-domains.js'
 export { takeoverFactor } from './placement/takeover.js'
 export { firstIndex } from './port/first-index.js'

@@ -154,7 +154,7 @@ export class ClusterView {
     const { overview } = this
     const self = overview?.self ?? 0
     const bucket = partitions?.buckets?.of(key)
-    const readers = isMultiMaster(bucket) ? partitions!.listing.recordsHere(bucket).readers(partition) : undefined
+    const readers = isMultiMaster(bucket) ? partitions!.bucketKeys.recordsHere(bucket).readers(partition) : undefined
     const row = readers ? { leader: readers[0]!, owners: readers } : partitions?.node.topology?.rows[partition]?.at(-1)
     const { leader, owners } = row ?? { leader: self, owners: [self] }
     const dead = new Set(overview?.members.filter((each) => each.deadForMs !== undefined).map((each) => each.number))
@@ -187,7 +187,7 @@ export class ClusterView {
     if (partitions?.areShared !== true) return { leads: true, complete: true, ...recordFacts(store.getEntry(key)) }
     const bucket = partitions.buckets?.multiMasterOf(key)
     if (bucket !== undefined) {
-      const found = partitions.listing.recordsHere(bucket).read(key, partitions.clock())
+      const found = partitions.bucketKeys.recordsHere(bucket).read(key, partitions.clock())
       return { leads: false, complete: true, ...recordFacts(entryOf(key, found)) }
     }
     const partition = partitions.of(key, 0, key.length)

@@ -8,9 +8,10 @@ import type { Operation } from '../keyspace/operations.js'
 import type { Logger } from '../log.js'
 import type { BucketSettings } from '../routing/buckets/bucket-schema.js'
 import { restorableSettings } from '../routing/buckets/bucket-settings.js'
+import type { Partitions } from '../routing/partitions.js'
 import type { Router } from '../routing/router.js'
 import { type BucketBlocks, bucketBlocksIn, bucketFileOf } from './bucket-file.js'
-import { bucketSettingsOf, encodeEntries, rawPage } from './raw-listing.js'
+import { bucketPage, bucketSettingsOf } from './raw-listing.js'
 import { loadRecords, putOf } from './raw-load.js'
 
 /* Buckets are not in the store of the records. So a backup lists them into a file, which the restored node loads. */
@@ -21,14 +22,25 @@ export function listBuckets(router: Router, { signal }: AbortOptions): BucketBlo
   async function* blocks(): BucketBlocks {
     yield Buffer.from(JSON.stringify(buckets))
     for (const { prefix } of buckets.filter(({ kind }) => kind === 'multi-master'))
-      for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
-        signal?.throwIfAborted()
-        const { entries, last } = await rawPage(router, after, true, Buffer.from(prefix))
-        if (entries.length > 0) yield encodeEntries(entries)
-        after = last
-      }
+      yield* blocksOf(router.partitions!, Buffer.from(prefix), signal)
   }
   return buckets.length === 0 ? undefined : blocks()
+}
+
+/** Reads one group of partitions for each node, all at once. */
+async function* blocksOf(partitions: Partitions, prefix: Uint8Array, signal: AbortSignal | undefined): BucketBlocks {
+  const count = partitions.hasBucketJobs ? Math.min(partitions.livingOthers.length + 1, partitions.count) : 1
+  const all = [...Array(partitions.count).keys()]
+  let groups = Array.from({ length: count }, (_, group) => ({
+    wanted: all.filter((partition) => partition % count === group),
+    after: new Uint8Array() as Uint8Array,
+  }))
+  while (groups.length > 0) {
+    signal?.throwIfAborted()
+    const pages = await Promise.all(groups.map(({ wanted, after }) => bucketPage(partitions, after, prefix, wanted)))
+    for (const { records } of pages) if (records.length > 0) yield records
+    groups = groups.flatMap(({ wanted }, i) => (pages[i]!.last === undefined ? [] : { wanted, after: pages[i]!.last }))
+  }
 }
 
 /**

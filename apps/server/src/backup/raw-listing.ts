@@ -2,23 +2,20 @@ import { bytesOfPut, decodeRecords, encodeRecords, recordOf, writePut } from '@c
 import { type ListedPage, sharedVersionOf, WriteCursor } from '@caskade/cluster'
 import { compareBytes, viewOf } from '@caskade/engine'
 import { tagIs } from '@caskade/engine/internal'
+import type { MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { entryAt } from '../keyspace/passed-command-format.js'
 import type { EntryPage } from '../routing/buckets/bucket-listing.js'
+import type { FoundKey } from '../routing/buckets/bucket-pages.js'
 import type { BucketAnswer } from '../routing/buckets/bucket-schema.js'
 import { describeBucket } from '../routing/buckets/bucket-settings.js'
 import type { ListedRange, Partitions } from '../routing/partitions.js'
+import { rangeUnder } from '../routing/ranges/key-selection.js'
 import type { Router } from '../routing/router.js'
 
 /** The next records of all databases, with their stored keys and the pages of collections. Those of strong buckets ascend. */
-export async function rawPage(
-  router: Router,
-  after: Uint8Array,
-  withMultiMaster: boolean,
-  prefix?: Uint8Array,
-): Promise<EntryPage> {
+export async function rawPage(router: Router, after: Uint8Array, withMultiMaster: boolean): Promise<EntryPage> {
   const range = {
     ...(after.length > 0 && { after }),
-    ...(prefix && { prefix }),
     keysOnly: false,
     purpose: 'copied' as const,
     limit: 5000,
@@ -42,6 +39,7 @@ export const encodeEntries = (entries: EntryPage['entries']): Uint8Array =>
 export type DumpPage = Pick<ListedPage, 'records' | 'last'>
 
 const pageBytes = 512 << 10
+const bucketPageLimits = { detail: 'values', limit: 4096, bytesMax: 2 * pageBytes } as const
 const noBytes = new Uint8Array()
 
 /** The next records of some strong partitions. If this node leads them, no other one takes part. */
@@ -62,17 +60,49 @@ export async function partitionsPage(
   return { records, last: page.last }
 }
 
-/** The next keys of a multi-master bucket, as records without values. An `after` outside of the bucket means its start. */
+/** The next records of some partitions of a multi-master bucket. An `after` outside of the bucket means its start. */
+export async function bucketPage(
+  partitions: Partitions,
+  after: Uint8Array,
+  prefix: Uint8Array,
+  wanted: readonly number[],
+): Promise<DumpPage> {
+  const bucket = bucketWith(partitions, prefix)
+  const { found, last } = await partitions.bucketPages.next(bucket, {
+    ...rangeUnder(prefix),
+    ...bucketPageLimits,
+    partitions: wanted,
+    after: startIn(prefix, after),
+  })
+  return { records: encodeSiblings(found), last }
+}
+
+function bucketWith(partitions: Partitions, prefix: Uint8Array): MultiMasterBucket {
+  const bucket = partitions.buckets?.multiMasterOf(prefix)
+  if (bucket === undefined) throw new RangeError('no multi-master bucket has this prefix')
+  return bucket
+}
+
+const startIn = (prefix: Uint8Array, after: Uint8Array): Uint8Array | undefined =>
+  compareBytes(after.subarray(0, prefix.length), prefix) === 0 ? after : undefined
+
+function encodeSiblings(found: readonly FoundKey[]): Uint8Array {
+  const records: ReturnType<typeof recordOf>[] = []
+  for (const { key, result } of found)
+    if (result?.status === 'ok')
+      for (const { value, expiresAt, timestampMs: stamp } of result.values)
+        records.push({ kind: 'sibling', key, value: value.subarray(1), tag: value[0]!, expiresAt, stamp, time: 0 })
+  return encodeRecords(records)
+}
+
+/** For a runner of version 0.3: the next keys of a multi-master bucket, as records without values. */
 export async function bucketKeysPage(
   partitions: Partitions,
   after: Uint8Array,
   prefix: Uint8Array,
   bytesMax: number,
 ): Promise<DumpPage> {
-  const bucket = partitions.buckets?.multiMasterOf(prefix)
-  if (bucket === undefined) throw new RangeError('no multi-master bucket has this prefix')
-  const isInside = compareBytes(after.subarray(0, prefix.length), prefix) === 0
-  const keys = await partitions.listing.keys(bucket, prefix, isInside ? after : undefined, 1000)
+  const keys = await partitions.bucketKeys.next(bucketWith(partitions, prefix), prefix, startIn(prefix, after), 1000)
   const fields = { kind: 'sibling', value: noBytes, tag: 0, expiresAt: 0, stamp: 0, time: 0 } as const
   for (; ; keys.length >>= 1) {
     const records = encodeRecords(keys.map((key) => ({ ...fields, key })))
@@ -86,8 +116,9 @@ export async function siblingsPage(partitions: Partitions, after: Uint8Array, li
   const keys = all.slice(all.findIndex((key) => compareBytes(key, after) === 0) + 1)
   const [bucket, ...others] = new Set(keys.map((key) => partitions.buckets?.multiMasterOf(key)))
   if (bucket === undefined || others.length > 0) throw new RangeError('these are not keys of one multi-master bucket')
-  const { entries, last } = await partitions.listing.read(bucket, keys, { keysOnly: false, bytesMax: 2 * pageBytes })
-  return { records: encodeEntries(entries), last }
+  const page = { keys: keys.map((key) => ({ key, differs: true })), last: keys.at(-1) }
+  const { found, last } = await partitions.bucketPages.read(bucket, page, bucketPageLimits)
+  return { records: encodeSiblings(found), last }
 }
 
 export function bucketSettingsOf({ partitions }: Router): Omit<BucketAnswer, 'state'>[] {

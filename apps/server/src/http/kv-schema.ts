@@ -281,6 +281,13 @@ export const ListQuery = Type.Object(
       }),
     ),
     cursor: Type.Optional(Type.String({ description: 'From the previous page.' })),
+    slots: Type.Optional(
+      Type.String({
+        description:
+          'FIRST-LAST, from 0 to 16383: only the partitions whose first slot is in this range, to list a multi-master bucket in ' +
+          'parallel. "prefix" must lie in that bucket.',
+      }),
+    ),
     values: Type.Optional(Type.Boolean({ description: 'false: keys without values. Default true.' })),
     databases: Type.Optional(
       Type.Boolean({

@@ -1,12 +1,30 @@
+import { slotCount } from '@caskade/engine'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
+import { RequestError } from '../keyspace/request-error.js'
 import { pageBytesMax } from '../routing/answer-limits.js'
 import { valueBytesOf } from '../routing/buckets/multi-master.js'
+import type { Router } from '../routing/router.js'
 import { preferredType } from './accept.js'
 import { jsonType, type KvContext, ndjsonType } from './kv-context.js'
 import { answers, ListAnswer, ListQuery, listLimitDefault } from './kv-schema.js'
 import { cursorAfter, keyOfCursor } from './list-cursor.js'
 import { pushRecordJson } from './record-json.js'
 import { RecordLines } from './record-lines.js'
+
+function partitionsIn(slots: string, prefix: Uint8Array | undefined, router: Router): Set<number> {
+  const refuse = (message: string) => new RequestError('CASKADE_BAD_REQUEST', message)
+  const [first, last] = /^(\d{1,5})-(\d{1,5})$/.exec(slots)?.slice(1).map(Number) ?? []
+  if (first === undefined || last === undefined || first > last || last >= slotCount)
+    throw refuse(`"slots" is FIRST-LAST, from 0 to ${slotCount - 1}`)
+  if (prefix === undefined || router.multiMasterOf(prefix) === undefined)
+    throw refuse('"slots" needs a "prefix" that lies in a multi-master bucket')
+  const { count, hasBucketJobs } = router.partitions!
+  if (!hasBucketJobs) throw refuse('"slots" needs all nodes to be upgraded: run "caskade upgrade finish"')
+  const width = slotCount / count
+  return new Set(
+    [...Array(count).keys()].filter((partition) => partition * width >= first && partition * width <= last),
+  )
+}
 
 /** `GET /api/v1/kv` lists records in key order, page by page. */
 export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
@@ -25,7 +43,7 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
         },
       },
       async (request, reply) => {
-        const { prefix, limit = listLimitDefault, cursor, values = true, databases = false } = request.query
+        const { prefix, limit = listLimitDefault, cursor, slots, values = true, databases = false } = request.query
         const type = preferredType(request.headers.accept, ['application/json', 'application/x-ndjson'])
         const lines = type === 'application/x-ndjson' ? new RecordLines() : undefined
         const start = prefix === undefined ? undefined : Buffer.from(prefix, 'latin1')
@@ -36,6 +54,7 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
         const range = {
           ...(start && { prefix: start }),
           ...(after && { after }),
+          ...(slots !== undefined && { partitions: partitionsIn(slots, start, router) }),
           database: databases ? undefined : 0,
           // One more tells whether another page follows.
           limit: limit + 1,

@@ -1,26 +1,30 @@
-import { type CommandStore, joinContexts, type Level, protocolOf } from '@caskade/cluster'
+import { type CommandStore, joinContexts, type KeyResult, type Level, protocolOf } from '@caskade/cluster'
 import { gates, type RecordCopy } from '@caskade/cluster/internal'
-import { type Entry, slotOfKey } from '@caskade/engine'
+import type { Entry } from '@caskade/engine'
 import { type MultiMasterBucket, needsStrong } from '../keyspace/bucket-table.js'
 import { checkConditions } from '../keyspace/condition.js'
 import type { KeyList } from '../keyspace/keys.js'
 import { applyWrites, type Operation, OperationList, withoutValue } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
-import type { EntryPage } from './buckets/bucket-listing.js'
+import type { FoundKey } from './buckets/bucket-pages.js'
 import { FetchedStore } from './buckets/fetched-store.js'
 import {
   type BucketEntry,
   checkValueBytes,
   entryOf,
+  errorOf,
   type Success,
   siblingsOf,
   withTag,
 } from './buckets/multi-master.js'
 import { type QuorumRequest, QuorumRun } from './buckets/quorum-run.js'
 import { badContext, contextFrom, contextText } from './context-text.js'
+import { partlyCleared } from './partition-error.js'
 import type { Partitions } from './partitions.js'
 import { requireGate } from './protocol-gate.js'
-import { type CountedKeys, type RangeWatcher, reportTo } from './ranges/key-selection.js'
+import { type CountedKeys, type KeySelection, type RangeWatcher, rangeInBucket } from './ranges/key-selection.js'
+import type { ClearQuorum } from './ranges/range-job-format.js'
+import type { RangeJob, RangeJobs } from './ranges/range-jobs.js'
 import type { KeyObserver, SessionAsker } from './route.js'
 
 /** How many owners must take part. */
@@ -60,17 +64,17 @@ export interface QuorumWrite {
  */
 export type PutMode = 'add' | 'replace' | 'restore'
 
-/** So many keys are listed and deleted at a time. */
-const deletedAtOnce = 1000
-
 const noValue = Buffer.alloc(0)
 
 /** In a multi-master bucket a body runs on this node, between a read and a write at a quorum of the owners. */
 export class MultiMasterRoute {
   readonly #partitions: Partitions
   readonly #observer: () => KeyObserver
+  readonly #jobs: RangeJobs
 
-  constructor(partitions: Partitions, observer: () => KeyObserver) {
+  constructor(partitions: Partitions, observer: () => KeyObserver, jobs: RangeJobs) {
+    this.#jobs = jobs
+    jobs.deleteListed = (bucket, listed, quorum) => this.deleteListed(bucket, listed, quorum)
     this.#partitions = partitions
     this.#observer = observer
   }
@@ -175,39 +179,64 @@ export class MultiMasterRoute {
   }
 
   async count(keys: CountedKeys, watcher: RangeWatcher): Promise<number> {
-    const isCounted = ({ key }: Entry) => keys.slot === undefined || keys.slot === slotOfKey(key, 0, key.length)
+    const { partitions, slot, ...selection } = keys
+    return this.#runJobs(selection, { action: { name: 'count', slot }, partitions }, watcher)
+  }
+
+  /** Deletes the selected keys in all multi-master buckets. */
+  async clear(keys: KeySelection, { consistency, w }: Quorum, watcher: RangeWatcher): Promise<void> {
+    const quorum = { level: consistency === 'strong' ? undefined : consistency, w }
+    await this.#runJobs(keys, { action: { name: 'clear' }, quorum }, watcher).catch(partlyCleared)
+  }
+
+  async #runJobs(
+    keys: KeySelection,
+    job: Omit<RangeJob, 'ranges'>,
+    { onProgress, ...asker }: RangeWatcher,
+  ): Promise<number> {
+    const name = job.action.name === 'count' ? 'count' : 'clear'
     let total = 0
-    for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
-      const { entries, last }: EntryPage = await this.#partitions.multiMasterPage({ ...keys, after })
-      const count = entries.filter(isCounted).length
-      total += count
-      reportTo(watcher, count)
-      after = last
+    for (const bucket of this.#partitions.listing.bucketsIn(keys)) {
+      const ranges = [rangeInBucket(keys, bucket.bytes)!]
+      total += await this.#jobs.total(name, { ...job, ...asker, bucket, ranges }, onProgress)
     }
     return total
   }
 
-  /** Deletes the keys with this prefix in all multi-master buckets. */
-  async clear(prefix: Uint8Array, quorum: Quorum, watcher: RangeWatcher): Promise<void> {
-    const { listing } = this.#partitions
-    for (const bucket of listing.bucketsIn({ prefix })) {
-      const remove = (listed: Uint8Array) => {
-        const key = Buffer.from(listed)
-        return this.write(bucket, key, checkedWrites(withoutValue('delete', key), bucket, quorum)[0]!, true)
-      }
-      let keys: Uint8Array[] = []
-      do {
-        keys = await listing.keys(
-          bucket,
-          prefix.length > bucket.bytes.length ? prefix : bucket.bytes,
-          keys.at(-1),
-          deletedAtOnce,
-        )
-        const removals = keys.map(remove)
-        const results = await Promise.all(removals).finally(() => Promise.allSettled(removals))
-        reportTo(watcher, results.filter(({ status }) => status !== 'notFound').length)
-      } while (keys.length > 0)
+  /**
+   * A deletion for a clear. With the result of a listing it needs no read, and is conditional on that version, so that it cannot
+   * remove a later write however long it is delayed. `changed`: it has had no effect. Without a result it reads the key first.
+   */
+  async deleteListed(
+    bucket: MultiMasterBucket,
+    { key: listed, result }: FoundKey,
+    { level, w }: ClearQuorum,
+  ): Promise<'deleted' | 'absent' | 'changed'> {
+    const key = Buffer.from(listed)
+    const operation = withoutValue('delete', key)
+    if (result?.status !== 'ok') {
+      const { status } = await this.write(bucket, key, { operation, context: undefined, level, w }, true)
+      return status === 'notFound' ? 'absent' : 'deleted'
     }
+    const { multiMaster, node } = this.#partitions
+    const write = { value: undefined, context: result.context, condition: { ifVersion: result.version }, level, w }
+    const written = await new Promise<KeyResult>((done) =>
+      multiMaster.submitWrite(bucket, key, write, multiMaster.deadlineMs, done),
+    )
+    if (written.status === 'error') {
+      if (written.code === 'CASKADE_CONDITION' || written.code === 'CASKADE_TOO_MANY_SIBLINGS') return 'changed'
+      throw errorOf(written)
+    }
+    const observer = this.#observer()
+    if (observer.isOn) {
+      const store = new FetchedStore(false)
+      store.add(bucket, key)
+      store.keys[0]!.found = result
+      observer.observe(store, (view) =>
+        applyWrites(view, new OperationList([operation]), node.records.clock.now(), true),
+      )
+    }
+    return 'deleted'
   }
 }
 

@@ -33,7 +33,9 @@ import { continuation } from '../keyspace/keys.js'
 import { runRecordCommand } from '../keyspace/operations.js'
 import { commandKind, decodeFence, entryAt, isRedisCommand } from '../keyspace/passed-command-format.js'
 import { BucketChanges } from './buckets/bucket-changes.js'
+import { BucketKeys } from './buckets/bucket-keys.js'
 import { BucketListing, type EntryPage } from './buckets/bucket-listing.js'
+import { BucketPages } from './buckets/bucket-pages.js'
 import { MultiMaster } from './buckets/multi-master.js'
 import { isMinority } from './minority.js'
 import { partitionError } from './partition-error.js'
@@ -106,6 +108,8 @@ export class Partitions {
   buckets: BucketTable | undefined
   readonly multiMaster: MultiMaster = new MultiMaster(this)
   readonly listing: BucketListing = new BucketListing(this)
+  readonly bucketKeys: BucketKeys = new BucketKeys(this)
+  readonly bucketPages: BucketPages = new BucketPages(this)
   readonly bucketChanges: BucketChanges = new BucketChanges(this)
   /** Milliseconds since the epoch. */
   readonly clock: () => number
@@ -207,6 +211,11 @@ export class Partitions {
     return protocolOf(this.node.topology ?? {}) >= gates.rangeJobs.protocol
   }
 
+  /** Whether all nodes scan and compare their multi-master records, and run subtasks over them. */
+  get hasBucketJobs(): boolean {
+    return protocolOf(this.node.topology ?? {}) >= gates.bucketJobs.protocol
+  }
+
   get now(): Now {
     return this.node.now
   }
@@ -278,10 +287,14 @@ export class Partitions {
   }
 
   /** As `askNode`, also for this node itself. */
-  async askMember<Facts>(member: number, question: { readonly about: string }): Promise<Facts | undefined> {
+  async askMember<Facts>(
+    member: number,
+    question: { readonly about: string },
+    timeoutMs = askMs,
+  ): Promise<Facts | undefined> {
     return member === this.node.member
       ? (this.topics.get(question.about)!(question as never) as Facts)
-      : this.askNode<Facts>(member, question)
+      : this.askNode<Facts>(member, question, timeoutMs)
   }
 
   /** The other nodes that are not considered dead. */
@@ -329,12 +342,6 @@ export class Partitions {
     return this.buckets === undefined || range.database
       ? strong()
       : this.listing.page({ ...everything, ...range }, strong)
-  }
-
-  /** The same for the multi-master buckets alone. */
-  multiMasterPage(range: ListedRange): Promise<EntryPage> {
-    const nothing = async (): Promise<EntryPage> => ({ entries: [], last: undefined })
-    return range.database ? nothing() : this.listing.page({ ...everything, ...range }, nothing)
   }
 
   async #strongPage(range: ListedRange): Promise<EntryPage> {

@@ -146,10 +146,10 @@ describe('in strong partitions', () => {
 describe('in a multi-master bucket', () => {
   /** The records that the node has itself, as HTTP tells their attributes. */
   function ownCopies({ server }: TestClusterNode, records: readonly { key: string }[]) {
-    const { buckets, listing, clock } = server.partitions!
+    const { buckets, bucketKeys, clock } = server.partitions!
     return records.map(({ key }) => {
       const bytes = Buffer.from(key)
-      return listing.recordsHere(buckets!.multiMasterOf(bytes)!).read(bytes, clock())
+      return bucketKeys.recordsHere(buckets!.multiMasterOf(bytes)!).read(bytes, clock())
     })
   }
 

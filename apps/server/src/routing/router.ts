@@ -32,7 +32,6 @@ import { NodeEviction } from './node-eviction.js'
 import { NodeGround } from './node-ground.js'
 import { NodeHistory } from './node-history.js'
 import { NodeIndexes } from './node-indexes.js'
-import { partlyCleared } from './partition-error.js'
 import type { ListedRange, Partitions, Services } from './partitions.js'
 import { requireGate } from './protocol-gate.js'
 import type { CountedKeys, RangeWatcher } from './ranges/key-selection.js'
@@ -105,7 +104,7 @@ export class Router {
     const jobs = this.ground.cluster?.jobs
     if (jobs !== undefined) jobs.collect = (ownerKeys, round) => this.garbage.collect(ownerKeys, round)
     this.strong = partitions && new StrongRoute(partitions, jobs!)
-    this.multiMaster = partitions && new MultiMasterRoute(partitions, observer)
+    this.multiMaster = partitions && new MultiMasterRoute(partitions, observer, jobs!)
   }
 
   /** Call it once, before the first request. */
@@ -300,14 +299,14 @@ export class Router {
     for (const bucket of buckets) checkedWrites(deletion, bucket, quorum)
     if (this.multiMasterOf(prefix) === undefined) await this.route.deleteKeys({ database: 0, prefix }, watcher)
     this.garbage.wake()
-    await this.multiMaster?.clear(prefix, quorum, watcher).catch(partlyCleared)
+    await this.multiMaster?.clear({ prefix }, quorum, watcher)
   }
 
   /** Deletes the records of a database, or of all. */
   async clear(database: number | undefined): Promise<void> {
     await this.route.clear(database)
     this.garbage.wake()
-    if (!database) await this.multiMaster?.clear(new Uint8Array(), {}, {}).catch(partlyCleared)
+    await this.multiMaster?.clear({ database }, {}, {})
   }
 
   /** Deletes the ranges in one step. False: that is not possible, and nothing was done. */

@@ -1,10 +1,12 @@
-import type { Now } from '@caskade/cluster'
+import type { Now, Topology } from '@caskade/cluster'
 import type { ClusterClock } from '@caskade/cluster/internal'
 import {
   type ClusterHistory,
   type CoordinatedNode,
   type ModelStrongStore,
+  MultiMasterRequests,
   NodeRequests,
+  type ReplicaStore,
 } from '@caskade/cluster/testing'
 import type { KeyRange, ScanOptions, Store } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
@@ -25,6 +27,8 @@ export interface ProcessHost {
 export class SimulatedMember extends NodeRequests {
   readonly isAlone = false
   readonly records: Store
+  readonly requests: MultiMasterRequests
+  replicaStore: ReplicaStore | undefined
   history: ClusterHistory | undefined
   declare core: CoordinatedNode | undefined
   declare readonly progress: NodeRequests['progress']
@@ -36,11 +40,18 @@ export class SimulatedMember extends NodeRequests {
     this.#store = store
     this.records = engineOver(store, this.runtime)
     this.onCollection = undefined
+    this.requests = new MultiMasterRequests(() => host.after(0, () => this.requests.run(this.core!, this.now)))
     this.wake = () => {
       this.submittedAt = undefined
       host.act(() => {})
     }
   }
+
+  get settings(): Topology['settings'] {
+    return this.topology!.settings
+  }
+
+  async beginCluster(): Promise<void> {}
 
   heldUpMs(): number {
     return 0
@@ -89,7 +100,7 @@ function engineOver(store: ModelStrongStore, runtime: Runtime): Store {
   const parts = {
     isFormatRaised: true,
     capabilities: { ordered: true },
-    clock: { now: runtime.wallMs },
+    clock: { now: runtime.wallMs, hasExpired: (expiresAt: number) => expiresAt <= runtime.wallMs() },
     borrow(source: Uint8Array, start: number, end: number) {
       const record = records.borrow(source, start, end)
       return record?.expiresAt && record.expiresAt <= runtime.wallMs() ? undefined : record

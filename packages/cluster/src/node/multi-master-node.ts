@@ -1,5 +1,6 @@
 import { HybridClock } from '../multi-master/causality/hybrid-clock.js'
 import { Repair, repairTypes } from '../multi-master/convergence/repair.js'
+import { BucketScans } from '../multi-master/listing/bucket-scans.js'
 import type { MergeFunction } from '../multi-master/replication/answer.js'
 import { Forwarder } from '../multi-master/replication/forwarder.js'
 import { GetCoordinator } from '../multi-master/replication/get-coordinator.js'
@@ -63,6 +64,7 @@ export class MultiMasterNode {
   readonly hints: HintStore
   readonly hintReplay: HintReplay
   readonly repair: Repair
+  readonly scans: BucketScans
   readonly rebalance: Rebalance
   readonly absences: Absences
   readonly outbox: Outbox
@@ -127,6 +129,7 @@ export class MultiMasterNode {
     this.local.observer = this.repair.trees
     this.register(repairTypes, this.repair)
     this.rebalance = new Rebalance(this.#parts, this.repair.pulls, this.send)
+    this.scans = new BucketScans(this.#parts)
     this.absences = new Absences(this.#parts)
     this.register(Object.values(moveType), this.rebalance)
     this.#intake = new RequestIntake(this.#parts, this.gets, this.forwarder)

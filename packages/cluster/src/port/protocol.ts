@@ -111,6 +111,8 @@ export const gates = {
   relay: { protocol: 9, text: 'If the link between two nodes is broken, a third node relays their messages.' },
   /** A forwarded write can have all siblings of a key. */
   recordCopies: { protocol: 9, text: 'Restores and imports can write keys with more siblings than siblingsMax.' },
+  /** The questions `bucket-scan` and `bucket-compare`, and subtasks of range jobs for buckets. */
+  bucketJobs: { protocol: 9, text: 'All nodes count, clear, export and back up multi-master buckets at once.' },
   /** The message `keep`, and the flag `kept` in promises. */
   keptRecords: {
     protocol: 9,

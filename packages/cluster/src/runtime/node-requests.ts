@@ -2,6 +2,7 @@ import { type Runtime, until } from '@caskade/engine/internal'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
 import type { ClusterClock } from '../health/cluster-clock.js'
+import type { BucketScans } from '../multi-master/listing/bucket-scans.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
@@ -63,6 +64,11 @@ export abstract class NodeRequests {
   /** `undefined` until this node takes part in them. */
   get strong(): StrongPartitions | undefined {
     return this.core?.strong
+  }
+
+  /** `undefined` until this node is a member. */
+  get scans(): BucketScans | undefined {
+    return this.core?.node?.scans
   }
 
   /** Its number. 0 while it is alone. */

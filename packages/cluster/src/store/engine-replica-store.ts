@@ -1,10 +1,11 @@
-import type { KeyRange, OpenOptions, Store } from '@caskade/engine'
+import type { BorrowedEntry, KeyRange, OpenOptions, Scan, Store } from '@caskade/engine'
 import { copyBytes, ownedCopy } from '@caskade/engine'
 import { keysPerPrefetch } from '@caskade/engine/internal'
 import {
   type KeyedRecord,
   type NamedBytes,
   type RecordLoad,
+  type RecordVisitor,
   type ReplicaStore,
   replicaKeyBytesMax,
 } from './replica-store.js'
@@ -15,6 +16,8 @@ const metaPartition = 0xffff
 const ownPartition = 0xfffe
 const prefixBytes = 2
 const prefetchedKeyBytesMax = 512
+/** Maximum number of steps over removed records in one call of `visit`. */
+const skipStepsMax = 16
 const nothing = new Uint8Array(0)
 const closedMark = Buffer.from('closed')
 
@@ -146,6 +149,32 @@ export class EngineReplicaStore implements ReplicaStore {
       ...(after && { gt: this.#ownedKey(partition, after) }),
     }
     return Array.from(this.#store.scan(range), ({ key, value }) => ({ key: key.subarray(prefixBytes), record: value }))
+  }
+
+  visit(
+    partition: number,
+    after: Uint8Array | undefined,
+    prefix: Uint8Array,
+    visitor: RecordVisitor,
+  ): Uint8Array | undefined {
+    const range = { prefix: this.#ownedKey(partition, prefix), ...(after && { gt: this.#ownedKey(partition, after) }) }
+    const scan: Iterator<BorrowedEntry> & Pick<Scan, 'prepareStep' | 'passedKey'> = this.#store
+      .borrowRange(range)
+      [Symbol.iterator]()
+    try {
+      for (let skipSteps = 0; ; ) {
+        while (scan.prepareStep?.() === false) {
+          const passed = ++skipSteps > skipStepsMax ? scan.passedKey?.() : undefined
+          if (passed !== undefined) return passed.subarray(prefixBytes)
+        }
+        const { done, value } = scan.next()
+        if (done) return undefined
+        const key = value.keyBytes.subarray(value.keyStart + prefixBytes, value.keyEnd)
+        if (!visitor(key, value.bytes.subarray(value.valueStart, value.valueEnd))) return ownedCopy(key, 0, key.length)
+      }
+    } finally {
+      scan.return?.()
+    }
   }
 
   prepareScan(): boolean {

@@ -31,6 +31,17 @@ export interface ReplicaStore {
    * `prefix`, in bytewise order. `undefined`: from the first record.
    */
   scan(partition: number, after: Uint8Array | undefined, limit: number, prefix?: Uint8Array): KeyedRecord[]
+  /**
+   * As `scan`, without copies: the bytes are valid during the call of `visitor`, which must not use the store and returns
+   * false to stop. The scan also stops after passing many removed records. Returns a copy of the key at which it has stopped,
+   * or `undefined` at the end.
+   */
+  visit(
+    partition: number,
+    after: Uint8Array | undefined,
+    prefix: Uint8Array,
+    visitor: RecordVisitor,
+  ): Uint8Array | undefined
   /** See `Store.prepareScan`. */
   prepareScan?(): boolean
   /**
@@ -65,6 +76,8 @@ export interface RecordLoad {
   /** Set by the caller of `load`. The store calls it in a later task, and then wakes the node. */
   onEnd?: () => void
 }
+
+export type RecordVisitor = (key: Uint8Array, record: Uint8Array) => boolean
 
 export interface KeyedRecord {
   key: Uint8Array

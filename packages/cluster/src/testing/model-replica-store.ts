@@ -1,5 +1,5 @@
 import { firstIndex } from '../port/first-index.js'
-import type { KeyedRecord, NamedBytes, RecordLoad, ReplicaStore } from '../store/replica-store.js'
+import type { KeyedRecord, NamedBytes, RecordLoad, RecordVisitor, ReplicaStore } from '../store/replica-store.js'
 import { StoreError } from '../store/store-error.js'
 
 const metaPartition = 0xffff
@@ -119,6 +119,21 @@ export class ModelReplicaStore implements ReplicaStore {
     }
     this.scanned += found.length
     return found
+  }
+
+  visit(
+    partition: number,
+    after: Uint8Array | undefined,
+    prefix: Uint8Array,
+    visitor: RecordVisitor,
+  ): Uint8Array | undefined {
+    for (let from = after; ; ) {
+      const [next] = this.scan(partition, from, 1, prefix)
+      if (next === undefined) return undefined
+      from = copyOf(next.key)
+      if (!visitor(next.key, next.record)) return from
+      for (const borrowed of [next.key, next.record]) borrowed.fill(0xee)
+    }
   }
 
   discardDamaged(partition: number): number {

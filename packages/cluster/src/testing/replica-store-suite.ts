@@ -118,6 +118,15 @@ export function replicaStoreSuite(name: string, makePlace: () => Promise<Replica
       expect(scanned(7)).toEqual(['a=', 'c='])
     })
 
+    test('a visit returns the key at which it has stopped', () => {
+      for (const key of ['a', 'b1', 'b2', 'b3', 'c']) put(7, key, key.toUpperCase())
+      const seen: string[] = []
+      const visit = (after: Uint8Array | undefined) =>
+        store.visit(7, after, bytes('b'), (key, record) => seen.push(`${text(key)}=${text(record)}`) !== 2)
+      const stop = visit(undefined)!
+      expect([text(stop), visit(stop), seen]).toEqual(['b2', undefined, ['b1=B1', 'b2=B2', 'b3=B3']])
+    })
+
     test('without damage nothing is discarded', () => {
       put(7, 'a', '1')
       expect([store.discardDamaged(7), scanned(7)]).toEqual([0, ['a=1']])

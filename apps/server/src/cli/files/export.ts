@@ -7,12 +7,13 @@ import { leftOutBy } from '@caskade/engine/internal'
 import { bytesText, countOf } from '../../number-text.js'
 import { type Command, type CommandContext, write } from '../command-context.js'
 import { CliError, type ExitCode, exitCode } from '../exit-code.js'
-import { type Answer, NodeClient } from '../node-client.js'
+import { NodeClient } from '../node-client.js'
 import { createProgress } from '../progress.js'
-import { linesOf, listPath, pageRecords } from '../record-pages.js'
+import { linesOf } from '../record-pages.js'
 import { warn } from '../terminal-text.js'
 import { collectionLines, listedCollection, typeMember } from './collection-export.js'
 import { arrayForm, type ExportForm, ndjsonForm } from './export-form.js'
+import { ExportPages, type ExportPosition } from './export-pages.js'
 import { Failover } from './failover.js'
 import { FailoverLink } from './failover-link.js'
 import { nodeFacts, presentParts } from './node-facts.js'
@@ -20,12 +21,11 @@ import { oldCheckpointKey, oldCheckpointPrefix } from './old-checkpoints.js'
 import { hasWitness, ProgressFile, type Witness, witnessIn } from './progress-file.js'
 import { RedisLink } from './redis-link.js'
 
-interface ExportProgress {
+interface ExportProgress extends ExportPosition {
   records: number
   /** Of the unfinished file. It may have more. */
   bytes: number
   digest: string
-  cursor: string
   witness: Witness
 }
 
@@ -185,29 +185,17 @@ export const exportFile: Command = async (context) => {
       }
       if (plain.length > 0) yield take()
     }
-    function readPage(cursor: string | undefined): Promise<Answer> | undefined {
-      if (records >= limit) return undefined
-      const page = failover.read({
-        path: `${listPath(prefix, Math.min(pageRecords, limit - records), cursor)}&databases=true`,
-        headers: { accept: 'application/x-ndjson' },
-      })
-      // A failure is reported after the page before has been written.
-      page.catch(() => {})
-      return page
-    }
     async function* chunks(): AsyncGenerator<Buffer> {
       if (earlier === undefined) yield counted(Buffer.from(form.start))
-      for (let next = readPage(earlier?.cursor); next !== undefined; ) {
-        const { body, headers }: Answer = await next
+      const pages = new ExportPages(failover, prefix, config.has('limit') ? () => limit - records : undefined)
+      for await (const { body, next } of pages.from(earlier)) {
         const { lines, count, last } = recordsOf(body, form)
         records += count
-        const cursor = headers['caskade-cursor'] as string | undefined
-        next = cursor === undefined ? undefined : readPage(cursor)
         yield* filled(lines)
         progress.update(records, prefix === undefined ? keysEstimate : 0, records)
-        if (cursor === undefined) break
+        if (next === undefined) break
         const witness = saved && last && witnessIn(last)
-        if (witness) saved!.save({ records, bytes, digest: hash.copy().digest('hex'), cursor, witness })
+        if (witness) saved!.save({ records, bytes, digest: hash.copy().digest('hex'), ...next, witness })
       }
       yield counted(Buffer.from(form.end))
     }

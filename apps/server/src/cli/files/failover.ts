@@ -64,10 +64,11 @@ export class Failover implements Disposable {
     }
   }
 
-  read(ask: Ask): Promise<Answer> {
+  /** With a slot, its leader is asked if that is reachable. */
+  read(ask: Ask, slot?: number): Promise<Answer> {
     return this.retry(async () => {
-      const client = this.leaders.fallback
-      return checkAnswer(client, await client.ask({ ...ask, accept: transientStatuses }))
+      const client = slot === undefined ? this.leaders.fallback : this.leaders.of(slot)
+      return checkAnswer(client, await client.ask({ ...ask, accept: [...(ask.accept ?? []), ...transientStatuses] }))
     })
   }
 

@@ -220,7 +220,7 @@ export class BucketChanges {
 
   /** `repairs`: a read of all owners brings a deletion to those that have missed it. */
   async #refuseMultiMasterKeys(bucket: MultiMasterBucket, repairs: boolean): Promise<void> {
-    const { listing, multiMaster, livingOthers, node } = this.#partitions
+    const { bucketKeys, multiMaster, livingOthers, node } = this.#partitions
     const away = node.strong?.others.find((other) => !livingOthers.includes(other))
     if (away !== undefined)
       throw new RequestError(
@@ -229,7 +229,7 @@ export class BucketChanges {
       )
     let keys: Uint8Array[] = []
     do {
-      keys = await listing.keys(bucket, bucket.bytes, keys.at(-1), 100, bucket.replication.n)
+      keys = await bucketKeys.next(bucket, bucket.bytes, keys.at(-1), 100, bucket.replication.n)
       for (const key of keys)
         if (!repairs || (await multiMaster.read(bucket, key, { level: 'all' })).status === 'ok')
           throw notEmpty(key, 'it would be lost with its bucket: delete the keys first')

@@ -41,8 +41,19 @@ export function selectedRanges({ database, prefix = noKey, gte = noKey, lt }: Ke
   ]
   return (database ? [rangeUnder(databasePrefixes[database]!)] : around)
     .map((range) => [range, rangeUnder(prefix), { gte, lt }].reduce(intersection))
-    .filter(({ gte, lt }) => lt === undefined || compareBytes(gte, lt) < 0)
+    .filter(hasKeys)
 }
+
+/** The part of the selection that lies in the bucket with this prefix. `undefined`: there is none. */
+export function rangeInBucket(
+  { database, prefix = noKey, gte = noKey, lt }: KeySelection,
+  bucket: Uint8Array,
+): KeyRange | undefined {
+  const range = [rangeUnder(bucket), rangeUnder(prefix), { gte, lt }].reduce(intersection)
+  return database || !hasKeys(range) ? undefined : range
+}
+
+const hasKeys = ({ gte, lt }: KeyRange): boolean => lt === undefined || compareBytes(gte, lt) < 0
 
 const intersection = (a: KeyRange, b: KeyRange): KeyRange => ({
   gte: compareBytes(a.gte, b.gte) > 0 ? a.gte : b.gte,

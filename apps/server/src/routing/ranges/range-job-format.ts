@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '@caskade/cluster'
+import { ByteReader, ByteWriter, type Level } from '@caskade/cluster'
 import { commandKind } from '../../keyspace/passed-command-format.js'
 
 /* docs/cluster/range-jobs.md#range-job-format. Its version is the protocol of the cluster. Keys in JSON are latin1 strings. */
@@ -19,6 +19,18 @@ export interface SubtaskBounds {
   readonly until?: string | undefined
 }
 
+/** The quorum for the deletions of a clear in a multi-master bucket. Absent: as the bucket says. */
+export interface ClearQuorum {
+  readonly level?: Level | undefined
+  readonly w?: number | undefined
+}
+
+export interface OrderedBucket extends ClearQuorum {
+  readonly prefix: string
+  /** Of a topology that has the bucket. */
+  readonly epoch: number
+}
+
 /** Asks a leader for about a second of work. The answer is a handle of `LeasedWork`. */
 export interface SubtaskOrder extends SubtaskBounds {
   readonly about: 'range-subtask'
@@ -27,6 +39,8 @@ export interface SubtaskOrder extends SubtaskBounds {
   readonly ranges: readonly { readonly gte: string; readonly lt?: string | undefined }[]
   /** False before protocol 8: the asking node runs the subtask itself, with commands that all leaders know. */
   readonly isAtLeader: boolean
+  /** The subtask counts or clears this multi-master bucket. Another node gets such an order only from protocol 9 on. */
+  readonly bucket?: OrderedBucket | undefined
 }
 
 /** The answer is `Polled<SubtaskResult>`, or `null` for an unknown handle. */

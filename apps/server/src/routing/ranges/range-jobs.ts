@@ -1,15 +1,18 @@
 import type { PartitionStore } from '@caskade/cluster'
 import { CaskadeError, type ErrorCode } from '@caskade/engine'
 import type { Tasks } from '@caskade/engine/internal'
+import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { type KeyRange, keyName } from '../../keyspace/keys.js'
 import { encodeFailure } from '../../keyspace/passed-command-format.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { partitionError } from '../partition-error.js'
 import type { Partitions } from '../partitions.js'
+import { BucketSubtask } from './bucket-subtask.js'
 import { asClientTask } from './client-task.js'
 import { type Lease, LeasedWork, leaseWaitMs, type Polled } from './leased-work.js'
 import { RangeCursors } from './range-cursors.js'
 import {
+  type ClearQuorum,
   decodeLeased,
   type RangeAction,
   type SubtaskOrder,
@@ -22,6 +25,9 @@ export interface RangeJob {
   readonly action: RangeAction
   /** Ascending, without overlap. */
   readonly ranges: readonly KeyRange[]
+  /** A count or clear of the only range in this multi-master bucket. Absent: of strong buckets. */
+  readonly bucket?: MultiMasterBucket | undefined
+  readonly quorum?: ClearQuorum | undefined
   readonly after?: Uint8Array | undefined
   /** Absent: all. */
   readonly partitions?: Iterable<number> | undefined
@@ -53,14 +59,17 @@ const silenceMsMax = 5000
 const writeTimeouts = 6
 /** A long job waits as long as it has run, up to this time. */
 const patienceMsMax = 60_000
+/** An owner of a multi-master bucket mints a forwarded write up to this long after its deadline. */
+const lateWriteMs = 5000
 const unavailable = (): RequestError => partitionError('unavailable')
 
-/** Work over a range of keys, at all leaders at once: docs/cluster/range-jobs.md. */
+/** Work over a range of keys, at all nodes at once: docs/cluster/range-jobs.md. */
 export class RangeJobs implements SubtaskHost {
   readonly partitions: Partitions
   /** The simulator lowers them. */
   limits = subtaskLimits
   collect!: SubtaskHost['collect']
+  deleteListed!: SubtaskHost['deleteListed']
   readonly #tasks: Tasks
   /** By running subtask and partition: since which term this node had been the leader when it got the subtask. */
   readonly #terms = new Map<string, Map<number, number | undefined>>()
@@ -80,6 +89,11 @@ export class RangeJobs implements SubtaskHost {
 
   // At the asking node
 
+  /** For how long a deletion in a multi-master bucket may take effect after it has begun. A lease cannot stop it at another owner. */
+  get lateDeletionMs(): number {
+    return this.partitions.requestTimeoutMs + lateWriteMs
+  }
+
   /** Runs the job for a client, as the task `name`. Resolves to the number of keys. */
   total(name: 'count' | 'clear', job: RangeJob, onProgress?: (count: number) => void): Promise<number> {
     return asClientTask(this.#tasks, name, async (round) => {
@@ -95,6 +109,7 @@ export class RangeJobs implements SubtaskHost {
     const { partitions } = this
     const { runtime, node } = partitions
     const { action } = job
+    const bucket = job.bucket && { prefix: keyName(job.bucket.bytes), epoch: node.topology!.epoch, ...job.quorum }
     const beganMs = runtime.nowMs()
     const patienceMs = action.name === 'count' ? partitions.timeoutMs : writeTimeouts * partitions.requestTimeoutMs
     const ranges = job.ranges.map(({ gte, lt }) => ({ gte: keyName(gte), lt: lt && keyName(lt) }))
@@ -110,12 +125,15 @@ export class RangeJobs implements SubtaskHost {
       leasedUntilMs: 0,
     }
     let count = 0
+    let settledAtMs = 0
     let failure: Error | undefined
 
     const work = async (leader: number, order: SubtaskOrder) => {
       const startMs = runtime.nowMs()
       const result = await this.#askFor(leader, order, run)
       const { error } = result
+      if (bucket !== undefined && error?.code === 'CASKADE_UNCERTAIN')
+        settledAtMs = Math.max(runtime.nowMs(), run.leasedUntilMs) + this.lateDeletionMs
       if (error !== undefined) await runtime.sleep(retryMs)
       count += result.count
       // A long subtask has done useful work for most of its time.
@@ -128,17 +146,17 @@ export class RangeJobs implements SubtaskHost {
     try {
       for (let last: string | undefined = ''; last !== undefined; ) {
         if (failure !== undefined || !run.isWanted()) throw failure ?? unavailable()
-        const isAtLeader = partitions.hasRangeJobs
-        const leaderOf = (partition: number) =>
-          isAtLeader ? node.topology!.rows[partition]!.at(-1)!.leader : node.member
+        const isAtLeader = bucket === undefined ? partitions.hasRangeJobs : partitions.hasBucketJobs
+        const leaderOf = (partition: number) => (isAtLeader ? this.#workerOf(job, partition) : node.member)
         for (const [leader, bounds] of cursors.begin(leaderOf, (leader) => running.has(leader)))
-          running.set(leader, work(leader, { about: 'range-subtask', action, ranges, isAtLeader, ...bounds }))
+          running.set(leader, work(leader, { about: 'range-subtask', action, ranges, isAtLeader, bucket, ...bounds }))
         if (running.size > 0) await Promise.race(running.values())
         last = cursors.lowest
         const progress = { count, last: last === undefined ? undefined : Buffer.from(last, 'latin1') }
         count = 0
         yield progress
       }
+      if (settledAtMs > runtime.nowMs()) await runtime.sleep(settledAtMs - runtime.nowMs())
     } finally {
       isEnded = true
       if (action.name === 'clear') {
@@ -146,6 +164,13 @@ export class RangeJobs implements SubtaskHost {
         if (run.leasedUntilMs > runtime.nowMs()) await runtime.sleep(run.leasedUntilMs - runtime.nowMs())
       }
     }
+  }
+
+  #workerOf({ bucket }: RangeJob, partition: number): number {
+    const { topology, scans } = this.partitions.node
+    return bucket === undefined
+      ? topology!.rows[partition]!.at(-1)!.leader
+      : scans!.workerOf(bucket.replication.number, partition)
   }
 
   async #askFor(leader: number, order: SubtaskOrder, run: Run): Promise<SubtaskResult> {
@@ -167,8 +192,10 @@ export class RangeJobs implements SubtaskHost {
         : partitions.askNode<Polled<SubtaskResult> | null>(leader, poll))
       if (polled === null) break
       if (polled?.result !== undefined) return polled.result
+      // `Lease.confirm` waits for a handle with a later time.
+      const hasSameHandle = polled === undefined || polled.handle === handle
       if (polled !== undefined) [handle, heardAtMs] = [polled.handle, runtime.nowMs()]
-      if (!isHere || polled === undefined) await runtime.sleep(pauseMs)
+      if (!isHere || hasSameHandle) await runtime.sleep(pauseMs)
     }
     run.leasedUntilMs = Math.max(run.leasedUntilMs, heardAtMs + leaseWaitMs)
     return failedSubtask(order.action.name === 'clear' ? partitionError('uncertain') : unavailable())
@@ -198,7 +225,7 @@ export class RangeJobs implements SubtaskHost {
     let result!: SubtaskResult
     const isBackground = order.action.name === 'index' || order.action.name === 'unindex'
     await this.#tasks.runOnce('range-subtask', isBackground ? 'shared' : 'full', async (round) => {
-      result = await new SubtaskRun(this, order, lease, round).run()
+      result = await new (order.bucket === undefined ? SubtaskRun : BucketSubtask)(this, order, lease, round).run()
     })
     return result
   }

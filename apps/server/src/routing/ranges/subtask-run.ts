@@ -2,13 +2,15 @@ import { type ListedPage, WriteCursor } from '@caskade/cluster'
 import { sortedByPartition } from '@caskade/cluster/internal'
 import { compareBytes, isOfCollection, slotOfKey } from '@caskade/engine'
 import { compareSlices, kindOf, type Round, tagIs } from '@caskade/engine/internal'
+import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { keyName } from '../../keyspace/keys.js'
+import type { FoundKey } from '../buckets/bucket-pages.js'
 import { partitionError } from '../partition-error.js'
 import type { Partitions } from '../partitions.js'
 import { orInHalves, WriteSteps } from '../write-steps.js'
 import type { Lease } from './leased-work.js'
 import { deleteCollections, deleteKeys, workOnIndexIn } from './partition-writes.js'
-import type { SubtaskOrder, SubtaskResult } from './range-job-format.js'
+import type { ClearQuorum, SubtaskOrder, SubtaskResult } from './range-job-format.js'
 
 /** A subtask ends with the first page after `ms` or `keys`. It gathers a batch before it writes, so each partition gets many keys at once. */
 export const subtaskLimits = { ms: 1000, keys: 1 << 20, batchKeys: 32_768, batchBytes: 4 << 20 }
@@ -18,6 +20,12 @@ export interface SubtaskHost {
   readonly limits: typeof subtaskLimits
   /** See `Collector.collect`. */
   collect(ownerKeys: readonly Uint8Array[], round: Round): Promise<void>
+  /** See `MultiMasterRoute.deleteListed`. */
+  deleteListed(
+    bucket: MultiMasterBucket,
+    listed: FoundKey,
+    quorum: ClearQuorum,
+  ): Promise<'deleted' | 'absent' | 'changed'>
 }
 
 const keysPerPage = 4096

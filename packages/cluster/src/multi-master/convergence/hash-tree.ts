@@ -8,6 +8,19 @@ const fanout = 16
 /** For each level, the number of nodes above it. */
 const firstOf = [0, 1, 17, 273, 4369]
 
+/** Leaves the 64-bit hash of a record in `hash`. Its values are not read: dots and stamps identify them. */
+export function hashRecord(key: Uint8Array, record: Uint8Array): void {
+  hash[0] = finish(0x2545f491 + key.length)
+  hash[1] = finish(0x4f6cdd1d + record.length)
+  absorb(key, 0, key.length)
+  for (let from = 0, at = siblingsAt(record); at < record.length; from = at) {
+    absorb(record, from, readValueStart(record, at))
+    at = readSiblingEnd(record, at)
+  }
+  hash[0] = finish(hash[0] ^ (hash[1] >>> 15))
+  hash[1] = finish(hash[1] + hash[0])
+}
+
 /**
  * Summarizes the records of one replica of a partition in 35 KB (docs/cluster/repair.md). The hash of a node is the
  * XOR of the 64-bit hashes of all records under it. A write therefore changes one hash per level, the order of writes
@@ -21,17 +34,11 @@ export class HashTree {
     return this.#hashes[0] === 0 && this.#hashes[1] === 0
   }
 
-  /** Adds a record to the hashes, or takes it out again. Its values are not read: dots and stamps identify them. */
+  /** Adds a record to the hashes, or takes it out again. */
   toggle(key: Uint8Array, record: Uint8Array): void {
-    hash[0] = finish(0x2545f491 + key.length)
-    hash[1] = finish(0x4f6cdd1d + record.length)
-    absorb(key, 0, key.length)
-    for (let from = 0, at = siblingsAt(record); at < record.length; from = at) {
-      absorb(record, from, readValueStart(record, at))
-      at = readSiblingEnd(record, at)
-    }
-    const high = finish(hash[0] ^ (hash[1] >>> 15))
-    const low = finish(hash[1] + high)
+    hashRecord(key, record)
+    const high = hash[0]!
+    const low = hash[1]!
     for (let level = treeLevels, index = leafOfKey(key); level >= 0; level--, index >>>= 4) {
       const at = 2 * (firstOf[level]! + index)
       this.#hashes[at]! ^= high

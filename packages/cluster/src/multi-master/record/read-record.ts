@@ -2,12 +2,14 @@ import {
   decodeRecord,
   encodeRecord,
   flagsAt,
+  readExpiresAt,
   readSibling,
   readSiblingEnd,
   readStampLogical,
   readStampMs,
   siblingCountOf,
   siblingsAt,
+  tombstoneFlag,
 } from './record-format.js'
 import { compareWinners, type Sibling, sameRequest } from './record-state.js'
 
@@ -30,6 +32,15 @@ export function visibleSiblings(record: Uint8Array, wallMs: number): Sibling[] {
 
 export const isVisible = ({ tombstone, expiresAt }: Sibling, wallMs: number): boolean =>
   !tombstone && (expiresAt === 0 || expiresAt > wallMs)
+
+/** Whether `visibleSiblings` would find one, without allocating. */
+export function hasVisibleSibling(record: Uint8Array, wallMs: number): boolean {
+  for (let at = siblingsAt(record); at < record.length; at = readSiblingEnd(record, at)) {
+    const expiresAt = readExpiresAt(record, at)
+    if ((record[at + flagsAt]! & tombstoneFlag) === 0 && (expiresAt === 0 || expiresAt > wallMs)) return true
+  }
+  return false
+}
 
 /**
  * The `version` of an answer: 48 bits of a hash over the dots and stamps of the visible siblings, or 0 if there are
@@ -68,6 +79,13 @@ export function hasSameWinner(a: Uint8Array, b: Uint8Array): boolean {
   const aAt = latestSiblingAt(a)
   const bAt = latestSiblingAt(b)
   return Buffer.compare(a.subarray(aAt, aAt + flagsAt), b.subarray(bAt, bAt + flagsAt)) === 0
+}
+
+/** For a listing of keys: cuts the values of a long record to their first byte, in which the server keeps the type. */
+export function withShortValues(record: Uint8Array): Uint8Array {
+  if (record.length < 512) return record
+  const { history, siblings } = decodeRecord(record)
+  return encodeRecord({ history, siblings: siblings.map((each) => ({ ...each, value: each.value.subarray(0, 1) })) })
 }
 
 /** For the answer to a write, which does not repeat the only value. A small one costs less to send than to remove. */

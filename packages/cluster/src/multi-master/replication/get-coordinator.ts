@@ -7,7 +7,7 @@ import { type Context, coversSession } from '../record/context-format.js'
 import { sameBytes } from '../record/merge-records.js'
 import { errorAnswer, readAnswer } from './answer.js'
 import type { Messenger } from './messenger.js'
-import { met, reached } from './quorum.js'
+import { answersNeeded, met, reached } from './quorum.js'
 import { isOtherTopology, replyStatus } from './reply-status.js'
 import { type OpenRequest, RequestTable, retryMs } from './request-table.js'
 import { bitOf, type Route } from './route.js'
@@ -312,6 +312,5 @@ export class GetCoordinator {
 
 const unasked = ({ route, asked }: OpenRead): number => route.readSets[0]! & ~asked
 
-/** If r is at most half of n, more than r owners must have the result. Asking them at once saves the write-back. */
 const isEnough = ({ route, r }: OpenRead, answers: number): boolean =>
-  reached(route.readSets, answers, r === 1 ? 1 : Math.max(r, route.n - r + 1))
+  reached(route.readSets, answers, answersNeeded(route.n, r))

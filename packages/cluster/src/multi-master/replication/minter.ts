@@ -254,7 +254,13 @@ export class Minter {
     const { local } = this.#parts
     const { partition, key, bucket, route, later } = request
     const write = { ...request.write, ifVersion: -1, context: undefined }
-    if (!this.#mayMint(route) || local.mint(partition, key, write, bucket, now.wallMs, later) !== replyStatus.ok) {
+    // A conditional deletion must not remove a value that its condition has not seen.
+    const isConditionalDeletion = request.write.tombstone && request.write.ifVersion >= 0
+    if (
+      isConditionalDeletion ||
+      !this.#mayMint(route) ||
+      local.mint(partition, key, write, bucket, now.wallMs, later) !== replyStatus.ok
+    ) {
       this.#end(request)
       return
     }

@@ -31,6 +31,9 @@ export function reachable(sets: readonly number[], failed: number, need: number)
   return reached(sets, ~failed, need)
 }
 
+/** If r is at most half of n, more than r owners must have the result of a read. Asking them at once saves the write-back. */
+export const answersNeeded = (n: number, r: number): number => (r === 1 ? 1 : Math.max(r, n - r + 1))
+
 export function majority(n: number): number {
   return (n >>> 1) + 1
 }

@@ -77,3 +77,17 @@ test('a forwarded write that is minted again keeps its key, value and expiry', (
   const read = cluster.get(3, 'k', { level: 'all' })
   expect([valuesOf(read), read]).toMatchObject([['second'], { values: [{ expiresAt }] }])
 })
+
+test('a conditional deletion does not replace a later value that its minter has missed', () => {
+  const cluster = new SmallCluster()
+  const { version } = cluster.put(1, 'k', 'listed', { level: 'all' }) as { version: number }
+  cluster.away(1)
+  cluster.clockErrorsMs.set(2, 1000)
+  expect(cluster.put(2, 'k', 'later')).toMatchObject({ status: 'ok' })
+  cluster.link = (from, to) => from !== 2 && to !== 2
+  expect(
+    cluster.answer(cluster.ask(1, { type: 'delete', key: Buffer.from('k'), condition: { ifVersion: version } })),
+  ).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
+  cluster.away()
+  expect(valuesOf(cluster.get(3, 'k', { level: 'all' }))).toEqual(['later'])
+})

@@ -3,6 +3,7 @@ import { keyBytesMax, valueBytesMax, valueTag } from '@caskade/engine'
 import { withoutUsers } from '@caskade/engine/internal'
 import {
   bucketKeysPage,
+  bucketPage,
   bucketSettingsOf,
   type DumpPage,
   encodeEntries,
@@ -48,8 +49,11 @@ async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandA
     if (args.is(2, 'siblings')) return siblingsPage(partitions, after, argument)
     if (args.is(2, 'partitions')) return partitionsPage(partitions, after, partitionsIn(argument, partitions.count))
   }
+  if (args.count === 5 && args.is(2, 'bucket') && partitions?.hasBucketJobs === true)
+    return bucketPage(partitions, after, copyOf(args, 3), [wholeNumber(args, 4, 'the partition', partitions.count - 1)])
   throw new RangeError(
-    'after its key, CASKADE.DUMP takes FRACTION, or in a cluster PARTITIONS digits, KEYS prefix or SIBLINGS keys',
+    'after its key, CASKADE.DUMP takes FRACTION, or in a cluster PARTITIONS digits, BUCKET prefix partition (from protocol 9 on), ' +
+      'KEYS prefix or SIBLINGS keys',
   )
 }
 
@@ -59,7 +63,7 @@ function partitionsIn(digits: Buffer, count: number): Set<number> {
   return new Set([...digits.keys()].filter((partition) => digits[partition] === 0x31))
 }
 
-/** CASKADE.DUMP after [FRACTION | PARTITIONS digits | KEYS prefix | SIBLINGS keys] */
+/** CASKADE.DUMP after [FRACTION | PARTITIONS digits | BUCKET prefix partition | KEYS prefix | SIBLINGS keys] */
 export const dump = answering('caskade.dump', async ({ node }, args) => {
   const after = copyOf(args, 1)
   if (after.length > keyBytesMax) throw new RangeError('no page ends at this key')

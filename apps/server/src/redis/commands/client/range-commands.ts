@@ -94,7 +94,7 @@ export function clearInCluster(session: Session, args: CommandArguments, out: Re
 }
 
 async function pollClear({ node, user, link }: Session, range: KeyRange, handle: string): Promise<Reply> {
-  const { runtime, partitions } = node.router
+  const { runtime, partitions, ground, multiMaster } = node.router
   const strong = node.router.strong!
   const polled = await strong.clientClears.longPoll(handle, clearPollMs)
   if (polled === undefined) {
@@ -102,9 +102,12 @@ async function pollClear({ node, user, link }: Session, range: KeyRange, handle:
     node.users.log.action(user.name, 'caskade.clear', link.address)
     const first = strong.clientClears.add(async ({ isValid, confirm }) => {
       // The node that has issued an unknown handle may still be deleting, until its lease and then those of the leaders expire.
-      const earlier = handle === '' ? undefined : runtime.sleep(2 * leaseWaitMs)
+      const lateMs = partitions!.listing.bucketsIn(range).length > 0 ? ground.cluster!.jobs.lateDeletionMs : 0
+      const earlier = handle === '' ? undefined : runtime.sleep(2 * leaseWaitMs + lateMs)
+      const watcher = { isWanted: isValid, confirm }
       const error = await strong
-        .deleteKeys({ database: 0, ...range }, { isWanted: isValid, confirm })
+        .deleteKeys({ database: 0, ...range }, watcher)
+        .then(() => multiMaster!.clear(range, {}, watcher))
         .catch((error: unknown) => error)
       const mustRestart = error !== undefined && (!isValid() || partitions!.isClosed)
       await earlier
@@ -116,5 +119,5 @@ async function pollClear({ node, user, link }: Session, range: KeyRange, handle:
   // The handle of an ended job is unknown, so the next poll begins another one.
   if (result === undefined || result.mustRestart) return (out) => out.bulkText(polled.handle)
   if (result.error !== undefined) throw result.error
-  return (out) => out.integer(Number(partitions!.listing.bucketsIn(range).length === 0))
+  return (out) => out.integer(1)
 }

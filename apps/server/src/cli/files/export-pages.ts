@@ -1,0 +1,137 @@
+import { compareBytes, slotCount } from '@caskade/engine'
+import { cursorAfter, decodeCursor } from '../../http/list-cursor.js'
+import type { BucketAnswer } from '../../routing/buckets/bucket-schema.js'
+import type { Answer } from '../node-client.js'
+import { linesOf, listPath, pageRecords } from '../record-pages.js'
+import type { Failover } from './failover.js'
+
+/** A part of a multi-master bucket, which is read concurrently with the other parts. */
+interface SlotRange {
+  /** The cursor of its last exported record. */
+  readonly cursor: string
+  readonly isDone: boolean
+}
+
+/** Where an export goes on. */
+export interface ExportPosition {
+  readonly cursor: string
+  /** The rest of the multi-master bucket in which `cursor` lies. The ranges take turns, beginning with `turn`. */
+  readonly bucket?:
+    | { readonly prefix: string; readonly ranges: readonly SlotRange[]; readonly turn: number }
+    | undefined
+}
+
+interface ExportPage {
+  /** Lines of NDJSON. */
+  readonly body: Buffer
+  /** `undefined`: this is the last page. */
+  readonly next: ExportPosition | undefined
+}
+
+const rangeCount = 16
+const rangeSlots = slotCount / rangeCount
+
+const cursorOf = ({ headers }: Answer) => headers['caskade-cursor'] as string | undefined
+
+function keyOfLine(line: Buffer): Buffer {
+  const { key } = JSON.parse(line.toString()) as { key: string | { base64: string } }
+  return typeof key === 'string' ? Buffer.from(key) : Buffer.from(key.base64, 'base64')
+}
+
+/** Reads the pages of an export, each while the one before is written. Large multi-master buckets come from all nodes at once. */
+export class ExportPages {
+  readonly #failover: Failover
+  readonly #prefix: string | undefined
+  readonly #left: (() => number) | undefined
+  /** Of the multi-master buckets that may still be read in parallel. */
+  #buckets: string[] | undefined
+
+  /** `left`: the number of records that may still be exported. With such a limit, pages are read one by one. */
+  constructor(failover: Failover, prefix: string | undefined, left: (() => number) | undefined) {
+    this.#failover = failover
+    this.#prefix = prefix
+    this.#left = left
+  }
+
+  async *from(start: ExportPosition | undefined): AsyncGenerator<ExportPage, undefined> {
+    let cursor = start?.bucket === undefined ? start?.cursor : yield* this.#bucket(start.cursor, start.bucket)
+    let ahead: Promise<Answer> | undefined
+    for (let limit = this.#limit; limit > 0; limit = this.#limit) {
+      const answer = await (ahead ?? this.#read(listPath(this.#prefix, limit, cursor)))
+      cursor = cursorOf(answer)
+      if (cursor === undefined) return void (yield { body: answer.body, next: undefined })
+      const bucket = await this.#bucketAt(cursor)
+      ahead = bucket || this.#left ? undefined : this.#read(listPath(this.#prefix, limit, cursor))
+      yield { body: answer.body, next: { cursor, bucket } }
+      if (bucket !== undefined) cursor = yield* this.#bucket(cursor, bucket)
+    }
+  }
+
+  get #limit(): number {
+    return Math.min(pageRecords, this.#left?.() ?? pageRecords)
+  }
+
+  /** Returns the cursor of the bucket's last record. */
+  async *#bucket(cursor: string, start: NonNullable<ExportPosition['bucket']>): AsyncGenerator<ExportPage, string> {
+    const { prefix } = start
+    const ranges = [...start.ranges]
+    const read = (index: number) =>
+      ranges[index]!.isDone
+        ? undefined
+        : this.#read(this.#pathOf(prefix, index, ranges[index]!.cursor), index * rangeSlots)
+    const reads = ranges.map((_, index) => read(index))
+    for (let index = start.turn; ranges.some(({ isDone }) => !isDone); index = (index + 1) % rangeCount) {
+      const answer = await reads[index]
+      if (answer === undefined) continue
+      const next = cursorOf(answer)
+      const last = next === undefined ? linesOf(answer.body).at(-1) : undefined
+      ranges[index] = {
+        cursor: next ?? (last ? cursorAfter(keyOfLine(last)) : ranges[index]!.cursor),
+        isDone: next === undefined,
+      }
+      reads[index] = read(index)
+      yield {
+        body: answer.body,
+        next: { cursor, bucket: { prefix, ranges: [...ranges], turn: (index + 1) % rangeCount } },
+      }
+    }
+    return ranges.findLast((range) => range.cursor !== cursor)?.cursor ?? cursor
+  }
+
+  /** `undefined`: the cursor is in no multi-master bucket, or in one that must be read page by page. */
+  async #bucketAt(cursor: string): Promise<ExportPosition['bucket']> {
+    if (!this.#failover.isCluster || this.#left !== undefined || !cursor.startsWith('a')) return undefined
+    this.#buckets ??= await this.#multiMasterPrefixes()
+    const key = decodeCursor(cursor)
+    const index = this.#buckets.findIndex(
+      (each) => compareBytes(key.subarray(0, Buffer.byteLength(each)), Buffer.from(each)) === 0,
+    )
+    if (index < 0) return undefined
+    const [bucket] = this.#buckets.splice(index, 1) as [string]
+    const prefix = this.#prefix?.startsWith(bucket) ? this.#prefix : bucket
+    // A cluster refuses slots until it is upgraded, and a user may lack the right to list the whole bucket.
+    const { status } = await this.#failover.read({ path: this.#pathOf(prefix, 0, cursor, 1), accept: [400, 403] })
+    const ranges = Array.from({ length: rangeCount }, () => ({ cursor, isDone: false }))
+    return status === 200 ? { prefix, ranges, turn: 0 } : undefined
+  }
+
+  async #multiMasterPrefixes(): Promise<string[]> {
+    const { status, body } = await this.#failover.read({ path: '/api/v1/buckets', accept: [403, 404] })
+    const buckets: BucketAnswer[] = status === 200 ? JSON.parse(body.toString()).buckets : []
+    return buckets.filter(({ kind }) => kind === 'multi-master').map(({ prefix }) => prefix)
+  }
+
+  #pathOf(prefix: string, range: number, cursor: string, limit = pageRecords): string {
+    return `${listPath(prefix, limit, cursor)}&slots=${range * rangeSlots}-${(range + 1) * rangeSlots - 1}`
+  }
+
+  #read(path: string, slot?: number): Promise<Answer> {
+    const page = this.#failover.read(
+      { path: `${path}&databases=true`, headers: { accept: 'application/x-ndjson' } },
+      slot,
+    )
+    // A failure is reported after the pages before it have been written.
+    page.catch(() => {})
+    return page
+  }
+}

@@ -1,0 +1,118 @@
+import { BucketRecords, clientKeyOf, type KeyPage, storedKey } from '@caskade/cluster'
+import { CaskadeError } from '@caskade/engine'
+import { type MultiMasterBucket, nameOf } from '../../keyspace/bucket-table.js'
+import { RequestError } from '../../keyspace/request-error.js'
+import type { Partitions } from '../partitions.js'
+import { type SortingQuestion, whenSorted } from '../sorting-question.js'
+
+/** Keys are in base64. */
+interface Question extends SortingQuestion {
+  readonly about: 'bucket-keys'
+  /** Only a node with the same topology answers: it has the partitions that the asker expects. */
+  readonly epoch: number
+  readonly prefix: string
+  readonly after: string | undefined
+  readonly limit: number
+}
+interface Answer {
+  readonly keys: string[]
+  readonly last: string | undefined
+}
+
+const pageKeysMax = 1000
+const retryMs = 20
+const textOf = (key: Uint8Array) => Buffer.from(key).toString('base64')
+const keyOf = (text: string) => Buffer.from(text, 'base64')
+
+export const tooFewOwners = (bucket: MultiMasterBucket): RequestError =>
+  new RequestError('CASKADE_UNAVAILABLE', `too few owners answer to list the ${nameOf(bucket)}: try again`)
+
+/**
+ * Asks every node, owner or not, for which keys of a multi-master bucket it has a value. This shows that a bucket is empty
+ * before its deletion. Before protocol 9, listings use it too.
+ */
+export class BucketKeys {
+  readonly #partitions: Partitions
+
+  constructor(partitions: Partitions) {
+    this.#partitions = partitions
+    partitions.topics.set('bucket-keys', (question: Question) => this.#answer(question))
+  }
+
+  /** The next keys that have a value on some node; none at the end. `r` owners of each partition must answer. */
+  async next(
+    bucket: MultiMasterBucket,
+    prefix: Uint8Array,
+    after: Uint8Array | undefined,
+    limit: number,
+    r = bucket.replication.r,
+  ): Promise<Uint8Array[]> {
+    for (let from = after && storedKey(bucket.replication.number, after); ; ) {
+      const range = { prefix: textOf(prefix), after: from && textOf(from), limit: Math.min(limit, pageKeysMax) }
+      const { keys, last } = await this.#askAll(bucket, range, r)
+      if (keys.length > 0 || last === undefined) return keys.slice(0, limit).map(clientKeyOf)
+      from = last
+      // Other clients are served, also if there is no other node to wait for.
+      await this.#partitions.runtime.sleep(0)
+    }
+  }
+
+  recordsHere({ replication }: MultiMasterBucket): BucketRecords {
+    const { node } = this.#partitions
+    return new BucketRecords(node.replicaStore!, node.topology!, replication)
+  }
+
+  async #askAll(bucket: MultiMasterBucket, range: Omit<Question, 'about' | 'epoch'>, r: number): Promise<KeyPage> {
+    const partitions = this.#partitions
+    const { node } = partitions
+    for (
+      const { deadlineMs } = partitions.multiMaster;
+      this.#partitions.runtime.nowMs() < deadlineMs;
+      await this.#partitions.runtime.sleep(retryMs)
+    ) {
+      const records = this.recordsHere(bucket)
+      const question: Question = { about: 'bucket-keys', epoch: node.topology!.epoch, ...range }
+      const others = partitions.livingOthers
+      const asked = others.map((other) =>
+        whenSorted(partitions.runtime, (canWait) =>
+          partitions.askNode<Answer | null>(other, { ...question, canWait } as Question),
+        ),
+      )
+      const own = whenSorted(partitions.runtime, (canWait) => this.#answer({ ...question, canWait }))
+      const answers = await Promise.all([...asked, own])
+      const answered = [...others, node.strong?.self].filter((_, i) => answers[i] !== undefined)
+      const isEnough = node.topology!.claim.every((_, partition) => {
+        const readers = records.readers(partition)
+        return readers.filter((each) => answered.includes(each)).length >= Math.min(r, readers.length)
+      })
+      if (isEnough) return records.merge(answers.filter((each) => each !== undefined).map(pageOf))
+    }
+    throw tooFewOwners(bucket)
+  }
+
+  #answer({ epoch, prefix, after, limit, canWait }: Question): Answer | null | undefined {
+    const bucket = this.#partitions.buckets?.multiMasterOf(keyOf(prefix))
+    if (bucket === undefined || this.#partitions.node.topology?.epoch !== epoch) return undefined
+    if (this.#partitions.node.repairState?.isRefetching) return undefined
+    try {
+      if (canWait && this.#partitions.node.replicaStore!.prepareScan?.() === false) return null
+      const from = after === undefined ? undefined : keyOf(after)
+      const { keys, last } = this.recordsHere(bucket).page(
+        keyOf(prefix),
+        from,
+        limit,
+        this.#partitions.node.records.clock.now(),
+      )
+      return { keys: keys.map(textOf), last: last && textOf(last) }
+    } catch (error) {
+      // The store is damaged. The other owners may be enough.
+      if (error instanceof CaskadeError) return undefined
+      throw error
+    }
+  }
+}
+
+const pageOf = ({ keys, last }: Answer): KeyPage => ({
+  keys: keys.map(keyOf),
+  last: last === undefined ? undefined : keyOf(last),
+})

@@ -1,0 +1,162 @@
+import type { KeyResult } from '@caskade/cluster'
+import type {
+  CompareQuestion,
+  QuorumScanHost,
+  QuorumScanRange,
+  ScannedKey,
+  ScannedPage,
+  ScanQuestion,
+  ScanRequest,
+  ScanRounds,
+} from '@caskade/cluster/internal'
+import { compareBytes } from '@caskade/engine'
+import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import type { Partitions } from '../partitions.js'
+import { type SortingQuestion, whenSorted } from '../sorting-question.js'
+import { tooFewOwners } from './bucket-keys.js'
+import type { ReadOptions } from './multi-master.js'
+
+export interface BucketRange extends Omit<QuorumScanRange, 'bucket'> {
+  /** For the keys on which the owners differ. Absent: as the bucket says. */
+  readonly read?: ReadOptions | undefined
+}
+
+/** With the detail `none`, `result` may be absent. */
+export type FoundKey = Pick<ScannedKey, 'key' | 'result'>
+
+export interface BucketPage {
+  /** The keys that have a value, by partition and then in the order of their hashes. There may be none, although others follow. */
+  readonly found: FoundKey[]
+  /** The next page begins after this key. `undefined`: nothing follows. */
+  readonly last: Uint8Array | undefined
+}
+
+type Question = (ScanQuestion | CompareQuestion) & SortingQuestion
+
+/** Number of concurrent quorum reads. The size of their values is not known before. */
+const readAtOnce = 64
+const retryMs = 20
+const askMsMin = 1000
+/** For this long after a failed question, a member is asked only if no other one will do. */
+const avoidedMs = 5000
+/** While partitions turn out to be short, each scan takes up to this many times more of them. */
+const widening = 4
+
+const valueBytesOf = (result: KeyResult | undefined): number =>
+  result?.status === 'ok' ? result.values.reduce((sum, { value }) => sum + value.length, 0) : 0
+
+/** Reads multi-master buckets page by page, with the guarantees of quorum reads: docs/cluster/range-jobs.md#multi-master-buckets. */
+export class BucketPages {
+  readonly #partitions: Partitions
+  /** By member. */
+  readonly #failedAtMs = new Map<number, number>()
+
+  constructor(partitions: Partitions) {
+    this.#partitions = partitions
+    for (const about of ['bucket-scan', 'bucket-compare'])
+      partitions.topics.set(about, (question: Question) => this.#answer(question))
+  }
+
+  async next(bucket: MultiMasterBucket, range: BucketRange): Promise<BucketPage> {
+    if (!this.#partitions.hasBucketJobs) return this.#nextOfAllNodes(bucket, range)
+    const { after, limit, bytesMax } = range
+    const first = after === undefined ? 0 : this.#partitions.of(after, 0, after.length)
+    const left = range.partitions.filter((partition) => partition >= first)
+    const found: FoundKey[] = []
+    let bytes = 0
+    for (let width = 1, done = 0; left.length > 0; ) {
+      const rest = {
+        ...range,
+        partitions: left.splice(0, width),
+        limit: limit - found.length,
+        bytesMax: bytesMax - bytes,
+      }
+      const page = await this.read(bucket, await this.#scan(bucket, rest), rest)
+      for (const each of page.found) found.push(each)
+      if (page.last !== undefined) return { found, last: page.last }
+      bytes += page.bytes
+      done += width
+      width = Math.min(widening * width, Math.ceil((done * (limit - found.length)) / found.length))
+    }
+    return { found, last: undefined }
+  }
+
+  /** Reads the keys on which the owners differ at a quorum, and ends the page at its limits. */
+  async read(
+    bucket: MultiMasterBucket,
+    { keys, last }: ScannedPage,
+    { limit, bytesMax, detail, read }: Pick<BucketRange, 'limit' | 'bytesMax' | 'detail' | 'read'>,
+  ): Promise<BucketPage & { readonly bytes: number }> {
+    const differing = keys.filter(({ differs }) => differs)
+    const found: FoundKey[] = []
+    let results: KeyResult[] = []
+    let bytes = 0
+    for (const { key, differs, result: agreed } of keys) {
+      if (differs && results.length === 0) {
+        const some = differing.splice(0, readAtOnce)
+        results = await Promise.all(some.map((each) => this.#partitions.multiMaster.read(bucket, each.key, read)))
+      }
+      const result = differs ? results.shift() : agreed
+      if (result !== undefined && result.status !== 'ok') continue
+      found.push({ key, result })
+      bytes += key.length + (detail === 'values' ? valueBytesOf(result) : 0)
+      if (found.length >= limit || bytes >= bytesMax) return { found, last: key, bytes }
+    }
+    return { found, last, bytes }
+  }
+
+  /** Before protocol 9, all nodes list their keys, and each key is read at a quorum. */
+  async #nextOfAllNodes(bucket: MultiMasterBucket, range: BucketRange): Promise<BucketPage> {
+    const { after, gte, lt, limit } = range
+    const partitions = new Set(range.partitions)
+    const listed = await this.#partitions.bucketKeys.next(bucket, bucket.bytes, after, limit)
+    const keys = listed
+      .filter((key) => compareBytes(key, gte) >= 0 && (lt === undefined || compareBytes(key, lt) < 0))
+      .filter((key) => partitions.has(this.#partitions.of(key, 0, key.length)))
+      .map((key) => ({ key, differs: true }))
+    return this.read(bucket, { keys, last: listed.at(-1) }, range)
+  }
+
+  async #scan(bucket: MultiMasterBucket, range: BucketRange): Promise<ScannedPage> {
+    const { node, runtime, multiMaster } = this.#partitions
+    const { deadlineMs } = multiMaster
+    const beganMs = runtime.nowMs()
+    const host: QuorumScanHost = {
+      wallMs: () => node.records.clock.now(),
+      hasFailed: (member) => runtime.nowMs() < (this.#failedAtMs.get(member) ?? Number.NEGATIVE_INFINITY) + avoidedMs,
+    }
+    // Other clients are served, also if there is no other node to wait for.
+    await runtime.nextTurn()
+    do {
+      // An owner with a slow disk gets more time in each attempt.
+      const askMs = Math.max(askMsMin, runtime.nowMs() - beganMs)
+      const page = await this.#run(node.scans!.page(host, { ...range, bucket: bucket.replication.number }), askMs)
+      if (page !== undefined) return page
+      await runtime.sleep(retryMs)
+    } while (runtime.nowMs() < deadlineMs && !node.isClosed)
+    throw tooFewOwners(bucket)
+  }
+
+  async #run<Result>(rounds: ScanRounds<Result>, askMs: number): Promise<Result> {
+    for (let round = rounds.next(); ; round = rounds.next()) {
+      if (round.done) return round.value
+      await Promise.all(round.value.map((request) => this.#ask(request, askMs)))
+    }
+  }
+
+  async #ask({ member, question, onAnswer }: ScanRequest, askMs: number): Promise<void> {
+    const partitions = this.#partitions
+    const answer = await whenSorted(partitions.runtime, (canWait) =>
+      partitions.askMember<Parameters<typeof onAnswer>[0] | null>(member, { ...question, canWait } as Question, askMs),
+    )
+    if (answer === undefined) this.#failedAtMs.set(member, partitions.runtime.nowMs())
+    else onAnswer(answer)
+  }
+
+  #answer(question: Question): unknown {
+    const { node } = this.#partitions
+    if (node.isClosed) return undefined
+    if (question.canWait && node.replicaStore?.prepareScan?.() === false) return null
+    return node.scans?.answer(question, node.records.clock.now())
+  }
+}

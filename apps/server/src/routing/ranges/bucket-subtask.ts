@@ -1,0 +1,113 @@
+import { clientKeyOf, storedKey } from '@caskade/cluster'
+import { slotOfKey } from '@caskade/engine'
+import type { Round } from '@caskade/engine/internal'
+import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import { keyName } from '../../keyspace/keys.js'
+import type { RequestError } from '../../keyspace/request-error.js'
+import type { BucketPage, FoundKey } from '../buckets/bucket-pages.js'
+import { partitionError } from '../partition-error.js'
+import type { Lease } from './leased-work.js'
+import type { SubtaskOrder, SubtaskResult } from './range-job-format.js'
+import { failedSubtask, type SubtaskHost } from './subtask-run.js'
+
+const pageKeysMax = 4096
+const pageBytesMax = 1 << 20
+/** Number of concurrent deletions. Clients' requests wait behind them. */
+const deletionsPerStep = 256
+/** A cursor is the partition (u16, big-endian) and the stored key, so that cursors compare as the bucket is ordered. */
+const partitionBytes = 2
+
+const keyOf = (text: string): Buffer => Buffer.from(text, 'latin1')
+
+/** One subtask of a range job in a multi-master bucket: counts or deletes the keys of some partitions, one after another. */
+export class BucketSubtask {
+  readonly #host: SubtaskHost
+  readonly #order: SubtaskOrder
+  readonly #lease: Lease
+  readonly #round: Round
+
+  constructor(host: SubtaskHost, order: SubtaskOrder, lease: Lease, round: Round) {
+    this.#host = host
+    this.#order = order
+    this.#lease = lease
+    this.#round = round
+  }
+
+  async run(): Promise<SubtaskResult> {
+    const { partitions, limits } = this.#host
+    const { runtime, node } = partitions
+    const { action, bucket: ordered } = this.#order
+    const completed = this.#order.partitions
+    if ((node.topology?.epoch ?? 0) < ordered!.epoch) return failedSubtask(partitionError('unavailable'))
+    const bucket = partitions.buckets?.multiMaster.find(({ bytes }) => keyName(bytes) === ordered!.prefix)
+    // Only an empty bucket can be deleted.
+    if (bucket === undefined) return { count: 0, completed }
+    const endMs = runtime.nowMs() + limits.ms
+    let last: string | undefined = this.#order.after
+    let error: SubtaskResult['error']
+    try {
+      for (let keys = 0; last !== undefined && keys < limits.keys && runtime.nowMs() < endMs; ) {
+        const page = await this.#pageAfter(bucket, last)
+        if (action.name === 'count') this.#count(page.found, action.slot)
+        else await this.#delete(bucket, page.found)
+        keys += page.found.length
+        last = page.last && this.#cursorAt(bucket, page.last)
+      }
+    } catch (thrown) {
+      const isOverloaded = (thrown as RequestError).code === 'CASKADE_OVERLOADED'
+      error = failedSubtask(isOverloaded ? partitionError('unavailable') : (thrown as Error)).error
+    }
+    return { count: this.#round.done, completed: last === this.#order.after ? [] : completed, last, error }
+  }
+
+  #cursorAt({ replication }: MultiMasterBucket, key: Uint8Array): string {
+    const partition = this.#host.partitions.of(key, 0, key.length)
+    return String.fromCharCode(partition >>> 8, partition & 0xff) + keyName(storedKey(replication.number, key))
+  }
+
+  #pageAfter(bucket: MultiMasterBucket, cursor: string): Promise<BucketPage> {
+    const { action, ranges, partitions, bucket: ordered } = this.#order
+    const { gte, lt } = ranges[0]!
+    const { level, w } = ordered!
+    return this.#host.partitions.bucketPages.next(bucket, {
+      partitions: partitions.toSorted((a, b) => a - b),
+      after: cursor === '' ? undefined : clientKeyOf(keyOf(cursor).subarray(partitionBytes)),
+      gte: keyOf(gte),
+      lt: lt === undefined ? undefined : keyOf(lt),
+      limit: Math.min(pageKeysMax, this.#host.limits.batchKeys),
+      bytesMax: pageBytesMax,
+      // A clear also finds a value that too few owners have for a quorum, as after a write at the level `one`.
+      ...(action.name === 'count'
+        ? { detail: 'none' }
+        : { detail: 'metadata', asksAll: true, read: { level: level === 'session' ? 'quorum' : level, r: w } }),
+    })
+  }
+
+  #count(found: readonly FoundKey[], slot: number | undefined): void {
+    const counted = slot === undefined ? found : found.filter(({ key }) => slotOfKey(key, 0, key.length) === slot)
+    this.#round.done += counted.length
+  }
+
+  /** A key that has changed since it was listed is deleted by a second attempt, which reads it again. */
+  async #delete(bucket: MultiMasterBucket, found: readonly FoundKey[]): Promise<void> {
+    for (let left = found; left.length > 0; ) {
+      // A node that has woken from suspension has a lease that looks valid, and may have listed keys written after the clear.
+      await this.#lease.confirm()
+      const changed: FoundKey[] = []
+      for (let at = 0; at < left.length; at += deletionsPerStep) {
+        if (!this.#lease.isValid()) throw partitionError('unavailable')
+        const some = left.slice(at, at + deletionsPerStep)
+        const results = await Promise.allSettled(
+          some.map((each) => this.#host.deleteListed(bucket, each, this.#order.bucket!)),
+        )
+        const errors: RequestError[] = []
+        for (const [index, result] of results.entries())
+          if (result.status === 'rejected') errors.push(result.reason)
+          else if (result.value === 'changed') changed.push({ key: some[index]!.key })
+          else if (result.value === 'deleted') this.#round.done++
+        if (errors.length > 0) throw errors.find(({ code }) => code === 'CASKADE_UNCERTAIN') ?? errors[0]
+      }
+      left = changed
+    }
+  }
+}

@@ -1,0 +1,131 @@
+import { compareBytes } from '@caskade/engine'
+import { compareSlices } from '@caskade/engine/internal'
+import { storeErrorOf } from '../../store/store-error.js'
+import { hashRecord } from '../convergence/hash-tree.js'
+import { hash } from '../record/bytes-hash.js'
+import { hasVisibleSibling, withShortValues } from '../record/read-record.js'
+import type { SharedParts } from '../replication/shared-parts.js'
+import { keyHeadBytes, keyPrefix, partitionOf } from '../replication/stored-key.js'
+import {
+  type CompareAnswer,
+  type CompareQuestion,
+  decodeHashes,
+  type ScanAnswer,
+  type ScanEnd,
+  ScannedRecordsWriter,
+  type ScanQuestion,
+  type ScanRange,
+  scanKeyOf,
+  scanKeyText,
+} from './scan-format.js'
+
+/** Maximum work for a scan, which runs in one turn of the event loop. */
+const scannedMax = 4096
+const scannedBytesMax = 8 << 20
+/** A comparison may do more, so that it usually reaches the end of the scan although the owners differ. */
+const comparedShare = 1.5
+/** Maximum total length of the keys in the answer to a comparison. */
+const extraBytesMax = 128 << 10
+const noBytes = new Uint8Array()
+
+/** Gets borrowed bytes, and the record's hash as in `ScannedRecord`. Returns false to end the scan after this record. */
+type Visitor = (partition: number, key: Uint8Array, record: Uint8Array, hash: number) => boolean
+
+/** The next records of this owner that have a value. `undefined`: this node has another topology. */
+export function answerScan(parts: SharedParts, question: ScanQuestion, wallMs: number): ScanAnswer | undefined {
+  const { detail, limit, bytesMax } = question
+  const records = new ScannedRecordsWriter()
+  let count = 0
+  const end = visitRange(parts, question, 1, wallMs, (partition, key, record, hash) => {
+    records.add(
+      partition,
+      key,
+      detail === 'none' ? noBytes : detail === 'values' ? record : withShortValues(record),
+      hash,
+    )
+    return ++count < limit && records.bytes < bytesMax
+  })
+  return end && { ...end, records: records.toString() }
+}
+
+/** How the records of this owner differ from those with the given hashes. `undefined`: this node has another topology. */
+export function answerCompare(
+  parts: SharedParts,
+  question: CompareQuestion,
+  wallMs: number,
+): CompareAnswer | undefined {
+  const hashes = decodeHashes(question.hashes)
+  const isFound = new Uint8Array(hashes.length)
+  const extra: string[] = []
+  let extraBytes = 0
+  let indexes: Map<number, number> | undefined
+  let next = 0
+  const end = visitRange(parts, question, comparedShare, wallMs, (_partition, key, _record, hash) => {
+    // Both owners have the same order, so the map is needed only after a difference.
+    if (hashes[next] !== hash) indexes ??= new Map(hashes.map((each, index) => [each, index]))
+    const index = hashes[next] === hash ? next : indexes!.get(hash)
+    if (index === undefined || hash === 0) {
+      extra.push(scanKeyText(key))
+      extraBytes += key.length
+      return extraBytes < extraBytesMax
+    }
+    isFound[index] = 1
+    next = index + 1
+    return true
+  })
+  const missing: number[] = []
+  for (let index = 0; index < hashes.length; index++) if (isFound[index] === 0) missing.push(index)
+  return end && { ...end, missing, extra }
+}
+
+/** Visits the records that have a value, and those that are not durable: a crash could bring a deleted value back. */
+function visitRange(
+  { routes, store, local }: SharedParts,
+  range: ScanRange & Pick<CompareQuestion, 'last'>,
+  share: number,
+  wallMs: number,
+  visit: Visitor,
+): ScanEnd | undefined {
+  const { epoch, partitions } = routes.topology
+  if (epoch !== range.epoch) return undefined
+  const [after, last, gte = noBytes, lt] = [range.after, range.last, range.gte, range.lt].map((text) =>
+    text === undefined ? undefined : scanKeyOf(text),
+  )
+  const firstPartition = after === undefined ? 0 : partitionOf(after, partitions)
+  const lastPartition = last === undefined ? partitions : partitionOf(last, partitions)
+  const prefix = keyPrefix(range.bucket)
+  const refused: number[] = []
+  let scanned = 0
+  let scannedBytes = 0
+
+  const visitPartition = (partition: number): Uint8Array | undefined => {
+    const until = partition === lastPartition ? last : undefined
+    const from = partition === firstPartition ? after : undefined
+    const stop = store.visit(partition, from, prefix, (key, record) => {
+      if (until !== undefined && compareBytes(key, until) > 0) return false
+      scannedBytes += record.length
+      const mayGoOn = ++scanned < share * scannedMax && scannedBytes < share * scannedBytesMax
+      if (compareClientKey(key, gte) < 0 || (lt !== undefined && compareClientKey(key, lt) >= 0)) return mayGoOn
+      if (local.ticketOf(partition, key) > store.durableTicket) return visit(partition, key, record, 0) && mayGoOn
+      if (!hasVisibleSibling(record, wallMs)) return mayGoOn
+      hashRecord(key, record)
+      return visit(partition, key, record, (hash[0]! >>> 11) * 2 ** 32 + (hash[1]! >>> 0)) && mayGoOn
+    })
+    return stop !== undefined && until !== undefined && compareBytes(stop, until) >= 0 ? undefined : stop
+  }
+
+  for (const partition of range.partitions) {
+    if (partition < firstPartition || partition > lastPartition) continue
+    let stop: Uint8Array | undefined
+    if (local.stamps.incomplete.has(partition)) refused.push(partition)
+    else if (storeErrorOf(() => (stop = visitPartition(partition))) !== undefined) {
+      local.observer?.damaged(partition)
+      refused.push(partition)
+    }
+    if (stop !== undefined) return { refused, last: scanKeyText(stop) }
+  }
+  return { refused }
+}
+
+const compareClientKey = (stored: Uint8Array, bound: Uint8Array): number =>
+  compareSlices(stored, keyHeadBytes, stored.length, bound, 0, bound.length)
