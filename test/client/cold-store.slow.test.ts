@@ -1,8 +1,9 @@
+import type { StoreStats } from '@caskade/engine'
 import { SlowDisk } from '@caskade/engine/testing'
 import { createTestCluster, type TestCluster } from '@caskade/server/testing'
 import { open, type RemoteDatabase } from 'caskade'
 import { Redis } from 'ioredis'
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 
 /** Each record has a block of its own. All are in one partition, but those of `other`. */
 const contentOf = (key: string) => key.padEnd(5000, '.')
@@ -94,4 +95,28 @@ describe.each([1, 3])('%i nodes with a slow disk', (nodes) => {
     expect(await putOverHttp('{a}cold19')).toBeLessThan(300)
     expect([disk.waitingReads, disk.blockingReads]).toEqual([0, 0])
   })
+})
+
+test('a multi-master bucket waits for the disk, holds up no other client, and counts in the status', async () => {
+  await using cluster = await createTestCluster({ nodes: 3, config: { mappedBytes: 0, requestTimeoutMs: 60_000 } })
+  const api = async (url: string, path: string, method = 'GET', body?: object) => {
+    const sent = body && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
+    return (await fetch(`${url}/api/v1/${path}`, { method, ...sent })).json() as Promise<{ store: StoreStats }>
+  }
+  await api(cluster.url, 'buckets/b:', 'PUT', { kind: 'multi-master', w: 3 })
+  const [redis, hot] = [new Redis(cluster.redisUrl), new Redis(cluster.redisUrl)]
+  onTestFinished(() => void [redis, hot].map((each) => each.disconnect()))
+  for (const key of ['b:hot', 'b:read', 'b:written', 'b:z']) await redis.set(key, contentOf(key))
+  for (const { server } of cluster.nodes) for (const store of server.partitions!.node.files!.stores) await store.flush()
+  await hot.set('b:hot', 'new')
+
+  using disk = new SlowDisk()
+  const cold = Promise.all([redis.get('b:read'), redis.set('b:written', 'new')])
+  await expect.poll(() => disk.waitingReads, { timeout: 30_000 }).toBeGreaterThan(0)
+  expect(await hot.get('b:hot')).toBe('new')
+  disk.release()
+  expect(await cold).toEqual([contentOf('b:read'), 'OK'])
+  const { details } = (await api(cluster.url, 'status')).store
+  expect(details['lsm.loads']).toBeGreaterThan(0)
+  expect(details['lsm.unmappedBytes']).toBeGreaterThan(20_000)
 })

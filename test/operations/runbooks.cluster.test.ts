@@ -65,6 +65,7 @@ describe.skipIf(!canRunMachines)('runbooks (need root and loop devices)', () => 
       await follow('damaged-member')
     }))
 
+  // Buckets have no leader to move. full-disks.cluster.test.ts and replication/full-disk.test.ts cover their full disks.
   test('a disk is full', () =>
     losesNothing('full', 2, async (writer) => {
       const { disk, ports } = machines.at(2)

@@ -17,8 +17,10 @@ export interface Disk {
   slownessMs: number
   /** No sync begins. Only `ModelDisk` has this fault. */
   hangs?: boolean
-  /** The disk is full. */
+  /** No byte is left. */
   full: boolean
+  /** The disk is nearly full. Only `ModelDisk` has this fault. */
+  shortage?: ModelReplicaStore['shortage']
   /** Reads a record, for the checkers. Throws if it is damaged. */
   read(partition: number, key: Uint8Array): Uint8Array | undefined
   /**
@@ -78,6 +80,14 @@ export class ModelDisk implements Disk {
 
   set full(full: boolean) {
     this.store.full = full
+  }
+
+  get shortage(): ModelReplicaStore['shortage'] {
+    return this.store.shortage
+  }
+
+  set shortage(shortage: ModelReplicaStore['shortage']) {
+    this.store.shortage = shortage
   }
 
   open(ready: (store: ReplicaStore) => void): void {

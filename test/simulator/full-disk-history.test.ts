@@ -2,6 +2,7 @@ import { historyKeys } from '@caskade/engine'
 import { expect, test } from 'vitest'
 import { cluster, stored } from './places.js'
 
+/** Only with strong keys, because multi-master buckets have no history. */
 async function withOneFullDisk() {
   const place = await cluster()
   const { world, command, use, advance } = place

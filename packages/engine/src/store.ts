@@ -255,8 +255,14 @@ export interface Store extends AsyncDisposable {
   /**
    * For a program that promises writes before it makes them, as a replica does. From now on the disk counts as full with twice as
    * much space left, and the returned function tells the error. The store itself refuses values only as late as before.
+   * `checksNow`: it looks at the disk, which the store otherwise does once for each 256 KiB written.
    */
-  keepMargin?(): () => Error | undefined
+  keepMargin?(): (checksNow?: boolean) => Error | undefined
+  /**
+   * LSM: puts the key `source[start, end)` also on a full disk, in the space that is reserved for deletions. It is for
+   * small records: the tombstones of `softDeletes`, and metadata.
+   */
+  putReserved?(source: Uint8Array, start: number, end: number, value: Uint8Array): number
   /** A Bitcask store has none. Once it has a value, writes return their version instead of their sequence. */
   readonly catalog?: StoreCatalog
   /** The catalog for changes that switch nothing on, such as those of a server's users. A store in memory has none. */

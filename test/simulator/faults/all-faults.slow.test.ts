@@ -38,6 +38,7 @@ function stateOf(world: World) {
       isPaused,
       clockErrorMs,
       full: disk.full,
+      shortage: disk.shortage,
       slownessMs: disk.slownessMs,
     })),
     cut: indexes.flatMap((from) => indexes.map((to) => world.network.isCut(linkOf(from, to)))),

@@ -1,16 +1,23 @@
 import { defineFault } from '../fault.js'
 
-/** The disk is full: writes are refused, and reads still work. */
-export const diskFull = defineFault<{ node: number }>({
+const spaces = ['none', 'margin', 'reserve'] as const
+
+/** The disk is full, and reads still work. `left`: which space the store of the buckets still has (see `ReplicaStore`). */
+export const diskFull = defineFault<{ node: number; left?: (typeof spaces)[number] }>({
   name: 'disk-full',
   durationMaxMs: 6000,
-  draw: (random, { nodes }) => ({ node: random.between(0, nodes) }),
-  begin(world, { node }) {
+  draw(random, { nodes }) {
+    const drawn = random.between(0, nodes * spaces.length)
+    return { node: Math.floor(drawn / spaces.length), left: spaces[drawn % spaces.length]! }
+  },
+  begin(world, { node, left = 'none' }) {
     const { disk, strongDisk } = world.nodes[node]!
-    disk.full = true
+    if (left === 'none') disk.full = true
+    else disk.shortage = left
     strongDisk.storage.isFull = true
     return () => {
       disk.full = false
+      disk.shortage = undefined
       strongDisk.storage.isFull = false
     }
   },

@@ -54,6 +54,7 @@ export class EngineReplicaStore implements ReplicaStore {
   readonly lostUnsynced: boolean
   readonly #store: Store
   readonly #options: EngineReplicaStoreOptions
+  readonly #fullError: ((checksNow?: boolean) => Error | undefined) | undefined
   /** Scratch space for a key with its prefix. */
   readonly #key = Buffer.allocUnsafe(prefixBytes + replicaKeyBytesMax)
   /** The keys for the next `prefetch`, with their prefixes. */
@@ -73,6 +74,7 @@ export class EngineReplicaStore implements ReplicaStore {
     if (!store.capabilities.ordered) throw new RangeError('the store of a node must be ordered: use the LSM store')
     this.#store = store
     this.#options = options
+    this.#fullError = store.keepMargin?.()
     this.lostUnsynced = this.get(ownPartition, closedMark) === undefined
     this.remove(ownPartition, closedMark)
   }
@@ -130,8 +132,26 @@ export class EngineReplicaStore implements ReplicaStore {
 
   put(partition: number, key: Uint8Array, record: Uint8Array): void {
     this.#checkOpen()
-    this.#store.putFrom(this.#key, 0, this.#compose(partition, key), record, 0, record.length, 0, 0, 0)
+    try {
+      this.#store.putFrom(this.#key, 0, this.#compose(partition, key), record, 0, record.length, 0, 0, 0)
+    } catch (error) {
+      // Another store or program may have filled the disk since the engine's last look.
+      if (storeErrorCode(error) === 'CASKADE_DISK_FULL') this.#fullError?.(true)
+      throw error
+    }
     this.#ticket++
+  }
+
+  putReserved(partition: number, key: Uint8Array, record: Uint8Array): void {
+    this.#checkOpen()
+    const end = this.#compose(partition, key)
+    if (this.#store.putReserved === undefined) this.#store.putFrom(this.#key, 0, end, record, 0, record.length, 0, 0, 0)
+    else this.#store.putReserved(this.#key, 0, end, record)
+    this.#ticket++
+  }
+
+  get refusesValues(): boolean {
+    return this.#fullError?.() !== undefined
   }
 
   remove(partition: number, key: Uint8Array): void {
@@ -193,7 +213,7 @@ export class EngineReplicaStore implements ReplicaStore {
       ).map((key) => ({ key, record: this.#readable(partition, key) }))
       this.#store.atomic(() => {
         this.#store.deleteRangeSync(range)
-        for (const { key, record } of kept) if (record !== undefined) this.put(partition, key, record)
+        for (const { key, record } of kept) if (record !== undefined) this.putReserved(partition, key, record)
       })
       this.#ticket++
     }
@@ -211,7 +231,7 @@ export class EngineReplicaStore implements ReplicaStore {
   }
 
   putMeta(name: string, bytes: Uint8Array): void {
-    this.put(metaPartition, latin1(name), bytes)
+    this.putReserved(metaPartition, latin1(name), bytes)
     if (this.#options.mustReachDisk?.(name) !== true) return
     this.#diskTicket = this.#ticket
     this.#written.set(name, Uint8Array.from(bytes))
@@ -226,7 +246,7 @@ export class EngineReplicaStore implements ReplicaStore {
   rewriteMeta(): void {
     for (const [name, bytes] of this.#written)
       if (bytes === undefined) this.#store.deleteFrom(this.#key, 0, this.#compose(metaPartition, latin1(name)))
-      else this.put(metaPartition, latin1(name), bytes)
+      else this.putReserved(metaPartition, latin1(name), bytes)
   }
 
   scanMeta(prefix: string, after: string | undefined, limit: number): NamedBytes[] {
@@ -257,7 +277,7 @@ export class EngineReplicaStore implements ReplicaStore {
    * engine's `sync()` and closes it.
    */
   markClosed(): void {
-    this.put(ownPartition, closedMark, new Uint8Array())
+    this.putReserved(ownPartition, closedMark, new Uint8Array())
     this.#markedClosed = true
   }
 

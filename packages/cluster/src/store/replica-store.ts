@@ -5,6 +5,9 @@
  *
  * Every call may throw an error with a code (see `storeErrorCode`). Reads: CASKADE_CORRUPTION, CASKADE_IO. Writes and
  * removals: CASKADE_DISK_FULL, CASKADE_READ_ONLY, CASKADE_IO. A write that throws has had no effect.
+ *
+ * A disk that fills up passes three stages. First `refusesValues` is set. Then `put` throws. The other writes, which free
+ * space or keep the cluster running, fail only when the reserved space is gone too.
  */
 export interface ReplicaStore {
   /** Returns a copy of the record. Throws CASKADE_CORRUPTION if the key may have a record that cannot be read. */
@@ -24,6 +27,13 @@ export interface ReplicaStore {
   prefetch?(): void
   /** Keys have 0 to `replicaKeyBytesMax` bytes. Key and record are copied. */
   put(partition: number, key: Uint8Array, record: Uint8Array): void
+  /** As `put`, in the reserved space. Only for a record that deletes. */
+  putReserved(partition: number, key: Uint8Array, record: Uint8Array): void
+  /**
+   * The disk is nearly full: no new value may be minted or kept as a hint. The remaining margin is for the values that other
+   * owners have minted, so that the owners can still converge.
+   */
+  readonly refusesValues: boolean
   /** Removes the record without a trace: no tombstone or history remains. Takes no ticket if the key is absent. */
   remove(partition: number, key: Uint8Array): void
   /**

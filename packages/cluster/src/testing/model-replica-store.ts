@@ -26,8 +26,10 @@ interface Undo {
  * Memory: the records, and an undo entry for each write that is not durable.
  */
 export class ModelReplicaStore implements ReplicaStore {
-  /** Writes throw CASKADE_DISK_FULL. Reads still work. */
+  /** No byte is left: all writes throw CASKADE_DISK_FULL. Reads still work. */
   full = false
+  /** What the store uses of a nearly full disk. In the `margin` it `refusesValues`, and in the `reserve`, `put` throws too. */
+  shortage: 'margin' | 'reserve' | undefined
   /** `sync` does not make writes durable. The test calls `becomeDurable` instead. */
   slow = false
   /** Records that scans have returned. */
@@ -97,7 +99,17 @@ export class ModelReplicaStore implements ReplicaStore {
     return this.needsLoads && !this.#loaded.has(nameOf(key))
   }
 
+  get refusesValues(): boolean {
+    return this.shortage !== undefined
+  }
+
   put(partition: number, key: Uint8Array, record: Uint8Array): void {
+    this.#checkWritable()
+    if (this.shortage === 'reserve') throw new StoreError('CASKADE_DISK_FULL', 'values are refused: delete some')
+    this.putReserved(partition, key, record)
+  }
+
+  putReserved(partition: number, key: Uint8Array, record: Uint8Array): void {
     this.#checkWritable()
     this.#set(++this.#ticket, partition, nameOf(key), { key: copyOf(key), record: copyOf(record), rotten: false })
   }
@@ -154,7 +166,7 @@ export class ModelReplicaStore implements ReplicaStore {
   }
 
   putMeta(name: string, bytes: Uint8Array): void {
-    this.put(metaPartition, latin1(name), bytes)
+    this.putReserved(metaPartition, latin1(name), bytes)
   }
 
   removeMeta(name: string): void {
@@ -191,7 +203,7 @@ export class ModelReplicaStore implements ReplicaStore {
 
   /**
    * Simulates a power cut and the next open. Durable writes remain, and others up to `survivingTicket`, because a disk
-   * may have written more than it has confirmed. All faults except damaged records end.
+   * may have written more than it has confirmed. All faults except damaged records and `shortage` end.
    */
   crash(survivingTicket = this.#durableTicket): void {
     const last = Math.max(this.#durableTicket, Math.min(survivingTicket, this.#ticket))

@@ -250,9 +250,13 @@ export abstract class LogStore<S extends SegmentWriter> {
     if (this.isSpaceShort && this.#isSpaceStillShort() && !this.#space.isInMargin) throw this.#space.refusal
   }
 
-  keepMargin(): () => CaskadeError | undefined {
+  keepMargin(): (checksNow?: boolean) => CaskadeError | undefined {
     this.#space.hasMargin = true
-    return () => (this.isSpaceShort && !this.isClosed && this.#isSpaceStillShort() ? this.#space.refusal : undefined)
+    return (checksNow) => {
+      if (this.isClosed) return undefined
+      if (checksNow === true && !this.log.inAtomic) this.#checkSpace()
+      return this.isSpaceShort && this.#isSpaceStillShort() ? this.#space.refusal : undefined
+    }
   }
 
   /** After a deletion failed with `error`: whether to try again, with the space that is kept for that. */
@@ -298,14 +302,17 @@ export abstract class LogStore<S extends SegmentWriter> {
     runners.allocator.pump()
     runners.remover.pump()
     this.throttle.throttle(log.bytesWritten, this.#space.delayPerMiB)
-    if (this.#space.check()) {
-      const { message } = this.#space.refusal!
-      this.#base.onEvent({ level: 'warn', name: 'values-refused', details: { message } })
-      this.rotateForSpace()
-    }
+    this.#checkSpace()
     if (this.#space.refusal !== undefined) return
     this.#space.reserve(true)
     this.supply.prepare(log.active.file, log.active.end)
+  }
+
+  #checkSpace(): void {
+    if (!this.#space.check()) return
+    const { message } = this.#space.refusal!
+    this.#base.onEvent({ level: 'warn', name: 'values-refused', details: { message } })
+    this.rotateForSpace()
   }
 
   /**

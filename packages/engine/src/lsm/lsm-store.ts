@@ -476,6 +476,21 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     )
   }
 
+  putReserved(source: Uint8Array, start: number, end: number, value: Uint8Array): number {
+    checkKeyLength(end - start)
+    checkValueLength(value.length)
+    this.admitWrite()
+    this.marks?.notePut(source, start, end)
+    const put = (): number =>
+      this.#commits?.put(source, start, end, value, 0, value.length, 0, 0, 0) ??
+      this.log.put(hashKey(source, start, end), source, start, end, value, 0, value.length, kindPut, 0, 0, 0)
+    try {
+      return put()
+    } catch (error) {
+      return this.deleteAgain(error, put)
+    }
+  }
+
   override deleteFrom(source: Uint8Array, start: number, end: number): number {
     checkKeyLength(end - start)
     this.admitWrite()

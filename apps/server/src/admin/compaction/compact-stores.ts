@@ -1,6 +1,6 @@
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Store } from '@caskade/engine'
+import type { CaskadeError, Store } from '@caskade/engine'
 import type { CompactionReport } from './compaction-schema.js'
 
 /** Allocated size of the stores' files. `stats().diskBytes` also counts the unallocated part of log segments. */
@@ -15,7 +15,7 @@ async function diskBytesOf(stores: readonly Store[]): Promise<number> {
   return bytes
 }
 
-/** Compacts all keys of the stores, one store after the other. */
+/** Compacts all keys of the stores, one store after the other. One that finds the disk full tries again after the others. */
 export async function compactStores(
   stores: readonly Store[],
   onProgress: (report: CompactionReport) => void,
@@ -23,14 +23,19 @@ export async function compactStores(
 ): Promise<CompactionReport> {
   const diskBytesBefore = await diskBytesOf(stores)
   let report: CompactionReport = { state: 'running', doneBytes: 0, totalBytes: 0, diskBytesBefore }
-  for (const [i, store] of stores.entries()) {
-    const [earlierBytes, laterBytes] = [report.doneBytes, await diskBytesOf(stores.slice(i + 1))]
-    await store.compactRange({
+  const queue = [...stores]
+  for (const [i, store] of queue.entries()) {
+    const [earlierBytes, laterBytes] = [report.doneBytes, await diskBytesOf(queue.slice(i + 1))]
+    const compaction = store.compactRange({
       signal,
       onProgress({ doneBytes, totalBytes }) {
         report = { ...report, doneBytes: earlierBytes + doneBytes, totalBytes: earlierBytes + totalBytes + laterBytes }
         onProgress(report)
       },
+    })
+    await compaction.catch((error: CaskadeError) => {
+      if (error.code !== 'CASKADE_DISK_FULL' || i >= stores.length - 1) throw error
+      queue.push(store)
     })
   }
   return { ...report, state: 'done', diskBytesAfter: await diskBytesOf(stores) }

@@ -57,6 +57,17 @@ test('the members of a cluster free deleted keys and collections by themselves, 
   })
 })
 
+test('the store of multi-master buckets is compacted too, while its tombstones stay', async () => {
+  await using cluster = await createTestCluster({ nodes: 1, partitions: 2, config: { requestTimeoutMs: 60_000 } })
+  const bucket = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '{"kind":"multi-master"}' }
+  expect((await fetch(`${cluster.url}/api/v1/buckets/b:`, bucket)).ok).toBe(true)
+  const client = await redisClient(cluster.node(1).server)
+  await client.all(...times(50, (i) => `SET b:${i} ${text(45_000)}`))
+  await client.all(...times(50, (i) => `DEL b:${i}`))
+  const [report] = JSON.parse((await caskade(['compact', '--url', cluster.url, '-o', 'json'])).out).nodes
+  expect(report.diskBytesBefore - report.diskBytesAfter).toBeGreaterThan(1.5e6)
+})
+
 test('a standalone node is compacted as node 1', async () => {
   await using cluster = await createTestCluster({ nodes: 1 })
   const { code, out } = await caskade(['compact', '--url', cluster.node(1).url])

@@ -11,6 +11,7 @@ import {
   siblingsAt,
   tombstoneFlag,
 } from './record-format.js'
+import { compareWinners } from './record-state.js'
 
 /**
  * Whether the record contains only writes that were deleted or have expired by `throughMs`: each sibling is stamped up
@@ -37,6 +38,16 @@ export function hasUnknownValue(copy: Uint8Array, own: Uint8Array | undefined, t
   return decodeRecord(copy).siblings.some(
     (each) => each.stampMs <= throughMs && isVisible(each, throughMs) && !covers(history, each.actor, each.counter),
   )
+}
+
+/**
+ * Whether storing `record` in place of `before` is a deletion, which a full disk must not refuse. A new tombstone may bring
+ * concurrent values along.
+ */
+export function isDeletion(record: Uint8Array, before: Uint8Array | undefined): boolean {
+  const history = before === undefined ? emptyVector : decodeRecord(before).history
+  const added = decodeRecord(record).siblings.filter(({ actor, counter }) => !covers(history, actor, counter))
+  return added.sort(compareWinners).at(-1)?.tombstone !== false
 }
 
 /** Whether every sibling is stamped up to `throughMs`. */

@@ -35,12 +35,15 @@ interface OpenRead extends OpenRequest {
   readonly bucket: Bucket
   readonly r: number
   readonly beganAtMs: number
+  readonly avoided: number
   asked: number
   /** Those that were asked at the beginning. Only their answers are timed. */
   askedFirst: number
   answered: number
   /** Those that were asked and cannot answer at present. */
   failed: number
+  /** Those whose full disk has refused the write-back. */
+  full: number
   /** The merge of all answers, and those that have it durably. */
   merged: Uint8Array | undefined
   holders: number
@@ -74,7 +77,8 @@ export class GetCoordinator {
     this.#messenger = messenger
   }
 
-  start(read: Read, now: Now): void {
+  /** `avoided`: owners that are asked only if the others are too few. */
+  start(read: Read, now: Now, avoided = 0): void {
     const { routes } = this.#parts
     const { key, deadlineMs } = read
     const bucket = routes.bucketNumbered(read.bucket.number) ?? read.bucket
@@ -92,10 +96,12 @@ export class GetCoordinator {
       bucket,
       r: Math.min(read.r || bucket.r, bucket.n),
       beganAtMs: now.monotonicMs,
-      asked: 0,
+      avoided,
+      asked: avoided,
       askedFirst: 0,
       answered: 0,
-      failed: 0,
+      failed: avoided,
+      full: 0,
       merged: undefined,
       holders: 0,
       repairedMs: 0,
@@ -105,7 +111,7 @@ export class GetCoordinator {
     }
     this.table.add(request)
     this.#askEnough(request)
-    request.askedFirst = request.asked
+    request.askedFirst = request.asked & ~avoided
     this.#wait(request, now)
     this.#check(request, now)
   }
@@ -193,6 +199,7 @@ export class GetCoordinator {
   #note(request: OpenRead, bit: number, status: number, record: Uint8Array | undefined): void {
     if (request.isWritingBack) {
       if (status === replyStatus.ok) request.holders |= bit
+      else if (status === replyStatus.diskFull) request.full |= bit
     } else if (status === replyStatus.ok) {
       request.answered |= bit
       if (record !== undefined) this.#merge(request, bit, record)
@@ -244,6 +251,18 @@ export class GetCoordinator {
     // A read of one owner does not wait for its write-back.
     if (request.merged === undefined || r === 1 || met(route.writeSets, request.holders, r))
       this.#finish(request, readAnswer(request, request.merged, this.#parts.merges, now.wallMs))
+    else if (request.full !== 0) this.#readAroundHolders(request, now)
+  }
+
+  /**
+   * If full disks make the write-back impossible, the owners that lack the record are a read quorum. The read starts again with
+   * them, once. Otherwise the key could be neither read nor deleted.
+   */
+  #readAroundHolders(request: OpenRead, now: Now): void {
+    const { route, holders, full, r } = request
+    if (request.avoided !== 0 || holders === 0 || met(route.writeSets, ~full, r)) return
+    this.table.remove(request)
+    this.start(request.read, now, holders)
   }
 
   /** Sends the merged record to those that have answered with another one, and to all if these are too few. */

@@ -1,6 +1,7 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Bucket } from '../../port/topology.js'
 import type { NamedBytes } from '../../store/replica-store.js'
+import { isDeletion } from '../record/collectable.js'
 import { sameBytes } from '../record/merge-records.js'
 import { type ReplyStatus, replyStatus, statusOf } from './reply-status.js'
 import type { SharedParts } from './shared-parts.js'
@@ -46,6 +47,7 @@ export class HintStore {
       const before = store.getMeta(name)
       const merged = before === undefined ? record : local.merge(before, record, bucket)
       if (merged === before) return replyStatus.ok
+      if (store.refusesValues && !isDeletion(merged, before)) return replyStatus.diskFull
       const added = merged.length + (before === undefined ? name.length : -before.length)
       if (this.bytes + added > config.hintBytesMax) return replyStatus.overloaded
       store.putMeta(name, merged)

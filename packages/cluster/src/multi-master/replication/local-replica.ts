@@ -6,7 +6,7 @@ import type { ReplicaStore } from '../../store/replica-store.js'
 import { recordBytesMax } from '../../wire/frame-format.js'
 import type { Write } from '../../wire/replication-messages.js'
 import type { HybridClock } from '../causality/hybrid-clock.js'
-import { hasUnknownValue, isCollectable, isStampedBy } from '../record/collectable.js'
+import { isDeletion, hasUnknownValue, isCollectable, isStampedBy } from '../record/collectable.js'
 import { foldEpochs } from '../record/fold-epochs.js'
 import { mergeRecords } from '../record/merge-records.js'
 import { copyBytesMax, mintCopy } from '../record/mint-copy.js'
@@ -181,7 +181,7 @@ export class LocalReplica {
     // The observer comes first, because `before` is borrowed. If the write fails, it is told the way back.
     this.observer?.changed(partition, key, before, record)
     try {
-      this.#store.put(partition, key, record)
+      this.#write(partition, key, record)
     } catch (error) {
       if (this.#read(partition, key) !== replyStatus.damaged)
         this.observer?.changed(partition, key, record, this.record)
@@ -190,6 +190,16 @@ export class LocalReplica {
     this.record = record
     this.#undurable.note(partition, key, this.#store.ticket)
     return replyStatus.ok
+  }
+
+  /** On a full disk, a deletion uses the reserved space. */
+  #write(partition: number, key: Uint8Array, record: Uint8Array): void {
+    try {
+      this.#store.put(partition, key, record)
+    } catch (error) {
+      if (statusOf(error) !== replyStatus.diskFull || !isDeletion(record, this.#store.borrow(partition, key))) throw error
+      this.#store.putReserved(partition, key, record)
+    }
   }
 
   /**

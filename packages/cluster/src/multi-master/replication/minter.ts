@@ -97,6 +97,7 @@ export class Minter {
     const { local } = this.#parts
     const { partition, since } = route
     if (!this.#mayMint(route)) return replyStatus.stale
+    if (!write.tombstone && this.#parts.store.refusesValues) return replyStatus.diskFull
     if (!this.#makeRoom()) return replyStatus.overloaded
     if (!this.#areEnoughAlive(route, write.w || bucket.w, write.sloppy)) return replyStatus.unavailable
     const status = local.mint(partition, key, write, bucket, now.wallMs)
