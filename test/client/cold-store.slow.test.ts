@@ -3,7 +3,7 @@ import { SlowDisk } from '@caskade/engine/testing'
 import { createTestCluster, type TestCluster } from '@caskade/server/testing'
 import { open, type RemoteDatabase } from 'caskade'
 import { Redis } from 'ioredis'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 
 /** Each record has a block of its own. All are in one partition, but those of `other`. */
 const contentOf = (key: string) => key.padEnd(5000, '.')
@@ -105,7 +105,7 @@ test('a multi-master bucket waits for the disk, holds up no other client, and co
   }
   await api(cluster.url, 'buckets/b:', 'PUT', { kind: 'multi-master', w: 3 })
   const [redis, hot] = [new Redis(cluster.redisUrl), new Redis(cluster.redisUrl)]
-  onTestFinished(() => void [redis, hot].map((each) => each.disconnect()))
+  using _ = { [Symbol.dispose]: () => void [redis, hot].map((each) => each.disconnect()) }
   for (const key of ['b:hot', 'b:read', 'b:written', 'b:z']) await redis.set(key, contentOf(key))
   for (const { server } of cluster.nodes) for (const store of server.partitions!.node.files!.stores) await store.flush()
   await hot.set('b:hot', 'new')

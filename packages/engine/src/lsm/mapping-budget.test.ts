@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { openStore, type Store } from '../index.js'
+import type { LsmLoader } from './lsm-loader.js'
 import { MappingBudget } from './mapping-budget.js'
 
 test('tables are mapped up to the budget, and further ones when others are dropped', () => {
@@ -66,6 +67,15 @@ test('a store of a group maps what the other does not need, and gives it back wh
   expect(cached(first) + cached(second)).toBeLessThanOrEqual(100_000)
   await second.close()
   await expect.poll(() => unmapped(first)).toBe(0)
+})
+
+test('a store without tables has no block to sample beside a large one', async () => {
+  const open = storeGroup()
+  await using _ = await open('large', 350)
+  await using empty = await open('empty')
+  const loader = empty.loader as LsmLoader
+  expect(loader.isNeeded).toBe(false)
+  expect(() => loader.lookForEvictions()).not.toThrow()
 })
 
 test('the store of a group that is opened first does not keep the whole budget', async () => {

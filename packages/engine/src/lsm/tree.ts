@@ -92,9 +92,9 @@ export class Tree {
     return this.#version.bytes
   }
 
-  /** The tables take more than half of what may be mapped, so the system may have to evict some of their pages. */
+  /** There are tables, and those of the group take more than half of what may be mapped. The system may evict their pages. */
   get isLarge(): boolean {
-    return this.#mapping.isHalfUsed
+    return this.bytes > 0 && this.#mapping.isHalfUsed
   }
 
   /** Whether the tables fit into the store's share of a limit of its group. */
