@@ -42,17 +42,19 @@ async function putMany(client: Client, prefix: string, count: number, valueAt: (
 }
 
 /** Indexed records, collections, and two adjacent multi-master buckets between `count` long values on each side. */
-async function fill({ client }: Served, count: number): Promise<void> {
+async function fill({ client }: Served, count: number, bucketCount = 100): Promise<void> {
   await createIndexes(client.indexes(call))
   await putMany(client, indexedPrefix, 200, (i) => JSON.stringify({ group: i % 3, tags: ['x'] }))
   const words = Array.from({ length: 400 }, (_, i) => `${i}`.padStart(60, '0'))
   for (const name of ['RPUSH', 'HSET', 'SADD', 'ZADD']) await client.rawCommand([name, name, ...words], call)
   for (const prefix of ['L', 'O']) await putMany(client, prefix, count, (i) => `${i}`.padEnd(20_000, '.'))
   for (const prefix of ['M', 'N']) {
-    await client.rawCommand(['CASKADE.BACKUP', 'BUCKET', prefix, '{"kind":"multi-master","rule":"siblings"}'], call)
-    await putMany(client, prefix, 100, (i) => `${i}`.padEnd(prefix === 'M' ? 20_000 : 0, '.'))
+    const settings = JSON.stringify({ kind: 'multi-master', rule: prefix === 'M' ? 'lww' : 'siblings' })
+    await client.rawCommand(['CASKADE.BACKUP', 'BUCKET', prefix, settings], call)
+    await putMany(client, prefix, bucketCount, (i) => `${i}`.padEnd(prefix === 'M' || count === 0 ? 20_000 : 0, '.'))
   }
-  await client.rawCommand(['CASKADE.LOAD', 'N1', 'one', 0, 0, 'N1', 'two', 0, 0], call)
+  // More siblings than a client can write.
+  await client.rawCommand(['CASKADE.LOAD', ...Array.from({ length: 40 }, (_, i) => ['N1', i >> 1, 0, 0]).flat()], call)
 }
 
 async function siblingsOf({ client }: Served): Promise<string[]> {
@@ -74,8 +76,10 @@ async function expectAgreement(from: Served, to: Served, records: number): Promi
   const restored = contentsOf(await recordsOfServer(to.client))
   expectSame('the restore differs', bare(restored), bare(contentsOf(await recordsOfServer(from.client))))
   await compareIndexes('the restore', to.client.indexes(call), restored)
-  expect(await siblingsOf(to)).toEqual(await siblingsOf(from))
-  expect(records).toBe(restored.size + 200)
+  const siblings = await siblingsOf(from)
+  expect(siblings.length).toBeGreaterThan(200)
+  expect(await siblingsOf(to)).toEqual(siblings)
+  expect(records).toBe(restored.size + new Set(siblings.map((each) => each.split(' ')[0])).size)
 }
 
 /**
@@ -107,21 +111,36 @@ function strikeDuringCommands({ cluster, client }: Served, meanwhile = async ():
   return () => count > 18
 }
 
-test('a base and a restore each survive a killed leader and a move', { timeout: 400_000 }, async () => {
-  const target = scratch()('target')
-  const from = await serve(3)
-  await fill(from, 300)
-  const wasBaseStruck = strikeDuringCommands(from, async () => {
-    for (const line of ['DEL L0 O0', 'MSET L1 new O1 new', 'LTRIM RPUSH 100 300', `SET ${indexedPrefix}1 {"group":2}`])
-      await from.client.rawCommand(line.split(' '), call)
-  })
-  await backup(from.client, target, options)
-  const to = await serve(3)
-  const wasRestoreStruck = strikeDuringCommands(to)
-  const { records } = await restore(target, to.client, { key, jobs: 2 })
-  expect([wasBaseStruck(), wasRestoreStruck()]).toEqual([true, true])
-  await expectAgreement(from, to, records)
-})
+/** The faults strike while the records of this kind of bucket are under way. */
+const fillings = [
+  { kind: 'strong', count: 300, bucketCount: 100 },
+  { kind: 'multi-master', count: 0, bucketCount: 450 },
+]
+
+test.for(fillings)(
+  'a base and a restore each survive a killed leader and a move: $kind',
+  { timeout: 400_000 },
+  async ({ count, bucketCount }) => {
+    const target = scratch()('target')
+    const from = await serve(3)
+    await fill(from, count, bucketCount)
+    const wasBaseStruck = strikeDuringCommands(from, async () => {
+      for (const line of [
+        'DEL L0 O0',
+        'MSET L1 new O1 new',
+        'LTRIM RPUSH 100 300',
+        `SET ${indexedPrefix}1 {"group":2}`,
+      ])
+        await from.client.rawCommand(line.split(' '), call)
+    })
+    await backup(from.client, target, options)
+    const to = await serve(3)
+    const wasRestoreStruck = strikeDuringCommands(to)
+    const { records } = await restore(target, to.client, { key, jobs: 2 })
+    expect([wasBaseStruck(), wasRestoreStruck()]).toEqual([true, true])
+    await expectAgreement(from, to, records)
+  },
+)
 
 test('both go on after each interruption, also if advertised addresses are silent or of another database', {
   timeout: 400_000,

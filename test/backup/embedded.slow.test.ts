@@ -10,6 +10,8 @@ import { type EmbeddedDatabase, open } from 'caskade'
 import { expect, onTestFinished, test } from 'vitest'
 import { Runner, restoredKeys, restoreKey, scratch, writeKey } from './runner.js'
 
+/* Only strong keys: an embedded store has no buckets. */
+
 const key = restoreKey
 const hasCode = (code: string) => expect.objectContaining({ code })
 

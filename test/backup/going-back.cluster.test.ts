@@ -8,6 +8,8 @@ import { newestCursor } from '../change-stream.js'
 import { Runner, restoredKeys, restoreKey, scratch, writeKey } from './runner.js'
 import { clusterOf } from './served.js'
 
+/* Only strong buckets: these faults concern the history, which multi-master buckets do not have. */
+
 function putBack(directory: string): void {
   rmSync(directory, { recursive: true })
   renameSync(`${directory}-copy`, directory)

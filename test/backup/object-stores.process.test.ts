@@ -8,6 +8,8 @@ import { expect, test } from 'vitest'
 import { credentials, type Fault, relayTo, withStore } from './object-stores.js'
 import { restoreKey, scratch, writeKey } from './runner.js'
 
+/* These faults strike sealed objects, whatever kind of bucket their records are from. So only strong keys are used. */
+
 const { accessKeyId, secretAccessKey } = credentials
 
 /** Passes requests on, but throttles, fails or cuts every second one. */

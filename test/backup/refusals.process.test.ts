@@ -7,6 +7,8 @@ import { credentials, type Fault, relayTo, withStore } from './object-stores.js'
 import { Runner, restoredKeys, scratch, writeKey } from './runner.js'
 import { caskade, clusterOf } from './served.js'
 
+/* These faults strike sealed objects, whatever kind of bucket their records are from. So only strong keys are used. */
+
 const patience = { timeout: 60_000 }
 const regionOf = ({ headers }: IncomingMessage) => headers.authorization!.split('/')[2]
 

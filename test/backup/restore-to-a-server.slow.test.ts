@@ -53,6 +53,33 @@ test('a cluster that has an index already takes records with 15 MB of entries', 
   expect(await to.redis.call('DBSIZE')).toBe(':60\r\n')
 })
 
+test.each(['lww', 'siblings'])(
+  'a restore repeats multi-master records whose answer was lost, without duplicates: %s',
+  async (rule) => {
+    const [from, to] = [await serverOf(), await serverOf({ nodes: 3 })]
+    await from.redis.call('CASKADE.BACKUP', 'BUCKET', 'key', JSON.stringify({ kind: 'multi-master', rule }))
+    for (let i = 0; i < 200; i++) await from.db.put(`key${i}`, i)
+    // Node 2 mints and stores its share while it is cut off, and dies without an answer.
+    const { multiMaster } = to.cluster.node(2).server.partitions!
+    const submit = multiMaster.submitWrite.bind(multiMaster)
+    let killed: Promise<void> | undefined
+    vi.spyOn(multiMaster, 'submitWrite').mockImplementation((bucket, name, write, deadlineMs) => {
+      if (killed === undefined) to.cluster.partition(2)
+      killed ??= new Promise((resolve) =>
+        submit(bucket, name, { ...write, level: 'one' }, deadlineMs, () => resolve(to.cluster.kill(2))),
+      )
+    })
+    expect(await restore(await from.saved(), to.db, { key })).toMatchObject({ records: 200 })
+    expect(killed).toBeDefined()
+    await killed
+    to.cluster.heal()
+    await to.cluster.restart(2)
+    await to.cluster.ready()
+    const everywhere = to.db.with({ consistency: 'all', merge: (values) => values })
+    for (let i = 0; i < 200; i++) expect(await everywhere.get(`key${i}`)).toBe(i)
+  },
+)
+
 test('a restore goes on when a leader dies while it has records', async () => {
   const [from, to] = [await serverOf(), await serverOf({ nodes: 3 })]
   for (let i = 0; i < 200; i++) await from.db.put(`key${i}`, 'x'.repeat(1000))

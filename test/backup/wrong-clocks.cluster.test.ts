@@ -5,6 +5,8 @@ import { expect, test } from 'vitest'
 import { Runner, restoredKeys, scratch, writeKey } from './runner.js'
 import { caskade, clusterOf } from './served.js'
 
+/* Only strong buckets: multi-master keys come from the base, whatever the clocks say of the recovery point. */
+
 const patience = { timeout: 60_000 }
 const hourMs = 3_600_000
 const keys = Array.from({ length: 50 }, (_, i) => `order:${i + 10}`)

@@ -7,7 +7,11 @@ import { recordsOfServer, recordsOfStore, type StoredRecords } from '../stored-r
 import { urlOf } from './indexed-records.js'
 import type { NodeProcesses } from './node-processes.js'
 
-/** A continuous backup that runs during the faults. Its restore must equal the strong records of the cluster. */
+/**
+ * A continuous backup that runs during the faults. Its restore must equal the strong records of the cluster. Multi-master
+ * keys are not compared: they date from the base, which ends before the first fault. For faults during their backup and
+ * restore, see test/agreement/backup-faults.cluster.test.ts.
+ */
 export class CheckedBackup {
   readonly #nodes: NodeProcesses
   readonly #client: Client

@@ -1,7 +1,7 @@
 import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
 import { Redis } from 'ioredis'
-import { afterAll, expect, test } from 'vitest'
+import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { FaultyProxy } from './faulty-proxy.js'
 import { eventually, patient, urlOf, withCode } from './test-servers.js'
 
@@ -57,6 +57,49 @@ test('what needs a leader is refused', async () => {
   // `watch` would need the advertised addresses.
   const redis = new Redis(cluster.port)
   await expect(redis.call('CASKADE.WATCH', 'cart:', 0).finally(() => redis.disconnect())).rejects.toThrow('WRONGBUCKET')
+})
+
+test('concurrent updates retry beyond siblingsMax and lose nothing, and under lww they overwrite each other', async () => {
+  const items = Array.from({ length: 40 }, (_, i) => `${i}`)
+  await Promise.all(items.map((item) => db.with({ merge }).update('cart:hot', adding(item))))
+  expect(await db.with({ merge }).get('cart:hot')).toEqual(expect.arrayContaining(items))
+
+  // All read before the first one writes.
+  let release = () => {}
+  const allHaveRead = new Promise<void>((resolve) => {
+    release = resolve
+  })
+  let reads = 0
+  const increment = (count = 0) => {
+    if (++reads === 30) release()
+    return allHaveRead.then(() => count + 1)
+  }
+  await Promise.all(Array.from({ length: 30 }, () => db.update<number>('seen:count', increment)))
+  expect(await db.get('seen:count')).toBe(1)
+})
+
+test('an isolated node is not ready, but takes writes with W = 1 over HTTP and the Redis port', async () => {
+  const { url, port } = cluster.node(3)
+  const put = (path: string, body: object) =>
+    fetch(`${url}/api/v1/${path}`, {
+      method: 'PUT',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify(body),
+    })
+  await put('buckets/lww:', { kind: 'multi-master', w: 1 })
+  const redis = new Redis(port)
+  onTestFinished(() => {
+    redis.disconnect()
+    cluster.heal()
+    return cluster.ready()
+  })
+  cluster.partition(3)
+  const statusOf = async (path: string) => (await fetch(url + path)).status
+  await expect.poll(() => statusOf('/readyz?scope=node'), { timeout: 60_000 }).toBe(503)
+  expect([await statusOf('/readyz'), await statusOf('/livez')]).toEqual([503, 200])
+  expect((await put('kv/cart:alone?consistency=one', { value: 1 })).ok).toBe(true)
+  expect(await statusOf('/api/v1/kv/cart:alone?consistency=one')).toBe(200)
+  expect(await redis.set('lww:alone', 1)).toBe('OK')
 })
 
 test('a write whose reply is lost is uncertain, and is not made again', async () => {

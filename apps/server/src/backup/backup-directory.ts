@@ -10,6 +10,7 @@ import {
   LockedError,
   openStore,
 } from '@caskade/engine'
+import { storageError } from '@caskade/engine/internal'
 import { type BucketBlocks, bucketFileOf, writeBucketFile } from './bucket-file.js'
 
 /* A backup, and what a restore makes of it: a checkpoint, with the file of the buckets if there are any. */
@@ -50,7 +51,7 @@ export async function writeBackup(
     if (isNew) await syncDirectory(dirname(path))
   } catch (error) {
     await (isNew ? destroyBackup(path) : removeFiles(path)).catch(() => {})
-    throw error
+    throw error instanceof Error && 'syscall' in error ? storageError('write', path, error) : error
   }
   await rm(workOf(path), { recursive: true })
 }

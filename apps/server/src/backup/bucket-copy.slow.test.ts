@@ -66,6 +66,20 @@ test('the backup of four nodes has all keys and buckets, and another node joins 
   await expect.poll(() => stateOf(second.node), { timeout: 60_000 }).toEqual(wanted)
 })
 
+test('a member backs up buckets while another is dead, and leaves nothing behind without a quorum', async () => {
+  const cluster = await filledCluster(3)
+  const wanted = await stateOf(cluster.node(1).server)
+  await cluster.kill(3)
+  await cluster.ready()
+  const path = await backUp('--url', cluster.url)
+  await cluster.kill(2)
+  expect((await caskade(['backup', '--url', cluster.url])).code).not.toBe(0)
+  expect(await readdir(join(path, '..'))).toHaveLength(1)
+  const dataDir = join(await temporaryDirectory(), 'restored')
+  await caskade(['restore', path, '--data-dir', dataDir])
+  expect(await stateOf((await testNode({ ...config, dataDir, peerPort: 0, partitions: 8 })).node)).toEqual(wanted)
+})
+
 test('a node with a lower replication factor restores the buckets with that N, and warns', async () => {
   const cluster = await filledCluster(1)
   const wanted = await stateOf(cluster.node(1).server)

@@ -8,6 +8,8 @@ import { RespClient } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { type TestNode, temporaryDirectory, testNode } from '../testing/test-node.js'
 
+/* Strong buckets. The same faults with multi-master ones: bucket-copy.slow.test.ts. */
+
 type Founder = Parameters<typeof foundTogether>[0][number]
 
 const keys = Array.from({ length: 300 }, (_, i) => `key:${i}`)

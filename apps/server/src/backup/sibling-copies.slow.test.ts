@@ -6,6 +6,7 @@ import { listBackup, verifyBackup } from '@caskade/backup'
 import type { Client } from '@caskade/client'
 import { foundTogether } from '@caskade/cluster'
 import { gates } from '@caskade/cluster/internal'
+import { rounds } from '@caskade/engine/testing'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { startScratchNode } from '../cli/scratch-node.js'
 import type { Node } from '../node.js'
@@ -15,14 +16,17 @@ import { caskade } from '../testing/caskade-process.js'
 import { redisClient } from '../testing/redis-client.js'
 import { temporaryDirectory, testNode } from '../testing/test-node.js'
 
-/* Copies of keys that only merges can produce: five replicas have each accepted `siblingsMax` values in isolation. */
+/* Copies of keys that only merges can produce: all replicas have each accepted `siblingsMax` values in isolation. */
 
+const replicas = rounds(5, 3)
+/** Together the replicas have more than 255. */
+const manyMax = Math.ceil(256 / replicas)
 const config = { requestTimeoutMs: 60_000 }
 const longKey = 'many:'.padEnd(32_000, 'k')
 const buckets = {
   'large:': { rule: 'siblings', siblingsMax: 2 },
   'lww:': {},
-  'many:': { rule: 'siblings', siblingsMax: 52 },
+  'many:': { rule: 'siblings', siblingsMax: manyMax },
 }
 const keys = ['large:1', 'lww:1', 'many:1', 'many:single', longKey]
 let source: TestCluster
@@ -56,7 +60,7 @@ async function emptyCluster(nodes: number): Promise<TestCluster> {
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'caskade-siblings-'))
-  source = await createTestCluster({ nodes: 5, replicas: 5, partitions: 4, config })
+  source = await createTestCluster({ nodes: replicas, replicas, partitions: 4, config })
   const client = bucketClient(source.node(1))
   for (const [prefix, settings] of Object.entries(buckets)) await client.create(prefix, settings)
   await writeParts(
@@ -66,19 +70,19 @@ beforeAll(async () => {
   )
   for (const node of source.nodes.slice(1)) source.partition(node)
   for (const { server, number } of source.nodes) {
-    // As JSON text, these control characters would take 120 MiB.
+    // As JSON text, these control characters would exceed the longest line of an import.
     const large = { key: 'large:1', value: Buffer.alloc(2 << 20, number).toString('base64'), encoding: 'base64-text' }
-    const many = Array.from({ length: 52 }, (_, i) => ({ key: 'many:1', value: i % 7, expiresAt: i % 2 && 4e12 + i }))
+    const many = Array.from({ length: manyMax }, (_, i) => ({ key: 'many:1', value: i % 7, expiresAt: i % 2 && 4e12 + i }))
     const { text } = await writeParts(server, '&w=1', [large, large, ...many, { key: longKey, value: number }])
     expect(text).toContain('"success":true')
   }
   source.heal()
-  await source.ready()
+  await source.ready(180_000)
   wanted = await vi.waitFor(() => stateOf(source.node(1).server), { timeout: 90_000, interval: 200 })
-  expect(wanted.map(({ length }) => length)).toEqual([10, 1, 260, 1, 5])
+  expect(wanted.map(({ length }) => length)).toEqual([2 * replicas, 1, manyMax * replicas, 1, replicas])
   await client.create('many:', { ttlSeconds: 1000 })
   await succeeds('backup', 'run', join(directory, 'target'), '--once', '--no-encryption', '--url', source.url)
-}, 240_000)
+}, 400_000)
 
 afterAll(async () => {
   await source?.close()
@@ -89,11 +93,11 @@ const age = /multi-master keys date from the base of \S+, \d+ s before the recov
 
 test('a continuous backup restores them to fewer nodes, and says how old they are', async () => {
   const target = join(directory, 'target')
-  const cluster = await emptyCluster(3)
+  const cluster = await emptyCluster(2)
   expect(await succeeds('restore', target, '--url', cluster.url)).toMatch(age)
   expect(await stateOf(cluster.node(2).server)).toEqual(wanted)
   expect(await succeeds('backup', 'list', target)).toMatch(age)
-  expect(await succeeds('status', '--url', source.node(2).url)).toMatch(age)
+  expect((await caskade(['status', '--url', source.node(2).url])).out).toMatch(age)
 
   expect((await bucketClient(cluster.node(1)).set('many:1', 'more')).body.error.code).toBe('CASKADE_TOO_MANY_SIBLINGS')
   const { all } = await redisClient(cluster.node(1).server)

@@ -45,6 +45,44 @@ test('each leader gets requests with few partitions, and the last line of a key 
   expect(commands.reduce((sum, count) => sum + count)).toBeLessThan(100)
 })
 
+test.for([
+  { format: 'ndjson', head: '', lineOf: (key: string, value: number) => `{"key": "${key}", "value": "${value}"}\n` },
+  { format: 'csv', head: 'key,value\n', lineOf: (key: string, value: number) => `${key},${value}\n` },
+])('the last line of a key wins in a siblings bucket: $format', async ({ format, head, lineOf }) => {
+  await using cluster = await createTestCluster({ nodes: 3, partitions: 4 })
+  await caskade(['bucket', 'put', 's:', '--kind', 'multi-master', '--rule', 'siblings', '--url', cluster.url])
+  const input = head + Array.from({ length: 60 }, (_, i) => lineOf(i < 59 ? 's:a' : 's:b', i)).join('')
+  for (const batch of ['1000', '3']) {
+    const flags = ['--format', format, '--batch-records', batch, '--url', cluster.url]
+    expect((await caskade(['import', '-', ...flags], { input })).code).toBe(0)
+    const lines = (await exported(cluster.url)).trim().split('\n').sort()
+    expect(lines).toEqual(['{"key": "s:a", "value": "58"}', '{"key": "s:b", "value": "59"}'])
+  }
+})
+
+test.for(['1', '1000'])('a condition sees the earlier lines, in batches of %s', async (batch) => {
+  await using cluster = await createTestCluster()
+  const input = [1, 2].map((value) => `{"key": "a", "value": ${value}, "condition": "ifNotExists"}\n`).join('')
+  const run = await caskade(['import', '-', '--batch-records', batch, '--url', cluster.url], { input })
+  expect(run).toMatchObject({ code: 1, err: expect.stringContaining('line 2') })
+  expect(await exported(cluster.url)).toBe('{"key": "a", "value": 1}\n')
+})
+
+test('a node of 0.3.0 gets the lines without the parameter replace, with one warning', async () => {
+  await using cluster = await createTestCluster()
+  await caskade(['bucket', 'put', 's:', '--kind', 'multi-master', '--rule', 'siblings', '--url', cluster.url])
+  const { writeLines } = NodeClient.prototype
+  const message = 'unknown query parameter "replace": this path takes consistency, w, atomic'
+  const refusal = { status: 400, headers: {}, body: Buffer.from(JSON.stringify({ error: { message } })) }
+  const spy = vi.spyOn(NodeClient.prototype, 'writeLines').mockImplementation(async function (this: NodeClient, ...args) {
+    return args[2] === 'replace=true' ? refusal : writeLines.apply(this, args)
+  })
+  onTestFinished(() => spy.mockRestore())
+  const { code, err } = await caskade(['import', '-', '--batch-records', '1', '--url', cluster.url], { input: linesOf(3, 1) })
+  expect([code, err.match(/earlier release/g)?.length]).toEqual([0, 1])
+  expect(await exported(cluster.url)).toBe(linesOf(3, 1))
+})
+
 test('a delayed attempt cannot overwrite a later line', { timeout: 120_000 }, async () => {
   await using cluster = await createTestCluster({ nodes: 2, partitions: 4 })
   const attempts: (() => Promise<Answer>)[] = []

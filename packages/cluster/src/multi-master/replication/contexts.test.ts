@@ -82,6 +82,13 @@ test('a copy that two owners have minted independently shows each value once', (
   expect(valuesOf(cluster.get(3, 'k', { ...siblings, level: 'all' }))).toEqual(['b', 'a', 'a'])
 })
 
+test('a copy may be as large as the merged record of five owners', () => {
+  const cluster = upgradedCluster()
+  const values = Array.from({ length: 5 }, (_, i) => ({ value: new Uint8Array(4 << 20).fill(i), expiresAt: 0 }))
+  const written = succeeded(cluster.put(3, 'k', '', { ...siblings, copy: { values, replaces: true } }))
+  expect(written.values.map(({ value }) => [value.length, value[0]])).toEqual(values.map((_, i) => [4 << 20, i]))
+})
+
 test('a copy raises the counter floor past all its dots', () => {
   const cluster = upgradedCluster()
   succeeded(cluster.put(1, 'k', '', copyOf(['c', 'b', 'a'])))
