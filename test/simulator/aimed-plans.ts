@@ -1,5 +1,6 @@
 import type { multiMasterBugs } from '@caskade/cluster/testing'
 import { withAlteredBuckets } from './altering-policy.js'
+import { rottingBesideLostNode, uncovering, writingAlone } from './damage-plans.js'
 import type { Plan, PlannedOperation } from './plan.js'
 import { drawPlan } from './swarm-policy.js'
 
@@ -245,6 +246,10 @@ export const bugCases: BugCase[] = [
   { bug: 'retry-minted-twice', seed: 1, nodes: 5, faults: ['loss', 'delay', 'pause'], always: true, aim: retried },
   { bug: 'epoch-unchecked', seed: 1, nodes: 6, faults: [], aim: returning },
   { bug: 'hint-forgotten-when-sent', seed: 1, nodes: 5, faults: [], aim: hinting },
+  { bug: 'repair-never-removes', seed: 1, nodes: 3, faults: [], aim: uncovering },
+  { bug: 'unconfirmed-value-served', seed: 1, nodes: 4, faults: [], aim: (plan) => uncovering(plan, 'dead') },
+  { bug: 'absence-confirmed-without-repair', seed: 1, nodes: 3, faults: [], aim: writingAlone },
+  { bug: 'refetch-waits-for-dead-owner', seed: 1, nodes: 4, faults: [], aim: rottingBesideLostNode },
 ]
 
 export function aimedPlan({ nodes, faults, always, aim = (plan) => plan }: BugCase, seed: number): Plan {

@@ -84,7 +84,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
     ...defaultCoordinatedNodeConfig,
     node: {
       ...defaultCoordinatedNodeConfig.node,
-      ...repairConfig(plan.seed),
+      ...(plan.repair ?? repairConfig(plan.seed)),
       recopyAfterMs: plan.recopyAfterMs ?? Number.POSITIVE_INFINITY,
     },
   }

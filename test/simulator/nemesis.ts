@@ -1,5 +1,6 @@
 import type { PlannedFault } from './fault.js'
 import { faultKinds } from './faults/all-faults.js'
+import { logDamaged } from './faults/disk.js'
 import { badBlocks, coldStart, grayFaults } from './faults/gray.js'
 import { operator, statedFailures } from './faults/operator.js'
 import { bucketAltered } from './faults/topology.js'
@@ -32,9 +33,18 @@ export class Nemesis {
   #begin({ kind, durationMs, details }: PlannedFault): void {
     if (this.#healed) return
     const fault =
-      [bucketAltered, outage, operator, statedFailures, zoneLost, linkCut, badBlocks, coldStart, ...grayFaults].find(
-        ({ name }) => name === kind,
-      ) ?? faultKinds.get(kind)
+      [
+        bucketAltered,
+        outage,
+        operator,
+        statedFailures,
+        zoneLost,
+        linkCut,
+        badBlocks,
+        coldStart,
+        logDamaged,
+        ...grayFaults,
+      ].find(({ name }) => name === kind) ?? faultKinds.get(kind)
     if (fault === undefined) throw new RangeError(`unknown fault ${kind}`)
     const world = this.#world
     world.trace.log(world.nowMs, `fault ${kind} for ${durationMs} ms: ${JSON.stringify(details)}`)

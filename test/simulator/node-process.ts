@@ -1,6 +1,7 @@
 import type { ClusterOverview } from '@caskade/cluster'
 import type {
   ClientRequest,
+  CoordinatedNode,
   CoordinatedNodeSink,
   NodeId,
   NodeIdentity,
@@ -21,7 +22,7 @@ export interface NodeProcess {
   onDurable(now: Now): void
   tick(now: Now): void
   request(request: ClientRequest, now: Now): void
-  readonly node?: { disconnected(id: NodeId, mayHaveArrived: boolean, now: Now): void } | undefined
+  readonly node?: Pick<NonNullable<CoordinatedNode['node']>, 'disconnected' | 'repair'> | undefined
   /** As `node.disconnected`, and also tells the relay and the strong partitions. */
   disconnected?(id: NodeId, mayHaveArrived: boolean, now: Now): void
   readonly overview?: ClusterOverview | undefined

@@ -1,5 +1,5 @@
 import type { Bucket } from '@caskade/cluster/checking'
-import type { Level, StrongConfig } from '@caskade/cluster/testing'
+import type { Level, NodeConfig, StrongConfig } from '@caskade/cluster/testing'
 import type { PlannedFault } from './fault.js'
 
 /** An operation of a client. It starts after the client has the answer to its previous one. */
@@ -80,6 +80,8 @@ export interface Plan {
   readonly faults: readonly PlannedFault[]
   /** See `NodeConfig`. Absent: never. */
   readonly recopyAfterMs?: number
+  /** Absent: the times are drawn from the seed. */
+  readonly repair?: Partial<Pick<NodeConfig, 'repairIntervalMs' | 'tombstoneGraceMs' | 'hintBytesMax'>>
   /** Nodes run the health verdict. Plans that aim at a bug leave it out, so that its messages do not shift their timing. */
   readonly hasHealth?: boolean
   /** When all faults end. */

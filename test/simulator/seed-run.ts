@@ -3,6 +3,7 @@ import { withAlteredBuckets } from './altering-policy.js'
 import { caskadeCluster } from './caskade-cluster.js'
 import type { MakeCluster } from './cluster-under-test.js'
 import { hasCollections, withCollections } from './collection-plans.js'
+import { withLogDamage } from './damage-plans.js'
 import { engineDisk } from './engine-disk.js'
 import { faultKinds } from './faults/all-faults.js'
 import { grayPlan } from './gray-plans.js'
@@ -82,7 +83,10 @@ function swarmPlan(seed: number, { nodes, faults, fidelity }: SeedRunOptions): P
   if (faults !== undefined) return plan
   const altered = seed % 8 === 0 ? withAlteredBuckets(plan) : plan
   const zoned = seed % 3 === 1 && plan.nodes >= 3 ? withZones(altered) : altered
-  return seed % 9 === 0 ? withRecopy(zoned) : zoned
+  // Other damage may hit a second disk, or a disk that is replaced.
+  const mayLoseLog = fidelity === 'model' && !plan.faults.some(({ kind }) => kind === 'bit-rot' || kind === 'disk-lost')
+  const damaged = seed % 4 === 2 && mayLoseLog && plan.buckets.length > 0 ? withLogDamage(zoned) : zoned
+  return seed % 9 === 0 ? withRecopy(damaged) : damaged
 }
 
 export function runPlan(

@@ -167,6 +167,17 @@ export class SimulatedNode {
     this.#input(() => this.strongDisk.store.scrub())
   }
 
+  /** Its store of multi-master records finds damage in its log, and gives up writes by calling `discard`. */
+  healLog(discard: () => void): void {
+    this.#input(({ node }) => {
+      // With a full disk the real node tries again later.
+      if (node === undefined || this.disk.full) return
+      node.repair.prepareLoss()
+      discard()
+      node.repair.refetchAll()
+    })
+  }
+
   /** Simulates a power cut and the loss of the disk. */
   loseDisk(): void {
     this.crash()

@@ -1,4 +1,6 @@
+import { ModelDisk } from '../disk.js'
 import { defineFault } from '../fault.js'
+import { randomStream } from '../random-stream.js'
 
 const spaces = ['none', 'margin', 'reserve'] as const
 
@@ -130,6 +132,27 @@ export const tailLost = defineFault<{ node: number; kept: number; ofAllFiles: bo
     if (ofAllFiles) node.strongDisk.loseUnsynced()
     else node.strongDisk.store.loseTail(kept)
     return () => node.start()
+  },
+})
+
+/**
+ * At the beginning the multi-master records of a node are flushed to tables. At the end its log loses a share of the writes
+ * since then, which uncovers the older records. It is never drawn: the plans of damage-plans.ts have it.
+ */
+export const logDamaged = defineFault<{ node: number; share: number; seed: number }>({
+  name: 'log-damaged',
+  durationMaxMs: 1,
+  damages: true,
+  draw: (random, { victim }) => ({ node: victim, share: random.pick([0.1, 0.5, 1]), seed: random.below(1 << 30) }),
+  begin(world, { node: index, share, seed }) {
+    const node = world.nodes[index]!
+    const { disk, hasLostDisk } = node
+    if (!(disk instanceof ModelDisk)) return () => {}
+    const loseLog = disk.store.flush()
+    const random = randomStream(seed, 'lost writes')
+    return () => {
+      if (node.hasLostDisk === hasLostDisk) node.healLog(() => loseLog(() => random.chance(share)))
+    }
   },
 })
 

@@ -14,8 +14,7 @@ const reasons: Record<NonNullable<Recopy['brake']>, (node: number | undefined) =
   'no-report': (node) => `node ${node} has not told how full its disk is`,
   'lost-majority': () => 'most of their owners are dead. Start them, or see "caskade node give-up"',
   'new-owner-dead': (node) => `node ${node}, which is to get them, is dead`,
-  damage: (node) =>
-    `node ${node} has damaged multi-master records, and needs the dead owner. If that is lost, see "caskade node remove"`,
+  damage: (node) => `node ${node} must first repair its damaged multi-master records`,
   bucket: () =>
     'a multi-master bucket needs the dead owners for its quorum. If they are lost, see "caskade node remove"',
 }

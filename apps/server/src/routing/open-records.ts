@@ -170,6 +170,7 @@ const warnings = [
   'history-not-trimmed',
   'records-corrupt',
   'records-discarded',
+  'deleted-values-removed',
   'collection-stopped',
   'away-too-long',
   'recopy-held',

@@ -434,7 +434,10 @@ export class CoordinatedNode {
               event: (name, details) => sink.event(name, details),
             },
       topology,
-      liveness: { of: (id) => this.#membership?.of(id) ?? 'alive' },
+      liveness: {
+        of: (id) => this.#membership?.of(id) ?? 'alive',
+        isUnreachable: (member) => this.#strong?.isDead(member) === true,
+      },
       ...(merges === undefined ? {} : { merges }),
     })
     if (relay !== undefined) node.register(Object.values(relayType), relay)

@@ -1,4 +1,5 @@
 import { ownedCopy } from '@caskade/engine'
+import type { Repair } from '../multi-master/convergence/repair.js'
 import { RecordError } from '../multi-master/record/record-error.js'
 import { checkRecord } from '../multi-master/record/record-format.js'
 import type { Forwarder } from '../multi-master/replication/forwarder.js'
@@ -28,6 +29,7 @@ export interface Receivers {
   readonly messenger: Messenger
   readonly replica: Replica
   readonly hintReplay: HintReplay
+  readonly repair: Pick<Repair, 'poll'>
 }
 
 /** Decodes frames and passes each message to the state machine that handles it. */
@@ -178,5 +180,6 @@ export class FrameReceiver {
     else if (reply.asker === asker.minter) this.#to.minter.onReply(from, reply, now)
     else if (reply.asker === asker.forwarder) this.#to.forwarder.onReply(reply, now)
     else if (reply.asker === asker.hints) this.#to.hintReplay.onReply(reply)
+    else if (reply.asker === asker.repair) this.#to.repair.poll.onReply(from, reply)
   }
 }

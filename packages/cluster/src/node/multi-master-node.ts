@@ -125,7 +125,7 @@ export class MultiMasterNode {
     this.replica = new Replica(this.#parts, this.messenger, this.hints)
     this.hintReplay = new HintReplay(this.#parts, this.messenger, this.hints)
     this.#frames = new FrameReceiver(this.#parts, this.#header, this)
-    this.repair = new Repair(this.#parts, this.hints, this.epoch, this.send)
+    this.repair = new Repair(this.#parts, this.hints, this.epoch, this.messenger, this.send)
     this.local.observer = this.repair.trees
     this.register(repairTypes, this.repair)
     this.rebalance = new Rebalance(this.#parts, this.repair.pulls, this.send)

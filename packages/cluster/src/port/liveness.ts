@@ -1,4 +1,4 @@
-import type { NodeId } from './identity.js'
+import type { MemberNumber, NodeId } from './identity.js'
 import type { Now } from './now.js'
 
 export type Verdict = 'alive' | 'suspect' | 'dead' | 'left'
@@ -9,6 +9,8 @@ export type Verdict = 'alive' | 'suspect' | 'dead' | 'left'
  */
 export interface Liveness {
   of(node: NodeId): Verdict
+  /** Its heartbeats have stopped and probes have failed, or its process has ended. This is known before the verdict `dead`. */
+  isUnreachable?(member: MemberNumber): boolean
   /** The node has become silent, and should be probed before its turn. */
   probeSoon?(node: NodeId, now: Now): void
 }

@@ -118,6 +118,11 @@ export const gates = {
     protocol: 9,
     text: 'A node with a damaged journal saves its records under lost/ if they may be the last copy of some writes.',
   },
+  /** Every owner says in its answers to pulls whether it is intact, and the metadata has hidden values. */
+  refetchWithoutDead: {
+    protocol: 9,
+    text: 'Damaged multi-master records are fetched from an intact replica while another one is dead.',
+  },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -346,10 +346,10 @@ test('a move takes its next step only when a crash cannot undo what the nodes ha
 })
 
 /** Member 1 is cut off and marked out. The returned function brings it back. */
-function markFirstOut({ of, propose }: ReturnType<typeof cluster>) {
+function markFirstOut({ of, propose }: ReturnType<typeof cluster>, protocol = 7) {
   of.link = (from, to) => from !== 1 && to !== 1
   of.verdicts.set(1, 'dead')
-  of.topology = { ...of.topology, protocol: 7 }
+  of.topology = { ...of.topology, protocol }
   propose({ type: 'markOut', members: [1], dead: [1], atMs: 1 })
   return () => {
     of.link = () => true
@@ -384,23 +384,25 @@ test('hints for a member that is out go to a present owner', () => {
   expect(hintBytes()).toBe(0)
 })
 
-test.for([false, true])(
-  'a move waits for a member that is out if another owner has damage, discarded: %s',
-  (isDiscarded) => {
-    const all = cluster()
+test.for([7, 9].flatMap((protocol) => [false, true].map((isDiscarded) => ({ protocol, isDiscarded }))))(
+  'if another owner has damage, a move waits for a member that is out only before protocol 9: %j',
+  ({ protocol, isDiscarded }) => {
+    const all = cluster({ config: { hintBytesMax: protocol === 7 ? 0 : 8000 } })
     const { of, run, steps } = all
     of.link = (from, to) => from !== 3 && to !== 3
     of.put(1, 'key', 'value')
     of.run(3000)
     of.link = () => false
     damage(of, 2, 'key')
+    const { repair } = of.nodes[2]!
     if (isDiscarded) {
-      of.nodes[2]!.repair.findDamage()
+      repair.findDamage()
       of.run(1000)
     }
-    const bringBack = markFirstOut(all)
+    const bringBack = markFirstOut(all, protocol)
     run(15_000, [2, 3, 4])
-    expect([steps, of.nodes[2]!.repair.isDamaged(0)]).toEqual([['start'], true])
+    const expected = protocol === 7 ? ['start', true, 0] : ['finish', false, 1]
+    expect([steps.at(-1), repair.isDamaged(0), repair.partitionsWithLosses]).toEqual(expected)
     bringBack()
     run(15_000)
     expect([steps.at(-1), valuesOf(of.get(4, 'key'))]).toEqual(['finish', ['value']])

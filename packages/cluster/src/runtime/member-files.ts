@@ -1,5 +1,6 @@
 import type { CaskadeError, Store, StoreEvent, StoreStats } from '@caskade/engine'
 import { type Cancel, every, type Runtime } from '@caskade/engine/internal'
+import type { ReplicaScrubProgress } from '../multi-master/convergence/replica-scrub.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { NodeSink } from '../port/node-sink.js'
 import { combinedStats } from './combined-stats.js'
@@ -72,15 +73,12 @@ export class MemberFiles {
   get damage(): MemberDamage {
     const { strong, node } = this.#parts.node
     const { partitions = 0, ofOnlyCopy, withLosses = 0 } = strong?.damage ?? {}
-    const irreparable = node?.repair.irreparablePartition
-    const ofBuckets =
-      irreparable === undefined ? undefined : `the only copy of some multi-master records of partition ${irreparable}`
     // Until the damaged partitions have been found, and the damaged blocks are gone.
     const isBusy =
       this.#cancelHealing !== undefined || this.#cancelHealingLog !== undefined || strong?.isHealing === true
     return {
       partitions: Math.max(partitions, node?.repair.damagedPartitions ?? 0, Number(isBusy)),
-      lasting: ofOnlyCopy ?? this.#lastingDamage ?? this.#manifestDamage ?? ofBuckets,
+      lasting: ofOnlyCopy ?? this.#lastingDamage ?? this.#manifestDamage ?? node?.repair.obstacle,
       partitionsWithLosses: Math.max(withLosses, node?.repair.partitionsWithLosses ?? 0),
       keptRecords: this.#parts.disk.store.kept.directories,
     }
@@ -94,6 +92,12 @@ export class MemberFiles {
     })
     wake()
     return node.strong?.distrust(partitions) ?? false
+  }
+
+  /** See `Repair.scrub`. */
+  compareBuckets(id: string): ReplicaScrubProgress | undefined {
+    this.#parts.wake()
+    return this.#parts.node.node?.repair.scrub(id)
   }
 
   /** The store of the strong partitions, and the one with the node's state and the multi-master buckets. */
@@ -169,11 +173,15 @@ export class MemberFiles {
     const { node, event, wake, state, rewriteMeta } = this.#parts
     const heal = async () => {
       event('store-damaged', { where })
-      node.node?.repair.prepareLoss()
-      rewriteMeta()
-      await state.healing!.discardDamagedLog()
-      node.node?.repair.refetchAll()
-      wake()
+      try {
+        node.node?.repair.prepareLoss()
+        rewriteMeta()
+        await state.healing!.discardDamagedLog()
+      } finally {
+        // An attempt that fails may have dropped writes too.
+        if (!this.#isClosed) node.node?.repair.refetchAll()
+        wake()
+      }
       this.#cancelHealingLog = undefined
       event('damage-healed', {})
     }

@@ -91,7 +91,7 @@ export class NodeStores {
     const notes = new NoteWriter(this.#options.directory, engine, this.#node.noted, this.#node.runtime)
     this.#notes = notes
     const mustReachDisk = (name: string) => {
-      if (name.startsWith('hint/') || name === crashesName) return false
+      if (name.startsWith('hint/') || name.startsWith('hidden/') || name === crashesName) return false
       notes.changed()
       return true
     }

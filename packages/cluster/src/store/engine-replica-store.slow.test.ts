@@ -135,6 +135,13 @@ describe('damage', () => {
   const keysOf = (store: EngineReplicaStore, partition: number) =>
     store.scan(partition, undefined, 1000).map(({ key }) => text(key))
 
+  /** In pages that are shorter than a block. */
+  function discardAll(store: EngineReplicaStore, partition: number): void {
+    let after: Uint8Array | undefined
+    do after = store.discardDamaged(partition, after, 3).last
+    while (after !== undefined)
+  }
+
   test('discarding keeps all readable records, also those written again, with a power cut at any time', async () => {
     const disk = await damagedDisk()
     const engine = await openInline(disk, options)
@@ -148,7 +155,7 @@ describe('damage', () => {
     const kept = [5, 6].map((partition) => [partition, names.filter(isReadable(partition))] as const)
     const clones = [disk.crashClone(1, 1)]
     for (const [partition, keys] of kept) {
-      store.discardDamaged(partition)
+      discardAll(store, partition)
       expect(keysOf(store, partition)).toEqual(keys)
       clones.push(disk.crashClone(0, 1), disk.crashClone(0.5, 2), disk.crashClone(1, 3))
     }
@@ -157,7 +164,7 @@ describe('damage', () => {
       const next = await openInline(clone, options)
       const reopened = new EngineReplicaStore(next, silent)
       for (const [partition, keys] of kept) {
-        reopened.discardDamaged(partition)
+        discardAll(reopened, partition)
         expect(keysOf(reopened, partition)).toEqual(keys)
       }
       await next.compactRange()

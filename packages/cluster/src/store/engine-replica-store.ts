@@ -2,6 +2,7 @@ import type { BorrowedEntry, KeyRange, OpenOptions, Scan, Store } from '@caskade
 import { copyBytes, ownedCopy } from '@caskade/engine'
 import { keysPerPrefetch } from '@caskade/engine/internal'
 import {
+  type DiscardedPage,
   type KeyedRecord,
   type NamedBytes,
   type RecordLoad,
@@ -201,12 +202,21 @@ export class EngineReplicaStore implements ReplicaStore {
     return this.#store.prepareScan()
   }
 
-  discardDamaged(partition: number): number {
+  discardDamaged(partition: number, after: Uint8Array | undefined, limit: number): DiscardedPage {
     this.#checkOpen()
     const prefix = this.#ownedKey(partition, nothing)
     const damaged: KeyRange[] = []
-    for (const _ of this.#store.scan({ prefix, onDamage: (range) => damaged.push({ ...range, prefix }) }));
-    for (const range of damaged) {
+    const page = { prefix, limit, ...(after && { gt: this.#ownedKey(partition, after) }) }
+    const keys = Array.from(this.#store.scan({ ...page, onDamage: (range) => damaged.push(range) }), ({ key }) => key)
+    const last = keys.length < limit ? undefined : keys.at(-1)!
+    // A block of a small table may span the whole partition. The rest of its range is left to the next pages.
+    const ranges = damaged
+      .filter(({ gte }) => last === undefined || Buffer.compare(gte!, last) <= 0)
+      .map(({ gte, lt }) => {
+        const endsLater = last !== undefined && (lt === undefined || Buffer.compare(lt, last) > 0)
+        return { prefix, gte: gte!, ...(endsLater ? { lte: last } : lt && { lt }) }
+      })
+    for (const range of ranges) {
       // In a damaged range a scan may return an older version of a key. `get` never does.
       const kept = Array.from(this.#store.scan({ ...range, onDamage: () => {} }), ({ key }) =>
         key.subarray(prefixBytes),
@@ -217,7 +227,7 @@ export class EngineReplicaStore implements ReplicaStore {
       })
       this.#ticket++
     }
-    return damaged.length
+    return { ranges: ranges.length, last: last?.subarray(prefixBytes) }
   }
 
   dropPartition(partition: number, prefix: Uint8Array = nothing): void {

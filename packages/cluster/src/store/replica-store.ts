@@ -55,10 +55,10 @@ export interface ReplicaStore {
   /** See `Store.prepareScan`. */
   prepareScan?(): boolean
   /**
-   * Removes the unreadable records of the partition, keeps all others, and returns the number of damaged ranges of keys.
-   * Reads the whole partition. After an error or a crash, some ranges may be removed and others still damaged.
+   * Reads up to `limit` records that follow the key `after`, removes the unreadable ones between them, and keeps all
+   * others. After an error or a crash, some ranges of keys may be removed and others still damaged.
    */
-  discardDamaged(partition: number): number
+  discardDamaged(partition: number, after: Uint8Array | undefined, limit: number): DiscardedPage
   /** Removes all records of the partition whose keys begin with `prefix`. Takes one ticket. */
   dropPartition(partition: number, prefix?: Uint8Array): void
 
@@ -92,6 +92,13 @@ export type RecordVisitor = (key: Uint8Array, record: Uint8Array) => boolean
 export interface KeyedRecord {
   key: Uint8Array
   record: Uint8Array
+}
+
+export interface DiscardedPage {
+  /** The number of damaged ranges of keys. One that spans several pages counts in each. */
+  ranges: number
+  /** The next page follows this key. `undefined`: the partition has ended. */
+  last: Uint8Array | undefined
 }
 
 export interface NamedBytes {

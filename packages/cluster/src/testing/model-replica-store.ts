@@ -1,5 +1,5 @@
 import { firstIndex } from '../port/first-index.js'
-import type { KeyedRecord, NamedBytes, RecordLoad, RecordVisitor, ReplicaStore } from '../store/replica-store.js'
+import type { DiscardedPage, KeyedRecord, NamedBytes, RecordLoad, RecordVisitor, ReplicaStore } from '../store/replica-store.js'
 import { StoreError } from '../store/store-error.js'
 
 const metaPartition = 0xffff
@@ -148,10 +148,13 @@ export class ModelReplicaStore implements ReplicaStore {
     }
   }
 
-  discardDamaged(partition: number): number {
-    const damaged = [...(this.#partitions.get(partition)?.values() ?? [])].filter(({ rotten }) => rotten)
+  discardDamaged(partition: number, after: Uint8Array | undefined, limit: number): DiscardedPage {
+    const names = this.#namesOf(partition)
+    const first = after === undefined ? 0 : firstAfter(names, nameOf(after))
+    const page = names.slice(first, first + limit).map((name) => this.#partitions.get(partition)!.get(name)!)
+    const damaged = page.filter(({ rotten }) => rotten)
     for (const { key } of damaged) this.remove(partition, key)
-    return damaged.length
+    return { ranges: damaged.length, last: page.length < limit ? undefined : page.at(-1)!.key }
   }
 
   dropPartition(partition: number, prefix: Uint8Array = new Uint8Array(0)): void {
@@ -236,6 +239,22 @@ export class ModelReplicaStore implements ReplicaStore {
     const stored = this.#partitions.get(partition)?.get(nameOf(key))
     if (stored !== undefined) stored.rotten = true
     return stored !== undefined
+  }
+
+  /**
+   * Notes the records as if they were flushed to tables. The result simulates later damage in the log: of the keys that
+   * have changed since, those that `isLost` selects get their flushed records back.
+   */
+  flush(): (isLost: () => boolean) => void {
+    const flushed = new Map(this.partitions().map((each) => [each, new Map(this.#partitions.get(each))]))
+    return (isLost) => {
+      for (const partition of new Set([...flushed.keys(), ...this.partitions()])) {
+        const [before, now] = [flushed.get(partition), this.#partitions.get(partition)]
+        for (const name of new Set([...(before?.keys() ?? []), ...(now?.keys() ?? [])]))
+          if (before?.get(name) !== now?.get(name) && isLost())
+            this.#set(++this.#ticket, partition, name, before?.get(name))
+      }
+    }
   }
 
   /** The partitions that are not empty, ascending. */

@@ -1,6 +1,7 @@
 import { inFile } from './strong-bugs.js'
 
 const local = inFile('local-replica.js')
+const removalPolicy = inFile('removal-policy.js')
 const minter = inFile('minter.js')
 
 /** Deliberate bugs of multi-master buckets and of the register. The simulator must find each. */
@@ -45,5 +46,9 @@ export const multiMasterBugs = {
     'return withNewOwners({ ...topology, buckets, moves })',
     'return { ...topology, buckets: bucketsWith({ n, r, w }) }',
   ),
+  'repair-never-removes': removalPolicy('if (confirmations === 0)', 'if (true)'),
+  'absence-confirmed-without-repair': removalPolicy('value.stampMs <= answer.repairedMs &&', ''),
+  'unconfirmed-value-served': inFile('removal.js')('job.hides ?', 'false ?'),
+  'refetch-waits-for-dead-owner': inFile('refetch.js')('>= gates.refetchWithoutDead.protocol', '< 0'),
   'whole-partition-scanned': inFile('pull-source.js')('level === 0 ? undefined : index', 'undefined'),
 }

@@ -129,7 +129,7 @@ export function replicaStoreSuite(name: string, makePlace: () => Promise<Replica
 
     test('without damage nothing is discarded', () => {
       put(7, 'a', '1')
-      expect([store.discardDamaged(7), scanned(7)]).toEqual([0, ['a=1']])
+      expect([store.discardDamaged(7, undefined, 9), scanned(7)]).toEqual([{ ranges: 0, last: undefined }, ['a=1']])
     })
 
     test('metadata is separate from all partitions', () => {

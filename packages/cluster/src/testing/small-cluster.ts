@@ -60,6 +60,8 @@ export class SmallCluster {
   readonly events: string[] = []
   readonly results = new Map<number, Result>()
   readonly verdicts = new Map<number, Verdict>()
+  /** See `Liveness.isUnreachable`. */
+  readonly unreachable = new Set<number>()
   readonly sent: InFlight[] = []
   /** By how much the wall clock of a member is ahead. */
   readonly clockErrorsMs = new Map<number, number>()
@@ -128,7 +130,10 @@ export class SmallCluster {
       store: this.stores[member]!,
       sink,
       topology: this.topology,
-      liveness: { of: (id) => this.verdicts.get(Number.parseInt(id, 16)) ?? 'alive' },
+      liveness: {
+        of: (id) => this.verdicts.get(Number.parseInt(id, 16)) ?? 'alive',
+        isUnreachable: (other) => this.unreachable.has(other),
+      },
     })
     this.nodes[member] = node
     return node

@@ -6,7 +6,7 @@ import type { ByteWriter } from './byte-writer.js'
 // The messages of multi-master requests: docs/cluster/multi-master-formats.md. Decoded bytes are views into the frame.
 
 /** The state machines that send requests to other nodes. */
-export const asker = { reads: 0, minter: 1, forwarder: 2, hints: 3, ping: 4 } as const
+export const asker = { reads: 0, minter: 1, forwarder: 2, hints: 3, ping: 4, repair: 5 } as const
 
 /** The most bytes of a message without its key, context, value and record. */
 export const fixedBytesMax = 96

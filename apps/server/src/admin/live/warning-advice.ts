@@ -127,6 +127,11 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Check the disk. Records of which this node had the only copy are lost.',
   ],
   [
+    /^deleted-values-removed$/,
+    'Damage had uncovered deleted values of a multi-master bucket. They were removed again.',
+    'Check the disk.',
+  ],
+  [
     /^collection-stopped$/,
     'A node is away, so deleted and expired records of multi-master buckets stay on the disks.',
     'Start it, or run "caskade node remove". After --away-max-seconds it is removed automatically.',

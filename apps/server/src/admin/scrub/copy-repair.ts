@@ -6,7 +6,7 @@ import type { ScrubReport } from './scrub-schema.js'
 export type Difference = ScrubReport['differences'][number]
 
 /** For each partition. */
-const reportedKeysMax = 10
+export const reportedKeysMax = 10
 const keepMsMax = 60_000
 const noMajority = 'no majority of the copies agrees'
 

@@ -1,5 +1,12 @@
 import { join } from 'node:path'
-import { type CopyReading, digestRange, markRange, type RangeDigests, type ScrubRange } from '@caskade/cluster'
+import {
+  type CopyReading,
+  digestRange,
+  markRange,
+  type RangeDigests,
+  type ReplicaScrubProgress,
+  type ScrubRange,
+} from '@caskade/cluster'
 import type { EncryptionOptions, Store } from '@caskade/engine'
 import type { Cancel, Tasks } from '@caskade/engine/internal'
 import type { Partitions } from '../../routing/partitions.js'
@@ -14,6 +21,8 @@ export interface ScrubQuestions {
   digests: [RangeQuestion & { recordsMax: number }, Timed<RangeDigests & { unreadable: number[] }>]
   /** Partitions that the node cannot read now are left out. */
   marks: [RangeQuestion & { partitions: number[] }, Timed<{ readings: [partition: number, CopyReading][] }>]
+  /** Begins the comparison of the multi-master buckets with this id, unless it has begun. */
+  buckets: [{ id: string }, ReplicaScrubProgress]
   /** See `ReplacedRecords.keep`. `beganAt` names the scrub. Keys are Latin-1 text; without them, nothing more will come. */
   keep: [{ beganAt: number; step: number; keys: string[] | undefined }, KeepProgress]
   /** Refused without `areKept`: the scrub of an older release keeps nothing of what it replaces. */
@@ -47,6 +56,8 @@ export interface Health {
   readonly hasLastingDamage: boolean
   /** It has reported since its start that writes may be lost. Absent in earlier releases. */
   readonly hasLosses?: boolean
+  /** There are multi-master buckets. Absent in earlier releases, which do not compare them. */
+  readonly hasBuckets?: boolean
   readonly records: number
 }
 
@@ -92,6 +103,7 @@ export class ScrubAnswers implements Omit<Answers, 'ended'> {
       healing: damage?.partitions ?? 0,
       hasLastingDamage: damage?.lasting !== undefined,
       hasLosses: (damage?.partitionsWithLosses ?? 0) > 0,
+      hasBuckets: (this.#partitions?.node.topology?.buckets.length ?? 0) > 0,
       records: this.#store.stats().keysEstimate,
     }
   }
@@ -115,6 +127,10 @@ export class ScrubAnswers implements Omit<Answers, 'ended'> {
       })
       return { readings }
     })
+  }
+
+  buckets({ id }: ScrubQuestions['buckets'][0]): ReplicaScrubProgress | undefined {
+    return this.#partitions?.node.files?.compareBuckets(id)
   }
 
   keep({ beganAt, step, keys }: ScrubQuestions['keep'][0]): KeepProgress {

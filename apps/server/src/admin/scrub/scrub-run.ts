@@ -1,4 +1,6 @@
+import type { ReplicaDifference } from '@caskade/cluster'
 import { type Round, sleepUnless } from '@caskade/engine/internal'
+import { bucketDifferences } from './bucket-check.js'
 import { CopyCheck, type CopyCheckOptions } from './copy-check.js'
 import { CopyRepair, type Difference } from './copy-repair.js'
 import type { FileProgress } from './file-check.js'
@@ -36,6 +38,8 @@ export class ScrubRun {
   readonly #repair: CopyRepair
   readonly #uncheckedNodes = new Set<number>()
   readonly #uncheckedPartitions = new Set<number>()
+  #nodesWithBuckets: number[] = []
+  #bucketDifferences: Difference[] = []
   #damagedNodes: number[] = []
   #nodesWithLosses: number[] = []
   #failure: string | undefined
@@ -59,7 +63,7 @@ export class ScrubRun {
       bytes,
       records,
       damage: files.flatMap(([node, { damage }]) => damage.map((message) => ({ node, message }))),
-      differences: this.#repair.differences,
+      differences: [...this.#repair.differences, ...this.#bucketDifferences],
       uncheckedNodes: [...this.#uncheckedNodes].sort((a, b) => a - b),
       uncheckedPartitions: this.#uncheckedPartitions.size,
       damagedNodes: this.#damagedNodes,
@@ -78,6 +82,7 @@ export class ScrubRun {
       await this.#awaitHealing()
       if (rows().length === 0) return
       await this.#compareCopies(after ?? '')
+      await this.#compareBuckets(id)
       await this.#awaitHealing()
     } catch (error) {
       this.#failure = (error as Error).message
@@ -93,11 +98,34 @@ export class ScrubRun {
     await round.pause(0)
   }
 
-  async #checkFiles(node: number, id: string): Promise<void> {
-    const { ask, nodes, isPaced } = this.#options
-    for (let silences = 0; nodes().includes(node); await this.#pause()) {
+  #checkFiles(node: number, id: string): Promise<void> {
+    const { ask, isPaced } = this.#options
+    return this.#untilDone(node, async () => {
       const progress = await ask(node, 'files', { id, isPaced })
       if (progress !== undefined) this.#files.set(node, { ...progress })
+      return progress
+    })
+  }
+
+  /** All nodes compare their own multi-master records at the same time. */
+  async #compareBuckets(id: string): Promise<void> {
+    const { ask, onDifference } = this.#options
+    const found = new Map<number, readonly ReplicaDifference[]>()
+    const compare = async (node: number) => {
+      const progress = await ask(node, 'buckets', { id })
+      if (progress !== undefined) found.set(node, progress.differences)
+      for (const partition of progress?.unchecked ?? []) this.#uncheckedPartitions.add(partition)
+      return progress
+    }
+    await Promise.all(this.#nodesWithBuckets.map((node) => this.#untilDone(node, () => compare(node))))
+    this.#bucketDifferences = bucketDifferences(found)
+    for (const difference of this.#bucketDifferences) onDifference(difference)
+  }
+
+  async #untilDone(node: number, ask: () => Promise<{ readonly isDone: boolean } | undefined>): Promise<void> {
+    const { nodes, isPaced } = this.#options
+    for (let silences = 0; nodes().includes(node); await this.#pause()) {
+      const progress = await ask()
       if (progress?.isDone === true) return
       silences = progress === undefined ? silences + 1 : 0
       if (silences < (isPaced ? pacedTriesMax : triesMax)) continue
@@ -124,6 +152,7 @@ export class ScrubRun {
         .filter((each) => (each.healing ?? wasDamaged(each.node)) || each.hasLastingDamage || cannotHeal(each.node))
         .map(({ node }) => node)
       this.#nodesWithLosses = all.filter(({ hasLosses }) => hasLosses).map(({ node }) => node)
+      this.#nodesWithBuckets = all.filter(({ hasBuckets }) => hasBuckets).map(({ node }) => node)
       this.#options.round.total = all.reduce((sum, { records = 0 }) => sum + records, 0)
       const left = all.reduce((sum, { healing = 0 }) => sum + healing, 0)
       if (left !== fewest) [fewest, sinceMs] = [left, this.#options.runtime.nowMs()]

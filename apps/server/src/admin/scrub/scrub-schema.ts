@@ -28,7 +28,9 @@ export const ScrubAnswer = Type.Object({
       kept: Type.Array(Type.Object({ node: Type.Integer(), directory: Type.String() }), {
         description: 'Where the nodes keep their differing records. "caskade dump" prints them.',
       }),
-      isReplaced: Type.Boolean({ description: 'The nodes were told to learn the partition again.' }),
+      isReplaced: Type.Boolean({
+        description: 'The nodes were told to learn the partition again, or have removed deleted multi-master values.',
+      }),
       unresolved: Type.Optional(Type.String({ description: 'Why no copy is replaced.' })),
     }),
   ),

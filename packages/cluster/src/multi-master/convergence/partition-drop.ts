@@ -40,6 +40,12 @@ export class PartitionDrop {
     this.wakeAtMs = 0
   }
 
+  /** The store has lost writes, which may have dropped partitions. */
+  checkAll(): void {
+    this.#adopted = 0
+    this.adopt()
+  }
+
   onTimer(now: Now): void {
     if (now.monotonicMs < this.wakeAtMs) return
     const error = storeErrorOf(() => {

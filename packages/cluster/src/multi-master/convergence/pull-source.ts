@@ -1,7 +1,7 @@
 import type { KeyedRecord, ReplicaStore } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import { replyStatus } from '../replication/reply-status.js'
-import { isAlive, type SharedParts } from '../replication/shared-parts.js'
+import type { SharedParts } from '../replication/shared-parts.js'
 import { keyPrefix } from '../replication/stored-key.js'
 import type { PartitionTrees } from './partition-trees.js'
 import type { PulledMessage, PullMessage } from './repair-format.js'
@@ -10,17 +10,15 @@ import type { PulledMessage, PullMessage } from './repair-format.js'
 const answerBytesMax = 128 << 10
 const pageSize = 64
 
-/** The answer to an owner that pulls. The source keeps no state between requests. */
+/** The answer to an owner that pulls. The source keeps no state between requests. During a refetch its status is `damaged`. */
 export function answerPull(parts: SharedParts, trees: PartitionTrees, pull: PullMessage): PulledMessage {
   const { routes, store, self, local } = parts
   const { ask, partition, since, n, level, indexes, hashes } = pull
-  let answer: PulledMessage = { ask, status: replyStatus.ok, differing: [], records: [], hasMore: false }
+  const status = local.stamps.incomplete.has(partition) ? replyStatus.damaged : replyStatus.ok
+  let answer: PulledMessage = { ask, status, differing: [], records: [], hasMore: false }
   const route = partition < routes.topology.partitions ? routes.route(partition, n) : undefined
   if (route?.since !== since || !route.members.includes(self)) return { ...answer, status: replyStatus.stale }
   const later = { ...answer, status: replyStatus.overloaded }
-  // A move leaves out an owner that is out, which may have the only other copy of what this node has discarded.
-  const isMissed = (owner: number) => routes.member(owner)!.state === 'out' && !isAlive(parts, owner)
-  if (local.stamps.incomplete.has(partition) && route.members.some(isMissed)) return later
   if (hashes.length > 0) {
     const differing = trees.of(partition)?.of(n).differing(level, indexes, hashes)
     return differing === undefined ? later : { ...answer, differing }

@@ -1,15 +1,22 @@
 import type { SendCold } from '../../port/cold-messages.js'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
+import { gates, protocolOf } from '../../port/protocol.js'
+import type { Bucket } from '../../port/topology.js'
 import type { KeyedRecord } from '../../store/replica-store.js'
+import { storeErrorOf } from '../../store/store-error.js'
 import { messageType } from '../../wire/message-type.js'
 import { checkRecord, readStampLogical, readStampMs, siblingsAt } from '../record/record-format.js'
-import { replyStatus } from '../replication/reply-status.js'
-import type { SharedParts } from '../replication/shared-parts.js'
+import { type ReplyStatus, replyStatus } from '../replication/reply-status.js'
+import { bitOf } from '../replication/route.js'
+import { isAlive, type SharedParts } from '../replication/shared-parts.js'
 import { bucketOfKey } from '../replication/stored-key.js'
 import type { PartitionTrees } from './partition-trees.js'
 import { type PullPass, pullPass } from './pull-pass.js'
-import { decodePulled, encodePull, type PullQuestion } from './repair-format.js'
+import { PullFindings, type Removal } from './removal.js'
+import { decodePulled, encodePull, type PulledMessage, type PullQuestion } from './repair-format.js'
+import { otherReplicas } from './replica-poll.js'
+import { unmatchedKeys } from './unmatched-keys.js'
 
 /** The most passes that run at the same time, if none is urgent. */
 const passesMax = 4
@@ -26,6 +33,8 @@ const answerTimeoutMs = 1000
 const busyRetryMs = 50
 /** A pass fails if it has not advanced for this time, so that others can run. */
 const patienceMs = 5000
+/** The most received keys about which the other replicas are asked at once. */
+const checkedKeysMax = 128
 
 /** The member to pull from, and which keys: those of buckets with `n` replicas. */
 export interface PullFrom {
@@ -33,14 +42,26 @@ export interface PullFrom {
   readonly member: MemberNumber
 }
 
-/** `fill`: this node may lack records that all owners once had. It is urgent. `repair`: it has had them. */
-type Purpose = 'fill' | 'repair'
+/**
+ * With `fill` (for a move) and `refetch`, this node may lack records that all owners once had. These are urgent. With
+ * `repair` and `scrub`, it has had them.
+ */
+type Purpose = 'fill' | 'refetch' | 'repair' | 'scrub'
+
+const isUrgent = (purpose: Purpose | undefined): boolean => purpose === 'fill' || purpose === 'refetch'
 
 interface Pass extends PullFrom {
   readonly partition: number
   readonly since: number
   readonly purpose: Purpose
   readonly ended: (isComplete: boolean) => void
+  readonly findings: PullFindings
+  /** No other source was asked before. */
+  readonly isFirst: boolean
+  /** A record was refused. The pass goes on, but will not be complete. */
+  isPartial?: boolean
+  /** The keys that may have deleted values, in the range of the last answer. */
+  search?: { pages: Generator<Uint8Array[], void>; answer: PulledMessage; bucket: Bucket } | undefined
   steps?: PullPass
   question?: PullQuestion
   /** The number of the request that waits for its answer. */
@@ -50,7 +71,8 @@ interface Pass extends PullFrom {
 }
 
 /**
- * Runs passes (`pullPass`), with a limit on bytes per second, and merges the records that they bring. All state is in
+ * Runs passes (`pullPass`), with a limit on bytes per second, merges the records that they bring, and hands own values
+ * that the source lacks to `Removal`. All state is in
  * memory: a pass that is interrupted leaves nothing behind but the records it has already merged.
  */
 export class Pulls {
@@ -65,7 +87,8 @@ export class Pulls {
   readonly #parts: SharedParts
   readonly #trees: PartitionTrees
   readonly #send: SendCold
-  readonly #queued: Record<Purpose, Pass[]> = { fill: [], repair: [] }
+  readonly #removal: Removal
+  readonly #queued: Record<'fill' | 'repair', Pass[]> = { fill: [], repair: [] }
   readonly #running = new Set<Pass>()
   #asks: number
   /** The length of the longest recent answers. */
@@ -73,26 +96,50 @@ export class Pulls {
   /** The bytes received so far allow the next request at this time. */
   #allowedAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(parts: SharedParts, trees: PartitionTrees, send: SendCold) {
+  /** `random` is in [0, 1). */
+  constructor(parts: SharedParts, trees: PartitionTrees, removal: Removal, send: SendCold, random: number) {
+    this.#removal = removal
     this.#parts = parts
     this.#trees = trees
     this.#send = send
-    this.#asks = Math.floor(parts.random() * 2 ** 32)
+    this.#asks = Math.floor(random * 2 ** 32)
   }
 
   /** Pulls everything that the given members have now. Calls `done` once, with whether all of it was received. */
-  pull(partition: number, from: readonly PullFrom[], purpose: Purpose, done: (isComplete: boolean) => void): void {
+  pull(
+    partition: number,
+    from: readonly PullFrom[],
+    purpose: Purpose,
+    done: (isComplete: boolean) => void,
+    findings = new PullFindings(),
+  ): void {
+    const removedBefore = findings.removed
     const outcomes: boolean[] = []
     const ended = (isComplete: boolean): void => {
-      if (outcomes.push(isComplete) === from.length) done(!outcomes.includes(false))
-      else if (purpose === 'fill') this.#queued.fill.unshift({ ...from[outcomes.length]!, ...pass })
+      if (outcomes.push(isComplete) === from.length) {
+        const keys = findings.removed - removedBefore
+        if (keys > 0) this.#parts.sink.event('deleted-values-removed', { partition, keys })
+        done(!outcomes.includes(false))
+      } else if (isUrgent(purpose)) this.#queued.fill.unshift(passAt(outcomes.length))
     }
     const since = this.#parts.routes.sinceOf(partition)
-    const pass = { partition, since, purpose, ended, ask: undefined, wakeAtMs: 0, failsAtMs: undefined }
+    const pass = { partition, since, purpose, ended, findings, ask: undefined, wakeAtMs: 0, failsAtMs: undefined }
+    const passAt = (place: number): Pass => ({
+      ...from[place]!,
+      ...pass,
+      isFirst: from[place]!.n !== from[place - 1]?.n,
+    })
     // One source after the other, so that the later ones send only what is still lacking.
-    for (const each of purpose === 'fill' ? from.slice(0, 1) : from) this.#queued[purpose].push({ ...each, ...pass })
+    if (!isUrgent(purpose)) this.#queued.repair.push(...from.map((_, place) => passAt(place)))
+    else if (from.length > 0) this.#queued.fill.push(passAt(0))
     if (from.length === 0) done(true)
     else this.wakeAtMs = 0
+  }
+
+  /** The partition loses records. Pulls that have begun will end as incomplete. */
+  invalidate(partition: number): void {
+    for (const pass of [...this.#running, ...this.#queued.fill, ...this.#queued.repair])
+      if (pass.partition === partition) pass.isPartial = true
   }
 
   /** The other owners of the partition, once for each `n` of a bucket for which this node is an owner. */
@@ -104,7 +151,8 @@ export class Pulls {
     })
   }
 
-  onTimer({ monotonicMs: nowMs }: Now): void {
+  onTimer(now: Now): void {
+    const nowMs = now.monotonicMs
     if (nowMs < this.wakeAtMs) return
     const { fill, repair } = this.#queued
     const fills = Math.min(Math.max(fillBytes / this.#answerBytes, fillsMin), fillsMax)
@@ -112,16 +160,17 @@ export class Pulls {
     while (repair.length > 0 && this.#running.size < passesMax) this.#running.add(repair.shift()!)
     this.wakeAtMs = Number.POSITIVE_INFINITY
     for (const pass of this.#running) {
-      if (nowMs >= Math.max(pass.wakeAtMs, this.#allowedAtMs)) this.#ask(pass, nowMs)
+      if (nowMs >= Math.max(pass.wakeAtMs, this.#allowedAtMs)) this.#ask(pass, now)
       this.wakeAtMs = Math.min(this.wakeAtMs, Math.max(pass.wakeAtMs, this.#allowedAtMs))
     }
   }
 
   /** @throws MalformedFrameError, RecordError */
   onAnswer(from: MemberNumber, body: Uint8Array, now: Now): void {
-    const answer = decodePulled(body)
+    // The answer may be needed in later turns.
+    const answer = decodePulled(new Uint8Array(body))
     const pass = [...this.#running].find(({ ask, member }) => ask === answer.ask && member === from)
-    const isFill = pass?.purpose === 'fill'
+    const isFill = isUrgent(pass?.purpose)
     if (isFill) this.filledBytes += body.length
     const costMs = (1000 * body.length) / this.#parts.config.repairBytesPerSecond / (isFill ? this.boost() : 1)
     this.#allowedAtMs = Math.max(this.#allowedAtMs, now.monotonicMs - burstMs) + costMs
@@ -130,18 +179,21 @@ export class Pulls {
     if (pass === undefined) return
     pass.ask = undefined
     this.wakeAtMs = 0
-    const isGood = answer.status === replyStatus.ok && !this.#isOutdated(pass)
+    // An incomplete source may have deleted values. Only another damaged owner needs its records, and checks them.
+    const isUsable = answer.status === replyStatus.damaged && pass.purpose === 'refetch'
+    if (isUsable) pass.findings.incomplete.add(from)
     if (answer.status === replyStatus.overloaded) pass.wakeAtMs = now.monotonicMs + busyRetryMs
-    else if (isGood && answer.records.every((each) => this.#absorb(pass, each, now)))
-      this.#advance(pass, pass.steps!.next(answer))
+    else if ((answer.status === replyStatus.ok || isUsable) && !this.#isOutdated(pass)) this.#take(pass, answer, now)
     else this.#end(pass, false)
   }
 
-  #ask(pass: Pass, nowMs: number): void {
+  #ask(pass: Pass, now: Now): void {
+    const nowMs = now.monotonicMs
     const { partition, since, n, member } = pass
     const { routes } = this.#parts
     pass.failsAtMs ??= nowMs + patienceMs
     if (nowMs > pass.failsAtMs || this.#isOutdated(pass)) this.#end(pass, false)
+    else if (pass.search !== undefined) this.#search(pass, now)
     else if (pass.question === undefined) {
       pass.wakeAtMs = nowMs + busyRetryMs
       const tree = this.#trees.of(partition)?.of(n)
@@ -161,7 +213,7 @@ export class Pulls {
   #advance(pass: Pass, step: IteratorResult<PullQuestion, void>): void {
     pass.wakeAtMs = 0
     pass.failsAtMs = undefined
-    if (step.done) this.#end(pass, true)
+    if (step.done) this.#end(pass, pass.isPartial !== true)
     else pass.question = step.value
   }
 
@@ -169,19 +221,91 @@ export class Pulls {
     return since !== this.#parts.routes.sinceOf(partition) || this.#trees.unreadable.has(partition)
   }
 
-  #absorb({ partition, purpose, question }: Pass, { key, record }: KeyedRecord, now: Now): boolean {
-    const { local, clock, routes } = this.#parts
+  /** Merges the records of an answer, and starts the search for deleted values among them and among the own ones. */
+  #take(pass: Pass, answer: PulledMessage, now: Now): void {
+    const { store, local, routes } = this.#parts
+    const { partition, purpose, question } = pass
+    const newKeys: Uint8Array[] = []
+    // The pass from the next owner will not compare these with the earlier ones.
+    const checksNew = !pass.isFirst && (purpose === 'fill' || answer.status === replyStatus.damaged)
+    for (const each of answer.records) {
+      const { ticket } = store
+      const status = this.#absorb(pass, each, now)
+      // The source has a deleted sibling, which it must remove itself. Its other records are still worth having.
+      if (status === replyStatus.overloaded) pass.isPartial ||= purpose !== 'scrub'
+      else if (status !== replyStatus.ok) {
+        this.#end(pass, false)
+        return
+      }
+      if (checksNew && store.ticket !== ticket) newKeys.push(each.key)
+    }
+    const compares = question!.hashes.length === 0 && question!.level > 0 && this.#compares(pass, answer)
+    if (!compares && newKeys.length === 0) {
+      this.#advance(pass, pass.steps!.next(answer))
+      return
+    }
+    const throughMs = purpose === 'repair' ? local.stamps.fencedMs : Number.POSITIVE_INFINITY
+    function* pages(): Generator<Uint8Array[], void> {
+      for (let i = 0; i < newKeys.length; i += checkedKeysMax) yield newKeys.slice(i, i + checkedKeysMax)
+      if (compares) yield* unmatchedKeys(store, partition, question!, answer, throughMs)
+    }
+    pass.search = { pages: pages(), answer, bucket: routes.bucketNumbered(question!.bucket)! }
+    this.#search(pass, now)
+  }
+
+  /** A repair round removes only what all other replicas lack, so the comparison with one of them finds it all. */
+  #compares({ partition, n, member, purpose }: Pass, { status }: PulledMessage): boolean {
+    const others = otherReplicas(this.#parts.routes.route(partition, n), this.#parts.self)
+    if (purpose === 'repair') return member === others[0] && others.every((each) => isAlive(this.#parts, each))
+    return status === replyStatus.ok && others.includes(member)
+  }
+
+  /** Checks one page of keys that may have deleted values. The pass waits meanwhile. */
+  #search(pass: Pass, now: Now): void {
+    const { partition, purpose, findings, member: source } = pass
+    const { pages, answer, bucket } = pass.search!
+    pass.wakeAtMs = 0
+    pass.failsAtMs = undefined
+    if (!this.#trees.prepareScan()) return
+    let page: IteratorResult<Uint8Array[], void> | undefined
+    storeErrorOf(() => {
+      page = pages.next()
+    })
+    if (page === undefined) {
+      this.#trees.damaged(partition)
+      this.#end(pass, false)
+    } else if (page.done) {
+      pass.search = undefined
+      this.#advance(pass, pass.steps!.next(answer))
+    } else if (page.value.length > 0) {
+      const hides =
+        purpose === 'refetch' && protocolOf(this.#parts.routes.topology) >= gates.refetchWithoutDead.protocol
+      pass.wakeAtMs = Number.POSITIVE_INFINITY
+      this.#removal.check({ partition, bucket, source, hides, findings }, page.value, now, (isComplete) => {
+        this.wakeAtMs = pass.wakeAtMs = 0
+        // A round and a move have pulled everything even so.
+        if (!isComplete && (purpose === 'refetch' || purpose === 'scrub')) this.#end(pass, false)
+      })
+    }
+  }
+
+  #absorb({ partition, purpose, question, n }: Pass, { key, record }: KeyedRecord, now: Now): ReplyStatus {
+    const { local, clock, routes, self } = this.#parts
     checkRecord(record)
     const bucket = routes.bucketNumbered(question!.bucket)
-    if (bucket?.number !== bucketOfKey(key)) return false
+    if (bucket?.number !== bucketOfKey(key)) return replyStatus.stale
     const first = siblingsAt(record)
     clock.observe(readStampMs(record, first), readStampLogical(record, first), now.wallMs)
-    if (purpose === 'fill') return local.fill(partition, key, record, bucket) === replyStatus.ok
-    return local.absorbCopy(partition, key, record, bucket) === replyStatus.ok
+    const route = routes.route(partition, n)
+    const lacksOldRecords = purpose === 'refetch' || (purpose === 'fill' && !(route.readSets[0]! & bitOf(route, self)))
+    if (lacksOldRecords) return local.fill(partition, key, record, bucket)
+    const status = local.absorbCopy(partition, key, record, bucket)
+    // A move must not wait for a source that has a deleted sibling: no repair round runs meanwhile.
+    return status === replyStatus.overloaded && purpose === 'fill' ? local.fill(partition, key, record, bucket) : status
   }
 
   #end(pass: Pass, isComplete: boolean): void {
-    this.#running.delete(pass)
+    if (!this.#running.delete(pass)) return
     this.wakeAtMs = 0
     if (isComplete) this.passes++
     pass.ended(isComplete)

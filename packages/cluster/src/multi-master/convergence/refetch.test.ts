@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { defaultBucket, SmallCluster, type SmallClusterOptions, text, valuesOf } from '../../testing/small-cluster.js'
 import { storedKey } from '../replication/stored-key.js'
 
@@ -79,14 +79,114 @@ test('an owner keeps the readable records that only it has, and reports what it 
   expect(of.events).toContain('1 records-discarded {"partition":0,"ranges":1}')
 })
 
-test('while another owner is dead, only the damaged keys are unavailable', () => {
+test('before protocol 9, a refetch waits for a dead owner, and only the damaged keys are unavailable', () => {
   const of = cluster()
+  of.adopt({ ...of.topology, epoch: 2, protocol: 8 })
   for (const key of ['damaged', 'readable']) of.put(1, key, 'value', { level: 'all' })
   of.link = (from, to) => from !== 3 && to !== 3
   of.verdicts.set(3, 'dead')
   damage(of, 2, 'damaged')
   expect(of.get(1, 'damaged').status).toBe('error')
   expect(valuesOf(of.get(1, 'readable'))).toEqual(['value'])
+  expect(of.nodes[2]!.repair.obstacle).toContain('only node 3 can have an intact copy')
+})
+
+test.each(['before', 'during'])('an intact replica is enough if the third one dies %s the refetch', (when) => {
+  const of = cluster()
+  of.put(1, 'key', 'value', { level: 'all' })
+  of.link = (from, to) => from !== 3 && to !== 3
+  if (when === 'before') of.away(3)
+  damage(of, 2, 'key')
+  const { repair } = of.start(2)
+  of.run(1500)
+  expect(repair.isDamaged(0)).toBe(when === 'during')
+  of.away(3)
+  of.run(6000)
+  expect([valuesOf(of.get(1, 'key')), repair.isDamaged(0), repair.obstacle]).toEqual([['value'], false, undefined])
+})
+
+test('a write whose only other copy is on a dead owner is reported, and fetched when that one returns', () => {
+  const of = cluster({ config: { repairIntervalMs: Number.POSITIVE_INFINITY } })
+  of.put(1, 'key', 'old', { level: 'all' })
+  of.away(1)
+  of.put(2, 'key', 'new')
+  of.away(3)
+  damage(of, 2, 'key')
+  const { repair } = of.nodes[2]!
+  expect(valuesOf(of.get(2, 'key'))).toEqual(['old'])
+  expect([repair.partitionsWithLosses, losses(of)]).toEqual([1, [expect.stringContaining('node 3 may have')]])
+  of.away()
+  of.run(500)
+  expect([valuesOf(of.get(2, 'key', { level: 'one' })), repair.partitionsWithLosses]).toEqual([['new'], 0])
+})
+
+test('with N=5 and W=3, one damaged and one dead owner lose no write', () => {
+  const of = cluster({ nodes: 5, owners: [1, 2, 3, 4, 5], buckets: [{ ...defaultBucket, n: 5, r: 3, w: 3 }] })
+  of.put(1, 'key', 'value', { level: 'all' })
+  of.away(3)
+  damage(of, 2, 'key')
+  of.start(2)
+  of.run(3000)
+  expect([refetches(of, 2), losses(of)]).toEqual([1, []])
+})
+
+test('an owner that has lost records withdraws its pulled time, so that no tombstone is collected without it', () => {
+  const of = cluster({ config: { tombstoneGraceMs: 0 } })
+  of.put(1, 'key', 'value', { level: 'all' })
+  // Member 1 gets neither the deletion nor any records, while the others pull from all and report that.
+  const { pulls } = of.nodes[1]!.repair
+  const { onAnswer } = pulls
+  pulls.onAnswer = () => {}
+  of.link = (_, to) => to !== 1
+  of.answer(of.ask(2, { type: 'delete', key: text('key'), level: 'eventual' }))
+  of.run(1500)
+  of.link = () => true
+  of.run(3000)
+  of.away(3)
+  damage(of, 2, 'key')
+  of.nodes[2]!.repair.findDamage()
+  of.run(7000)
+  expect(valuesOf(of.get(2, 'key', { level: 'one' }))).toEqual(['value'])
+  // Now member 1 pulls from all, and member 2 cannot.
+  pulls.onAnswer = onAnswer
+  of.nodes[2]!.repair.pulls.onAnswer = () => {}
+  of.away()
+  of.run(9000)
+  expect(of.get(1, 'key', { level: 'all' }).status).toBe('notFound')
+})
+
+test('two damaged owners wait for a dead one, also if one of them does not know that it is dead', () => {
+  const of = cluster()
+  of.put(1, 'key', 'value', { level: 'all' })
+  of.link = (from, to) => from !== 3 && to !== 3
+  for (const member of [1, 2]) {
+    damage(of, member, 'key')
+    of.start(member)
+  }
+  of.run(2000)
+  of.away(3)
+  of.run(12_000)
+  expect(of.get(1, 'key').status).toBe('error')
+  expect(of.nodes[1]!.repair.obstacle).toContain('only node 3 can have an intact copy')
+  of.away()
+  of.run(3000)
+  expect([valuesOf(of.get(1, 'key')), of.nodes[1]!.repair.obstacle, losses(of)]).toEqual([['value'], undefined, []])
+})
+
+test('a refetch reads a bounded number of records in each turn', () => {
+  const of = cluster({ config: { repairIntervalMs: Number.POSITIVE_INFINITY } })
+  for (let i = 0; i < 1500; i++) of.put(1, `key${i}`, 'value', { level: 'all' })
+  damage(of, 2, 'key7')
+  const store = of.stores[2]!
+  const discard = vi.spyOn(store, 'discardDamaged')
+  of.nodes[2]!.repair.findDamage()
+  for (let ms = 0; ms < 1000; ms++) {
+    store.scanned = 0
+    discard.mockClear()
+    of.run(1)
+    expect(discard.mock.calls.reduce((sum, [, , limit]) => sum + limit, store.scanned)).toBeLessThan(600)
+  }
+  expect([refetches(of, 2), of.stored(2, 'key7')]).toEqual([1, of.stored(1, 'key7')])
 })
 
 const single = { ...defaultBucket, n: 1, r: 1, w: 1 }
@@ -109,11 +209,15 @@ test('damage in the only copy stays although the partition is to move, until its
   of.run(3000)
   expect(of.get(1, 'damaged').status).toBe('error')
   expect(valuesOf(of.get(1, 'readable'))).toEqual(['value'])
-  expect([repair.irreparablePartition, repair.damagedPartitions, losses(of)]).toEqual([0, 0, []])
+  expect([repair.obstacle, repair.damagedPartitions, losses(of)]).toEqual([
+    expect.stringContaining('the only copy'),
+    0,
+    [],
+  ])
   const members = of.topology.members.map((each) => (each.number === 1 ? { ...each, state: 'leaving' as const } : each))
   of.adopt({ ...of.topology, epoch: 3, members })
   of.run(3000)
-  expect([repair.irreparablePartition, repair.partitionsWithLosses, losses(of).length]).toEqual([undefined, 1, 1])
+  expect([repair.obstacle, repair.partitionsWithLosses, losses(of).length]).toEqual([undefined, 1, 1])
 })
 
 test('a refetch for another bucket reports that it may have discarded an only copy', () => {

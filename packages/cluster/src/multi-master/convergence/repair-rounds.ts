@@ -50,6 +50,12 @@ export class RepairRounds {
     if (report.epoch <= this.#parts.routes.epoch) this.#reports.set(from, report)
   }
 
+  /** The partition loses records. The others learn at once that this node's pulled time no longer holds. */
+  invalidate(partition: number): void {
+    this.#pulled.delete(partition)
+    this.wakeAtMs = this.#reportsAtMs = 0
+  }
+
   onTimer(now: Now): void {
     if (now.monotonicMs < this.wakeAtMs) return
     const { routes, config, random, self } = this.#parts

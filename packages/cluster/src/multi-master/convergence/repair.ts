@@ -3,43 +3,63 @@ import type { MemberNumber, NodeId } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { messageType } from '../../wire/message-type.js'
 import type { HintStore } from '../replication/hint-store.js'
+import type { Messenger } from '../replication/messenger.js'
 import type { MintingEpoch } from '../replication/minting-epoch.js'
 import type { SharedParts } from '../replication/shared-parts.js'
+import { HiddenValues } from './hidden-values.js'
 import { LeftWrites } from './left-writes.js'
 import { PartitionDrop } from './partition-drop.js'
 import { PartitionTrees } from './partition-trees.js'
 import { answerPull } from './pull-source.js'
 import { Pulls } from './pulls.js'
 import { Refetch } from './refetch.js'
+import { Removal } from './removal.js'
 import { decodePull, decodeRepairReport, encodePulled } from './repair-format.js'
 import { RepairRounds } from './repair-rounds.js'
+import { ReplicaPoll } from './replica-poll.js'
+import { ReplicaScrub, type ReplicaScrubProgress } from './replica-scrub.js'
 import { TombstoneCollection } from './tombstone-collection.js'
 
 export const repairTypes = [messageType.pull, messageType.pulled, messageType.repairReport]
+
+/** The results of so many scrubs are kept. Several nodes may run one at the same time. */
+const scrubsMax = 16
 
 /** Makes the owners of each partition equal, in the background. It only connects the parts that do so. */
 export class Repair implements ColdReceiver {
   readonly trees: PartitionTrees
   readonly pulls: Pulls
   readonly collection: TombstoneCollection
+  readonly poll: ReplicaPoll
+  readonly #hidden: HiddenValues
+  readonly #scrubs = new Map<string, ReplicaScrub>()
   readonly #refetch: Refetch
   readonly #rounds: RepairRounds
   readonly #drop: PartitionDrop
   readonly #parts: SharedParts
   readonly #send: SendCold
-  readonly #epoch: MintingEpoch
   /** Partitions that are still to be read in search of damage. */
   #unread: number[] = []
 
-  constructor(parts: SharedParts, hints: HintStore, epoch: MintingEpoch, send: SendCold) {
+  constructor(parts: SharedParts, hints: HintStore, epoch: MintingEpoch, messenger: Messenger, send: SendCold) {
     const { stamps } = parts.local
     this.#parts = parts
     this.#send = send
-    this.#epoch = epoch
     this.trees = new PartitionTrees(parts.store, parts.routes)
-    this.pulls = new Pulls(parts, this.trees, send)
+    const random = parts.random()
+    this.poll = new ReplicaPoll(parts, messenger, random)
+    this.#hidden = new HiddenValues(parts, this.poll)
+    this.pulls = new Pulls(parts, this.trees, new Removal(parts, this.poll, this.#hidden), send, random)
     this.collection = new TombstoneCollection(parts, this.trees)
-    this.#refetch = new Refetch(parts, this.trees, this.pulls, epoch)
+    this.#refetch = new Refetch(parts, {
+      trees: this.trees,
+      pulls: this.pulls,
+      epoch,
+      invalidate: (partition) => {
+        this.pulls.invalidate(partition)
+        this.#rounds.invalidate(partition)
+      },
+    })
     this.#drop = new PartitionDrop(parts, this.trees, epoch, new LeftWrites(parts, hints))
     this.#rounds = new RepairRounds(parts, {
       pulls: this.pulls,
@@ -54,7 +74,9 @@ export class Repair implements ColdReceiver {
   get wakeAtMs(): number {
     // One page per turn until all scans have ended.
     if (this.trees.isBuilding || this.#unread.length > 0 || this.collection.cursors.size > 0) return 0
-    return Math.min(this.#drop.wakeAtMs, this.#refetch.wakeAtMs, this.#rounds.wakeAtMs, this.pulls.wakeAtMs)
+    let atMs = Math.min(this.#drop.wakeAtMs, this.#refetch.wakeAtMs, this.#rounds.wakeAtMs, this.pulls.wakeAtMs)
+    if (this.#scrubs.size > 0) for (const scrub of this.#scrubs.values()) atMs = Math.min(atMs, scrub.wakeAtMs)
+    return Math.min(atMs, this.poll.table.wakeAtMs, this.#hidden.wakeAtMs)
   }
 
   onTimer(now: Now): void {
@@ -64,6 +86,9 @@ export class Repair implements ColdReceiver {
     this.#drop.onTimer(now)
     this.#refetch.onTimer(now)
     this.#rounds.onTimer(now)
+    if (this.#scrubs.size > 0) for (const scrub of this.#scrubs.values()) scrub.onTimer(now)
+    this.#hidden.onTimer(now)
+    this.poll.onTimer(now)
     this.pulls.onTimer(now)
   }
 
@@ -72,27 +97,32 @@ export class Repair implements ColdReceiver {
     this.#unread = [...this.#parts.routes.topology.claim.keys()]
   }
 
-  /** Call it before the store gives up writes of any partitions, and `refetchAll` afterwards. @throws the store's errors */
+  /** Call it before the store gives up writes of any partitions, and `refetchAll` afterwards, also after an error. @throws the store's errors */
   prepareLoss(): void {
-    this.#epoch.raise()
+    this.#refetch.prepareLoss()
   }
 
   /** The store has lost writes, of any partitions. */
   refetchAll(): void {
-    const { routes, self } = this.#parts
-    const { claim, buckets } = routes.topology
-    if (buckets.length === 0) return
-    for (const [partition, owners] of claim.entries()) if (owners.includes(self)) this.#refetch.onLostWrites(partition)
+    this.#refetch.onLostWrites()
+    this.#drop.checkAll()
   }
 
-  /** See `Refetch.irreparable`. */
-  get irreparablePartition(): number | undefined {
-    return this.#refetch.irreparable
+  /** Begins the comparison with this id, unless it has begun. See `ReplicaScrub`. */
+  scrub(id: string): ReplicaScrubProgress {
+    if (!this.#scrubs.has(id)) this.#scrubs.set(id, new ReplicaScrub(this.#parts, this.pulls))
+    if (this.#scrubs.size > scrubsMax) this.#scrubs.delete(this.#scrubs.keys().next().value!)
+    return this.#scrubs.get(id)!.progress
   }
 
-  /** See `Refetch.withLosses`. */
+  /** See `Refetch.obstacle`. */
+  get obstacle(): string | undefined {
+    return this.#refetch.obstacle
+  }
+
+  /** See `Refetch.partitionsWithLosses`. */
   get partitionsWithLosses(): number {
-    return this.#refetch.withLosses.size
+    return this.#refetch.partitionsWithLosses
   }
 
   /** See `Refetch.partitions`. */

@@ -119,3 +119,38 @@ test('a node that has lost its disk does not take itself for the owner that it w
   cluster.start(4)
   expect(askedMinter(cluster)).toBe(2)
 })
+
+test.each(['b', 's'])('a write of bucket %s waits for a silent minter only until it is unreachable', (bucket) => {
+  const cluster = new SmallCluster({ nodes: 4 })
+  cluster.link = (from, to) => from !== 1 && to !== 1
+  const id = cluster.ask(4, { ...put, bucket, deadlineMs: cluster.nowMs + 5000 })
+  cluster.verdicts.set(1, 'suspect')
+  cluster.run(2000)
+  expect(cluster.results.has(id)).toBe(false)
+  cluster.unreachable.add(1)
+  cluster.run(100)
+  expect(cluster.results.get(id)).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
+  succeeded(cluster.put(4, 'k', 'w', { bucket }))
+  expect(valuesOf(cluster.get(4, 'k', { bucket }))).toEqual(['w'])
+})
+
+test('a write waits for a minter with a slow disk', () => {
+  const cluster = new SmallCluster({ nodes: 4, slowStores: true })
+  const id = cluster.ask(4, { ...put, deadlineMs: cluster.nowMs + 5000 })
+  cluster.run(4000)
+  for (const store of cluster.stores.slice(1)) {
+    store.slow = false
+    store.becomeDurable()
+  }
+  expect(cluster.answer(id)).toMatchObject({ status: 'ok' })
+})
+
+test('a write is not sent to unreachable owners, so it is UNAVAILABLE and not UNCERTAIN', () => {
+  const cluster = new SmallCluster({ nodes: 4 })
+  cluster.link = () => false
+  for (const member of [1, 2, 3]) {
+    cluster.verdicts.set(member, 'suspect')
+    cluster.unreachable.add(member)
+  }
+  expect(cluster.put(4, 'k', 'v')).toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
+})

@@ -27,6 +27,9 @@ interface Forward extends OpenRequest {
   frames: number
 }
 
+/** So often a write that is overdue looks whether its minter has become unreachable. */
+const lookEveryMs = 100
+
 /** After these, no other owner is asked. */
 const finalStatuses: ReadonlySet<number> = new Set([
   replyStatus.uncertain,
@@ -40,7 +43,7 @@ const finalStatuses: ReadonlySet<number> = new Set([
 /**
  * Brings each write of this node's clients to one owner, which mints it (docs/cluster/multi-master.md). All nodes prefer
  * the same owner. The next one is asked only if it is certain that the one before has not minted the write, and never
- * will. If that is unknown, the result is UNCERTAIN.
+ * will. If that is unknown, the result is UNCERTAIN: at the deadline, or as soon as the minter is unreachable.
  */
 export class Forwarder {
   readonly table: RequestTable<Forward>
@@ -101,7 +104,7 @@ export class Forwarder {
     if (status !== replyStatus.ok) this.#refused(request, status, now)
   }
 
-  /** The place of the first owner that answers, or else of one that is not dead. -1 if all of these were tried. */
+  /** The place of the first owner that answers, or else of one that is reachable. -1 if all of these were tried. */
   #bestMinter({ tried, write }: Forward, { members, minters }: Route): number {
     const { peers, self } = this.#parts
     let best = -1
@@ -112,7 +115,7 @@ export class Forwarder {
       // An `eventual` write should not depend on any particular other node.
       if (isSelf && write.sloppy) return place
       const its = isSelf || least === doubt.none ? doubt.none : peers.doubtOf(members[place]!)
-      if (its >= least) continue
+      if (its >= least || (its === doubt.silent && peers.isUnreachable(peers.of(members[place]!)!))) continue
       best = place
       least = its
     }
@@ -173,8 +176,10 @@ export class Forwarder {
     for (const request of this.table.due(now.monotonicMs)) {
       request.minter?.missed(request.sentAtMs)
       if (request.minter === undefined) this.#tryNext(request, now)
-      else if (now.monotonicMs >= request.deadlineMs) this.#fail(request, replyStatus.uncertain)
-      else this.table.wakeAt(request, request.deadlineMs)
+      else if (now.monotonicMs >= request.deadlineMs || this.#parts.peers.isUnreachable(request.minter))
+        this.#fail(request, replyStatus.uncertain)
+      // All overdue writes wake at the same times, because each look goes through the whole table.
+      else this.table.wakeAt(request, (Math.floor(now.monotonicMs / lookEveryMs) + 1) * lookEveryMs)
     }
   }
 

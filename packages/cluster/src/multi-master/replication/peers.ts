@@ -73,6 +73,12 @@ export class Peers {
     return this.#liveness.of(peer.queue.id)
   }
 
+  /** Whether no reply is to be expected. A slow peer still sends heartbeats, and one that stops cleanly still answers. */
+  isUnreachable(peer: Peer): boolean {
+    const verdict = this.verdict(peer)
+    return verdict === 'dead' || (verdict !== 'left' && this.#liveness.isUnreachable?.(peer.member) === true)
+  }
+
   /** How unlikely a reply of the member is. */
   doubtOf(member: MemberNumber): number {
     const peer = this.all[member]

@@ -569,6 +569,11 @@ export class StrongPartitions implements ColdReceiver {
     return [...this.#members.ids.keys()].filter((member) => member !== this.#options.self)
   }
 
+  /** See `MemberWatch`. */
+  isDead(member: MemberNumber): boolean {
+    return this.#members.isDead(member)
+  }
+
   /** Those that are not considered dead. */
   get livingOthers(): MemberNumber[] {
     return this.others.filter((member) => !this.#members.isDead(member))

@@ -1,0 +1,80 @@
+import type { Now } from '../../port/now.js'
+import { isAlive, type SharedParts } from '../replication/shared-parts.js'
+import { clientKeyOf } from '../replication/stored-key.js'
+import type { PullFrom, Pulls } from './pulls.js'
+import { PullFindings } from './removal.js'
+import { otherReplicas } from './replica-poll.js'
+
+/** A pull fails after 5 seconds without progress, and the first hash tree of a large partition may take longer. */
+const triesMax = 12
+const retryMs = 250
+
+/** A partition in which this node had values that other replicas have deleted. */
+export interface ReplicaDifference {
+  readonly partition: number
+  /** See `PullFindings`. */
+  readonly removed: number
+  readonly undecided: number
+  /** The first keys, as Latin-1 text. */
+  readonly keys: readonly string[]
+}
+
+/** Plain data, which the scrub sends as JSON. */
+export interface ReplicaScrubProgress {
+  isDone: boolean
+  readonly differences: ReplicaDifference[]
+  /** Partitions that could not be compared with all other replicas. */
+  readonly unchecked: number[]
+}
+
+/** This node's part in a scrub of the multi-master buckets: it pulls one partition after the other from all other replicas. */
+export class ReplicaScrub {
+  readonly progress: ReplicaScrubProgress = { isDone: false, differences: [], unchecked: [] }
+  wakeAtMs = 0
+  readonly #parts: SharedParts
+  readonly #pulls: Pulls
+  #partition = 0
+  #tries = 0
+  #findings = new PullFindings()
+
+  constructor(parts: SharedParts, pulls: Pulls) {
+    this.#parts = parts
+    this.#pulls = pulls
+  }
+
+  onTimer({ monotonicMs }: Now): void {
+    if (monotonicMs < this.wakeAtMs) return
+    this.wakeAtMs = Number.POSITIVE_INFINITY
+    this.progress.isDone = this.#partition >= this.#parts.routes.topology.partitions
+    if (this.progress.isDone) return
+    const from = this.#sources()
+    const living = from.filter(({ member }) => isAlive(this.#parts, member))
+    // A further try finds the undecided keys again.
+    this.#findings.undecided = 0
+    const ended = (isComplete: boolean): void => {
+      if (isComplete || ++this.#tries >= triesMax) this.#next(isComplete && living.length === from.length)
+      else this.wakeAtMs = monotonicMs + retryMs
+    }
+    this.#pulls.pull(this.#partition, living, 'scrub', ended, this.#findings)
+  }
+
+  /** The target of a move is left out, also if it is this node. */
+  #sources(): PullFrom[] {
+    const { routes, self } = this.#parts
+    return this.#pulls.othersOf(this.#partition).filter(({ n, member }) => {
+      const route = routes.route(this.#partition, n)
+      return otherReplicas(route, self).includes(member) && otherReplicas(route, member).includes(self)
+    })
+  }
+
+  #next(isChecked: boolean): void {
+    const partition = this.#partition++
+    const { removed, undecided, keys } = this.#findings
+    const texts = new Set(keys.map((key) => Buffer.from(clientKeyOf(key)).toString('latin1')))
+    if (removed + undecided > 0) this.progress.differences.push({ partition, removed, undecided, keys: [...texts] })
+    if (!isChecked) this.progress.unchecked.push(partition)
+    this.#findings = new PullFindings()
+    this.#tries = 0
+    this.wakeAtMs = 0
+  }
+}
