@@ -20,17 +20,20 @@ const members = Array.from({ length: 400 }, (_, i) => `"${`${i}`.padStart(60, '0
 const list = (key: string) => `{"key": "${key}", "type": "list", "members": [${members}]}\n`
 const [deleted, kept] = [keys.slice(0, 50), keys.slice(50)]
 const lastPuts = kept.map(put)
+const bucketKeys = Array.from({ length: 300 }, (_, i) => `m:${i}`)
 const input = [
   list('!'),
+  ...bucketKeys.map(put),
   ...keys.map(put),
   ...deleted.map((key) => `{"type": "delete", "key": "${key}"}\n`),
+  ...bucketKeys.slice(0, 50).map((key) => `{"type": "delete", "key": "${key}"}\n`),
   ...lastPuts,
   list('~'),
 ]
 const expected = [list('!'), ...lastPuts.toSorted(), list('~')].join('')
 
 test.for(Object.keys(faults))(
-  'an import and an export survive %s, with indexes, collections, history and encryption',
+  'an import and an export survive %s, with indexes, collections, history, a multi-master bucket and encryption',
   { timeout: 400_000 },
   async (fault) => {
     const config = { encryption: { keys: [newEncryptionKey()] }, requestTimeoutMs: 30_000 }
@@ -38,6 +41,8 @@ test.for(Object.keys(faults))(
     await using client = await connect(`caskade://${cluster.host}:${cluster.port}`, {}, call)
     const history = client.history(call)
     await history.set({})
+    const bucket = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '{"kind":"multi-master"}' }
+    expect((await fetch(`${cluster.node(1).url}/api/v1/buckets/m:`, bucket)).ok).toBe(true)
     await createIndexes(client.indexes(call))
     const { newest } = (await history.status()) as { newest: string }
 
@@ -66,7 +71,10 @@ test.for(Object.keys(faults))(
     const repair = await struck('submit', 'import', path('in'), '--batch-records', '50', '--jobs', '2')
     await repair()
     await struck('page', 'export', path('out'))
-    expect(await readFile(path('out'), 'utf8')).toBe(expected)
+    const lines = (await readFile(path('out'), 'utf8')).split(/(?<=\n)/)
+    const isOfBucket = (line: string): boolean => JSON.parse(line).key.startsWith('m:')
+    expect(lines.filter((line) => !isOfBucket(line)).join('')).toBe(expected)
+    expect(lines.filter(isOfBucket).toSorted()).toEqual(bucketKeys.map(put).slice(50).toSorted())
     await compareIndexes('the cluster', client.indexes(call), contentsOf(await recordsOfServer(client)))
     const isDeleted = new Map<string, boolean>()
     let since = newest

@@ -13,6 +13,8 @@ import { patience } from './machines.js'
 
 // Many keys in each partition: the last entry of a partition is applied again anyway.
 const keys = Array.from({ length: 400 }, (_, i) => `{${i % 20}}key:${i}`)
+const bucketKeys = keys.map((key) => `m:${key}`)
+const allKeys = [...keys, ...bucketKeys]
 
 async function threeNodes() {
   const root = new TemporaryDirectory()
@@ -65,7 +67,7 @@ async function threeNodes() {
     async write(value: string) {
       const replies = await send(
         1,
-        keys.map((key) => ['SET', key, `${value} of ${key};`]),
+        allKeys.map((key) => ['SET', key, `${value} of ${key};`]),
       )
       expect(new Set(replies)).toEqual(new Set(['+OK\r\n']))
     },
@@ -73,9 +75,9 @@ async function threeNodes() {
     async without(value: string, number = 1) {
       const replies = await send(
         number,
-        keys.map((key) => ['GET', key]),
+        allKeys.map((key) => ['GET', key]),
       )
-      return keys.filter((key, i) => !replies[i]!.includes(`${value} of ${key};`))
+      return allKeys.filter((key, i) => !replies[i]!.includes(`${value} of ${key};`))
     },
     check: () =>
       new Promise<{ code: unknown; out: string }>((resolve) =>
@@ -86,6 +88,12 @@ async function threeNodes() {
   }
   await Promise.all([1, 2, 3].map(start))
   await cluster.whole()
+  const body = JSON.stringify({ kind: 'multi-master' })
+  const headers = { 'content-type': 'application/json' }
+  await vi.waitFor(async () => {
+    const answer = await fetch(`${urlOf(1)}/api/v1/buckets/m:`, { method: 'PUT', headers, body })
+    expect(await answer.json()).toMatchObject({ state: 'active' })
+  }, patience)
   return cluster
 }
 
@@ -110,16 +118,18 @@ test('a node that is killed, and has a damaged log or manifest then, heals', { t
   const harms: [event: string | undefined, harm: (text: string) => void][] = [
     ['store-behind', (text) => flip(...placeOf('.', text))],
     ['journal-damaged', (text) => flip(...placeOf(journal, text))],
+    ['store-damaged', (text) => flip(...placeOf('cluster/node', text.replace('{', 'm:{')))],
     [undefined, () => {}],
     ['store-damaged', () => flip(manifestOf('.'), 30)],
     ['journal-damaged', (text) => truncateSync(...placeOf(journal, text))],
     ['journal-damaged', () => flip(manifestOf(journal), 30)],
   ]
-  for (const [round, [event, harm]] of cells(harms, 0, 1).entries()) {
+  for (const [round, [event, harm]] of cells(harms, 0, 1, 2).entries()) {
     const value = `value ${round}`
     await cluster.write(value)
     // Node 2 has applied the writes, and synced its journal.
     for (const key of [keys[100], keys.at(-1)]) await vi.waitFor(() => placeOf('.', `${value} of ${key};`), patience)
+    await vi.waitFor(() => placeOf('cluster/node', `${value} of ${bucketKeys.at(-1)};`), patience)
     // The journal notes how far the store is only with its next record.
     await cluster.send(1, [['SET', 'later', `after ${value};`]])
     await vi.waitFor(() => placeOf('.', `after ${value};`), patience)

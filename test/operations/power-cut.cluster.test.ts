@@ -5,6 +5,9 @@ import { canRunMachines, Machine } from './machine.js'
 import { Machines, patience } from './machines.js'
 import { Writer } from './writer.js'
 
+/** The prefix of a multi-master bucket. */
+const bucket = 'm:'
+
 // The table of docs/engine/durability.md. The tests share one cluster, and run in this order.
 describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () => {
   let machines: Machines
@@ -38,19 +41,20 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
 
   async function cutOne(name: string): Promise<void> {
     const writer = new Writer(machines.at(2), name)
-    await writer.more(100)
+    const both = [writer, new Writer(machines.at(2), name, bucket)]
+    await Promise.all(both.map((each) => each.more(100)))
     await Machine.cutPower([machines.at(1)])
-    await writer.more(50)
-    await writer.stop()
+    await Promise.all(both.map((each) => each.more(50).then(() => each.stop())))
     await start([machines.at(1)])
-    expect(await writer.lost(machines.at(1))).toEqual([])
+    for (const each of both) expect(await each.lost(machines.at(1))).toEqual([])
     expect(reportsLoss()).toBe(false)
   }
 
   /** Returns how old the lost writes were. */
   async function cutAll(name: string, writes: number): Promise<number[]> {
     const writer = new Writer(machines.at(2), name)
-    await writer.more(writes)
+    const bucketWriter = new Writer(machines.at(2), name, bucket)
+    await Promise.all([writer.more(writes), bucketWriter.more(writes)])
     const cutAtMs = performance.now()
     await Machine.cutPower(machines.all)
     await start(machines.all)
@@ -60,7 +64,7 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
     )
     expect(lost, 'a partition loses only its last writes').toEqual(afterLost)
     await expectEqualCopies(writer)
-    return lost.map(({ atMs }) => cutAtMs - atMs)
+    return [...lost, ...(await bucketWriter.lost(machines.at(1)))].map(({ atMs }) => cutAtMs - atMs)
   }
 
   test('os: a node that is alone loses its last writes', async () => {
@@ -78,6 +82,12 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
     await alone.more(100)
     await alone.stop()
     await start(machines.all.slice(1))
+    const created = await fetch(`http://127.0.0.1:${machines.at(1).ports.http}/api/v1/buckets/${bucket}`, {
+      method: 'PUT',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ kind: 'multi-master' }),
+    })
+    expect(await created.json()).toMatchObject({ state: 'active' })
     await cutOne('os-one')
     expect(await alone.lost(machines.at(1))).toEqual([])
     await expectEqualCopies(alone)

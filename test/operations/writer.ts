@@ -26,15 +26,15 @@ export class Writer {
   readonly #ended: Promise<void>
   #isStopped = false
 
-  /** Ends when the node does. */
-  constructor(machine: Reachable, name: string) {
-    this.#ended = this.#write(machine, name)
+  /** Ends when the node does. The keys begin with `prefix`. */
+  constructor(machine: Reachable, name: string, prefix = '') {
+    this.#ended = this.#write(machine, name, prefix)
   }
 
-  async #write({ ports }: Reachable, name: string): Promise<void> {
+  async #write({ ports }: Reachable, name: string, prefix: string): Promise<void> {
     const client = await RespClient.connect(ports.resp)
     for (let round = 0; !this.#isStopped && !client.closed; round++) {
-      const keys = Array.from({ length: groups }, (_, group) => `{${group}}${name}:${round}`)
+      const keys = Array.from({ length: groups }, (_, group) => `${prefix}{${group}}${name}:${round}`)
       client.send(Buffer.concat(keys.map((key) => encodeCommand(['SET', key, key]))))
       for (const [group, reply] of (await client.replies(groups)).entries())
         if (reply === '+OK\r\n') this.acknowledged.push({ key: keys[group]!, group, atMs: performance.now() })

@@ -26,7 +26,7 @@ test.for(seeds.flatMap((seed) => (['dead', 'damaged', 'joins'] as const).map((ot
 
 test.for(seeds)('re-replication finishes although it meets damaged records, seed %i', async (seed) => {
   const { counts, topology } = await run(rottingBesideLostNode(planOf(seed, 4)))
-  expect(counts['event.writes-may-be-lost']).toBeGreaterThan(0)
+  expect(counts['event.bucket-writes-may-be-lost']).toBeGreaterThan(0)
   expect(topology!.claim.flat()).not.toContain(2)
 })
 
@@ -36,37 +36,40 @@ const silences = [
   { kind: 'partition-full', details: { side: [0] } },
 ]
 
-test.for(cells(silences, 0))('with a $kind of one of five nodes, buckets are writable again within 3 s', async (silence) => {
-  const buckets = (['lww', 'siblings'] as const).map((rule) => ({ name: rule, rule, n: 3, r: 2, w: 2 }))
-  const clients = 24
-  const operations = Array.from({ length: 20 * clients }, (_, number): PlannedOperation => {
-    const client = number % clients
-    return {
-      number,
-      client,
-      kind: client % 3 === 2 ? 'get' : 'put',
-      thinkMs,
-      bucket: buckets[client % 2]!,
-      keys: [`key${client}`],
-      level: 'quorum',
-      withContext: true,
-      ifAbsent: false,
-      expiresInMs: 0,
-      coordinator: 1 + (client % 4),
-      timeoutMs: 5000,
-      attempts: 1,
-      padding: 0,
+test.for(cells(silences, 0))(
+  'with a $kind of one of five nodes, buckets are writable again within 3 s',
+  async (silence) => {
+    const buckets = (['lww', 'siblings'] as const).map((rule) => ({ name: rule, rule, n: 3, r: 2, w: 2 }))
+    const clients = 24
+    const operations = Array.from({ length: 20 * clients }, (_, number): PlannedOperation => {
+      const client = number % clients
+      return {
+        number,
+        client,
+        kind: client % 3 === 2 ? 'get' : 'put',
+        thinkMs,
+        bucket: buckets[client % 2]!,
+        keys: [`key${client}`],
+        level: 'quorum',
+        withContext: true,
+        ifAbsent: false,
+        expiresInMs: 0,
+        coordinator: 1 + (client % 4),
+        timeoutMs: 5000,
+        attempts: 1,
+        padding: 0,
+      }
+    })
+    const plan = healthPlan(1, 5, 8500, [{ ...silence, atMs: faultAtMs, durationMs: 5500 }])
+    const { history } = await run({ ...plan, buckets, operations, clockDrift: 0, reportsDisconnects: false })
+    const failed = history.operations.filter(({ outcome }) => outcome !== 'ok')
+    expect(new Set(failed.map(({ kind, code }) => `${kind} ${code}`))).toEqual(new Set(['put CASKADE_UNCERTAIN']))
+    for (const { client, beganAtMs } of failed) {
+      const next = history.operations.find((each) => each.client === client && each.beganAtMs > beganAtMs)!
+      expect(next.outcome).toBe('ok')
+      expect(next.endedAtMs).toBeLessThan(faultAtMs + 3000 + thinkMs)
     }
-  })
-  const plan = healthPlan(1, 5, 8500, [{ ...silence, atMs: faultAtMs, durationMs: 5500 }])
-  const { history } = await run({ ...plan, buckets, operations, clockDrift: 0, reportsDisconnects: false })
-  const failed = history.operations.filter(({ outcome }) => outcome !== 'ok')
-  expect(new Set(failed.map(({ kind, code }) => `${kind} ${code}`))).toEqual(new Set(['put CASKADE_UNCERTAIN']))
-  for (const { client, beganAtMs } of failed) {
-    const next = history.operations.find((each) => each.client === client && each.beganAtMs > beganAtMs)!
-    expect(next.outcome).toBe('ok')
-    expect(next.endedAtMs).toBeLessThan(faultAtMs + 3000 + thinkMs)
-  }
-  for (const { outcome, beganAtMs, endedAtMs } of history.operations)
-    if (outcome === 'ok') expect(endedAtMs - beganAtMs).toBeLessThan(500)
-})
+    for (const { outcome, beganAtMs, endedAtMs } of history.operations)
+      if (outcome === 'ok') expect(endedAtMs - beganAtMs).toBeLessThan(500)
+  },
+)

@@ -1,6 +1,6 @@
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { FaultKind, PlannedFault } from './fault.js'
-import { storeDamaged } from './faults/disk.js'
+import { bitRot, storeDamaged } from './faults/disk.js'
 import { grayFaults, wrongClock } from './faults/gray.js'
 import { operator } from './faults/operator.js'
 import type { Plan } from './plan.js'
@@ -38,7 +38,7 @@ function jumpAfter(random: SeededRandom, afterMs: number, nodes: number, victim:
 
 /**
  * One node has a gray failure during a rolling restart. In half of the plans another node is away and gets new copies, and in
- * half the first one also has a damaged block. A wrong clock jumps a second time.
+ * half the first one also has damaged blocks in both stores. A wrong clock jumps a second time.
  */
 export function grayPlan(seed: number): Plan {
   const random = randomStream(seed, 'gray')
@@ -51,13 +51,17 @@ export function grayPlan(seed: number): Plan {
     durationMs,
     details: kind.draw(random, { nodes, victim, second: undefined, intensity: random.next() }),
   })
+  const withBitRot = (fault: PlannedFault): PlannedFault[] => [
+    fault,
+    { ...fault, kind: bitRot.name, details: { node: victim, second: undefined, records: 20 } },
+  ]
   const restarts = planned(operator, random.pick([2000, 30_000]), 60_000)
   const gray = planned(random.pick(grayFaults), random.between(3000, 10_000), random.pick([20_000, 60_000]))
   const faults = [
     restarts,
     gray,
     ...(gray.kind === wrongClock.name ? [jumpAfter(randomStream(seed, 'second jump'), gray.atMs, nodes, victim)] : []),
-    ...(random.chance(0.5) ? [planned(storeDamaged, random.between(3000, 10_000), 1000)] : []),
+    ...(random.chance(0.5) ? withBitRot(planned(storeDamaged, random.between(3000, 10_000), 1000)) : []),
     ...(isRecopying ? [outageAt(1500, 60_000, { nodes: [(victim + 1) % nodes], how: 'stop' })] : []),
   ]
   return { ...healthPlan(seed, nodes, 55_000, faults), recopyAfterMs: isRecopying ? 4000 : 15_000 }

@@ -78,7 +78,7 @@ test.for(cells(hangs, 1, 2, 4, 6))(
   'the first voter gives way if syncs of $files hang, with $durability',
   async ({ files, durability }) => {
     const plan = planOf(3, 36, [fault('hanging-sync', { node: 0, files })], durability)
-    await expectUnfit('disk-stalled', { ...plan, operations: [] })
+    await expectUnfit('disk-stalled', plan)
   },
 )
 
@@ -118,7 +118,7 @@ test.for(cells(clocks, 0, 3))('a clock that is off by $byMs ms stamps nothing (r
 test('a node with a wrong clock starts first after an outage, and then only one other', async () => {
   const stops = [1000, 8000, 20_000].map((ms, node) => outageAt(3000, ms, { nodes: [node], how: 'stop' }))
   const plan = planOf(3, 30, [...stops, fault('wrong-clock', { node: 0, byMs: dayMs }, 3500)])
-  const { seen } = await run({ ...plan, operations: [] })
+  const { seen } = await run(plan)
   expect(Math.max(...seen.slice(5).map(({ aheadMs, errorMs }) => Math.max(aheadMs, errorMs)))).toBeLessThan(100)
   expect(seen[22]!.aheadMs).toBeGreaterThan(-1000)
 })
@@ -192,6 +192,7 @@ test.for(cells(withBadBlocks, 0, 1))(
     const config = { ...plan.strong!.config, keptBytes: 0, checkpointBytes: 5 }
     const { counts } = await run({ ...plan, recopyAfterMs: 4000, strong: { ...plan.strong!, config } })
     expect(counts['event.store-damaged']).toBeGreaterThan(1)
+    expect(counts['event.partition-refetched']).toBeGreaterThan(0)
     expect(counts['event.writes-may-be-lost']).toBeUndefined()
   },
 )
@@ -216,7 +217,7 @@ test.for([
 )
 
 test('a node whose warm-up is stuck leads after a minute', () =>
-  expectLeadsAfter(67, { ...planOf(3, 74, [coldStart(0, 5000)]), operations: [] }))
+  expectLeadsAfter(67, planOf(3, 74, [coldStart(0, 5000)])))
 
 test('a warming node takes over from a dead one', () =>
   expectLeadsAfter(16, planOf(3, 22, [coldStart(0, 5000), outageAt(16_000, 1e6, { nodes: [1], how: 'stop' })])))

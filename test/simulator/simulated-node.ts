@@ -162,6 +162,11 @@ export class SimulatedNode {
     })
   }
 
+  /** It reads all its multi-master records, as it does when their store has reported a damaged block. */
+  scrubBuckets(): void {
+    this.#input(({ node }) => node?.repair.findDamage())
+  }
+
   /** The store of its strong partitions verifies its checksums. */
   scrub(): void {
     this.#input(() => this.strongDisk.store.scrub())

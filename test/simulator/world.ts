@@ -251,10 +251,11 @@ export class World {
         if (this.trace.isLogged) this.trace.log(this.#nowMs, `node ${node.index} adopts epoch ${topology.epoch}`)
         this.topologies.push({ node: node.index, epoch: topology.epoch, digest: this.#digest(topology) })
       },
-      event: (node, name, details) => {
-        // The checkers of multi-master buckets do not excuse a reported loss.
-        const isStrongLoss = name === 'writes-may-be-lost' && !String(details.reason).includes('multi-master')
-        if (isStrongLoss) this.#noteLoss(Number(details.partition))
+      event: (node, event, details) => {
+        // Counted apart: the checkers of multi-master buckets do not excuse a reported loss.
+        const isOfBuckets = event === 'writes-may-be-lost' && String(details.reason).includes('multi-master')
+        const name = isOfBuckets ? 'bucket-writes-may-be-lost' : event
+        if (name === 'writes-may-be-lost') this.#noteLoss(Number(details.partition))
         if (name === 'writes-may-be-lost' && 'after' in details) this.strongLog.uncertain.add(Number(details.partition))
         this.events[name] = (this.events[name] ?? 0) + 1
         if (this.trace.isLogged) this.trace.log(this.#nowMs, `node ${node.index}: ${name} ${JSON.stringify(details)}`)

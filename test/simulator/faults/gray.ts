@@ -98,19 +98,25 @@ export const wrongClock = defineFault<{ node: number; byMs: number; restarts: bo
 
 export const grayFaults: readonly FaultKind[] = [hangingSync, starvation, crashLoop, wrongClock]
 
-/** Each node has damage in other keys, and a scrub finds it at all nodes at once. That excuses no loss. */
+/** Each node has damage in other keys of both stores, and a scrub finds it at all nodes at once. Only writes with W=1 may be lost. */
 export const badBlocks = defineFault<Record<string, never>>({
   name: 'bad-blocks',
   durationMaxMs: 6000,
+  damages: true,
   draw: () => ({}),
   begin({ nodes }) {
-    for (const { strongDisk, index, isUp } of nodes) {
+    for (const { strongDisk, disk, index, isUp } of nodes) {
+      const mayRot = (key: Uint8Array): boolean => key.reduce((sum, byte) => sum + byte) % nodes.length === index
+      if (isUp) disk.rot(100, mayRot)
       // With `keysOnly` the model does not count the records as work of the protocols.
       for (const { keyBytes } of isUp ? [...strongDisk.store.records.borrowRange({ keysOnly: true })] : [])
-        if (keyBytes.reduce((sum, byte) => sum + byte) % nodes.length === index) strongDisk.store.rotKey(keyBytes)
+        if (mayRot(keyBytes)) strongDisk.store.rotKey(keyBytes)
     }
     const scrub = (): void => {
-      for (const node of nodes) node.scrub()
+      for (const node of nodes) {
+        node.scrub()
+        node.scrubBuckets()
+      }
     }
     scrub()
     return scrub

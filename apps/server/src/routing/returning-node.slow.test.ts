@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { newEncryptionKey } from '@caskade/engine'
 import { expect, test } from 'vitest'
 import { createTestCluster } from '../test-cluster/index.js'
+import { bucketClient } from '../testing/bucket-client.js'
 import { redisClient } from '../testing/redis-client.js'
 
 const patiently = { timeout: 90_000, interval: 100 }
@@ -26,8 +27,12 @@ test('a node that has missed more than the journals keep gets only that, from en
   await set(10_000, (i) => `cold:${i} ${i}`)
   await expect.poll(() => storeOf(3).stats().sequence, patiently).toBeGreaterThanOrEqual(10_000)
   const before = storeOf(3).stats().sequence
+  await bucketClient(cluster.node(1)).create('m:')
+  await set(300, (i) => `m:${i} old`)
   await cluster.stop(3)
   await cluster.ready()
+  await set(200, (i) => `m:${i} new`)
+  await client.all(...Array.from({ length: 100 }, (_, i) => `DEL m:${200 + i}`))
   for (let round = 1; round <= hotWrites / 20; round++) await set(20, (i) => `hot:${i} ${value}${round}`)
   for (const node of [1, 2]) {
     const backlogBytes = async () =>
@@ -53,6 +58,13 @@ test('a node that has missed more than the journals keep gets only that, from en
         .toString()
         .slice(-9),
     ).toBe('secret200')
+  // Hints bring the multi-master writes. They have survived the restarts too.
+  const bucketValues = async () => {
+    const body = JSON.stringify({ keys: Array.from({ length: 300 }, (_, i) => `m:${i}`) })
+    const answer = await bucketClient(cluster.node(3)).ask('POST', '/api/v1/kv/batch?consistency=eventual', body)
+    return answer.body.items.flatMap((item: { value?: string }) => item.value ?? [])
+  }
+  await expect.poll(bucketValues, patiently).toEqual(Array(200).fill('new'))
   // A snapshot would erase and write all cold keys. A start applies the entries since the last checkpoint at most once more.
   expect(storeOf(3).stats().sequence - before).toBeLessThan(hotWrites + 11_000)
   await expect.poll(() => backlogs.filter((path) => existsSync(path)), patiently).toEqual([])

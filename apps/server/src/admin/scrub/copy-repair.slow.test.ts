@@ -7,6 +7,7 @@ import { caskade } from '../../testing/caskade-process.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { temporaryDirectory } from '../../testing/test-node.js'
 
+// Only copies of strong partitions are replaced. The scrub of multi-master buckets: damage.slow.test.ts.
 test('the scrub names differing keys, keeps what it replaces, and changes nothing where it cannot decide', async () => {
   const secret = newEncryptionKey()
   await using cluster = await createTestCluster({

@@ -313,6 +313,74 @@ describe('a multi-master bucket', () => {
     await Promise.all([cluster.kill(1), cluster.kill(3)])
     expect(await wrongKeys(cluster.node(2), 'redis', own)).toEqual([])
   })
+
+  async function withBucket(nodes: number, settings: object = {}, config: TestNodeConfig = {}) {
+    const cluster = await filled(nodes, config)
+    await bucketClient(cluster.node(1)).create('m:', settings)
+    await fill(cluster.node(1), own)
+    return cluster
+  }
+  const flipBuckets = (part?: number) => (directory: string) => flip(join(directory, 'cluster/node'), part)
+
+  test('heals at two nodes of three', async () => {
+    await using cluster = await withBucket(3, { r: 1, w: 3 })
+    await damage(cluster, 2, flipBuckets())
+    await damage(cluster, 3, flipBuckets(0.6))
+    expect(await check(cluster.node(1))).toMatchObject({ code: 4, out: expect.stringContaining('has healed') })
+    for (const node of cluster.nodes) expect(await wrongKeys(node, 'redis', own)).toEqual([])
+    expect(cluster.hasLoss()).toBe(false)
+  })
+
+  test('heals while the third node is dead, and the status reports a possible loss until that one returns', async () => {
+    await using cluster = await withBucket(3)
+    const summary = async () => (await reportOf(cluster.node(1))).summary.join(' ')
+    await cluster.stop(3)
+    await damage(cluster, 2, flipBuckets())
+    expect(await wrongKeys(cluster.node(2), 'redis', own)).toEqual([])
+    await expect.poll(summary, patiently).toContain('node 2 has found that writes may be lost')
+    await expect.poll(summary, patiently).not.toContain('is learning')
+    await cluster.restart(3)
+    await expect.poll(summary, patiently).not.toContain('may be lost')
+  })
+
+  test('with N=1, the keys of the damaged block fail, and all others are served', async () => {
+    await using cluster = await withBucket(3, { n: 1, r: 1, w: 1 }, { requestTimeoutMs: 3000 })
+    await damage(cluster, 2, flipBuckets())
+    expect(await check(cluster.node(1))).toMatchObject({
+      code: 4,
+      out: expect.stringContaining('Still damaged: node 2'),
+    })
+    expect((await reportOf(cluster.node(1))).summary.join(' ')).toContain('the only copy of some multi-master records')
+    const client = bucketClient(cluster.node(1))
+    const statuses = await Promise.all(own.map(async (key) => (await client.get(key)).status))
+    expect(new Set(statuses)).toEqual(new Set([200, 503]))
+    expect(statuses.filter((status) => status === 503).length).toBeLessThan(100)
+  })
+
+  test('the check removes a value that all other replicas have deleted, and names one that only one lacks', async () => {
+    await using cluster = await withBucket(3, { r: 1, w: 3 })
+    // As after a collection of tombstones, which takes minutes.
+    for (const { number, server } of cluster.nodes) {
+      // biome-ignore lint/complexity/useLiteralKeys: the member is protected
+      const { local } = server.partitions!.node['core']!.node!
+      const store = server.partitions!.node.replicaStore!
+      const gone = [[], ['m:1'], ['m:1', 'm:2']][number - 1]!
+      for (let partition = 0; partition < 8; partition++) {
+        local.stamps.repaired(partition, Date.now() + 1000)
+        for (const { key, record } of store.scan(partition, undefined, own.length))
+          if (gone.includes(Buffer.from(key).toString('latin1', 4))) local.forget(partition, key, record)
+      }
+    }
+    const { code, out } = await check(cluster.node(2))
+    expect(code).toBe(4)
+    for (const text of ['The copies of node 1 were wrong in 1 partition.', '"m:1"', '"m:2"', 'Still different'])
+      expect(out).toContain(text)
+    const client = bucketClient(cluster.node(1))
+    const statuses = ['m:1', 'm:2'].map(async (key) => (await client.get(`${key}?consistency=all`)).status)
+    expect(await Promise.all(statuses)).toEqual([404, 200])
+    await client.del('m:2')
+    expect(await check(cluster.node(2))).toMatchObject({ code: 0 })
+  })
 })
 
 test('the only copy of a record stays damaged: clients get an error, and never "no such key"', async () => {

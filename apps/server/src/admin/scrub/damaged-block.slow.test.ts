@@ -39,6 +39,7 @@ function flipInNewestTable({ directory }: Store, part: number): void {
 const spaceOf = (key: Uint8Array): string =>
   Object.entries(hiddenSpace).find(([, space]) => Buffer.from(key).indexOf(hiddenPrefix(space)) === 0)?.[0] ?? 'plain'
 
+// Only strong partitions have pages, index entries and history. Blocks of multi-master records: damage.slow.test.ts.
 test.each(cells(['encrypted', 'plain'], 0))(
   'a block of pages, index entries, history or values in %s files heals with less than a twentieth of the records',
   async (files) => {

@@ -2,6 +2,7 @@ import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { createTestCluster } from '../../test-cluster/index.js'
+import { bucketClient } from '../../testing/bucket-client.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { testNode } from '../../testing/test-node.js'
 
@@ -57,15 +58,16 @@ test.for([
   }
 })
 
-test('in a cluster, such a command runs on a sound copy', async () => {
+test.for(['strong', 'multi-master'])('in a cluster, such a command runs on a sound copy: %s', async (kind) => {
   await using cluster = await createTestCluster({
     nodes: 3,
     partitions: 1,
     config: () => ({ requestTimeoutMs: 60_000 }),
   })
   const client = await redisClient(cluster.node(1).server)
+  if (kind === 'multi-master') await bucketClient(cluster.node(1)).create('k')
   await client.all(`SET k ${value}`)
-  const { store } = cluster.leaderOf('k').server
+  const store = cluster.leaderOf('k').server.partitions!.node.files!.stores[kind === 'strong' ? 0 : 1]!
   await store.flush()
   expect(await client.last('GET k')).toBe(value)
   flip(store.directory)

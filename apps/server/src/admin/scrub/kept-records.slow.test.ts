@@ -23,6 +23,7 @@ function damageJournal(dataDir: string): void {
   writeFileSync(path!, bytes)
 }
 
+// Only strong partitions have a journal. A multi-master repair never erases readable records.
 test('two encrypted nodes with corrupt journals save the writes that the third lacks, and an operator loads them', async () => {
   const work = await temporaryDirectory()
   const key = randomBytes(32).toString('hex')

@@ -23,6 +23,7 @@ function flipValue(directory: string, ending: string): void {
   expect.unreachable(`no ${ending} file in ${directory} has such a value`)
 }
 
+// Multi-master buckets have no journal, and `caskade repair` is not for their store. Their N=1: damage.slow.test.ts.
 test('with one replica, a kill loses nothing, and a corrupt journal and table cost only the keys of one block', async () => {
   await using cluster = await createTestCluster({ nodes: 3, partitions: 4, replicas: 1 })
   const client = await redisClient(cluster.node(1).server)
