@@ -199,7 +199,13 @@ export class EngineReplicaStore implements ReplicaStore {
   }
 
   prepareScan(): boolean {
-    return this.#store.prepareScan()
+    try {
+      return this.#store.prepareScan()
+    } catch (error) {
+      if (storeErrorCode(error) === undefined) throw error
+      // Sorting has met damage in the log. The scan fails too, and its caller handles that.
+      return true
+    }
   }
 
   discardDamaged(partition: number, after: Uint8Array | undefined, limit: number): DiscardedPage {
