@@ -76,3 +76,33 @@ test.for(Object.keys(faults))(
     }, 60_000)
   },
 )
+
+test.for(Object.keys(faults))(
+  'DBSIZE, KEYS and FLUSHALL of a multi-master bucket survive %s, with encryption',
+  { timeout: 400_000 },
+  async (fault) => {
+    const config = { encryption: { keys: [newEncryptionKey()] }, requestTimeoutMs: 30_000 }
+    await using cluster = await createTestCluster({ nodes: 4, partitions: 8, config })
+    const redis = await RespClient.connect(cluster.port)
+    await redis.call('CASKADE.BACKUP', 'BUCKET', 'm:', '{"kind":"multi-master","rule":"siblings"}')
+    const keys = names.map((name) => `m:${name}`)
+    expect(await redis.call('CASKADE.LOAD', ...keys.flatMap((key) => [key, 'v', '0', '0']))).toBe('+OK\r\n')
+    // The fault strikes during the count, and lasts.
+    const { bucketPages } = cluster.node(2).server.partitions!
+    const next = bucketPages.next.bind(bucketPages)
+    let repair: Promise<() => Promise<unknown>> | undefined
+    vi.spyOn(bucketPages, 'next').mockImplementationOnce(async (bucket, range) => {
+      const page = await next(bucket, { ...range, limit: 5 })
+      repair = faults[fault]!(cluster)
+      await repair
+      return page
+    })
+    expect(await redis.call('DBSIZE')).toBe(`:${keys.length}\r\n`)
+    expect(repair).toBeDefined()
+    expect((await redis.call('KEYS', '*')).match(/m:\d+/g)!.sort()).toEqual(keys.sort())
+    expect([await redis.call('FLUSHALL'), await redis.call('SET', keys[0]!, 'new')]).toEqual(['+OK\r\n', '+OK\r\n'])
+    await (await repair!)()
+    expect(await redis.call('DBSIZE')).toBe(':1\r\n')
+    redis.close()
+  },
+)

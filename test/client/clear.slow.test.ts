@@ -34,10 +34,12 @@ afterAll(async () => {
   await cluster.close()
 })
 
-describe.each([true, false])('with range jobs at the leaders: %s', (hasRangeJobs) => {
+describe.each([9, 8, 7])('with the range jobs of protocol %i', (protocol) => {
   async function prepare() {
-    for (const { server } of cluster.nodes)
-      vi.spyOn(server.partitions!, 'hasRangeJobs', 'get').mockReturnValue(hasRangeJobs)
+    for (const { server } of cluster.nodes) {
+      vi.spyOn(server.partitions!, 'hasRangeJobs', 'get').mockReturnValue(protocol >= 8)
+      vi.spyOn(server.partitions!, 'hasBucketJobs', 'get').mockReturnValue(protocol >= 9)
+    }
     await Promise.all([
       fill('a:', 100),
       fill('a:multi:', 20),

@@ -7,11 +7,13 @@ import { join } from 'node:path'
 import { valueTag } from '@caskade/engine'
 import { parse } from 'csv-parse/sync'
 import fc from 'fast-check'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { valueJson } from '../../http/record-json.js'
 import { caskade, nodeWithCommands } from '../../testing/caskade-process.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { places, temporaryDirectory, testNode } from '../../testing/test-node.js'
+import { CliError, exitCode } from '../exit-code.js'
+import { ExportPages } from './export-pages.js'
 
 const formats = ['ndjson', 'json', 'csv']
 const linesOf = (records: readonly object[]) => records.map((record) => `${JSON.stringify(record)}\n`).join('')
@@ -208,6 +210,50 @@ describe('after an interruption', () => {
     })
     expect(await readFile(file, 'utf8')).toBe((await server.caskade('export', '--format', format)).out)
     expect(await readdir(directory)).toEqual(['out'])
+  })
+
+  test('an export reads a multi-master bucket in slot ranges, and continues inside of them', async () => {
+    const server = await nodeWith([], () => testNode({ partitions: 32, peerPort: 0, requestTimeoutMs: 60_000 }))
+    expect((await server.caskade('bucket', 'put', 'p:', '--kind', 'multi-master')).code).toBe(0)
+    const all = [...records, ...numbered('p:a', 'p'), ...numbered('p:b', 'p')]
+    expect((await caskade(['import', '-', '--url', server.url], { input: linesOf(all) })).code).toBe(0)
+    const keysIn = (text: string) =>
+      text
+        .trim()
+        .split('\n')
+        .map((line) => JSON.parse(line).key as string)
+    const whole = (await server.caskade('export')).out
+    expect(keysIn(whole).toSorted()).toEqual(all.map(({ key }) => key).sort())
+    expect(
+      keysIn(whole).map((key) => key[0]),
+      'the bucket has its place',
+    ).toEqual(all.map(({ key }) => key[0]).sort())
+    expect(keysIn((await server.caskade('export', '--prefix', 'p:b')).out)).toHaveLength(1200)
+
+    const file = join(await temporaryDirectory(), 'out')
+    const pages = ExportPages.prototype.from
+    let left = 8
+    using _ = vi.spyOn(ExportPages.prototype, 'from').mockImplementationOnce(async function* (
+      this: ExportPages,
+      start,
+    ) {
+      for await (const page of pages.call(this, start))
+        if (left-- > 0) yield page
+        else throw new CliError(exitCode.failed, `stopped in ${page.next!.bucket!.prefix}`)
+      return undefined
+    })
+    expect((await server.caskade('export', file)).err).toContain('stopped in p:')
+    expect((await server.caskade('export', file)).err).toMatch(/after 2,\d{3} records/)
+    expect((await readFile(file, 'utf8')) === whole).toBe(true)
+
+    for (const query of [
+      'slots=0-5',
+      'prefix=order&slots=0-5',
+      'prefix=p:&slots=5-0',
+      'prefix=p:&slots=0-16384',
+      'prefix=p:&slots=7',
+    ])
+      expect((await fetch(`${server.url}/api/v1/kv?${query}`)).status, query).toBe(400)
   })
 
   test('an export does not continue a file of other flags, of another node, or of unknown origin', async () => {

@@ -1,11 +1,11 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { KeyResult } from '../../port/result.js'
 import type { Bucket, Topology } from '../../port/topology.js'
-import type { ReplicaStore } from '../../store/replica-store.js'
-import { visibleSiblings } from '../record/read-record.js'
+import type { RecordVisitor, ReplicaStore } from '../../store/replica-store.js'
+import { hasVisibleSibling } from '../record/read-record.js'
 import { readAnswer } from './answer.js'
 import { RoutingTable } from './route.js'
-import { bucketOfKey, clientKeyOf, keyBytesMax, partitionOf, storedKey } from './stored-key.js'
+import { clientKeyOf, keyBytesMax, keyPrefix, partitionOf, storedKey } from './stored-key.js'
 
 /** A part of a listing. All keys are stored keys. */
 export interface KeyPage {
@@ -14,8 +14,7 @@ export interface KeyPage {
   readonly last: Uint8Array | undefined
 }
 
-/** Records that are read at once, and for one page. */
-const scannedAtOnce = 16
+/** Maximum number of records that one page scans. */
 const scannedMax = 4096
 const scannedBytesMax = 16 << 20
 const pageBytesMax = 1 << 20
@@ -56,40 +55,28 @@ export class BucketRecords {
     let scanned = 0
     let scannedBytes = 0
     let keyBytes = 0
-    for (const { key, record } of this.#recordsAfter(after)) {
-      const isWanted =
-        Buffer.compare(clientKeyOf(key).subarray(0, prefix.length), prefix) === 0 &&
-        visibleSiblings(record, wallMs).length > 0
-      if (isWanted) {
-        keys.push(key)
+    const visitor: RecordVisitor = (key, record) => {
+      if (
+        hasVisibleSibling(record, wallMs) &&
+        Buffer.compare(clientKeyOf(key).subarray(0, prefix.length), prefix) === 0
+      ) {
+        keys.push(Uint8Array.from(key))
         keyBytes += key.length
       }
       scannedBytes += record.length
-      if (
-        keys.length >= limit ||
-        keyBytes >= pageBytesMax ||
-        ++scanned >= scannedMax ||
-        scannedBytes >= scannedBytesMax
+      return keys.length < limit && keyBytes < pageBytesMax && ++scanned < scannedMax && scannedBytes < scannedBytesMax
+    }
+    const first = after === undefined ? 0 : this.#partitionOf(after)
+    for (let partition = first; partition < this.#partitions; partition++) {
+      const last = this.#store.visit(
+        partition,
+        partition === first ? after : undefined,
+        keyPrefix(this.#bucket.number),
+        visitor,
       )
-        return { keys, last: key }
+      if (last !== undefined) return { keys, last }
     }
     return { keys, last: undefined }
-  }
-
-  *#recordsAfter(after: Uint8Array | undefined) {
-    const { number } = this.#bucket
-    const beforeBucket = Uint8Array.of(number >>> 8, number)
-    let from = after
-    for (let partition = after === undefined ? 0 : this.#partitionOf(after); partition < this.#partitions; ) {
-      // The records that follow may be of another bucket.
-      const wanted = from === undefined ? 1 : scannedAtOnce
-      const records = this.#store
-        .scan(partition, from ?? beforeBucket, wanted)
-        .filter(({ key }) => bucketOfKey(key) === number)
-      yield* records
-      from = records[wanted - 1]?.key
-      if (from === undefined) partition++
-    }
   }
 
   /** The pages of several nodes as one, up to where the first of them ends. */
