@@ -13,6 +13,7 @@ import { cpuUsOfRound, forSeconds, load, type Round, runTrials, type Subject, ty
 const { options, report, progress, save } = startBench('cluster', {
   rows: option.someOf(['leaders', 'any', 'transaction', 'cluster-http', 'http'], 'see above'),
   replicas: option.flag('instead of these rows, compares a standalone node with 1, 3 and 5 replicas'),
+  buckets: option.flag('instead of these rows, compares a multi-master bucket with a strong one'),
   nodes: option.count(3, 'only three are compared with Redis Cluster and etcd', 3),
   keys: option.count(0, 'default 1000000, with more than three nodes 200000', 1000),
   seconds: option.amount(2, 'of a round'),
@@ -30,7 +31,7 @@ const { options, report, progress, save } = startBench('cluster', {
   split: option.flag('adds a run with a profiler, which shows what the nodes use their processor time for'),
   profiles: option.text('', 'with --split, writes TEXT-BENCH-n1.cpuprofile and so on'),
 })
-const rows = options.replicas ? [] : options.rows
+const rows = options.replicas || options.buckets ? [] : options.rows
 const { nodes, seconds, rounds, compactions, pipelines, distributions, kinds, against } = options
 const keys = options.keys || (nodes > 3 ? 200_000 : 1_000_000)
 const connections = options.connections * nodes
@@ -210,6 +211,17 @@ if (options.replicas) {
   settings.caskade = 'defaults (durability os), pipeline 16'
 }
 
+if (options.buckets) {
+  await using subjects = new Subjects()
+  await subjects.add('caskade', startCaskadeCluster(nodes, keys))
+  await subjects.addReleases(nodes, 'multi-master')
+  await warmUp(subjects.all, { pipeline: 16, connections })
+  for (const pipeline of pipelines) {
+    const benchOf = (index: number) => `cluster-${index === 0 ? 'strong' : 'multi-master'}-p${pipeline}`
+    await compare(subjects.all.map((subject, i) => ({ bench: benchOf(i), subject, way: { pipeline, connections } })))
+  }
+}
+
 const hasRespRows = wants('leaders', 'any')
 await using bare = new Subjects()
 if (
@@ -258,4 +270,5 @@ if (kinds.includes('strong') && wants('http')) {
 }
 
 const part = rows.every((row) => row.endsWith('http')) ? 'http' : !kinds.includes('strong') && 'multi-master'
-save(settings, options.replicas ? 'replicas' : nodes > 3 ? `${nodes}` : part)
+const comparison = options.replicas ? 'replicas' : options.buckets && 'buckets'
+save(settings, comparison || (nodes > 3 ? `${nodes}` : part))

@@ -1,4 +1,4 @@
-// The figures of `caskade size`, from the results of `capacity` and `bulk`.
+// The figures of `caskade size`, from the results of `capacity`, `bulk` and `cluster --buckets`.
 import { join } from 'node:path'
 import { rounded } from '../runner/turns.js'
 import { type Row, root, sizeFiguresFile } from './results.js'
@@ -44,9 +44,35 @@ export function bulkFiguresOf({ 'bulk-large': bulk }: Lines): Record<string, num
   }
 }
 
+/** Of a multi-master bucket: its CPU time for an operation relative to a strong one in the same run, and for work over all keys. */
+export function bucketFiguresOf({
+  'cluster-buckets': requests,
+  'bulk-multi-master': bulk,
+}: Lines): Record<string, number> {
+  const timesAt = (pipeline: number): number =>
+    Number(
+      requests?.lines.find(
+        ({ bench, bestPeer }) =>
+          bench === `cluster-multi-master-p${pipeline}` && bestPeer === `cluster-strong-p${pipeline}`,
+      )?.cpuTimes,
+    )
+  const usOf = (name: string, field: string): number => Number(bulk?.lines.find((row) => row.bench === name)?.[field])
+  const figures = {
+    bucketPipeline1Times: timesAt(1),
+    bucketPipeline16Times: timesAt(16),
+    bucketPipeline64Times: timesAt(64),
+    bucketBackupNodesUs: usOf('backup', 'nodesUsPerKey'),
+    bucketBackupCommandUs: usOf('backup', 'commandUsPerKey'),
+    bucketRestoreNodesUs: usOf('restore', 'nodesUsPerKey'),
+    bucketRestoreCommandUs: usOf('restore', 'commandUsPerKey'),
+    bucketCopyUs: usOf('lost disk', 'nodesUsPerKey'),
+  }
+  return Object.fromEntries(Object.entries(figures).filter(([, figure]) => !Number.isNaN(figure)))
+}
+
 /** `source`: the text at `sizeFiguresPath`. */
 export function withSizeFigures(source: string, results: Lines): string {
-  const figures = { ...sizeFiguresOf(results), ...bulkFiguresOf(results) }
+  const figures = { ...sizeFiguresOf(results), ...bulkFiguresOf(results), ...bucketFiguresOf(results) }
   // No trial has passed.
   if (figures.below10MsPerSecond === 0) return source
   return source.replace(/^ {2}(\w+): ([\d.]+),$/gm, (_, name, old) => `  ${name}: ${figures[name] ?? old},`)

@@ -78,6 +78,10 @@ export const tables: Record<string, Table[]> = {
     { subject: '', ...rate, cpuUsPerOp: 'CPU time', mainUsPerOp: 'main threads', p99Us: 'p99 under overload' },
     { only: /^(?!.*-any)/, bench: '', bestPeer: 'baseline', cpuRatio: 'ratio by CPU time', ratio: 'by rate' },
   ],
+  'cluster-buckets': [
+    { ...rate, cpuUsPerOp: 'CPU time', mainUsPerOp: 'main threads' },
+    { bench: '', bestPeer: 'baseline', cpuTimes: 'times its CPU time' },
+  ],
   'cluster-replicas': [
     { ...rate, cpuUsPerOp: 'CPU time', mainUsPerOp: 'main threads' },
     { bench: '', bestPeer: 'baseline', cpuTimes: 'times its CPU time' },

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { root } from '../report/results.js'
+import { bucketFiguresOf } from '../report/size-figures.js'
 import { lacksRedis, run } from './small-run.js'
 
 // The long benchmarks, so small that only the form of their results means something.
@@ -21,6 +22,14 @@ test('bench:cluster gives its figures to the page', async () => {
     `cluster --rows leaders --alone --keys 1000 --compactions 0 --warm-up 0 ${load}`,
   )
   expect(page).toMatch(/main threads.*strong, pipeline 16 /s)
+})
+
+test('bench:cluster compares the kinds of bucket for `caskade size`', async () => {
+  const requests = await run(
+    'cluster',
+    'cluster --buckets --keys 1000 --warm-up 0 --pipelines 16 --rounds 1 --seconds 0.1',
+  )
+  expect(bucketFiguresOf({ 'cluster-buckets': requests })).toEqual({ bucketPipeline16Times: expect.any(Number) })
 })
 
 test('bench:deletions gives its figures to the page', async () => {

@@ -19,3 +19,11 @@ test('a replacement follows the records of one machine, and is never faster than
   expect(durationsOf(workload, 10, 1).replaceSeconds / durationsOf(workload, 20, 1).replaceSeconds).toBeCloseTo(2, 1)
   expect(durationsOf(workload, 3, 300).replaceSeconds).toBe(100)
 })
+
+test('a machine pulls multi-master records no faster than the limit of repair allows', () => {
+  const large = { ...workload, recordBytes: 10_000, keys: 1e6, kind: 'multi-master' } as const
+  expect(durationsOf(large, 3, 1).replaceSeconds).toBeGreaterThanOrEqual(1e10 / 2 ** 24)
+  expect(durationsOf(large, 3, 1).restoreSeconds).not.toBe(
+    durationsOf({ ...large, kind: 'strong' }, 3, 1).restoreSeconds,
+  )
+})

@@ -1,6 +1,6 @@
 // The arithmetic of docs/operations/sizing.md#backups-and-replacements.
 import { measured } from './size-figures.js'
-import { measuredReplicas, simulatedRecordBytes, type Workload } from './size-policy.js'
+import { causalityBytes, measuredReplicas, simulatedRecordBytes, type Workload } from './size-policy.js'
 
 /** 10 Gbit/s, less the overhead of the protocols. */
 const networkBytesPerSecond = 1e9
@@ -9,6 +9,16 @@ const jobsMax = 8
 const backupBytesPerLeader = 32 << 20
 /** Clients keep the rest of each core during a backup or a replacement. */
 const spareShare = 0.5
+/** How fast a node pulls multi-master records, unless `--move-bytes-per-second` is set. */
+const repairBytesPerSecond = 16 << 20
+
+const bucketCosts = {
+  backupNodesUs: measured.bucketBackupNodesUs,
+  backupCommandUs: measured.bucketBackupCommandUs,
+  restoreNodesUs: measured.bucketRestoreNodesUs,
+  restoreCommandUs: measured.bucketRestoreCommandUs,
+  copyUs: measured.bucketCopyUs,
+}
 
 export interface Durations {
   readonly backupSeconds: number
@@ -17,19 +27,26 @@ export interface Durations {
 }
 
 /** Each is the time of its slowest resource. The command runs on one more machine of the same kind. */
-export function durationsOf({ keys, recordBytes, replicas }: Workload, machines: number, cores: number): Durations {
+export function durationsOf(
+  { keys, recordBytes, replicas, kind }: Workload,
+  machines: number,
+  cores: number,
+): Durations {
   const [nodes, jobs, bytes] = [machines * cores, Math.min(cores, jobsMax), keys * recordBytes]
+  const costs = kind === 'multi-master' ? bucketCosts : measured
   const cpuSeconds = (us: number): number => (keys * us * Math.max(1, recordBytes / simulatedRecordBytes)) / 1e6
   const slowest = (...seconds: number[]): number => Math.max(bytes / networkBytesPerSecond, ...seconds)
   const backup = slowest(
-    cpuSeconds(measured.backupNodesUs) / (spareShare * nodes),
-    cpuSeconds(measured.backupCommandUs) / jobs,
+    cpuSeconds(costs.backupNodesUs) / (spareShare * nodes),
+    cpuSeconds(costs.backupCommandUs) / jobs,
     bytes / (backupBytesPerLeader * nodes),
   )
-  const restoreNodesUs = (measured.restoreNodesUs * replicas) / measuredReplicas
-  const restore = slowest(cpuSeconds(restoreNodesUs) / nodes, cpuSeconds(measured.restoreCommandUs) / jobs)
+  const restoreNodesUs = (costs.restoreNodesUs * replicas) / measuredReplicas
+  const restore = slowest(cpuSeconds(restoreNodesUs) / nodes, cpuSeconds(costs.restoreCommandUs) / jobs)
   // A new node works all the time, and each of its neighbours with its spare share. A sole copy comes from the old node.
   const senders = Math.max(1, replicas - 1)
-  const replace = (replicas / machines) * slowest(cpuSeconds(measured.copyUs) / (cores * (1 + senders * spareShare)))
+  const pulls = kind === 'multi-master' ? (keys * (recordBytes + causalityBytes)) / (cores * repairBytesPerSecond) : 0
+  const replace =
+    (replicas / machines) * slowest(cpuSeconds(costs.copyUs) / (cores * (1 + senders * spareShare)), pulls)
   return { backupSeconds: Math.ceil(backup), restoreSeconds: Math.ceil(restore), replaceSeconds: Math.ceil(replace) }
 }

@@ -91,3 +91,12 @@ test('a neighbour on the circle keeps a fifth of the writes of ten machines for 
   const workload = { ...small, opsPerSecond: 1000, backlog: { seconds: 1, bytesMax: 1e9 } }
   expect(needsOfMachine(workload, 10).backlogDiskBytes).toBe(2 * 60 * 120)
 })
+
+test('a multi-master bucket needs more cores, memory and network, and keeps hints in place of a backlog', () => {
+  const workload = { ...small, keys: 1e9, opsPerSecond: 1e6, backlog: { seconds: 600, bytesMax: 1e10 } }
+  const [strong, bucket] = [needsOfMachine(workload, 10), needsOfMachine({ ...workload, kind: 'multi-master' }, 10)]
+  expect(bucket.cores).toBeGreaterThan(strong.cores)
+  expect(bucket.memoryBytes).toBeGreaterThan((171 / 120) * 1.25 * 40e9)
+  expect(bucket.networkBytesPerSecond).toBeCloseTo((1e6 * 3.6 * 211) / 9, -1)
+  expect(bucket.backlogDiskBytes).toBe(bucket.cores * 2 ** 29)
+})

@@ -29,12 +29,16 @@ const followerShare = 0.18
 /** In addition to key and value. */
 const storedBytes = 20
 const sentBytes = 60
+/** A multi-master record adds its bucket and hash, a dot and a timestamp, and a version vector with one entry. */
+export const causalityBytes = 51
 /** With the runs above the last level, which have newer versions of its records. */
 const tablesFactor = 1.25
 /** Also for compactions and moves. */
 const diskFactor = tablesFactor + 1
 /** Four begin a compaction, and one more is flushed while it runs. */
 const level0Tables = 5
+/** Maximum size of the hints that a node keeps for absent owners of multi-master records. */
+const hintBytesMax = 256 << 20
 /** Logs and journals. */
 const nodeDiskBytes = 2 ** 30
 
@@ -46,6 +50,8 @@ export interface Workload {
   readonly pipeline: number
   /** The replication factor. */
   readonly replicas: number
+  /** Absent: strong. A multi-master bucket has N = `replicas`, majority quorums and `lww`. */
+  readonly kind?: 'strong' | 'multi-master'
   /** For how long writes are kept for an absent machine, and how many bytes of them on each node. */
   readonly backlog?: { readonly seconds: number; readonly bytesMax: number }
 }
@@ -71,18 +77,29 @@ export function rewritesOf(nodeDataBytes: number): number {
 }
 
 /** Of all nodes and threads. Each copy of a write is flushed once, and then rewritten. */
-export function cpuUsPerOp(pipeline: number, nodeDataBytes: number, replicas = measuredReplicas): number {
-  const measuredUs =
-    pipeline < 16 ? measured.pipeline1Us : pipeline < 64 ? measured.pipeline16Us : measured.pipeline64Us
+export function cpuUsPerOp(
+  pipeline: number,
+  nodeDataBytes: number,
+  replicas = measuredReplicas,
+  kind?: Workload['kind'],
+): number {
+  const measuredPipeline = pipeline < 16 ? 1 : pipeline < 64 ? 16 : 64
+  const times = kind === 'multi-master' ? measured[`bucketPipeline${measuredPipeline}Times`] : 1
+  const measuredUs = times * measured[`pipeline${measuredPipeline}Us`]
   const tenfolds = Math.log10(Math.max(recordsMin, nodeDataBytes / simulatedRecordBytes) / measured.nodeRecords)
   const us = measuredUs * (1 + (replicas - measuredReplicas) * followerShare) + tenfolds * measured.tenfoldUs
   return Math.round(10 * (us + writeShare * replicas * (1 + rewritesOf(nodeDataBytes)) * measured.recordUs)) / 10
 }
 
 /** Operations a second that a node leads with p99 below 10 ms: the measured rate, scaled by CPU time. */
-export const rateOfNode = (pipeline: number, nodeDataBytes: number, replicas = measuredReplicas): number =>
+export const rateOfNode = (
+  pipeline: number,
+  nodeDataBytes: number,
+  replicas = measuredReplicas,
+  kind?: Workload['kind'],
+): number =>
   (measured.below10MsPerSecond * cpuUsPerOp(16, measured.nodeRecords * simulatedRecordBytes)) /
-  cpuUsPerOp(pipeline, nodeDataBytes, replicas)
+  cpuUsPerOp(pipeline, nodeDataBytes, replicas, kind)
 
 /** Enough to map all tables, also when level 0 is full. Each of its tables has the size of a memtable. */
 export function memoryOfNode(nodeDataBytes: number): number {
@@ -94,24 +111,28 @@ export function memoryOfNode(nodeDataBytes: number): number {
 /** How many machines may fail. The others need the capacity to take over. */
 export const failuresOf = ({ replicas }: Workload): number => replicas >> 1
 
+const recordOverheadOf = ({ kind }: Workload): number => (kind === 'multi-master' ? causalityBytes : 0)
+
 function dataBytesOf(workload: Workload, machines: number): number {
   const { keys, recordBytes, replicas } = workload
   return Math.ceil(
-    (keys * (recordBytes + storedBytes) * replicas) / Math.max(replicas, machines - failuresOf(workload)),
+    (keys * (recordBytes + storedBytes + recordOverheadOf(workload)) * replicas) /
+      Math.max(replicas, machines - failuresOf(workload)),
   )
 }
 
 /** The same if each of so many machines has so many nodes. */
 export const cpuUsPerOpAt = (workload: Workload, machines: number, cores: number): number =>
-  cpuUsPerOp(workload.pipeline, dataBytesOf(workload, machines) / cores, workload.replicas)
+  cpuUsPerOp(workload.pipeline, dataBytesOf(workload, machines) / cores, workload.replicas, workload.kind)
 
 /** A neighbour of the absent machine keeps the writes of the copysets that they share. A backlog leaves as much free as it uses. */
 function backlogDiskBytesOf(
-  { opsPerSecond, recordBytes, replicas, backlog }: Workload,
+  { opsPerSecond, recordBytes, replicas, kind, backlog }: Workload,
   machines: number,
   cores: number,
 ): number {
   if (backlog === undefined || opsPerSecond === 0 || replicas === 1) return 0
+  if (kind === 'multi-master') return 2 * cores * hintBytesMax
   const sharedWrites = opsPerSecond * writeShare * (machines === replicas ? 1 : (replicas - 1) / machines)
   return 2 * Math.ceil(Math.min(sharedWrites * (recordBytes + storedBytes) * backlog.seconds, cores * backlog.bytesMax))
 }
@@ -121,7 +142,7 @@ function coresOf(workload: Workload, machines: number, coresMax: number): number
   const { pipeline, replicas } = workload
   let cores = 1
   for (; cores <= coresMax && machines * cores <= nodesMax; cores++) {
-    const rate = rateOfNode(pipeline, dataBytesOf(workload, machines) / cores, replicas)
+    const rate = rateOfNode(pipeline, dataBytesOf(workload, machines) / cores, replicas, workload.kind)
     const headroom = (machines * cores * rate) / workload.opsPerSecond
     // The factor takes long to compute. It is at least this, because partitions are whole.
     const least = (Math.ceil(nodesMax / ((machines - failuresOf(workload)) * cores)) * machines * cores) / nodesMax
@@ -140,14 +161,19 @@ export function needsOfMachine(workload: Workload, machines: number): Needs {
   const cores = coresOf(workload, machines, nodesMax)
   const dataBytes = dataBytesOf(workload, machines)
   // A write also leaves one machine, and arrives at another one, for each further copy.
-  const transfers = 1 + writeShare * (replicas - 1) * 2
+  const copies = writeShare * (replicas - 1) * 2
+  // A quorum read fetches the record from the other owners of a majority.
+  const fetches = workload.kind === 'multi-master' ? (1 - writeShare) * (replicas >> 1) * 2 : 0
+  const transfers = 1 + copies + fetches
   const backlogDiskBytes = backlogDiskBytesOf(workload, machines, cores)
   return {
     cores,
     memoryBytes: memoryOfMachine(workload, machines, cores),
     diskBytes: Math.ceil(dataBytes * diskFactor) + cores * nodeDiskBytes + backlogDiskBytes,
     backlogDiskBytes,
-    networkBytesPerSecond: Math.ceil((opsPerSecond * transfers * (recordBytes + sentBytes)) / working),
+    networkBytesPerSecond: Math.ceil(
+      (opsPerSecond * transfers * (recordBytes + sentBytes + recordOverheadOf(workload))) / working,
+    ),
   }
 }
 

@@ -14,7 +14,8 @@ export const size: Command = async ({ config, out }) => {
     recordBytes: config.number('record-bytes'),
     pipeline: config.number('pipeline'),
     replicas: replicationFactorOf(config.optionalNumber('replicas')),
-  }
+    kind: config.optionalText('kind') === 'multi-master' ? 'multi-master' : 'strong',
+  } as const
   const machine = { cores: config.number('cores'), memoryBytes: config.number('memory-bytes') }
   const machines = config.optionalNumber('machine-count') ?? machinesFor(workload, machine)
   if (machines !== undefined && machines < workload.replicas)
@@ -35,7 +36,7 @@ export const size: Command = async ({ config, out }) => {
   const backlogText =
     workload.replicas === 1
       ? ''
-      : `, with ${bytesText(each.backlogDiskBytes)} for the journal that is kept for an absent machine`
+      : `, with ${bytesText(each.backlogDiskBytes)} for the ${workload.kind === 'strong' ? 'journal that is' : 'hints that are'} kept for an absent machine`
   const lines = [
     `${countOf(machines, 'machine')}, of which ${['none', 'one', 'two'][failuresOf(workload)]} may fail. Each needs:`,
     '',

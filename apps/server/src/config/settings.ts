@@ -750,8 +750,8 @@ export const settings = [
   {
     name: 'kind',
     type: { oneOf: ['strong', 'multi-master'] },
-    help: 'replication mode of a new bucket: a leader orders writes, or any replica accepts them',
-    commands: ['bucket put'],
+    help: 'replication mode of the bucket: a leader orders writes, or any replica accepts them',
+    commands: ['bucket put', 'size'],
   },
   {
     name: 'rule',
