@@ -41,6 +41,56 @@ suite('LSM, each write on disk', () => inTemporaryDirectory({ durability: 'sync'
 /** Opens a store on storage that can lose power. Writes become durable by `sync`. */
 const openOn = (storage: PowerCutStorage) => openInline(storage, { durability: 'sync' })
 
+describe('a full disk', () => {
+  const keyOf = (i: number) => bytes(`key${Math.imul(i, 0x9e3779b1) >>> 0}`)
+
+  /** Stores 1 MiB of records. Then another program takes all space but `leftBytes`. */
+  async function filled(recordBytes: number, leftBytes: number) {
+    const storage = new PowerCutStorage({ mapped: true })
+    storage.totalBytes = 8 << 20
+    const tables = { blockBytes: 4096, bloomBitsPerKey: 10, compression: 'none' } as const
+    const sizes = { memtableBytes: 128 << 10, tableBytes: 128 << 10, tables }
+    const open = () => openInline(storage, { ...sizes, softDeletes: true, blocksWriters: false, retryMs: 1 })
+    const engine = await open()
+    const store = new EngineReplicaStore(engine, silent)
+    const keys = Array.from({ length: (1 << 20) / recordBytes }, (_, i) => keyOf(i))
+    for (const key of keys) store.put(5, key, new Uint8Array(recordBytes))
+    await engine.compactRange()
+    storage.totalBytes = storage.usedBytes + leftBytes
+    return { storage, engine, store, keys, open }
+  }
+
+  test.each([100, 5000])('tombstones give back the space of records of %i bytes', async (recordBytes) => {
+    const { storage, engine, store, keys } = await filled(recordBytes, 500 << 10)
+    for (let i = 0; !store.refusesValues; i++) store.put(5, keyOf(i), new Uint8Array(recordBytes))
+    await engine.flush()
+    const { usedBytes } = storage
+    for (const key of keys.slice(0, keys.length / 2)) store.putReserved(5, key, new Uint8Array(20))
+    const freedInNextSecond = async () => {
+      storage.passSecond()
+      await engine.reclaimer.running
+      return usedBytes - storage.usedBytes
+    }
+    // A job that finds the disk full is repeated by a real timer.
+    await expect.poll(freedInNextSecond, { interval: 1, timeout: 30_000 }).toBeGreaterThan(200 << 10)
+    expect(store.refusesValues).toBe(false)
+    await engine.close()
+  })
+
+  test('without any space, tombstones, metadata and the mark of a clean stop use the reserve file', async () => {
+    const { engine, store, keys, open } = await filled(5000, 0)
+    expect(codeOf(() => store.put(5, keyOf(0), new Uint8Array(200_000)))).toBe('CASKADE_DISK_FULL')
+    expect(store.refusesValues).toBe(true)
+    for (const key of keys) store.putReserved(5, key, new Uint8Array(1000))
+    store.putMeta('vote', bytes('promised'))
+    store.markClosed()
+    await engine.close()
+    await using second = await open()
+    const reopened = new EngineReplicaStore(second, silent)
+    expect([text(reopened.getMeta('vote')), reopened.lostUnsynced]).toEqual(['promised', false])
+  })
+})
+
 describe('durability', () => {
   test('durable writes survive a power cut, and the next open reports that others may be lost', async () => {
     const storage = new PowerCutStorage({ mapped: true })

@@ -227,6 +227,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       snapshots: this.#snapshots,
       loader: this.loader,
       sampler: runners.builder,
+      isSpaceShort: () => this.isSpaceShort,
       clock: this.clock.now,
       background: this.background,
       skipped,

@@ -26,10 +26,17 @@ export interface TableGarbageParts {
   readonly clock: () => number
   /** See `OpenOptions`. */
   readonly softDeletes?: boolean
+  readonly isSpaceShort: () => boolean
 }
 
-/** A record that is replaced by one this many times smaller counts as deleted: such writes cause no regular compaction either. */
-const shrinkFactorFor = ({ softDeletes }: TableGarbageParts): number => (softDeletes === true ? 4 : 16)
+/**
+ * A record that is replaced by one this many times smaller counts as deleted: such writes cause no regular compaction either.
+ * The tombstone of a small value is hardly smaller, but a full disk needs that space too.
+ */
+function shrinkFactorFor({ softDeletes, isSpaceShort }: TableGarbageParts): number {
+  if (softDeletes !== true) return 16
+  return isSpaceShort() ? 1 : 4
+}
 
 interface TableSamples {
   /** The samples that were not garbage at the last check. */
