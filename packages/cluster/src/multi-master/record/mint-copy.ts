@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib'
 import type { RecordCopy } from '../../port/client-request.js'
+import type { Resolution } from '../../port/resolution.js'
 import { emptyVector, withDot } from '../causality/version-vector.js'
 import { decodeContext } from './context-format.js'
 import { acceptContext, type Mint, mintState } from './mint-record.js'
@@ -11,6 +12,9 @@ import { compareDots, type RecordState, type Sibling } from './record-state.js'
 /** Limits of a copied record. They are above what 15 owners can accept independently: 255 siblings and 4 MiB each. */
 export const copySiblingsMax = 4096
 export const copyBytesMax: number = 64 << 20
+const ownersMax = 15
+/** Five replicas can accept 20 MiB. */
+const addedBytesMax = 24 << 20
 
 /**
  * Returns the record after a restore or import has written all values of a key, each with its own dot. `siblingsMax` does
@@ -33,7 +37,7 @@ export function mintCopy(
   const { history, siblings } = mintState(before, seen, placeholder, unlimited, wallMs)
   const first = siblings.find(({ value }) => value === placeholder.value)!
   const kept = replaces ? [] : siblings.filter((each) => isVisible(each, wallMs))
-  if (kept.length + values.length > copySiblingsMax)
+  if (kept.length > 0 && exceedsMerges([...kept, ...values], mint.resolution))
     throw new RecordError('CASKADE_TOO_MANY_SIBLINGS', `the key has ${kept.length} other siblings`)
   const { clock, actor } = mint
   const copied = values.toReversed().map(({ value, expiresAt }, index): Sibling => {
@@ -53,6 +57,13 @@ export function mintCopy(
   const { counter } = copied.at(-1)!
   checkMintable(counter, history.length / 2)
   return encodeRecord({ history: withDot(history, actor, counter), siblings: [...kept, ...copied].sort(compareDots) })
+}
+
+/** A copy that adds to a record can be repeated, so it must not grow it much beyond what merges can. */
+function exceedsMerges(values: RecordCopy['values'], resolution: Resolution): boolean {
+  const siblingsMax = resolution.rule === 'lww' ? 1 : resolution.siblingsMax
+  const bytes = values.reduce((sum, { value }) => sum + value.length, 0)
+  return values.length > ownersMax * siblingsMax || bytes > addedBytesMax
 }
 
 const placeholder = { value: new Uint8Array(0), tombstone: true, expiresAt: 0, requestHigh: 0, requestLow: 0 }

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest'
 import { gates } from '../../port/protocol.js'
 import { SmallCluster, succeeded, text, valuesOf } from '../../testing/small-cluster.js'
 import { joinContexts } from '../record/context-format.js'
-import { copySiblingsMax } from '../record/mint-copy.js'
 import { decodeRecord, encodeRecord } from '../record/record-format.js'
 import { storedKey } from './stored-key.js'
 
@@ -71,7 +70,7 @@ test('a copy has any number of siblings in their order, also equal ones, and cli
   expect(cluster.put(2, 'k', 'more', siblings)).toMatchObject({ code: 'CASKADE_TOO_MANY_SIBLINGS' })
   succeeded(cluster.put(2, 'k', '', copyOf(['0', '0'], false)))
   expect(valuesOf(cluster.get(3, 'k', siblings))).toEqual(['0', '0', ...values])
-  const excess = copyOf(Array(copySiblingsMax).fill(''), false)
+  const excess = copyOf(Array(14 * 16).fill(''), false)
   expect(cluster.put(2, 'k', '', excess)).toMatchObject({ code: 'CASKADE_TOO_MANY_SIBLINGS' })
 })
 
