@@ -122,6 +122,35 @@ describe('with an owner that is out of date', () => {
   })
 })
 
+test.each([1, 2])('a clear with r = %i deletes values that only one owner has', async (r) => {
+  const keys = bucketKeys(60)
+  const place = await filled(1, 3, keys, { r, w: 4 - r })
+  for (const [i, name] of keys.entries())
+    for (const node of [i % 3, (i + 1) % 3]) {
+      const { store, partition, key } = replicaOf(place, node, name)
+      store.remove(partition, key)
+    }
+  await clear(place)
+  await place.advance(500)
+  const results = await place.use(({ partitions }) =>
+    Promise.all(
+      keys.map((key) =>
+        partitions!.multiMaster.read(partitions!.buckets!.multiMaster[0]!, Buffer.from(key), { level: 'all' }),
+      ),
+    ),
+  )
+  expect(new Set(results.map(({ status }) => status))).toEqual(new Set(['notFound']))
+})
+
+test('before protocol 9, the owners skip the keys that lack a prefix', async () => {
+  const place = await filled(1, 3, bucketKeys(300))
+  const { partitions } = place.routers[0]!
+  vi.spyOn(partitions!, 'hasBucketJobs', 'get').mockReturnValue(false)
+  const pages = vi.spyOn(partitions!.bucketKeys, 'next')
+  expect(await listed(place, { prefix: Buffer.from('m:{29}'), limit: 10 })).toEqual(withValue(['m:{29}marker']))
+  expect(pages).toHaveBeenCalledTimes(2)
+})
+
 test('a listing does not trust a record that a crash could undo', async () => {
   const place = await filled(1, 3, bucketKeys(1), { n: 1, r: 1, w: 1 })
   const owner = [0, 1, 2].find((node) => {

@@ -21,7 +21,7 @@ import { gates, protocolOf } from '../port/protocol.js'
 import type { KeyResult } from '../port/result.js'
 import type { Bucket } from '../port/topology.js'
 import { recordBytesMax } from '../wire/frame-format.js'
-import type { Write } from '../wire/replication-messages.js'
+import { variableBytesOf, type Write } from '../wire/replication-messages.js'
 
 class BadRequest extends Error {}
 
@@ -70,7 +70,7 @@ export class RequestIntake {
       const partition = partitionOf(key, routes.topology.partitions)
       if (routes.route(partition, bucket.n).members.includes(self) && loads.mustWait(partition, key)) {
         const resume = (later: Now): void => this.#write(id, bucket, key, write, deadlineMs, later)
-        loads.postpone(key, write.value.length, deadlineMs, resume)
+        loads.postpone(key, variableBytesOf(write), deadlineMs, resume)
         return
       }
     }

@@ -254,6 +254,17 @@ test('records that were not dropped are dropped after a restart, once the disk h
   expect(records(of, 1)).toBe(0)
 })
 
+test('a node that was out hands over its last writes and drops the partition, although its disk is nearly full', () => {
+  const of = new SmallCluster({ nodes: 4, config: { hintBytesMax: 1 << 20 } })
+  const outages = { times: 1, lastAtMs: 0, partitions: 1, maintenanceUntilMs: 0 }
+  of.put(1, 'key', 'value', { level: 'all' })
+  of.stores[1]!.shortage = 'margin'
+  const members = of.topology.members.with(0, { ...of.topology.members[0]!, outages })
+  of.adopt({ ...of.topology, epoch: 2, members, claim: [[4, 2, 3]], target: [[4, 2, 3]], changedAt: [2] })
+  of.run(2000)
+  expect([records(of, 1), records(of, 4)]).toEqual([0, 1])
+})
+
 test('a node that does not know of a lower w yet reads what was written with it', () => {
   const { of, run, propose } = cluster()
   of.put(1, 'key', 'old', { level: 'all' })

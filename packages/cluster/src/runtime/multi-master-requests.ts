@@ -15,7 +15,11 @@ interface OpenRequest {
 const runningMax = 1024
 const runningBytesMax = 4 << 20
 
-const bytesOf = (request: ClientRequest) => (request.type === 'put' ? request.value.length : 0)
+function bytesOf(request: ClientRequest): number {
+  if (request.type !== 'put') return 0
+  return request.copy?.values.reduce((sum, { value }) => sum + value.length, 0) ?? request.value.length
+}
+
 const tooLate: KeyResult = {
   status: 'error',
   code: 'CASKADE_UNAVAILABLE',

@@ -9,7 +9,7 @@ import type {
   ScanRequest,
   ScanRounds,
 } from '@caskade/cluster/internal'
-import { compareBytes } from '@caskade/engine'
+import { compareBytes, prefixSuccessor } from '@caskade/engine'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import type { Partitions } from '../partitions.js'
 import { type SortingQuestion, whenSorted } from '../sorting-question.js'
@@ -94,7 +94,9 @@ export class BucketPages {
     for (const { key, differs, result: agreed } of keys) {
       if (differs && results.length === 0) {
         const some = differing.splice(0, readAtOnce)
-        results = await Promise.all(some.map((each) => this.#partitions.multiMaster.read(bucket, each.key, read)))
+        results = await Promise.all(
+          some.map(({ key, r }) => this.#partitions.multiMaster.read(bucket, key, { ...read, ...(r && { r }) })),
+        )
       }
       const result = differs ? results.shift() : agreed
       if (result !== undefined && result.status !== 'ok') continue
@@ -109,7 +111,9 @@ export class BucketPages {
   async #nextOfAllNodes(bucket: MultiMasterBucket, range: BucketRange): Promise<BucketPage> {
     const { after, gte, lt, limit } = range
     const partitions = new Set(range.partitions)
-    const listed = await this.#partitions.bucketKeys.next(bucket, bucket.bytes, after, limit)
+    const end = prefixSuccessor(gte)
+    const isPrefix = lt !== undefined && end !== undefined && compareBytes(lt, end) === 0
+    const listed = await this.#partitions.bucketKeys.next(bucket, isPrefix ? gte : bucket.bytes, after, limit)
     const keys = listed
       .filter((key) => compareBytes(key, gte) >= 0 && (lt === undefined || compareBytes(key, lt) < 0))
       .filter((key) => partitions.has(this.#partitions.of(key, 0, key.length)))

@@ -7,6 +7,8 @@ import { isAlive, type SharedParts } from '../replication/shared-parts.js'
 import { keyPrefix } from '../replication/stored-key.js'
 
 const pageSize = 64
+/** On a nearly full disk, a partition adds at most this many bytes of hints at a time. */
+const fullDiskBytesMax = 512 << 10
 
 /**
  * The moves away from a member that is out do not pull from it, so it may have the only copy of a write at the level `one` or
@@ -19,6 +21,8 @@ export class LeftWrites {
   /** Which records are being read, and the last key of them that is done. */
   #of = ''
   #after: Uint8Array | undefined
+  /** Size of the other hints. */
+  #earlierBytes = 0
 
   constructor(parts: SharedParts, hints: HintStore) {
     this.#parts = parts
@@ -32,7 +36,7 @@ export class LeftWrites {
     if (!routes.member(self)?.outages?.times) return 'done'
     const { since, members } = routes.route(partition, bucket.n)
     const of = `${partition} ${bucket.number} ${since}`
-    if (of !== this.#of) this.#after = undefined
+    if (of !== this.#of) [this.#after, this.#earlierBytes] = [undefined, this.#hints.bytes]
     this.#of = of
     let page: readonly KeyedRecord[] = []
     const error = storeErrorOf(() => {
@@ -44,7 +48,9 @@ export class LeftWrites {
       // The other half of the room is for the writes of clients.
       if (this.#hints.bytes > config.hintBytesMax / 2) return 'no room'
       const isKnown = local.isRepaired(partition, record, bucket)
-      if (!isKnown && this.#hints.keep(owner, partition, key, record, bucket) !== replyStatus.ok) return 'no room'
+      const freesSpace = this.#hints.bytes - this.#earlierBytes < fullDiskBytesMax
+      if (!isKnown && this.#hints.keep(owner, partition, key, record, bucket, freesSpace) !== replyStatus.ok)
+        return 'no room'
       this.#after = key
     }
     return page.length < pageSize ? 'done' : 'more'

@@ -3,7 +3,7 @@ import type { MemberNumber } from '../../port/identity.js'
 import type { KeyResult } from '../../port/result.js'
 import type { Bucket } from '../../port/topology.js'
 import { readAnswer } from '../replication/answer.js'
-import { answersNeeded, met, reached } from '../replication/quorum.js'
+import { answersNeeded, count, majority, met, reached } from '../replication/quorum.js'
 import { bitOf, type Route, type RoutingTable } from '../replication/route.js'
 import { isAlive, type SharedParts } from '../replication/shared-parts.js'
 import { clientKeyOf, partitionOf, storedKey } from '../replication/stored-key.js'
@@ -48,6 +48,8 @@ export interface ScannedKey {
   readonly key: Uint8Array
   /** True: the owners differ, so the caller must read the key at a quorum. False: the key has a value at a quorum. */
   readonly differs: boolean
+  /** With `asksAll`: a read needs this r to ask all owners that have answered. Absent: the bucket's r does that, or no r can. */
+  readonly r?: number | undefined
   /** What a quorum read would return, as far as the detail goes. Absent if the owners differ, and with the detail `none`. */
   readonly result?: KeyResult | undefined
 }
@@ -235,6 +237,13 @@ export class QuorumScan {
     return this.#last === undefined || comparePositions(position, this.#last) <= 0
   }
 
+  #differingKey({ partition, key }: Position): ScannedKey {
+    const { route, answered } = this.#owners.get(partition)!
+    const r = count(answered & route.readSets[0]!)
+    const isWider = this.#range.asksAll === true && r > this.#bucket.r && r >= majority(route.n)
+    return { key: clientKeyOf(key), differs: true, r: isWider ? r : undefined }
+  }
+
   #page(): ScannedPage {
     const wallMs = this.#host.wallMs()
     const extra = this.#extra.filter((each) => this.#isInPage(each)).sort(comparePositions)
@@ -248,19 +257,22 @@ export class QuorumScan {
         if (order > 0) break
         if (order === 0) hasKey = true
         else if (next === 0 || comparePositions(extra[next - 1]!, extra[next]!) !== 0)
-          keys.push({ key: clientKeyOf(extra[next]!.key), differs: true })
+          keys.push(this.#differingKey(extra[next]!))
       }
       return hasKey
     }
     for (const scanned of this.#records) {
       if (!this.#isInPage(scanned)) break
       const { key, record } = scanned
-      const differs = addExtra(scanned) || this.#differing.has(scanned)
-      const hasResult = !differs && record.length > 0
+      if (addExtra(scanned) || this.#differing.has(scanned)) {
+        keys.push(this.#differingKey(scanned))
+        continue
+      }
+      const hasResult = record.length > 0
       const result = hasResult
         ? readAnswer({ key, bucket: this.#bucket }, record, this.#parts.merges, wallMs)
         : undefined
-      keys.push({ key: clientKeyOf(key), differs, result })
+      keys.push({ key: clientKeyOf(key), differs: false, result })
     }
     addExtra(undefined)
     return { keys, last: this.#last && clientKeyOf(this.#last.key) }

@@ -40,14 +40,22 @@ export class HintStore {
     } while (page.length === pageSize)
   }
 
-  keep(target: MemberNumber, partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
+  /** `freesSpace`: the caller will drop the record, so a nearly full disk takes the hint too. */
+  keep(
+    target: MemberNumber,
+    partition: number,
+    key: Uint8Array,
+    record: Uint8Array,
+    bucket: Bucket,
+    freesSpace = false,
+  ): ReplyStatus {
     const { store, local, config } = this.#parts
     const name = `${prefixOf(target)}${hex(partition, 4)}/${Buffer.from(key).toString('hex')}`
     try {
       const before = store.getMeta(name)
       const merged = before === undefined ? record : local.merge(before, record, bucket)
       if (merged === before) return replyStatus.ok
-      if (store.refusesValues && !isDeletion(merged, before)) return replyStatus.diskFull
+      if (store.refusesValues && !freesSpace && !isDeletion(merged, before)) return replyStatus.diskFull
       const added = merged.length + (before === undefined ? name.length : -before.length)
       if (this.bytes + added > config.hintBytesMax) return replyStatus.overloaded
       store.putMeta(name, merged)

@@ -1,7 +1,7 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { Bucket } from '../../port/topology.js'
-import { asker, type KeyMessage, type Reply, type Write } from '../../wire/replication-messages.js'
+import { asker, type KeyMessage, type Reply, variableBytesOf, type Write } from '../../wire/replication-messages.js'
 import { withoutLargeValue } from '../record/read-record.js'
 import { writeAnswer, writeError } from './answer.js'
 import type { HintStore } from './hint-store.js'
@@ -77,7 +77,7 @@ export class Minter {
 
   /** Handles a forwarded write again when its record is in memory. */
   #postpone(from: MemberNumber, message: KeyMessage, deadlineMs: number, write: Write): void {
-    this.#parts.loads.postpone(message.key, write.value.length, deadlineMs, (now) => {
+    this.#parts.loads.postpone(message.key, variableBytesOf(write), deadlineMs, (now) => {
       if (now.monotonicMs >= deadlineMs) this.#messenger.reply(from, message, replyStatus.unavailable)
       else this.onForward(from, message, deadlineMs - now.monotonicMs, write, now)
     })

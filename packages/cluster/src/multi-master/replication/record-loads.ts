@@ -1,7 +1,7 @@
 import type { Now } from '../../port/now.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
 
-/** Beyond this, further requests read synchronously, which slows their senders down. */
+/** Beyond this, requests for other keys read synchronously, which slows their senders down. */
 const waitingBytesMax = 16 << 20
 /** What a waiting request takes besides its key and value. */
 const overheadBytes = 512
@@ -31,8 +31,8 @@ export class RecordLoads {
 
   /** Starts loading the record if it is not in memory. If this returns true, the caller must call `postpone`. */
   mustWait(partition: number, key: Uint8Array): boolean {
-    if (this.#bytes > waitingBytesMax) return false
     if (this.#waiting.size > 0 && this.#waiting.has(nameOf(key))) return true
+    if (this.#bytes > waitingBytesMax) return false
     const load = this.#store.load(partition, key)
     if (load === undefined) return false
     const name = nameOf(key)
