@@ -1,7 +1,7 @@
 import { ByteReader } from '../../wire/byte-reader.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
 
-/* docs/cluster/range-jobs.md#replica-scan-format. Its version is the protocol of the cluster. Keys in JSON are latin1 strings. */
+/* docs/cluster/range-jobs.md#scan-format. Its version is the protocol of the cluster. Keys in JSON are latin1 strings. */
 
 /** The records of one bucket in some partitions, in the order of the store: by partition, then by stored key. */
 export interface ScanRange {
