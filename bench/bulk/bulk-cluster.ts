@@ -111,9 +111,13 @@ export class BulkCluster implements AsyncDisposable {
     await this.#settled()
   }
 
-  /** JSON of 100 bytes, in pipelines of 1,000 through one node, and not in key order. */
+  /** JSON of 100 bytes, in three pipelines of 1,000 through one node, and not in key order. */
   async load(keys: number): Promise<void> {
-    for (let first = 0; first < keys; first += 1000) {
+    await Promise.all([0, 1000, 2000].map((start) => this.#loadFrom(start, keys)))
+  }
+
+  async #loadFrom(start: number, keys: number): Promise<void> {
+    for (let first = start; first < keys; first += 3000) {
       const random = randomBytes(25_000).toString('hex')
       const commands = Array.from({ length: Math.min(1000, keys - first) }, (_, i) => [
         'set',

@@ -90,6 +90,9 @@ export interface Metrics {
 export function createMetrics(sources: MetricSources): Metrics {
   const registry = new Registry()
   const registers = [registry]
+  // Read once for each scrape: the overview visits all partitions.
+  let overview: ReturnType<MetricSources['cluster']>
+  let stats: ReturnType<MetricSources['stats']>
   const gauge = (name: string, help: string, read: () => number | Promise<number>) =>
     new Gauge({
       name,
@@ -188,10 +191,7 @@ export function createMetrics(sources: MetricSources): Metrics {
   )
 
   for (const [name, help, read] of clusterGauges)
-    gauge(`caskade_cluster_${name}`, help, () => {
-      const overview = sources.cluster()
-      return overview === undefined ? 0 : read(overview)
-    })
+    gauge(`caskade_cluster_${name}`, help, () => (overview === undefined ? 0 : read(overview)))
   new Gauge({
     name: 'caskade_cluster_recopy_nodes',
     help: 'Nodes that are dead or have not got their share back, by what the cluster does about it.',
@@ -200,7 +200,7 @@ export function createMetrics(sources: MetricSources): Metrics {
     collect() {
       this.reset()
       this.set({ phase: 'copying', brake: '' }, 0)
-      for (const labels of recopyLabels(sources.cluster())) this.inc(labels)
+      for (const labels of recopyLabels(overview)) this.inc(labels)
     },
   })
   new Gauge({
@@ -209,7 +209,6 @@ export function createMetrics(sources: MetricSources): Metrics {
     labelNames: ['member', 'reason'],
     registers,
     collect() {
-      const overview = sources.cluster()
       this.reset()
       for (const reason of unfitReasons) this.set({ member: overview?.self ?? 0, reason }, 0)
       for (const { number: member, unfitReasons: reasons = [] } of overview?.members ?? [])
@@ -347,29 +346,30 @@ export function createMetrics(sources: MetricSources): Metrics {
       },
     })
 
-  const { stats } = sources
-  gauge('caskade_store_keys', 'Estimate of live keys.', () => stats().keysEstimate)
+  gauge('caskade_store_keys', 'Estimate of live keys.', () => stats.keysEstimate)
   gauge(
     'caskade_store_user_keys',
     'Estimate of live keys, without pages of collections, index entries and history.',
     sources.userKeys,
   )
-  gauge('caskade_store_disk_bytes', 'Bytes of all files of the store.', () => stats().diskBytes)
-  gauge('caskade_store_memory_bytes', 'Bytes that the store holds off the JavaScript heap.', () => stats().memoryBytes)
+  gauge('caskade_store_disk_bytes', 'Bytes of all files of the store.', () => stats.diskBytes)
+  gauge('caskade_store_memory_bytes', 'Bytes that the store holds off the JavaScript heap.', () => stats.memoryBytes)
   gauge('caskade_store_writes_refused', '1 if the disk is full or the store is read-only.', () =>
-    Number(stats().writesRefused !== undefined),
+    Number(stats.writesRefused !== undefined),
   )
   gauge('caskade_store_read_only', '1 if the store is read-only after a failure.', () =>
-    Number(stats().readOnlyReason !== undefined),
+    Number(stats.readOnlyReason !== undefined),
   )
-  counter('caskade_store_writes_total', 'Writes since the store was created.', () => stats().writes ?? 0)
+  counter('caskade_store_writes_total', 'Writes since the store was created.', () => stats.writes ?? 0)
 
   return {
     type: registry.contentType,
     async text() {
       commands = [...sources.resp.commandFigures()]
+      overview = sources.cluster()
+      stats = sources.stats()
       // Which figures there are depends on the backend.
-      for (const [detail, figure] of Object.entries(stats().details)) {
+      for (const [detail, figure] of Object.entries(stats.details)) {
         const { name, value } = storeMetric(detail, figure)
         const known = registry.getSingleMetric(name) as Gauge | undefined
         const metric = known ?? new Gauge({ name, help: `The figure ${detail} of the store.`, registers })
