@@ -48,7 +48,7 @@ export const dataFaults = {
 } satisfies Record<string, Fault>
 
 /** A multi-master write that only one owner has acknowledged may be lost with that owner's data. */
-function allowLostCopy({ clients: { multiMaster } }: LoadedCluster, kind: 'damagedNodes' | 'lostDisks'): void {
+export function allowLostCopy({ clients: { multiMaster } }: LoadedCluster, kind: 'damagedNodes' | 'lostDisks'): void {
   if (multiMaster) multiMaster.faults[kind] = 1
 }
 

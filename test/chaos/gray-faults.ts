@@ -1,9 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { succeedsWithin } from '@caskade/server/verify'
 import { callAll, writeBytes } from './bulk-commands.js'
+import { allowLostCopy } from './data-faults.js'
 import type { Fault, FaultChoices } from './faults.js'
 import { addViolation, type LoadedCluster, othersThan } from './loaded-cluster.js'
-import { checkMarked, flipMarked, flushMarked, writeMarked } from './marked-records.js'
+import { bucketsOf, checkMarked, flipMarked, flushMarked, writeMarked } from './marked-records.js'
 import type { NodeProcess } from './node-process.js'
 import { type Cluster, memberNumberOf } from './node-processes.js'
 
@@ -76,6 +77,12 @@ async function rot(
   const { nodes, print } = cluster
   for (const [i, node] of hit.entries())
     await nodes.until('no bit is flipped', async () => void print(`  ${flipMarked(node, i, random)}`), 30_000)
+  // Only at one node: multi-master records are repaired by partition, and two damaged owners wait for a dead third one.
+  if (cluster.clients.multiMaster) {
+    allowLostCopy(cluster, 'damagedNodes')
+    const flip = async () => void print(`  ${flipMarked(hit[0]!, 0, random, bucketsOf(hit[0]!))} of the buckets`)
+    await nodes.until('no bit is flipped', flip, 30_000)
+  }
   await beside
   await nodes.complete()
   const found = await nodes.scrub()

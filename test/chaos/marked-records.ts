@@ -14,37 +14,53 @@ const valueAt = (i: number): string => createHash('shake256', { outputLength: 30
 /** A table begins with a dictionary, which has samples of its values. */
 const dictionaryBytesMax = 70_000
 
+/** The records exist as strong keys, and in the `lww` bucket if the run has one. */
+const prefixesOf = ({ clients }: LoadedCluster): string[] =>
+  clients.multiMaster ? ['', `${clients.prefix}lww/`] : ['']
+
 export async function writeMarked(cluster: LoadedCluster): Promise<void> {
-  await callAll(
-    cluster,
-    numbers.map((i) => ['SET', keyAt(i), valueAt(i), 'EX', '43200', 'NX']),
-  )
+  for (const prefix of prefixesOf(cluster))
+    await callAll(
+      cluster,
+      numbers.map((i) => ['SET', prefix + keyAt(i), valueAt(i), 'EX', '43200', ...(prefix === '' ? ['NX'] : [])]),
+    )
 }
 
 export async function checkMarked(cluster: LoadedCluster, when: string): Promise<void> {
-  const replies = await callAll(
-    cluster,
-    numbers.map((i) => ['GET', keyAt(i)]),
-  )
-  const wrong = numbers.filter((i) => replies[i]!.split('\r\n')[1] !== valueAt(i))
-  if (wrong.length > 0)
-    addViolation(cluster.findings, `${when}, ${wrong.length} records are lost or wrong, first ${keyAt(wrong[0]!)}`)
+  for (const prefix of prefixesOf(cluster)) {
+    const keys = numbers.map((i) => prefix + keyAt(i))
+    const replies = await callAll(
+      cluster,
+      keys.map((key) => ['GET', key]),
+    )
+    const wrong = keys.filter((_, i) => replies[i]!.split('\r\n')[1] !== valueAt(i))
+    if (wrong.length > 0)
+      addViolation(cluster.findings, `${when}, ${wrong.length} records are lost or wrong, first ${wrong[0]}`)
+  }
 }
 
 /** Writes the records into tables at all members, and reads them, so that their blocks have passed a check already. */
 export async function flushMarked(cluster: LoadedCluster): Promise<void> {
   const { nodes } = cluster
-  const lacking = () => nodes.members.find((node) => [0, 1, 2].some((third) => !placeAt(node, third)))
+  const lacking = () => nodes.members.find((node) => [0, 1, 2].some((third) => !placeAt(node.directory, third)))
   await writeMarked(cluster)
   await nodes.until('a node has no table with the marked records', async () => {
     if (lacking()) await writeBytes(cluster, 8 << 20)
     return lacking()?.toString()
   })
+  if (cluster.clients.multiMaster)
+    await nodes.until('a node has no table with the marked multi-master records', async () => {
+      const node = nodes.members.find((each) => !placeAt(bucketsOf(each), 0))
+      await node?.ask('cluster/compaction', {})
+      return node?.toString()
+    })
   await checkMarked(cluster, 'before any damage')
 }
 
+export const bucketsOf = ({ directory }: NodeProcess): string => join(directory, 'cluster/node')
+
 /** Finds a record from the middle of a third of the keys, so that different thirds share no block. Newer tables come first. */
-function placeAt({ directory }: NodeProcess, third: number): { key: string; path: string; at: number } | undefined {
+function placeAt(directory: string, third: number): { key: string; path: string; at: number } | undefined {
   const tables = readdirSync(directory).filter((name) => name.endsWith('.sst'))
   for (const name of tables.sort().reverse()) {
     const path = join(directory, name)
@@ -58,8 +74,8 @@ function placeAt({ directory }: NodeProcess, third: number): { key: string; path
 }
 
 /** Flips one bit of a value in place, and returns which. Throws if a compaction removes the table meanwhile. */
-export function flipMarked(node: NodeProcess, third: number, random: SeededRandom): string {
-  const place = placeAt(node, third)
+export function flipMarked(node: NodeProcess, third: number, random: SeededRandom, directory = node.directory): string {
+  const place = placeAt(directory, third)
   if (place === undefined) throw new Error(`no table of ${node} has a marked record`)
   const at = place.at + random.below(valueAt(0).length)
   const file = openSync(place.path, 'r+')

@@ -42,6 +42,7 @@ describe.concurrent('npm run chaos', { timeout: 900_000 }, () => {
 
 // One after another: more clusters at a time would starve two cores.
 describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 900_000 }, () => {
+  // With --strong-only, here and for the bugs: multi-master buckets have no history, indexes or blocks.
   test('readers and indexes of five nodes outlast faults', async ({ expect }) => {
     const args = '--nodes 5 --partitions 32 --seconds 20 --faults kill,restart,cut --strong-only --history --indexes'
     const [[code], out, err] = await seeded(args).ended
@@ -68,7 +69,7 @@ describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 
   })
 
   test('re-replication ends although bits flip at three nodes', async ({ expect }) => {
-    const args = '--plan recopy --nodes 5 --faults rot-many --partitions 32 --seconds 1 --strong-only'
+    const args = '--plan recopy --nodes 5 --faults rot-many --partitions 32 --seconds 1'
     const [[code], out, err] = await seeded(args).ended
     expect(code, out + err).toBe(0)
   })
@@ -97,7 +98,7 @@ describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 
   })
 
   test('a rolling restart outlasts the faults of other nodes', async ({ expect }) => {
-    const args = '--plan rolling-restart --faults absence,hang-sync,rot --partitions 32 --seconds 1 --strong-only'
+    const args = '--plan rolling-restart --faults absence,hang-sync,rot --partitions 32 --seconds 1'
     const [[code], out, err] = await seeded(args).ended
     expect(code, out + err).toBe(0)
   })

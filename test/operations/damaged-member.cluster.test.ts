@@ -14,7 +14,8 @@ import { patience } from './machines.js'
 // Many keys in each partition: the last entry of a partition is applied again anyway.
 const keys = Array.from({ length: 400 }, (_, i) => `{${i % 20}}key:${i}`)
 const bucketKeys = keys.map((key) => `m:${key}`)
-const allKeys = [...keys, ...bucketKeys]
+// The strong keys come last, so that their store has not synced them when the node is killed.
+const allKeys = [...bucketKeys, ...keys]
 
 async function threeNodes() {
   const root = new TemporaryDirectory()

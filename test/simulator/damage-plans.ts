@@ -81,7 +81,7 @@ export function rottingBesideLostNode(plan: Plan): Plan {
 
 /** While a node is cut off, it alone acknowledges writes. It keeps no hints, so only repair rounds spread them. */
 export function writingAlone(plan: Plan): Plan {
-  const faults = [{ kind: 'partition-full', atMs: 600, durationMs: 2000, details: { side: [0] } }]
+  const faults = [{ kind: 'partition-full', atMs: 1450, durationMs: 400, details: { side: [0] } }]
   const shaped = withSteps(plan, () => [{ kind: 'put', level: 'eventual', thinkMs: 1000 }])
   const buckets = shaped.buckets.map((bucket) => ({ ...bucket, r: 3, w: 1 }))
   return {
@@ -90,7 +90,7 @@ export function writingAlone(plan: Plan): Plan {
     operations: shaped.operations.map((each) => ({ ...each, coordinator: 0, bucket: buckets[each.client % 2]! })),
     faults,
     healAtMs: 6000,
-    repair: { repairIntervalMs: 4000, tombstoneGraceMs: 0, hintBytesMax: 0 },
+    repair: { repairIntervalMs: 8000, tombstoneGraceMs: 0, hintBytesMax: 0 },
   }
 }
 

@@ -71,5 +71,6 @@ test.for(['strong', 'multi-master'])('in a cluster, such a command runs on a sou
   await store.flush()
   expect(await client.last('GET k')).toBe(value)
   flip(store.directory)
-  expect(await client.last('APPEND k x', 'GET k')).toBe(`${value}x`)
+  if (kind === 'strong') expect(await client.last('APPEND k x', 'GET k')).toBe(`${value}x`)
+  else expect(await client.all('EXPIRE k 100', 'GET k')).toEqual([':1', value])
 })
