@@ -119,13 +119,14 @@ test('a node that is killed, and has a damaged log or manifest then, heals', { t
   const harms: [event: string | undefined, harm: (text: string) => void][] = [
     ['store-behind', (text) => flip(...placeOf('.', text))],
     ['journal-damaged', (text) => flip(...placeOf(journal, text))],
-    ['store-damaged', (text) => flip(...placeOf('cluster/node', text.replace('{', 'm:{')))],
     [undefined, () => {}],
     ['store-damaged', () => flip(manifestOf('.'), 30)],
     ['journal-damaged', (text) => truncateSync(...placeOf(journal, text))],
     ['journal-damaged', () => flip(manifestOf(journal), 30)],
+    // If the node has synced its own state after this write, it rejoins as a new member.
+    ['(store|state)-damaged', (text) => flip(...placeOf('cluster/node', text.replace('{', 'm:{')))],
   ]
-  for (const [round, [event, harm]] of cells(harms, 0, 1, 2).entries()) {
+  for (const [round, [event, harm]] of cells(harms, 0, 1, -1).entries()) {
     const value = `value ${round}`
     await cluster.write(value)
     // Node 2 has applied the writes, and synced its journal.
@@ -140,8 +141,8 @@ test('a node that is killed, and has a damaged log or manifest then, heals', { t
     await cluster.start(2)
     await cluster.whole()
     expect(await cluster.without(value, 2), `round ${round}`).toEqual([])
-    const events = new Set(cluster.nodes[2]!.output.match(/(store|journal)-(behind|damaged)/g))
-    expect([...events], `round ${round}`).toEqual(event === undefined ? [] : [event])
+    const events = new Set(cluster.nodes[2]!.output.match(/(store|journal|state)-(behind|damaged)/g))
+    expect([...events], `round ${round}`).toEqual(event === undefined ? [] : [expect.stringMatching(event)])
     expect(await cluster.check(), `round ${round}`).toMatchObject({ code: 0 })
   }
   expect(cluster.log()).not.toContain('writes-may-be-lost')
