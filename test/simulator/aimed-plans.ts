@@ -191,7 +191,7 @@ export const bugCases: BugCase[] = [
   { bug: 'sibling-dropped-on-merge', seed: 1, nodes: 4, faults: ['loss', 'delay'], always: true, aim: contended },
   {
     bug: 'read-repair-without-write-back',
-    seed: 3,
+    seed: 6,
     nodes: 4,
     faults: ['loss', 'delay', 'partition-full'],
     always: true,
@@ -244,7 +244,7 @@ export const bugCases: BugCase[] = [
   { bug: 'life-not-new', seed: 1, nodes: 4, faults: ['disk-lost'], always: true },
   { bug: 'quorum-in-new-set-only', seed: 1, nodes: 4, faults: [], aim: growing },
   { bug: 'retry-minted-twice', seed: 1, nodes: 5, faults: ['loss', 'delay', 'pause'], always: true, aim: retried },
-  { bug: 'epoch-unchecked', seed: 1, nodes: 6, faults: [], aim: returning },
+  { bug: 'epoch-unchecked', seed: 2, nodes: 6, faults: [], aim: returning },
   { bug: 'hint-forgotten-when-sent', seed: 1, nodes: 5, faults: [], aim: hinting },
   { bug: 'repair-never-removes', seed: 1, nodes: 3, faults: [], aim: uncovering },
   { bug: 'unconfirmed-value-served', seed: 1, nodes: 4, faults: [], aim: (plan) => uncovering(plan, 'dead') },
