@@ -51,7 +51,7 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
   }
 
   /** Returns how old the lost writes were. */
-  async function cutAll(name: string, writes: number): Promise<number[]> {
+  async function cutAll(name: string, writes: number): Promise<{ strong: number[]; multiMaster: number[] }> {
     const writer = new Writer(machines.at(2), name)
     const bucketWriter = new Writer(machines.at(2), name, bucket)
     await Promise.all([writer.more(writes), bucketWriter.more(writes)])
@@ -64,7 +64,8 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
     )
     expect(lost, 'a partition loses only its last writes').toEqual(afterLost)
     await expectEqualCopies(writer)
-    return [...lost, ...(await bucketWriter.lost(machines.at(1)))].map(({ atMs }) => cutAtMs - atMs)
+    const ageOf = ({ atMs }: { atMs: number }): number => cutAtMs - atMs
+    return { strong: lost.map(ageOf), multiMaster: (await bucketWriter.lost(machines.at(1))).map(ageOf) }
   }
 
   test('os: a node that is alone loses its last writes', async () => {
@@ -130,14 +131,15 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
   test('os: all machines lose the writes since their last sync, and say so', async () => {
     // The writes take more than 12 seconds.
     const agesMs = await cutAll('os-all', 2000)
-    expect(Math.max(...agesMs)).toBeLessThan(10_000)
+    // Multi-master records have no journal, so the kernel's writeback decides how many are lost.
+    expect(Math.max(...agesMs.strong)).toBeLessThan(10_000)
     expect(reportsLoss()).toBe(true)
   })
 
   test('sync: neither one machine nor all lose anything', async () => {
     await restartWith({ durability: 'sync' })
     await cutOne('sync-one')
-    expect(await cutAll('sync-all', 100)).toEqual([])
+    expect(await cutAll('sync-all', 100)).toEqual({ strong: [], multiMaster: [] })
     expect(reportsLoss()).toBe(false)
   })
 
@@ -146,7 +148,7 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
     await cutOne('interval-one')
     const agesMs = await cutAll('interval-all', 450)
     // A sync takes time too, on a busy machine much more than the interval.
-    expect(Math.max(...agesMs)).toBeLessThan(1500)
+    expect(Math.max(...agesMs.strong, ...agesMs.multiMaster)).toBeLessThan(1500)
     expect(reportsLoss()).toBe(true)
   })
 })
