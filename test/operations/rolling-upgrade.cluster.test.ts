@@ -104,6 +104,8 @@ async function underWrites(through: number, work: () => Promise<void>): Promise<
     const keys = carts.flatMap((key) => [key, `a:${key}`, `b:${key}`, `c:${key}`])
     const items = keys.map((key) => ({ value: key.slice(key.indexOf('cart:')) }))
     expect(await (await request(number, 'kv/batch', 'POST', { keys })).json()).toMatchObject({ items })
+    const listed = (await (await request(number, 'kv?prefix=cart:&limit=1000')).json()) as { items: { key: string }[] }
+    expect(listed.items.map(({ key }) => key).sort()).toEqual(carts.toSorted())
   }
   await features?.use([1, 2, 3].map((number) => at(number).ports))
 }
