@@ -35,7 +35,7 @@ test('each benchmark has a method and tables', () => {
   const files = [...folders, 'peers/src'].flatMap((folder) => readdirSync(join(root, 'bench', folder)))
   const names = files.flatMap((file) => /([\w-]+)(?<!-process|docs)-main\.ts$/.exec(file)?.[1] ?? [])
   const marked = Array.from(page.matchAll(/<!-- result (\S+) -->/g), ([, name]) => name!).sort()
-  expect(marked).toEqual([...names, 'cluster-replicas', 'redis-collections'].sort())
+  expect(marked).toEqual([...names, 'cluster-buckets', 'cluster-replicas', 'redis-collections'].sort())
   expect(marked).toEqual(Object.keys(tables).sort())
   for (const name of marked) expect(methodOf(name), name).toMatch(/^[^<]{40,}$/)
 })
