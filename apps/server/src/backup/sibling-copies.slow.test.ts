@@ -72,7 +72,11 @@ beforeAll(async () => {
   for (const { server, number } of source.nodes) {
     // As JSON text, these control characters would exceed the longest line of an import.
     const large = { key: 'large:1', value: Buffer.alloc(2 << 20, number).toString('base64'), encoding: 'base64-text' }
-    const many = Array.from({ length: manyMax }, (_, i) => ({ key: 'many:1', value: i % 7, expiresAt: i % 2 && 4e12 + i }))
+    const many = Array.from({ length: manyMax }, (_, i) => ({
+      key: 'many:1',
+      value: i % 7,
+      expiresAt: i % 2 && 4e12 + i,
+    }))
     const { text } = await writeParts(server, '&w=1', [large, large, ...many, { key: longKey, value: number }])
     expect(text).toContain('"success":true')
   }

@@ -1,5 +1,12 @@
 import { firstIndex } from '../port/first-index.js'
-import type { DiscardedPage, KeyedRecord, NamedBytes, RecordLoad, RecordVisitor, ReplicaStore } from '../store/replica-store.js'
+import type {
+  DiscardedPage,
+  KeyedRecord,
+  NamedBytes,
+  RecordLoad,
+  RecordVisitor,
+  ReplicaStore,
+} from '../store/replica-store.js'
 import { StoreError } from '../store/store-error.js'
 
 const metaPartition = 0xffff

@@ -74,11 +74,16 @@ test('a node of 0.3.0 gets the lines without the parameter replace, with one war
   const { writeLines } = NodeClient.prototype
   const message = 'unknown query parameter "replace": this path takes consistency, w, atomic'
   const refusal = { status: 400, headers: {}, body: Buffer.from(JSON.stringify({ error: { message } })) }
-  const spy = vi.spyOn(NodeClient.prototype, 'writeLines').mockImplementation(async function (this: NodeClient, ...args) {
+  const spy = vi.spyOn(NodeClient.prototype, 'writeLines').mockImplementation(async function (
+    this: NodeClient,
+    ...args
+  ) {
     return args[2] === 'replace=true' ? refusal : writeLines.apply(this, args)
   })
   onTestFinished(() => spy.mockRestore())
-  const { code, err } = await caskade(['import', '-', '--batch-records', '1', '--url', cluster.url], { input: linesOf(3, 1) })
+  const { code, err } = await caskade(['import', '-', '--batch-records', '1', '--url', cluster.url], {
+    input: linesOf(3, 1),
+  })
   expect([code, err.match(/earlier release/g)?.length]).toEqual([0, 1])
   expect(await exported(cluster.url)).toBe(linesOf(3, 1))
 })

@@ -6,7 +6,7 @@ import type { ReplicaStore } from '../../store/replica-store.js'
 import { recordBytesMax } from '../../wire/frame-format.js'
 import type { Write } from '../../wire/replication-messages.js'
 import type { HybridClock } from '../causality/hybrid-clock.js'
-import { isDeletion, hasUnknownValue, isCollectable, isStampedBy } from '../record/collectable.js'
+import { hasUnknownValue, isCollectable, isDeletion, isStampedBy } from '../record/collectable.js'
 import { foldEpochs } from '../record/fold-epochs.js'
 import { mergeRecords } from '../record/merge-records.js'
 import { copyBytesMax, mintCopy } from '../record/mint-copy.js'
@@ -197,7 +197,8 @@ export class LocalReplica {
     try {
       this.#store.put(partition, key, record)
     } catch (error) {
-      if (statusOf(error) !== replyStatus.diskFull || !isDeletion(record, this.#store.borrow(partition, key))) throw error
+      if (statusOf(error) !== replyStatus.diskFull || !isDeletion(record, this.#store.borrow(partition, key)))
+        throw error
       this.#store.putReserved(partition, key, record)
     }
   }
