@@ -19,9 +19,9 @@ export const measured = {
   restoreCommandUs: 3.05,
   copyUs: 28.36,
   /** CPU time of an operation in a multi-master bucket, relative to a strong one: `npm run -s bench -- cluster --buckets --save`. */
-  bucketPipeline1Times: 1.5,
-  bucketPipeline16Times: 2,
-  bucketPipeline64Times: 2,
+  bucketPipeline1Times: 1.92,
+  bucketPipeline16Times: 2.97,
+  bucketPipeline64Times: 5,
   /** As above, in a multi-master bucket: `npm run -s bench -- bulk --multi-master --keys 10000000 --save`. */
   bucketBackupNodesUs: 6,
   bucketBackupCommandUs: 3,
