@@ -22,10 +22,10 @@ export const measured = {
   bucketPipeline1Times: 1.92,
   bucketPipeline16Times: 2.97,
   bucketPipeline64Times: 5,
-  /** As above, in a multi-master bucket: `npm run -s bench -- bulk --multi-master --keys 10000000 --save`. */
-  bucketBackupNodesUs: 6,
-  bucketBackupCommandUs: 3,
-  bucketRestoreNodesUs: 60,
-  bucketRestoreCommandUs: 3,
-  bucketCopyUs: 20,
+  /** As above, in a multi-master bucket: `npm run -s bench -- bulk --multi-master --save`. */
+  bucketBackupNodesUs: 22.84,
+  bucketBackupCommandUs: 12,
+  bucketRestoreNodesUs: 166.46,
+  bucketRestoreCommandUs: 11.08,
+  bucketCopyUs: 201.62,
 }
