@@ -17,6 +17,7 @@ export type { CompareQuestion, ScanQuestion } from './multi-master/listing/scan-
 export type { Tolerance } from './placement/failure-domains.js'
 export { takeoverFactor } from './placement/takeover.js'
 export { firstIndex } from './port/first-index.js'
+export { defaultNodeConfig } from './port/node-config.js'
 export { gates } from './port/protocol.js'
 export { replicationFactorRefusal } from './port/replication-factor.js'
 export { lacksData, toleratedFailures } from './rebalance/spare-policy.js'

@@ -2,7 +2,7 @@ import { bytesOfPut, decodeRecords, encodeRecords, recordOf, writePut } from '@c
 import { type ListedPage, sharedVersionOf, WriteCursor } from '@caskade/cluster'
 import { compareBytes, viewOf } from '@caskade/engine'
 import { tagIs } from '@caskade/engine/internal'
-import type { MultiMasterBucket } from '../keyspace/bucket-table.js'
+import { comparePrefix, type MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { entryAt } from '../keyspace/passed-command-format.js'
 import type { EntryPage } from '../routing/buckets/bucket-listing.js'
 import type { FoundKey } from '../routing/buckets/bucket-pages.js'
@@ -84,7 +84,7 @@ function bucketWith(partitions: Partitions, prefix: Uint8Array): MultiMasterBuck
 }
 
 const startIn = (prefix: Uint8Array, after: Uint8Array): Uint8Array | undefined =>
-  compareBytes(after.subarray(0, prefix.length), prefix) === 0 ? after : undefined
+  comparePrefix(after, 0, after.length, prefix) === 0 ? after : undefined
 
 function encodeSiblings(found: readonly FoundKey[]): Uint8Array {
   const records: ReturnType<typeof recordOf>[] = []

@@ -1,4 +1,5 @@
 // The arithmetic of docs/operations/sizing.md#backups-and-replacements.
+import { defaultNodeConfig } from '@caskade/cluster/internal'
 import { measured } from './size-figures.js'
 import { causalityBytes, measuredReplicas, simulatedRecordBytes, type Workload } from './size-policy.js'
 
@@ -10,7 +11,7 @@ const backupBytesPerLeader = 32 << 20
 /** Clients keep the rest of each core during a backup or a replacement. */
 const spareShare = 0.5
 /** How fast a node pulls multi-master records, unless `--move-bytes-per-second` is set. */
-const repairBytesPerSecond = 16 << 20
+const { repairBytesPerSecond } = defaultNodeConfig
 
 const bucketCosts = {
   backupNodesUs: measured.bucketBackupNodesUs,

@@ -1,5 +1,5 @@
 // The arithmetic of docs/operations/sizing.md, which says where each figure was measured.
-import { takeoverFactor } from '@caskade/cluster/internal'
+import { defaultNodeConfig, takeoverFactor } from '@caskade/cluster/internal'
 import { memtableBytesMaxFor } from '@caskade/engine'
 import { memoryForTables } from '../config/memory-sizes.js'
 import { measured } from './size-figures.js'
@@ -38,7 +38,7 @@ const diskFactor = tablesFactor + 1
 /** Four begin a compaction, and one more is flushed while it runs. */
 const level0Tables = 5
 /** Maximum size of the hints that a node keeps for absent owners of multi-master records. */
-const hintBytesMax = 256 << 20
+const { hintBytesMax } = defaultNodeConfig
 /** Logs and journals. */
 const nodeDiskBytes = 2 ** 30
 

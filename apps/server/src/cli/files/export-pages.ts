@@ -1,5 +1,6 @@
-import { compareBytes, slotCount } from '@caskade/engine'
+import { slotCount } from '@caskade/engine'
 import { cursorAfter, decodeCursor } from '../../http/list-cursor.js'
+import { comparePrefix } from '../../keyspace/bucket-table.js'
 import type { BucketAnswer } from '../../routing/buckets/bucket-schema.js'
 import type { Answer } from '../node-client.js'
 import { linesOf, listPath, pageRecords } from '../record-pages.js'
@@ -103,9 +104,7 @@ export class ExportPages {
     if (!this.#failover.isCluster || this.#left !== undefined || !cursor.startsWith('a')) return undefined
     this.#buckets ??= await this.#multiMasterPrefixes()
     const key = decodeCursor(cursor)
-    const index = this.#buckets.findIndex(
-      (each) => compareBytes(key.subarray(0, Buffer.byteLength(each)), Buffer.from(each)) === 0,
-    )
+    const index = this.#buckets.findIndex((each) => comparePrefix(key, 0, key.length, Buffer.from(each)) === 0)
     if (index < 0) return undefined
     const [bucket] = this.#buckets.splice(index, 1) as [string]
     const prefix = this.#prefix?.startsWith(bucket) ? this.#prefix : bucket

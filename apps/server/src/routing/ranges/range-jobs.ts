@@ -1,4 +1,5 @@
 import type { PartitionStore } from '@caskade/cluster'
+import { defaultNodeConfig } from '@caskade/cluster/internal'
 import { CaskadeError, type ErrorCode } from '@caskade/engine'
 import type { Tasks } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
@@ -60,7 +61,7 @@ const writeTimeouts = 6
 /** A long job waits as long as it has run, up to this time. */
 const patienceMsMax = 60_000
 /** An owner of a multi-master bucket mints a forwarded write up to this long after its deadline. */
-const lateWriteMs = 5000
+const lateWriteMs = defaultNodeConfig.clockSkewMaxMs
 const unavailable = (): RequestError => partitionError('unavailable')
 
 /** Work over a range of keys, at all nodes at once: docs/cluster/range-jobs.md. */
