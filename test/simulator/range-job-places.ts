@@ -31,8 +31,8 @@ export async function workOf({ world }: Place, run: () => Promise<unknown>) {
     })
     const replicas = node.process!.server!.member.replicaStore!
     const visit = replicas.visit.bind(replicas)
-    vi.spyOn(replicas, 'visit').mockImplementation((partition, after, prefix, visitor) =>
-      visit(partition, after, prefix, (key, record) => ++counts.scanned > 0 && visitor(key, record)),
+    vi.spyOn(replicas, 'visit').mockImplementation((partition, after, prefix, visitor, skips) =>
+      visit(partition, after, prefix, (key, record) => ++counts.scanned > 0 && visitor(key, record), skips),
     )
     vi.spyOn(node, 'receive').mockImplementation((from, frame) => {
       counts.received += Buffer.from(frame).toString('latin1').split('marker').length - 1

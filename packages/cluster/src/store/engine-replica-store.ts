@@ -9,6 +9,7 @@ import {
   type RecordVisitor,
   type ReplicaStore,
   replicaKeyBytesMax,
+  type SkipBudget,
 } from './replica-store.js'
 import { StoreError, storeErrorCode } from './store-error.js'
 
@@ -17,8 +18,6 @@ const metaPartition = 0xffff
 const ownPartition = 0xfffe
 const prefixBytes = 2
 const prefetchedKeyBytesMax = 512
-/** Maximum number of steps over removed records in one call of `visit`. */
-const skipStepsMax = 16
 const nothing = new Uint8Array(0)
 const closedMark = Buffer.from('closed')
 
@@ -177,15 +176,16 @@ export class EngineReplicaStore implements ReplicaStore {
     after: Uint8Array | undefined,
     prefix: Uint8Array,
     visitor: RecordVisitor,
+    skips: SkipBudget,
   ): Uint8Array | undefined {
     const range = { prefix: this.#ownedKey(partition, prefix), ...(after && { gt: this.#ownedKey(partition, after) }) }
     const scan: Iterator<BorrowedEntry> & Pick<Scan, 'prepareStep' | 'passedKey'> = this.#store
       .borrowRange(range)
       [Symbol.iterator]()
     try {
-      for (let skipSteps = 0; ; ) {
+      for (;;) {
         while (scan.prepareStep?.() === false) {
-          const passed = ++skipSteps > skipStepsMax ? scan.passedKey?.() : undefined
+          const passed = --skips.stepsLeft < 0 ? scan.passedKey?.() : undefined
           if (passed !== undefined) return passed.subarray(prefixBytes)
         }
         const { done, value } = scan.next()

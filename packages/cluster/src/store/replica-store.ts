@@ -43,14 +43,15 @@ export interface ReplicaStore {
   scan(partition: number, after: Uint8Array | undefined, limit: number, prefix?: Uint8Array): KeyedRecord[]
   /**
    * As `scan`, without copies: the bytes are valid during the call of `visitor`, which must not use the store and returns
-   * false to stop. The scan also stops after passing many removed records. Returns a copy of the key at which it has stopped,
-   * or `undefined` at the end.
+   * false to stop. The scan also stops when `skips` is used up. Returns a copy of the key at which it has stopped, or
+   * `undefined` at the end.
    */
   visit(
     partition: number,
     after: Uint8Array | undefined,
     prefix: Uint8Array,
     visitor: RecordVisitor,
+    skips: SkipBudget,
   ): Uint8Array | undefined
   /** See `Store.prepareScan`. */
   prepareScan?(): boolean
@@ -88,6 +89,14 @@ export interface RecordLoad {
 }
 
 export type RecordVisitor = (key: Uint8Array, record: Uint8Array) => boolean
+
+/** Limits the time that the visits of one page spend on removed records, in all partitions together. */
+export interface SkipBudget {
+  /** Each step passes as many removed records as one `Scan.prepareStep`. */
+  stepsLeft: number
+}
+
+export const skipBudgetOfPage = (): SkipBudget => ({ stepsLeft: 16 })
 
 export interface KeyedRecord {
   key: Uint8Array

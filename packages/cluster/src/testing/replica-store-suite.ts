@@ -121,8 +121,8 @@ export function replicaStoreSuite(name: string, makePlace: () => Promise<Replica
     test('a visit returns the key at which it has stopped', () => {
       for (const key of ['a', 'b1', 'b2', 'b3', 'c']) put(7, key, key.toUpperCase())
       const seen: string[] = []
-      const visit = (after: Uint8Array | undefined) =>
-        store.visit(7, after, bytes('b'), (key, record) => seen.push(`${text(key)}=${text(record)}`) !== 2)
+      const visitor = (key: Uint8Array, record: Uint8Array) => seen.push(`${text(key)}=${text(record)}`) !== 2
+      const visit = (after: Uint8Array | undefined) => store.visit(7, after, bytes('b'), visitor, { stepsLeft: 16 })
       const stop = visit(undefined)!
       expect([text(stop), visit(stop), seen]).toEqual(['b2', undefined, ['b1=B1', 'b2=B2', 'b3=B3']])
     })

@@ -1,5 +1,6 @@
 import { compareBytes } from '@caskade/engine'
 import { compareSlices } from '@caskade/engine/internal'
+import { type RecordVisitor, skipBudgetOfPage } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import { hashRecord } from '../convergence/hash-tree.js'
 import { hash } from '../record/bytes-hash.js'
@@ -95,13 +96,14 @@ function visitRange(
   const lastPartition = last === undefined ? partitions : partitionOf(last, partitions)
   const prefix = keyPrefix(range.bucket)
   const refused: number[] = []
+  const skips = skipBudgetOfPage()
   let scanned = 0
   let scannedBytes = 0
 
   const visitPartition = (partition: number): Uint8Array | undefined => {
     const until = partition === lastPartition ? last : undefined
     const from = partition === firstPartition ? after : undefined
-    const stop = store.visit(partition, from, prefix, (key, record) => {
+    const visitor: RecordVisitor = (key, record) => {
       if (until !== undefined && compareBytes(key, until) > 0) return false
       scannedBytes += record.length
       const mayGoOn = ++scanned < share * scannedMax && scannedBytes < share * scannedBytesMax
@@ -110,7 +112,8 @@ function visitRange(
       if (!hasVisibleSibling(record, wallMs)) return mayGoOn
       hashRecord(key, record)
       return visit(partition, key, record, (hash[0]! >>> 11) * 2 ** 32 + (hash[1]! >>> 0)) && mayGoOn
-    })
+    }
+    const stop = store.visit(partition, from, prefix, visitor, skips)
     return stop !== undefined && until !== undefined && compareBytes(stop, until) >= 0 ? undefined : stop
   }
 

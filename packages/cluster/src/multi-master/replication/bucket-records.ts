@@ -1,7 +1,7 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { KeyResult } from '../../port/result.js'
 import type { Bucket, Topology } from '../../port/topology.js'
-import type { RecordVisitor, ReplicaStore } from '../../store/replica-store.js'
+import { type RecordVisitor, type ReplicaStore, skipBudgetOfPage } from '../../store/replica-store.js'
 import { hasVisibleSibling } from '../record/read-record.js'
 import { readAnswer } from './answer.js'
 import { RoutingTable } from './route.js'
@@ -66,6 +66,7 @@ export class BucketRecords {
       scannedBytes += record.length
       return keys.length < limit && keyBytes < pageBytesMax && ++scanned < scannedMax && scannedBytes < scannedBytesMax
     }
+    const skips = skipBudgetOfPage()
     const first = after === undefined ? 0 : this.#partitionOf(after)
     for (let partition = first; partition < this.#partitions; partition++) {
       const last = this.#store.visit(
@@ -73,6 +74,7 @@ export class BucketRecords {
         partition === first ? after : undefined,
         keyPrefix(this.#bucket.number),
         visitor,
+        skips,
       )
       if (last !== undefined) return { keys, last }
     }
