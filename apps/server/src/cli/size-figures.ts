@@ -22,10 +22,10 @@ export const measured = {
   bucketPipeline1Times: 1.92,
   bucketPipeline16Times: 2.97,
   bucketPipeline64Times: 5,
-  /** As above, in a multi-master bucket: `npm run -s bench -- bulk --multi-master --save`. */
-  bucketBackupNodesUs: 22.84,
-  bucketBackupCommandUs: 12,
-  bucketRestoreNodesUs: 166.46,
-  bucketRestoreCommandUs: 11.08,
-  bucketCopyUs: 201.62,
+  /** As above, in a multi-master bucket: `npm run -s bench -- bulk --multi-master --keys 10000000 --save`. */
+  bucketBackupNodesUs: 13.3,
+  bucketBackupCommandUs: 6.11,
+  bucketRestoreNodesUs: 128.8,
+  bucketRestoreCommandUs: 6.11,
+  bucketCopyUs: 44.72,
 }
