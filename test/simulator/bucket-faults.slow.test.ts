@@ -1,9 +1,11 @@
 import { cells } from '@caskade/engine/testing'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { caskadeCluster } from './caskade-cluster.js'
 import { rottingBesideLostNode, uncovering } from './damage-plans.js'
 import { healthPlan } from './gray-plans.js'
+import { cluster } from './places.js'
 import type { Plan, PlannedOperation } from './plan.js'
+import { nobody } from './range-job-places.js'
 import { simulationRun } from './simulation-run.js'
 import { drawPlan } from './swarm-policy.js'
 
@@ -71,5 +73,27 @@ test.for(cells(silences, 0))(
     }
     for (const { outcome, beganAtMs, endedAtMs } of history.operations)
       if (outcome === 'ok') expect(endedAtMs - beganAtMs).toBeLessThan(500)
+  },
+)
+
+test.for(seeds)(
+  'a replacing write retries while concurrent writers fill the siblings of its key, seed %i',
+  async (seed) => {
+    const { world, use, routers } = await cluster(seed)
+    const settings = { kind: 'multi-master', rule: 'siblings', siblingsMax: 4 } as const
+    await use(({ partitions }) => partitions!.bucketChanges.put('m:', settings))
+    await world.run(world.nowMs + 500)
+    const spies = routers.map(({ partitions }) => vi.spyOn(partitions!.multiMaster, 'submitWrite'))
+    const writers = 30
+    const put = { type: 'put' as const, key: Buffer.from('m:hot'), tag: 0, expiresAt: 0, ttlMs: 0, conditions: [] }
+    const errors: unknown[] = []
+    for (let i = 0; i < writers; i++)
+      world.nodes[i % 3]!.process!.server!.use(
+        (router) => router.writeParts([{ ...put, value: Buffer.from(`${i}`) }], {}, nobody, 'replace'),
+        (_, error) => errors.push(error),
+      )
+    await world.run(world.nowMs + 10_000, () => errors.length === writers)
+    expect(errors).toEqual(Array(writers).fill(undefined))
+    expect(spies.flatMap(({ mock }) => mock.calls).length, 'some writes were refused').toBeGreaterThan(writers)
   },
 )

@@ -5,7 +5,7 @@ import type { World } from './world.js'
 
 export type Place = Awaited<ReturnType<typeof cluster>>
 
-const nobody = { session: undefined, context: undefined, sawSession() {}, sawContext() {} }
+export const nobody = { session: undefined, context: undefined, sawSession() {}, sawContext() {} }
 export const keysOf = (count: number, name = (i: number) => `{${i}}marker`) =>
   Array.from({ length: count }, (_, i) => name(i))
 export const count = ({ use }: Place) => use((router) => router.count({ database: 0 }))

@@ -1,12 +1,13 @@
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { newEncryptionKey, openStore, type Store } from '@caskade/engine'
-import { expect, test } from 'vitest'
+import { CaskadeError, newEncryptionKey, openStore, type Store } from '@caskade/engine'
+import { expect, test, vi } from 'vitest'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { caskade } from '../../testing/caskade-process.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { temporaryDirectory } from '../../testing/test-node.js'
+import { compactStores } from './compact-stores.js'
 
 const times = (count: number, command: (i: number) => string) => Array.from({ length: count }, (_, i) => command(i))
 const text = (bytes: number) => randomBytes(bytes).toString('base64')
@@ -66,6 +67,18 @@ test('the store of multi-master buckets is compacted too, while its tombstones s
   await client.all(...times(50, (i) => `DEL b:${i}`))
   const [report] = JSON.parse((await caskade(['compact', '--url', cluster.url, '-o', 'json'])).out).nodes
   expect(report.diskBytesBefore - report.diskBytesAfter).toBeGreaterThan(1.5e6)
+})
+
+test('a store that finds the disk full tries once more, after the other store has freed space', async () => {
+  await using first = await openStore(await temporaryDirectory())
+  await using second = await openStore(await temporaryDirectory())
+  const full = new CaskadeError('CASKADE_DISK_FULL', 'the disk is full')
+  const ofFirst = vi.spyOn(first, 'compactRange').mockRejectedValueOnce(full)
+  const ofSecond = vi.spyOn(second, 'compactRange')
+  expect((await compactStores([first, second], () => {})).state).toBe('done')
+  expect(ofFirst.mock.invocationCallOrder[1]).toBeGreaterThan(ofSecond.mock.invocationCallOrder[0]!)
+  ofFirst.mockRejectedValue(full)
+  await expect(compactStores([first, second], () => {})).rejects.toBe(full)
 })
 
 test('a standalone node is compacted as node 1', async () => {
