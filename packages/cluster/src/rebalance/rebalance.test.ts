@@ -120,6 +120,29 @@ test('a move does not wait for an old owner that was removed and is dead', () =>
   expect(records(of, 4)).toBe(20)
 })
 
+test('a move goes on as soon as a removed old owner is found dead, without waiting for its pull to time out', () => {
+  const { of, steps, run, propose } = cluster()
+  of.put(1, 'key', 'value', { level: 'all' })
+  of.link = (from, to) => from !== 3 && to !== 3
+  propose({ type: 'remove', member: 3 })
+  run(1000, [1, 2, 4])
+  expect(steps).toEqual(['start'])
+  of.verdicts.set(3, 'dead')
+  run(2000, [1, 2, 4])
+  expect(steps).toContain('advance')
+})
+
+test('a move that waits for a dead old owner does not pull from the others again and again', () => {
+  const { of, steps, run, moveTo } = cluster()
+  of.put(1, 'key', 'value', { level: 'all' })
+  of.link = (from, to) => from !== 3 && to !== 3
+  of.verdicts.set(3, 'dead')
+  moveTo([1, 2, 4])
+  run(3000, [1, 2, 4])
+  expect(steps).toEqual(['start'])
+  expect(of.nodes[4]!.repair.pulls.passes).toBeLessThanOrEqual(2)
+})
+
 const damage = (of: SmallCluster, member: number, key: string) => of.stores[member]!.rot(0, storedKey(0, text(key)))
 
 test('an old owner with a damaged record repairs it from the others, and the move continues', () => {
@@ -225,6 +248,16 @@ test('an aborted move leaves no records at the new owner', () => {
   run(2000)
   expect(steps).toEqual(['start', 'abort'])
   expect([1, 2, 3, 4].map((member) => records(of, member))).toEqual([300, 300, 300, 0])
+})
+
+test('a node drops a partition only after its store has sorted its newest writes', () => {
+  const { of, steps, run, moveTo } = cluster()
+  of.put(1, 'key', 'value')
+  moveTo([2, 3, 4])
+  while (!steps.includes('finish')) run(50)
+  of.stores[1]!.sortStepsLeft = 5
+  run(1000)
+  expect([of.stores[1]!.blockingScans, records(of, 1)]).toEqual([0, 0])
 })
 
 test('a node raises its minting epoch when it drops a partition', () => {

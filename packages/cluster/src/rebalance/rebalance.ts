@@ -117,7 +117,7 @@ export class Rebalance implements ColdReceiver {
     }
     if (!to.includes(self)) return false
     const from = this.#sourcesOf(move)
-    if (from === undefined) return false
+    if (from === undefined || !from.every(({ member }) => isAlive(this.#parts, member))) return false
     const begun: Progress = { since, ticket: Number.POSITIVE_INFINITY }
     this.#progress.set(partition, begun)
     this.#pulls.pull(partition, from, 'fill', (isComplete) => {

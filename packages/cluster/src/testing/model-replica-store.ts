@@ -45,6 +45,10 @@ export class ModelReplicaStore implements ReplicaStore {
   loadLater: ((end: () => void) => void) | undefined
   /** Records that were borrowed without a load while `loadLater` was set. */
   blockingReads = 0
+  /** So many calls of `prepareScan` return false. */
+  sortStepsLeft = 0
+  /** Scans that began before `prepareScan` had ended. */
+  blockingScans = 0
   readonly #loaded = new Set<string>()
   #borrowed: Uint8Array | undefined
   #readOnly = false
@@ -128,6 +132,7 @@ export class ModelReplicaStore implements ReplicaStore {
   }
 
   scan(partition: number, after: Uint8Array | undefined, limit: number, prefix?: Uint8Array): KeyedRecord[] {
+    if (this.sortStepsLeft > 0) this.blockingScans++
     const found: KeyedRecord[] = []
     const names = this.#namesOf(partition)
     const start = prefix === undefined ? '' : nameOf(prefix)
@@ -153,6 +158,11 @@ export class ModelReplicaStore implements ReplicaStore {
       if (!visitor(next.key, next.record)) return from
       for (const borrowed of [next.key, next.record]) borrowed.fill(0xee)
     }
+  }
+
+  prepareScan(): boolean {
+    this.sortStepsLeft = Math.max(0, this.sortStepsLeft - 1)
+    return this.sortStepsLeft === 0
   }
 
   discardDamaged(partition: number, after: Uint8Array | undefined, limit: number): DiscardedPage {
@@ -185,6 +195,7 @@ export class ModelReplicaStore implements ReplicaStore {
 
   scanMeta(prefix: string, after: string | undefined, limit: number): NamedBytes[] {
     const names = this.#namesOf(metaPartition)
+    if (this.sortStepsLeft > 0) this.blockingScans++
     const found: NamedBytes[] = []
     const first = after !== undefined && after >= prefix ? firstAfter(names, after) : firstNotBefore(names, prefix)
     for (let i = first; i < names.length && found.length < limit && names[i]!.startsWith(prefix); i++)

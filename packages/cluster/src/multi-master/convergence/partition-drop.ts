@@ -61,6 +61,7 @@ export class PartitionDrop {
     for (const bucket of routes.topology.buckets) {
       const { number, n } = bucket
       if (routes.route(partition, n).members.includes(self)) continue
+      if (store.prepareScan?.() === false) return false
       let isEmpty = false
       storeErrorOf(() => {
         isEmpty = store.scan(partition, undefined, 1, keyPrefix(number)).length === 0

@@ -192,7 +192,9 @@ export class Pulls {
     const { partition, since, n, member } = pass
     const { routes } = this.#parts
     pass.failsAtMs ??= nowMs + patienceMs
-    if (nowMs > pass.failsAtMs || this.#isOutdated(pass)) this.#end(pass, false)
+    // Few passes run at once, so the timeouts of hundreds of moves would add up to minutes.
+    const hasLostSource = pass.purpose === 'fill' && !isAlive(this.#parts, member)
+    if (nowMs > pass.failsAtMs || hasLostSource || this.#isOutdated(pass)) this.#end(pass, false)
     else if (pass.search !== undefined) this.#search(pass, now)
     else if (pass.question === undefined) {
       pass.wakeAtMs = nowMs + busyRetryMs

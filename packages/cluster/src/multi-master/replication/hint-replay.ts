@@ -44,20 +44,21 @@ export class HintReplay {
     const nextMs = now.monotonicMs + intervalMs
     this.wakeAtMs = this.#hints.targets.size === 0 ? Number.POSITIVE_INFINITY : Math.min(this.wakeAtMs, nextMs)
     if (now.monotonicMs < this.wakeAtMs) return
+    const { config, peers, routes, store } = this.#parts
+    const targets = [...this.#hints.targets.keys()].filter(
+      (target) =>
+        peers.of(target) === undefined ||
+        peers.doubtOf(target) === doubt.none ||
+        routes.member(target)!.state === 'out',
+    )
+    if (targets.length > 0 && store.prepareScan?.() === false) return
     this.wakeAtMs = nextMs
-    const { config, peers, routes } = this.#parts
     const perInterval = (config.hintReplayBytesPerSecond * intervalMs) / 1000
     // The allowance may become negative: a hint larger than the allowance of one interval delays the next ones.
     this.#bytesLeft = Math.min(perInterval, this.#bytesLeft + perInterval)
     for (const sent of this.#sent.due(now.monotonicMs)) this.#sent.remove(sent)
     const underWay = new Set([...this.#sent.open.values()].map(({ name }) => name))
-    for (const target of [...this.#hints.targets.keys()])
-      if (
-        peers.of(target) === undefined ||
-        peers.doubtOf(target) === doubt.none ||
-        routes.member(target)!.state === 'out'
-      )
-        storeErrorOf(() => this.#replay(target, underWay, now))
+    for (const target of targets) storeErrorOf(() => this.#replay(target, underWay, now))
   }
 
   #replay(target: MemberNumber, underWay: ReadonlySet<string>, now: Now): void {

@@ -30,6 +30,14 @@ test('writes that an owner missed are kept as hints and sent when it is back', (
   expect(cluster.nodes[1]!.epoch.actor).toBe(actor)
 })
 
+test('hints are read only after the store has sorted its newest writes', () => {
+  const cluster = away()
+  cluster.stores[1]!.sortStepsLeft = 5
+  back(cluster)
+  cluster.run(1000)
+  expect([missing(cluster), cluster.stores[1]!.blockingScans]).toEqual([0, 0])
+})
+
 test('hints survive a restart, and a hint is sent again if its acknowledgement is lost', () => {
   const cluster = away()
   cluster.stores[1]!.sync()
