@@ -19,9 +19,9 @@ export const measured = {
   restoreCommandUs: 3.05,
   copyUs: 28.36,
   /** CPU time of an operation in a multi-master bucket, relative to a strong one: `npm run -s bench -- cluster --buckets --save`. */
-  bucketPipeline1Times: 1.92,
-  bucketPipeline16Times: 2.97,
-  bucketPipeline64Times: 5,
+  bucketPipeline1Times: 2.29,
+  bucketPipeline16Times: 3.38,
+  bucketPipeline64Times: 4.23,
   /** As above, in a multi-master bucket: `npm run -s bench -- bulk --multi-master --keys 10000000 --save`. */
   bucketBackupNodesUs: 13.3,
   bucketBackupCommandUs: 6.11,
