@@ -11,6 +11,7 @@ test('lines of progress have the time left, without counting the work of an earl
     [600, 1000],
     [700, 400_700],
     [800, 0],
+    [900, 100],
   ] as const) {
     progress.update(done, total, 10 * done)
     nowMs += 2000
@@ -19,5 +20,6 @@ test('lines of progress have the time left, without counting the work of an earl
     'restore: 60 %, 6,000 records, 500/s, 8 s left',
     'restore: 0 %, 7,000 records, 500/s, 2 h 13 min left',
     'restore: 8,000 records, 500/s',
+    'restore: 9,000 records, 500/s',
   ])
 })

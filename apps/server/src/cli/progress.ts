@@ -58,7 +58,8 @@ export function lineProgress(verb: string, err: Output, clock: () => number): Pr
       speed.add(sample)
       if (sample.atMs - last < plainEveryMs) return
       last = sample.atMs
-      const part = total === 0 ? '' : ` ${Math.floor((100 * done) / total)} %,`
+      // An estimate may cover only the strong keys of one node.
+      const part = total === 0 || done > total ? '' : ` ${Math.floor((100 * done) / total)} %,`
       err.write(`${verb}:${part} ${speed.figures(sample, total).join(', ')}\n`)
     },
     stop() {},
