@@ -45,9 +45,9 @@ export class ModelReplicaStore implements ReplicaStore {
   loadLater: ((end: () => void) => void) | undefined
   /** Records that were borrowed without a load while `loadLater` was set. */
   blockingReads = 0
-  /** So many calls of `prepareScan` return false. */
+  /** Number of calls of `prepareScan` until the store is sorted. */
   sortStepsLeft = 0
-  /** Scans that began before `prepareScan` had ended. */
+  /** Number of scans that began before the store was sorted. */
   blockingScans = 0
   readonly #loaded = new Set<string>()
   #borrowed: Uint8Array | undefined
