@@ -260,6 +260,18 @@ const owners = Type.Optional(
   Type.Integer({ minimum: 1, description: 'In a multi-master bucket: so many owners must answer.' }),
 )
 export const ReadQuery = Type.Object({ consistency, r: owners }, { additionalProperties: false })
+export const BatchReadQuery = Type.Object(
+  {
+    ...ReadQuery.properties,
+    atomic: Type.Optional(
+      Type.Boolean({
+        description:
+          'false: in a cluster, each partition is read on its own, without a transaction. This is faster, but may show a part of a concurrent transaction. Default true.',
+      }),
+    ),
+  },
+  { additionalProperties: false },
+)
 export const DeleteQuery = Type.Object({ consistency, w: owners }, { additionalProperties: false })
 export const PutQuery = Type.Object(
   {

@@ -1,0 +1,162 @@
+import type { Static } from 'typebox'
+import { JsonScanner, JsonSyntaxError, utf8Of } from '../keyspace/json-scanner.js'
+import type { Operation } from '../keyspace/operations.js'
+import { RequestError } from '../keyspace/request-error.js'
+import { transactionKeysMax } from '../routing/partitions.js'
+import { bodyOf } from './json-body.js'
+import { askerOf, jsonType, type KvContext, type Reply } from './kv-context.js'
+import { type BatchReadQuery, batchKeysMax, batchOperationsMax, tokenBytesMax, type WriteQuery } from './kv-schema.js'
+import { pastExpiryWarning } from './past-expiry.js'
+import { pushItemsJson } from './record-json.js'
+import { readKey, readLine, readOperation, unknownMember } from './write-decoder.js'
+
+/* The requests for several records. Each function sets the headers of its answer, and returns the body. */
+
+/** `POST /api/v1/kv/batch`. */
+export async function readBatch(
+  { router }: KvContext,
+  query: Static<typeof BatchReadQuery>,
+  body: Buffer | undefined,
+  reply: Reply,
+): Promise<string | Buffer> {
+  const keys: Buffer[] = []
+  readArray(bodyOf(body, mediaOf(reply), ['application/json']), 'keys', (scanner) => {
+    atMost(keys.length + 1, batchKeysMax, 'keys')
+    keys.push(readKey(scanner))
+  })
+  const pieces: Buffer[] = [Buffer.from('{"items":')]
+  pushItemsJson(pieces, keys, await router.readMany(keys, query, askerOf(reply)))
+  pieces.push(Buffer.from('}'))
+  reply.header('content-type', jsonType)
+  return Buffer.concat(pieces)
+}
+
+/** `POST /api/v1/kv/batch/write`. */
+export async function writeBatch(
+  { router, valueBytesMax }: KvContext,
+  query: Static<typeof WriteQuery>,
+  body: Buffer | undefined,
+  reply: Reply,
+): Promise<string | Buffer> {
+  const media = mediaOf(reply)
+  const writes = readWrites(bodyOf(body, media, ['application/json', 'application/x-ndjson']), media, valueBytesMax)
+  checkDeadline(reply.request.headers['caskade-deadline'], router.partitions?.clock() ?? router.runtime.wallMs())
+  const isAtomic = query.atomic ?? true
+  const { version } = await (isAtomic
+    ? router.transact(writes, query, askerOf(reply))
+    : router.writeParts(writes, query, askerOf(reply), query.replace ? 'replace' : 'add'))
+  reply.header('content-type', jsonType)
+  return JSON.stringify({ success: true, count: writes.length, version, warning: pastExpiryWarning(writes) })
+}
+
+/** `POST /api/v1/transactions`, which takes no query parameters. */
+export async function runTransaction(
+  { router, valueBytesMax }: KvContext,
+  _query: unknown,
+  body: Buffer | undefined,
+  reply: Reply,
+): Promise<string | Buffer> {
+  const { operations, token } = readTransaction(bodyOf(body, mediaOf(reply), ['application/json']), valueBytesMax)
+  const { version, records: found } = await router.transact(operations, {}, askerOf(reply), token)
+  const read = operations.filter(({ type }) => type === 'get').map(({ key }) => key)
+  const pieces: Buffer[] = [Buffer.from('{"success":true,"items":')]
+  pushItemsJson(pieces, read, found)
+  const rest = JSON.stringify({ version, warning: pastExpiryWarning(operations) })
+  pieces.push(Buffer.from(rest === '{}' ? '}' : `,${rest.slice(1)}`))
+  reply.header('content-type', jsonType)
+  return Buffer.concat(pieces)
+}
+
+const mediaOf = (reply: Reply): string => reply.request.headers['content-type'] ?? ''
+
+function atMost(count: number, max: number, what: string): void {
+  if (count > max) throw new RequestError('CASKADE_TOO_LARGE', `a request has at most ${max} ${what}: split it`)
+}
+
+/** Reads `{"<name>": [...]}`, perhaps with a member `token`, which is returned. */
+function readArray(
+  body: Buffer,
+  name: string,
+  element: (scanner: JsonScanner) => void,
+  takesToken = false,
+): Buffer | undefined {
+  const members = takesToken ? [name, 'token'] : [name]
+  const scanner = new JsonScanner(body)
+  const seen = new Set<string>()
+  let token: Buffer | undefined
+  scanner.object((found) => {
+    if (seen.has(found) || !members.includes(found)) unknownMember(found, 'the body', members)
+    seen.add(found)
+    if (found === 'token') token = readToken(scanner)
+    else scanner.array(() => element(scanner))
+  })
+  scanner.finish()
+  if (!seen.has(name)) throw new RequestError('CASKADE_BAD_REQUEST', `the body must be {"${name}": […]}`)
+  return token
+}
+
+function readToken(scanner: JsonScanner): Buffer {
+  const token = utf8Of(scanner.bytes, scanner.stringSlice())
+  if (token !== undefined && token.length > 0 && token.length <= tokenBytesMax) return token
+  throw new RequestError('CASKADE_BAD_REQUEST', `a token is text of 1 to ${tokenBytesMax} bytes`)
+}
+
+function readLines(body: Buffer, line: (scanner: JsonScanner) => void): void {
+  for (let start = 0, number = 1; start < body.length; number++) {
+    const found = body.indexOf(0x0a, start)
+    const end = found === -1 ? body.length : found
+    const scanner = new JsonScanner(body, start, end)
+    try {
+      if (scanner.peek() !== -1) line(scanner)
+    } catch (error) {
+      if (error instanceof JsonSyntaxError)
+        throw new RequestError(error.code, `line ${number} of the body: ${error.message}`)
+      if (error instanceof RequestError)
+        throw new RequestError(error.code, `line ${number} of the body: ${error.message}`)
+      throw error
+    }
+    start = end + 1
+  }
+}
+
+function readWrites(body: Buffer, media: string, valueBytesMax: number): Operation[] {
+  const writes: Operation[] = []
+  const hasLines = media.startsWith('application/x-ndjson')
+  const operation = (scanner: JsonScanner) => {
+    atMost(writes.length + 1, batchOperationsMax, 'operations')
+    writes.push(hasLines ? readLine(scanner, valueBytesMax) : readOperation(scanner, valueBytesMax, ['put', 'delete']))
+  }
+  if (hasLines) readLines(body, operation)
+  else readArray(body, 'operations', operation)
+  return writes
+}
+
+function readTransaction(body: Buffer, valueBytesMax: number) {
+  const operations: Operation[] = []
+  const places = new Map<string, number>()
+  const operation = (scanner: JsonScanner) => {
+    const place = operations.length
+    atMost(place + 1, transactionKeysMax, 'keys')
+    const read = readOperation(scanner, valueBytesMax, ['get', 'put', 'delete', 'check'])
+    const name = read.key.toString('latin1')
+    const earlier = places.get(name)
+    if (earlier !== undefined)
+      throw new RequestError(
+        'CASKADE_BAD_REQUEST',
+        `operations ${earlier} and ${place} have the same key: a transaction takes each key once`,
+      )
+    places.set(name, place)
+    operations.push(read)
+  }
+  const token = readArray(body, 'operations', operation, true)
+  return { operations, token }
+}
+
+/** A client that has given up on a request must be able to rely on it not running much later. */
+function checkDeadline(header: string | string[] | undefined, nowMs: number): void {
+  if (header === undefined) return
+  if (!/^\d+$/.test(String(header)))
+    throw new RequestError('CASKADE_BAD_REQUEST', 'caskade-deadline is in whole milliseconds since the epoch')
+  if (nowMs > Number(header))
+    throw new RequestError('CASKADE_TIMEOUT', 'the request arrived after its caskade-deadline: nothing was written')
+}
