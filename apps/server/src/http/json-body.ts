@@ -24,6 +24,20 @@ export function bodyOf(body: unknown, media: string, types: readonly string[]): 
   )
 }
 
+const emptyObject = Buffer.from('{}')
+
+/** Whether a body asks for nothing: it is absent, or has only whitespace and perhaps `{}`. */
+export function isEmptyBody(body: Buffer | undefined): boolean {
+  if (body === undefined) return true
+  let matched = 0
+  for (let i = 0; i < body.length; i++) {
+    const byte = body[i]!
+    if (byte === 0x20 || byte === 0x09 || byte === 0x0a || byte === 0x0d) continue
+    if (byte !== emptyObject[matched++]) return false
+  }
+  return matched !== 1
+}
+
 /** Parses and checks the short body of an operator's request. */
 export function readJsonBody<S extends TSchema>(
   { body, headers }: Pick<FastifyRequest, 'body' | 'headers'>,

@@ -1,23 +1,31 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { collectionTypeOf, isOfCollection, valueTag } from '@caskade/engine'
-import { checkConditions, entityTag, headerConditions, holds } from '../keyspace/condition.js'
+import { checkConditions, checkSatisfiable, entityTag, headerConditions, isNotModified } from '../keyspace/condition.js'
 import { JsonScanner } from '../keyspace/json-scanner.js'
 import { type Operation, withoutValue } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { keyRight } from '../redis/uses.js'
+import { contextFrom, contextHeader } from '../routing/context-text.js'
 import type { Quorum, Written } from '../routing/multi-master-route.js'
 import { preferredType } from './accept.js'
 import { storedKeyUse } from './caller.js'
+import { isEmptyBody } from './json-body.js'
 import { askerOf, bytesType, jsonType, type KvContext, type Reply } from './kv-context.js'
 import { pastExpiryWarning } from './past-expiry.js'
 import { pushEndJson, recordJson } from './record-json.js'
-import { checkKey, checkValueLength, readOperation, ttlMsOf } from './write-decoder.js'
+import { checkDeadline, hasBody } from './request-headers.js'
+import { checkKey, checkValueLength, readDeletion, readOperation, ttlMsOf } from './write-decoder.js'
 
 /* The requests for one record. Each function sets the status and the headers of its answer, and returns the body. */
 
 const readTypes = ['application/json', bytesType] as const
 /** Made once: a stack trace takes longer than a read. */
 const notFound = new RequestError('CASKADE_NOT_FOUND', 'there is no record with this key')
+const batchKey = Buffer.from('batch')
+const batchNeedsPost = new RequestError(
+  'CASKADE_NOT_FOUND',
+  'there is no record with the key "batch". To read the keys in the body, send it with POST /api/v1/kv/batch',
+)
 
 export async function getRecord(
   { router }: KvContext,
@@ -30,7 +38,7 @@ export async function getRecord(
   const type = preferredType(accept, readTypes)
   let entry = await router.read(key, quorum, askerOf(reply))
   if (entry !== undefined && type !== bytesType && isOfCollection(entry.tag)) entry = await router.readMembers(key)
-  if (entry === undefined) throw notFound
+  if (entry === undefined) throw hasBody(reply.request.headers) && key.equals(batchKey) ? batchNeedsPost : notFound
   if (ifMatch !== undefined) checkConditions(headerConditions({ 'if-match': ifMatch }), entry.version)
   const isOfBytes = type === bytesType && entry.siblings === undefined
   const collection = isOfBytes ? collectionTypeOf(entry.tag) : undefined
@@ -41,7 +49,7 @@ export async function getRecord(
     )
   reply.header('etag', entityTag(entry.version, isOfBytes))
   reply.header('vary', 'accept')
-  if (ifNoneMatch !== undefined && !holds(headerConditions({ 'if-none-match': ifNoneMatch })[0]!, entry.version)) {
+  if (ifNoneMatch !== undefined && isNotModified(ifNoneMatch, entry.version)) {
     reply.code(304)
     return undefined
   }
@@ -68,7 +76,9 @@ export async function putRecord(
   reply: Reply,
 ): Promise<string | Buffer> {
   checkKey(key)
-  const write = readPut(reply.request.headers, key, body, query.ttlSeconds, valueBytesMax)
+  const { headers } = reply.request
+  const write = withHeaders(readPut(headers, key, body, query.ttlSeconds, valueBytesMax), headers)
+  checkDeadline(headers, router)
   const written = await router.write(write, query, askerOf(reply))
   reply.header('content-type', jsonType)
   reply.header('etag', entityTag(written.version))
@@ -78,12 +88,15 @@ export async function putRecord(
 export async function deleteRecord(
   { router }: KvContext,
   key: Buffer,
-  quorum: Quorum,
+  query: Quorum,
+  body: Buffer | undefined,
   reply: Reply,
 ): Promise<string | Buffer> {
   checkKey(key)
-  const conditions = headerConditions(reply.request.headers)
-  const written = await router.write(withoutValue('delete', key, conditions), quorum, askerOf(reply))
+  const { headers } = reply.request
+  const write = withHeaders(readDelete(headers, key, body), headers)
+  checkDeadline(headers, router)
+  const written = await router.write(write, query, askerOf(reply))
   reply.header('content-type', jsonType)
   return written.context === undefined ? '{"success":true}' : writtenJson(shownTo(reply, key, written))
 }
@@ -95,7 +108,6 @@ function readPut(
   ttlSeconds: number | undefined,
   valueBytesMax: number,
 ): Operation {
-  const conditions = headerConditions(headers)
   const ttlMs = ttlSeconds === undefined ? 0 : ttlMsOf(ttlSeconds)
   if (body === undefined)
     throw new RequestError(
@@ -105,17 +117,38 @@ function readPut(
   const media = headers['content-type'] ?? ''
   if (media.startsWith(bytesType)) {
     checkValueLength(body.length, valueBytesMax)
-    return { type: 'put', key, value: body, tag: valueTag.binary, expiresAt: 0, ttlMs, conditions }
+    return { type: 'put', key, value: body, tag: valueTag.binary, expiresAt: 0, ttlMs, conditions: [] }
   }
   if (!media.startsWith('application/json'))
     throw new RequestError('CASKADE_UNSUPPORTED_MEDIA_TYPE', `PUT takes application/json or ${bytesType}, not ${media}`)
   const scanner = new JsonScanner(body)
   const write = readOperation(scanner, valueBytesMax, ['put'], key)
   scanner.finish()
-  if (ttlMs === 0 && conditions.length === 0) return write
-  if (ttlMs !== 0 && write.expiresAt + write.ttlMs !== 0)
+  if (ttlMs === 0) return write
+  if (write.expiresAt + write.ttlMs !== 0)
     throw new RequestError('CASKADE_BAD_REQUEST', 'give an expiry in the body or in the query, not in both')
-  return { ...write, ttlMs: ttlMs || write.ttlMs, conditions: [...conditions, ...write.conditions] }
+  return { ...write, ttlMs }
+}
+
+function readDelete(headers: IncomingHttpHeaders, key: Buffer, body: Buffer | undefined): Operation {
+  if (isEmptyBody(body)) return withoutValue('delete', key)
+  const media = headers['content-type'] ?? ''
+  if (media.startsWith('application/json')) return readDeletion(new JsonScanner(body!), key)
+  throw new RequestError(
+    'CASKADE_BAD_REQUEST',
+    `DELETE takes "condition" and "context" in a body of application/json, not ${media}: nothing was deleted`,
+  )
+}
+
+/** Adds the conditions of the headers to those of the body. The router takes the context from the header, if there is one. */
+function withHeaders(write: Operation, headers: IncomingHttpHeaders): Operation {
+  const context = headers[contextHeader] as string | undefined
+  if (context !== undefined && write.context !== undefined && Buffer.compare(contextFrom(context), write.context) !== 0)
+    throw new RequestError('CASKADE_BAD_REQUEST', `the body and the header ${contextHeader} have different contexts`)
+  if (headers['if-match'] === undefined && headers['if-none-match'] === undefined) return write
+  const conditions = [...headerConditions(headers), ...write.conditions]
+  checkSatisfiable(conditions)
+  return { ...write, conditions }
 }
 
 /** Siblings are what others have written. */

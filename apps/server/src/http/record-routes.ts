@@ -87,8 +87,10 @@ export function recordRoutes(context: KvContext): FastifyPluginAsyncTypebox {
           response: answers(DeletedAnswer, [400, 412, 503, 507]),
         },
       },
-      async ({ params, query }, reply) =>
-        reply.send((await deleteRecord(context, revealKey(params.key), query, reply)) as never),
+      async ({ params, query, body }, reply) =>
+        reply.send(
+          (await deleteRecord(context, revealKey(params.key), query, body as Buffer | undefined, reply)) as never,
+        ),
     )
   }
 }

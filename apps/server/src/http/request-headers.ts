@@ -2,6 +2,7 @@ import { isAscii } from 'node:buffer'
 import type { IncomingHttpHeaders } from 'node:http'
 import { parse as parseContentType } from 'content-type'
 import { RequestError } from '../keyspace/request-error.js'
+import type { Router } from '../routing/router.js'
 
 const wholeValue = 'a write replaces or deletes the whole value'
 const oneMethod = 'send the request with that method'
@@ -45,6 +46,19 @@ export function checkWriteHeaders(headers: IncomingHttpHeaders, isOfOneKey: bool
       `a body is not decoded, and this one has "Content-Encoding: ${coding}": send it plain, or without that header to store the encoded bytes`,
     )
 }
+
+/** A client that has given up on a write must be able to rely on it not running much later. @throws RequestError */
+export function checkDeadline(headers: IncomingHttpHeaders, router: Router): void {
+  const deadline = headers['caskade-deadline']
+  if (deadline === undefined) return
+  if (!/^\d+$/.test(String(deadline)))
+    throw new RequestError('CASKADE_BAD_REQUEST', 'caskade-deadline is in whole milliseconds since the epoch')
+  if ((router.partitions?.clock() ?? router.runtime.wallMs()) > Number(deadline))
+    throw new RequestError('CASKADE_TIMEOUT', 'the request arrived after its caskade-deadline: nothing was written')
+}
+
+export const hasBody = (headers: IncomingHttpHeaders): boolean =>
+  headers['transfer-encoding'] !== undefined || Number(headers['content-length']) > 0
 
 /** JSON is read as UTF-8. Some clients name another charset by default, which does no harm to ASCII. @throws RequestError */
 export function checkCharset(contentType: string, body: Buffer): void {

@@ -133,6 +133,10 @@ function readType(scanner: JsonScanner, types: readonly OperationType[]): Operat
 }
 
 const putMembers = ['value', 'encoding', 'condition', 'ttlSeconds', 'expiresAt']
+const putBodyMembers = [...putMembers, 'context']
+const deleteBodyMembers = ['condition', 'context']
+/** A sibling has no key and no context of its own. */
+const siblingKey = Buffer.alloc(0)
 export const operationMembers: readonly string[] = ['type', 'key', ...putMembers, 'context', 'siblings']
 /** Each of 15 owners can accept 255 independently. */
 const siblingsMax = 15 * 255
@@ -140,7 +144,7 @@ const siblingsMax = 15 * 255
 function readSiblings(scanner: JsonScanner, valueBytesMax: number, depthMax: number): Operation[] | undefined {
   const siblings: Operation[] = []
   scanner.array(() => {
-    if (siblings.push(readOperation(scanner, valueBytesMax, ['put'], Buffer.alloc(0), depthMax)) > siblingsMax)
+    if (siblings.push(readOperation(scanner, valueBytesMax, ['put'], siblingKey, depthMax)) > siblingsMax)
       throw new RequestError('CASKADE_TOO_LARGE', `a record has at most ${siblingsMax} siblings`)
   })
   return siblings.length === 0 ? undefined : siblings
@@ -160,7 +164,7 @@ export function readOperation(
   depthMax = jsonDepthMax,
 ): Operation {
   const where = knownKey === undefined ? 'an operation' : 'the body'
-  const members = knownKey === undefined ? operationMembers : putMembers
+  const members = knownKey === undefined ? operationMembers : knownKey === siblingKey ? putMembers : putBodyMembers
   let type: OperationType = 'put'
   let key = knownKey
   let slice: JsonSlice | undefined
@@ -219,6 +223,19 @@ export function readOperation(
     context,
     siblings,
   }
+}
+
+/** Reads the body of a `DELETE`: `{"condition", "context"}`, both optional. */
+export function readDeletion(scanner: JsonScanner, key: Buffer): Operation {
+  const conditions: Condition[] = []
+  let context: Uint8Array | undefined
+  scanner.object((name) => {
+    if (name === 'condition' && conditions.length === 0) conditions.push(readCondition(scanner))
+    else if (name === 'context' && context === undefined) context = contextFrom(scanner.string())
+    else unknownMember(name, 'the body of a DELETE', deleteBodyMembers)
+  })
+  scanner.finish()
+  return { ...withoutValue('delete', key, conditions), context }
 }
 
 /** Reads a line of an export. Its value may nest as deep as one of the package `caskade`. */

@@ -29,7 +29,7 @@ function describe(condition: Condition): string {
     case 'equals':
       return condition.versions.length === 1 && condition.versions[0] === 0
         ? 'that the key does not exist'
-        : `version ${condition.versions.join(' or ') || '(no entity tag of this API was given)'}`
+        : `version ${condition.versions.join(' or ')}`
   }
 }
 
@@ -55,39 +55,67 @@ export function checkConditions(
 /** JSON and bytes are two representations, so they need two tags (RFC 9110, section 8.8.1). Both read as the same number. */
 export const entityTag = (version: number, isOfBytes = false): string => `"${isOfBytes ? 0 : ''}${version}"`
 
+/** Apache, Caddy, Jetty and others append the name of the coding when they compress. */
+const versionTag = /^(0?[1-9]\d*)(?:(?:--?|[;+_])(?:gzip|br|zstd|deflate))*$/i
+
 /**
- * The versions in the entity tags of a header, without tags that are no versions: they match no record. Weak tags
- * (`W/"17"`, from proxies that compress) match for `If-None-Match` only (RFC 9110, section 13.1).
+ * The versions in the entity tags of a header. Other tags match no record. Unlike in RFC 9110, a weak tag (`W/"17"`, from
+ * proxies that compress) also counts for `If-Match`: it still names exactly one version of the record.
  */
 function versionsOf(header: string, name: 'If-Match' | 'If-None-Match'): number[] {
   const versions: number[] = []
   // A tag may contain commas, and a list may have empty elements (RFC 9110, sections 8.8.3 and 5.6.1.2).
   for (const item of header.match(/(?=[^,\s])(?:"[^"]*"?|[^,"])+/g) ?? ['']) {
-    const tag = /^(W\/)?"([^"]*)"\s*$/.exec(item)
+    const tag = /^(?:W\/)?"([^"]*)"\s*$/.exec(item)
     if (tag === null)
       throw new RequestError(
         'CASKADE_BAD_REQUEST',
         `${name} takes "*" or entity tags in double quotes such as "17", not ${JSON.stringify(item.trim())}`,
       )
-    const version = Number(tag[2])
-    const counts = tag[1] === undefined || name === 'If-None-Match'
-    if (counts && /^0?[1-9]\d*$/.test(tag[2]!) && Number.isSafeInteger(version)) versions.push(version)
+    const version = Number(versionTag.exec(tag[1]!)?.[1])
+    if (Number.isSafeInteger(version)) versions.push(version)
   }
   return versions
 }
+
+/** Without any version, `If-Match` would fail for ever, and `If-None-Match` would never stop a write. */
+function someVersionsOf(header: string, name: 'If-Match' | 'If-None-Match'): number[] {
+  const versions = versionsOf(header, name)
+  if (versions.length > 0) return versions
+  throw new RequestError(
+    'CASKADE_BAD_REQUEST',
+    `${name}: ${header} names no version of a record. If a proxy has changed the ETag, use the "version" of the answer, ` +
+      'as in "17" or "condition": {"ifVersion": 17}. "If-None-Match: *" requires that the key does not exist',
+  )
+}
+
+/** Refuses conditions that no version fulfils together. After a 412, a client would read and try again for ever. */
+export function checkSatisfiable(conditions: readonly Condition[]): void {
+  if (conditions.length < 2) return
+  const candidates = conditions.find((condition) => condition.kind === 'equals')?.versions
+  if (candidates === undefined || candidates.some((version) => conditions.every((each) => holds(each, version)))) return
+  throw new RequestError(
+    'CASKADE_BAD_REQUEST',
+    `the conditions contradict each other: they require ${conditions.map(describe).join(', and ')}`,
+  )
+}
+
+/** For a read: whether `If-None-Match` names this version. A cache may send tags of any origin. */
+export const isNotModified = (ifNoneMatch: string, version: number): boolean =>
+  ifNoneMatch.trim() === '*' || versionsOf(ifNoneMatch, 'If-None-Match').includes(version)
 
 export function headerConditions(headers: { 'if-match'?: string; 'if-none-match'?: string }): Condition[] {
   const conditions: Condition[] = []
   const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = headers
   if (ifMatch !== undefined)
     conditions.push(
-      ifMatch.trim() === '*' ? { kind: 'exists' } : { kind: 'equals', versions: versionsOf(ifMatch, 'If-Match') },
+      ifMatch.trim() === '*' ? { kind: 'exists' } : { kind: 'equals', versions: someVersionsOf(ifMatch, 'If-Match') },
     )
   if (ifNoneMatch !== undefined)
     conditions.push(
       ifNoneMatch.trim() === '*'
         ? ifNotExists
-        : { kind: 'differs', versions: versionsOf(ifNoneMatch, 'If-None-Match') },
+        : { kind: 'differs', versions: someVersionsOf(ifNoneMatch, 'If-None-Match') },
     )
   return conditions
 }

@@ -29,7 +29,6 @@ describe.each(places)('$where', ({ testNode }) => {
     const { ask, set, valuesOf } = await start()
     for (const method of ['PUT', 'DELETE'])
       for (const [matches, differs, inBody] of listsOf([true, false, undefined], 3)) {
-        if (method === 'DELETE' && inBody !== undefined) continue
         const version = await set('a')
         const tags = (hasIt: boolean) => `"${version + 1}", "${hasIt ? version : version + 2}", "${version + 3}"`
         const headers = {
@@ -37,11 +36,18 @@ describe.each(places)('$where', ({ testNode }) => {
           ...(differs !== undefined && { 'if-none-match': tags(!differs) }),
         }
         const condition = inBody === undefined ? undefined : { ifVersion: inBody ? version : version + 1 }
-        const body = method === 'PUT' ? JSON.stringify({ value: 'new', condition }) : undefined
+        const body = JSON.stringify({ value: method === 'PUT' ? 'new' : undefined, condition })
         const { status } = await ask(method, '/api/v1/kv/a', body, headers)
         const holds = ![matches, differs, inBody].includes(false)
+        const canHold = [0, 1, 2, 3].some(
+          (later) =>
+            (matches === undefined || tags(matches).includes(`"${version + later}"`)) &&
+            (differs === undefined || !tags(!differs).includes(`"${version + later}"`)) &&
+            (inBody === undefined || later === Number(!inBody)),
+        )
+        const refusal = canHold || (matches ?? inBody) === undefined ? 412 : 400
         expect([status, ...(await valuesOf(['a']))], `${method} ${JSON.stringify(headers)} ${body}`).toEqual(
-          holds ? [200, method === 'PUT' ? 'new' : undefined] : [412, 'old'],
+          holds ? [200, method === 'PUT' ? 'new' : undefined] : [refusal, 'old'],
         )
       }
   })
@@ -59,12 +65,12 @@ describe.each(places)('$where', ({ testNode }) => {
         ...headers,
         'content-type': 'application/octet-stream',
       })
-      expect(status).toBe(matches && differs ? 200 : 412)
+      expect(status).toBe(matches !== differs ? 400 : matches ? 200 : 412)
     }
     for (const key of ['a', 'absent'])
       expect(
         (await ask('PUT', `/api/v1/kv/${key}`, '{"value": 1}', { 'if-match': '*', 'if-none-match': '*' })).status,
-      ).toBe(412)
+      ).toBe(400)
   })
 
   test.for([keys, ['{a}1', '{a}2', '{a}3']].map((names) => ({ names })))(
