@@ -7,7 +7,7 @@ lacks=()
 
 # PROGRAM:PACKAGES of Debian 12.
 debian=(redis-server:redis-server redis-benchmark:redis-tools promtool:prometheus etcd:etcd-server etcdctl:etcd-client
-  openssl:openssl haproxy:haproxy tclsh:tcl "${CHROMIUM:-/usr/bin/chromium}:chromium fonts-dejavu-core"
+  openssl:openssl haproxy:haproxy nginx:nginx webdis:webdis tclsh:tcl "${CHROMIUM:-/usr/bin/chromium}:chromium fonts-dejavu-core"
   systemd-analyze:systemd sqlite3:sqlite3 strace:strace script:bsdutils curl:curl)
 as_root=(sudo -n)
 if [ "$(id -u)" = 0 ]; then
@@ -18,6 +18,7 @@ fi
 packages=
 for each in "${debian[@]}"; do has "${each%:*}" || packages+=" ${each##*:}"; done
 /usr/bin/python3 -c 'import redis' 2>/dev/null || packages+=" python3-redis"
+/usr/bin/python3 -c 'import requests' 2>/dev/null || packages+=" python3-requests"
 ruby -e 'require "redis"' 2>/dev/null || packages+=" ruby ruby-redis"
 php -r 'require "Predis/Autoloader.php"; new Redis();' &>/dev/null || packages+=" php-cli php-redis php-predis"
 if [ -n "$packages" ] && ! "${as_root[@]}" apt-get --version &>/dev/null; then
@@ -51,6 +52,8 @@ fi
 if [ -n "$packages" ]; then
   "${as_root[@]}" apt-get update -qq
   "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $packages >/dev/null
+  # Debian starts webdis on port 7379, which is the default Redis port of a node.
+  case "$packages " in *' webdis '*) "${as_root[@]}" systemctl disable --now webdis &>/dev/null || true ;; esac
 fi
 for each in "${conda[@]}"; do
   rm -rf "$cache/caskade-${each%:*}"

@@ -1,12 +1,10 @@
-import { Agent, request } from 'node:http'
-import { json } from 'node:stream/consumers'
 import { open } from 'caskade'
 import { Cluster, Redis } from 'ioredis'
 import { startCaskadeCluster } from '../cluster/caskade-cluster.js'
 import { inTurns, option, rounded, startBench, timed } from '../runner/index.js'
 
 const { options, report, save } = startBench('client', {
-  nodes: option.count(1, 'with more than one, ioredis is in cluster mode, and HTTP is left out'),
+  nodes: option.count(1, 'with more than one, ioredis is in cluster mode'),
   seconds: option.amount(1, 'of each measurement'),
   rounds: option.count(3, 'of which the best counts'),
 })
@@ -16,22 +14,6 @@ type Subject = Record<'put' | 'get', (key: string) => Promise<unknown>>
 
 const keys = Array.from({ length: 10_000 }, (_, i) => `user:${i}`)
 const value = 'x'.repeat(100)
-
-function overHttp(port: number): Subject {
-  const options = {
-    host: '127.0.0.1',
-    port,
-    agent: new Agent({ keepAlive: true, maxSockets: 32 }),
-    headers: { 'content-type': 'application/json' },
-  }
-  const send = (method: string, key: string, body?: string) =>
-    new Promise((resolve, reject) => {
-      request({ ...options, method, path: `/api/v1/kv/${key}` }, (answer) => resolve(json(answer)))
-        .on('error', reject)
-        .end(body)
-    })
-  return { put: (key) => send('PUT', key, JSON.stringify({ value })), get: (key) => send('GET', key) }
-}
 
 await using servers = await startCaskadeCluster(nodes, 1000)
 const { ports } = servers.processes[0]!
@@ -43,7 +25,6 @@ const subjects: Record<string, Partial<Subject>> = {
   caskade: { put: (key) => db.put(key, value), get: (key) => db.get(key) },
   'caskade, retryWrites off': { put: (key) => plain.put(key, value) },
   ioredis: { put: (key) => redis.set(key, value), get: (key) => redis.get(key) },
-  ...(nodes === 1 && { HTTP: overHttp(ports.http) }),
 }
 await Promise.all(keys.map((key) => db.put(key, value)))
 

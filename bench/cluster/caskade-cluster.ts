@@ -6,7 +6,8 @@ import { fileURLToPath } from 'node:url'
 import type { NodeConfig } from '@caskade/server'
 import { caskadePath, nodeFlags, Program } from '@caskade/server/processes'
 import { sum, temporaryDirectory } from '../runner/index.js'
-import { HttpClient, RespClient } from './cluster-load.js'
+import { RespClient } from './cluster-load.js'
+import { HttpClient } from './http-load.js'
 import { allKeys, fill, leadersAt, type MeasuredCluster, type Usage } from './measured-cluster.js'
 import type { NodeFacts, Order } from './node-process-main.js'
 
@@ -20,11 +21,13 @@ export class NodeProcess {
   readonly directory: string
   ports = { resp: 0, clusterClient: 0, http: 0, peers: 0 }
   readonly #args: readonly string[]
+  readonly #password: string | undefined
   #program!: Program
 
   /** `flags`: further flags for Node. */
   constructor(program: string, options: Partial<NodeConfig>, flags: readonly string[] = []) {
     this.directory = options.dataDir ?? temporaryDirectory().path
+    this.#password = options.password
     this.#args = [...flags, entry, program, JSON.stringify({ ...options, dataDir: this.directory })]
   }
 
@@ -58,7 +61,12 @@ export class NodeProcess {
 
   /** Sends JSON to a path below /api/v1. */
   async put(path: string, body: object): Promise<void> {
-    const request = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
+    const login = this.#password !== undefined && { authorization: `Bearer ${this.#password}` }
+    const request = {
+      method: 'PUT',
+      headers: { 'content-type': 'application/json', ...login },
+      body: JSON.stringify(body),
+    }
     const response = await fetch(`http://127.0.0.1:${this.ports.http}/api/v1/${path}`, request)
     if (!response.ok) throw new Error(`PUT ${path} has failed: ${await response.text()}`)
   }
@@ -125,11 +133,14 @@ export async function startCaskadeCluster(
   if (nodes > 1) await settled(facts)
   const all = allKeys(keys)
   const anywhere = processes.map(({ ports }) => ({ port: ports.resp, keys: all }))
-  const leaders = nodes > 1 ? await leadersAt(first.ports.resp, keys) : anywhere
+  const { password } = options
+  const leaders = nodes > 1 ? await leadersAt(first.ports.resp, keys, password) : anywhere
   const httpPortBeside = (port: number) =>
     processes.find(({ ports }) => ports.resp === port || ports.clusterClient === port)!.ports.http
   const connect: MeasuredCluster['connect'] = (port, load) =>
-    load.isHttp ? new HttpClient(httpPortBeside(port), load) : new RespClient(port, load)
+    load.isHttp
+      ? new HttpClient(httpPortBeside(port), { ...load, password })
+      : new RespClient(port, { ...load, password })
   if (kind !== 'strong') await first.put('buckets/key:', { kind, n: 3, r: 2, w: 2, rule: 'lww' })
   if (keys > 0) await fill({ leaders, connect })
   return {

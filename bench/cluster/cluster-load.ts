@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { connect, type Socket } from 'node:net'
 import { Random } from '@caskade/loadgen/random'
-import { HttpResponseReader } from '@caskade/loadgen/testing'
 import { Zipfian } from '@caskade/loadgen/zipfian'
 
 export const valueBytes = 100
@@ -20,7 +19,7 @@ const setDigitsEnd = setBytes.length - 2 - valueBytes - `\r\n$${valueBytes}\r\n`
 /** The first half of each value is a random piece of this, so that values compress by half. */
 const noise = Buffer.from(randomBytes(3 << 18).toString('base64'))
 
-function writeNoise(out: Buffer, valueStart: number): void {
+export function writeNoise(out: Buffer, valueStart: number): void {
   const from = Math.floor(Math.random() * (noise.length - valueBytes))
   for (let i = 0; i < valueBytes / 2; i++) out[valueStart + i] = noise[from + i]!
 }
@@ -54,8 +53,9 @@ export interface Load {
   reads: number
   /** All of a pipeline are writes, and sent as one `MSET`. */
   isTogether?: boolean
-  /** To the HTTP port of the node, without pipelines. */
+  /** To the HTTP port of the node. A pipeline of more than one operation is sent as a batch. */
   isHttp?: boolean
+  password?: string | undefined
   /** Gets the times of each pipeline, on the clock of `performance.now()`. */
   onAnswer?: ((dueMs: number, sentMs: number, answeredMs: number) => void) | undefined
 }
@@ -113,7 +113,7 @@ export abstract class LoadClient {
 }
 
 /** All connections read into this, which spares a buffer and a stream event for each reply. */
-const received = Buffer.alloc(1 << 16)
+export const received: Buffer = Buffer.alloc(1 << 16)
 
 /** A connection to a server that speaks the Redis protocol. */
 export class RespClient extends LoadClient {
@@ -124,6 +124,8 @@ export class RespClient extends LoadClient {
   readonly #missing: number[] = []
   /** The beginning of a reply. */
   #rest: Buffer | undefined
+  /** 1 until the first pipeline is sent, if the reply to `AUTH` precedes its replies. */
+  #authReplies = 0
 
   /** `waits`: a pipeline with writes ends with `WAIT 1 1000`, so that a replica has them too. */
   constructor(port: number, load: Load, waits = false) {
@@ -135,6 +137,9 @@ export class RespClient extends LoadClient {
     this.#socket = connect({ port, host: '127.0.0.1', noDelay: true, onread: { buffer: received, callback } })
     this.#waits = waits
     this.#out = Buffer.alloc(load.pipeline * setBytes.length + waitBytes.length)
+    if (load.password === undefined) return
+    this.#socket.write(`*2\r\n$4\r\nAUTH\r\n$${Buffer.byteLength(load.password)}\r\n${load.password}\r\n`)
+    this.#authReplies = 1
   }
 
   protected send(): void {
@@ -155,7 +160,8 @@ export class RespClient extends LoadClient {
     }
     const waits = this.#waits && this.written > writtenBefore
     if (waits) at += waitBytes.copy(out, at)
-    this.#missing.push((isTogether ? 1 : pipeline) + Number(waits))
+    this.#missing.push((isTogether ? 1 : pipeline) + Number(waits) + this.#authReplies)
+    this.#authReplies = 0
     this.#socket.write(out.subarray(0, at))
     // The socket still needs the bytes that the system has not taken.
     if (this.#socket.writableLength > 0) this.#out = Buffer.alloc(out.length)
@@ -181,50 +187,6 @@ export class RespClient extends LoadClient {
       this.answered()
     }
     this.#rest = at < length ? Buffer.from(bytes.subarray(at, length)) : undefined
-  }
-
-  close(): void {
-    this.#socket.destroy()
-  }
-}
-
-const httpHead = (method: string) => `${method} /api/v1/kv/${keyOf(0)} HTTP/1.1\r\nHost: localhost\r\nAccept: */*\r\n`
-const httpBody = `{"value":"${'v'.repeat(valueBytes)}"}`
-const httpGet = `${httpHead('GET')}\r\n`
-const httpPut = `${httpHead('PUT')}Content-Type: application/json\r\nContent-Length: ${httpBody.length}\r\n\r\n${httpBody}`
-const httpDigitsEnd = httpGet.indexOf(' HTTP')
-
-/** A connection that is kept alive, with one GET or PUT of a key under way. */
-export class HttpClient extends LoadClient {
-  readonly #socket: Socket
-  readonly #out = Buffer.alloc(httpPut.length)
-  readonly #reader = new HttpResponseReader()
-  #received: Buffer | undefined
-
-  constructor(port: number, load: Load) {
-    super(load)
-    this.#socket = connect({ port, host: '127.0.0.1', noDelay: true })
-    this.#socket.on('data', (chunk) => this.#receive(chunk))
-  }
-
-  protected send(): void {
-    const isRead = Math.random() < this.load.reads
-    const length = this.#out.write(isRead ? httpGet : httpPut, 'latin1')
-    writeDigits(this.#out, httpDigitsEnd, this.load.next())
-    if (!isRead) {
-      writeNoise(this.#out, length - valueBytes - 2)
-      this.written++
-    }
-    this.#socket.write(this.#out.subarray(0, length))
-  }
-
-  #receive(chunk: Buffer): void {
-    const bytes = this.#received === undefined ? chunk : Buffer.concat([this.#received, chunk])
-    const isWhole = this.#reader.next(bytes, 0, bytes.length) >= 0
-    this.#received = isWhole ? undefined : bytes
-    if (!isWhole) return
-    if (this.#reader.status !== 200) this.failure = bytes.toString()
-    this.answered()
   }
 
   close(): void {

@@ -1,7 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { medianBy, medianRatio, option, rounded, startBench, sum, temporaryDirectory } from '../runner/index.js'
-import { startBareHttp } from './bare-http.js'
 import { type BucketKind, type CaskadeCluster, startCaskadeCluster } from './caskade-cluster.js'
 import { valueBytes } from './cluster-load.js'
 import { cpuSplit } from './cpu-split.js'
@@ -11,7 +10,7 @@ import { startRedisCluster } from './redis-cluster.js'
 import { cpuUsOfRound, forSeconds, load, type Round, runTrials, type Subject, type Trial, type Way } from './rounds.js'
 
 const { options, report, progress, save } = startBench('cluster', {
-  rows: option.someOf(['leaders', 'any', 'transaction', 'cluster-http', 'http'], 'see above'),
+  rows: option.someOf(['leaders', 'any', 'transaction'], 'see above'),
   replicas: option.flag('instead of these rows, compares a standalone node with 1, 3 and 5 replicas'),
   buckets: option.flag('instead of these rows, compares a multi-master bucket with a strong one'),
   nodes: option.count(3, 'only three are compared with Redis Cluster and etcd', 3),
@@ -24,7 +23,7 @@ const { options, report, progress, save } = startBench('cluster', {
   connections: option.count(16, 'for each node'),
   distributions: option.someOf(['uniform', 'zipfian'], 'of the keys; with zipfian, most operations are for few'),
   kinds: option.someOf(['strong', 'multi-master'], 'of buckets; multi-master has R=W=2, and the latest write wins'),
-  peers: option.someOf<string>(['redis-cluster', 'etcd', 'node-http'], 'to compare with'),
+  peers: option.someOf<string>(['redis-cluster', 'etcd'], 'to compare with'),
   alone: option.flag('without peers'),
   against: option.checkout('which takes turns too'),
   etcd: option.text('etcd', 'its program'),
@@ -154,19 +153,6 @@ async function measureTransaction(subject: Subject): Promise<void> {
   await compare(trials)
 }
 
-/** `prefix`: of the names of the rows. */
-async function measureHttp(prefix: string, releases: readonly Subject[], bare: readonly Subject[]): Promise<void> {
-  const subjects = [...releases, ...bare]
-  await warmUp(subjects, { pipeline: 1, connections, isHttp: true })
-  for (const [method, reads] of [['get', 1] as const, ['put', 0] as const]) {
-    const [bench, way] = [`${prefix}-${method}`, { pipeline: 1, connections, isHttp: true, reads }]
-    const trials: Trial[] = subjects.map((subject) => ({ bench, subject, way }))
-    if (wants('any') && releases[0]!.cluster.anywhere.length > 1)
-      trials.push({ bench: `${bench}-any`, subject: releases[0]!, way: { ...way, isAnywhere: true } })
-    await compare(trials)
-  }
-}
-
 /** Whether the peer is wanted, and its program is there. */
 function hasPeer(name: string, command: string, setup: string): boolean {
   if (!peers.includes(name)) return false
@@ -185,10 +171,10 @@ class Subjects implements AsyncDisposable {
   }
 
   /** This release, and the one of `--against`. */
-  async addReleases(count: number, kind: BucketKind): Promise<void> {
-    await this.add('caskade', startCaskadeCluster(count, keys, { kind }))
+  async addReleases(kind: BucketKind): Promise<void> {
+    await this.add('caskade', startCaskadeCluster(nodes, keys, { kind }))
     if (against === undefined) return
-    await this.add('against', startCaskadeCluster(count, keys, { kind, checkout: against }))
+    await this.add('against', startCaskadeCluster(nodes, keys, { kind, checkout: against }))
     const head = spawnSync('git', ['rev-parse', '--short=12', 'HEAD'], { cwd: against, encoding: 'utf8' })
     settings.against = `Caskade ${head.stdout?.trim() || 'of an unknown commit'}`
   }
@@ -214,7 +200,7 @@ if (options.replicas) {
 if (options.buckets) {
   await using subjects = new Subjects()
   await subjects.add('caskade', startCaskadeCluster(nodes, keys))
-  await subjects.addReleases(nodes, 'multi-master')
+  await subjects.addReleases('multi-master')
   await warmUp(subjects.all, { pipeline: 16, connections })
   for (const pipeline of pipelines) {
     const benchOf = (index: number) => `cluster-${index === 0 ? 'strong' : 'multi-master'}-p${pipeline}`
@@ -223,17 +209,9 @@ if (options.buckets) {
 }
 
 const hasRespRows = wants('leaders', 'any')
-await using bare = new Subjects()
-if (
-  kinds.includes('strong') &&
-  wants('http', 'cluster-http') &&
-  hasPeer('node-http', process.execPath, 'fixed answers')
-)
-  await bare.add('node-http', startBareHttp(keys))
-
-if (kinds.includes('strong') && rows.some((row) => row !== 'http')) {
+if (kinds.includes('strong') && rows.length > 0) {
   await using subjects = new Subjects()
-  await subjects.addReleases(nodes, 'strong')
+  await subjects.addReleases('strong')
   const releases = [...subjects.all]
   const redisSetup = '3 masters and 3 replicas, appendfsync everysec, WAIT 1 after writes'
   if (nodes === 3 && hasRespRows && hasPeer('redis-cluster', 'redis-server', redisSetup))
@@ -244,12 +222,11 @@ if (kinds.includes('strong') && rows.some((row) => row !== 'http')) {
   await warmUp(releases, { pipeline: 16, connections })
   if (hasRespRows) await measureStrong(subjects.all)
   if (wants('transaction')) await measureTransaction(releases[0]!)
-  if (wants('cluster-http')) await measureHttp('cluster-http', releases, bare.all)
 }
 
 if (kinds.includes('multi-master') && wants('leaders')) {
   await using subjects = new Subjects()
-  await subjects.addReleases(nodes, 'multi-master')
+  await subjects.addReleases('multi-master')
   await measureLongRun('cluster-multi-master-long-run', subjects.all)
   await warmUp(subjects.all, { pipeline: 16, connections })
   for (const pipeline of pipelines)
@@ -262,13 +239,6 @@ if (kinds.includes('multi-master') && wants('leaders')) {
     )
 }
 
-if (kinds.includes('strong') && wants('http')) {
-  await using subjects = new Subjects()
-  await subjects.addReleases(1, 'strong')
-  await measureLongRun('alone-long-run', subjects.all)
-  await measureHttp('http', subjects.all, bare.all)
-}
-
-const part = rows.every((row) => row.endsWith('http')) ? 'http' : !kinds.includes('strong') && 'multi-master'
+const part = !kinds.includes('strong') && 'multi-master'
 const comparison = options.replicas ? 'replicas' : options.buckets && 'buckets'
 save(settings, comparison || (nodes > 3 ? `${nodes}` : part))

@@ -42,8 +42,9 @@ export const usageOf = async (servers: readonly MeasuredServer[]): Promise<Usage
 export const allKeys = (keys: number): Int32Array => new Int32Array(keys).map((_, number) => number)
 
 /** Asks the node at this port as a cluster client does. For each slot, the port of its leader. */
-export async function leaderPortsAt(askedPort: number): Promise<Uint16Array> {
+export async function leaderPortsAt(askedPort: number, password?: string): Promise<Uint16Array> {
   const client = await RespClient.connect(askedPort)
+  if (password !== undefined) await client.call('AUTH', password)
   const reply = await client.call('CLUSTER', 'SLOTS').finally(() => client.close())
   const portOfSlot = new Uint16Array(slotCount)
   // The first and the last slot of a run, then the host and the port of its leader.
@@ -53,8 +54,8 @@ export async function leaderPortsAt(askedPort: number): Promise<Uint16Array> {
 }
 
 /** For each leader, the keys of its slots. */
-export async function leadersAt(askedPort: number, keys: number): Promise<Target[]> {
-  const portOfSlot = await leaderPortsAt(askedPort)
+export async function leadersAt(askedPort: number, keys: number, password?: string): Promise<Target[]> {
+  const portOfSlot = await leaderPortsAt(askedPort, password)
   const found = new Map<number, number[]>([...new Set(portOfSlot)].map((port) => [port, []]))
   for (let number = 0; number < keys; number++) {
     const key = Buffer.from(keyOf(number))

@@ -74,6 +74,10 @@ export const tables: Record<string, Table[]> = {
   jobs: [{ subject: '', jobsPerSecond: 'jobs per second', cpuUs: 'CPU time of the server', ratio: 'ratio' }],
   collections: [{ bench: '', members: 'members', pageBytes: 'page', cpuUs: 'CPU time', bytes: 'bytes written' }],
   client: [{ only: /-256 /, subject: 'client', ...rate, serverCpuUsPerOp: 'CPU time of the nodes' }],
+  http: [
+    { servers: '', requests: '', opsPerSec: 'keys per second', cpuUsPerOp: 'CPU time per key' },
+    { 'own.servers': '', 'own.requests': '', baseline: 'baseline', cpuTimes: 'times its CPU time' },
+  ],
   cluster: [
     { subject: '', ...rate, cpuUsPerOp: 'CPU time', mainUsPerOp: 'main threads', p99Us: 'p99 under overload' },
     { only: /^(?!.*-any)/, bench: '', bestPeer: 'baseline', cpuRatio: 'ratio by CPU time', ratio: 'by rate' },

@@ -1,0 +1,9 @@
+import { expect, test } from 'vitest'
+import { run } from '../runner/small-run.js'
+import { lacksWebdis } from './peers.js'
+
+test.skipIf(lacksWebdis)('bench http has a ratio for each budget, and compares with both peers', async () => {
+  const { lines, page } = await run('http', 'http --keys 1000 --warm-up 0 --rounds 1 --seconds 0.1')
+  expect(lines.filter((row) => 'budget' in row)).toHaveLength(5)
+  expect(page).toMatch(/CPU time per key.*baseline.*bare `node:http`.*webdis and Redis/s)
+})
