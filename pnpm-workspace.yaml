@@ -29,6 +29,7 @@ catalog:
   # Exactly: CI compares what it compiles with the committed kernel.
   assemblyscript: 0.28.20
   axe-core: ^4.14.1
+  axios: ^1.13.0
   bee-queue: ^2.0.0
   benny: ^3.7.1
   bull: ^4.16.5
