@@ -82,6 +82,13 @@ describe('JsonScanner', () => {
     expect(() => scan('{"a":'.repeat(200_000))).toThrow('nested deeper')
   })
 
+  test('expected names change no result', () => {
+    const scanner = new JsonScanner(Buffer.from('{"key": 1, "k\\u0065y": 2, "ke": 3, "keys": 4, "kez": 5, "": 6}'))
+    const names: string[] = []
+    scanner.object((name) => names.push(`${name}=${scanner.number()}`), ['value', 'key'])
+    expect(names).toEqual(['key=1', 'key=2', 'ke=3', 'keys=4', 'kez=5', '=6'])
+  })
+
   test('text and bytes of strings', () => {
     const bytes = Buffer.from('["plain é", "tab\\t", "\\ud83d\\ude00", "\\ud83d"]')
     const scanner = new JsonScanner(bytes)

@@ -99,8 +99,8 @@ export class JsonScanner {
     if (this.peek() !== -1) this.fail('the end')
   }
 
-  /** Calls `member` with the name of each member of an object. It must consume the value. */
-  object(member: (name: string) => void): void {
+  /** Calls `member` with the name of each member of an object. It must consume the value. `expected`: see `string`. */
+  object(member: (name: string) => void, expected?: readonly string[]): void {
     this.#take(objectOpen, 'an object')
     if (this.peek() === objectClose) {
       this.#at++
@@ -108,7 +108,7 @@ export class JsonScanner {
     }
     for (;;) {
       if (this.peek() !== quote) this.fail('a member name')
-      const name = this.string()
+      const name = this.string(expected)
       this.#take(colon, '":"')
       member(name)
       if (this.peek() === comma) this.#at++
@@ -136,9 +136,12 @@ export class JsonScanner {
     }
   }
 
-  /** The result can have lone surrogates. */
-  string(): string {
-    return textOf(this.bytes, this.stringSlice())
+  /** The result can have lone surrogates. `expected`: likely results, in ASCII, which are recognized without decoding. */
+  string(expected?: readonly string[]): string {
+    const slice = this.stringSlice()
+    if (expected !== undefined && slice.kind === 'string')
+      for (const text of expected) if (isText(this.bytes, slice.start + 1, slice.end - 1, text)) return text
+    return textOf(this.bytes, slice)
   }
 
   stringSlice(): JsonSlice {
@@ -291,6 +294,12 @@ export class JsonScanner {
       this.#skipDigits()
     }
   }
+}
+
+function isText(bytes: Buffer, start: number, end: number, ascii: string): boolean {
+  if (end - start !== ascii.length) return false
+  for (let i = 0; i < ascii.length; i++) if (bytes[start + i] !== ascii.charCodeAt(i)) return false
+  return true
 }
 
 export function textOf(bytes: Buffer, slice: JsonSlice): string {

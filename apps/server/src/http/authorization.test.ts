@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest'
 import { startNode } from '../node.js'
-import { temporaryDirectory } from '../testing/test-node.js'
+import { redisClient } from '../testing/redis-client.js'
+import { temporaryDirectory, testNode } from '../testing/test-node.js'
+import { withOwnSecret } from '../testing/user-clients.js'
+import { AcceptedHeaders } from './accepted-headers.js'
 
 test.each(['correct horse', ' a\tb ', 'voilà: "x"', 'пароль 🔑'])(
   'the password %j works in every way',
@@ -21,3 +24,38 @@ test.each(['correct horse', ' a\tb ', 'voilà: "x"', 'пароль 🔑'])(
     }
   },
 )
+
+test('a header that was accepted before is checked again after each change of users', async () => {
+  const { node, url } = await testNode({ ...withOwnSecret, password: 'open sesame' })
+  const admin = await redisClient(node)
+  await admin.raw.call('AUTH', 'open sesame')
+  const statusAfter = async (change: string | undefined, login: string) => {
+    if (change !== undefined) expect(await admin.last(`ACL ${change}`)).toMatch(/^[+:]/)
+    const headers = { authorization: `Basic ${Buffer.from(login).toString('base64')}` }
+    const statuses = new Set<number>()
+    // The first login needs scrypt, the second is remembered, and the third is found.
+    for (let i = 0; i < 3 && !statuses.has(401); i++)
+      statuses.add((await fetch(`${url}/api/v1/kv/a`, { headers })).status)
+    return [...statuses]
+  }
+  // An unknown name means the user default.
+  expect(await statusAfter(undefined, 'ada:open sesame')).toEqual([404])
+  expect(await statusAfter('SETUSER ada on >one ~* +@all', 'ada:open sesame')).toEqual([401])
+  expect(await statusAfter(undefined, 'ada:one')).toEqual([404])
+  expect(await statusAfter('SETUSER ada resetpass >two', 'ada:one')).toEqual([401])
+  expect(await statusAfter(undefined, 'ada:two')).toEqual([404])
+  expect(await statusAfter('SETUSER ada off', 'ada:two')).toEqual([401])
+  expect(await statusAfter('SETUSER ada on', 'ada:two')).toEqual([404])
+  expect(await statusAfter('DELUSER ada', 'ada:two')).toEqual([401])
+})
+
+test('only the latest accepted headers are found, and only by all their characters', () => {
+  const accepted = new AcceptedHeaders<number>()
+  const headers = Array.from({ length: 20 }, (_, i) => `Bearer ${'x'.repeat(20 - i)}`)
+  for (const [i, header] of headers.entries()) accepted.add(header, i)
+  expect(headers.map((header) => accepted.find(header))).toEqual(headers.map((_, i) => (i < 12 ? undefined : i)))
+  for (const other of ['', 'Bearer ', 'Bearer x\0', 'Bearer y', 'bearer x'])
+    expect(accepted.find(other)).toBeUndefined()
+  accepted.add(`${'x'.repeat(300)}a`, 1)
+  expect(accepted.find(`${'x'.repeat(300)}b`)).toBeUndefined()
+})

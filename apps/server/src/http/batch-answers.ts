@@ -7,8 +7,8 @@ import { bodyOf } from './json-body.js'
 import { askerOf, jsonType, type KvContext, type Reply } from './kv-context.js'
 import { type BatchReadQuery, batchKeysMax, batchOperationsMax, tokenBytesMax, type WriteQuery } from './kv-schema.js'
 import { pastExpiryWarning } from './past-expiry.js'
-import { pushItemsJson } from './record-json.js'
-import { readKey, readLine, readOperation, unknownMember } from './write-decoder.js'
+import { itemsJson } from './record-json.js'
+import { readKey, readLine, readOperation, unknownMember, writeTypes } from './write-decoder.js'
 
 /* The requests for several records. Each function sets the headers of its answer, and returns the body. */
 
@@ -24,11 +24,9 @@ export async function readBatch(
     atMost(keys.length + 1, batchKeysMax, 'keys')
     keys.push(readKey(scanner))
   })
-  const pieces: Buffer[] = [Buffer.from('{"items":')]
-  pushItemsJson(pieces, keys, await router.readMany(keys, query, askerOf(reply)))
-  pieces.push(Buffer.from('}'))
+  const found = await router.readMany(keys, query, askerOf(reply), query.atomic ?? true)
   reply.header('content-type', jsonType)
-  return Buffer.concat(pieces)
+  return itemsJson('{', keys, found)
 }
 
 /** `POST /api/v1/kv/batch/write`. */
@@ -59,12 +57,8 @@ export async function runTransaction(
   const { operations, token } = readTransaction(bodyOf(body, mediaOf(reply), ['application/json']), valueBytesMax)
   const { version, records: found } = await router.transact(operations, {}, askerOf(reply), token)
   const read = operations.filter(({ type }) => type === 'get').map(({ key }) => key)
-  const pieces: Buffer[] = [Buffer.from('{"success":true,"items":')]
-  pushItemsJson(pieces, read, found)
-  const rest = JSON.stringify({ version, warning: pastExpiryWarning(operations) })
-  pieces.push(Buffer.from(rest === '{}' ? '}' : `,${rest.slice(1)}`))
   reply.header('content-type', jsonType)
-  return Buffer.concat(pieces)
+  return itemsJson('{"success":true,', read, found, { version, warning: pastExpiryWarning(operations) })
 }
 
 const mediaOf = (reply: Reply): string => reply.request.headers['content-type'] ?? ''
@@ -124,7 +118,7 @@ function readWrites(body: Buffer, media: string, valueBytesMax: number): Operati
   const hasLines = media.startsWith('application/x-ndjson')
   const operation = (scanner: JsonScanner) => {
     atMost(writes.length + 1, batchOperationsMax, 'operations')
-    writes.push(hasLines ? readLine(scanner, valueBytesMax) : readOperation(scanner, valueBytesMax, ['put', 'delete']))
+    writes.push(hasLines ? readLine(scanner, valueBytesMax) : readOperation(scanner, valueBytesMax, writeTypes))
   }
   if (hasLines) readLines(body, operation)
   else readArray(body, 'operations', operation)

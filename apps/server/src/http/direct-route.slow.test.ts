@@ -1,12 +1,9 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { connect } from 'node:net'
-import { valueTag } from '@caskade/engine'
 import { rounds, SeededRandom } from '@caskade/engine/testing'
-import fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
 import type { NodeConfig } from '../config/node-config.js'
 import { type TestNode, testNode } from '../testing/test-node.js'
-import { pushRecordJson, recordJson } from './record-json.js'
 
 const password = 'open sesame'
 const keys = ['a', 'b', 'm:a', 'm:b', 'a/b', '%61', 'caf%C3%A9', '%FF%00', 'batch', 'a%22%5C', 'a;b', 'a#b', '..']
@@ -143,29 +140,4 @@ test('a client that closes its side after the request gets the answer', async ()
   const { node } = await testNode()
   const socket = connect(node.http.port, '127.0.0.1').end('GET /api/v1/kv/a HTTP/1.0\r\nHost: localhost\r\n\r\n')
   expect(String(Buffer.concat(await socket.toArray()))).toMatch(/^HTTP\/1.1 404 .*CASKADE_NOT_FOUND/s)
-})
-
-test('a record as text is the same as in pieces', () => {
-  const bytes = fc.oneof(
-    fc.uint8Array(),
-    fc.string({ unit: 'binary' }).map((text) => Buffer.from(text)),
-  )
-  const tag = fc.constantFrom(valueTag.json, valueTag.text, valueTag.binary, 0)
-  const time = fc.nat(2)
-  const entries = fc.record({
-    key: bytes,
-    value: bytes,
-    tag,
-    version: time,
-    sequence: time,
-    expiresAt: time,
-    writtenAt: time,
-  })
-  fc.assert(
-    fc.property(entries, (entry) => {
-      const pieces: Buffer[] = []
-      pushRecordJson(pieces, entry, true)
-      expect(Buffer.from(recordJson(entry, Buffer.from(entry.key)))).toEqual(Buffer.concat(pieces))
-    }),
-  )
 })

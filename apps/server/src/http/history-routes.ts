@@ -14,9 +14,10 @@ import { eventsType } from './event-source.js'
 import { errorAnswer } from './http-error.js'
 import type { HttpPort } from './http-port.js'
 import { jsonBody, readJsonBody } from './json-body.js'
+import { type JsonWriter, jsonBytes } from './json-writer.js'
 import { jsonType, ndjsonType } from './kv-context.js'
 import { answers, NoQuery } from './kv-schema.js'
-import { keyJson, onOneLine, valueJson } from './record-json.js'
+import { writeKey, writeValue } from './record-json.js'
 
 const changesPath = '/api/v1/changes'
 const historyPath = '/api/v1/history'
@@ -185,24 +186,39 @@ async function send(port: HttpPort, response: ServerResponse, bytes: Buffer, sig
 }
 
 function bytesOf(events: readonly StreamEvent[], isEvents: boolean): Buffer {
-  const pieces: Buffer[] = []
-  let rest = ''
-  for (const { type, key, value, tag, version, expiresAt, cursor, last } of events) {
-    if (isEvents) rest += `id: ${cursor}\ndata: `
-    const collection = type === 'put' ? collectionTypeOf(tag) : undefined
-    if (collection !== undefined) {
-      rest += `{"type":"put","key":${keyJson(key)},"collection":"${collection}","version":${version}`
-      if (expiresAt !== 0) rest += `,"expiresAt":${expiresAt}`
-    } else if (type === 'put') {
-      const { json, encoding } = valueJson(value, tag)
-      pieces.push(Buffer.from(`${rest}{"type":"put","key":${keyJson(key)},"value":`), onOneLine(json))
-      rest = `${encoding ? `,"encoding":"${encoding}"` : ''},"version":${version}`
-      if (expiresAt !== 0) rest += `,"expiresAt":${expiresAt}`
-    } else if (type === 'delete') rest += `{"type":"del","key":${keyJson(key)},"version":${version}`
-    else if (type === 'deleteRange')
-      rest += `{"type":"clear","gte":${keyJson(key)}${value.length > 0 ? `,"lt":${keyJson(value)}` : ''},"version":${version}`
-    else rest += `{"type":"${type}"`
-    rest += `,"cursor":"${cursor}","last":${last}}${isEvents ? '\n\n' : '\n'}`
+  return jsonBytes((json) => {
+    for (const event of events) {
+      if (isEvents) json.text(`id: ${event.cursor}\ndata: `)
+      writeChange(json, event)
+      json.text(`,"cursor":"${event.cursor}","last":${event.last}}${isEvents ? '\n\n' : '\n'}`)
+    }
+  })
+}
+
+/** Writes an event up to its cursor. */
+function writeChange(json: JsonWriter, event: StreamEvent): void {
+  const { type, key, value, tag, version, expiresAt } = event
+  if (type === 'put') {
+    const collection = collectionTypeOf(tag)
+    json.ascii('{"type":"put","key":')
+    writeKey(json, key)
+    json.ascii(collection === undefined ? ',"value":' : `,"collection":"${collection}"`)
+    const encoding = collection === undefined ? writeValue(json, event, true) : undefined
+    if (encoding !== undefined) json.ascii(`,"encoding":"${encoding}"`)
+  } else if (type === 'delete') {
+    json.ascii('{"type":"del","key":')
+    writeKey(json, key)
+  } else if (type === 'deleteRange') {
+    json.ascii('{"type":"clear","gte":')
+    writeKey(json, key)
+    if (value.length > 0) {
+      json.ascii(',"lt":')
+      writeKey(json, value)
+    }
+  } else {
+    json.ascii(`{"type":"${type}"`)
+    return
   }
-  return Buffer.concat([...pieces, Buffer.from(rest)])
+  json.ascii(`,"version":${version}`)
+  if (type === 'put' && expiresAt !== 0) json.ascii(`,"expiresAt":${expiresAt}`)
 }

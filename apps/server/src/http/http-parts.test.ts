@@ -3,14 +3,13 @@ import { describe, expect, test } from 'vitest'
 import { isLoopback } from '../config/loopback.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
-import { preferredType } from './accept.js'
+import { preferredType, typeChooser } from './accept.js'
 import { passwordChecker } from './authorization.js'
 import { ByteBudget } from './byte-budget.js'
 import { errorAnswer } from './http-error.js'
 import { ListQuery, PutQuery, ReadQuery } from './kv-schema.js'
 import { decodeCursor, encodeCursor } from './list-cursor.js'
 import { queryValidator } from './query-validator.js'
-import { valueJson } from './record-json.js'
 
 describe('Accept', () => {
   const offered = ['application/json', 'application/octet-stream'] as const
@@ -24,6 +23,15 @@ describe('Accept', () => {
     ['text/html, application/xhtml+xml, */*;q=0.8', 'application/json'],
   ])('%j gives %s', (accept, type) => {
     expect(preferredType(accept, offered)).toBe(type)
+  })
+
+  test('a chooser gives the same for headers that it has seen, or has forgotten', () => {
+    const choose = typeChooser(offered)
+    for (let i = 0; i < 600; i++) {
+      const type = offered[i % 2]!
+      expect(choose(`${type}, x/${i < 100 ? 0 : i % 200}`)).toBe(type)
+      expect(() => choose('text/html')).toThrow(RequestError)
+    }
   })
 
   test('an error if no type is acceptable', () => {
@@ -150,11 +158,4 @@ test('schemas are those that TypeBox builds', () => {
     return [object, type.Object({ none: members.none }), type.Array(choice, { maxItems: 3 }), type.Optional(choice)]
   }
   expect(JSON.stringify(build(Type))).toBe(JSON.stringify(build(TypeBox)))
-})
-
-test('values that are not UTF-8 are shown as base64', () => {
-  const broken = Buffer.from([0x61, 0xff])
-  for (const tag of [0, 1, 3])
-    expect(valueJson(broken, tag)).toEqual({ json: Buffer.from('"Yf8="'), encoding: 'base64' })
-  expect(valueJson(Buffer.from('é'), 0)).toEqual({ json: Buffer.from('"é"'), encoding: undefined })
 })

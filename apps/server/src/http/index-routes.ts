@@ -9,7 +9,7 @@ import { preferredType } from './accept.js'
 import { jsonBody, readJsonBody } from './json-body.js'
 import { jsonType, ndjsonType } from './kv-context.js'
 import { answers, ListAnswer, listLimitDefault, listLimitMax, NoQuery } from './kv-schema.js'
-import { keyJson, pushRecordJson, pushRecordLine } from './record-json.js'
+import { keyJson, pageJson, pageLines } from './record-json.js'
 
 const path = '/api/v1/indexes/:name'
 const params = Type.Object({ name: Type.String({ description: 'Up to 64 letters, digits, "_", "-" and ".".' }) })
@@ -173,19 +173,12 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
         const query = queryOf(request.query)
         const { entries, cursor } = await indexes.query(nameOf(request), query)
         reply.header('vary', 'accept')
-        const pieces: Buffer[] = []
         if (type === 'application/x-ndjson') {
-          for (const entry of entries) pushRecordLine(pieces, entry, true)
           if (cursor !== undefined) reply.header('caskade-cursor', cursor)
-          return reply.type(ndjsonType).send(Buffer.concat(pieces))
-        }
-        for (const entry of entries) {
-          if (pieces.length > 0) pieces.push(Buffer.from(','))
-          pushRecordJson(pieces, entry, true)
+          return reply.type(ndjsonType).send(pageLines(entries, true))
         }
         const hint = request.query.explain ? await explainQuery(indexes, nameOf(request), query) : undefined
-        const end = (cursor ?? hint) === undefined ? ']}' : `],${JSON.stringify({ cursor, hint }).slice(1)}`
-        return reply.type(jsonType).send(Buffer.concat([Buffer.from('{"items":['), ...pieces, Buffer.from(end)]))
+        return reply.type(jsonType).send(pageJson(entries, true, { cursor, hint }))
       },
     )
 

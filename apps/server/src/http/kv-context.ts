@@ -1,4 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http'
+import type { RecordOperation } from '../keyspace/operations.js'
 import { contextHeader } from '../routing/context-text.js'
 import type { SessionAsker } from '../routing/route.js'
 import type { Router } from '../routing/router.js'
@@ -27,15 +28,33 @@ export interface Reply {
 }
 
 /** The session and the context of a request are in its headers, and those of its answer get the new ones. */
-export const askerOf = (reply: Reply): SessionAsker => ({
-  session: reply.request.headers['caskade-session'] as string | undefined,
-  context: reply.request.headers[contextHeader] as string | undefined,
-  sawSession: (session) => void reply.header('caskade-session', session),
-  sawContext: (context) => void reply.header(contextHeader, context),
-  checkRights: reply.request.caller!.isLimited
-    ? (operations) => reply.request.caller!.checkOperations(operations)
-    : undefined,
-})
+class HttpAsker implements SessionAsker {
+  readonly session: string | undefined
+  readonly context: string | undefined
+  readonly #reply: Reply
+
+  constructor(reply: Reply) {
+    const { headers } = reply.request
+    this.session = headers['caskade-session'] as string | undefined
+    this.context = headers[contextHeader] as string | undefined
+    this.#reply = reply
+  }
+
+  sawSession(session: string): void {
+    this.#reply.header('caskade-session', session)
+  }
+
+  sawContext(context: string): void {
+    this.#reply.header(contextHeader, context)
+  }
+
+  checkRights(operations: readonly RecordOperation[]): void {
+    const caller = this.#reply.request.caller!
+    if (caller.isLimited) caller.checkOperations(operations)
+  }
+}
+
+export const askerOf = (reply: Reply): SessionAsker => new HttpAsker(reply)
 
 export const jsonType = 'application/json; charset=utf-8'
 export const ndjsonType = 'application/x-ndjson; charset=utf-8'

@@ -2,14 +2,13 @@ import { slotCount } from '@caskade/engine'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { RequestError } from '../keyspace/request-error.js'
 import { pageBytesMax } from '../routing/answer-limits.js'
-import { valueBytesOf } from '../routing/buckets/multi-master.js'
+import { type BucketEntry, valueBytesOf } from '../routing/buckets/multi-master.js'
 import type { Router } from '../routing/router.js'
 import { preferredType } from './accept.js'
 import { jsonType, type KvContext, ndjsonType } from './kv-context.js'
 import { answers, ListAnswer, ListQuery, listLimitDefault } from './kv-schema.js'
 import { cursorAfter, keyOfCursor } from './list-cursor.js'
-import { pushRecordJson } from './record-json.js'
-import { RecordLines } from './record-lines.js'
+import { pageJson, pageLines } from './record-json.js'
 
 function partitionsIn(slots: string, prefix: Uint8Array | undefined, router: Router): Set<number> {
   const refuse = (message: string) => new RequestError('CASKADE_BAD_REQUEST', message)
@@ -45,7 +44,6 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
       async (request, reply) => {
         const { prefix, limit = listLimitDefault, cursor, slots, values = true, databases = false } = request.query
         const type = preferredType(request.headers.accept, ['application/json', 'application/x-ndjson'])
-        const lines = type === 'application/x-ndjson' ? new RecordLines() : undefined
         const start = prefix === undefined ? undefined : Buffer.from(prefix, 'latin1')
         const after =
           cursor === undefined
@@ -62,32 +60,21 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
           keysOnly: !values,
         }
 
-        const pieces: Buffer[] = lines ? [] : [Buffer.from('{"items":[')]
-        let count = 0
+        const entries: BucketEntry[] = []
         let bytes = 0
-        let lastKey: Uint8Array | undefined
         let more = false
         await router.visit(range, (entry) => {
-          more = count === limit || bytes >= pageBytesMax
+          more = entries.length === limit || bytes >= pageBytesMax
           if (more) return false
-          if (lines) lines.add(entry, values)
-          else {
-            if (count > 0) pieces.push(Buffer.from(','))
-            pushRecordJson(pieces, entry, values)
-          }
-          count++
+          entries.push(entry)
           bytes += entry.key.length + valueBytesOf(entry)
-          lastKey = entry.key
           return true
         })
-        const next = more && lastKey !== undefined ? cursorAfter(lastKey) : undefined
+        const next = more ? cursorAfter(entries.at(-1)!.key) : undefined
         reply.header('vary', 'accept')
-        if (lines) {
-          if (next !== undefined) reply.header('caskade-cursor', next)
-          return reply.type(ndjsonType).send(lines.finish())
-        }
-        pieces.push(Buffer.from(next === undefined ? ']}' : `],"cursor":"${next}"}`))
-        return reply.type(jsonType).send(Buffer.concat(pieces))
+        if (type === 'application/json') return reply.type(jsonType).send(pageJson(entries, values, { cursor: next }))
+        if (next !== undefined) reply.header('caskade-cursor', next)
+        return reply.type(ndjsonType).send(pageLines(entries, values))
       },
     )
   }

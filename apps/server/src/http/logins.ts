@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import { RequestError } from '../keyspace/request-error.js'
 import type { User } from '../redis/users/user.js'
 import type { Users } from '../redis/users/users.js'
+import { AcceptedHeaders } from './accepted-headers.js'
 import { basicLogin, passwordChecker } from './authorization.js'
 import { Caller, originOf } from './caller.js'
 
@@ -12,10 +13,13 @@ const wrongPasswordDelayMs = 100
 export class Logins {
   readonly #users: Users
   readonly #isPassword: ReturnType<typeof passwordChecker> | undefined
+  readonly #accepted = new AcceptedHeaders<User>()
 
   constructor(users: Users, password: string | undefined) {
     this.#users = users
     this.#isPassword = password === undefined ? undefined : passwordChecker(password)
+    // A new user matters too: until then, its name has meant `default`.
+    users.listeners.add(() => this.#accepted.clear())
   }
 
   /** `undefined`: it names no other user than `default`. */
@@ -25,15 +29,24 @@ export class Logins {
     return user === undefined || user === this.#users.default ? undefined : { user, password: login!.password }
   }
 
-  /** `undefined`: only `logIn` can tell. It has no effect. */
+  /** `undefined`: only `logIn` can tell. It logs nothing, so it may be called again for the same request. */
   atOnce(request: IncomingMessage): Caller | undefined {
+    const { authorization } = request.headers
+    let user = authorization === undefined ? undefined : this.#accepted.find(authorization)
+    if (user === undefined) {
+      user = this.#admitted(request)
+      if (user !== undefined && authorization !== undefined) this.#accepted.add(authorization, user)
+    }
+    return user && new Caller(this.#users, user, request)
+  }
+
+  /** The user, if it takes no scrypt to check the password. */
+  #admitted(request: IncomingMessage): User | undefined {
     const users = this.#users
     const named = this.#named(request)
-    const isRight =
-      named === undefined
-        ? users.default.stored.isOn && this.#isPassword?.(request.headers.authorization) !== false
-        : users.admitsAtOnce(named.user, named.password)
-    return isRight ? new Caller(users, named?.user ?? users.default, request) : undefined
+    if (named !== undefined) return users.admitsAtOnce(named.user, named.password) ? named.user : undefined
+    const isRight = users.default.stored.isOn && this.#isPassword?.(request.headers.authorization) !== false
+    return isRight ? users.default : undefined
   }
 
   /** After `atOnce`. Rejects with a `RequestError`. */

@@ -7,18 +7,19 @@ import { RequestError } from '../keyspace/request-error.js'
 import { keyRight } from '../redis/uses.js'
 import { contextFrom, contextHeader } from '../routing/context-text.js'
 import type { Quorum, Written } from '../routing/multi-master-route.js'
-import { preferredType } from './accept.js'
+import { typeChooser } from './accept.js'
 import { storedKeyUse } from './caller.js'
 import { isEmptyBody } from './json-body.js'
+import { bufferOf } from './json-writer.js'
 import { askerOf, bytesType, jsonType, type KvContext, type Reply } from './kv-context.js'
 import { pastExpiryWarning } from './past-expiry.js'
-import { pushEndJson, recordJson } from './record-json.js'
+import { recordJson, writtenJson } from './record-json.js'
 import { checkDeadline, hasBody } from './request-headers.js'
 import { checkKey, checkValueLength, readDeletion, readOperation, ttlMsOf } from './write-decoder.js'
 
 /* The requests for one record. Each function sets the status and the headers of its answer, and returns the body. */
 
-const readTypes = ['application/json', bytesType] as const
+const readTypeFor = typeChooser(['application/json', bytesType])
 /** Made once: a stack trace takes longer than a read. */
 const notFound = new RequestError('CASKADE_NOT_FOUND', 'there is no record with this key')
 const batchKey = Buffer.from('batch')
@@ -35,7 +36,7 @@ export async function getRecord(
 ): Promise<string | Buffer | undefined> {
   checkKey(key)
   const { accept, 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = reply.request.headers
-  const type = preferredType(accept, readTypes)
+  const type = readTypeFor(accept)
   let entry = await router.read(key, quorum, askerOf(reply))
   if (entry !== undefined && type !== bytesType && isOfCollection(entry.tag)) entry = await router.readMembers(key)
   if (entry === undefined) throw hasBody(reply.request.headers) && key.equals(batchKey) ? batchNeedsPost : notFound
@@ -58,14 +59,14 @@ export async function getRecord(
     if (entry.writtenAt !== 0) reply.header('caskade-timestamp', entry.writtenAt)
     reply.header('content-type', bytesType)
     reply.header('x-content-type-options', 'nosniff')
-    return Buffer.from(entry.value.buffer, entry.value.byteOffset, entry.value.length)
+    return bufferOf(entry.value)
   }
   if (entry.siblings !== undefined) {
     reply.code(300)
     reply.header('cache-control', 'no-store')
   }
   reply.header('content-type', jsonType)
-  return recordJson(entry, key)
+  return recordJson(entry)
 }
 
 export async function putRecord(
@@ -156,12 +157,3 @@ const shownTo = ({ request }: Reply, key: Buffer, written: Written): Written =>
   written.siblings === undefined || request.caller!.may('get', [storedKeyUse(key, keyRight.read)])
     ? written
     : { ...written, siblings: undefined }
-
-function writtenJson(written: Written, warning?: string): string | Buffer {
-  const more = warning === undefined ? '' : `,"warning":${JSON.stringify(warning)}`
-  const start = `{"success":true,"version":${written.version}${more}`
-  if (written.context === undefined) return `${start}}`
-  const pieces = [Buffer.from(written.timestamp === undefined ? start : `${start},"timestamp":${written.timestamp}`)]
-  pushEndJson(pieces, written)
-  return Buffer.concat(pieces)
-}

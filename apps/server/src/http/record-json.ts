@@ -1,162 +1,224 @@
-import { Buffer, isUtf8 } from 'node:buffer'
+import { type Buffer, isUtf8 } from 'node:buffer'
 import { collectionTypeOf, decodeHead, type Entry, valueTag } from '@caskade/engine'
-import { RequestError } from '../keyspace/request-error.js'
-import { answerBytesMax } from '../routing/answer-limits.js'
+import { answerBytesMax, answerTooLarge } from '../routing/answer-limits.js'
 import type { BucketEntry } from '../routing/buckets/multi-master.js'
 import { contextText } from '../routing/context-text.js'
+import type { Written } from '../routing/multi-master-route.js'
+import { escapedLength, type JsonWriter, jsonAnswer, jsonBytes } from './json-writer.js'
 
-const bufferOf = (bytes: Uint8Array) =>
-  Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+/* Records as JSON: docs/server/http.md#values. */
 
-/** A key as JSON: a string if it is UTF-8, else `{"base64": "…"}`. */
-export function keyJson(key: Uint8Array): string {
-  const bytes = bufferOf(key)
-  return isUtf8(bytes) ? JSON.stringify(bytes.toString()) : `{"base64":"${bytes.toString('base64')}"}`
+/** Up to this length, a loop over ASCII is faster than the native call. */
+const loopBytesMax = 48
+
+function isText(bytes: Uint8Array): boolean {
+  if (bytes.length > loopBytesMax) return isUtf8(bytes)
+  for (let at = 0; at < bytes.length; at++) if (bytes[at]! >= 0x80) return isUtf8(bytes)
+  return true
 }
 
-export interface ValueJson {
-  json: Buffer
-  encoding: 'base64' | 'base64-text' | undefined
-}
-
-/** A stored value as JSON text. A value that was written as JSON is unchanged; one that is not UTF-8 becomes base64. */
-export function valueJson(value: Uint8Array, tag: number, escapedBytesMax = answerBytesMax): ValueJson {
-  const bytes = bufferOf(value)
-  if (tag === valueTag.json) return { json: bytes, encoding: undefined }
-  const isText = tag !== valueTag.binary && isUtf8(bytes)
-  if (isText && !hasTooManyEscapes(bytes, escapedBytesMax))
-    return { json: Buffer.from(JSON.stringify(bytes.toString())), encoding: undefined }
-  return { json: Buffer.from(`"${bytes.toString('base64')}"`), encoding: isText ? 'base64-text' : 'base64' }
-}
-
-/** JSON has six bytes for a control character. The longest value would be more than a string of JavaScript holds. */
-function hasTooManyEscapes(text: Buffer, bytesMax: number): boolean {
-  if (6 * text.length <= bytesMax) return false
-  let length = text.length
-  for (let at = 0; at < text.length; at++) {
-    const byte = text[at]!
-    if (byte === 0x22 || byte === 0x5c || (byte >= 8 && byte <= 13 && byte !== 11)) length++
-    else if (byte < 0x20) length += 5
+/** A key is a string if it is UTF-8, else `{"base64": "…"}`. */
+export function writeKey(json: JsonWriter, key: Uint8Array): void {
+  if (isText(key)) json.string(key)
+  else {
+    json.ascii('{"base64":')
+    json.base64(key)
+    json.ascii('}')
   }
-  return length > Math.max(bytesMax, (text.length * 4) / 3)
 }
 
-function pushValueJson(pieces: Buffer[], before: string, { value, tag }: Entry): void {
-  const { json, encoding } = valueJson(value, tag)
-  pieces.push(Buffer.from(`${before}"value":`), json)
-  if (encoding !== undefined) pieces.push(Buffer.from(`,"encoding":"${encoding}"`))
+export const keyJson = (key: Uint8Array): string => jsonAnswer((json) => writeKey(json, key)).toString()
+
+type Encoding = 'base64' | 'base64-text' | undefined
+
+/** JSON has six bytes for a control character. Text whose escapes take more than `escapedBytesMax` becomes base64. */
+export function encodingOf(value: Uint8Array, tag: number, escapedBytesMax = answerBytesMax): Encoding {
+  if (tag === valueTag.json) return undefined
+  if (tag === valueTag.binary || !isText(value)) return 'base64'
+  const fits =
+    6 * value.length <= escapedBytesMax || escapedLength(value) <= Math.max(escapedBytesMax, (value.length * 4) / 3)
+  return fits ? undefined : 'base64-text'
 }
 
-const timesJson = ({ writtenAt, expiresAt }: Entry) =>
-  (writtenAt === 0 ? '' : `,"timestamp":${writtenAt}`) + (expiresAt === 0 ? '' : `,"expiresAt":${expiresAt}`)
-
-/** Appends a record as JSON to the pieces of an answer. */
-export function pushRecordJson(pieces: Buffer[], entry: BucketEntry, withValue: boolean): void {
-  pieces.push(Buffer.from(`{"key":${keyJson(entry.key)}`))
-  const type = collectionTypeOf(entry.tag)
-  if (type !== undefined) {
-    // A listing without values has not read the head.
-    const size = withValue ? `,"size":${decodeHead(entry.value).trees[0]!.count}` : ''
-    pieces.push(Buffer.from(`,"type":"${type}"${size}`))
-  } else if (withValue) pushValueJson(pieces, ',', entry)
-  pieces.push(Buffer.from(`,"version":${entry.version}${timesJson(entry)}`))
-  // A context is only for those who have seen the values.
-  pushEndJson(pieces, withValue ? entry : {})
+/** Writes a stored value, and returns its encoding. A value that was written as JSON is unchanged, but for `isOnOneLine`. */
+export function writeValue(
+  json: JsonWriter,
+  { value, tag }: Pick<Entry, 'value' | 'tag'>,
+  isOnOneLine: boolean,
+  escapedBytesMax?: number,
+): Encoding {
+  const encoding = encodingOf(value, tag, escapedBytesMax)
+  if (encoding !== undefined) json.base64(value)
+  else if (tag !== valueTag.json) json.string(value)
+  else if (isOnOneLine) json.oneLine(value)
+  else json.bytes(value)
+  return encoding
 }
 
-/** An answer that is text goes out in one piece with its headers. */
-const textBytesMax = 4096
-
-/** The same as `pushRecordJson`, as a whole answer. `key`: that of the entry, whose copy would first have to become a Buffer. */
-export function recordJson(entry: BucketEntry, key: Buffer): string | Buffer {
-  const { value, tag, version, context, siblings } = entry
-  // Of a collection it has the description, whose members become those of the answer.
-  if (collectionTypeOf(tag) !== undefined)
-    return `{"key":${keyJson(key)},${bufferOf(value).toString().slice(1, -1)},"version":${version}${timesJson(entry)}}`
-  const isPlain = context === undefined && siblings === undefined && tag < valueTag.binary
-  if (isPlain && value.length <= textBytesMax && isUtf8(value)) {
-    const text = bufferOf(value).toString()
-    const json = tag === valueTag.json ? text : JSON.stringify(text)
-    return `{"key":${keyJson(key)},"value":${json},"version":${version}${timesJson(entry)}}`
-  }
-  const pieces: Buffer[] = []
-  pushRecordJson(pieces, entry, true)
-  return Buffer.concat(pieces)
+function writeValueMembers(json: JsonWriter, before: string, entry: Entry): void {
+  json.ascii(before)
+  const encoding = writeValue(json, entry, false)
+  if (encoding !== undefined) json.ascii(`,"encoding":"${encoding}"`)
 }
 
-const closingBrace = Buffer.from('}')
-
-/** Appends the members that only multi-master buckets have, and ends the object. */
-export function pushEndJson(pieces: Buffer[], { context, siblings }: Pick<BucketEntry, 'context' | 'siblings'>): void {
-  if (context !== undefined) pieces.push(Buffer.from(`,"context":"${contextText(context)}"`))
-  for (const [index, sibling] of siblings?.entries() ?? []) {
-    pushValueJson(pieces, index === 0 ? ',"siblings":[{' : ',{', sibling)
-    pieces.push(Buffer.from(`${timesJson(sibling)}}`))
-  }
-  pieces.push(siblings === undefined ? closingBrace : Buffer.from(']}'))
+function writeNumber(json: JsonWriter, before: string, number: number): void {
+  json.ascii(before)
+  json.number(number)
 }
 
-/** Appends what was found for each key, as an array. */
-export function pushItemsJson(
-  pieces: Buffer[],
-  keys: readonly Uint8Array[],
-  entries: readonly (Entry | undefined)[],
+function writeTimes(json: JsonWriter, { writtenAt, expiresAt }: Entry): void {
+  if (writtenAt !== 0) writeNumber(json, ',"timestamp":', writtenAt)
+  if (expiresAt !== 0) writeNumber(json, ',"expiresAt":', expiresAt)
+}
+
+/** Writes the members that only multi-master buckets have. */
+function writeSiblings(
+  json: JsonWriter,
+  context: Uint8Array | undefined,
+  siblings: readonly Entry[] | undefined,
 ): void {
-  let bytes = 0
-  for (const [index, key] of keys.entries()) {
-    const entry = entries[index]
-    pieces.push(Buffer.from(index === 0 ? '[' : ','))
-    if (entry === undefined) pieces.push(Buffer.from(`{"found":false,"key":${keyJson(key)}}`))
-    else {
-      const at = pieces.length
-      pushRecordJson(pieces, entry, true)
-      for (let i = at; i < pieces.length; i++) bytes += pieces[i]!.length
-      if (bytes > answerBytesMax)
-        throw new RequestError(
-          'CASKADE_TOO_LARGE',
-          `the answer has more than ${answerBytesMax} bytes: ask for fewer keys`,
-        )
-      pieces[at] = Buffer.from(`{"found":true,${pieces[at]!.toString('utf8', 1)}`)
-    }
+  if (context !== undefined) {
+    json.ascii(',"context":"')
+    json.text(contextText(context))
+    json.ascii('"')
   }
-  pieces.push(Buffer.from(keys.length === 0 ? '[]' : ']'))
+  if (siblings === undefined) return
+  json.ascii(',"siblings":[')
+  for (const [index, sibling] of siblings.entries()) {
+    writeValueMembers(json, index === 0 ? '{"value":' : ',{"value":', sibling)
+    writeTimes(json, sibling)
+    json.ascii('}')
+  }
+  json.ascii(']')
 }
 
-const lineFeed = 0x0a
-const carriageReturn = 0x0d
+/** `members`: as `values`, but the value of a collection is its description from `readWithMembers`, not its head. */
+type Detail = 'keys' | 'values' | 'members'
 
-/** Valid JSON has line breaks only between tokens, where spaces are equivalent. */
-export function onOneLine(json: Buffer): Buffer {
-  if (!json.includes(lineFeed) && !json.includes(carriageReturn)) return json
-  return json.map((byte) => (byte === lineFeed || byte === carriageReturn ? 0x20 : byte)) as Buffer
+/** Writes a record, from after its opening brace. */
+function writeRecord(json: JsonWriter, entry: BucketEntry, detail: Detail): void {
+  json.ascii('"key":')
+  writeKey(json, entry.key)
+  const type = collectionTypeOf(entry.tag)
+  if (type === undefined) {
+    if (detail !== 'keys') writeValueMembers(json, ',"value":', entry)
+  } else if (detail === 'members') {
+    json.ascii(',')
+    json.bytes(entry.value.subarray(1, -1))
+  } else {
+    json.ascii(`,"type":"${type}"`)
+    // A listing without values has not read the head.
+    if (detail === 'values') writeNumber(json, ',"size":', decodeHead(entry.value).trees[0]!.count)
+  }
+  writeNumber(json, ',"version":', entry.version)
+  writeTimes(json, entry)
+  // A context is only for those who have seen the values.
+  if (detail !== 'keys') writeSiblings(json, entry.context, entry.siblings)
+  json.ascii('}')
 }
+
+/** The answer to a read of one key. */
+export const recordJson = (entry: BucketEntry): string | Buffer =>
+  jsonAnswer((json) => {
+    json.ascii('{')
+    writeRecord(json, entry, 'members')
+  })
+
+/** The answer to a write of one key. */
+export const writtenJson = ({ version, timestamp, context, siblings }: Written, warning?: string): string | Buffer =>
+  jsonAnswer((json) => {
+    writeNumber(json, '{"success":true,"version":', version)
+    if (warning !== undefined) json.text(`,"warning":${JSON.stringify(warning)}`)
+    if (timestamp !== undefined) writeNumber(json, ',"timestamp":', timestamp)
+    writeSiblings(json, context, siblings)
+    json.ascii('}')
+  })
+
+/** Ends the array `items`, and then the answer, after the defined members of `rest`. */
+function endItems(json: JsonWriter, rest: object | undefined): void {
+  const members = rest === undefined ? '{}' : JSON.stringify(rest)
+  if (members === '{}') json.ascii(']}')
+  else json.text(`],${members.slice(1)}`)
+}
+
+/** What was found for each key. `start`: the answer up to the member `items`. `rest`: the members after that. */
+export const itemsJson = (
+  start: string,
+  keys: readonly Uint8Array[],
+  entries: readonly (BucketEntry | undefined)[],
+  rest?: object,
+): string | Buffer =>
+  jsonAnswer((json) => {
+    json.ascii(start)
+    json.ascii('"items":[')
+    let recordsBytes = 0
+    for (let i = 0; i < keys.length; i++) {
+      const entry = entries[i]
+      if (i > 0) json.ascii(',')
+      if (entry === undefined) {
+        json.ascii('{"found":false,"key":')
+        writeKey(json, keys[i]!)
+        json.ascii('}')
+        continue
+      }
+      json.ascii('{"found":true,')
+      const before = json.length
+      writeRecord(json, entry, 'values')
+      recordsBytes += json.length - before
+      if (recordsBytes > answerBytesMax) throw answerTooLarge()
+    }
+    endItems(json, rest)
+  })
+
+/** A page of a listing. `rest`: the members after `items`. */
+export const pageJson = (entries: readonly BucketEntry[], withValues: boolean, rest: object): Buffer =>
+  jsonBytes((json) => {
+    json.ascii('{"items":[')
+    for (let i = 0; i < entries.length; i++) {
+      json.ascii(i === 0 ? '{' : ',{')
+      writeRecord(json, entries[i]!, withValues ? 'values' : 'keys')
+    }
+    endItems(json, rest)
+  })
 
 /**
- * Appends a record as a line of an export, which is also an operation of `batch/write`. It has the spacing of Python's
- * `json.dumps`, so that exports of data which was imported in that form are byte for byte the same.
+ * Records as lines of an export, which are also operations of `batch/write`. They have the spacing of Python's `json.dumps`,
+ * so that exports of data which was imported in that form are byte for byte the same.
  */
-export function pushRecordLine(pieces: Buffer[], entry: BucketEntry, withValue: boolean): void {
-  if (!withValue) {
-    pieces.push(Buffer.from(`{"key": ${keyJson(entry.key)}}\n`))
-    return
-  }
+export const pageLines = (entries: readonly BucketEntry[], withValues: boolean): Buffer =>
+  jsonBytes((json) => {
+    for (const entry of entries) {
+      json.ascii('{"key": ')
+      writeKey(json, entry.key)
+      if (withValues) writeLineMembers(json, entry)
+      json.ascii('}\n')
+    }
+  })
+
+function writeLineMembers(json: JsonWriter, entry: BucketEntry): void {
   const type = collectionTypeOf(entry.tag)
   if (type !== undefined) {
     // Its members are not in this record. An export gets them with Redis commands.
-    const expires = entry.expiresAt === 0 ? '' : `, "expiresAt": ${entry.expiresAt}`
-    pieces.push(Buffer.from(`{"key": ${keyJson(entry.key)}, "type": "${type}"${expires}}\n`))
+    json.ascii(`, "type": "${type}"`)
+    if (entry.expiresAt !== 0) writeNumber(json, ', "expiresAt": ', entry.expiresAt)
     return
   }
+  const { siblings } = entry
   // Siblings share the room for escapes, so that an import can read their line.
-  const room = entry.siblings && answerBytesMax / 2 / (entry.siblings.length + 1)
-  pushLineValue(pieces, `{"key": ${keyJson(entry.key)}, `, entry, entry.siblings ? ', "siblings": [' : '}\n', room)
-  for (const sibling of entry.siblings ?? [])
-    pushLineValue(pieces, '{', sibling, sibling === entry.siblings!.at(-1) ? '}]}\n' : '}, ', room)
+  const room = siblings && answerBytesMax / 2 / (siblings.length + 1)
+  writeLineValue(json, ', "value": ', entry, room)
+  if (siblings === undefined) return
+  json.ascii(', "siblings": [')
+  for (const [index, sibling] of siblings.entries()) {
+    writeLineValue(json, index === 0 ? '{"value": ' : ', {"value": ', sibling, room)
+    json.ascii('}')
+  }
+  json.ascii(']')
 }
 
-function pushLineValue(pieces: Buffer[], before: string, entry: Entry, after: string, escapedBytesMax?: number): void {
-  const { json, encoding } = valueJson(entry.value, entry.tag, escapedBytesMax)
-  const coded = encoding === undefined ? '' : `, "encoding": "${encoding}"`
-  const expires = entry.expiresAt === 0 ? '' : `, "expiresAt": ${entry.expiresAt}`
-  pieces.push(Buffer.from(`${before}"value": `), onOneLine(json), Buffer.from(`${coded}${expires}${after}`))
+function writeLineValue(json: JsonWriter, before: string, entry: Entry, escapedBytesMax: number | undefined): void {
+  json.ascii(before)
+  const encoding = writeValue(json, entry, true, escapedBytesMax)
+  if (encoding !== undefined) json.ascii(`, "encoding": "${encoding}"`)
+  if (entry.expiresAt !== 0) writeNumber(json, ', "expiresAt": ', entry.expiresAt)
 }

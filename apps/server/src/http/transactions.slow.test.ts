@@ -1,7 +1,9 @@
 import { join } from 'node:path'
 import { tokenMs } from '@caskade/cluster'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { startNode } from '../node.js'
+import { Partitions } from '../routing/partitions.js'
+import { SessionToken } from '../routing/session-token.js'
 import { clientOf, redis } from '../testing/api-client.js'
 import { createTestCluster, type TestCluster } from '../testing/test-cluster.js'
 import { temporaryDirectory, testNode } from '../testing/test-node.js'
@@ -150,10 +152,28 @@ describe.each(places)('transactions $where', ({ api }) => {
     expect(new Set(await valuesOf(clients[0]!, ...keys)).size).toBeGreaterThan(1)
   })
 
-  test('a batch read may be longer than a transaction', async () => {
+  test('a batch read with atomic=false has the same items, and is no transaction', async () => {
+    const [client] = await api()
+    const { ask, transact, node } = client!
+    const isCluster = cluster.nodes.includes(node)
+    await transact(keys.map((key) => put(key, key.toUpperCase())))
+    const transactions = vi.spyOn(Partitions.prototype, 'submitTransaction')
+    onTestFinished(() => transactions.mockRestore())
+    const body = JSON.stringify({ keys: [...keys, 'none', 'a'] })
+    const apart = await ask('POST', '/api/v1/kv/batch?atomic=false', body)
+    expect(apart.body.items.map(({ value }: Item) => value)).toEqual(['A', 'B', 'C', 'D', undefined, 'A'])
+    expect(apart.headers.has('caskade-session')).toBe(isCluster)
+    expect(transactions).not.toHaveBeenCalled()
+    for (const query of ['', '?atomic=true'])
+      expect((await ask('POST', `/api/v1/kv/batch${query}`, body)).text).toBe(apart.text)
+    expect(transactions).toHaveBeenCalledTimes(isCluster ? 2 : 0)
+    expect((await ask('POST', '/api/v1/kv/batch?atomic=false', '{"keys": []}')).text).toBe('{"items":[]}')
+  })
+
+  test.each(['', '?atomic=false'])('a batch read%s may be longer than a transaction', async (query) => {
     const [client] = await api()
     for (const key of 'ab') await redis(client!.node.resp.port, 'SET', key, key.repeat(6_000_000))
-    const { items } = (await client!.ask('POST', '/api/v1/kv/batch', '{"keys": ["a", "b"]}')).body
+    const { items } = (await client!.ask('POST', `/api/v1/kv/batch${query}`, '{"keys": ["a", "b"]}')).body
     expect(items.map(({ value }: { value: string }) => value.length)).toEqual([6_000_000, 6_000_000])
   })
 
@@ -192,6 +212,40 @@ describe.each(places)('transactions $where', ({ api }) => {
     await client!.put('a', '{"value": 0}')
     expect((await client!.transact(operations, 'retried')).status).toBe(200)
     expect(await valuesOf(client!, 'a', 'b')).toEqual([1, 1])
+  })
+})
+
+describe('if one partition of a batch with atomic=false fails at once', () => {
+  /** Refuses the first command. The second runs later, or gets `outcome`. */
+  async function writeWith(outcome?: 'uncertain') {
+    const { ask, batch, node } = (await clusterApi())[0]!
+    const requests = node.partitions!.node
+    const submit = requests.submit.bind(requests)
+    const spy = vi.spyOn(requests, 'submit')
+    onTestFinished(() => spy.mockRestore())
+    spy.mockImplementationOnce((asker, place) => asker.answered(place, 'unavailable', new Uint8Array(), 0))
+    spy.mockImplementationOnce((asker, place, ...rest) =>
+      setTimeout(
+        () => (outcome ? asker.answered(place, outcome, new Uint8Array(), 0) : submit(asker, place, ...rest)),
+        50,
+      ),
+    )
+    const operations = keys.map((key) => put(key, 1))
+    const answer = await ask('POST', '/api/v1/kv/batch/write?atomic=false', JSON.stringify({ operations }))
+    return { answer, items: (await batch(...keys)).body.items as Item[] }
+  }
+
+  test('the answer waits for the other one, and its session has that write', async () => {
+    const { answer, items } = await writeWith()
+    expect(answer.body.error.code).toBe('CASKADE_UNAVAILABLE')
+    const versions = items.flatMap(({ version }) => version ?? [])
+    expect([0, keys.length]).not.toContain(versions.length)
+    const session = new SessionToken(answer.headers.get('caskade-session')!)
+    expect(Math.max(session.of(0), session.of(1))).toBeGreaterThanOrEqual(Math.max(...versions))
+  })
+
+  test('an uncertain outcome of the other one is not hidden', async () => {
+    expect((await writeWith('uncertain')).answer.body.error.code).toBe('CASKADE_UNCERTAIN')
   })
 })
 

@@ -8,6 +8,7 @@ import { RequestError } from '../keyspace/request-error.js'
 import { contextFrom } from '../routing/context-text.js'
 
 export type OperationType = Operation['type']
+export const writeTypes: readonly OperationType[] = ['put', 'delete']
 
 export function checkKey(key: Uint8Array): void {
   // An import writes the keys of databases 1 to 15 with their prefixes.
@@ -125,9 +126,8 @@ function storedValue(
 }
 
 function readType(scanner: JsonScanner, types: readonly OperationType[]): OperationType {
-  const text = scanner.string()
-  const type = types.find((each) => each === text)
-  if (type !== undefined) return type
+  const text = scanner.string(types) as OperationType
+  if (types.includes(text)) return text
   const known = types.map((each) => `"${each}"`).join(', ')
   throw new RequestError('CASKADE_BAD_REQUEST', `"type" is one of ${known}, not ${JSON.stringify(text)}`)
 }
@@ -174,11 +174,13 @@ export function readOperation(
   let expiresAt: number | undefined
   let context: Uint8Array | undefined
   let siblings: Operation[] | undefined
-  const seen = new Set<string>()
+  /** One bit for each of `members`. */
+  let seen = 0
   if (scanner.peek() !== 0x7b) scanner.fail(`${where}: an object with ${members.join(', ')}`)
   scanner.object((name) => {
-    if (seen.has(name) || !members.includes(name)) unknownMember(name, where, members)
-    seen.add(name)
+    const index = members.indexOf(name)
+    if (index === -1 || seen & (1 << index)) unknownMember(name, where, members)
+    seen |= 1 << index
     if (name === 'value') slice = scanner.value(depthMax)
     else if (name === 'key') key = readKey(scanner)
     else if (name === 'type') type = readType(scanner, types)
@@ -188,14 +190,14 @@ export function readOperation(
     else if (name === 'context') context = contextFrom(scanner.string())
     else if (name === 'siblings') siblings = readSiblings(scanner, valueBytesMax, depthMax)
     else expiresAt = scanner.number()
-  })
+  }, members)
   if (key === undefined) throw new RequestError('CASKADE_BAD_REQUEST', `${where} needs "key"`)
   if (type !== 'put') {
     if (slice ?? encoding ?? ttlSeconds ?? expiresAt ?? siblings)
       throw new RequestError('CASKADE_BAD_REQUEST', `an operation of type "${type}" takes only "key" and "condition"`)
     if (type === 'check' && conditions.length === 0)
       throw new RequestError('CASKADE_BAD_REQUEST', 'an operation of type "check" needs "condition"')
-    return { ...withoutValue(type, key, conditions), context }
+    return withoutValue(type, key, conditions, context)
   }
   if (slice === undefined) throw new RequestError('CASKADE_BAD_REQUEST', `${where} needs "value"`)
   if (encoding !== undefined && encoding !== 'base64' && encoding !== 'base64-text')
@@ -235,12 +237,12 @@ export function readDeletion(scanner: JsonScanner, key: Buffer): Operation {
     else unknownMember(name, 'the body of a DELETE', deleteBodyMembers)
   })
   scanner.finish()
-  return { ...withoutValue('delete', key, conditions), context }
+  return withoutValue('delete', key, conditions, context)
 }
 
 /** Reads a line of an export. Its value may nest as deep as one of the package `caskade`. */
 export function readLine(scanner: JsonScanner, valueBytesMax: number): Operation {
-  const operation = readOperation(scanner, valueBytesMax, ['put', 'delete'], undefined, storedDepthMax)
+  const operation = readOperation(scanner, valueBytesMax, writeTypes, undefined, storedDepthMax)
   scanner.finish()
   return operation
 }

@@ -44,12 +44,14 @@ export interface Operation extends RecordOperation {
 }
 
 const noValue = Buffer.alloc(0)
+const noConditions: readonly Condition[] = []
 
 export const withoutValue = <Type extends 'delete' | 'get' | 'check', Key extends Uint8Array>(
   type: Type,
   key: Key,
-  conditions: readonly Condition[] = [],
-) => ({ type, key, value: noValue, tag: 0, expiresAt: 0, ttlMs: 0, conditions })
+  conditions: readonly Condition[] = noConditions,
+  context?: Uint8Array,
+) => ({ type, key, value: noValue, tag: 0, expiresAt: 0, ttlMs: 0, conditions, context })
 
 export const isWrite = ({ type }: RecordOperation): boolean => type === 'put' || type === 'delete'
 
@@ -233,11 +235,18 @@ export function runOperations(
   const records = readAll(store, operations)
   // In a transaction, the records that are deleted may be in other partitions, which have not sent them.
   const apply = () => applyWrites(store, list, now, operations.length === 1 && !isOnce)
-  return { failed: [], version: operations.filter(isWrite).length > 1 ? store.atomic(apply) : apply(), records }
+  return { failed: [], version: writeCount(operations) > 1 ? store.atomic(apply) : apply(), records }
+}
+
+function writeCount(operations: readonly RecordOperation[]): number {
+  let count = 0
+  for (const operation of operations) if (isWrite(operation)) count++
+  return count
 }
 
 function readAll(store: RecordView, operations: readonly RecordOperation[]): (Entry | undefined)[] {
-  const keys = operations.filter(({ type }) => type === 'get').map(({ key }) => key)
+  const keys: Uint8Array[] = []
+  for (const { type, key } of operations) if (type === 'get') keys.push(key)
   if (keys.length === 0) return []
   let bytesLeft = transactionBytesMax
   for (const { key, value } of operations) bytesLeft -= key.length + value.length

@@ -3,19 +3,28 @@ import { expect, test } from 'vitest'
 import { CommandArguments } from './command-arguments.js'
 import { decodeEvictionStep, encodeEvictionStep } from './eviction-step.js'
 import {
+  decodeEntries,
   decodeMemberPage,
   decodeMemberPageRead,
+  decodeOperations,
+  decodeOutcome,
+  decodeReads,
   decodeReplies,
   decodeTransaction,
   decodeVersions,
+  encodeEntries,
   encodeFailure,
   encodeMemberPage,
   encodeMemberPageRead,
+  encodeOperations,
+  encodeOutcome,
+  encodeReads,
   encodeRedisCommand,
   encodeReplies,
   encodeStoredVersionsRequest,
   encodeTransaction,
   encodeVersions,
+  fingerprintOf,
 } from './passed-command-format.js'
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
@@ -71,4 +80,20 @@ test('the read of a page of members, as the page of the format describes it', ()
   expect(hex(encodeMemberPage(undefined))).toBe('00' + '6e756c6c')
   const failure = new CaskadeError('CASKADE_CORRUPTION', 'damaged')
   expect(() => decodeMemberPage(encodeFailure(failure))).toThrow(failure)
+})
+
+test('commands and replies stay unchanged when later ones are encoded', () => {
+  const key = Buffer.from('k')
+  const encoded = [0, 100, 5000, 2 << 20, 1].map((length, i) => {
+    const value = Buffer.alloc(length, i)
+    const entry = { key, value, tag: 1, sequence: 0, expiresAt: 0, writtenAt: 0, version: 1 }
+    const command = encodeOperations([{ ...entry, type: 'put', ttlMs: 0, conditions: [] }], i % 2 === 0)
+    const outcome = encodeOutcome({ failed: [], version: 1, records: [entry] }, fingerprintOf(command))
+    return { value, command, outcome, entries: encodeEntries([key], [entry]), reads: encodeReads([key], length) }
+  })
+  for (const { value, command, outcome, entries, reads } of encoded) {
+    const copies = [decodeOperations(command)[0], decodeOutcome(outcome, command).records[0], decodeEntries(entries)[0]]
+    expect(copies.map((copy) => value.equals(copy!.value))).toEqual([true, true, true])
+    expect(decodeReads(reads).bytesMax).toBe(value.length)
+  }
 })

@@ -10,6 +10,7 @@ import {
 } from '@caskade/cluster'
 import {
   CaskadeError,
+  copyBytes,
   type Entry,
   type IndexWork,
   type IndexWorkDone,
@@ -51,6 +52,21 @@ export const hasUserFlag = 0x80
 
 const headerBytes = 6
 const lengthBytes = 4
+
+const shared = new ByteWriter()
+
+/** A new writer allocates an ArrayBuffer, which takes longer than a read. Call `take` before anything else is encoded. */
+function sharedWriter(): ByteWriter {
+  shared.clear()
+  return shared
+}
+
+/** Returns a copy of what was written. The writer gives up its buffer if that has become large. */
+function take(writer: ByteWriter): Uint8Array {
+  const bytes = writer.copy()
+  writer.clear()
+  return bytes
+}
 
 /** A Redis command whose reply is to be in this version of the protocol. `indexes`: only these arguments. */
 export function encodeRedisCommand(
@@ -135,20 +151,20 @@ const readU32 = (bytes: Uint8Array, at: number): number =>
 
 /** Asks for the versions of these keys, which are as the store has them. */
 export function encodeStoredVersionsRequest(keys: readonly Uint8Array[]): Uint8Array {
-  const writer = new ByteWriter()
+  const writer = sharedWriter()
   writer.u8(commandKind.versions)
   writer.u8(0)
   writer.u32(keys.length)
   for (const { length } of keys) writer.u32(length)
   for (const key of keys) writer.bytes(key)
-  return writer.copy()
+  return take(writer)
 }
 
 export function encodeVersions(versions: readonly number[]): Uint8Array {
-  const writer = new ByteWriter()
+  const writer = sharedWriter()
   writer.u8(replyKind.done)
   for (const version of versions) writer.varint(version)
-  return writer.copy()
+  return take(writer)
 }
 
 export function decodeVersions(reply: Uint8Array): number[] {
@@ -249,10 +265,10 @@ export function decodeLaneCommand(bytes: Uint8Array): LaneToken & { readonly com
 
 /** The reply is one byte: 1 if the leader has the topology of this epoch or a later one, else 0. */
 export function encodeFence(epoch: number): Uint8Array {
-  const writer = new ByteWriter()
+  const writer = sharedWriter()
   writer.u8(commandKind.fence)
   writer.varint(epoch)
-  return writer.copy()
+  return take(writer)
 }
 
 export const decodeFence = (command: Uint8Array): number => readerOf(command).varint()
@@ -261,7 +277,7 @@ export const decodeFence = (command: Uint8Array): number => readerOf(command).va
 
 function writeKeys(writer: ByteWriter, keys: readonly Uint8Array[]): Uint8Array {
   for (const key of keys) writer.shortBytes(key)
-  return writer.copy()
+  return take(writer)
 }
 
 function readKeys(reader: ByteReader): Uint8Array[] {
@@ -272,7 +288,7 @@ function readKeys(reader: ByteReader): Uint8Array[] {
 
 /** The reply is an empty list of versions. */
 export function encodeDeletions(keys: readonly Uint8Array[]): Uint8Array {
-  const writer = new ByteWriter()
+  const writer = sharedWriter()
   writer.u8(commandKind.deletions)
   return writeKeys(writer, keys)
 }
@@ -285,7 +301,7 @@ export interface PassedIndexWork extends Pick<IndexWork, 'action' | 'keys'> {
 
 /** It takes as many of the keys as fit into 1 MiB. The index is known by its number. */
 export function encodeIndexWork({ action, index, keys }: PassedIndexWork): Uint8Array {
-  const writer = new ByteWriter()
+  const writer = sharedWriter()
   writer.u8(commandKind.indexWork)
   writer.u8(indexActions.indexOf(action))
   writer.varint(index?.number ?? 0)
@@ -302,7 +318,7 @@ export function decodeIndexWork(command: Uint8Array): Omit<IndexWork, 'index'> &
 }
 
 export function encodeIndexWorkDone({ count, found }: IndexWorkDone): Uint8Array {
-  const writer = new ByteWriter()
+  const writer = sharedWriter()
   writer.u8(replyKind.done)
   writer.varint(count)
   return writeKeys(writer, found)
@@ -318,14 +334,15 @@ export function decodeIndexWorkDone(reply: Uint8Array): IndexWorkDone {
 const operationTypes: readonly RecordOperation['type'][] = ['put', 'delete', 'get', 'check']
 const conditionKinds = ['equals', 'differs', 'exists'] as const
 const fingerprintBytes = 32
+const noFingerprint = new Uint8Array()
 
 /** Reads these records, as many as have up to `bytesMax` bytes. */
 export function encodeReads(keys: readonly Uint8Array[], bytesMax: number): Uint8Array {
-  const writer = new ByteWriter()
+  const writer = sharedWriter()
   writer.u8(commandKind.reads)
   writer.varint(bytesMax)
   for (const key of keys) writer.shortBytes(key)
-  return writer.copy()
+  return take(writer)
 }
 
 export function decodeReads(command: Uint8Array): { keys: Uint8Array[]; bytesMax: number } {
@@ -338,8 +355,8 @@ export function decodeReads(command: Uint8Array): { keys: Uint8Array[]; bytesMax
 
 /** `isOnce`: for a transaction with a token. The command has a fingerprint then. */
 export function encodeOperations(operations: readonly RecordOperation[], isOnce = false): Uint8Array {
-  const writer = new ByteWriter()
-  const fingerprint = new Uint8Array(isOnce ? fingerprintBytes : 0)
+  const writer = sharedWriter()
+  const fingerprint = isOnce ? new Uint8Array(fingerprintBytes) : noFingerprint
   writer.u8(commandKind.operations)
   writer.u8(fingerprint.length)
   writer.bytes(fingerprint)
@@ -358,7 +375,7 @@ export function encodeOperations(operations: readonly RecordOperation[], isOnce 
     writer.shortBytes(key)
     writer.longBytes(value)
   }
-  const command = writer.copy()
+  const command = take(writer)
   if (isOnce) command.set(createHash('sha256').update(command.subarray(start)).digest(), start - fingerprintBytes)
   return command
 }
@@ -367,11 +384,12 @@ export function encodeOperations(operations: readonly RecordOperation[], isOnce 
  * A hash of the operations, or empty. The reply repeats it. So it tells whether a reply that was kept for a token belongs to
  * this command.
  */
-export const fingerprintOf = (bytes: Uint8Array): Uint8Array => bytes.subarray(2, 2 + bytes[1]!)
+export const fingerprintOf = (bytes: Uint8Array): Uint8Array =>
+  bytes[1] === 0 ? noFingerprint : bytes.subarray(2, 2 + bytes[1]!)
 
 export function decodeOperations(command: Uint8Array): RecordOperation[] {
   const reader = readerOf(command)
-  reader.bytes(reader.u8())
+  reader.skip(reader.u8())
   const operations: RecordOperation[] = []
   while (reader.remaining > 0) {
     const flags = reader.u8()
@@ -408,17 +426,25 @@ export function encodeFailure({ code, message }: { readonly code: string; readon
   return Buffer.concat([Uint8Array.of(replyKind.failed), Buffer.from(JSON.stringify({ code, message }))])
 }
 
-/** Throws the error of the leader's store, if that is the reply. */
 function doneReader(reply: Uint8Array): ByteReader {
-  if (reply[0] === replyKind.done) return readerOf(reply)
+  checkDone(reply)
+  return readerOf(reply)
+}
+
+/** Throws the error of the leader's store, if that is the reply. */
+function checkDone(reply: Uint8Array): void {
+  if (reply[0] === replyKind.done) return
   const { code, message } = JSON.parse(Buffer.from(reply.subarray(1)).toString()) as CaskadeError
   throw new CaskadeError(code, message)
 }
 
+const list = new WriteListBuilder()
+
 /** The reply to reads: a record that does not exist is as if it were deleted. */
 export function encodeEntries(keys: readonly Uint8Array[], entries: readonly (Entry | undefined)[]): Uint8Array {
-  const list = new WriteListBuilder()
-  for (const [index, entry] of entries.entries()) {
+  list.clear()
+  for (let index = 0; index < entries.length; index++) {
+    const entry = entries[index]
     const key = keys[index]!
     if (entry === undefined) list.delete(key, 0, key.length)
     else {
@@ -426,15 +452,17 @@ export function encodeEntries(keys: readonly Uint8Array[], entries: readonly (En
       list.put(key, 0, key.length, value, 0, value.length, expiresAt, tag, writtenAt === 0 ? 0 : version)
     }
   }
-  const writer = new ByteWriter(list.length + 1)
-  writer.u8(replyKind.done)
-  writer.slice(list.bytes, 0, list.length)
-  return writer.buffer.subarray(0, writer.length)
+  const reply = Buffer.allocUnsafe(1 + list.length)
+  reply[0] = replyKind.done
+  copyBytes(list.bytes, 0, list.length, reply, 1)
+  list.clear()
+  return reply
 }
 
 export function decodeEntries(reply: Uint8Array): (Entry | undefined)[] {
   const entries: (Entry | undefined)[] = []
-  for (const cursor = new WriteCursor().begin(reply, doneReader(reply).position); cursor.next(); )
+  checkDone(reply)
+  for (const cursor = new WriteCursor().begin(reply, 1); cursor.next(); )
     entries.push(cursor.isDelete ? undefined : entryAt(cursor))
   return entries
 }
@@ -448,7 +476,7 @@ export function entryAt(cursor: WriteCursor): Entry {
 
 /** The reply to operations. */
 export function encodeOutcome({ failed, version, records }: Outcome, fingerprint: Uint8Array): Uint8Array {
-  const writer = new ByteWriter()
+  const writer = sharedWriter()
   writer.u8(replyKind.done)
   writer.u8(fingerprint.length)
   writer.bytes(fingerprint)
@@ -467,17 +495,18 @@ export function encodeOutcome({ failed, version, records }: Outcome, fingerprint
     writer.shortBytes(record.key)
     writer.longBytes(record.value)
   }
-  return writer.copy()
+  return take(writer)
 }
 
 export function decodeOutcome(reply: Uint8Array, command: Uint8Array): Outcome {
   const reader = doneReader(reply)
-  if (Buffer.compare(fingerprintOf(reply), fingerprintOf(command)) !== 0)
+  const hasFingerprint = reply[1] !== 0 || command[1] !== 0
+  if (hasFingerprint && Buffer.compare(fingerprintOf(reply), fingerprintOf(command)) !== 0)
     throw new RequestError(
       'CASKADE_TOKEN_REUSED',
       'another transaction had this token in the last 10 minutes: give each one a new token',
     )
-  reader.bytes(reader.u8())
+  reader.skip(reader.u8())
   const version = reader.varint()
   const failed: FailedCondition[] = []
   for (let count = reader.varint(); count > 0; count--)

@@ -60,11 +60,16 @@ export class AloneRoute implements Route {
     this.#tokenKey = tokenKeys(partitionCount)
   }
 
-  async read(keys: readonly Buffer[], consistency: Consistency, asker: SessionAsker): Promise<(Entry | undefined)[]> {
+  async read(
+    keys: readonly Buffer[],
+    consistency: Consistency,
+    asker: SessionAsker,
+    isAtomic: boolean,
+  ): Promise<(Entry | undefined)[]> {
     const loading = loadKeys(this.#store.loader, keys)
     if (loading !== undefined) {
       await loading
-      return this.#route().read(keys, consistency, asker)
+      return this.#route().read(keys, consistency, asker, isAtomic)
     }
     return readRecords(this.#store, keys, keys.length === 1 ? undefined : answerBytesMax)
   }

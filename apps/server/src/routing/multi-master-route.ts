@@ -55,6 +55,13 @@ export interface QuorumWrite {
   readonly copy?: RecordCopy
 }
 
+/** What a batch writes to one key. */
+export interface KeyWrites {
+  readonly bucket: MultiMasterBucket
+  readonly key: Buffer
+  readonly writes: QuorumWrite[]
+}
+
 /**
  * What a put of a batch does with the siblings of its key, unless it has a context:
  *
@@ -89,20 +96,46 @@ export class MultiMasterRoute {
     return new QuorumRun(this.#partitions, this.#observer(), store, request)
   }
 
-  /** Without an asker there is no context. */
   async read(
     bucket: MultiMasterBucket,
     key: Buffer,
     quorum: Quorum,
-    asker?: SessionAsker,
+    asker: SessionAsker,
   ): Promise<BucketEntry | undefined> {
-    const isSession = quorum.consistency === 'session'
-    const context = isSession && asker !== undefined ? joinedContexts(asker.context ?? '') : undefined
-    // A quorum has all that a session has written.
-    const level = isSession && asker === undefined ? undefined : levelOf(quorum, bucket)
-    const result = await this.#partitions.multiMaster.read(bucket, key, { level, r: quorum.r, context })
-    if (result.context.length > 0) asker?.sawContext(contextText(result.context))
+    const context = quorum.consistency === 'session' ? joinedContexts(asker.context ?? '') : undefined
+    const result = await this.#partitions.multiMaster.read(bucket, key, {
+      level: levelOf(quorum, bucket),
+      r: quorum.r,
+      context,
+    })
+    if (result.context.length > 0) asker.sawContext(contextText(result.context))
     return entryOf(key, result)
+  }
+
+  /** Reads the keys of a batch, except those without a bucket. Calls `take` with the index of each key and its record. */
+  readEach(
+    keys: readonly Buffer[],
+    buckets: readonly (MultiMasterBucket | undefined)[],
+    quorum: Quorum,
+    take: (index: number, entry: BucketEntry | undefined) => void,
+  ): Promise<void> {
+    const { multiMaster } = this.#partitions
+    const { deadlineMs } = multiMaster
+    return new Promise((resolve, reject) => {
+      let missing = 0
+      buckets.forEach((bucket, index) => {
+        if (bucket === undefined) return
+        // A batch has no context. A quorum has all that a session has written.
+        const level = quorum.consistency === 'session' ? undefined : levelOf(quorum, bucket)
+        missing++
+        multiMaster.submitRead(bucket, keys[index]!, { level, r: quorum.r }, deadlineMs, (result) => {
+          if (result.status === 'error') return reject(errorOf(result))
+          take(index, entryOf(keys[index]!, result))
+          if (--missing === 0) resolve()
+        })
+      })
+      if (missing === 0) resolve()
+    })
   }
 
   async writeOne(
@@ -119,9 +152,18 @@ export class MultiMasterRoute {
     if (result.status === 'notFound') checkConditions(conditions, 0)
     const { version, context } = result
     asker.sawContext(contextText(context))
-    const siblings = result.status === 'ok' ? siblingsOf(key, result) : []
+    const siblings = result.status === 'ok' && result.values.length > 0 ? siblingsOf(key, result) : undefined
     const timestamp = result.status === 'ok' ? result.timestampMs : undefined
-    return { version, timestamp, context, ...(siblings.length > 0 && { siblings }) }
+    return { version, timestamp, context, siblings }
+  }
+
+  /** Writes all keys at once, and the writes of one key in their order. Waits for all keys, also if one has failed. */
+  async writeEach(all: readonly KeyWrites[]): Promise<void> {
+    const inOrder = async ({ bucket, key, writes }: KeyWrites) => {
+      for (const write of writes) await this.write(bucket, key, write)
+    }
+    for (const result of await Promise.allSettled(all.map(inOrder)))
+      if (result.status === 'rejected') throw result.reason
   }
 
   /** The writes for an operation of a batch, in their order. Throws if the bucket cannot take them. */
@@ -130,7 +172,7 @@ export class MultiMasterRoute {
     const { siblings } = whole
     if (resolution.rule === 'lww') return checkedWrites(whole, bucket, quorum)
     if (siblings !== undefined && protocolOf(this.#partitions.node.topology!) >= gates.recordCopies.protocol) {
-      if (siblings.some(({ conditions }) => conditions.length > 0)) throw needsStrongError('a condition', bucket)
+      if (siblings.some(hasConditions)) throw needsStrongError('a condition', bucket)
       const now = this.#partitions.node.records.clock.now()
       const values = siblings.map(({ tag, value, expiresAt, ttlMs }) => ({
         value: withTag(tag, value),
@@ -157,7 +199,7 @@ export class MultiMasterRoute {
     const isPut = operation.type === 'put'
     // A deletion without a context would replace no sibling. So it deletes those that a read finds.
     const looksFirst = mustExist || (!isPut && context === undefined && bucket.replication.resolution.rule !== 'lww')
-    const operations = new OperationList([{ ...operation, key }])
+    const operations = new OperationList([operation.key === key ? operation : { ...operation, key }])
     const observer = this.#observer()
     const { clock } = this.#partitions.node.records
     const store = new FetchedStore(false)
@@ -240,6 +282,8 @@ export class MultiMasterRoute {
   }
 }
 
+const hasConditions = ({ conditions }: Operation): boolean => conditions.length > 0
+
 const needsStrongError = (what: string, bucket: MultiMasterBucket) =>
   new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrong(what, bucket))
 
@@ -250,10 +294,9 @@ function levelOf({ consistency }: Quorum, bucket: MultiMasterBucket): Level | un
 
 /** One write, or one for each sibling of an exported record, the latest last. Throws if the bucket cannot take them. */
 export function checkedWrites(whole: Operation, bucket: MultiMasterBucket, quorum: Quorum): QuorumWrite[] {
-  const { context, siblings = [whole] } = whole
-  if ([whole, ...siblings].some(({ conditions }) => conditions.length > 0))
-    throw needsStrongError('a condition', bucket)
-  return siblings.toReversed().map((operation) => {
+  const { context, siblings } = whole
+  if (hasConditions(whole) || siblings?.some(hasConditions)) throw needsStrongError('a condition', bucket)
+  return (siblings?.toReversed() ?? [whole]).map((operation) => {
     checkValueBytes(bucket, operation.value.length)
     return { operation, context: context?.length ? context : undefined, level: levelOf(quorum, bucket), w: quorum.w }
   })

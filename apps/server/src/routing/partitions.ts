@@ -264,6 +264,40 @@ export class Partitions {
     return answerTo((asker) => this.submit(asker, 0, partition, command, writes))
   }
 
+  /**
+   * Submits one command to each of these partitions, and calls `take` with each reply. `take` must not submit commands. The
+   * promise settles when all are answered, so that after a failure none of them is still waiting to run. An uncertain outcome
+   * has precedence over other errors, which would claim that nothing was written.
+   */
+  askEach(
+    commands: ReadonlyMap<number, Uint8Array>,
+    writes: boolean,
+    take: (partition: number, reply: Uint8Array, version: number) => void,
+  ): Promise<void> {
+    return new Promise((resolve, reject) => {
+      let missing = commands.size
+      let error: unknown
+      let isUncertain = false
+      const asker: Asker = {
+        answered(partition, outcome, reply, version) {
+          try {
+            if (outcome === 'ok') take(partition, reply, version)
+            else if (outcome === 'uncertain') isUncertain = true
+            else error ??= partitionError(outcome)
+          } catch (thrown) {
+            error ??= thrown
+          }
+          if (--missing > 0) return
+          if (isUncertain) reject(partitionError('uncertain'))
+          else if (error !== undefined) reject(error)
+          else resolve()
+        },
+      }
+      if (missing === 0) resolve()
+      for (const [partition, command] of commands) this.submit(asker, partition, partition, command, writes)
+    })
+  }
+
   /** As `submit`, for a command over keys of any partitions. Nobody sees a part of what it writes. */
   submitTransaction(transaction: Omit<Transaction, 'deadlineMs'>): void {
     const keys = this.fetchesAllKeys ? transaction.keys.map(({ key }) => ({ key, isRead: true })) : transaction.keys

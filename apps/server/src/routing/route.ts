@@ -51,8 +51,16 @@ export interface Route {
   readonly runMsMax: number
   /** No published message may be longer. */
   readonly messageBytesMax: number
-  /** Fewer than there are keys: they have more than `answerBytesMax` bytes. */
-  read(keys: readonly Buffer[], consistency: Consistency, asker: SessionAsker): Promise<(Entry | undefined)[]>
+  /**
+   * Fewer than there are keys: they have more than `answerBytesMax` bytes. `isAtomic`: a strong read of up to
+   * `transactionKeysMax` keys sees all of another transaction or nothing of it. Otherwise that holds within each partition.
+   */
+  read(
+    keys: readonly Buffer[],
+    consistency: Consistency,
+    asker: SessionAsker,
+    isAtomic: boolean,
+  ): Promise<(Entry | undefined)[]>
   /** Does all operations, or none if a condition fails. */
   run(request: OperationsRequest, asker: SessionAsker): Promise<Done>
   /** Does the `chosen` operations. Those of one partition are done together or not at all. */

@@ -16,16 +16,16 @@ import {
 } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { AloneRoute } from './alone-route.js'
-import { answerBytesMax } from './answer-limits.js'
+import { answerBytesMax, answerTooLarge } from './answer-limits.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import { type BucketEntry, valueBytesOf } from './buckets/multi-master.js'
 import { contextFrom } from './context-text.js'
 import {
   checkedWrites,
+  type KeyWrites,
   MultiMasterRoute,
   type PutMode,
   type Quorum,
-  type QuorumWrite,
   type Written,
 } from './multi-master-route.js'
 import { NodeEviction } from './node-eviction.js'
@@ -168,7 +168,7 @@ export class Router {
     this.#admit(new OperationsRequest([withoutValue('get', key)]), asker)
     const bucket = this.multiMasterOf(key)
     if (bucket !== undefined) return this.multiMaster!.read(bucket, key, quorum, asker)
-    return (await this.#readStrong([key], quorum, asker))[0]
+    return (await this.#readStrong([key], quorum, asker, false))[0]
   }
 
   /** After `read` has found a collection: reads the key again, see `readWithMembers`. */
@@ -192,27 +192,41 @@ export class Router {
     return decodeMemberPage(reply)
   }
 
-  async readMany(keys: readonly Buffer[], quorum: Quorum, asker: SessionAsker): Promise<(BucketEntry | undefined)[]> {
+  /** `isAtomic`: see `Route.read`. The keys of multi-master buckets are always read one by one. */
+  async readMany(
+    keys: readonly Buffer[],
+    quorum: Quorum,
+    asker: SessionAsker,
+    isAtomic: boolean,
+  ): Promise<(BucketEntry | undefined)[]> {
     this.#admit(new OperationsRequest(keys.map((key) => withoutValue('get', key))), asker)
     const buckets = keys.map((key) => this.multiMasterOf(key))
     const strongKeys = keys.filter((_, i) => buckets[i] === undefined)
-    if (strongKeys.length === keys.length) return this.#readStrong(keys, quorum, asker)
-    const strong = strongKeys.length === 0 ? [] : await this.#readStrong(strongKeys, quorum, asker)
-    const read = async (key: Buffer, bucket: MultiMasterBucket | undefined) =>
-      bucket === undefined ? strong.shift() : this.multiMaster!.read(bucket, key, quorum)
-    const found: (BucketEntry | undefined)[] = []
-    for (let at = 0, bytes = 0; at < keys.length; at += readAtOnce) {
-      found.push(...(await Promise.all(keys.slice(at, at + readAtOnce).map((key, i) => read(key, buckets[at + i])))))
-      for (const entry of found.slice(at)) bytes += entry === undefined ? 0 : valueBytesOf(entry)
-      if (bytes > answerBytesMax) throw tooManyBytes()
+    if (strongKeys.length === keys.length) return this.#readStrong(keys, quorum, asker, isAtomic)
+    const strong = strongKeys.length === 0 ? [] : await this.#readStrong(strongKeys, quorum, asker, isAtomic)
+    const found: (BucketEntry | undefined)[] = buckets.map((bucket) =>
+      bucket === undefined ? strong.shift() : undefined,
+    )
+    for (let start = 0, bytes = 0; start < keys.length; start += readAtOnce) {
+      const end = Math.min(start + readAtOnce, keys.length)
+      await this.multiMaster!.readEach(keys.slice(start, end), buckets.slice(start, end), quorum, (i, entry) => {
+        found[start + i] = entry
+      })
+      for (const entry of found.slice(start, end)) bytes += entry === undefined ? 0 : valueBytesOf(entry)
+      if (bytes > answerBytesMax) throw answerTooLarge()
     }
     return found
   }
 
-  async #readStrong(keys: readonly Buffer[], { consistency = 'strong', r }: Quorum, asker: SessionAsker) {
+  async #readStrong(
+    keys: readonly Buffer[],
+    { consistency = 'strong', r }: Quorum,
+    asker: SessionAsker,
+    isAtomic: boolean,
+  ) {
     if (r !== undefined) throw needsMultiMaster('r')
-    const found = await this.route.read(keys, strongReads[consistency], asker)
-    if (found.length !== keys.length) throw tooManyBytes()
+    const found = await this.route.read(keys, strongReads[consistency], asker, isAtomic)
+    if (found.length !== keys.length) throw answerTooLarge()
     return found
   }
 
@@ -253,8 +267,9 @@ export class Router {
   ): Promise<Done> {
     this.#admit(new OperationsRequest(operations), asker)
     const strong: number[] = []
-    const byKey = new Map<string, { bucket: MultiMasterBucket; key: Buffer; writes: QuorumWrite[] }>()
-    for (const [index, operation] of operations.entries()) {
+    const byKey = new Map<string, KeyWrites>()
+    for (let index = 0; index < operations.length; index++) {
+      const operation = operations[index]!
       const { key } = operation
       const bucket = this.multiMasterOf(key)
       if (bucket === undefined) {
@@ -263,15 +278,12 @@ export class Router {
         continue
       }
       const name = keyName(key)
-      if (!byKey.has(name)) byKey.set(name, { bucket, key, writes: [] })
-      byKey.get(name)!.writes.push(...this.multiMaster!.batchWrites(operation, bucket, quorum, mode))
+      const writes = this.multiMaster!.batchWrites(operation, bucket, quorum, mode)
+      const earlier = byKey.get(name)
+      if (earlier === undefined) byKey.set(name, { bucket, key, writes })
+      else earlier.writes.push(...writes)
     }
-    const results = await Promise.allSettled(
-      Array.from(byKey.values(), async ({ bucket, key, writes }) => {
-        for (const write of writes) await this.multiMaster!.write(bucket, key, write)
-      }),
-    )
-    for (const result of results) if (result.status === 'rejected') throw result.reason
+    if (byKey.size > 0) await this.multiMaster!.writeEach([...byKey.values()])
     return refuseFailed(operations, await this.route.runParts(operations, strong, asker))
   }
 
@@ -315,9 +327,6 @@ export class Router {
     return this.route.clearRanges(ranges)
   }
 }
-
-const tooManyBytes = () =>
-  new RequestError('CASKADE_TOO_LARGE', `the answer has more than ${answerBytesMax} bytes: ask for fewer keys`)
 
 const needsMultiMaster = (what: string) =>
   new RequestError('CASKADE_WRONG_BUCKET_KIND', `${what} needs a multi-master bucket, and the key is in a strong one`)

@@ -2,6 +2,8 @@ import { RequestError } from '../keyspace/request-error.js'
 
 /** Versions of so many partitions are in a token. */
 const partitionsMax = 16
+const digits = '0123456789abcdefghijklmnopqrstuvwxyz'
+const digitsMax = 11
 
 /**
  * What a client has seen: for some partitions the version, and for all others one version that is not lower than theirs. As
@@ -13,12 +15,13 @@ export class SessionToken {
 
   constructor(text: string | undefined) {
     if (text === undefined || text === '') return
-    const [others, ...parts] = text.split(',')
-    this.#others = numberIn(others)
-    for (const part of parts) {
-      const [partition, version, ...more] = part.split('-')
-      if (more.length > 0) refuse()
-      this.saw(numberIn(partition), numberIn(version))
+    let end = endOf(text, ',', 0)
+    this.#others = numberIn(text, 0, end)
+    while (end < text.length) {
+      const start = end + 1
+      const dash = endOf(text, '-', start)
+      end = endOf(text, ',', start)
+      this.saw(numberIn(text, start, dash), numberIn(text, dash + 1, end))
     }
   }
 
@@ -28,22 +31,46 @@ export class SessionToken {
   }
 
   saw(partition: number, version: number): void {
-    if (version <= this.of(partition)) return
-    this.#versions.set(partition, version)
-    if (this.#versions.size <= partitionsMax) return
-    const [oldest, lowest] = [...this.#versions].reduce((a, b) => (b[1] < a[1] ? b : a))
-    this.#versions.delete(oldest)
-    this.#others = lowest
+    if (version > this.of(partition)) this.#versions.set(partition, version)
   }
 
+  /** Names only the partitions with the newest versions. The newest of the rest then stands for all others. */
   toString(): string {
-    const parts = [...this.#versions].map(([partition, version]) => `${partition.toString(36)}-${version.toString(36)}`)
-    return [this.#others.toString(36), ...parts].join(',')
+    const versions = this.#versions
+    const others =
+      versions.size <= partitionsMax ? this.#others : new Float64Array(versions.values()).sort().at(-partitionsMax - 1)!
+    let text = base36(others)
+    for (const [partition, version] of versions)
+      if (version > others) text += `,${base36(partition)}-${base36(version)}`
+    return text
   }
 }
 
-function numberIn(text: string | undefined): number {
-  const number = /^[0-9a-z]{1,11}$/.test(text ?? '') ? Number.parseInt(text!, 36) : Number.NaN
+/** V8's `toString(36)` calls `fmod` for each digit, and takes about a microsecond for a version. */
+function base36(number: number): string {
+  let text = ''
+  let rest = number
+  do {
+    const next = Math.floor(rest / 36)
+    text = digits[rest - 36 * next] + text
+    rest = next
+  } while (rest > 0)
+  return text
+}
+
+function endOf(text: string, separator: string, start: number): number {
+  const at = text.indexOf(separator, start)
+  return at === -1 ? text.length : at
+}
+
+function numberIn(text: string, start: number, end: number): number {
+  if (end <= start || end - start > digitsMax) refuse()
+  let number = 0
+  for (let at = start; at < end; at++) {
+    const code = text.charCodeAt(at)
+    const digit = code >= 0x30 && code <= 0x39 ? code - 0x30 : code >= 0x61 && code <= 0x7a ? code - 0x57 : refuse()
+    number = number * 36 + digit
+  }
   return Number.isSafeInteger(number) ? number : refuse()
 }
 

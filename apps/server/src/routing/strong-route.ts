@@ -3,7 +3,7 @@ import { byPartition } from '@caskade/cluster/internal'
 import { type Entry, hiddenPrefix, hiddenSpace } from '@caskade/engine'
 import { loadKeys } from '../keyspace/key-loading.js'
 import { type KeyList, keyName } from '../keyspace/keys.js'
-import { type RecordOperation, readRecords, withoutValue } from '../keyspace/operations.js'
+import { type FailedCondition, type RecordOperation, readRecords, withoutValue } from '../keyspace/operations.js'
 import {
   decodeEntries,
   decodeOutcome,
@@ -34,6 +34,28 @@ import { SessionToken } from './session-token.js'
 /** So many bytes of values come at once. Longer ones are then fetched one by one. */
 const bytesAtOnce = 4 * 1024 * 1024
 const ownerKeys = rangeUnder(hiddenPrefix(hiddenSpace.owner))
+
+/** The progress of a read in which each partition answers on its own. */
+interface PartsRead {
+  readonly keys: readonly Buffer[]
+  readonly consistency: Consistency
+  readonly session: SessionToken
+  /** By the index of the key. */
+  readonly found: (Entry | undefined)[]
+  /** Indexes of the keys whose records did not fit into the reply of their partition. */
+  readonly missing: number[]
+  /** Of all values in `found`. */
+  bytes: number
+}
+
+/** `entries`: for the first of the keys with these indexes. */
+function addEntries(read: PartsRead, indexes: readonly number[], entries: readonly (Entry | undefined)[]): void {
+  for (let place = 0; place < entries.length; place++) {
+    read.found[indexes[place]!] = entries[place]
+    read.bytes += entries[place]?.value.length ?? 0
+  }
+  for (let place = entries.length; place < indexes.length; place++) read.missing.push(indexes[place]!)
+}
 
 /** In a cluster, a body runs at the leader of its keys, or as a transaction if they have several. */
 export class StrongRoute implements Route {
@@ -126,45 +148,49 @@ export class StrongRoute implements Route {
     return this.isHealing ? undefined : { result: result!, version }
   }
 
-  async read(keys: readonly Buffer[], consistency: Consistency, asker: SessionAsker): Promise<(Entry | undefined)[]> {
-    const token = new SessionToken(asker.session)
-    const found: (Entry | undefined)[] = new Array(keys.length)
-    const missing: number[] = []
-    let bytes = 0
-    const read = async (partition: number, indexes: readonly number[], bytesMax: number) => {
+  async read(
+    keys: readonly Buffer[],
+    consistency: Consistency,
+    asker: SessionAsker,
+    isAtomic: boolean,
+  ): Promise<(Entry | undefined)[]> {
+    const parts = byPartition(keys.keys(), (index) => this.#of(keys[index]!))
+    if (isAtomic && consistency === 'strong' && parts.size > 1 && keys.length <= transactionKeysMax) {
+      const together = await this.#readTogether(keys, asker)
+      if (together !== undefined) return together
+    }
+    const session = new SessionToken(asker.session)
+    const read: PartsRead = { keys, consistency, session, found: new Array(keys.length), missing: [], bytes: 0 }
+    await this.#readParts(read, parts, Math.ceil(bytesAtOnce / parts.size))
+    for (const index of read.missing.splice(0)) {
+      if (read.bytes > answerBytesMax) return []
+      await this.#readParts(read, new Map([[this.#of(keys[index]!), [index]]]), answerBytesMax)
+    }
+    asker.sawSession(session.toString())
+    return read.missing.length === 0 ? read.found : []
+  }
+
+  /** `parts`: the indexes of the keys, by partition. `bytesMax`: for each partition. */
+  #readParts(read: PartsRead, parts: ReadonlyMap<number, readonly number[]>, bytesMax: number): Promise<void> {
+    const { keys, consistency, session } = read
+    const commands = new Map<number, Uint8Array>()
+    for (const [partition, indexes] of parts) {
       const wanted = indexes.map((index) => keys[index]!)
-      const since = consistency === 'session' ? token.of(partition) : 0
+      const since = consistency === 'session' ? session.of(partition) : 0
       const here =
         consistency === 'strong' || loadKeys(this.#partitions.node.records.loader, wanted) !== undefined
           ? undefined
           : this.readCopy(partition, since, (records) => readRecords(records, wanted, bytesMax))
-      const { result: entries, version } = here ?? (await this.#readAtLeader(partition, wanted, bytesMax))
-      token.saw(partition, version)
-      for (const [place, index] of indexes.entries()) {
-        if (place >= entries.length) missing.push(index)
-        else found[index] = entries[place]
-        bytes += entries[place]?.value.length ?? 0
+      if (here === undefined) commands.set(partition, encodeReads(wanted, bytesMax))
+      else {
+        session.saw(partition, here.version)
+        addEntries(read, indexes, here.result)
       }
     }
-    const parts = byPartition(keys.keys(), (index) => this.#of(keys[index]!))
-    if (consistency === 'strong' && parts.size > 1 && keys.length <= transactionKeysMax) {
-      const together = await this.#readTogether(keys, asker)
-      if (together !== undefined) return together
-    }
-    await Promise.all(
-      Array.from(parts, ([partition, indexes]) => read(partition, indexes, Math.ceil(bytesAtOnce / parts.size))),
-    )
-    for (const index of missing.splice(0)) {
-      if (bytes > answerBytesMax) return []
-      await read(this.#of(keys[index]!), [index], answerBytesMax)
-    }
-    asker.sawSession(token.toString())
-    return missing.length === 0 ? found : []
-  }
-
-  async #readAtLeader(partition: number, keys: readonly Buffer[], bytesMax: number) {
-    const { reply, version } = await this.#partitions.ask(partition, encodeReads(keys, bytesMax), false)
-    return { result: decodeEntries(reply), version }
+    return this.#partitions.askEach(commands, false, (partition, reply, version) => {
+      session.saw(partition, version)
+      addEntries(read, parts.get(partition)!, decodeEntries(reply))
+    })
   }
 
   /** As a transaction. `undefined`: the records are too long for one. */
@@ -177,13 +203,6 @@ export class StrongRoute implements Route {
     }
   }
 
-  async run(request: OperationsRequest, asker: SessionAsker): Promise<Done> {
-    const session = new SessionToken(asker.session)
-    const done = await this.#run(request, session)
-    asker.sawSession(session.toString())
-    return done
-  }
-
   async runParts(
     operations: readonly RecordOperation[],
     chosen: readonly number[],
@@ -191,17 +210,26 @@ export class StrongRoute implements Route {
   ): Promise<Done> {
     const session = new SessionToken(asker.session)
     const parts = byPartition(chosen, (index) => this.#of(operations[index]!.key))
-    const done = await Promise.all(
-      Array.from(parts.values(), async (indexes) => {
-        const { failed } = await this.#run(new OperationsRequest(indexes.map((index) => operations[index]!)), session)
-        return failed.map(({ operation, version }) => ({ operation: indexes[operation]!, version }))
-      }),
-    )
-    asker.sawSession(session.toString())
-    return { failed: done.flat().sort((a, b) => a.operation - b.operation), version: undefined, records: [] }
+    const commands = new Map<number, Uint8Array>()
+    for (const [partition, indexes] of parts)
+      commands.set(partition, encodeOperations(indexes.map((index) => operations[index]!)))
+    const failed: FailedCondition[] = []
+    try {
+      await this.#partitions.askEach(commands, true, (partition, reply, version) => {
+        session.saw(partition, version)
+        for (const each of decodeOutcome(reply, commands.get(partition)!).failed)
+          failed.push({ operation: parts.get(partition)![each.operation]!, version: each.version })
+      })
+    } finally {
+      // If one partition has failed, the session must still cover what the others have written.
+      asker.sawSession(session.toString())
+    }
+    if (commands.size > 0) await this.#partitions.node.records.backpressure()
+    return { failed: failed.sort((a, b) => a.operation - b.operation), version: undefined, records: [] }
   }
 
-  async #run(request: OperationsRequest, session: SessionToken): Promise<Done> {
+  async run(request: OperationsRequest, asker: SessionAsker): Promise<Done> {
+    const session = new SessionToken(asker.session)
     const { operations, token } = request
     const site = this.locate(request)
     if (site === severalPartitions && operations.length > transactionKeysMax)
@@ -217,6 +245,7 @@ export class StrongRoute implements Route {
     if (site !== severalPartitions) session.saw(site, version)
     else for (const { key } of operations) session.saw(this.#of(key), version)
     const outcome = decodeOutcome(reply, command)
+    asker.sawSession(session.toString())
     const home = token === undefined ? site : this.#of(token)
     return site !== severalPartitions && home === site ? outcome : { ...outcome, version: undefined }
   }

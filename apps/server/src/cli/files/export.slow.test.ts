@@ -8,7 +8,7 @@ import { valueTag } from '@caskade/engine'
 import { parse } from 'csv-parse/sync'
 import fc from 'fast-check'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { valueJson } from '../../http/record-json.js'
+import { encodingOf } from '../../http/record-json.js'
 import { caskade, nodeWithCommands } from '../../testing/caskade-process.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { places, temporaryDirectory, testNode } from '../../testing/test-node.js'
@@ -145,8 +145,8 @@ describe('every export can be imported', () => {
   })
 
   test('text whose escapes would be too long for a line is in base64', () => {
-    expect(valueJson(Buffer.alloc(12 << 20), valueTag.raw).encoding).toBe('base64-text')
-    expect(valueJson(Buffer.alloc(12 << 20, 'x'), valueTag.raw).encoding).toBeUndefined()
+    expect(encodingOf(Buffer.alloc(12 << 20), valueTag.raw)).toBe('base64-text')
+    expect(encodingOf(Buffer.alloc(12 << 20, 'x'), valueTag.raw)).toBeUndefined()
   })
 })
 

@@ -102,6 +102,14 @@ describe('over HTTP', () => {
     expect(items.map(({ value }: { value: number }) => value)).toEqual([4, 5, undefined, 1, 3])
   })
 
+  test('a long batch read of both kinds has the same items with atomic=false', async () => {
+    const keys = numbered('', 150).map((number, i) => `${['l:', '', 's:'][i % 3]}long${number}`)
+    await writeParts(...keys.map((key) => ({ key, value: key })))
+    const { body, text } = await b.ask('POST', '/api/v1/kv/batch?atomic=false', JSON.stringify({ keys }))
+    expect(body.items.map(({ value }: { value: string }) => value)).toEqual(keys)
+    expect((await b.batch(...keys)).text).toBe(text)
+  })
+
   test('an export has all siblings, and an import brings them back', async () => {
     for (const value of ['one', { n: 2 }]) await a.set('s:export', value)
     const lines = () => b.ask('GET', '/api/v1/kv?prefix=s:exp', undefined, { accept: 'application/x-ndjson' })

@@ -173,7 +173,19 @@ export const siblingsOf = (key: Uint8Array, { values, version }: ValueResult): E
 export function entryOf(key: Uint8Array, result: KeyResult): BucketEntry | undefined {
   if (result.status !== 'ok') return undefined
   const siblings = siblingsOf(key, result)
-  return { ...siblings[0]!, context: result.context, ...(siblings.length > 1 && { siblings }) }
+  const { value, tag, version, writtenAt, expiresAt } = siblings[0]!
+  const { context } = result
+  return {
+    key,
+    value,
+    tag,
+    sequence: 0,
+    version,
+    writtenAt,
+    expiresAt,
+    context,
+    siblings: siblings.length > 1 ? siblings : undefined,
+  }
 }
 
 export const valueBytesOf = (entry: BucketEntry): number =>

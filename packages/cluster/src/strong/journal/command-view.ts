@@ -70,7 +70,7 @@ export const sharedVersionOf = ({ stamp }: Pick<BorrowedRecord, 'stamp'>): numbe
 
 export function entryOf(key: Uint8Array, record: BorrowedRecord): StoredEntry {
   const { bytes, valueStart, valueEnd, sequence, expiresAt, tag } = record
-  const value = Uint8Array.prototype.slice.call(bytes, valueStart, valueEnd)
+  const value = ownedCopy(bytes, valueStart, valueEnd)
   const version = versionOf(record)
   return { key: new Uint8Array(key), value, sequence, expiresAt, tag, version, writtenAt: writtenAtOf(record) }
 }

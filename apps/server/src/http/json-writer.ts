@@ -1,0 +1,216 @@
+import { Buffer } from 'node:buffer'
+import { copyBytes } from '@caskade/engine'
+
+const chunkBytes = 256 << 10
+/** Longer input is written in slices. With six bytes for each escape, a slice still fits into the chunk. */
+const sliceBytes = 24 << 10
+/** An answer that is a string goes out in one piece with its headers. */
+const textBytesMax = 4096
+const quote = 0x22
+const lineFeed = 0x0a
+const carriageReturn = 0x0d
+
+/** By byte: its escape in a JSON string, or '' if it needs none. */
+const escapes = Array.from({ length: 256 }, (_, byte) => {
+  const escaped = JSON.stringify(String.fromCharCode(byte)).slice(1, -1)
+  return escaped.length > 1 ? escaped : ''
+})
+
+/** Whether one of the four bytes of `word` is a control character, a quote or a backslash. */
+const needsEscape = (word: number): boolean =>
+  (((word - 0x20202020) | ((word ^ 0x22222222) - 0x01010101) | ((word ^ 0x5c5c5c5c) - 0x01010101)) &
+    ~word &
+    0x80808080) !==
+  0
+
+export const bufferOf = (bytes: Uint8Array): Buffer =>
+  Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+
+/** The length of UTF-8 text as a JSON string, without the quotes. */
+export function escapedLength(text: Uint8Array): number {
+  let length = 0
+  for (let at = 0; at < text.length; at++) length += escapes[text[at]!]!.length || 1
+  return length
+}
+
+/** Writes JSON into one reused chunk, without an allocation for each value. Use it through `jsonBytes` or `jsonAnswer`. */
+class JsonWriter {
+  readonly #chunk = Buffer.allocUnsafeSlow(chunkBytes)
+  readonly #view = new DataView(this.#chunk.buffer)
+  #at = 0
+  /** What was written before the present contents of the chunk. Only long answers have any. */
+  readonly #pieces: Uint8Array[] = []
+  #piecesBytes = 0
+
+  /** Number of bytes written. */
+  get length(): number {
+    return this.#piecesBytes + this.#at
+  }
+
+  /** Appends short ASCII text, such as a member name with its punctuation. */
+  ascii(text: string): void {
+    const chunk = this.#chunk
+    const at = this.#reserve(text.length)
+    for (let i = 0; i < text.length; i++) chunk[at + i] = text.charCodeAt(i)
+    this.#at = at + text.length
+  }
+
+  /** Appends any text as it is. */
+  text(text: string): void {
+    if (text.length > sliceBytes) this.#addPiece(Buffer.from(text))
+    else {
+      const at = this.#reserve(3 * text.length)
+      this.#at = at + this.#chunk.write(text, at)
+    }
+  }
+
+  /** Appends bytes as they are. They must not change until the answer is taken. */
+  bytes(bytes: Uint8Array): void {
+    if (bytes.length > sliceBytes) this.#addPiece(bytes)
+    else this.#at = copyBytes(bytes, 0, bytes.length, this.#chunk, this.#reserve(bytes.length))
+  }
+
+  /** Appends JSON with spaces for its line breaks. Valid JSON has those only between tokens. */
+  oneLine(json: Uint8Array): void {
+    if (json.length > sliceBytes && !bufferOf(json).includes(lineFeed) && !bufferOf(json).includes(carriageReturn)) {
+      this.bytes(json)
+      return
+    }
+    const chunk = this.#chunk
+    for (let start = 0; start < json.length; start += sliceBytes) {
+      const end = Math.min(start + sliceBytes, json.length)
+      let at = this.#reserve(end - start)
+      for (let i = start; i < end; i++) {
+        const byte = json[i]!
+        chunk[at++] = byte === lineFeed || byte === carriageReturn ? 0x20 : byte
+      }
+      this.#at = at
+    }
+  }
+
+  /** Appends UTF-8 as a JSON string, with the escapes of `JSON.stringify`. */
+  string(text: Uint8Array): void {
+    this.#quote()
+    for (let start = 0; start < text.length; start += sliceBytes)
+      this.#escape(text, start, Math.min(start + sliceBytes, text.length))
+    this.#quote()
+  }
+
+  /** Appends the base64 of the bytes as a JSON string. */
+  base64(bytes: Uint8Array): void {
+    const source = bufferOf(bytes)
+    this.#quote()
+    // A slice is a multiple of three bytes, so only the last one has padding.
+    for (let start = 0; start < source.length; start += sliceBytes) {
+      const text = source.toString('base64', start, start + sliceBytes)
+      const at = this.#reserve(text.length)
+      this.#at = at + this.#chunk.write(text, at, 'latin1')
+    }
+    this.#quote()
+  }
+
+  /** V8 converts numbers beyond 31 bits, such as versions and times, to text with its slow routine for doubles. */
+  number(number: number): void {
+    if (!Number.isSafeInteger(number) || number < 0) this.ascii(`${number}`)
+    else if (number < 1e8) this.#digits(number, 1)
+    else {
+      const low = number % 1e8
+      this.#digits((number - low) / 1e8, 1)
+      this.#digits(low, 8)
+    }
+  }
+
+  /** Returns a copy of all that was written. */
+  toBuffer(): Buffer {
+    return Buffer.concat([...this.#pieces, this.#chunk.subarray(0, this.#at)], this.length)
+  }
+
+  /** As `toBuffer`, but a string if it is short. */
+  toAnswer(): string | Buffer {
+    if (this.length > textBytesMax) return this.toBuffer()
+    const text = this.#chunk.toString('utf8', 0, this.#at)
+    // A program that embeds the engine can store bytes that are not UTF-8 as JSON. Decoding would replace them.
+    return text.includes('\ufffd') ? this.toBuffer() : text
+  }
+
+  clear(): void {
+    this.#at = 0
+    if (this.#piecesBytes > 0) this.#pieces.length = this.#piecesBytes = 0
+  }
+
+  /** Makes room for so many bytes in the chunk, and returns where to write them. */
+  #reserve(bytes: number): number {
+    if (this.#at + bytes > chunkBytes) this.#flush()
+    return this.#at
+  }
+
+  #flush(): void {
+    this.#pieces.push(Buffer.from(this.#chunk.subarray(0, this.#at)))
+    this.#piecesBytes += this.#at
+    this.#at = 0
+  }
+
+  #addPiece(bytes: Uint8Array): void {
+    this.#flush()
+    this.#pieces.push(bytes)
+    this.#piecesBytes += bytes.length
+  }
+
+  #quote(): void {
+    this.#chunk[this.#reserve(1)] = quote
+    this.#at++
+  }
+
+  /** Most text needs no escape. So it is copied, checked four bytes at a time, and rewritten from its first escape on. */
+  #escape(text: Uint8Array, start: number, end: number): void {
+    const chunk = this.#chunk
+    const view = this.#view
+    const first = this.#reserve(6 * (end - start))
+    const copyEnd = copyBytes(text, start, end, chunk, first)
+    let at = first
+    while (at + 4 <= copyEnd && !needsEscape(view.getInt32(at, true))) at += 4
+    for (let i = start + at - first; i < end; i++) {
+      const byte = text[i]!
+      if (byte >= 0x20 && byte !== quote && byte !== 0x5c) chunk[at++] = byte
+      else {
+        const escaped = escapes[byte]!
+        for (let k = 0; k < escaped.length; k++) chunk[at++] = escaped.charCodeAt(k)
+      }
+    }
+    this.#at = at
+  }
+
+  /** Appends a number below 10^8, padded with zeros to `countMin` digits. */
+  #digits(number: number, countMin: number): void {
+    let rest = number | 0
+    let count = 1
+    for (let limit = 10; rest >= limit || count < countMin; limit *= 10) count++
+    const at = this.#reserve(count)
+    for (let i = at + count - 1; i >= at; i--, rest = (rest / 10) | 0) this.#chunk[i] = 0x30 + (rest % 10)
+    this.#at = at + count
+  }
+}
+
+export type { JsonWriter }
+
+const shared = new JsonWriter()
+
+/** Returns a copy of what `write` writes. All calls share one writer, so `write` must be synchronous and must not nest. */
+export function jsonBytes(write: (json: JsonWriter) => void): Buffer {
+  try {
+    write(shared)
+    return shared.toBuffer()
+  } finally {
+    shared.clear()
+  }
+}
+
+/** As `jsonBytes`, but a short answer is a string. */
+export function jsonAnswer(write: (json: JsonWriter) => void): string | Buffer {
+  try {
+    write(shared)
+    return shared.toAnswer()
+  } finally {
+    shared.clear()
+  }
+}
