@@ -1,6 +1,7 @@
 import { Readable } from 'node:stream'
 import { S3Client } from '@aws-sdk/client-s3'
 import { defaultProvider } from '@aws-sdk/credential-provider-node'
+import { pushChunk } from '@caskade/engine/internal'
 import { loadConfig, NODE_REGION_CONFIG_FILE_OPTIONS, NODE_REGION_CONFIG_OPTIONS } from '@smithy/core/config'
 import type { S3Options } from './target.js'
 
@@ -39,7 +40,9 @@ export function newS3Client({ endpoint, credentials, region: given }: S3Options)
       // The SDK would ask the wrong region first each time.
       redirected = answer.headers['x-amz-bucket-region'] ?? redirected
       // The SDK repeats a request whose answer breaks off only if that happens within the attempt.
-      answer.body = Readable.from(await answer.body.toArray(), { objectMode: false })
+      const chunks: Buffer[] = []
+      for await (const chunk of answer.body) pushChunk(chunks, chunk)
+      answer.body = Readable.from(chunks, { objectMode: false })
       return result
     },
     { step: 'deserialize', priority: 'low' },

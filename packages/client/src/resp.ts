@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer'
 import { valueBytesMax } from '@caskade/engine'
+import { pushChunk } from '@caskade/engine/internal'
 
 /* The part of RESP2 that the commands of docs/server/client-commands.md need. */
 
@@ -54,10 +55,10 @@ export class ReplyReader {
 
   /** Throws if the bytes are not RESP. */
   add(chunk: Buffer): void {
-    this.#kept.push(chunk)
+    pushChunk(this.#kept, chunk)
     this.#missing -= chunk.length
     if (this.#missing > 0) return
-    const bytes = this.#kept.length === 1 ? chunk : Buffer.concat(this.#kept)
+    const bytes = this.#kept.length === 1 ? this.#kept[0]! : Buffer.concat(this.#kept)
     let at = 0
     while (at < bytes.length) {
       const end = this.#read(bytes, at)

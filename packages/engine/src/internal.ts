@@ -2,6 +2,7 @@
 
 export { Batches } from './batches.js'
 export { compareSlices } from './bytes/bytes.js'
+export { joinedChunkBytes, pushChunk } from './bytes/chunk-list.js'
 export {
   entryParts,
   hashBytes,

@@ -9,7 +9,7 @@ import { literalStart } from './glob.js'
 /** Bits. `any`: it tells only whether a key exists, its type or its size, so each of the two rights is enough. */
 export const keyRight = { any: 0, read: 1, write: 2 } as const
 
-export type Use = NamedUse | CommandUse
+export type Use = NamedUse | CommandUse | ChannelArguments
 
 /** The request does what another command does. */
 export interface CommandUse {
@@ -24,6 +24,14 @@ export type NamedUse =
   | { readonly kind: 'range'; readonly name: Uint8Array; readonly lt: Uint8Array | undefined; readonly right: number }
   /** `pattern`: of PSUBSCRIBE. */
   | { readonly kind: 'channel' | 'pattern'; readonly name: Uint8Array }
+
+/** The arguments from the first to `last` are channels or patterns. A command can have a million of them. */
+export interface ChannelArguments {
+  readonly kind: 'arguments'
+  readonly each: 'channel' | 'pattern'
+  readonly args: CommandArguments
+  readonly last: number
+}
 
 export const noUses: readonly Use[] = []
 
@@ -53,9 +61,9 @@ export const keysMatching = (pattern: Uint8Array): Use => keysUnder(literalStart
 export const keysOfIndex = ({ ground }: Router, name: string): Use =>
   keysUnder(Buffer.from(ground.catalog?.indexes?.find((index) => index.name === name)?.prefix ?? ''))
 
-/** The arguments from the first to `last`. */
-export const channelsIn = (args: CommandArguments, kind: 'channel' | 'pattern', last = args.count - 1): Use[] =>
-  Array.from({ length: last }, (_, i) => ({ kind, name: args.view(i + 1) }))
+export const channelsIn = (args: CommandArguments, each: 'channel' | 'pattern', last = args.count - 1): Use[] => [
+  { kind: 'arguments', each, args, last },
+]
 
 /** For a listing. */
 export const valuesShown = (areShown: boolean): Use[] => (areShown ? [like('get')] : [])

@@ -3,6 +3,7 @@ import { sendNow } from '@caskade/cluster'
 import type { ReplyWriter } from '../redis/reply-writer.js'
 import type { RespNode, Session } from '../redis/sessions/session.js'
 import type { ReplyMeter } from './reply-meter.js'
+import { SocketWriter } from './socket-writer.js'
 import { type Replier, TurnReplies } from './turn-replies.js'
 import { UnreadReplies } from './unread-replies.js'
 
@@ -15,12 +16,15 @@ export class ConnectionOutput implements Replier {
   readonly #session: Session
   readonly #node: RespNode
   readonly #socket: Socket
+  readonly #writer: SocketWriter
   readonly #out: ReplyWriter
   readonly #meter: ReplyMeter
   readonly #onUnblock: () => void
   #hasEnded = false
   /** Replies wait for the end of this event loop iteration. */
   #waitsForTurn = false
+  /** Messages wait until the socket has sent what it has. */
+  #messagesWait = false
   #unsentCounted = 0
   /** Bytes of replies that wait until their writes are durable. */
   #waitingReplies = 0
@@ -33,6 +37,7 @@ export class ConnectionOutput implements Replier {
     this.#session = session
     this.#node = session.node
     this.#socket = socket
+    this.#writer = new SocketWriter(socket)
     this.#out = out
     this.#meter = meter
     this.#onUnblock = onUnblock
@@ -84,7 +89,7 @@ export class ConnectionOutput implements Replier {
       counters.writes++
       counters.bytesSent += replies.length
       turn.flush()
-      this.#socket.write(replies)
+      this.#writer.write(replies)
       this.#countUnsent()
     }
     this.sendMessages()
@@ -122,9 +127,12 @@ export class ConnectionOutput implements Replier {
       out.clear()
       return
     }
-    this.#socket.write(out.bytes.subarray(sent, out.length))
-    // The socket still needs the bytes.
-    out.release()
+    const rest = out.bytes.subarray(sent, out.length)
+    // A short reply is copied: as a view, it would keep the whole buffer alive.
+    const isCopied = rest.length < flushBytes
+    this.#writer.write(isCopied ? Buffer.from(rest) : rest)
+    if (isCopied) out.clear()
+    else out.release()
     this.#countUnsent()
   }
 
@@ -135,7 +143,7 @@ export class ConnectionOutput implements Replier {
     turn.flush()
     if (this.#hasEnded || this.#socket.destroyed) return
     // Messages stay in the inbox, which is bounded, until the socket has sent what it has.
-    if (this.#socket.writableLength > 0) this.#socket.write('', () => this.sendMessages())
+    if (this.#socket.writableLength > 0) this.#sendMessagesLater()
     else {
       const messages = subscriber.take()
       this.#node.counters.writes++
@@ -144,19 +152,28 @@ export class ConnectionOutput implements Replier {
     }
   }
 
+  #sendMessagesLater(): void {
+    if (this.#messagesWait) return
+    this.#messagesWait = true
+    this.#socket.write('', () => {
+      this.#messagesWait = false
+      this.sendMessages()
+    })
+  }
+
   send(bytes: Buffer, start: number, end: number): void {
     this.#waitsForTurn = false
     this.#meter.sent()
     if (this.#socket.destroyed) return
     const sent = start + this.#sendNow(bytes, start, end)
     if (sent === end) return
-    this.#socket.write(Buffer.from(bytes.subarray(sent, end)))
+    this.#writer.write(Buffer.from(bytes.subarray(sent, end)))
     this.#countUnsent()
   }
 
   /** Returns how many bytes were sent; 0 while the socket has queued ones. */
   #sendNow(bytes: Buffer, start: number, end: number): number {
-    if (this.#socket.writableLength !== 0) return 0
+    if (!this.#writer.isIdle) return 0
     if (this.#unsentCounted !== 0) this.#countUnsent()
     return sendNow(this.#socket, bytes, start, end)
   }
@@ -210,6 +227,7 @@ export class ConnectionOutput implements Replier {
   end(): void {
     this.#hasEnded = true
     turn.flush()
+    this.#writer.flush()
     this.unread?.close()
   }
 

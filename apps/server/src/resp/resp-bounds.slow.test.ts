@@ -3,6 +3,8 @@ import { runInNewContext } from 'node:vm'
 import { MemoryStore } from '@caskade/engine'
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest'
+import { argumentsOf } from '../keyspace/command-arguments.js'
+import { channelsIn } from '../redis/uses.js'
 import { createTestCluster } from '../testing/test-cluster.js'
 import { RespServer, type RespServerOptions } from './resp-server.js'
 
@@ -103,6 +105,57 @@ describe('memory is bounded', () => {
     }
     const kept = () => collect() ?? process.memoryUsage().arrayBuffers - before
     await expect.poll(kept, { timeout: 10_000 }).toBeLessThan(20 * mib)
+  })
+
+  /** The heap and the buffers of this process that are in use. */
+  function retainedBytes(): number {
+    setFlagsFromString('--expose-gc')
+    const collect = runInNewContext('gc')
+    collect()
+    collect()
+    const { heapUsed, arrayBuffers } = process.memoryUsage()
+    return heapUsed + arrayBuffers
+  }
+
+  test.for([
+    { what: 'replies', outputBytesSoft: 256 * mib, pieces: ['PING\r\n'] },
+    { what: 'commands', outputBytesSoft: mib, pieces: [...'PING\r\n'] },
+  ])('$what that wait for a client take memory by their size, however they are cut', async (limit) => {
+    const store = new MemoryStore()
+    store.putSync(Buffer.from('big'), Buffer.alloc(8 * mib))
+    const { server, connect } = await start({ store, limits: { outputBytesSoft: limit.outputBytesSoft } })
+    const client = await connect()
+    client.socket.setNoDelay(true).pause()
+    const sendAlone = async (piece: string) => {
+      const received = server.counters.bytesReceived + piece.length
+      client.send(piece)
+      while (server.counters.bytesReceived < received) await new Promise(setImmediate)
+    }
+    await sendAlone('GET big\r\n'.repeat(3))
+    for (let i = 0; i < 100; i++) for (const piece of limit.pieces) await sendAlone(piece)
+    const before = retainedBytes() - server.clientBytes
+    const commands = 30_000 / limit.pieces.length
+    for (let i = 0; i < commands; i++) for (const piece of limit.pieces) await sendAlone(piece)
+    expect(retainedBytes() - server.clientBytes - before).toBeLessThan(2 * mib)
+    client.socket.resume()
+    expect((await client.replies(103 + commands)).slice(3).join('')).toBe('+PONG\r\n'.repeat(100 + commands))
+  })
+
+  test('the rights for many channels are checked without an object for each', async () => {
+    const { connect } = await start()
+    const client = await connect()
+    const channels = Array<string>(1000).fill('a')
+    expect(channelsIn(argumentsOf(['SUBSCRIBE', ...channels]), 'channel')).toHaveLength(1)
+    await client.call('ACL', 'SETUSER', 'ada', 'on', 'nopass', '+@all', '&a')
+    await client.call('AUTH', 'ada', 'any')
+    expect(await client.call('SUBSCRIBE', ...channels, 'b')).toContain('NOPERM')
+  })
+
+  test('a blocking command with too many keys for the memory of clients is closed', async () => {
+    const { server, connect } = await start({ limits: { clientsBytesMax: mib } })
+    const client = await connect()
+    expect(await client.call('BLPOP', ...Array.from({ length: 10_000 }, (_, i) => `${i}`), '0')).toBe('')
+    expect([server.counters.clientsEvicted, server.clientBytes]).toEqual([1, 0])
   })
 
   test('a connection that does not authenticate is closed', async () => {

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import { queuedBytes, receiveBytes } from '@caskade/cluster'
+import { pushChunk } from '@caskade/engine/internal'
 import type { RespNode } from '../redis/sessions/session.js'
 
 /** So often it is checked whether the client has read something. */
@@ -27,7 +28,6 @@ export class UnreadReplies {
   creditBytes = 0
   backlogBytes = 0
   #backlog: Buffer[] = []
-  #taken = 0
   readonly #socket: Socket
   readonly #node: Pick<RespNode, 'limits' | 'clientBytes' | 'evict' | 'onEvent'>
   readonly #host: UnreadRepliesHost
@@ -64,7 +64,7 @@ export class UnreadReplies {
       this.#addCredit(length)
       return false
     }
-    this.#backlog.push(Buffer.from(bytes.subarray(0, length)))
+    pushChunk(this.#backlog, Buffer.from(bytes.subarray(0, length)))
     this.#count(length)
     if (!isBlocked || this.#stalledMs === 0 || this.backlogBytes >= limits.queryBytesMax) this.#socket.pause()
     if (this.#node.clientBytes > limits.clientsBytesMax) this.#node.evict()
@@ -73,11 +73,7 @@ export class UnreadReplies {
 
   /** The oldest bytes of the backlog. */
   next(): Buffer | undefined {
-    const chunk = this.#backlog[this.#taken++]
-    if (2 * this.#taken >= this.#backlog.length) {
-      this.#backlog = this.#backlog.slice(this.#taken)
-      this.#taken = 0
-    }
+    const chunk = this.#backlog.shift()
     if (chunk === undefined) return undefined
     this.#count(-chunk.length)
     this.#addCredit(chunk.length)
@@ -87,7 +83,6 @@ export class UnreadReplies {
   close(): void {
     this.drained()
     this.#backlog = []
-    this.#taken = 0
     this.#count(-this.backlogBytes)
   }
 

@@ -1,5 +1,6 @@
 import { createReadStream } from 'node:fs'
 import { valueBytesMax as storeValueBytesMax } from '@caskade/engine'
+import { pushChunk } from '@caskade/engine/internal'
 import type { Config } from '../../config/resolve-config.js'
 import { jsonBytesMaxOf } from '../../http/write-decoder.js'
 import { CliError, ConnectionError, exitCode } from '../exit-code.js'
@@ -29,7 +30,7 @@ export async function readValueFile(path: string, input: NodeJS.ReadableStream, 
   let length = 0
   let bytesMax: number | undefined
   for await (const chunk of path === '-' ? input : createReadStream(path)) {
-    chunks.push(chunk)
+    pushChunk(chunks, chunk)
     length += chunk.length
     if (length <= shortBytes) continue
     bytesMax ??= await valueBytesMaxOf(config)

@@ -50,7 +50,7 @@ function newlyWatched(session: Session, args: CommandArguments, out: ReplyWriter
   const { transactionBytesMax } = session.node.limits
   const indexes = new Map<string, number>()
   let bytes = session.watchedBytes
-  for (let i = 1; i < args.count; i++) {
+  for (let i = 1; i < args.count && bytes <= transactionBytesMax; i++) {
     const key = watchedName(session, args, i)
     if (session.watched.has(key) || indexes.has(key)) continue
     indexes.set(key, i)

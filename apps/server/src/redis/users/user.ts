@@ -215,8 +215,17 @@ export class User {
   }
 }
 
-const deniedUse = (selector: Selector, uses: readonly Use[]) =>
-  uses.find((use): use is NamedUse => 'name' in use && !selector.permits(use))
+function deniedUse(selector: Selector, uses: readonly Use[]): NamedUse | undefined {
+  for (const use of uses) {
+    if ('name' in use && !selector.permits(use)) return use
+    if (use.kind !== 'arguments') continue
+    for (let i = 1; i <= use.last; i++) {
+      const channel = { kind: use.each, name: use.args.view(i) }
+      if (!selector.permits(channel)) return channel
+    }
+  }
+  return undefined
+}
 
 /** What ACL DRYRUN answers, and an error over HTTP says. */
 export const describeDenial = ({ reason, object }: Denial): string =>

@@ -6,6 +6,7 @@ import { defaultLimits } from '../../redis/resp-limits.js'
 import { downChannel, type Sentinel, type SentinelListener } from '../../redis/sentinel/sentinel.js'
 import { ReceiveBuffer } from '../receive-buffer.js'
 import { RespParser } from '../resp-parser.js'
+import { SocketWriter } from '../socket-writer.js'
 import { SentinelSession, type SessionContext } from './sentinel-session.js'
 
 const commandBytesMax = 16 * 1024
@@ -19,6 +20,7 @@ export class SentinelConnection implements SentinelListener {
   readonly isTls: boolean
   readonly localAddress: string
   readonly #socket: Socket
+  readonly #writer: SocketWriter
   readonly #sentinel: Sentinel
   readonly #runtime: Runtime
   readonly #session: SentinelSession
@@ -31,6 +33,7 @@ export class SentinelConnection implements SentinelListener {
     this.isTls = isTls(socket)
     this.localAddress = context.localAddress
     this.#socket = socket
+    this.#writer = new SocketWriter(socket)
     this.#sentinel = sentinel
     this.#runtime = runtime
     this.#progressAtMs = runtime.nowMs()
@@ -56,11 +59,16 @@ export class SentinelConnection implements SentinelListener {
       this.#received.add(chunk, chunk.length, this.#parser)
       for (let hasMore = true; hasMore && socket.writable; await this.#runtime.nextTurn()) {
         const next = this.#send(() => this.#runCommands())
-        if (next === 'close') return socket.destroySoon()
+        if (next === 'close') return this.#end()
         hasMore = next === 'continue'
       }
     }
-    socket.destroySoon()
+    this.#end()
+  }
+
+  #end(): void {
+    this.#writer.flush()
+    this.#socket.destroySoon()
   }
 
   /** Closes the connection if it takes too long to log in, to complete a command, or to read its replies. */
@@ -101,7 +109,7 @@ export class SentinelConnection implements SentinelListener {
     try {
       const result = write()
       if (socket.writableLength > unsentBytesMax) this.close()
-      if (socket.writable && out.length > 0) socket.write(Buffer.from(out.bytes.subarray(0, out.length)))
+      if (socket.writable && out.length > 0) this.#writer.write(Buffer.from(out.bytes.subarray(0, out.length)))
       return result
     } finally {
       out.clear()

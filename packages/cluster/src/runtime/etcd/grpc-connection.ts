@@ -2,6 +2,7 @@ import { type ClientHttp2Session, connect, type IncomingHttpHeaders } from 'node
 import { connect as connectTcp, isIP, type Socket } from 'node:net'
 import { unescape as percentDecoded } from 'node:querystring'
 import { connect as connectTls, type SecureContextOptions } from 'node:tls'
+import { pushChunk } from '@caskade/engine/internal'
 import { encodeMessage, type Fields, Message } from './protobuf.js'
 
 const timeoutMs = 3000
@@ -39,7 +40,7 @@ export class GrpcConnection {
       const headers: IncomingHttpHeaders = {}
       for (const event of ['response', 'trailers']) stream.on(event, (more) => Object.assign(headers, more))
       stream.on('data', (chunk: Buffer) => {
-        chunks.push(chunk)
+        pushChunk(chunks, chunk)
         length += chunk.length
         if (length > answerBytesMax) stream.destroy(new Error('its answer is too long'))
       })

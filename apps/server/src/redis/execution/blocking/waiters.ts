@@ -16,6 +16,8 @@ const lookAgainLaterMs = 5000
 /** Estimated memory of a waiter for each of its keys, besides the arguments. */
 const keyBytes = 300
 
+const waiterBytes = (args: CommandArguments, keyCount: number): number => 2 * args.bytes.length + keyBytes * keyCount
+
 /** The blocked connections of a node: docs/server/blocking.md. */
 export class Waiters implements BlockedClients {
   /** Those that have found nothing at their first try. */
@@ -40,6 +42,9 @@ export class Waiters implements BlockedClients {
 
   /** At a node alone the command has just found nothing. In a cluster it has not run yet. */
   async wait(session: Session, command: Command, args: CommandArguments, timeoutMs: number): Promise<Reply> {
+    // Counted before it takes the memory, because that may close the connection.
+    session.gather(waiterBytes(args, keyIndexes(command, args).length))
+    if (session.closed) return (out) => out.noneArray()
     const waiter = new Waiter(session, command, args, timeoutMs)
     const isLocal = this.#keyWaits.isLocal
     this.#add(waiter)
@@ -64,7 +69,7 @@ export class Waiters implements BlockedClients {
     session.waiter = waiter
     session.reading = { command, args }
     for (const key of keys.keys()) this.#byKey.set(key, (this.#byKey.get(key) ?? new Set()).add(waiter))
-    session.gather(2 * args.bytes.length + keyBytes * keys.size)
+    session.gather(waiterBytes(args, keys.size))
   }
 
   #remove(waiter: Waiter): void {
