@@ -8,7 +8,8 @@ import { askerOf, jsonType, type KvContext, type Reply } from './kv-context.js'
 import { type BatchReadQuery, batchKeysMax, batchOperationsMax, tokenBytesMax, type WriteQuery } from './kv-schema.js'
 import { pastExpiryWarning } from './past-expiry.js'
 import { itemsJson } from './record-json.js'
-import { readKey, readLine, readOperation, unknownMember, writeTypes } from './write-decoder.js'
+import { checkDeadline } from './request-headers.js'
+import { batchSiblingsMax, readKey, readLine, readOperation, unknownMember, writeTypes } from './write-decoder.js'
 
 /* The requests for several records. Each function sets the headers of its answer, and returns the body. */
 
@@ -38,7 +39,7 @@ export async function writeBatch(
 ): Promise<string | Buffer> {
   const media = mediaOf(reply)
   const writes = readWrites(bodyOf(body, media, ['application/json', 'application/x-ndjson']), media, valueBytesMax)
-  checkDeadline(reply.request.headers['caskade-deadline'], router.partitions?.clock() ?? router.runtime.wallMs())
+  checkDeadline(reply.request.headers, router)
   const isAtomic = query.atomic ?? true
   const { version } = await (isAtomic
     ? router.transact(writes, query, askerOf(reply))
@@ -55,6 +56,7 @@ export async function runTransaction(
   reply: Reply,
 ): Promise<string | Buffer> {
   const { operations, token } = readTransaction(bodyOf(body, mediaOf(reply), ['application/json']), valueBytesMax)
+  checkDeadline(reply.request.headers, router)
   const { version, records: found } = await router.transact(operations, {}, askerOf(reply), token)
   const read = operations.filter(({ type }) => type === 'get').map(({ key }) => key)
   reply.header('content-type', jsonType)
@@ -115,10 +117,13 @@ function readLines(body: Buffer, line: (scanner: JsonScanner) => void): void {
 
 function readWrites(body: Buffer, media: string, valueBytesMax: number): Operation[] {
   const writes: Operation[] = []
+  let siblings = 0
   const hasLines = media.startsWith('application/x-ndjson')
   const operation = (scanner: JsonScanner) => {
     atMost(writes.length + 1, batchOperationsMax, 'operations')
     writes.push(hasLines ? readLine(scanner, valueBytesMax) : readOperation(scanner, valueBytesMax, writeTypes))
+    siblings += writes.at(-1)!.siblings?.length ?? 0
+    atMost(siblings, batchSiblingsMax, 'siblings')
   }
   if (hasLines) readLines(body, operation)
   else readArray(body, 'operations', operation)
@@ -127,11 +132,14 @@ function readWrites(body: Buffer, media: string, valueBytesMax: number): Operati
 
 function readTransaction(body: Buffer, valueBytesMax: number) {
   const operations: Operation[] = []
+  let siblings = 0
   const places = new Map<string, number>()
   const operation = (scanner: JsonScanner) => {
     const place = operations.length
     atMost(place + 1, transactionKeysMax, 'keys')
     const read = readOperation(scanner, valueBytesMax, ['get', 'put', 'delete', 'check'])
+    siblings += read.siblings?.length ?? 0
+    atMost(siblings, batchSiblingsMax, 'siblings')
     const name = read.key.toString('latin1')
     const earlier = places.get(name)
     if (earlier !== undefined)
@@ -144,13 +152,4 @@ function readTransaction(body: Buffer, valueBytesMax: number) {
   }
   const token = readArray(body, 'operations', operation, true)
   return { operations, token }
-}
-
-/** A client that has given up on a request must be able to rely on it not running much later. */
-function checkDeadline(header: string | string[] | undefined, nowMs: number): void {
-  if (header === undefined) return
-  if (!/^\d+$/.test(String(header)))
-    throw new RequestError('CASKADE_BAD_REQUEST', 'caskade-deadline is in whole milliseconds since the epoch')
-  if (nowMs > Number(header))
-    throw new RequestError('CASKADE_TIMEOUT', 'the request arrived after its caskade-deadline: nothing was written')
 }

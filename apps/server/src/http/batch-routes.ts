@@ -17,6 +17,7 @@ import {
   TransactionAnswer,
   TransactionBody,
   WriteBody,
+  WriteHeaders,
   WriteQuery,
 } from './kv-schema.js'
 
@@ -48,7 +49,7 @@ export function batchRoutes(context: KvContext): FastifyPluginAsyncTypebox {
             'state before the batch. With application/x-ndjson the body has one operation per line, as ' +
             'exports do. The answer has the version of the last write. A batch that arrives after the time in ' +
             'the header caskade-deadline (milliseconds since the epoch) is refused.',
-          headers: SessionHeader,
+          headers: WriteHeaders,
           querystring: WriteQuery,
           body: {
             content: { 'application/json': { schema: WriteBody }, 'application/x-ndjson': { schema: OperationSchema } },
@@ -67,10 +68,10 @@ export function batchRoutes(context: KvContext): FastifyPluginAsyncTypebox {
           description:
             `Up to ${transactionKeysMax} operations, each with another key. All are done, or none if a condition does not ` +
             'hold. Nobody sees a part of them. Reads see the records as they were before.',
-          headers: SessionHeader,
+          headers: WriteHeaders,
           querystring: NoQuery,
           body: { content: { 'application/json': { schema: TransactionBody } } },
-          response: answers(TransactionAnswer, [400, 409, 412, 413, 415, 503, 507]),
+          response: answers(TransactionAnswer, [400, 408, 409, 412, 413, 415, 503, 507]),
         },
       },
       (request, reply) => runTransaction(context, request.query, request.body as Buffer | undefined, reply),

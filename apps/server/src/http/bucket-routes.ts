@@ -68,7 +68,8 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
         },
       },
       async (request, reply) => {
-        const bucket = await changes().put(prefixOf(request.params.prefix), readJsonBody(request, BucketSettings))
+        const settings = readJsonBody(request, BucketSettings)
+        const bucket = await changes().put(prefixOf(request.params.prefix), settings)
         return reply.type(jsonType).send(JSON.stringify(describeBucket(bucket)))
       },
     )

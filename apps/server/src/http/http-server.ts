@@ -42,6 +42,7 @@ import { recordRoutes } from './record-routes.js'
 import { type CheckOptions, RequestChecks } from './request-checks.js'
 import { rightOf } from './route-rights.js'
 import { scrubRoutes } from './scrub-routes.js'
+import { checkUnreadInput, closeQuery } from './unread-input.js'
 import { upgradeRoutes } from './upgrade-routes.js'
 import { userRoutes } from './user-routes.js'
 import { jsonBytesMaxOf } from './write-decoder.js'
@@ -116,6 +117,7 @@ async function createRouter(
     )
 
   const routes: { pattern: string; methods: string[] }[] = []
+  app.addHook('onRoute', closeQuery)
   app.addHook('onRoute', ({ url, method }) => {
     routes.push({ pattern: url, methods: [method].flat() })
   })
@@ -155,6 +157,11 @@ async function createRouter(
     if (request.is404) refuseRoute(request, reply)
     checks.checkUse(request.raw, routeOf(request))
     request.setDecorator('response', reply.raw)
+  })
+
+  app.addHook('preValidation', (request, _reply, done) => {
+    checkUnreadInput(request, routeOf(request), options.router)
+    done()
   })
 
   // After the body, which may take long to come.

@@ -1,5 +1,6 @@
 import type { FastifyRequest } from 'fastify'
 import type { Static, TSchema } from 'typebox'
+import { JsonScanner } from '../keyspace/json-scanner.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { allowed, isAllowed, type Property } from './query-validator.js'
 
@@ -55,7 +56,18 @@ export function readJsonBody<S extends TSchema>(
     throw new RequestError('CASKADE_INVALID_JSON', (error as Error).message)
   }
   check(value, schema, 'the body')
+  checkNamesOnce(new JsonScanner(body))
   return value as Static<S>
+}
+
+/** `JSON.parse` keeps only the last member of a name, and the first may be `"dryRun": true`. */
+function checkNamesOnce(scanner: JsonScanner): void {
+  const seen = new Set<string>()
+  scanner.object((name) => {
+    if (seen.has(name)) throw new RequestError('CASKADE_BAD_REQUEST', `the body has "${name}" twice`)
+    seen.add(name)
+    scanner.value()
+  })
 }
 
 function check(value: unknown, schema: Schema, name: string): void {

@@ -67,7 +67,9 @@ const putMembers = {
   expiresAt: Type.Optional(ExpiresAt),
 }
 
-export const PutBody = Type.Object(putMembers, { additionalProperties: false })
+export const PutBody = Type.Object({ ...putMembers, context }, { additionalProperties: false })
+export const DeleteBody = Type.Object({ condition: Type.Optional(Condition), context }, { additionalProperties: false })
+const Sibling = Type.Object(putMembers, { additionalProperties: false })
 
 const PutOperation = Type.Object(
   {
@@ -76,7 +78,7 @@ const PutOperation = Type.Object(
     ...putMembers,
     context,
     siblings: Type.Optional(
-      Type.Array(PutBody, { description: 'As an export has them. They are written instead of value.' }),
+      Type.Array(Sibling, { description: 'As an export has them. They are written instead of value.' }),
     ),
   },
   { additionalProperties: false },
@@ -227,6 +229,12 @@ const sessionHeader = {
   ),
 }
 export const SessionHeader = Type.Object(sessionHeader)
+const deadlineHeader = {
+  'caskade-deadline': Type.Optional(
+    Type.Integer({ description: 'In milliseconds since the epoch. A request that arrives later changes nothing.' }),
+  ),
+}
+export const WriteHeaders = Type.Object({ ...sessionHeader, ...deadlineHeader })
 export const ConditionHeaders = Type.Object({
   ...sessionHeader,
   'caskade-context': Type.Optional(
@@ -237,6 +245,7 @@ export const ConditionHeaders = Type.Object({
   'if-match': Type.Optional(Type.String({ description: '"*", or versions as entity tags: "17"' })),
   'if-none-match': Type.Optional(Type.String({ description: '"*", or versions as entity tags: "17"' })),
 })
+export const RecordWriteHeaders = Type.Object({ ...ConditionHeaders.properties, ...deadlineHeader })
 const consistency = Type.Optional(
   Type.Union(
     [

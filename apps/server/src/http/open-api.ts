@@ -30,5 +30,9 @@ export async function openApi(
   })
   for (const plugin of routes) await app.register(plugin)
   await app.ready()
-  return JSON.stringify(app.swagger())
+  const document = app.swagger()
+  // The plugin marks every body as required.
+  for (const path of Object.values(document.paths as Record<string, { delete?: { requestBody?: object } }>))
+    if (path.delete?.requestBody !== undefined) Object.assign(path.delete.requestBody, { required: false })
+  return JSON.stringify(document)
 }

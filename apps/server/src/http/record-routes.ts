@@ -4,6 +4,7 @@ import { bytesType, type KvContext } from './kv-context.js'
 import {
   answers,
   ConditionHeaders,
+  DeleteBody,
   DeletedAnswer,
   DeleteQuery,
   KeyParams,
@@ -11,6 +12,7 @@ import {
   PutQuery,
   ReadQuery,
   RecordAnswer,
+  RecordWriteHeaders,
   WrittenAnswer,
 } from './kv-schema.js'
 import { deleteRecord, getRecord, putRecord } from './record-answers.js'
@@ -63,10 +65,10 @@ export function recordRoutes(context: KvContext): FastifyPluginAsyncTypebox {
           description:
             'Conditions in the body, or as If-Match and If-None-Match, are checked atomically with the write.',
           params: KeyParams,
-          headers: ConditionHeaders,
+          headers: RecordWriteHeaders,
           querystring: PutQuery,
           body: { content: { 'application/json': { schema: PutBody }, ...octets } },
-          response: answers({ ...WrittenAnswer, headers: { ETag } }, [400, 409, 412, 413, 415, 503, 507]),
+          response: answers({ ...WrittenAnswer, headers: { ETag } }, [400, 408, 409, 412, 413, 415, 503, 507]),
         },
       },
       async ({ params, query, body }, reply) =>
@@ -80,11 +82,13 @@ export function recordRoutes(context: KvContext): FastifyPluginAsyncTypebox {
       {
         schema: {
           summary: 'Delete one record',
-          description: 'Succeeds if there is no such record, except with "If-Match: *" (412).',
+          description:
+            'Takes the conditions and the context of a PUT. Without a condition, it succeeds if there is no such record.',
           params: KeyParams,
-          headers: ConditionHeaders,
+          headers: RecordWriteHeaders,
           querystring: DeleteQuery,
-          response: answers(DeletedAnswer, [400, 412, 503, 507]),
+          body: { content: { 'application/json': { schema: DeleteBody } } },
+          response: answers(DeletedAnswer, [400, 408, 412, 413, 415, 503, 507]),
         },
       },
       async ({ params, query, body }, reply) =>

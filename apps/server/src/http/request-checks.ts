@@ -6,7 +6,7 @@ import { isFromOtherSite, requestedHost } from './authorization.js'
 import { checkServes } from './node-routes.js'
 import { checkWriteHeaders } from './request-headers.js'
 
-export const recordRoute = '/api/v1/kv/:key'
+export { recordRoute } from './request-headers.js'
 
 export interface CheckOptions {
   /** Refuses requests for other names than `localhost` and loopback addresses, as protection against DNS rebinding. */
@@ -41,7 +41,7 @@ export class RequestChecks {
   }
 
   /** Whether the route can do what the headers ask for. */
-  checkUse({ method, headers }: IncomingMessage, route: string): void {
+  checkUse({ method, headers, rawHeaders }: IncomingMessage, route: string): void {
     checkServes(this.#options.probes, route)
     const { expect } = headers
     if (expect !== undefined && expect.toLowerCase() !== '100-continue')
@@ -49,6 +49,6 @@ export class RequestChecks {
         'CASKADE_EXPECTATION_FAILED',
         `"Expect" can be 100-continue, not ${JSON.stringify(expect)}`,
       )
-    if (method !== 'GET' && method !== 'HEAD') checkWriteHeaders(headers, route === recordRoute)
+    if (method !== 'GET' && method !== 'HEAD') checkWriteHeaders(headers, rawHeaders, route)
   }
 }

@@ -4,21 +4,48 @@ import { parse as parseContentType } from 'content-type'
 import { RequestError } from '../keyspace/request-error.js'
 import type { Router } from '../routing/router.js'
 
+export const recordRoute = '/api/v1/kv/:key'
+/** These take POST because their keys are in the body. */
+const readingRoutes = new Set(['/api/v1/kv/batch', '/api/v1/collections/members'])
+
+/** Whether a request may change something. */
+export const isChange = (method: string, route: string): boolean =>
+  method !== 'GET' && method !== 'HEAD' && !readingRoutes.has(route)
+
 const wholeValue = 'a write replaces or deletes the whole value'
 const oneMethod = 'send the request with that method'
 
 /** Headers that would change the meaning of a write, and that no route obeys. With each: what to do instead. */
-const refused = Object.entries({
-  'Content-Range': wholeValue,
-  Range: wholeValue,
-  'If-Range': wholeValue,
-  'X-HTTP-Method-Override': oneMethod,
-  'X-HTTP-Method': oneMethod,
-  'X-Method-Override': oneMethod,
-  'Idempotency-Key': 'POST /api/v1/transactions runs only once if its body has a "token"',
-  'Caskade-Expires-At': 'give ?ttlSeconds=, or "expiresAt" in a JSON body',
-  'Caskade-Timestamp': 'the node sets the time of a write',
-}).map(([name, advice]) => ({ name, field: name.toLowerCase(), advice }))
+const refused = new Map(
+  Object.entries({
+    'Content-Range': wholeValue,
+    Range: wholeValue,
+    If: 'send If-Match with the ETag of the record',
+    'If-Range': wholeValue,
+    'X-HTTP-Method-Override': oneMethod,
+    'X-HTTP-Method': oneMethod,
+    'X-Method-Override': oneMethod,
+    'Idempotency-Key': 'POST /api/v1/transactions runs only once if its body has a "token"',
+    'Caskade-Expires-At': 'give ?ttlSeconds=, or "expiresAt" in a JSON body',
+    'Caskade-Timestamp': 'the node sets the time of a write',
+  }).map(([name, advice]) => [name.toLowerCase(), { name, advice }]),
+)
+/** Conditions, and the headers of this API. One that a write does not know was probably meant to limit it. */
+const isLimiting = (field: string): boolean => field.startsWith('if-') || field.startsWith('caskade-')
+/** RFC 9110, section 13.1.3, gives If-Modified-Since a meaning only for reads. */
+const knownLimiting = new Set([
+  'if-match',
+  'if-none-match',
+  'if-modified-since',
+  'if-unmodified-since',
+  'caskade-context',
+  'caskade-deadline',
+  'caskade-session',
+])
+/** Of these, Node keeps only the first. It joins repeated conditions and contexts, which their parsers then check. */
+const singleFields = ['content-type', 'authorization']
+/** Node silently drops the headers or trailers after so many. */
+const fieldsMax = 1000
 
 const unsupported = (name: string, advice: string): RequestError =>
   new RequestError(
@@ -26,9 +53,21 @@ const unsupported = (name: string, advice: string): RequestError =>
     `the header ${name} is not supported here, and nothing was changed: ${advice}`,
   )
 
-/** For all methods but GET and HEAD. `isOfOneKey`: the route obeys `If-Match` and `If-None-Match`. @throws RequestError */
-export function checkWriteHeaders(headers: IncomingHttpHeaders, isOfOneKey: boolean): void {
-  for (const { name, field, advice } of refused) if (headers[field] !== undefined) throw unsupported(name, advice)
+/** For all methods but GET and HEAD. @throws RequestError */
+export function checkWriteHeaders(headers: IncomingHttpHeaders, rawHeaders: readonly string[], route: string): void {
+  const isOfOneKey = route === recordRoute
+  let count = 0
+  for (const field in headers) {
+    count++
+    const refusal = refused.get(field)
+    if (refusal !== undefined) throw unsupported(refusal.name, refusal.advice)
+    if (isLimiting(field) && !knownLimiting.has(field) && !readingRoutes.has(route))
+      throw unsupported(field, '/openapi.json lists what each request takes')
+  }
+  checkFieldCount(rawHeaders)
+  if (2 * count < rawHeaders.length) checkRepeated(headers, rawHeaders)
+  if (!isOfOneKey && headers['caskade-context'] && !readingRoutes.has(route))
+    throw unsupported('Caskade-Context', 'it is for /api/v1/kv/{key}. In a batch, give an operation a "context"')
   const { 'if-match': ifMatch, 'content-encoding': coding, 'transfer-encoding': transfer } = headers
   if (!isOfOneKey && (ifMatch ?? headers['if-none-match']) !== undefined)
     throw unsupported(
@@ -45,6 +84,32 @@ export function checkWriteHeaders(headers: IncomingHttpHeaders, isOfOneKey: bool
       'CASKADE_UNSUPPORTED_MEDIA_TYPE',
       `a body is not decoded, and this one has "Content-Encoding: ${coding}": send it plain, or without that header to store the encoded bytes`,
     )
+}
+
+function checkFieldCount(raw: readonly string[]): void {
+  if (raw.length >= 2 * fieldsMax)
+    throw new RequestError('CASKADE_BAD_REQUEST', `a write has fewer than ${fieldsMax} headers, and as few trailers`)
+}
+
+function checkRepeated(headers: IncomingHttpHeaders, raw: readonly string[]): void {
+  for (let i = 0; i < raw.length; i += 2) {
+    const field = raw[i]!.toLowerCase()
+    if (singleFields.includes(field) && raw[i + 1] !== headers[field])
+      throw new RequestError('CASKADE_BAD_REQUEST', `the request has two different ${raw[i]} headers`)
+  }
+}
+
+/** No trailer of a chunked body is obeyed. Those that would limit a write or describe its body are refused. @throws RequestError */
+export function checkTrailers(raw: readonly string[]): void {
+  checkFieldCount(raw)
+  for (let i = 0; i < raw.length; i += 2) {
+    const field = raw[i]!.toLowerCase()
+    if (isLimiting(field) || refused.has(field) || singleFields.includes(field) || field === 'content-encoding')
+      throw new RequestError(
+        'CASKADE_BAD_REQUEST',
+        `${raw[i]} is not supported as a trailer, and nothing was changed: send it as a header`,
+      )
+  }
 }
 
 /** A client that has given up on a write must be able to rely on it not running much later. @throws RequestError */

@@ -58,12 +58,15 @@ export function readKey(scanner: JsonScanner): Buffer {
   return key
 }
 
+/** For error messages. A string of a body can have megabytes. */
+const quoted = (text: string): string => JSON.stringify(text.length > 200 ? `${text.slice(0, 200)}…` : text)
+
 export function unknownMember(name: string, where: string, known: readonly string[]): never {
   throw new RequestError(
     'CASKADE_BAD_REQUEST',
     known.includes(name)
       ? `${where} has "${name}" twice`
-      : `unknown member ${JSON.stringify(name)}: ${where} takes ${known.join(', ')}`,
+      : `unknown member ${quoted(name)}: ${where} takes ${known.join(', ')}`,
   )
 }
 
@@ -75,7 +78,7 @@ function readCondition(scanner: JsonScanner): Condition {
     if (text === 'ifExists') return { kind: 'exists' }
     throw new RequestError(
       'CASKADE_BAD_REQUEST',
-      `a condition is "ifExists", "ifNotExists" or {"ifVersion": n}, not ${JSON.stringify(text)}`,
+      `a condition is "ifExists", "ifNotExists" or {"ifVersion": n}, not ${quoted(text)}`,
     )
   }
   let version: number | undefined
@@ -129,7 +132,7 @@ function readType(scanner: JsonScanner, types: readonly OperationType[]): Operat
   const text = scanner.string(types) as OperationType
   if (types.includes(text)) return text
   const known = types.map((each) => `"${each}"`).join(', ')
-  throw new RequestError('CASKADE_BAD_REQUEST', `"type" is one of ${known}, not ${JSON.stringify(text)}`)
+  throw new RequestError('CASKADE_BAD_REQUEST', `"type" is one of ${known}, not ${quoted(text)}`)
 }
 
 const putMembers = ['value', 'encoding', 'condition', 'ttlSeconds', 'expiresAt']
@@ -140,6 +143,8 @@ const siblingKey = Buffer.alloc(0)
 export const operationMembers: readonly string[] = ['type', 'key', ...putMembers, 'context', 'siblings']
 /** Each of 15 owners can accept 255 independently. */
 const siblingsMax = 15 * 255
+/** In a whole request: 16, the default of a bucket, for each of 10,000 operations. Each takes far more memory than its JSON. */
+export const batchSiblingsMax = 160_000
 
 function readSiblings(scanner: JsonScanner, valueBytesMax: number, depthMax: number): Operation[] | undefined {
   const siblings: Operation[] = []
@@ -193,7 +198,7 @@ export function readOperation(
   }, members)
   if (key === undefined) throw new RequestError('CASKADE_BAD_REQUEST', `${where} needs "key"`)
   if (type !== 'put') {
-    if (slice ?? encoding ?? ttlSeconds ?? expiresAt ?? siblings)
+    if (slice || encoding || ttlSeconds || expiresAt || siblings)
       throw new RequestError('CASKADE_BAD_REQUEST', `an operation of type "${type}" takes only "key" and "condition"`)
     if (type === 'check' && conditions.length === 0)
       throw new RequestError('CASKADE_BAD_REQUEST', 'an operation of type "check" needs "condition"')
@@ -203,7 +208,7 @@ export function readOperation(
   if (encoding !== undefined && encoding !== 'base64' && encoding !== 'base64-text')
     throw new RequestError(
       'CASKADE_BAD_REQUEST',
-      `"encoding" is "base64", "base64-text" or absent, not ${JSON.stringify(encoding)}`,
+      `"encoding" is "base64", "base64-text" or absent, not ${quoted(encoding)}`,
     )
   if (ttlSeconds !== undefined && expiresAt !== undefined)
     throw new RequestError('CASKADE_BAD_REQUEST', 'give "ttlSeconds" or "expiresAt", not both')
@@ -212,6 +217,12 @@ export function readOperation(
       'CASKADE_BAD_REQUEST',
       `expiresAt is in whole milliseconds since the epoch, 0 for never, not ${expiresAt}`,
     )
+  // An export repeats the expiry of its latest sibling.
+  if (
+    siblings !== undefined &&
+    (ttlSeconds !== undefined || (expiresAt && siblings.every((each) => each.expiresAt + each.ttlMs === 0)))
+  )
+    throw new RequestError('CASKADE_BAD_REQUEST', 'with "siblings", give the expiry to each sibling')
   const { value, tag } = storedValue(scanner, slice, encoding)
   checkValueLength(value.length, valueBytesMax)
   return {

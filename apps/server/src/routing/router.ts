@@ -38,6 +38,7 @@ import type { CountedKeys, RangeWatcher } from './ranges/key-selection.js'
 import { atQuorum, OperationsRequest, type Request } from './request.js'
 import { bucketAt, refusalOf } from './request-refusal.js'
 import type { Consistency, Done, KeyObserver, Route, SessionAsker } from './route.js'
+import { SessionToken } from './session-token.js'
 import { StrongRoute } from './strong-route.js'
 import { Traffic } from './traffic.js'
 
@@ -283,7 +284,11 @@ export class Router {
       if (earlier === undefined) byKey.set(name, { bucket, key, writes })
       else earlier.writes.push(...writes)
     }
-    if (byKey.size > 0) await this.multiMaster!.writeEach([...byKey.values()])
+    if (byKey.size > 0) {
+      // A malformed token must be refused before the first write.
+      void new SessionToken(asker.session)
+      await this.multiMaster!.writeEach([...byKey.values()])
+    }
     return refuseFailed(operations, await this.route.runParts(operations, strong, asker))
   }
 

@@ -1,3 +1,4 @@
+import { batchSiblingsMax } from '../../http/write-decoder.js'
 import { CliError, exitCode } from '../exit-code.js'
 import type { Failover } from './failover.js'
 import { ImportWindow, type InputPosition } from './import-window.js'
@@ -48,6 +49,7 @@ export class BatchSender {
   readonly #window: ImportWindow
   #writes: Write[] = []
   #bytes = 0
+  #siblings = 0
   /** The keys of the first `#keyed` writes, as latin1. They are collected only for conditions. */
   readonly #keys = new Set<string>()
   #keyed = 0
@@ -83,7 +85,8 @@ export class BatchSender {
     if (write.bytes.length >= bytesMax || (mayBeRefused && onRefused !== undefined)) return this.#addAlone(write)
     // A node checks conditions against the state before the batch, so they would not see an earlier line of it.
     const needsEarlier = write.operation.conditions.length > 0 && this.#hasKey(write.operation.key)
-    const sent = needsEarlier || this.#bytes + write.bytes.length >= bytesMax ? this.#flush() : undefined
+    const isFull = this.#bytes + write.bytes.length >= bytesMax || this.#siblings + siblingsOf(write) > batchSiblingsMax
+    const sent = needsEarlier || isFull ? this.#flush() : undefined
     this.#push(write, 1)
     return this.#writes.length < recordsMax ? sent : (sent?.then(() => this.#flush()) ?? this.#flush())
   }
@@ -106,6 +109,7 @@ export class BatchSender {
 
   #push(write: Write, records: number): void {
     this.#writes.push(write)
+    this.#siblings += siblingsOf(write)
     this.#bytes += write.bytes.length + 1
     this.#end = { records: this.#end.records + records, line: write.line }
   }
@@ -126,7 +130,7 @@ export class BatchSender {
     const [writes, bytes, end] = [this.#writes, this.#bytes, this.#end]
     if (writes.length === 0) return
     this.#writes = []
-    this.#bytes = this.#keyed = 0
+    this.#bytes = this.#siblings = this.#keyed = 0
     this.#keys.clear()
     const { failover, siblingPrefixes, recordsMax } = this.#options
     const lines = pack(writes)
@@ -213,5 +217,7 @@ export class BatchSender {
 }
 
 /** Whether it can be stored twice. */
+const siblingsOf = ({ operation }: Write): number => operation.siblings?.length ?? 0
+
 const isPlain = ({ operation: { conditions, context, siblings } }: Write): boolean =>
   conditions.length === 0 && context === undefined && siblings === undefined

@@ -23,6 +23,29 @@ const writeParts = (...operations: object[]) =>
   a.ask('POST', '/api/v1/kv/batch/write?atomic=false', JSON.stringify({ operations }))
 
 describe('over HTTP', () => {
+  test('a batch with a malformed session token writes nothing', async () => {
+    const body = '{"operations":[{"key":"l:token","value":1}]}'
+    const { status } = await a.ask('POST', '/api/v1/kv/batch/write?atomic=false', body, { 'caskade-session': '?' })
+    expect([status, (await a.get('l:token')).status]).toEqual([400, 404])
+  })
+
+  test('PUT and DELETE take a context in the body, unless the header has another one', async () => {
+    const ask = (method: string, body: object, headers?: Record<string, string>) =>
+      b.ask(method, '/api/v1/kv/s:body', JSON.stringify(body), headers)
+    const first = (await a.set('s:body', 1)).body.context
+    const { context, siblings } = (await ask('PUT', { value: 2, context: first }, { 'caskade-context': first })).body
+    expect(siblings).toBeUndefined()
+    const third = (await ask('PUT', { value: 3, context })).body
+    expect(third.siblings).toBeUndefined()
+    await a.set('s:body', 4)
+    expect((await ask('DELETE', { context }, { 'caskade-context': first })).text).toContain('different contexts')
+    expect((await ask('DELETE', { condition: { ifVersion: 1 } })).text).toContain('CASKADE_WRONG_BUCKET_KIND')
+    expect((await ask('DELETE', { context: third.context })).status).toBe(200)
+    expect(await a.get('s:body')).toMatchObject({ status: 200, body: { value: 4 } })
+    expect((await ask('DELETE', { condition: 'ifExists' })).status).toBe(200)
+    expect((await ask('DELETE', { condition: 'ifExists' })).status).toBe(412)
+  })
+
   test.for([
     ['x:', { kind: undefined }, 'needs a kind'],
     ['x:', { kind: 'strong', n: 2 }, 'n is only for multi-master buckets'],
