@@ -1,9 +1,11 @@
 import { expect, test } from 'vitest'
+import { requestFiguresOf } from '../report/size-figures.js'
 import { run } from '../runner/small-run.js'
 import { lacksWebdis } from './peers.js'
 
-test.skipIf(lacksWebdis)('bench http has a ratio for each budget, and compares with both peers', async () => {
+test.skipIf(lacksWebdis)('bench http gives its figures to the page and to `caskade size`', async () => {
   const { lines, page } = await run('http', 'http --keys 1000 --warm-up 0 --rounds 1 --seconds 0.1')
   expect(lines.filter((row) => 'budget' in row)).toHaveLength(5)
+  expect(Object.keys(requestFiguresOf({ http: { lines } }))).toHaveLength(4)
   expect(page).toMatch(/CPU time per key.*baseline.*bare `node:http`.*webdis and Redis/s)
 })

@@ -1,4 +1,4 @@
-// The figures of `caskade size`, from the results of `capacity`, `bulk` and `cluster --buckets`.
+// The figures of `caskade size`, from the results of `capacity`, `bulk`, `cluster` and `http`.
 import { join } from 'node:path'
 import { rounded } from '../runner/turns.js'
 import { type Row, root, sizeFiguresFile } from './results.js'
@@ -70,9 +70,32 @@ export function bucketFiguresOf({
   return Object.fromEntries(Object.entries(figures).filter(([, figure]) => !Number.isNaN(figure)))
 }
 
+/** What requests to any node and over HTTP cost, each relative to its baseline in the same run. */
+export function requestFiguresOf({ cluster, http }: Lines): Record<string, number> {
+  const timesOf = (result: Lines[string] | undefined, name: string, baseline: string): number =>
+    Number(result?.lines.find(({ bench, bestPeer }) => bench === name && bestPeer === baseline)?.cpuTimes)
+  const anyNodeTimesAt = (pipeline: number): number =>
+    timesOf(cluster, `cluster-strong-p${pipeline}-any`, `cluster-strong-p${pipeline}`)
+  const figures = {
+    anyNodePipeline1Times: anyNodeTimesAt(1),
+    anyNodePipeline16Times: anyNodeTimesAt(16),
+    anyNodePipeline64Times: anyNodeTimesAt(64),
+    httpSingleTimes: timesOf(http, 'strong-http', 'strong-redis'),
+    httpBatchTimes: timesOf(http, 'strong-batch', 'strong-pipeline'),
+    bucketHttpSingleTimes: timesOf(http, 'lww-http', 'lww-redis'),
+    bucketHttpBatchTimes: timesOf(http, 'lww-batch', 'lww-pipeline'),
+  }
+  return Object.fromEntries(Object.entries(figures).filter(([, figure]) => !Number.isNaN(figure)))
+}
+
 /** `source`: the text at `sizeFiguresPath`. */
 export function withSizeFigures(source: string, results: Lines): string {
-  const figures = { ...sizeFiguresOf(results), ...bulkFiguresOf(results), ...bucketFiguresOf(results) }
+  const figures = {
+    ...sizeFiguresOf(results),
+    ...bulkFiguresOf(results),
+    ...bucketFiguresOf(results),
+    ...requestFiguresOf(results),
+  }
   // No trial has passed.
   if (figures.below10MsPerSecond === 0) return source
   return source.replace(/^ {2}(\w+): ([\d.]+),$/gm, (_, name, old) => `  ${name}: ${figures[name] ?? old},`)

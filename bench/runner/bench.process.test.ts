@@ -1,7 +1,8 @@
 import { spawnSync } from 'node:child_process'
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
+import { coreCountPaths, withCoreCounts } from '../report/core-counts.js'
 import { temporaryDirectory } from './clean-up.js'
 
 test('a benchmark prints help, refuses a wrong option, prints its rows, and leaves no files', () => {
@@ -21,4 +22,12 @@ test('a benchmark prints help, refuses a wrong option, prints its rows, and leav
     { bestPeer: 'ingest' },
   ])
   expect(readdirSync(directory.path)).toEqual([])
+})
+
+test('the docs have the core counts of `caskade size`: `npm run -s bench -- docs` writes them', () => {
+  for (const path of coreCountPaths) {
+    const page = readFileSync(path, 'utf8')
+    expect(page).toContain('<!-- cores --protocol http -->')
+    expect(page).toBe(withCoreCounts(page))
+  }
 })

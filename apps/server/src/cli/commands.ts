@@ -479,6 +479,7 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     examples: [
       'caskade size --keys 1000000000 --ops 1000000',
       'caskade size --keys 50000000 --ops 80000 --machine-count 3',
+      'caskade size --keys 50000000 --ops 80000 --protocol http --batch 100',
     ],
     load: async () => (await import('./size.js')).size,
   },

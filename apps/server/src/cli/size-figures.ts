@@ -22,7 +22,19 @@ export const measured = {
   bucketPipeline1Times: 2.29,
   bucketPipeline16Times: 3.38,
   bucketPipeline64Times: 4.23,
-  /** As above, in a multi-master bucket: `npm run -s bench -- bulk --multi-master --keys 10000000 --save`. */
+  /** CPU time at any of three nodes, relative to that at the leaders: `npm run -s bench -- cluster --save`. */
+  anyNodePipeline1Times: 1.42,
+  anyNodePipeline16Times: 1.88,
+  anyNodePipeline64Times: 1.46,
+  /**
+   * CPU time for each key over HTTP, relative to the Redis port: single keys against no pipeline, and batches of 100 against
+   * pipelines of 16. `npm run -s bench -- http --save` writes these.
+   */
+  httpSingleTimes: 3.43,
+  httpBatchTimes: 0.9,
+  bucketHttpSingleTimes: 2.04,
+  bucketHttpBatchTimes: 0.65,
+  /** CPU time for each record, in a multi-master bucket: `npm run -s bench -- bulk --multi-master --keys 10000000 --save`. */
   bucketBackupNodesUs: 13.3,
   bucketBackupCommandUs: 6.11,
   bucketRestoreNodesUs: 128.8,

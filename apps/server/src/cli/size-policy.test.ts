@@ -10,6 +10,7 @@ import {
   rewritesOf,
   simulated,
   simulatedRecordBytes,
+  type Workload,
 } from './size-policy.js'
 
 const small = { keys: 1000, opsPerSecond: 10, recordBytes: 100, pipeline: 16, replicas: 3 }
@@ -99,4 +100,41 @@ test('a multi-master bucket needs more cores, memory and network, and keeps hint
   expect(bucket.memoryBytes).toBeGreaterThan((171 / 120) * 1.25 * 40e9)
   expect(bucket.networkBytesPerSecond).toBeCloseTo((1e6 * 3.6 * 211) / 9, -1)
   expect(bucket.backlogDiskBytes).toBe(bucket.cores * 2 ** 29)
+})
+
+const anyOfThree = { forwardedShare: 2 / 3 }
+
+test('requests to any of three nodes cost what was measured, and more where more are forwarded', () => {
+  const addedUs = (clients: object) => cpuUsPerOp(16, 0, 3, 'strong', clients) - cpuUsPerOp(16, 0)
+  expect(addedUs(anyOfThree)).toBeCloseTo(measured.pipeline16Us * (measured.anyNodePipeline16Times - 1), 0)
+  expect(addedUs({ forwardedShare: 1 })).toBeCloseTo(1.5 * addedUs(anyOfThree), 0)
+  const alone = { ...small, replicas: 1 }
+  expect(needsOfMachine({ ...alone, routing: 'any' }, 1)).toEqual(needsOfMachine(alone, 1))
+})
+
+test('single keys over HTTP add the measured share to the Redis port', () => {
+  const addedUs = (kind: Workload['kind']) =>
+    cpuUsPerOp(1, 0, 3, kind, { ...anyOfThree, isHttp: true }) - cpuUsPerOp(1, 0, 3, kind, anyOfThree)
+  const { pipeline1Us, anyNodePipeline1Times, httpSingleTimes, bucketPipeline1Times, bucketHttpSingleTimes } = measured
+  expect(addedUs('strong')).toBeCloseTo(pipeline1Us * anyNodePipeline1Times * (httpSingleTimes - 1), 0)
+  expect(addedUs('multi-master')).toBeCloseTo(
+    pipeline1Us * bucketPipeline1Times * Math.max(0, bucketHttpSingleTimes - 1),
+    0,
+  )
+})
+
+test.for(['strong', 'multi-master'] as const)('larger HTTP batches cost less for each key, up to 100: %s', (kind) => {
+  for (const replicas of [1, 3, 5]) {
+    const us = (batch: number) => cpuUsPerOp(batch, 0, replicas, kind, { ...anyOfThree, isHttp: true })
+    for (const batch of [1, 2, 10]) expect(us(2 * batch)).toBeLessThan(us(batch))
+    expect(us(1000)).toBe(us(100))
+    expect(us(100)).toBeGreaterThanOrEqual(cpuUsPerOp(16, 0, replicas, kind, anyOfThree))
+  }
+})
+
+test('forwarding and HTTP add to the network traffic', () => {
+  const bytes = (more: Partial<Workload>) =>
+    needsOfMachine({ ...small, opsPerSecond: 9, ...more }, 10).networkBytesPerSecond
+  expect(bytes({ routing: 'any' }) - bytes({})).toBeCloseTo(1.8 * 160, -0.5)
+  expect(bytes({ protocol: 'http', pipeline: 100 }) - bytes({})).toBeCloseTo(44, -0.5)
 })

@@ -26,9 +26,16 @@ const writeShare = 0.3
 export const measuredReplicas = 3
 /** The share of the measured main-thread time that each follower causes. */
 const followerShare = 0.18
+/** Of the requests to any of three nodes, the share that misses the leader. */
+const measuredForwardedShare = 2 / 3
+/** Keys in each measured HTTP batch. */
+const measuredBatch = 100
 /** In addition to key and value. */
 const storedBytes = 20
 const sentBytes = 60
+/** What HTTP adds to that: the headers of a request and its response, and the JSON around each key. */
+const httpRequestBytes = 400
+const httpKeyBytes = 40
 /** A multi-master record adds its bucket and hash, a dot and a timestamp, and a version vector with one entry. */
 export const causalityBytes = 51
 /** With the runs above the last level, which have newer versions of its records. */
@@ -47,7 +54,12 @@ export interface Workload {
   readonly opsPerSecond: number
   /** Key and value. */
   readonly recordBytes: number
+  /** Keys in each Redis pipeline or HTTP request. */
   readonly pipeline: number
+  /** Absent: redis. HTTP batches are not atomic. */
+  readonly protocol?: 'redis' | 'http'
+  /** Where clients send their requests. Absent: to the leaders. */
+  readonly routing?: 'leaders' | 'any'
   /** The replication factor. */
   readonly replicas: number
   /** Absent: strong. A multi-master bucket has N = `replicas`, majority quorums and `lww`. */
@@ -76,30 +88,50 @@ export function rewritesOf(nodeDataBytes: number): number {
   return low + ((high - low) * Math.log(records / from)) / Math.log(to / from)
 }
 
+interface Clients {
+  readonly isHttp?: boolean
+  /** The share of requests that their node forwards to another one. */
+  readonly forwardedShare?: number
+}
+
+/** CPU time of the main threads for each key, on nodes of the measured size. */
+function mainUsOf(pipeline: number, replicas: number, kind: Workload['kind'], clients: Clients): number {
+  const { isHttp = false, forwardedShare = 0 } = clients
+  const isBucket = kind === 'multi-master'
+  /** `httpTimes`: the measured ratio to the Redis port at any node. */
+  function usAt(measuredPipeline: 1 | 16 | 64, httpTimes = 1): number {
+    const kindTimes = isBucket ? measured[`bucketPipeline${measuredPipeline}Times`] : 1
+    const anyNodeTimes = measured[`anyNodePipeline${measuredPipeline}Times`]
+    const replication = kindTimes * (1 + (replicas - measuredReplicas) * followerShare)
+    const forwarding = ((anyNodeTimes - 1) * forwardedShare) / measuredForwardedShare
+    // Each of three nodes owns all keys of a multi-master bucket, so its benchmark forwards little.
+    const http = Math.max(0, httpTimes - 1) * (isBucket ? kindTimes : anyNodeTimes)
+    return measured[`pipeline${measuredPipeline}Us`] * (replication + forwarding + http)
+  }
+  if (!isHttp) return usAt(pipeline < 16 ? 1 : pipeline < 64 ? 16 : 64)
+  const singleUs = usAt(1, isBucket ? measured.bucketHttpSingleTimes : measured.httpSingleTimes)
+  const batchUs = usAt(16, isBucket ? measured.bucketHttpBatchTimes : measured.httpBatchTimes)
+  // A time for each request and one for each key, fitted to both measurements.
+  const requestUs = (singleUs - batchUs) / (1 - 1 / measuredBatch)
+  return singleUs - requestUs + requestUs / Math.min(pipeline, measuredBatch)
+}
+
 /** Of all nodes and threads. Each copy of a write is flushed once, and then rewritten. */
 export function cpuUsPerOp(
   pipeline: number,
   nodeDataBytes: number,
   replicas = measuredReplicas,
   kind?: Workload['kind'],
+  clients: Clients = {},
 ): number {
-  const measuredPipeline = pipeline < 16 ? 1 : pipeline < 64 ? 16 : 64
-  const times = kind === 'multi-master' ? measured[`bucketPipeline${measuredPipeline}Times`] : 1
-  const measuredUs = times * measured[`pipeline${measuredPipeline}Us`]
   const tenfolds = Math.log10(Math.max(recordsMin, nodeDataBytes / simulatedRecordBytes) / measured.nodeRecords)
-  const us = measuredUs * (1 + (replicas - measuredReplicas) * followerShare) + tenfolds * measured.tenfoldUs
+  const us = mainUsOf(pipeline, replicas, kind, clients) + tenfolds * measured.tenfoldUs
   return Math.round(10 * (us + writeShare * replicas * (1 + rewritesOf(nodeDataBytes)) * measured.recordUs)) / 10
 }
 
 /** Operations a second that a node leads with p99 below 10 ms: the measured rate, scaled by CPU time. */
-export const rateOfNode = (
-  pipeline: number,
-  nodeDataBytes: number,
-  replicas = measuredReplicas,
-  kind?: Workload['kind'],
-): number =>
-  (measured.below10MsPerSecond * cpuUsPerOp(16, measured.nodeRecords * simulatedRecordBytes)) /
-  cpuUsPerOp(pipeline, nodeDataBytes, replicas, kind)
+export const rateOfNode = (...load: Parameters<typeof cpuUsPerOp>): number =>
+  (measured.below10MsPerSecond * cpuUsPerOp(16, measured.nodeRecords * simulatedRecordBytes)) / cpuUsPerOp(...load)
 
 /** Enough to map all tables, also when level 0 is full. Each of its tables has the size of a memtable. */
 export function memoryOfNode(nodeDataBytes: number): number {
@@ -121,9 +153,15 @@ function dataBytesOf(workload: Workload, machines: number): number {
   )
 }
 
-/** The same if each of so many machines has so many nodes. */
+/** The load of a node, if each of so many machines has so many nodes. */
+function loadAt(workload: Workload, machines: number, cores: number): Parameters<typeof cpuUsPerOp> {
+  const { pipeline, replicas, kind, protocol, routing } = workload
+  const clients = { isHttp: protocol === 'http', forwardedShare: routing === 'any' ? 1 - 1 / (machines * cores) : 0 }
+  return [pipeline, dataBytesOf(workload, machines) / cores, replicas, kind, clients]
+}
+
 export const cpuUsPerOpAt = (workload: Workload, machines: number, cores: number): number =>
-  cpuUsPerOp(workload.pipeline, dataBytesOf(workload, machines) / cores, workload.replicas, workload.kind)
+  cpuUsPerOp(...loadAt(workload, machines, cores))
 
 /** A neighbour of the absent machine keeps the writes of the copysets that they share. A backlog leaves as much free as it uses. */
 function backlogDiskBytesOf(
@@ -139,10 +177,10 @@ function backlogDiskBytesOf(
 
 /** The fewest nodes on each machine with which the busiest one keeps its latency while machines are dead. */
 function coresOf(workload: Workload, machines: number, coresMax: number): number {
-  const { pipeline, replicas } = workload
+  const { replicas } = workload
   let cores = 1
   for (; cores <= coresMax && machines * cores <= nodesMax; cores++) {
-    const rate = rateOfNode(pipeline, dataBytesOf(workload, machines) / cores, replicas, workload.kind)
+    const rate = rateOfNode(...loadAt(workload, machines, cores))
     const headroom = (machines * cores * rate) / workload.opsPerSecond
     // The factor takes long to compute. It is at least this, because partitions are whole.
     const least = (Math.ceil(nodesMax / ((machines - failuresOf(workload)) * cores)) * machines * cores) / nodesMax
@@ -164,7 +202,10 @@ export function needsOfMachine(workload: Workload, machines: number): Needs {
   const copies = writeShare * (replicas - 1) * 2
   // A quorum read fetches the record from the other owners of a majority.
   const fetches = workload.kind === 'multi-master' ? (1 - writeShare) * (replicas >> 1) * 2 : 0
-  const transfers = 1 + copies + fetches
+  // A forwarded request also leaves one machine and arrives at another.
+  const forwards = workload.routing === 'any' ? 2 * (1 - 1 / machines) : 0
+  const transfers = 1 + copies + fetches + forwards
+  const httpBytes = workload.protocol === 'http' ? httpKeyBytes + httpRequestBytes / workload.pipeline : 0
   const backlogDiskBytes = backlogDiskBytesOf(workload, machines, cores)
   return {
     cores,
@@ -172,7 +213,8 @@ export function needsOfMachine(workload: Workload, machines: number): Needs {
     diskBytes: Math.ceil(dataBytes * diskFactor) + cores * nodeDiskBytes + backlogDiskBytes,
     backlogDiskBytes,
     networkBytesPerSecond: Math.ceil(
-      (opsPerSecond * transfers * (recordBytes + sentBytes + recordOverheadOf(workload))) / working,
+      (opsPerSecond * transfers * (recordBytes + sentBytes + recordOverheadOf(workload)) + opsPerSecond * httpBytes) /
+        working,
     ),
   }
 }

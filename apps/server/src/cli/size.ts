@@ -3,7 +3,32 @@ import { bytesText, countOf, countText, durationText } from '../number-text.js'
 import type { Command } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
 import { durationsOf } from './size-durations.js'
-import { cpuUsPerOpAt, failuresOf, machinesFor, needsOfMachine, nodesMax } from './size-policy.js'
+import { cpuUsPerOpAt, failuresOf, machinesFor, needsOfMachine, nodesMax, type Workload } from './size-policy.js'
+
+type Requests = Required<Pick<Workload, 'pipeline' | 'protocol' | 'routing'>>
+
+/** By default, Redis clients are cluster clients, and HTTP clients send single keys through a load balancer. */
+function requestsOf(config: Parameters<Command>[0]['config']): Requests {
+  const isHttp = config.text('protocol') === 'http'
+  const routing = config.optionalText('routing') ?? (isHttp ? 'any' : 'leaders')
+  const [batch, pipeline] = [config.optionalNumber('batch'), config.number('pipeline')]
+  const { source } = config.resolved.get('pipeline')!
+  if (source === 'flag' && batch !== undefined && batch !== pipeline)
+    throw new CliError(exitCode.usage, '--batch and --pipeline both set the keys that are sent at once: give only one')
+  return {
+    pipeline: batch ?? (isHttp && source !== 'flag' ? 1 : pipeline),
+    protocol: isHttp ? 'http' : 'redis',
+    routing: routing === 'any' ? 'any' : 'leaders',
+  }
+}
+
+function requestsText({ pipeline, protocol, routing }: Requests): string {
+  const [single, several] =
+    protocol === 'http'
+      ? ['HTTP requests for single keys', `HTTP batches of ${countText(pipeline)} keys with ?atomic=false`]
+      : ['Redis commands without a pipeline', `Redis pipelines of ${countText(pipeline)} commands`]
+  return `${pipeline === 1 ? single : several}, sent to ${routing === 'any' ? 'any node' : 'the leaders of their keys'}`
+}
 
 export const size: Command = async ({ config, out }) => {
   if (!config.has('keys') || !config.has('ops'))
@@ -12,7 +37,7 @@ export const size: Command = async ({ config, out }) => {
     keys: config.number('keys'),
     opsPerSecond: config.number('ops'),
     recordBytes: config.number('record-bytes'),
-    pipeline: config.number('pipeline'),
+    ...requestsOf(config),
     replicas: replicationFactorOf(config.optionalNumber('replicas')),
     kind: config.optionalText('kind') === 'multi-master' ? 'multi-master' : 'strong',
   } as const
@@ -29,7 +54,7 @@ export const size: Command = async ({ config, out }) => {
   if (machines === undefined || machines * each.cores > nodesMax)
     throw new CliError(
       exitCode.failed,
-      `the ${countText(nodesMax)} nodes that a cluster can have are not enough for this`,
+      `the ${countText(nodesMax)} nodes that a cluster can have are not enough for this, with ${requestsText(workload)}`,
     )
   const cpuUs = cpuUsPerOpAt(workload, machines, each.cores)
   const durations = durationsOf(workload, machines, each.cores)
@@ -50,6 +75,7 @@ export const size: Command = async ({ config, out }) => {
     `replace    ${durationText(1000 * durations.replaceSeconds)} to fill a new machine, if clients leave half of each core`,
     '',
     `This is an estimate: ${cpuUs} µs for an operation, with its compactions, follow from benchmarks with 70 % reads and 100-byte values.`,
+    `It assumes ${requestsText(workload)}. Change that with --protocol, --batch and --routing.`,
   ]
   const json = JSON.stringify({ ...workload, cpuUsPerOp: cpuUs, machines, each, ...durations })
   out.write(`${config.text('output') === 'table' ? lines.join('\n') : json}\n`)
