@@ -80,11 +80,16 @@ export class NodeClient {
         (response) => {
           this.#hasAnswered = true
           const chunks: Buffer[] = []
+          let joined = 0
+          // A proxy may cut the answer into tiny chunks. The engine's `pushChunk` would slow down the start of each command.
+          const onChunk = (chunk: Buffer): void => {
+            if (chunks.push(chunk) - joined === 256) chunks.push(Buffer.concat(chunks.splice(joined++)))
+          }
           if (onLine !== undefined && response.statusCode === 200)
             createInterface(response)
               .on('line', onLine)
               .on('error', () => {})
-          else response.on('data', (chunk: Buffer) => chunks.push(chunk))
+          else response.on('data', onChunk)
           response.on('error', (error) => reject(connectionError(this.url.origin, error, !this.#hasAnswered)))
           response.on('end', () =>
             resolve({ status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(chunks) }),

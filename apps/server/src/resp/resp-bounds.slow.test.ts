@@ -4,7 +4,8 @@ import { MemoryStore } from '@caskade/engine'
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest'
 import { argumentsOf } from '../keyspace/command-arguments.js'
-import { channelsIn } from '../redis/uses.js'
+import { changeStreamVariants } from '../redis/commands/change-stream-commands.js'
+import { channelsIn, readsAllKeys } from '../redis/uses.js'
 import { createTestCluster } from '../testing/test-cluster.js'
 import { RespServer, type RespServerOptions } from './resp-server.js'
 
@@ -149,6 +150,11 @@ describe('memory is bounded', () => {
     await client.call('ACL', 'SETUSER', 'ada', 'on', 'nopass', '+@all', '&a')
     await client.call('AUTH', 'ada', 'any')
     expect(await client.call('SUBSCRIBE', ...channels, 'b')).toContain('NOPERM')
+  })
+
+  test('the rights for too many change streams are checked without an object for each', () => {
+    const names = Array.from({ length: 1000 }, (_, i) => `__changes__:${i}`)
+    expect(changeStreamVariants.xread!.uses!(argumentsOf(['XREAD', 'STREAMS', ...names]))).toEqual(readsAllKeys())
   })
 
   test('a blocking command with too many keys for the memory of clients is closed', async () => {

@@ -18,7 +18,7 @@ import type { Reply } from '../command.js'
 import { readInteger } from '../integer-text.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../sessions/session.js'
-import { keysUnder, type Use } from '../uses.js'
+import { keysUnder, readsAllKeys, type Use } from '../uses.js'
 import { failureReply } from './client/failure-reply.js'
 import { readHistory } from './client/history-commands.js'
 import { indexesFrom } from './collections/arguments.js'
@@ -167,13 +167,14 @@ function writeEntries(out: ReplyWriter, database: number, id: string, changes: r
   }
 }
 
-/** Each argument that names a stream, wherever it stands. */
-const streamedKeys = (args: CommandArguments): Use[] =>
-  args
-    .texts(1)
-    .flatMap((text, i) =>
-      text.startsWith(streamName) ? [keysUnder(args.view(i + 1).subarray(streamName.length))] : [],
-    )
+/** Each argument that names a stream, wherever it stands. With more than a command may have, it needs all keys. */
+function streamedKeys(args: CommandArguments): Use[] {
+  const uses: Use[] = []
+  for (let at = 1; at < args.count; at++)
+    if (isChanges(args, at) && uses.push(keysUnder(args.view(at).subarray(streamName.length))) > 2 * streamsMax)
+      return readsAllKeys()
+  return uses
+}
 
 const variant = (run: typeof xread, applies: Variant['applies']): Variant => ({
   applies,
