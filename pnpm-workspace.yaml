@@ -81,6 +81,8 @@ catalog:
   turbo: ^2.11.11
   typebox: ^1.0.0
   typescript: 7.0.2
+  # Exactly: the server uses its WebAssembly build of llhttp, which is no public API.
+  undici: 7.30.5
   unstorage: ^1.17.6
   uplot: ^1.6.32
   # Later versions need Node 22.

@@ -53,3 +53,18 @@ test.runIf(process.platform === 'linux').each([
   expect(await redis.eval('return 42', 0).then(String, String)).toMatch(reply)
   expect(await redis.set('a', 1)).toBe('OK')
 })
+
+test.each([
+  ['without limits', [], '', '1'],
+  ['without WebAssembly', [], '--jitless', '0'],
+  ...(process.platform === 'linux'
+    ? [['under ulimit -v', ['sh', '-c', 'ulimit -v 16000000; exec "$@"', 'sh'], '', '0']]
+    : []),
+] as [string, string[], string, string][])('HTTP works %s', async (_, wrapper, NODE_OPTIONS, fromSocket) => {
+  using directory = new TemporaryDirectory()
+  await using node = await ServerProcess.start({ directory: directory.path, wrapper, env: { NODE_OPTIONS } })
+  const url = `http://127.0.0.1:${node.httpPort}`
+  const headers = { 'content-type': 'application/json' }
+  expect((await fetch(`${url}/api/v1/kv/a`, { method: 'PUT', headers, body: '{"value":1}' })).status).toBe(200)
+  expect(await (await fetch(`${url}/metrics`)).text()).toContain(`\ncaskade_http_direct_requests_total ${fromSocket}\n`)
+})

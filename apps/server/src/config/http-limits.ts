@@ -9,8 +9,15 @@ export interface HttpLimits {
   connectionsMax: number
   /** Limit for request bodies of all connections in memory, and again for answers; at least twice the longest body. */
   bytesInFlightMax: number
-  /** False: Fastify answers all requests. Tests compare both ways. */
+  /** After a refusal, input is discarded for so long at most, while the client is silent for less than `lingerIdleMs`. */
+  lingerMs: number
+  lingerIdleMs: number
+  /** Maximum number of bytes that are discarded after a refusal. */
+  lingerBytes: number
+  /** False: Fastify answers all requests. Tests compare the paths. */
   hasDirectRoute?: boolean
+  /** False: node:http parses all requests, as where llhttp cannot be loaded. */
+  hasSocketPath?: boolean
 }
 
 export const httpLimits: HttpLimits = {
@@ -20,4 +27,7 @@ export const httpLimits: HttpLimits = {
   idleTimeoutMs: 60_000,
   connectionsMax: 10_000,
   bytesInFlightMax: 256 * 1024 * 1024,
+  lingerMs: 30_000,
+  lingerIdleMs: 5000,
+  lingerBytes: 256 * 1024 * 1024,
 }

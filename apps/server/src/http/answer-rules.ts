@@ -7,9 +7,11 @@ import { eventsType, isEventSource, retryStream } from './event-source.js'
 import { errorAnswer, errorBody } from './http-error.js'
 import type { HttpPort } from './http-port.js'
 import { jsonType, type Reply } from './kv-context.js'
+import type { RequestHead } from './request-head.js'
+import { hasBody } from './request-headers.js'
 
 /** Smaller answers are not counted in the budget. */
-const countedAnswerBytes = 64 * 1024
+export const countedAnswerBytes = 64 * 1024
 
 /** Called for errors that the client did not cause. */
 export type OnFailure = (error: unknown, code: RequestErrorCode, request: { method: string; route: string }) => void
@@ -27,7 +29,7 @@ export class AnswerRules {
   }
 
   /** Sets the status and the headers, and returns the body. */
-  failed(error: unknown, request: IncomingMessage, route: string, reply: Reply): string {
+  failed(error: unknown, request: RequestHead, route: string, reply: Reply): string {
     const { method = '', headers } = request
     const answer = errorAnswer(error)
     const { status, code, version } = answer
@@ -48,9 +50,11 @@ export class AnswerRules {
   }
 
   beforeSend(request: IncomingMessage, response: ServerResponse, reply: Reply, body: unknown): void {
-    // After a refused body, whose rest will not be read, and while the node stops.
-    if (this.#port.isClosing || !request.complete) reply.header('connection', 'close')
-    if (Buffer.isBuffer(body) && body.length >= countedAnswerBytes) this.#port.open.countAnswer(response, body.length)
+    // While the node stops, and after a body that was not read, whether or not all of it has arrived.
+    if (this.#port.isClosing || (hasBody(request.headers) && !request.readableEnded))
+      reply.header('connection', 'close')
+    const bytes = typeof body === 'string' || Buffer.isBuffer(body) ? body.length : 0
+    if (bytes >= countedAnswerBytes) this.#port.open.countAnswer(response, bytes)
   }
 
   sent(method: string, route: string, status: number, tookMs: number): void {

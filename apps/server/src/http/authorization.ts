@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { createHash, timingSafeEqual } from 'node:crypto'
-import type { IncomingMessage } from 'node:http'
+import type { RequestHead } from './request-head.js'
 
 const digest = (text: string) => createHash('sha256').update(text).digest()
 
@@ -41,7 +41,7 @@ export function basicLogin(header: string | undefined): { name: string; password
  * The host that a request names, without the port. An absolute URL has precedence over the `Host` header (RFC 9112,
  * section 3.2). `undefined` if there are several `Host` headers, or none with HTTP/1.1.
  */
-export function requestedHost(request: IncomingMessage, target: string): string | undefined {
+export function requestedHost(request: RequestHead, target: string): string | undefined {
   const { rawHeaders } = request
   let hosts = 0
   for (let i = 0; i < rawHeaders.length; i += 2)
@@ -56,7 +56,7 @@ export function requestedHost(request: IncomingMessage, target: string): string 
  * Whether a page of another site has made a browser send the request. The browser adds the password that its user has typed
  * for the admin page. It sends `Sec-Fetch-Site` only over HTTPS and to loopback addresses, but `Origin` with every write.
  */
-export function isFromOtherSite({ headers }: IncomingMessage): boolean {
+export function isFromOtherSite({ headers }: RequestHead): boolean {
   const { 'sec-fetch-site': site, origin, host } = headers
   if (site !== undefined) return site !== 'same-origin' && site !== 'none'
   return origin !== undefined && origin.replace(/^https?:\/\//, '') !== host

@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer'
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
+import { ByteWriter } from '@caskade/cluster'
 import { RequestError } from '../keyspace/request-error.js'
 import type { ByteBudget, Holding } from './byte-budget.js'
 import { checkCharset } from './request-headers.js'
@@ -18,19 +19,32 @@ export class BodyReader {
     this.#budget = budget
   }
 
+  bytesMax(type: BodyType): number {
+    return type === 'application/octet-stream' ? this.#valueBytesMax : jsonBytesMaxOf(this.#valueBytesMax)
+  }
+
   async read(request: IncomingMessage, response: ServerResponse, type: BodyType): Promise<Buffer> {
+    const body = await this.receive(request, response, type)
+    this.check(body, request.headers, type)
+    return body
+  }
+
+  /** The first half of `read`. */
+  receive(request: IncomingMessage, response: ServerResponse, type: BodyType): Promise<Buffer> {
+    return readBody(request, response, this.bytesMax(type), this.#budget)
+  }
+
+  /** The second half of `read`. @throws RequestError */
+  check(body: Buffer, headers: IncomingHttpHeaders, type: BodyType): void {
     const isText = type !== 'application/octet-stream'
-    const bytesMax = isText ? jsonBytesMaxOf(this.#valueBytesMax) : this.#valueBytesMax
-    const body = await readBody(request, response, bytesMax, this.#budget)
-    if (isText) checkCharset(request.headers['content-type']!, body)
+    if (isText) checkCharset(headers['content-type']!, body)
     // For the routes: in lower case, and without parameters.
-    request.headers['content-type'] = type
+    headers['content-type'] = type
     if (isText && !isUtf8(body))
       throw new RequestError(
         'CASKADE_INVALID_JSON',
         'the body is not UTF-8: send bytes as base64, or in a body of application/octet-stream',
       )
-    return body
   }
 }
 
@@ -46,9 +60,13 @@ function readBody(
 ): Promise<Buffer> {
   const declared = Number(request.headers['content-length'] ?? 0)
   return new Promise((resolve, reject) => {
-    const chunks: Buffer[] = []
+    let first: Buffer | undefined
+    // The sender chooses the number of chunks, so they are copied together instead of kept.
+    let joined: ByteWriter | undefined
     let length = 0
     const stop = (error: Error) => {
+      // The connection may linger, while these bytes no longer count in the budget.
+      first = joined = undefined
       request.off('data', onData)
       request.off('end', onEnd)
       request.off('close', onClose)
@@ -73,12 +91,20 @@ function readBody(
     const onData = (chunk: Buffer) => {
       length += chunk.length
       if (length > bytesMax) return tooLarge(length)
-      chunks.push(chunk)
+      if (length === chunk.length) first = chunk
+      else {
+        joined ??= new ByteWriter()
+        if (first !== undefined) joined.bytes(first)
+        first = undefined
+        joined.bytes(chunk)
+      }
       budget.take(holding, chunk.length)
     }
     const onEnd = () => {
       holding.cut = undefined
-      resolve(chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks, length))
+      const bytes = joined?.buffer
+      resolve(bytes === undefined ? (first ?? Buffer.alloc(0)) : Buffer.from(bytes.buffer, bytes.byteOffset, length))
+      first = joined = undefined
     }
     const onClose = () => {
       if (!request.complete)
@@ -90,6 +116,9 @@ function readBody(
     request.on('end', onEnd)
     request.on('close', onClose)
     request.on('error', stop)
-    response.on('close', () => budget.give(holding))
+    response.on('close', () => {
+      budget.give(holding)
+      onClose()
+    })
   })
 }

@@ -29,6 +29,10 @@ export class ByteBudget {
     return this.#used
   }
 
+  get isFull(): boolean {
+    return this.#used >= this.#limit
+  }
+
   take(holding: Holding, bytes: number): void {
     if (holding.bytes === 0) {
       holding.since = this.#now()

@@ -1,10 +1,11 @@
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { ServerResponse } from 'node:http'
 import type { RecordOperation } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { Origin } from '../redis/users/access-log.js'
 import { describeDenial, type User } from '../redis/users/user.js'
 import type { Users } from '../redis/users/users.js'
 import { allKeys, keyRight, noUses, type Use } from '../redis/uses.js'
+import type { RequestHead } from './request-head.js'
 
 /** An operation needs the rights of this Redis command for its key. */
 const operationRights = {
@@ -14,7 +15,7 @@ const operationRights = {
   delete: ['del', keyRight.write],
 } as const
 
-export function originOf({ socket }: IncomingMessage): Origin {
+export function originOf({ socket }: RequestHead): Origin {
   const { remoteAddress: host = '', remotePort: port } = socket
   const address = `${host.includes(':') ? `[${host}]` : host}:${port}`
   return { context: 'http', address, describe: () => `addr=${address}` }
@@ -28,9 +29,9 @@ export const storedKeyUse = (name: Uint8Array, right: number): Use =>
 export class Caller {
   readonly user: User
   readonly #users: Users
-  readonly #request: IncomingMessage
+  readonly #request: RequestHead
 
-  constructor(users: Users, user: User, request: IncomingMessage) {
+  constructor(users: Users, user: User, request: RequestHead) {
     this.user = user
     this.#users = users
     this.#request = request

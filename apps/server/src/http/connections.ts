@@ -1,10 +1,12 @@
 import { type IncomingMessage, METHODS, type ServerResponse, STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
 import type { HttpCounters } from '../admin/metrics/http-counters.js'
+import type { HttpLimits } from '../config/http-limits.js'
 import type { RequestErrorCode } from '../keyspace/request-error.js'
 import type { ByteBudget, Holding } from './byte-budget.js'
 import { errorBody, errorStatus } from './http-error.js'
 import { jsonType } from './kv-context.js'
+import { closeLingering } from './lingering-close.js'
 
 /** Longest request line with headers, in bytes. It is also Node's default. */
 export const headerBytesMax = 16 * 1024
@@ -20,7 +22,7 @@ interface Connection {
   waiting: number
   /** `socket.bytesRead` when `latest` was closed. If it is greater now, another request has begun to arrive. */
   bytesRead: number
-  /** A malformed request came: later ones are ignored. */
+  /** A malformed request came, or the connection is closing: later requests are ignored. */
   failed: boolean
   /** Unsent answers and waiting requests. */
   holding: Holding
@@ -37,9 +39,11 @@ export class Connections {
   readonly #open = new Map<Socket, Connection>()
   readonly #answers: ByteBudget
   readonly #counters: HttpCounters
+  readonly #limits: HttpLimits
   #closing = false
 
-  constructor(answers: ByteBudget, counters: HttpCounters) {
+  constructor(answers: ByteBudget, counters: HttpCounters, limits: HttpLimits) {
+    this.#limits = limits
     this.#answers = answers
     this.#counters = counters
   }
@@ -63,6 +67,16 @@ export class Connections {
     socket.on('resume', () => {
       if (connection.waiting > 0) socket.pause()
     })
+    // node:http calls it after a response with "connection: close".
+    socket.destroySoon = () => {
+      socket.destroySoon = () => {}
+      const { failed, waiting, latest } = connection
+      // A client that did not ask for the close may have pipelined more. A stopping node does not wait for idle clients.
+      const maySendMore = failed || waiting > 0 || !latest?.req.complete || (latest.shouldKeepAlive && !this.#closing)
+      connection.failed = true
+      if (maySendMore) closeLingering(socket, this.#limits)
+      else socket.end(() => socket.destroy())
+    }
   }
 
   /** Calls `run` when the requests before this one are done. */
@@ -95,7 +109,7 @@ export class Connections {
       connection.waiting--
       this.#answers.give(connection.holding, waitingRequestBytes)
       if (connection.waiting === 0) socket.resume()
-      if (!socket.destroyed && !response.writableEnded) run()
+      if (socket.writable && !response.writableEnded) run()
     }
     // One request per turn of the event loop: other connections must not wait for a long pipeline.
     before.once('close', () => setImmediate(next))
@@ -119,12 +133,14 @@ export class Connections {
       return
     }
     connection.failed = true
+    // Requests that will be ignored must not pile up in node:http while earlier ones are answered.
+    socket.removeAllListeners('data').on('data', () => {})
     const { latest } = connection
     const [status, body] = failure(code)
     const headers = { 'content-type': jsonType, 'content-length': Buffer.byteLength(body), connection: 'close' }
     const answerBare = () => {
       const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`)
-      socket.end(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines.join('')}\r\n${body}`)
+      if (socket.writable) socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines.join('')}\r\n${body}`)
       socket.destroySoon()
     }
     if (latest === undefined || !connection.isBusy) answerBare()

@@ -1,40 +1,99 @@
 import { Buffer } from 'node:buffer'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { performance } from 'node:perf_hooks'
+import type { TSchema } from 'typebox'
 import { percentDecode } from '../keyspace/percent-bytes.js'
-import type { Quorum } from '../routing/multi-master-route.js'
-import type { AnswerRules } from './answer-rules.js'
-import type { BodyReader, BodyType } from './body-reader.js'
+import { type AnswerRules, countedAnswerBytes } from './answer-rules.js'
+import { readBatch, runTransaction, writeBatch } from './batch-answers.js'
+import { type BodyReader, type BodyType, bodyTypes } from './body-reader.js'
 import type { Caller } from './caller.js'
 import type { KvContext, Reply } from './kv-context.js'
-import { PutQuery, ReadQuery } from './kv-schema.js'
+import { BatchReadQuery, DeleteQuery, NoQuery, PutQuery, ReadQuery, WriteQuery } from './kv-schema.js'
 import type { Logins } from './logins.js'
 import { queryValidator } from './query-validator.js'
-import { getRecord, putRecord } from './record-answers.js'
+import { deleteRecord, getRecord, putRecord } from './record-answers.js'
 import { type RequestChecks, recordRoute } from './request-checks.js'
+import type { RequestHead } from './request-head.js'
 
-const keyStart = recordRoute.indexOf(':')
-const pathStart = recordRoute.slice(0, keyStart)
-const queries = { GET: queryValidator(ReadQuery), PUT: queryValidator(PutQuery) }
-const none = {}
+type AnswerBody = string | Buffer | undefined
+/** `query` has passed the endpoint's schema. */
+type Handler = (
+  context: KvContext,
+  key: Buffer,
+  query: never,
+  body: Buffer | undefined,
+  reply: Reply,
+) => Promise<AnswerBody>
 
-/** As clients usually write `Content-Type`. Fastify parses the other spellings. */
-const bodyTypes = new Map<string | undefined, BodyType>([
-  ['application/json', 'application/json'],
-  ['application/json; charset=utf-8', 'application/json'],
-  ['application/json;charset=UTF-8', 'application/json'],
-  ['application/json; charset=UTF-8', 'application/json'],
-  ['application/octet-stream', 'application/octet-stream'],
+interface Endpoint {
+  readonly route: string
+  readonly parseQuery: ReturnType<typeof queryValidator>
+  readonly handle: Handler
+}
+
+const endpoint = (route: string, query: TSchema, handle: Handler): Endpoint => ({
+  route,
+  parseQuery: queryValidator(query),
+  handle,
+})
+
+const recordEndpoints = new Map<string | undefined, Endpoint>([
+  ['GET', endpoint(recordRoute, ReadQuery, (context, key, query, _, reply) => getRecord(context, key, query, reply))],
+  ['PUT', endpoint(recordRoute, PutQuery, putRecord)],
+  ['DELETE', endpoint(recordRoute, DeleteQuery, deleteRecord)],
 ])
 
-class DirectReply implements Reply {
-  readonly request: Reply['request']
-  status = 200
-  /** Names and values in turn. */
-  readonly headers: (string | number)[] = []
+const postEndpoints = new Map(
+  (
+    [
+      ['/api/v1/kv/batch', BatchReadQuery, readBatch],
+      ['/api/v1/kv/batch/write', WriteQuery, writeBatch],
+      ['/api/v1/transactions', NoQuery, runTransaction],
+    ] as const
+  ).map(([path, schema, handle]): [string, Endpoint] => [
+    path,
+    endpoint(path, schema, (context, _, query, body, reply) => handle(context, query, body, reply)),
+  ]),
+)
 
-  constructor({ headers }: IncomingMessage, caller: Caller) {
-    this.request = { headers, caller }
+const keyStart = recordRoute.indexOf(':')
+const recordPath = recordRoute.slice(0, keyStart)
+const noKey = Buffer.alloc(0)
+const noQuery = { value: {} }
+
+/** The usual spellings of `Content-Type`. Fastify parses the others. */
+const usualTypes = new Map<string | undefined, BodyType>(
+  bodyTypes.flatMap((type) =>
+    ['', '; charset=utf-8', ';charset=utf-8', '; charset=UTF-8', ';charset=UTF-8'].map(
+      (charset): [string, BodyType] => [type + charset, type],
+    ),
+  ),
+)
+
+/** A request that has passed the checks, and its response. */
+export class DirectCall implements Reply {
+  readonly startMs = performance.now()
+  readonly head: RequestHead
+  readonly request: Reply['request']
+  readonly endpoint: Endpoint
+  readonly key: Buffer
+  readonly query: unknown
+  /** `undefined`: the request has no body. */
+  readonly bodyType: BodyType | undefined
+  status = 200
+  /** Names and values of the response's headers, in turn. */
+  readonly headers: (string | number)[] = []
+  body: AnswerBody = undefined
+  /** The response has `connection: close`. */
+  closes = false
+
+  constructor(head: RequestHead, caller: Caller, found: Endpoint, key: Buffer, query: unknown, type?: BodyType) {
+    this.head = head
+    this.request = { headers: head.headers, caller }
+    this.endpoint = found
+    this.key = key
+    this.query = query
+    this.bodyType = type
   }
 
   code(status: number): void {
@@ -47,12 +106,13 @@ class DirectReply implements Reply {
     while (at < headers.length && headers[at] !== name) at += 2
     headers[at] = name
     headers[at + 1] = value
+    if (name === 'connection') this.closes = true
   }
 }
 
 /**
- * Answers the usual GET and PUT of one key without Fastify, which would take longer than all the rest. It has no rule of its
- * own: checks, handlers and answers are those of Fastify's route. What is unusual, or fails a check, is left to Fastify.
+ * Runs the usual requests for keys and batches without Fastify, which would take longer than all the rest. It has no rule of
+ * its own: checks, handlers and answers are those of Fastify's routes. What is unusual, or fails a check, is left to Fastify.
  */
 export class DirectRoute {
   readonly #context: KvContext
@@ -70,34 +130,53 @@ export class DirectRoute {
     this.#answers = answers
   }
 
-  /** False: nothing has happened, and the request is for Fastify. */
-  takes(request: IncomingMessage, response: ServerResponse): boolean {
-    const { method, url = '' } = request
-    if ((method !== 'GET' && method !== 'PUT') || !url.startsWith(pathStart)) return false
-    const { headers } = request
-    if (headers['transfer-encoding'] !== undefined || headers.expect !== undefined) return false
-    const length = headers['content-length']
-    const type = method === 'PUT' ? bodyTypes.get(headers['content-type']) : undefined
-    if (method === 'GET' ? length !== undefined : length === undefined || type === undefined) return false
-    const startMs = performance.now()
+  /** Has no effect. Returns the call, or the reason why the request is for Fastify. */
+  match(head: RequestHead): DirectCall | 'route' | 'syntax' | 'checks' {
+    const { method, url = '', headers } = head
     const mark = url.indexOf('?')
-    const query = mark === -1 ? undefined : queries[method]({ text: url.slice(mark + 1) })
-    if (query !== undefined && 'error' in query) return false
-    let key: Buffer
+    const path = mark === -1 ? url : url.slice(0, mark)
+    const isOfRecord = method !== 'POST' && path.startsWith(recordPath)
+    const found = isOfRecord ? recordEndpoints.get(method) : method === 'POST' ? postEndpoints.get(path) : undefined
+    if (found === undefined) return 'route'
+    if (headers['transfer-encoding'] !== undefined || headers.expect !== undefined) return 'syntax'
+    const length = headers['content-length'] ?? '0'
+    const declaredType = method === 'GET' ? undefined : headers['content-type']
+    const type = usualTypes.get(declaredType)
+    if (type === undefined && (declaredType !== undefined || length !== '0')) return 'syntax'
+    if (type !== undefined && Number(length) > this.#bodies.bytesMax(type)) return 'checks'
+    const query = mark === -1 ? noQuery : found.parseQuery({ text: url.slice(mark + 1) })
+    if ('error' in query) return 'checks'
+    let key: Buffer = noKey
     try {
-      this.#checks.checkAccess(request, url, recordRoute)
-      this.#checks.checkUse(request, recordRoute)
-      key = percentDecode(url.slice(keyStart, mark === -1 ? url.length : mark))
+      this.#checks.checkAccess(head, url, found.route)
+      this.#checks.checkUse(head, found.route)
+      if (isOfRecord) key = percentDecode(path.slice(keyStart))
     } catch {
-      return false
+      return 'checks'
     }
-    const caller = this.#logins.atOnce(request)
-    if (caller === undefined) return false
-    response.on('finish', () =>
-      this.#answers.sent(method, recordRoute, response.statusCode, performance.now() - startMs),
-    )
-    void this.#answer(request, response, caller, key, query?.value ?? none, type)
-    return true
+    const caller = this.#logins.atOnce(head)
+    return caller === undefined ? 'checks' : new DirectCall(head, caller, found, key, query.value, type)
+  }
+
+  /** Runs the handler, and leaves the response in `call`. `given`: the request's body, or a promise of it. Never rejects. */
+  async answer(call: DirectCall, given: Buffer | Promise<Buffer> | undefined): Promise<void> {
+    const { head, bodyType, endpoint: found } = call
+    let isRead = false
+    let body: AnswerBody
+    try {
+      const bytes = given instanceof Promise ? await given : given
+      if (bodyType !== undefined) this.#bodies.check(bytes!, head.headers, bodyType)
+      isRead = true
+      body = await found.handle(this.#context, call.key, call.query as never, bodyType && bytes, call)
+    } catch (error) {
+      // Fastify does the same after a body that it could not read.
+      if (!isRead) call.header('connection', 'close')
+      body = this.#answers.failed(error, head, found.route, call)
+    }
+    call.body = body
+    if (body !== undefined) call.header('content-length', Buffer.byteLength(body))
+    // Long answers must not pile up before they are counted.
+    if (body === undefined || body.length < countedAnswerBytes) await this.#endOfTurn()
   }
 
   /** Answers that are written one after the other take less time than with a request between each two. */
@@ -111,37 +190,25 @@ export class DirectRoute {
     return this.#turn
   }
 
-  /** `type`: of the body of a PUT. */
-  async #answer(
-    request: IncomingMessage,
-    response: ServerResponse,
-    caller: Caller,
-    key: Buffer,
-    query: Quorum,
-    type: BodyType | undefined,
-  ): Promise<void> {
-    const reply = new DirectReply(request, caller)
-    const answers = this.#answers
-    let body: string | Buffer | undefined
-    let isRead = type === undefined
-    try {
-      if (type === undefined) body = await getRecord(this.#context, key, query, reply)
-      else {
-        const given = await this.#bodies.read(request, response, type)
-        isRead = true
-        body = await putRecord(this.#context, key, query, given, reply)
-      }
-    } catch (error) {
-      // Fastify does the same after a body that it could not read.
-      if (!isRead) reply.header('connection', 'close')
-      body = answers.failed(error, request, recordRoute, reply)
-    }
-    // Long answers must not pile up before they are counted.
-    if (typeof body === 'string') await this.#endOfTurn()
-    // The port has answered that the body is late or malformed.
-    if (response.headersSent) return
-    answers.beforeSend(request, response, reply, body)
-    if (body !== undefined) reply.header('content-length', `${Buffer.byteLength(body)}`)
-    response.writeHead(reply.status, reply.headers as string[]).end(body)
+  /** Counts a call whose response is sent. Returns the milliseconds that it took. */
+  sent(call: DirectCall): number {
+    const tookMs = performance.now() - call.startMs
+    this.#answers.sent(call.head.method!, call.endpoint.route, call.status, tookMs)
+    return tookMs
+  }
+
+  /** Serves a request that node:http has parsed. False: nothing has happened, and the request is for Fastify. */
+  takes(request: IncomingMessage, response: ServerResponse): boolean {
+    const call = this.match(request)
+    if (typeof call === 'string') return false
+    const body = call.bodyType && this.#bodies.receive(request, response, call.bodyType)
+    void this.answer(call, body).then(() => {
+      // The port has answered that the body is late or malformed.
+      if (response.headersSent) return
+      this.#answers.beforeSend(request, response, call, call.body)
+      response.on('finish', () => this.sent(call))
+      response.writeHead(call.status, call.headers as string[]).end(call.body)
+    })
+    return true
   }
 }

@@ -6,15 +6,27 @@ import { promisify } from 'node:util'
 import { HttpCounters } from '../admin/metrics/http-counters.js'
 import { type HttpLimits, httpLimits } from '../config/http-limits.js'
 import { listenBacklog } from '../config/listen-backlog.js'
+import { isNode } from '../node-flags.js'
 import type { NodeCertificate } from '../tls/node-certificate.js'
 import { ByteBudget } from './byte-budget.js'
 import { Connections, headerBytesMax } from './connections.js'
+import type { DirectRoute } from './direct-route.js'
+import { IncomingRequest } from './incoming-request.js'
+import { loadLlhttp } from './socket/llhttp.js'
+import { SocketBridge } from './socket/socket-bridge.js'
+import { SocketPath } from './socket/socket-path.js'
+
+export interface HttpRouter {
+  /** Fastify's routes. */
+  routing: RequestListener
+  direct: DirectRoute | undefined
+}
 
 export interface HttpPortOptions {
   limits: Partial<HttpLimits> | undefined
   bodyBytesMax: number
   /** Makes what answers the requests. Called once. */
-  createRouter: () => Promise<RequestListener>
+  createRouter: () => Promise<HttpRouter>
   onError: (error: unknown) => void
   /** Must end the answers that would never end by themselves. */
   onClose: () => void
@@ -29,27 +41,36 @@ export class HttpPort {
   readonly open: Connections
   /** Of answers that never end by themselves. `close` aborts them. */
   readonly endless = new Set<AbortController>()
+  /** `undefined` until `prepare` is done. */
+  direct: DirectRoute | undefined
   readonly #options: HttpPortOptions
   readonly #limits: HttpLimits
   readonly #servers: Server[] = []
+  readonly #socketPaths: SocketPath[] = []
   #route: RequestListener = (request, response) => void this.prepare().then(() => this.#route(request, response))
   #prepared: Promise<void> | undefined
   #closed: Promise<unknown> | undefined
 
   constructor(options: HttpPortOptions) {
     this.#options = options
-    const limits = { ...httpLimits, ...options.limits }
+    const lingerBytes = Math.max(httpLimits.lingerBytes, 2 * options.bodyBytesMax)
+    const limits = { ...httpLimits, lingerBytes, ...options.limits }
     const bytesInFlightMax = Math.max(limits.bytesInFlightMax, 2 * options.bodyBytesMax)
     this.bodies = new ByteBudget(bytesInFlightMax)
     this.answers = new ByteBudget(bytesInFlightMax)
-    this.open = new Connections(this.answers, this.counters)
+    this.open = new Connections(this.answers, this.counters, limits)
     this.#limits = limits
   }
 
   #createServer(tls: NodeCertificate | undefined): Server {
     const limits = this.#limits
-    const onRequest: RequestListener = (request, response) =>
+    const onRequest: RequestListener = (request, response) => {
+      const { socket } = request
       this.open.queue(request, response, () => this.#route(request, response))
+      if (!(socket instanceof SocketBridge)) return
+      if (socket.request !== undefined) this.counters.handOvers.pipelined++
+      socket.track(request, response)
+    }
     const options = {
       headersTimeout: limits.headersTimeoutMs,
       requestTimeout: limits.requestTimeoutMs,
@@ -59,17 +80,27 @@ export class HttpPort {
       insecureHTTPParser: false,
       // `requestedHost` checks it. Node would send its own answer, and a second one if the request is also malformed.
       requireHostHeader: false,
+      ...(isNode && { IncomingMessage: IncomingRequest }),
     }
     const server: Server =
       tls?.serve((secure) => createHttpsServer({ ...secure, ...options }, onRequest)) ??
       createServer(options, onRequest)
     // Without these listeners Node sends "100 Continue" before the request is checked.
     server.on('checkContinue', onRequest).on('checkExpectation', onRequest)
-    server.on(tls ? 'secureConnection' : 'connection', (socket: Socket) => socket.destroyed || this.open.add(socket))
+    const event = tls ? 'secureConnection' : 'connection'
+    // The HTTP servers of Bun and Deno do not read from a socket of node:net.
+    const llhttp =
+      isNode && limits.hasDirectRoute !== false && limits.hasSocketPath !== false ? loadLlhttp() : undefined
+    const socketPath = llhttp && new SocketPath(server, event, this, limits, llhttp)
+    if (socketPath !== undefined) this.#socketPaths.push(socketPath)
+    else server.on(event, (socket: Socket) => socket.destroyed || this.open.add(socket))
     server.on('clientError', ({ code }: NodeJS.ErrnoException, socket) => this.open.fail(socket as Socket, code ?? ''))
     server.on('drop', () => this.counters.connectionsDropped++)
     // Node's own version cuts answers that are half sent, and keeps connections that never sent a byte.
-    server.closeIdleConnections = () => this.open.closeIdle()
+    server.closeIdleConnections = () => {
+      socketPath?.closeIdle()
+      this.open.closeIdle()
+    }
     server.setTimeout(limits.idleTimeoutMs)
     server.maxConnections = limits.connectionsMax
     return server
@@ -77,8 +108,9 @@ export class HttpPort {
 
   /** Makes the router. Otherwise the first request waits for that. */
   prepare(): Promise<void> {
-    this.#prepared ??= this.#options.createRouter().then((router) => {
-      this.#route = router
+    this.#prepared ??= this.#options.createRouter().then(({ routing, direct }) => {
+      this.direct = direct
+      this.#route = (request, response) => direct?.takes(request, response) || routing(request, response)
     })
     return this.#prepared
   }
@@ -108,6 +140,7 @@ export class HttpPort {
   async close(drainMs: number): Promise<void> {
     const cutAll = () => {
       for (const server of this.#servers) server.closeAllConnections()
+      for (const socketPath of this.#socketPaths) socketPath.closeAll()
     }
     this.#options.onClose()
     for (const answer of this.endless) answer.abort()

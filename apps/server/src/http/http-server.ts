@@ -1,4 +1,4 @@
-import type { IncomingMessage, RequestListener } from 'node:http'
+import type { IncomingMessage } from 'node:http'
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox'
 import fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
 import type { ClusterView } from '../admin/cluster-view.js'
@@ -29,7 +29,7 @@ import { DirectRoute } from './direct-route.js'
 import { giveUpRoute } from './give-up-route.js'
 import { historyRoutes } from './history-routes.js'
 import { errorAnswer, errorBody } from './http-error.js'
-import { HttpPort } from './http-port.js'
+import { HttpPort, type HttpRouter } from './http-port.js'
 import { indexRoutes } from './index-routes.js'
 import { jsonType } from './kv-context.js'
 import { listRoute } from './list-route.js'
@@ -82,11 +82,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
   return port
 }
 
-async function createRouter(
-  options: HttpServerOptions,
-  port: HttpPort,
-  jsonBytesMax: number,
-): Promise<RequestListener> {
+async function createRouter(options: HttpServerOptions, port: HttpPort, jsonBytesMax: number): Promise<HttpRouter> {
   const checks = new RequestChecks(options, port)
   const logins = new Logins(options.users, options.password)
   const bodies = new BodyReader(options.valueBytesMax, port.bodies)
@@ -102,8 +98,10 @@ async function createRouter(
     },
     schemaController,
     rewriteUrl: (request) => hideKeyInPath(request.url ?? '/', request.method !== 'POST'),
-    frameworkErrors(error, _request, reply: FastifyReply) {
+    frameworkErrors(error, request, reply: FastifyReply) {
       const answer = errorAnswer(error)
+      // No hook runs for these.
+      answers.beforeSend(request.raw, reply.raw, reply, undefined)
       void reply.code(answer.status).type(jsonType).send(errorBody(answer))
     },
   }).withTypeProvider<TypeBoxTypeProvider>()
@@ -221,9 +219,6 @@ async function createRouter(
   })
   await app.ready()
 
-  if (options.limits?.hasDirectRoute === false) return app.routing
   const direct = new DirectRoute(options, checks, logins, bodies, answers)
-  return (request, response) => {
-    if (!direct.takes(request, response)) app.routing(request, response)
-  }
+  return { routing: app.routing, direct: options.limits?.hasDirectRoute === false ? undefined : direct }
 }

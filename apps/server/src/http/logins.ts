@@ -1,10 +1,10 @@
-import type { IncomingMessage } from 'node:http'
 import { RequestError } from '../keyspace/request-error.js'
 import type { User } from '../redis/users/user.js'
 import type { Users } from '../redis/users/users.js'
 import { AcceptedHeaders } from './accepted-headers.js'
 import { basicLogin, passwordChecker } from './authorization.js'
 import { Caller, originOf } from './caller.js'
+import type { RequestHead } from './request-head.js'
 
 /** Slows down guessing of passwords. It includes the time of scrypt, which would tell that a name is a user's. */
 const wrongPasswordDelayMs = 100
@@ -23,14 +23,14 @@ export class Logins {
   }
 
   /** `undefined`: it names no other user than `default`. */
-  #named({ headers }: IncomingMessage): { user: User; password: Buffer } | undefined {
+  #named({ headers }: RequestHead): { user: User; password: Buffer } | undefined {
     const login = this.#users.hasOthers ? basicLogin(headers.authorization) : undefined
     const user = login && this.#users.named(login.name)
     return user === undefined || user === this.#users.default ? undefined : { user, password: login!.password }
   }
 
   /** `undefined`: only `logIn` can tell. It logs nothing, so it may be called again for the same request. */
-  atOnce(request: IncomingMessage): Caller | undefined {
+  atOnce(request: RequestHead): Caller | undefined {
     const { authorization } = request.headers
     let user = authorization === undefined ? undefined : this.#accepted.find(authorization)
     if (user === undefined) {
@@ -41,7 +41,7 @@ export class Logins {
   }
 
   /** The user, if it takes no scrypt to check the password. */
-  #admitted(request: IncomingMessage): User | undefined {
+  #admitted(request: RequestHead): User | undefined {
     const users = this.#users
     const named = this.#named(request)
     if (named !== undefined) return users.admitsAtOnce(named.user, named.password) ? named.user : undefined
@@ -50,7 +50,7 @@ export class Logins {
   }
 
   /** After `atOnce`. Rejects with a `RequestError`. */
-  async logIn(request: IncomingMessage): Promise<Caller> {
+  async logIn(request: RequestHead): Promise<Caller> {
     const users = this.#users
     if (request.headers.authorization !== undefined) {
       const origin = originOf(request)

@@ -1,9 +1,9 @@
-import type { IncomingMessage } from 'node:http'
 import type { NodeProbes } from '../admin/node-probes.js'
 import { isLoopback } from '../config/loopback.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { isFromOtherSite, requestedHost } from './authorization.js'
 import { checkServes } from './node-routes.js'
+import type { RequestHead } from './request-head.js'
 import { checkWriteHeaders } from './request-headers.js'
 
 export { recordRoute } from './request-headers.js'
@@ -25,7 +25,7 @@ export class RequestChecks {
   }
 
   /** Whether this client may ask at all. `target`: as the request line has it. */
-  checkAccess(request: IncomingMessage, target: string, route: string): void {
+  checkAccess(request: RequestHead, target: string, route: string): void {
     if (this.#port.isClosing)
       throw new RequestError('CASKADE_CLOSED', 'the node is stopping: use another node, or try again in a moment')
     const host = requestedHost(request, target)
@@ -41,7 +41,7 @@ export class RequestChecks {
   }
 
   /** Whether the route can do what the headers ask for. */
-  checkUse({ method, headers, rawHeaders }: IncomingMessage, route: string): void {
+  checkUse({ method, headers, rawHeaders }: RequestHead, route: string): void {
     checkServes(this.#options.probes, route)
     const { expect } = headers
     if (expect !== undefined && expect.toLowerCase() !== '100-continue')

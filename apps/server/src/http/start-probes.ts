@@ -1,13 +1,16 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createServer as createHttpsServer } from 'node:https'
 import { type Cancel, every } from '@caskade/engine/internal'
+import { httpLimits } from '../config/http-limits.js'
 import { isLoopback } from '../config/loopback.js'
 import type { NodeConfig } from '../config/node-config.js'
 import { wantedPorts } from '../config/tls-config.js'
 import type { Logger } from '../log.js'
 import type { NodeCertificate } from '../tls/node-certificate.js'
 import { eventsType, isEventSource, retryStream } from './event-source.js'
+import { closeLingering } from './lingering-close.js'
 import { readiness } from './probe-answers.js'
+import { hasBody } from './request-headers.js'
 
 /** A start that is shorter needs no probes. Until then, an open port means that the node serves. */
 const quietMs = 1000
@@ -63,6 +66,8 @@ export class StartProbes {
     const body = path === '/livez' ? { status: 'alive' } : path === '/readyz' ? notReady : { error }
     const json = JSON.stringify(body)
     const isStream = isEventSource(request)
+    // node:http calls it after the response, while an upload may still be arriving.
+    if (hasBody(request.headers)) socket.destroySoon = () => closeLingering(socket, httpLimits)
     response.writeHead(path === '/livez' || isStream ? 200 : 503, {
       'content-type': isStream ? eventsType : 'application/json; charset=utf-8',
       'cache-control': 'no-store',

@@ -11,6 +11,9 @@ export interface RouteCounter {
   buckets: number[]
 }
 
+/** Why the socket path left a request to node:http: docs/operations/monitoring.md#metrics. */
+export type HandOverReason = 'route' | 'checks' | 'syntax' | 'size' | 'pipelined' | 'slow'
+
 export class HttpCounters {
   readonly routes = new Map<string, RouteCounter>()
   /** The same, so that a request makes no string. */
@@ -19,6 +22,16 @@ export class HttpCounters {
   connectionsDropped = 0
   /** Requests with bad syntax or too long headers, and requests that did not arrive in time. */
   clientErrors = 0
+  /** Requests served straight from the socket. */
+  directRequests = 0
+  readonly handOvers: Record<HandOverReason, number> = {
+    route: 0,
+    checks: 0,
+    syntax: 0,
+    size: 0,
+    pipelined: 0,
+    slow: 0,
+  }
 
   add(method: string, route: string, status: number, seconds: number): void {
     const counter = this.#counterOf(method, route, status)

@@ -291,6 +291,21 @@ export function createMetrics(sources: MetricSources): Metrics {
     'HTTP requests that were malformed or did not arrive in time.',
     () => sources.http.counters.clientErrors,
   )
+  counter(
+    'caskade_http_direct_requests_total',
+    'HTTP requests served straight from the socket.',
+    () => sources.http.counters.directRequests,
+  )
+  new Counter({
+    name: 'caskade_http_handovers_total',
+    help: 'HTTP requests that were left to node:http, which takes more CPU time, by reason.',
+    labelNames: ['reason'],
+    registers,
+    collect() {
+      this.reset()
+      for (const [reason, count] of Object.entries(sources.http.counters.handOvers)) this.inc({ reason }, count)
+    },
+  })
   gauge('caskade_http_body_bytes', 'Bytes of HTTP request bodies in memory.', () => sources.http.bodies.used)
   gauge('caskade_http_answer_bytes', 'Bytes of HTTP answers that are not sent yet.', () => sources.http.answers.used)
   counter(

@@ -1,0 +1,32 @@
+import { IncomingMessage } from 'node:http'
+import { ByteWriter } from '@caskade/cluster'
+
+/** Maximum number of separate chunks that wait for a reader. */
+const unreadChunksMax = 16
+
+/**
+ * A request whose unread body takes memory by its size. While a login is checked, nothing reads the body, and node:http would
+ * keep a Buffer for each chunk, however small, of everything that it has received.
+ */
+export class IncomingRequest extends IncomingMessage {
+  #unreadChunks = 0
+  #joined: ByteWriter | undefined
+
+  override push(chunk: Buffer | null): boolean {
+    if (chunk === null) this.#pushJoined()
+    else if (this.#joined !== undefined || (!this.readableFlowing && ++this.#unreadChunks > unreadChunksMax)) {
+      if (this.#joined === undefined) setImmediate(() => this.#pushJoined())
+      this.#joined ??= new ByteWriter()
+      this.#joined.bytes(chunk)
+      // Pauses the socket until the body is read.
+      return false
+    }
+    return super.push(chunk)
+  }
+
+  #pushJoined(): void {
+    const joined = this.#joined
+    this.#joined = undefined
+    if (joined !== undefined) super.push(joined.buffer.subarray(0, joined.length))
+  }
+}

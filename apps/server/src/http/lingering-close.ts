@@ -1,0 +1,38 @@
+import type { Duplex } from 'node:stream'
+import type { HttpLimits } from '../config/http-limits.js'
+import { isNode } from '../node-flags.js'
+
+export type LingerLimits = Pick<HttpLimits, 'lingerMs' | 'lingerIdleMs' | 'lingerBytes'>
+
+/**
+ * Ends a connection whose client may still be sending, and discards its input until it closes its side or reaches a limit.
+ * Closing a socket with unread input resets it: the client would lose the response, and a proxy would count the node as down.
+ */
+export function closeLingering(socket: Duplex, { lingerMs, lingerIdleMs, lingerBytes }: LingerLimits): void {
+  if (socket.destroyed) return
+  const cut = () => socket.destroy()
+  // Bun and Deno do not give the input of an HTTP connection to its socket's listeners.
+  if (!isNode) {
+    socket.end(cut)
+    return
+  }
+  const total = setTimeout(cut, lingerMs).unref()
+  let idle: NodeJS.Timeout | undefined
+  let discarded = 0
+  socket.once('close', () => {
+    clearTimeout(total)
+    clearTimeout(idle)
+  })
+  socket.end(() => {
+    if (!socket.destroyed) idle = setTimeout(cut, lingerIdleMs).unref()
+  })
+  // These are the listeners of node:http, which would parse the input and pause the socket.
+  socket.removeAllListeners('data').removeAllListeners('resume')
+  socket.on('data', (chunk: Buffer) => {
+    discarded += chunk.length
+    if (discarded > lingerBytes) cut()
+    else idle?.refresh()
+  })
+  // node:http stops reading without telling the stream. An empty push makes the stream start a new read.
+  socket.resume().push(Buffer.alloc(0))
+}

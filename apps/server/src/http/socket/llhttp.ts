@@ -1,0 +1,177 @@
+import { Buffer } from 'node:buffer'
+import type { IncomingHttpHeaders } from 'node:http'
+import { createRequire } from 'node:module'
+import { areAddressesScarce } from '@caskade/engine/internal'
+import type { RequestHead } from '../request-head.js'
+
+/** Longest request line with headers, and longest body, that the socket path serves. */
+const headBytesMax = 8 * 1024
+const bodyBytesMax = 64 * 1024
+const inputBytes = 80 * 1024
+const headersMax = 64
+
+/** From llhttp.h: `llhttp_type`, `llhttp_errno` and `llhttp_method`. */
+const requestType = 1
+const ok = 0
+const paused = 21
+const abort = -1
+const methods = ['DELETE', 'GET', undefined, 'POST', 'PUT']
+
+/** TypeScript has these types only together with those of browsers. */
+declare const WebAssembly: {
+  Module: new (bytes: Uint8Array) => object
+  Instance: new (module: object, imports: object) => { exports: Exports }
+}
+
+interface Exports {
+  memory: { buffer: ArrayBuffer }
+  malloc(bytes: number): number
+  llhttp_alloc(type: number): number
+  llhttp_reset(parser: number): void
+  llhttp_execute(parser: number, at: number, length: number): number
+  llhttp_get_method(parser: number): number
+  llhttp_get_error_pos(parser: number): number
+}
+
+export interface ParsedRequest extends RequestHead {
+  readonly keepsAlive: boolean
+  /** `undefined`: the body has not arrived in full. */
+  readonly body: Buffer | undefined
+}
+
+/**
+ * - `blank`: only line breaks, which may precede a request.
+ * - `partial`: the headers have not arrived in full.
+ * - The others are reasons to leave the bytes to node:http.
+ */
+export type Unparsed = 'blank' | 'partial' | 'syntax' | 'size' | 'pipelined' | 'route'
+
+const noBody = Buffer.alloc(0)
+const isBlank = (byte: number | undefined): boolean => byte === 0x20 || byte === 0x09
+
+/**
+ * llhttp, the parser of node:http, in the WebAssembly build that undici ships. Each call starts at the first byte of a
+ * request, so one instance serves all connections.
+ */
+export class Llhttp {
+  /** What `parse` reads. It lies in the parser's memory, and sockets read straight into it. */
+  readonly input: Buffer
+  readonly #exports: Exports
+  readonly #parser: number
+  readonly #inputAt: number
+  /** Start and end in `input` of the URL, then of each header's name and value. */
+  readonly #spans = new Int32Array(2 + 4 * headersMax)
+  #spansUsed = 0
+  #hasBegun = false
+  #hasHeaders = false
+  #keepsAlive = false
+  #bodyStart = 0
+
+  constructor(wasm: Uint8Array) {
+    // The callbacks get the parser, and then the address and the length of a span.
+    const env = {
+      wasm_on_message_begin: () => {
+        this.#hasBegun = true
+        return ok
+      },
+      wasm_on_status: () => abort,
+      wasm_on_url: (_: number, at: number, length: number) => this.#addSpan(at, length),
+      // llhttp may not report an empty value, so each name begins with one.
+      wasm_on_header_field: (_: number, at: number, length: number) =>
+        this.#addSpan(at, length) || this.#addSpan(at + length, 0),
+      wasm_on_header_value: (_: number, at: number, length: number) => {
+        const value = this.#spansUsed - 2
+        // A second span is a folded line.
+        if (this.#spans[value] !== this.#spans[value + 1]) return abort
+        this.#spansUsed = value
+        return this.#addSpan(at, length)
+      },
+      wasm_on_headers_complete: (_: number, _status: number, isUpgrade: number, keepsAlive: number) => {
+        this.#hasHeaders = true
+        this.#keepsAlive = keepsAlive !== 0
+        return isUpgrade === 0 ? ok : abort
+      },
+      wasm_on_body: (_: number, at: number) => {
+        this.#bodyStart ||= at - this.#inputAt
+        return ok
+      },
+      wasm_on_message_complete: () => paused,
+    }
+    const { exports } = new WebAssembly.Instance(new WebAssembly.Module(wasm), { env })
+    this.#exports = exports
+    this.#parser = exports.llhttp_alloc(requestType)
+    // Nothing is allocated later, so the memory does not grow, which would detach `input`.
+    this.#inputAt = exports.malloc(inputBytes)
+    this.input = Buffer.from(exports.memory.buffer, this.#inputAt, inputBytes)
+  }
+
+  #addSpan(at: number, length: number): number {
+    if (this.#spansUsed === this.#spans.length) return abort
+    this.#spans[this.#spansUsed++] = at - this.#inputAt
+    this.#spans[this.#spansUsed++] = at - this.#inputAt + length
+    return ok
+  }
+
+  /** Parses the first `length` bytes of `input`. The result does not refer to them. */
+  parse(length: number, socket: RequestHead['socket']): ParsedRequest | Unparsed {
+    const llhttp = this.#exports
+    const parser = this.#parser
+    this.#spansUsed = this.#bodyStart = 0
+    this.#hasBegun = this.#hasHeaders = false
+    llhttp.llhttp_reset(parser)
+    const code = llhttp.llhttp_execute(parser, this.#inputAt, length)
+    const isComplete = code === paused
+    if (!isComplete && code !== ok) return 'syntax'
+    if (!this.#hasBegun) return 'blank'
+    if (!this.#hasHeaders) return length > headBytesMax ? 'size' : 'partial'
+    if (isComplete && llhttp.llhttp_get_error_pos(parser) !== this.#inputAt + length) return 'pipelined'
+    const method = methods[llhttp.llhttp_get_method(parser)]
+    if (method === undefined) return 'route'
+
+    const spans = this.#spans
+    const textEnd = spans[this.#spansUsed - 1]!
+    if (textEnd > headBytesMax) return 'size'
+    const text = this.input.toString('latin1', 0, textEnd)
+    // llhttp also takes other versions, and RTSP.
+    if (!text.startsWith(' HTTP/1.1', spans[1])) return 'syntax'
+    const headers: IncomingHttpHeaders = {}
+    const rawHeaders: string[] = []
+    for (let i = 2; i < this.#spansUsed; i += 4) {
+      let end = spans[i + 3]!
+      while (end > spans[i + 2]! && isBlank(this.input[end - 1])) end--
+      const name = text.slice(spans[i], spans[i + 1])
+      const value = text.slice(spans[i + 2], end)
+      const field = name.toLowerCase()
+      // node:http has a rule for each repeated header. This also finds names such as `__proto__`.
+      if (headers[field] !== undefined) return 'syntax'
+      headers[field] = value
+      rawHeaders.push(name, value)
+    }
+    if (headers['transfer-encoding'] !== undefined) return 'syntax'
+    if (Number(headers['content-length'] ?? 0) > bodyBytesMax) return 'size'
+    const url = text.slice(spans[0], spans[1])
+    const body = isComplete ? this.#copyBody(length) : undefined
+    return { method, url, httpVersion: '1.1', headers, rawHeaders, socket, keepsAlive: this.#keepsAlive, body }
+  }
+
+  #copyBody(end: number): Buffer {
+    if (this.#bodyStart === 0) return noBody
+    const body = Buffer.allocUnsafe(end - this.#bodyStart)
+    this.input.copy(body, 0, this.#bodyStart, end)
+    return body
+  }
+}
+
+let loaded: { llhttp: Llhttp | undefined } | undefined
+
+/** The parser of this process. `undefined` where it cannot be loaded, such as under `--jitless`. */
+export function loadLlhttp(): Llhttp | undefined {
+  // A WebAssembly memory reserves 10 GiB of address space. Under `ulimit -v`, that is left to tables and Lua.
+  if (areAddressesScarce()) return undefined
+  try {
+    loaded ??= { llhttp: new Llhttp(createRequire(import.meta.url)('undici/lib/llhttp/llhttp-wasm.js')) }
+  } catch {
+    loaded = { llhttp: undefined }
+  }
+  return loaded.llhttp
+}

@@ -1,0 +1,127 @@
+import { Buffer } from 'node:buffer'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import { Duplex } from 'node:stream'
+
+type Done = (error?: Error | null) => void
+
+/**
+ * Stands in for a socket while node:http serves it. node:http never gives a socket back, so it gets this stream instead,
+ * which can be taken away once its requests are answered.
+ */
+export class SocketBridge extends Duplex {
+  /** Bytes passed on to node:http. */
+  bytesRead = 0
+  /** The latest request whose headers node:http has parsed. */
+  request: IncomingMessage | undefined
+  /** A request has arrived in full. */
+  hasCompleteRequest = false
+  readonly #socket: Socket
+  readonly #onIdle: () => void
+  /** The latest request that was complete after a piece of input. */
+  #completed: IncomingMessage | undefined
+  /** The last byte that node:http has parsed was the last of a request. */
+  #isBetweenRequests = false
+  #openResponses = 0
+  #isDetached = false
+
+  /** `onIdle`: all requests are answered, no other has begun, and the bridge no longer uses the socket. */
+  constructor(socket: Socket, onIdle: () => void) {
+    // Without a buffer of its own, the bridge pauses the socket as soon as node:http pauses the bridge.
+    super({ readableHighWaterMark: 0, decodeStrings: false })
+    this.#socket = socket
+    this.#onIdle = onIdle
+  }
+
+  /** Calls node:http's listener for new connections. */
+  attach(accept: (socket: Duplex) => void): void {
+    accept(this)
+    // This listener runs after that of node:http.
+    this.on('data', (piece: Buffer) => this.#afterParsing(piece.length))
+  }
+
+  /** Passes on a copy of the bytes. The last one goes alone: if it completes a request, nothing follows that request. */
+  feed(bytes: Buffer): void {
+    const copy = Buffer.from(bytes)
+    this.bytesRead += copy.length
+    if (copy.length > 1) this.push(copy.subarray(0, -1))
+    if (!this.push(copy.subarray(-1))) this.#socket.pause()
+  }
+
+  /** To be called for each request that node:http has parsed from this bridge. */
+  track(request: IncomingMessage, response: ServerResponse): void {
+    this.hasCompleteRequest ||= this.request !== undefined
+    this.request = request
+    this.#openResponses++
+    response.once('close', () => {
+      this.#openResponses--
+      this.#detachIfIdle()
+    })
+  }
+
+  #afterParsing(pieceBytes: number): void {
+    const { request } = this
+    const hasJustCompleted = request?.complete === true && request !== this.#completed
+    this.#isBetweenRequests = hasJustCompleted && pieceBytes === 1
+    if (!hasJustCompleted) return
+    this.#completed = request
+    this.hasCompleteRequest = true
+    this.#detachIfIdle()
+  }
+
+  #detachIfIdle(): void {
+    if (!this.#isBetweenRequests || this.#openResponses > 0 || this.readableLength > 0) return
+    if (!this.writable || !this.readable || this.#socket.readableEnded) return
+    this.#isDetached = true
+    this.destroy()
+    this.#onIdle()
+  }
+
+  override _read(): void {
+    this.#socket.resume()
+  }
+
+  override _writev(chunks: { chunk: string | Buffer; encoding: BufferEncoding }[], done: Done): void {
+    const socket = this.#socket
+    socket.cork()
+    for (const [index, { chunk, encoding }] of chunks.entries())
+      socket.write(chunk, encoding, index === chunks.length - 1 ? done : undefined)
+    socket.uncork()
+  }
+
+  override _final(done: Done): void {
+    this.#socket.end(() => done())
+  }
+
+  override _destroy(error: Error | null, done: Done): void {
+    if (!this.#isDetached) this.#socket.destroy()
+    done(error)
+  }
+
+  // What node:http and the routes use of a socket besides its stream.
+
+  get remoteAddress(): string | undefined {
+    return this.#socket.remoteAddress
+  }
+
+  get remotePort(): number | undefined {
+    return this.#socket.remotePort
+  }
+
+  get localAddress(): string | undefined {
+    return this.#socket.localAddress
+  }
+
+  get localPort(): number | undefined {
+    return this.#socket.localPort
+  }
+
+  setTimeout(ms: number): this {
+    if (!this.destroyed) this.#socket.setTimeout(ms)
+    return this
+  }
+
+  destroySoon(): void {
+    this.end(() => this.destroy())
+  }
+}

@@ -1,0 +1,230 @@
+import { Buffer } from 'node:buffer'
+import type { Socket } from 'node:net'
+import { performance } from 'node:perf_hooks'
+import { receiveInto } from '@caskade/cluster'
+import type { HandOverReason } from '../../admin/metrics/http-counters.js'
+import { countedAnswerBytes } from '../answer-rules.js'
+import type { Holding } from '../byte-budget.js'
+import type { DirectCall, DirectRoute } from '../direct-route.js'
+import { closeLingering } from '../lingering-close.js'
+import type { ParsedRequest } from './llhttp.js'
+import { SocketBridge } from './socket-bridge.js'
+import type { SocketPath } from './socket-path.js'
+
+/** Maximum number of reads for one request. Each read parses the request from its start. */
+const readsMax = 64
+/** As in node:http, an idle connection stays open a little longer than the `Keep-Alive` header says. */
+const keepAliveMarginMs = 1000
+
+/**
+ * A client's connection on the socket path. It serves one whole request at a time, if `DirectRoute` takes it, and makes no
+ * error of its own. Any other request goes to node:http from its first byte, through a `SocketBridge`.
+ */
+export class SocketConnection {
+  readonly #path: SocketPath
+  readonly #socket: Socket
+  /** Present while node:http serves the connection. */
+  #bridge: SocketBridge | undefined
+  /** Received bytes that are not served yet. They begin with the first byte of a request. */
+  #pending: Buffer | undefined
+  #reads = 0
+  /** Since when the connection waits for the rest of a request, or for its first one. */
+  #waitsSinceMs: number | undefined = performance.now()
+  /** A request is running, or waits for the routes to be built. */
+  #isBusy = false
+  /** `#pending` and the running request's body, in the budget of bodies. */
+  readonly #received: Holding = { bytes: 0, since: 0, cut: undefined }
+  readonly #unsent: Holding = { bytes: 0, since: 0, cut: () => this.destroy() }
+
+  constructor(path: SocketPath, socket: Socket) {
+    this.#path = path
+    this.#socket = socket
+    const { port } = path
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      if (this.#bridge === undefined) port.open.fail(socket, error.code)
+      else this.#bridge.destroy(error)
+    })
+    socket.on('end', () => {
+      if (this.#bridge === undefined) this.#continue()
+      else this.#bridge.push(null)
+    })
+    socket.on('timeout', () => this.destroy())
+    socket.once('close', () => {
+      this.#bridge?.destroy()
+      port.bodies.give(this.#received)
+      port.answers.give(this.#unsent)
+    })
+    this.#restartIdleTimer()
+    receiveInto(socket, path.llhttp.input, (bytes, length) => this.#receive(bytes, length))
+  }
+
+  #restartIdleTimer(): void {
+    this.#socket.setTimeout(this.#path.limits.idleTimeoutMs + keepAliveMarginMs)
+  }
+
+  #receive(bytes: Buffer, length: number): void {
+    if (this.#bridge !== undefined) this.#bridge.feed(bytes.subarray(0, length))
+    else if (bytes === this.#path.llhttp.input && this.#pending === undefined && !this.#isBusy) this.#serve(length)
+    else {
+      this.#keep(bytes.subarray(0, length))
+      if (this.#isBusy) this.#socket.pause()
+      else this.#continue()
+    }
+  }
+
+  #keep(bytes: Buffer): void {
+    this.#pending = Buffer.concat(this.#pending === undefined ? [bytes] : [this.#pending, bytes])
+    this.#reads++
+    this.#path.port.bodies.take(this.#received, bytes.length)
+  }
+
+  #takePending(): Buffer | undefined {
+    const pending = this.#pending
+    this.#pending = undefined
+    this.#reads = 0
+    if (pending !== undefined) this.#path.port.bodies.give(this.#received, pending.length)
+    return pending
+  }
+
+  /** Goes on with what has arrived, unless a request is running. */
+  #continue(): void {
+    const socket = this.#socket
+    if (this.#isBusy || socket.destroyed) return
+    if (socket.isPaused()) socket.resume()
+    const pending = this.#pending
+    const { llhttp, port } = this.#path
+    if (pending === undefined) {
+      if (socket.readableEnded || port.isClosing) socket.destroySoon()
+    } else if (pending.length > llhttp.input.length) this.#handOver('size')
+    else this.#serve(pending.copy(llhttp.input))
+  }
+
+  /** Decides about the first `length` bytes of the parser's input. */
+  #serve(length: number): void {
+    const { llhttp, port } = this.#path
+    const request = llhttp.parse(length, this.#socket)
+    if (request === 'blank') {
+      this.#takePending()
+      this.#continue()
+      return
+    }
+    const { direct } = port
+    const call = typeof request === 'string' ? request : (direct?.match(request) ?? 'starting')
+    if (typeof call !== 'string' && (request as ParsedRequest).body !== undefined) {
+      this.#run(direct!, request as ParsedRequest, call)
+      return
+    }
+    if (this.#pending === undefined) this.#keep(llhttp.input.subarray(0, length))
+    if (call === 'starting') this.#waitForRoutes()
+    else if (typeof call === 'string' && call !== 'partial') this.#handOver(call)
+    else this.#waitForRest()
+  }
+
+  #waitForRoutes(): void {
+    this.#isBusy = true
+    void this.#path.port.prepare().then(() => {
+      this.#isBusy = false
+      this.#continue()
+    })
+  }
+
+  #waitForRest(): void {
+    if (this.#reads === 1 || this.#waitsSinceMs === undefined) this.#waitsSinceMs = performance.now()
+    if (this.#socket.readableEnded) this.#handOver('syntax')
+    else if (this.#reads >= readsMax) this.#handOver('slow')
+    // Only a body that node:http reads can be refused to make room.
+    else if (this.#path.port.bodies.isFull) this.#handOver('size')
+  }
+
+  #run(direct: DirectRoute, request: ParsedRequest, call: DirectCall): void {
+    const body = request.body!
+    this.#isBusy = true
+    this.#waitsSinceMs = undefined
+    this.#takePending()
+    const { port } = this.#path
+    port.counters.directRequests++
+    if (body.length > 0) port.bodies.take(this.#received, body.length)
+    void direct.answer(call, body).then(() => {
+      if (body.length > 0) port.bodies.give(this.#received, body.length)
+      this.#send(direct, request, call)
+    })
+  }
+
+  #send(direct: DirectRoute, request: ParsedRequest, reply: DirectCall): void {
+    const { port, responses } = this.#path
+    if (!this.#socket.writable) {
+      this.destroy()
+      return
+    }
+    if (port.isClosing) reply.header('connection', 'close')
+    const rest = responses.send(this.#socket, reply, request.keepsAlive)
+    if (rest === undefined) {
+      this.#finish(direct, request, reply)
+      return
+    }
+    const bodyBytes = reply.body?.length ?? 0
+    if (bodyBytes >= countedAnswerBytes) port.answers.take(this.#unsent, bodyBytes)
+    responses.queue(this.#socket, rest, (error) => {
+      port.answers.give(this.#unsent)
+      if (!error) this.#finish(direct, request, reply)
+    })
+  }
+
+  #finish(direct: DirectRoute, { keepsAlive }: ParsedRequest, reply: DirectCall): void {
+    const tookMs = direct.sent(reply)
+    if (keepsAlive && !reply.closes) {
+      // The idle timer runs since the request arrived, because a direct write does not restart it.
+      if (tookMs > keepAliveMarginMs / 2) this.#restartIdleTimer()
+      this.#isBusy = false
+      this.#continue()
+    } else if (this.#pending !== undefined || (keepsAlive && !this.#path.port.isClosing)) {
+      this.#takePending()
+      closeLingering(this.#openBridge(), this.#path.limits)
+    } else this.#socket.destroySoon()
+  }
+
+  #openBridge(): SocketBridge {
+    const bridge = new SocketBridge(this.#socket, () => {
+      this.#bridge = this.#waitsSinceMs = undefined
+      this.#continue()
+    })
+    this.#bridge = bridge
+    // After the pending bytes, which the caller feeds.
+    if (this.#socket.readableEnded) queueMicrotask(() => bridge.push(null))
+    // node:http stops listening for errors after a CONNECT.
+    return bridge.on('error', () => {})
+  }
+
+  #handOver(reason: HandOverReason): void {
+    const { port, accept } = this.#path
+    port.counters.handOvers[reason]++
+    // A request that arrived in one read has not waited, whatever the age of its connection.
+    if (this.#reads === 1 && reason !== 'slow') this.#waitsSinceMs = undefined
+    const bridge = this.#openBridge()
+    bridge.attach(accept)
+    const pending = this.#takePending()
+    if (pending !== undefined) bridge.feed(pending)
+  }
+
+  /** Hands a slow request over. Its timeouts count from its first byte, while those of node:http begin only then. */
+  checkTimeouts(nowMs: number): void {
+    if (this.#waitsSinceMs === undefined || this.#isBusy) return
+    const { limits, port } = this.#path
+    const waitedMs = nowMs - this.#waitsSinceMs
+    const handOverMs = this.#pending === undefined ? limits.headersTimeoutMs : limits.checkIntervalMs
+    if (this.#bridge === undefined && waitedMs >= handOverMs) this.#handOver('slow')
+    const bridge = this.#bridge
+    if (bridge === undefined || bridge.hasCompleteRequest || bridge.readableLength > 0) return
+    if (waitedMs >= (bridge.request === undefined ? limits.headersTimeoutMs : limits.requestTimeoutMs))
+      port.open.fail(bridge as unknown as Socket, 'ERR_HTTP_REQUEST_TIMEOUT')
+  }
+
+  /** Does nothing while node:http serves the connection, which `Connections` then closes. */
+  closeIfIdle(): void {
+    if (this.#bridge === undefined && this.#pending === undefined && !this.#isBusy) this.destroy()
+  }
+
+  destroy(): void {
+    this.#socket.destroy()
+  }
+}

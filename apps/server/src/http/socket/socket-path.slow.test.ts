@@ -1,0 +1,124 @@
+import { describe, expect, test } from 'vitest'
+import type { Node } from '../../node.js'
+import { metric, pollMetric, untilClosing } from '../../testing/port-waits.js'
+import { RawHttpClient } from '../../testing/raw-http-client.js'
+import { testCertificates } from '../../testing/test-certificates.js'
+import { rawExchange, testNode } from '../../testing/test-node.js'
+
+const head = (start: string, ...fields: string[]) =>
+  `${start} HTTP/1.1\r\n${['host: localhost', ...fields].join('\r\n')}\r\n\r\n`
+const get = head('GET /api/v1/kv/a')
+const octets = 'content-type: application/octet-stream'
+const putHead = (length: number) => head('PUT /api/v1/kv/a', octets, `content-length: ${length}`)
+const put = (length: number) => putHead(length) + 'x'.repeat(length)
+const patient = { checkIntervalMs: 600_000 }
+
+/** Requests served from the socket, and hand-overs by reason, except those for other routes such as this one. */
+async function counts({ http }: Node): Promise<Record<string, number>> {
+  const text = await rawExchange(http.port, head('GET /metrics', 'connection: close'))
+  const found = text.matchAll(/^caskade_http_(?:(direct)_requests_total|handovers_total\{reason="(\w+)"\}) (\d+)$/gm)
+  const all = [...found].map(([, direct, reason, count]) => [direct ?? reason, Number(count)])
+  return Object.fromEntries(all.filter(([name, count]) => count !== 0 && name !== 'route'))
+}
+
+describe.each([false, true])('with TLS: %s', (isTls) => {
+  test.each<[string, string[], number[], Record<string, number>]>([
+    ['a request in pieces', ['PU', putHead(2).slice(2), 'x', 'x'], [200], { direct: 3 }],
+    ['a body of 64 KiB', [put(64 << 10)], [200], { direct: 3 }],
+    ['line breaks between requests', ['\r\n', '\r', '\n'], [], { direct: 2 }],
+    ['another route', [head('GET /api/v1/kv?prefix=a')], [200], { direct: 2 }],
+    ['a failed check', [head('GET /api/v1/kv/a?x=1')], [400], { direct: 2, checks: 1 }],
+    ['a long body', [put(1 << 20)], [200], { direct: 2, size: 1 }],
+    ['a long key', [head(`GET /api/v1/kv/${'k'.repeat(9000)}`)], [404], { direct: 2, size: 1 }],
+    ['single bytes', [...put(1)], [200], { direct: 2, slow: 1 }],
+    ['pipelined requests', [get + get + get.slice(0, 1), get.slice(1)], [200, 200, 200], { direct: 2, pipelined: 3 }],
+    [
+      'a chunked body',
+      [head('PUT /api/v1/kv/a', octets, 'transfer-encoding: chunked'), '1\r\nx\r\n', '0\r\n\r\n'],
+      [200],
+      { direct: 2, syntax: 1 },
+    ],
+  ])('a connection is on the socket path after %s', async (_, pieces, statuses, wanted) => {
+    const certificates = isTls ? await testCertificates() : undefined
+    const { node } = await testNode({ tls: certificates?.files, httpLimits: patient })
+    const client = await RawHttpClient.connect(node.tlsPorts?.http ?? node.http.port, { ca: certificates?.ca })
+    await client.send(put(1))
+    await client.responses(1)
+    await client.send(...pieces)
+    await client.responses(1 + statuses.length)
+    // An exchange on another connection, so that node:http has finished with this one.
+    expect(await metric(node.http.port, 'caskade_http_body_bytes')).toBe(0)
+    await client.send(get)
+    expect(await client.responses(2 + statuses.length)).toEqual([200, ...statuses, 200])
+    expect(await counts(node)).toEqual(wanted)
+  })
+})
+
+test('the start of a request that came with the end of another stays with node:http', async () => {
+  const { node } = await testNode({ httpLimits: patient })
+  const client = await RawHttpClient.connect(node.http.port)
+  // Without the first bytes, the rest would be a well-formed DELETE.
+  await client.send(`${put(1)}X`)
+  await client.responses(1)
+  await client.send(head('DELETE /api/v1/kv/a'))
+  expect(await client.responses(2)).toEqual([200, 400])
+})
+
+describe.each([true, false])('with the socket path: %s', (hasSocketPath) => {
+  const hour = 3_600_000
+  const limits = { hasSocketPath, checkIntervalMs: 10, headersTimeoutMs: hour, requestTimeoutMs: hour }
+
+  test.each([
+    ['no request', { headersTimeoutMs: 100 }, []],
+    ['half of the headers', { headersTimeoutMs: 100 }, [get.slice(0, 20)]],
+    ['half of a body', { headersTimeoutMs: 100, requestTimeoutMs: 200 }, [putHead(2), 'x']],
+  ])('%s gets 408', async (_, timeouts, pieces) => {
+    const { node } = await testNode({ httpLimits: { ...limits, ...timeouts } })
+    const client = await RawHttpClient.connect(node.http.port)
+    await client.send(...pieces)
+    await client.closed
+    expect(client.received).toMatch(/^HTTP\/1.1 408 .*CASKADE_TIMEOUT[^\n]*$/s)
+  })
+
+  test('a connection between requests is closed by the idle timeout, not by that of the headers', async () => {
+    const { node } = await testNode({ httpLimits: { ...limits, headersTimeoutMs: 1000, idleTimeoutMs: 1500 } })
+    const clients = await Promise.all([get, head('GET /livez')].map(() => RawHttpClient.connect(node.http.port)))
+    await Promise.all([clients[0]!.send(get, '\r\n'), clients[1]!.send(head('GET /livez'))])
+    await Promise.all(clients.map(({ closed }) => closed))
+    expect(clients.map(({ statuses }) => statuses)).toEqual([[404], [200]])
+  })
+
+  test('a slow body is served', async () => {
+    const { node } = await testNode({ httpLimits: limits })
+    const client = await RawHttpClient.connect(node.http.port)
+    await client.send(putHead(2), 'x')
+    await expect.poll(() => counts(node), { timeout: 60_000 }).toEqual(hasSocketPath ? { slow: 1 } : {})
+    await client.send('x')
+    expect(await client.responses(1)).toEqual([200])
+  })
+
+  test('small bodies that stall count in the limit of bytes', async () => {
+    const { node } = await testNode({
+      valueBytesMax: 65_536,
+      httpLimits: { ...patient, hasSocketPath, bytesInFlightMax: 1 },
+    })
+    // The limit is twice the longest body: 2.3 MB.
+    for (let i = 0; i < 50; i++) await (await RawHttpClient.connect(node.http.port)).send(put(60_000).slice(0, -1))
+    await pollMetric(node.http.port, 'caskade_http_clients_evicted_total').toBeGreaterThan(5)
+    expect(await metric(node.http.port, 'caskade_http_body_bytes')).toBeLessThan(2_400_000)
+  })
+
+  test('a node that stops closes idle connections, and answers a request that has begun', async () => {
+    const { node } = await testNode({ drainMs: hour, httpLimits: { ...patient, hasSocketPath } })
+    const [silent, idle, begun] = await Promise.all([0, 1, 2].map(() => RawHttpClient.connect(node.http.port)))
+    await idle!.send(get)
+    await idle!.responses(1)
+    await begun!.send(get.slice(0, 20))
+    await pollMetric(node.http.port, 'caskade_http_connections').toBe(4)
+    const closed = node.close()
+    await Promise.all([untilClosing(node.http.port), silent!.closed, idle!.closed])
+    await begun!.send(get.slice(20))
+    expect(await begun!.responses(1)).toEqual([503])
+    await closed
+  })
+})

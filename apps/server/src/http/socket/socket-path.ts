@@ -1,0 +1,58 @@
+import type { Server } from 'node:http'
+import type { Socket } from 'node:net'
+import { performance } from 'node:perf_hooks'
+import type { Duplex } from 'node:stream'
+import type { HttpLimits } from '../../config/http-limits.js'
+import type { HttpPort } from '../http-port.js'
+import type { Llhttp } from './llhttp.js'
+import { ResponseWriter } from './response-writer.js'
+import { SocketConnection } from './socket-connection.js'
+
+/** Takes the connections of an HTTP server before node:http sees them: docs/server/internals.md#the-http-socket-path. */
+export class SocketPath {
+  readonly port: HttpPort
+  readonly limits: HttpLimits
+  readonly llhttp: Llhttp
+  readonly responses: ResponseWriter
+  /** Gives a connection to node:http. */
+  readonly accept: (socket: Duplex) => void
+  readonly #connections = new Set<SocketConnection>()
+
+  /** `event`: the one for which node:http listens, as the last listener so far. */
+  constructor(
+    server: Server,
+    event: 'connection' | 'secureConnection',
+    port: HttpPort,
+    limits: HttpLimits,
+    llhttp: Llhttp,
+  ) {
+    this.port = port
+    this.limits = limits
+    this.llhttp = llhttp
+    this.responses = new ResponseWriter(limits.idleTimeoutMs)
+    const listener = server.listeners(event).at(-1) as (socket: Duplex) => void
+    this.accept = (socket) => {
+      listener.call(server, socket)
+      port.open.add(socket as Socket)
+    }
+    server.off(event, listener).on(event, (socket: Socket) => {
+      if (socket.destroyed) return
+      const connection = new SocketConnection(this, socket)
+      this.#connections.add(connection)
+      socket.once('close', () => this.#connections.delete(connection))
+    })
+    const timer = setInterval(() => {
+      const nowMs = performance.now()
+      for (const connection of this.#connections) connection.checkTimeouts(nowMs)
+    }, limits.checkIntervalMs).unref()
+    server.once('close', () => clearInterval(timer))
+  }
+
+  closeIdle(): void {
+    for (const connection of this.#connections) connection.closeIfIdle()
+  }
+
+  closeAll(): void {
+    for (const connection of this.#connections) connection.destroy()
+  }
+}
