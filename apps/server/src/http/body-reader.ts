@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
-import { ByteWriter } from '@caskade/cluster'
+import { pushChunk } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'
 import type { ByteBudget, Holding } from './byte-budget.js'
 import { checkCharset } from './request-headers.js'
@@ -60,13 +60,11 @@ function readBody(
 ): Promise<Buffer> {
   const declared = Number(request.headers['content-length'] ?? 0)
   return new Promise((resolve, reject) => {
-    let first: Buffer | undefined
-    // The sender chooses the number of chunks, so they are copied together instead of kept.
-    let joined: ByteWriter | undefined
+    const chunks: Buffer[] = []
     let length = 0
     const stop = (error: Error) => {
       // The connection may linger, while these bytes no longer count in the budget.
-      first = joined = undefined
+      chunks.length = 0
       request.off('data', onData)
       request.off('end', onEnd)
       request.off('close', onClose)
@@ -91,20 +89,13 @@ function readBody(
     const onData = (chunk: Buffer) => {
       length += chunk.length
       if (length > bytesMax) return tooLarge(length)
-      if (length === chunk.length) first = chunk
-      else {
-        joined ??= new ByteWriter()
-        if (first !== undefined) joined.bytes(first)
-        first = undefined
-        joined.bytes(chunk)
-      }
+      pushChunk(chunks, chunk)
       budget.take(holding, chunk.length)
     }
     const onEnd = () => {
       holding.cut = undefined
-      const bytes = joined?.buffer
-      resolve(bytes === undefined ? (first ?? Buffer.alloc(0)) : Buffer.from(bytes.buffer, bytes.byteOffset, length))
-      first = joined = undefined
+      resolve(chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks, length))
+      chunks.length = 0
     }
     const onClose = () => {
       if (!request.complete)

@@ -1,5 +1,5 @@
 import { IncomingMessage } from 'node:http'
-import { ByteWriter } from '@caskade/cluster'
+import { pushChunk } from '@caskade/engine/internal'
 
 /** Maximum number of separate chunks that wait for a reader. */
 const unreadChunksMax = 16
@@ -10,14 +10,14 @@ const unreadChunksMax = 16
  */
 export class IncomingRequest extends IncomingMessage {
   #unreadChunks = 0
-  #joined: ByteWriter | undefined
+  #joined: Buffer[] | undefined
 
   override push(chunk: Buffer | null): boolean {
     if (chunk === null) this.#pushJoined()
     else if (this.#joined !== undefined || (!this.readableFlowing && ++this.#unreadChunks > unreadChunksMax)) {
       if (this.#joined === undefined) setImmediate(() => this.#pushJoined())
-      this.#joined ??= new ByteWriter()
-      this.#joined.bytes(chunk)
+      this.#joined ??= []
+      pushChunk(this.#joined, chunk)
       // Pauses the socket until the body is read.
       return false
     }
@@ -27,6 +27,6 @@ export class IncomingRequest extends IncomingMessage {
   #pushJoined(): void {
     const joined = this.#joined
     this.#joined = undefined
-    if (joined !== undefined) super.push(joined.buffer.subarray(0, joined.length))
+    if (joined !== undefined) super.push(Buffer.concat(joined))
   }
 }
