@@ -114,9 +114,9 @@ class JsonWriter {
     if (!Number.isSafeInteger(number) || number < 0) this.ascii(`${number}`)
     else if (number < 1e8) this.#digits(number, 1)
     else {
-      const low = number % 1e8
-      this.#digits((number - low) / 1e8, 1)
-      this.#digits(low, 8)
+      const high = Math.floor(number / 1e8)
+      this.#digits(high, 1)
+      this.#digits(number - high * 1e8, 8)
     }
   }
 

@@ -28,6 +28,7 @@ const stored = fc.oneof(
 const number = fc.oneof(
   fc.nat(2),
   fc.maxSafeNat(),
+  fc.nat(2).map((less) => 90_071_992e8 - less),
   fc.tuple(fc.nat(15), fc.nat(1)).map(([digits, less]) => 10 ** digits - less),
 )
 const single: fc.Arbitrary<Entry> = fc

@@ -294,7 +294,8 @@ export class Partitions {
         },
       }
       if (missing === 0) resolve()
-      for (const [partition, command] of commands) this.submit(asker, partition, partition, command, writes)
+      const { node, timeoutMs } = this
+      for (const [partition, command] of commands) node.submit(asker, partition, partition, command, writes, timeoutMs)
     })
   }
 
