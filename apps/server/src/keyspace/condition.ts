@@ -78,15 +78,21 @@ function versionsOf(header: string, name: 'If-Match' | 'If-None-Match'): number[
   return versions
 }
 
-/** Without any version, `If-Match` would fail for ever, and `If-None-Match` would never stop a write. */
-function someVersionsOf(header: string, name: 'If-Match' | 'If-None-Match'): number[] {
-  const versions = versionsOf(header, name)
+/** Without any version, `If-Match` would fail for ever. */
+function requiredVersions(ifMatch: string): number[] {
+  const versions = versionsOf(ifMatch, 'If-Match')
   if (versions.length > 0) return versions
   throw new RequestError(
     'CASKADE_BAD_REQUEST',
-    `${name}: ${header} names no version of a record. If a proxy has changed the ETag, use the "version" of the answer, ` +
+    `If-Match: ${ifMatch} names no version of a record. If a proxy has changed the ETag, use the "version" of the answer, ` +
       'as in "17" or "condition": {"ifVersion": 17}. "If-None-Match: *" requires that the key does not exist',
   )
+}
+
+/** A star in quotes is a tag that no record has, so it would let a write replace what it was meant to keep. */
+function excludedVersions(ifNoneMatch: string): number[] {
+  if (ifNoneMatch.trim() !== '"*"') return versionsOf(ifNoneMatch, 'If-None-Match')
+  throw new RequestError('CASKADE_BAD_REQUEST', 'If-None-Match takes the * without quotes')
 }
 
 /** Refuses conditions that no version fulfils together. After a 412, a client would read and try again for ever. */
@@ -109,13 +115,11 @@ export function headerConditions(headers: { 'if-match'?: string; 'if-none-match'
   const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = headers
   if (ifMatch !== undefined)
     conditions.push(
-      ifMatch.trim() === '*' ? { kind: 'exists' } : { kind: 'equals', versions: someVersionsOf(ifMatch, 'If-Match') },
+      ifMatch.trim() === '*' ? { kind: 'exists' } : { kind: 'equals', versions: requiredVersions(ifMatch) },
     )
   if (ifNoneMatch !== undefined)
     conditions.push(
-      ifNoneMatch.trim() === '*'
-        ? ifNotExists
-        : { kind: 'differs', versions: someVersionsOf(ifNoneMatch, 'If-None-Match') },
+      ifNoneMatch.trim() === '*' ? ifNotExists : { kind: 'differs', versions: excludedVersions(ifNoneMatch) },
     )
   return conditions
 }

@@ -86,10 +86,11 @@ export class Llhttp {
         this.#spansUsed = value
         return this.#addSpan(at, length)
       },
-      wasm_on_headers_complete: (_: number, _status: number, isUpgrade: number, keepsAlive: number) => {
+      // As node:http does, it ignores `Upgrade`, which the HTTP client of Java sends by default.
+      wasm_on_headers_complete: (_: number, _status: number, _isUpgrade: number, keepsAlive: number) => {
         this.#hasHeaders = true
         this.#keepsAlive = keepsAlive !== 0
-        return isUpgrade === 0 ? ok : abort
+        return ok
       },
       wasm_on_body: (_: number, at: number) => {
         this.#bodyStart ||= at - this.#inputAt

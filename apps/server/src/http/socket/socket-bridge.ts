@@ -22,6 +22,8 @@ export class SocketBridge extends Duplex {
   #completed: IncomingMessage | undefined
   /** The last byte that node:http has parsed was the last of a request. */
   #isBetweenRequests = false
+  #bytesParsed = 0
+  #latestResponse: ServerResponse | undefined
   #openResponses = 0
   #isDetached = false
 
@@ -29,6 +31,8 @@ export class SocketBridge extends Duplex {
   constructor(socket: Socket, onIdle: () => void) {
     // Without a buffer of its own, the bridge pauses the socket as soon as node:http pauses the bridge.
     super({ readableHighWaterMark: 0, decodeStrings: false })
+    // Requests take the size of their own buffers from this property.
+    Object.defineProperty(this, 'readableHighWaterMark', { value: socket.readableHighWaterMark })
     this.#socket = socket
     this.#onIdle = onIdle
   }
@@ -52,6 +56,7 @@ export class SocketBridge extends Duplex {
   track(request: IncomingMessage, response: ServerResponse): void {
     this.hasCompleteRequest ||= this.request !== undefined
     this.request = request
+    this.#latestResponse = response
     this.#openResponses++
     response.once('close', () => {
       this.#openResponses--
@@ -61,16 +66,20 @@ export class SocketBridge extends Duplex {
 
   #afterParsing(pieceBytes: number): void {
     const { request } = this
+    this.#bytesParsed += pieceBytes
     const hasJustCompleted = request?.complete === true && request !== this.#completed
     this.#isBetweenRequests = hasJustCompleted && pieceBytes === 1
     if (!hasJustCompleted) return
     this.#completed = request
     this.hasCompleteRequest = true
+    // node:http drops the rest of a piece after a request for an upgrade, so later responses would not match their requests.
+    if (pieceBytes > 1 && /upgrade/i.test(request.headers.connection ?? '') && 'upgrade' in request.headers)
+      this.#latestResponse!.shouldKeepAlive = false
     this.#detachIfIdle()
   }
 
   #detachIfIdle(): void {
-    if (!this.#isBetweenRequests || this.#openResponses > 0 || this.readableLength > 0) return
+    if (!this.#isBetweenRequests || this.#openResponses > 0 || this.#bytesParsed < this.bytesRead) return
     if (!this.writable || !this.readable || this.#socket.readableEnded) return
     this.#isDetached = true
     this.destroy()

@@ -28,6 +28,8 @@ export class SocketConnection {
   /** Received bytes that are not served yet. They begin with the first byte of a request. */
   #pending: Buffer | undefined
   #reads = 0
+  /** The pending request, once its headers have passed the checks. As in node:http, they are not checked again. */
+  #admitted: DirectCall | undefined
   /** Since when the connection waits for the rest of a request, or for its first one. */
   #waitsSinceMs: number | undefined = performance.now()
   /** A request is running, or waits for the routes to be built. */
@@ -80,7 +82,7 @@ export class SocketConnection {
 
   #takePending(): Buffer | undefined {
     const pending = this.#pending
-    this.#pending = undefined
+    this.#pending = this.#admitted = undefined
     this.#reads = 0
     if (pending !== undefined) this.#path.port.bodies.give(this.#received, pending.length)
     return pending
@@ -109,15 +111,16 @@ export class SocketConnection {
       return
     }
     const { direct } = port
-    const call = typeof request === 'string' ? request : (direct?.match(request) ?? 'starting')
+    const call = typeof request === 'string' ? request : (this.#admitted ?? direct?.match(request) ?? 'starting')
     if (typeof call !== 'string' && (request as ParsedRequest).body !== undefined) {
       this.#run(direct!, request as ParsedRequest, call)
       return
     }
     if (this.#pending === undefined) this.#keep(llhttp.input.subarray(0, length))
     if (call === 'starting') this.#waitForRoutes()
-    else if (typeof call === 'string' && call !== 'partial') this.#handOver(call)
-    else this.#waitForRest()
+    else if (call === 'partial') this.#waitForRest(undefined)
+    else if (typeof call === 'string') this.#handOver(call)
+    else this.#waitForRest(call)
   }
 
   #waitForRoutes(): void {
@@ -128,7 +131,8 @@ export class SocketConnection {
     })
   }
 
-  #waitForRest(): void {
+  #waitForRest(admitted: DirectCall | undefined): void {
+    this.#admitted = admitted
     if (this.#reads === 1 || this.#waitsSinceMs === undefined) this.#waitsSinceMs = performance.now()
     if (this.#socket.readableEnded) this.#handOver('syntax')
     else if (this.#reads >= readsMax) this.#handOver('slow')
@@ -210,6 +214,8 @@ export class SocketConnection {
   checkTimeouts(nowMs: number): void {
     if (this.#waitsSinceMs === undefined || this.#isBusy) return
     const { limits, port } = this.#path
+    // While the node stops, node:http would refuse a request that is already admitted.
+    if (port.isClosing && this.#admitted !== undefined) return
     const waitedMs = nowMs - this.#waitsSinceMs
     const handOverMs = this.#pending === undefined ? limits.headersTimeoutMs : limits.checkIntervalMs
     if (this.#bridge === undefined && waitedMs >= handOverMs) this.#handOver('slow')
@@ -225,6 +231,7 @@ export class SocketConnection {
   }
 
   destroy(): void {
+    this.#bridge?.destroy()
     this.#socket.destroy()
   }
 }

@@ -11,6 +11,7 @@ const get = head('GET /api/v1/kv/a')
 const octets = 'content-type: application/octet-stream'
 const putHead = (length: number) => head('PUT /api/v1/kv/a', octets, `content-length: ${length}`)
 const put = (length: number) => putHead(length) + 'x'.repeat(length)
+const offeringUpgrade = (text: string) => text.replace('\r\n', '\r\nconnection: upgrade\r\nupgrade: h2c\r\n')
 const patient = { checkIntervalMs: 600_000 }
 
 /** Requests served from the socket, and hand-overs by reason, except those for other routes such as this one. */
@@ -25,6 +26,8 @@ describe.each([false, true])('with TLS: %s', (isTls) => {
   test.each<[string, string[], number[], Record<string, number>]>([
     ['a request in pieces', ['PU', putHead(2).slice(2), 'x', 'x'], [200], { direct: 3 }],
     ['a body of 64 KiB', [put(64 << 10)], [200], { direct: 3 }],
+    ['a read that offers an upgrade', [offeringUpgrade(get)], [200], { direct: 3 }],
+    ['a write that offers an upgrade', [offeringUpgrade(putHead(1)), 'x'], [200], { direct: 3 }],
     ['line breaks between requests', ['\r\n', '\r', '\n'], [], { direct: 2 }],
     ['another route', [head('GET /api/v1/kv?prefix=a')], [200], { direct: 2 }],
     ['a failed check', [head('GET /api/v1/kv/a?x=1')], [400], { direct: 2, checks: 1 }],
@@ -62,6 +65,15 @@ test('the start of a request that came with the end of another stays with node:h
   await client.responses(1)
   await client.send(head('DELETE /api/v1/kv/a'))
   expect(await client.responses(2)).toEqual([200, 400])
+})
+
+test('a request that is pipelined behind an offer to upgrade does not get the answer of a later one', async () => {
+  const { node } = await testNode()
+  const client = await RawHttpClient.connect(node.http.port)
+  await client.send(offeringUpgrade(get) + put(1), get)
+  await client.closed
+  expect(client.received).toMatch(/^HTTP\/1.1 404 .*Connection: close/s)
+  expect(client.statuses).toEqual([404])
 })
 
 describe.each([true, false])('with the socket path: %s', (hasSocketPath) => {
@@ -106,6 +118,27 @@ describe.each([true, false])('with the socket path: %s', (hasSocketPath) => {
     for (let i = 0; i < 50; i++) await (await RawHttpClient.connect(node.http.port)).send(put(60_000).slice(0, -1))
     await pollMetric(node.http.port, 'caskade_http_clients_evicted_total').toBeGreaterThan(5)
     expect(await metric(node.http.port, 'caskade_http_body_bytes')).toBeLessThan(2_400_000)
+  })
+
+  test('a stream whose request has a body ends with its client', async () => {
+    const { node } = await testNode({ httpLimits: limits })
+    const client = await RawHttpClient.connect(node.http.port)
+    await client.send(`${head('GET /page/events', 'content-length: 2')}{}`)
+    expect(await client.responses(1)).toEqual([200])
+    client.socket.end()
+    await pollMetric(node.http.port, 'caskade_http_connections').toBe(1)
+  })
+
+  test('a node that stops finishes an upload that it has admitted', async () => {
+    const { node } = await testNode({ drainMs: hour, httpLimits: { ...patient, hasSocketPath } })
+    const client = await RawHttpClient.connect(node.http.port)
+    await client.send(putHead(2), 'x')
+    await pollMetric(node.http.port, 'caskade_http_body_bytes').toBeGreaterThan(0)
+    const closed = node.close()
+    await untilClosing(node.http.port)
+    await client.send('x')
+    expect(await client.responses(1)).toEqual([200])
+    await closed
   })
 
   test('a node that stops closes idle connections, and answers a request that has begun', async () => {
