@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { collectionTypeOf, isOfCollection, valueTag } from '@caskade/engine'
-import { checkConditions, checkSatisfiable, entityTag, headerConditions, isNotModified } from '../keyspace/condition.js'
+import { checkConditions, entityTag, headerConditions, isNotModified } from '../keyspace/condition.js'
 import { JsonScanner } from '../keyspace/json-scanner.js'
 import { type Operation, withoutValue } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
@@ -147,9 +147,7 @@ function withHeaders(write: Operation, headers: IncomingHttpHeaders): Operation 
   if (context !== undefined && write.context !== undefined && Buffer.compare(contextFrom(context), write.context) !== 0)
     throw new RequestError('CASKADE_BAD_REQUEST', `the body and the header ${contextHeader} have different contexts`)
   if (headers['if-match'] === undefined && headers['if-none-match'] === undefined) return write
-  const conditions = [...headerConditions(headers), ...write.conditions]
-  checkSatisfiable(conditions)
-  return { ...write, conditions }
+  return { ...write, conditions: [...headerConditions(headers), ...write.conditions] }
 }
 
 /** Siblings are what others have written. */

@@ -95,17 +95,6 @@ function excludedVersions(ifNoneMatch: string): number[] {
   throw new RequestError('CASKADE_BAD_REQUEST', 'If-None-Match takes the * without quotes')
 }
 
-/** Refuses conditions that no version fulfils together. After a 412, a client would read and try again for ever. */
-export function checkSatisfiable(conditions: readonly Condition[]): void {
-  if (conditions.length < 2) return
-  const candidates = conditions.find((condition) => condition.kind === 'equals')?.versions
-  if (candidates === undefined || candidates.some((version) => conditions.every((each) => holds(each, version)))) return
-  throw new RequestError(
-    'CASKADE_BAD_REQUEST',
-    `the conditions contradict each other: they require ${conditions.map(describe).join(', and ')}`,
-  )
-}
-
 /** For a read: whether `If-None-Match` names this version. A cache may send tags of any origin. */
 export const isNotModified = (ifNoneMatch: string, version: number): boolean =>
   ifNoneMatch.trim() === '*' || versionsOf(ifNoneMatch, 'If-None-Match').includes(version)

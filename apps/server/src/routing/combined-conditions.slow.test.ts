@@ -39,15 +39,8 @@ describe.each(places)('$where', ({ testNode }) => {
         const body = JSON.stringify({ value: method === 'PUT' ? 'new' : undefined, condition })
         const { status } = await ask(method, '/api/v1/kv/a', body, headers)
         const holds = ![matches, differs, inBody].includes(false)
-        const canHold = [0, 1, 2, 3].some(
-          (later) =>
-            (matches === undefined || tags(matches).includes(`"${version + later}"`)) &&
-            (differs === undefined || !tags(!differs).includes(`"${version + later}"`)) &&
-            (inBody === undefined || later === Number(!inBody)),
-        )
-        const refusal = canHold || (matches ?? inBody) === undefined ? 412 : 400
         expect([status, ...(await valuesOf(['a']))], `${method} ${JSON.stringify(headers)} ${body}`).toEqual(
-          holds ? [200, method === 'PUT' ? 'new' : undefined] : [refusal, 'old'],
+          holds ? [200, method === 'PUT' ? 'new' : undefined] : [412, 'old'],
         )
       }
   })
@@ -65,12 +58,12 @@ describe.each(places)('$where', ({ testNode }) => {
         ...headers,
         'content-type': 'application/octet-stream',
       })
-      expect(status).toBe(matches !== differs ? 400 : matches ? 200 : 412)
+      expect(status).toBe(matches && differs ? 200 : 412)
     }
     for (const key of ['a', 'absent'])
       expect(
         (await ask('PUT', `/api/v1/kv/${key}`, '{"value": 1}', { 'if-match': '*', 'if-none-match': '*' })).status,
-      ).toBe(400)
+      ).toBe(412)
   })
 
   test.for([keys, ['{a}1', '{a}2', '{a}3']].map((names) => ({ names })))(
