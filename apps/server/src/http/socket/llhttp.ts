@@ -170,7 +170,8 @@ export function loadLlhttp(): Llhttp | undefined {
   // A WebAssembly memory reserves 10 GiB of address space. Under `ulimit -v`, that is left to tables and Lua.
   if (areAddressesScarce()) return undefined
   try {
-    loaded ??= { llhttp: new Llhttp(createRequire(import.meta.url)('undici/lib/llhttp/llhttp-wasm.js')) }
+    const require = createRequire(import.meta.url)
+    loaded ??= { llhttp: new Llhttp(require('undici/lib/llhttp/llhttp-wasm.js')) }
   } catch {
     loaded = { llhttp: undefined }
   }
