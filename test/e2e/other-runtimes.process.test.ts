@@ -83,10 +83,21 @@ for (const { name, command, install, isMissing } of new Set(cells(tried, 0, -2, 
       for (const isReused of [false, true, true]) {
         const request = get(`${url}/api/v1/kv/a`, { agent })
         const [response] = await once(request, 'response')
-        expect([JSON.parse(await text(response)).value, request.reusedSocket]).toEqual(['hello', isReused && !isOldBun])
+        expect([JSON.parse(await text(response)).value, request.reusedSocket]).toEqual(['hello', isReused])
       }
       expect(await run(libraryUser, `caskade://127.0.0.1:${resp}`)).toBe('done\n')
       expect(await node.signal('SIGTERM')).toBe(0)
+    })
+
+    test('a refusal reaches a client that reads only after its upload', async () => {
+      const { url } = await startNode()
+      const upload = Buffer.alloc(24 << 20)
+      const socket = connect({ port: Number(new URL(url).port), host: '127.0.0.1', allowHalfOpen: true })
+      onTestFinished(() => void socket.destroy())
+      const fields = `host: localhost\r\ncontent-type: image/png\r\ncontent-length: ${upload.length}`
+      socket.write(`PUT /api/v1/kv/a HTTP/1.1\r\n${fields}\r\n\r\n`)
+      expect(await new Promise((resolve) => socket.on('error', resolve).write(upload, resolve))).toBeFalsy()
+      expect(String(await once(socket, 'data'))).toMatch(/^HTTP\/1.1 415 /)
     })
 
     test('import, both kinds of backup, restore and export', async () => {

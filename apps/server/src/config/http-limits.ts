@@ -16,7 +16,7 @@ export interface HttpLimits {
   lingerBytes: number
   /** False: Fastify answers all requests. Tests compare the paths. */
   hasDirectRoute?: boolean
-  /** False: node:http parses all requests, as where llhttp cannot be loaded. */
+  /** False: node:http has the sockets, as under Bun and Deno. */
   hasSocketPath?: boolean
 }
 

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
-import { pollMetric } from '../testing/port-waits.js'
+import { metric, pollMetric } from '../testing/port-waits.js'
 import { RawHttpClient } from '../testing/raw-http-client.js'
 import { testNode } from '../testing/test-node.js'
 
@@ -14,6 +14,7 @@ function heapBytes(): number {
 
 const put =
   'PUT /api/v1/kv/a HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/octet-stream\r\ntransfer-encoding: chunked\r\n\r\n'
+const endless = 'GET /page/events HTTP/1.1\r\nhost: localhost\r\n\r\n'
 const text = (length: number) => '0123456789'.repeat(length / 10)
 const inSingleBytes = (length: number) =>
   text(10)
@@ -21,6 +22,15 @@ const inSingleBytes = (length: number) =>
     .repeat(length / 10)
 const stored = async (url: string) =>
   (await fetch(`${url}/api/v1/kv/a`, { headers: { accept: 'application/octet-stream' } })).text()
+
+test('pipelined requests that wait take memory by their size', async () => {
+  const { node } = await testNode()
+  const client = await RawHttpClient.connect(node.http.port)
+  await client.send(endless + 'GET / HTTP/1.1\r\n\r\n'.repeat(4000))
+  await client.responses(1)
+  // Each parsed request counts as 4 KiB. The others are still bytes.
+  expect((await metric(node.http.port, 'caskade_http_answer_bytes')) / 4096).toBeLessThan(120)
+})
 
 // A Buffer takes about 100 bytes of heap, so one for each chunk would take 30 MB or more.
 describe.each([true, false])('chunks of one byte, with the socket path: %s', (hasSocketPath) => {
@@ -38,7 +48,6 @@ describe.each([true, false])('chunks of one byte, with the socket path: %s', (ha
 
   test('take no heap while the body waits unread', async () => {
     const { node } = await testNode({ httpLimits: { hasSocketPath, requestTimeoutMs: 600_000 } })
-    const endless = 'GET /page/events HTTP/1.1\r\nhost: localhost\r\n\r\n'
     const before = heapBytes()
     for (let i = 0; i < 30; i++)
       await (await RawHttpClient.connect(node.http.port)).send(endless + put + inSingleBytes(10_000))

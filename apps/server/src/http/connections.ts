@@ -64,17 +64,17 @@ export class Connections {
       this.#answers.give(holding)
     })
     // Node resumes the socket at the end of every request.
-    socket.on('resume', () => {
-      if (connection.waiting > 0) socket.pause()
-    })
+    const resume = socket.resume.bind(socket)
+    socket.resume = () => (connection.waiting > 0 ? socket : resume())
     // node:http calls it after a response with "connection: close".
     socket.destroySoon = () => {
       socket.destroySoon = () => {}
+      socket.resume = resume
       const { failed, waiting, latest } = connection
       // A client that did not ask for the close may have pipelined more. A stopping node does not wait for idle clients.
       const maySendMore = failed || waiting > 0 || !latest?.req.complete || (latest.shouldKeepAlive && !this.#closing)
       connection.failed = true
-      if (maySendMore) closeLingering(socket, this.#limits)
+      if (maySendMore) closeLingering(socket, this.#limits, latest?.req)
       else socket.end(() => socket.destroy())
     }
   }

@@ -12,7 +12,6 @@ import { ByteBudget } from './byte-budget.js'
 import { Connections, headerBytesMax } from './connections.js'
 import type { DirectRoute } from './direct-route.js'
 import { IncomingRequest } from './incoming-request.js'
-import { loadLlhttp } from './socket/llhttp.js'
 import { SocketBridge } from './socket/socket-bridge.js'
 import { SocketPath } from './socket/socket-path.js'
 
@@ -89,9 +88,8 @@ export class HttpPort {
     server.on('checkContinue', onRequest).on('checkExpectation', onRequest)
     const event = tls ? 'secureConnection' : 'connection'
     // The HTTP servers of Bun and Deno do not read from a socket of node:net.
-    const llhttp =
-      isNode && limits.hasDirectRoute !== false && limits.hasSocketPath !== false ? loadLlhttp() : undefined
-    const socketPath = llhttp && new SocketPath(server, event, this, limits, llhttp)
+    const hasSocketPath = isNode && limits.hasDirectRoute !== false && limits.hasSocketPath !== false
+    const socketPath = hasSocketPath ? new SocketPath(server, event, this, limits) : undefined
     if (socketPath !== undefined) this.#socketPaths.push(socketPath)
     else server.on(event, (socket: Socket) => socket.destroyed || this.open.add(socket))
     server.on('clientError', ({ code }: NodeJS.ErrnoException, socket) => this.open.fail(socket as Socket, code ?? ''))

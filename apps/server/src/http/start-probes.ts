@@ -67,7 +67,7 @@ export class StartProbes {
     const json = JSON.stringify(body)
     const isStream = isEventSource(request)
     // node:http calls it after the response, while an upload may still be arriving.
-    if (hasBody(request.headers)) socket.destroySoon = () => closeLingering(socket, httpLimits)
+    if (hasBody(request.headers)) socket.destroySoon = () => closeLingering(socket, httpLimits, request)
     response.writeHead(path === '/livez' || isStream ? 200 : 503, {
       'content-type': isStream ? eventsType : 'application/json; charset=utf-8',
       'cache-control': 'no-store',

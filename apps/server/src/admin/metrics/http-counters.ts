@@ -12,7 +12,7 @@ export interface RouteCounter {
 }
 
 /** Why the socket path left a request to node:http: docs/operations/monitoring.md#metrics. */
-export type HandOverReason = 'route' | 'checks' | 'syntax' | 'size' | 'pipelined' | 'slow'
+export type HandOverReason = 'route' | 'checks' | 'syntax' | 'size' | 'pipelined' | 'slow' | 'fallback'
 
 export class HttpCounters {
   readonly routes = new Map<string, RouteCounter>()
@@ -31,6 +31,7 @@ export class HttpCounters {
     size: 0,
     pipelined: 0,
     slow: 0,
+    fallback: 0,
   }
 
   add(method: string, route: string, status: number, seconds: number): void {

@@ -44,7 +44,7 @@ export interface ParsedRequest extends RequestHead {
  * - `partial`: the headers have not arrived in full.
  * - The others are reasons to leave the bytes to node:http.
  */
-export type Unparsed = 'blank' | 'partial' | 'syntax' | 'size' | 'pipelined' | 'route'
+export type Unparsed = 'blank' | 'partial' | 'syntax' | 'size' | 'pipelined' | 'route' | 'fallback'
 
 const noBody = Buffer.alloc(0)
 const isBlank = (byte: number | undefined): boolean => byte === 0x20 || byte === 0x09
@@ -53,7 +53,7 @@ const isBlank = (byte: number | undefined): boolean => byte === 0x20 || byte ===
  * llhttp, the parser of node:http, in the WebAssembly build that undici ships. Each call starts at the first byte of a
  * request, so one instance serves all connections.
  */
-export class Llhttp {
+class Llhttp {
   /** What `parse` reads. It lies in the parser's memory, and sockets read straight into it. */
   readonly input: Buffer
   readonly #exports: Exports
@@ -163,17 +163,23 @@ export class Llhttp {
   }
 }
 
-let loaded: { llhttp: Llhttp | undefined } | undefined
+export type RequestParser = Pick<Llhttp, 'input' | 'parse'>
 
-/** The parser of this process. `undefined` where it cannot be loaded, such as under `--jitless`. */
-export function loadLlhttp(): Llhttp | undefined {
+let shared: RequestParser | undefined
+
+/** The parser of this process. Where llhttp cannot be loaded, such as under `--jitless`, it leaves all to node:http. */
+export function requestParser(): RequestParser {
+  shared ??= loadLlhttp() ?? { input: Buffer.allocUnsafeSlow(inputBytes), parse: () => 'fallback' }
+  return shared
+}
+
+function loadLlhttp(): Llhttp | undefined {
   // A WebAssembly memory reserves 10 GiB of address space. Under `ulimit -v`, that is left to tables and Lua.
   if (areAddressesScarce()) return undefined
   try {
     const require = createRequire(import.meta.url)
-    loaded ??= { llhttp: new Llhttp(require('undici/lib/llhttp/llhttp-wasm.js')) }
+    return new Llhttp(require('undici/lib/llhttp/llhttp-wasm.js'))
   } catch {
-    loaded = { llhttp: undefined }
+    return undefined
   }
-  return loaded.llhttp
 }

@@ -3,6 +3,12 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 
+/**
+ * Longest piece of input, except within a body of known length. node:http cannot pause within a piece, and makes objects of
+ * 50 times the size of the shortest pipelined requests.
+ */
+const pieceBytesMax = 2048
+
 type Done = (error?: Error | null) => void
 
 /**
@@ -23,6 +29,8 @@ export class SocketBridge extends Duplex {
   /** The last byte that node:http has parsed was the last of a request. */
   #isBetweenRequests = false
   #bytesParsed = 0
+  /** The body of the latest request reaches at least to this offset of the input. */
+  #bodyEnd = 0
   #latestResponse: ServerResponse | undefined
   #openResponses = 0
   #isDetached = false
@@ -47,15 +55,21 @@ export class SocketBridge extends Duplex {
   /** Passes on a copy of the bytes. The last one goes alone: if it completes a request, nothing follows that request. */
   feed(bytes: Buffer): void {
     const copy = Buffer.from(bytes)
+    const last = copy.length - 1
+    const offset = this.bytesRead
     this.bytesRead += copy.length
-    if (copy.length > 1) this.push(copy.subarray(0, -1))
-    if (!this.push(copy.subarray(-1))) this.#socket.pause()
+    for (let start = 0, end = 0; start < last; start = end) {
+      end = Math.min(last, Math.max(start + pieceBytesMax, this.#bodyEnd - offset))
+      this.push(copy.subarray(start, end))
+    }
+    if (!this.push(copy.subarray(last))) this.#socket.pause()
   }
 
   /** To be called for each request that node:http has parsed from this bridge. */
   track(request: IncomingMessage, response: ServerResponse): void {
     this.hasCompleteRequest ||= this.request !== undefined
     this.request = request
+    this.#bodyEnd = this.#bytesParsed + Number(request.headers['content-length'] ?? 0)
     this.#latestResponse = response
     this.#openResponses++
     response.once('close', () => {

@@ -57,7 +57,7 @@ export class SocketConnection {
       port.answers.give(this.#unsent)
     })
     this.#restartIdleTimer()
-    receiveInto(socket, path.llhttp.input, (bytes, length) => this.#receive(bytes, length))
+    receiveInto(socket, path.parser.input, (bytes, length) => this.#receive(bytes, length))
   }
 
   #restartIdleTimer(): void {
@@ -66,7 +66,7 @@ export class SocketConnection {
 
   #receive(bytes: Buffer, length: number): void {
     if (this.#bridge !== undefined) this.#bridge.feed(bytes.subarray(0, length))
-    else if (bytes === this.#path.llhttp.input && this.#pending === undefined && !this.#isBusy) this.#serve(length)
+    else if (bytes === this.#path.parser.input && this.#pending === undefined && !this.#isBusy) this.#serve(length)
     else {
       this.#keep(bytes.subarray(0, length))
       if (this.#isBusy) this.#socket.pause()
@@ -94,17 +94,17 @@ export class SocketConnection {
     if (this.#isBusy || socket.destroyed) return
     if (socket.isPaused()) socket.resume()
     const pending = this.#pending
-    const { llhttp, port } = this.#path
+    const { parser, port } = this.#path
     if (pending === undefined) {
       if (socket.readableEnded || port.isClosing) socket.destroySoon()
-    } else if (pending.length > llhttp.input.length) this.#handOver('size')
-    else this.#serve(pending.copy(llhttp.input))
+    } else if (pending.length > parser.input.length) this.#handOver('size')
+    else this.#serve(pending.copy(parser.input))
   }
 
   /** Decides about the first `length` bytes of the parser's input. */
   #serve(length: number): void {
-    const { llhttp, port } = this.#path
-    const request = llhttp.parse(length, this.#socket)
+    const { parser, port } = this.#path
+    const request = parser.parse(length, this.#socket)
     if (request === 'blank') {
       this.#takePending()
       this.#continue()
@@ -116,7 +116,7 @@ export class SocketConnection {
       this.#run(direct!, request as ParsedRequest, call)
       return
     }
-    if (this.#pending === undefined) this.#keep(llhttp.input.subarray(0, length))
+    if (this.#pending === undefined) this.#keep(parser.input.subarray(0, length))
     if (call === 'starting') this.#waitForRoutes()
     else if (call === 'partial') this.#waitForRest(undefined)
     else if (typeof call === 'string') this.#handOver(call)

@@ -4,7 +4,7 @@ import { performance } from 'node:perf_hooks'
 import type { Duplex } from 'node:stream'
 import type { HttpLimits } from '../../config/http-limits.js'
 import type { HttpPort } from '../http-port.js'
-import type { Llhttp } from './llhttp.js'
+import { requestParser } from './llhttp.js'
 import { ResponseWriter } from './response-writer.js'
 import { SocketConnection } from './socket-connection.js'
 
@@ -12,23 +12,16 @@ import { SocketConnection } from './socket-connection.js'
 export class SocketPath {
   readonly port: HttpPort
   readonly limits: HttpLimits
-  readonly llhttp: Llhttp
+  readonly parser = requestParser()
   readonly responses: ResponseWriter
   /** Gives a connection to node:http. */
   readonly accept: (socket: Duplex) => void
   readonly #connections = new Set<SocketConnection>()
 
   /** `event`: the one for which node:http listens, as the last listener so far. */
-  constructor(
-    server: Server,
-    event: 'connection' | 'secureConnection',
-    port: HttpPort,
-    limits: HttpLimits,
-    llhttp: Llhttp,
-  ) {
+  constructor(server: Server, event: 'connection' | 'secureConnection', port: HttpPort, limits: HttpLimits) {
     this.port = port
     this.limits = limits
-    this.llhttp = llhttp
     this.responses = new ResponseWriter(limits.idleTimeoutMs)
     const listener = server.listeners(event).at(-1) as (socket: Duplex) => void
     this.accept = (socket) => {
