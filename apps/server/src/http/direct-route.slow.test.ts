@@ -18,7 +18,12 @@ type Script = { after: number; pieces: string[] }[]
 /** The requests of one connection. The last one shows where the node thinks that the one before it ends. */
 function randomScript(random: SeededRandom): Script {
   const requests = [randomRequest(random)]
-  while (requests.at(-1)!.isWhole && random.chance(0.6)) requests.push(randomRequest(random))
+  while (requests.at(-1)!.isWhole && random.chance(0.6)) {
+    const request = randomRequest(random)
+    // Node finds a bad encoding only after the headers. On any path, the request then counts for its route only if it has not
+    // waited for the one before it.
+    if (!/Transfer-Encoding:(?! chunked)/.test(request.text)) requests.push(request)
+  }
   const texts = [...requests.map(({ text }) => text), last]
   if (random.chance(0.15)) return [{ after: 0, pieces: cutAtRandom(texts.join(''), random) }]
   return texts.map((text, i) => ({ after: requests[i - 1]?.isWhole ? i : 0, pieces: cutAtRandom(text, random) }))
@@ -95,7 +100,7 @@ test.each<[string, number, Partial<NodeConfig> & { isTls?: boolean }]>([
 
 test('a client that closes its side after the request gets the answer', async () => {
   const { node } = await testNode()
-  for (const version of ['1.0', '1.1']) {
+  for (const version of ['1.0', '1.0\r\nConnection: keep-alive', '1.1']) {
     const request = `GET /api/v1/kv/a HTTP/${version}\r\nHost: localhost\r\n\r\n`
     const socket = connect(node.http.port, '127.0.0.1').end(request)
     expect(String(Buffer.concat(await socket.toArray()))).toMatch(/^HTTP\/1.1 404 .*CASKADE_NOT_FOUND/s)

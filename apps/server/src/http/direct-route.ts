@@ -191,9 +191,9 @@ export class DirectRoute {
   }
 
   /** Counts a call whose response is sent. Returns the milliseconds that it took. */
-  sent(call: DirectCall): number {
+  sent(call: DirectCall, status = call.status): number {
     const tookMs = performance.now() - call.startMs
-    this.#answers.sent(call.head.method!, call.endpoint.route, call.status, tookMs)
+    this.#answers.sent(call.head.method!, call.endpoint.route, status, tookMs)
     return tookMs
   }
 
@@ -201,12 +201,12 @@ export class DirectRoute {
   takes(request: IncomingMessage, response: ServerResponse): boolean {
     const call = this.match(request)
     if (typeof call === 'string') return false
+    response.on('finish', () => this.sent(call, response.statusCode))
     const body = call.bodyType && this.#bodies.receive(request, response, call.bodyType)
     void this.answer(call, body).then(() => {
       // The port has answered that the body is late or malformed.
       if (response.headersSent) return
       this.#answers.beforeSend(request, response, call, call.body)
-      response.on('finish', () => this.sent(call))
       response.writeHead(call.status, call.headers as string[]).end(call.body)
     })
     return true

@@ -105,7 +105,7 @@ export function randomRequest(random: SeededRandom): RandomRequest {
   const query = random.chance(0.2) ? `?${random.pick(random.chance(0.7) ? queries : badQueries)}` : ''
   const target = random.chance(0.01) ? `http://localhost${path}` : path + query
   const lines = [
-    `${random.chance(0.02) ? '\r\n' : ''}${method} ${target} ${mostly(['HTTP/1.1'], ['HTTP/1.0', 'HTTP/2.0', 'RTSP/1.0'])}`,
+    `${random.chance(0.02) ? '\r\n' : ''}${method} ${target} ${mostly(['HTTP/1.1'], ['HTTP/1.0', 'HTTP/1.0', 'HTTP/2.0', 'RTSP/1.0'])}`,
     mostly(['Host: localhost', 'host: 127.0.0.1:80', 'HOST: [::1]'], ['Host: other.test', 'X: no host', 'Host:']),
     // A wrong password is answered late.
     random.chance(0.003) ? 'Authorization: Bearer x' : mostly(logins, ['X: none']),

@@ -133,8 +133,9 @@ class Llhttp {
     const textEnd = spans[this.#spansUsed - 1]!
     if (textEnd > headBytesMax) return 'size'
     const text = this.input.toString('latin1', 0, textEnd)
-    // llhttp also takes other versions, and RTSP.
-    if (!text.startsWith(' HTTP/1.1', spans[1])) return 'syntax'
+    // llhttp also takes other versions, and RTSP. HTTP/1.0 without keep-alive is what nginx sends by default.
+    const httpVersion = text.startsWith(' HTTP/1.1', spans[1]) ? '1.1' : '1.0'
+    if (httpVersion === '1.0' && (this.#keepsAlive || !text.startsWith(' HTTP/1.0', spans[1]))) return 'syntax'
     const headers: IncomingHttpHeaders = {}
     const rawHeaders: string[] = []
     for (let i = 2; i < this.#spansUsed; i += 4) {
@@ -152,7 +153,7 @@ class Llhttp {
     if (Number(headers['content-length'] ?? 0) > bodyBytesMax) return 'size'
     const url = text.slice(spans[0], spans[1])
     const body = isComplete ? this.#copyBody(length) : undefined
-    return { method, url, httpVersion: '1.1', headers, rawHeaders, socket, keepsAlive: this.#keepsAlive, body }
+    return { method, url, httpVersion, headers, rawHeaders, socket, keepsAlive: this.#keepsAlive, body }
   }
 
   #copyBody(end: number): Buffer {

@@ -8,19 +8,21 @@ import { Duplex } from 'node:stream'
  * 50 times the size of the shortest pipelined requests.
  */
 const pieceBytesMax = 2048
+/** The same within a chunked body, and at the end of any other. */
+const bodyPieceBytesMax = 8192
 
 type Done = (error?: Error | null) => void
 
 /**
  * Stands in for a socket while node:http serves it. node:http never gives a socket back, so it gets this stream instead,
- * which can be taken away once its requests are answered.
+ * which is idle while the socket path has the connection.
  */
 export class SocketBridge extends Duplex {
   /** Bytes passed on to node:http. */
   bytesRead = 0
-  /** The latest request whose headers node:http has parsed. */
+  /** The latest request whose headers node:http has parsed, since the bridge was last idle. */
   request: IncomingMessage | undefined
-  /** A request has arrived in full. */
+  /** A request has arrived in full since then. */
   hasCompleteRequest = false
   readonly #socket: Socket
   readonly #onIdle: () => void
@@ -33,9 +35,9 @@ export class SocketBridge extends Duplex {
   #bodyEnd = 0
   #latestResponse: ServerResponse | undefined
   #openResponses = 0
-  #isDetached = false
+  #isIdle = false
 
-  /** `onIdle`: all requests are answered, no other has begun, and the bridge no longer uses the socket. */
+  /** `onIdle`: all requests are answered, no other has begun, and the bridge leaves the socket alone until `reuse`. */
   constructor(socket: Socket, onIdle: () => void) {
     // Without a buffer of its own, the bridge pauses the socket as soon as node:http pauses the bridge.
     super({ readableHighWaterMark: 0, decodeStrings: false })
@@ -52,17 +54,32 @@ export class SocketBridge extends Duplex {
     this.on('data', (piece: Buffer) => this.#afterParsing(piece.length))
   }
 
-  /** Passes on a copy of the bytes. The last one goes alone: if it completes a request, nothing follows that request. */
+  /** Takes the socket again after `onIdle`. */
+  reuse(): void {
+    this.#isIdle = this.#isBetweenRequests = this.hasCompleteRequest = false
+    this.request = undefined
+  }
+
+  /**
+   * The bytes are valid until it returns. The last one goes alone: if it completes a request, nothing follows that request.
+   */
   feed(bytes: Buffer): void {
-    const copy = Buffer.from(bytes)
-    const last = copy.length - 1
+    const last = bytes.length - 1
     const offset = this.bytesRead
-    this.bytesRead += copy.length
+    this.bytesRead += bytes.length
     for (let start = 0, end = 0; start < last; start = end) {
-      end = Math.min(last, Math.max(start + pieceBytesMax, this.#bodyEnd - offset))
-      this.push(copy.subarray(start, end))
+      const bytesMax = this.request?.complete === false ? bodyPieceBytesMax : pieceBytesMax
+      end = Math.min(last, Math.max(start + bytesMax, this.#bodyEnd - offset))
+      this.#pass(bytes.subarray(start, end))
     }
-    if (!this.push(copy.subarray(last))) this.#socket.pause()
+    this.#pass(bytes.subarray(last))
+    if (this.readableLength > 0) this.#socket.pause()
+  }
+
+  /** Only a piece that must wait is copied. */
+  #pass(piece: Buffer): void {
+    if (this.readableFlowing && this.readableLength === 0 && !this.destroyed) this.emit('data', piece)
+    else this.push(Buffer.from(piece))
   }
 
   /** To be called for each request that node:http has parsed from this bridge. */
@@ -74,7 +91,7 @@ export class SocketBridge extends Duplex {
     this.#openResponses++
     response.once('close', () => {
       this.#openResponses--
-      this.#detachIfIdle()
+      this.#releaseIfIdle()
     })
   }
 
@@ -89,19 +106,19 @@ export class SocketBridge extends Duplex {
     // node:http drops the rest of a piece after a request for an upgrade, so later responses would not match their requests.
     if (pieceBytes > 1 && /upgrade/i.test(request.headers.connection ?? '') && 'upgrade' in request.headers)
       this.#latestResponse!.shouldKeepAlive = false
-    this.#detachIfIdle()
+    this.#releaseIfIdle()
   }
 
-  #detachIfIdle(): void {
-    if (!this.#isBetweenRequests || this.#openResponses > 0 || this.#bytesParsed < this.bytesRead) return
+  #releaseIfIdle(): void {
+    if (this.#isIdle || !this.#isBetweenRequests || this.#openResponses > 0 || this.#bytesParsed < this.bytesRead)
+      return
     if (!this.writable || !this.readable || this.#socket.readableEnded) return
-    this.#isDetached = true
-    this.destroy()
+    this.#isIdle = true
     this.#onIdle()
   }
 
   override _read(): void {
-    this.#socket.resume()
+    if (!this.#isIdle) this.#socket.resume()
   }
 
   override _writev(chunks: { chunk: string | Buffer; encoding: BufferEncoding }[], done: Done): void {
@@ -117,7 +134,7 @@ export class SocketBridge extends Duplex {
   }
 
   override _destroy(error: Error | null, done: Done): void {
-    if (!this.#isDetached) this.#socket.destroy()
+    if (!this.#isIdle) this.#socket.destroy()
     done(error)
   }
 

@@ -25,6 +25,8 @@ export class SocketConnection {
   readonly #socket: Socket
   /** Present while node:http serves the connection. */
   #bridge: SocketBridge | undefined
+  /** Kept for the next hand-over, because a new bridge costs more than a request. */
+  #idleBridge: SocketBridge | undefined
   /** Received bytes that are not served yet. They begin with the first byte of a request. */
   #pending: Buffer | undefined
   #reads = 0
@@ -53,6 +55,7 @@ export class SocketConnection {
     socket.on('timeout', () => this.destroy())
     socket.once('close', () => {
       this.#bridge?.destroy()
+      this.#idleBridge?.destroy()
       port.bodies.give(this.#received)
       port.answers.give(this.#unsent)
     })
@@ -183,20 +186,25 @@ export class SocketConnection {
       this.#continue()
     } else if (this.#pending !== undefined || (keepsAlive && !this.#path.port.isClosing)) {
       this.#takePending()
-      closeLingering(this.#openBridge(), this.#path.limits)
+      closeLingering(this.#use(this.#newBridge()), this.#path.limits)
     } else this.#socket.destroySoon()
   }
 
-  #openBridge(): SocketBridge {
+  #newBridge(): SocketBridge {
     const bridge = new SocketBridge(this.#socket, () => {
+      this.#idleBridge = bridge
       this.#bridge = this.#waitsSinceMs = undefined
       this.#continue()
     })
+    // node:http stops listening for errors after a CONNECT.
+    return bridge.on('error', () => {})
+  }
+
+  #use(bridge: SocketBridge): SocketBridge {
     this.#bridge = bridge
     // After the pending bytes, which the caller feeds.
     if (this.#socket.readableEnded) queueMicrotask(() => bridge.push(null))
-    // node:http stops listening for errors after a CONNECT.
-    return bridge.on('error', () => {})
+    return bridge
   }
 
   #handOver(reason: HandOverReason): void {
@@ -204,8 +212,12 @@ export class SocketConnection {
     port.counters.handOvers[reason]++
     // A request that arrived in one read has not waited, whatever the age of its connection.
     if (this.#reads === 1 && reason !== 'slow') this.#waitsSinceMs = undefined
-    const bridge = this.#openBridge()
-    bridge.attach(accept)
+    const idle = this.#idleBridge
+    this.#idleBridge = undefined
+    // A stopping node destroys idle bridges.
+    const bridge = this.#use(idle === undefined || idle.destroyed ? this.#newBridge() : idle)
+    if (bridge === idle) bridge.reuse()
+    else bridge.attach(accept)
     const pending = this.#takePending()
     if (pending !== undefined) bridge.feed(pending)
   }

@@ -57,6 +57,30 @@ describe.each([false, true])('with TLS: %s', (isTls) => {
   })
 })
 
+test('a connection changes between the paths any number of times, and a stop finishes its request', async () => {
+  const { node } = await testNode({ drainMs: 3_600_000, httpLimits: patient })
+  const client = await RawHttpClient.connect(node.http.port)
+  for (const [index, request] of [put(1), get + get, put(100_000), get, head('GET /livez'), get].entries()) {
+    await client.send(request)
+    await client.responses(index + (index === 0 ? 1 : 2))
+    await metric(node.http.port, 'caskade_http_body_bytes')
+  }
+  expect(await counts(node)).toEqual({ direct: 3, pipelined: 2, size: 1 })
+  await client.send(putHead(2), 'x')
+  await pollMetric(node.http.port, 'caskade_http_body_bytes').toBeGreaterThan(0)
+  const closed = node.close()
+  await untilClosing(node.http.port)
+  await client.send('x')
+  expect(await client.responses(8)).toEqual(Array(8).fill(200))
+  await closed
+})
+
+test('HTTP/1.0 without keep-alive is served from the socket', async () => {
+  const { node } = await testNode()
+  expect(await rawExchange(node.http.port, put(1).replace('1.1', '1.0'))).toMatch(/^HTTP\/1.1 200 .*Connection: close/s)
+  expect(await counts(node)).toEqual({ direct: 1 })
+})
+
 test('the start of a request that came with the end of another stays with node:http', async () => {
   const { node } = await testNode({ httpLimits: patient })
   const client = await RawHttpClient.connect(node.http.port)
@@ -90,6 +114,9 @@ describe.each([true, false])('with the socket path: %s', (hasSocketPath) => {
     await client.send(...pieces)
     await client.closed
     expect(client.received).toMatch(/^HTTP\/1.1 408 .*CASKADE_TIMEOUT[^\n]*$/s)
+    const metrics = await rawExchange(node.http.port, head('GET /metrics', 'connection: close'))
+    expect(metrics).toContain('\ncaskade_http_malformed_requests_total 1\n')
+    expect(metrics.includes('route="/api/v1/kv/:key",status="408"')).toBe('requestTimeoutMs' in timeouts)
   })
 
   test('a connection between requests is closed by the idle timeout, not by that of the headers', async () => {
