@@ -294,8 +294,7 @@ export class Partitions {
         },
       }
       if (missing === 0) resolve()
-      const { node, timeoutMs } = this
-      for (const [partition, command] of commands) node.submit(asker, partition, partition, command, writes, timeoutMs)
+      for (const [partition, command] of commands) this.submit(asker, partition, partition, command, writes)
     })
   }
 
