@@ -30,10 +30,10 @@ export const measured = {
    * CPU time for each key over HTTP, relative to the Redis port: single keys against no pipeline, and batches of 100 against
    * pipelines of 16. `npm run -s bench -- http --save` writes these.
    */
-  httpSingleTimes: 1.72,
-  httpBatchTimes: 1.13,
-  bucketHttpSingleTimes: 1.34,
-  bucketHttpBatchTimes: 1,
+  httpSingleTimes: 1.52,
+  httpBatchTimes: 1.07,
+  bucketHttpSingleTimes: 1.45,
+  bucketHttpBatchTimes: 0.96,
   /** CPU time for each record, in a multi-master bucket: `npm run -s bench -- bulk --multi-master --keys 10000000 --save`. */
   bucketBackupNodesUs: 13.3,
   bucketBackupCommandUs: 6.11,
