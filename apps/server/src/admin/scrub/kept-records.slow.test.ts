@@ -11,7 +11,7 @@ import { temporaryDirectory, testNode } from '../../testing/test-node.js'
 const keys = Array.from({ length: 200 }, (_, i) => `key:${i}`)
 const valuesAt = async (node: Node) => (await redisClient(node)).all(...keys.map((key) => `GET ${key}`))
 
-/** Flips a bit in the middle of the records of a journal. */
+/** Flips bits in the middle of the records of a journal, in more bytes than the padding between two frames has. */
 function damageJournal(dataDir: string): void {
   const directory = join(dataDir, 'cluster/journal')
   const [path] = readdirSync(directory)
@@ -19,7 +19,7 @@ function damageJournal(dataDir: string): void {
     .map((name) => join(directory, name))
   const bytes = readFileSync(path!)
   const middle = (4096 + bytes.findLastIndex((byte) => byte !== 0)) >> 1
-  bytes[middle]! ^= 1
+  for (let at = middle; at < middle + 8; at++) bytes[at]! ^= 1
   writeFileSync(path!, bytes)
 }
 
