@@ -29,12 +29,12 @@ export class BodyReader {
     return body
   }
 
-  /** The first half of `read`. */
+  /** Collects a body within its size limit, without checking its contents. */
   receive(request: IncomingMessage, response: ServerResponse, type: BodyType): Promise<Buffer> {
     return readBody(request, response, this.bytesMax(type), this.#budget)
   }
 
-  /** The second half of `read`. @throws RequestError */
+  /** Checks the encoding of a text body, and normalizes `content-type`. @throws RequestError */
   check(body: Buffer, headers: IncomingHttpHeaders, type: BodyType): void {
     const isText = type !== 'application/octet-stream'
     if (isText) checkCharset(headers['content-type']!, body)

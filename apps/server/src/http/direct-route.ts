@@ -12,8 +12,9 @@ import { BatchReadQuery, DeleteQuery, NoQuery, PutQuery, ReadQuery, WriteQuery }
 import type { Logins } from './logins.js'
 import { queryValidator } from './query-validator.js'
 import { deleteRecord, getRecord, putRecord } from './record-answers.js'
-import { type RequestChecks, recordRoute } from './request-checks.js'
+import type { RequestChecks } from './request-checks.js'
 import type { RequestHead } from './request-head.js'
+import { recordRoute } from './request-headers.js'
 
 type AnswerBody = string | Buffer | undefined
 /** `query` has passed the endpoint's schema. */

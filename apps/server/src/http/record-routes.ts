@@ -16,7 +16,7 @@ import {
   WrittenAnswer,
 } from './kv-schema.js'
 import { deleteRecord, getRecord, putRecord } from './record-answers.js'
-import { recordRoute } from './request-checks.js'
+import { recordRoute } from './request-headers.js'
 
 const octets = { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } }
 

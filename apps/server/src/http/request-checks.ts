@@ -6,8 +6,6 @@ import { checkServes } from './node-routes.js'
 import type { RequestHead } from './request-head.js'
 import { checkWriteHeaders } from './request-headers.js'
 
-export { recordRoute } from './request-headers.js'
-
 export interface CheckOptions {
   /** Refuses requests for other names than `localhost` and loopback addresses, as protection against DNS rebinding. */
   loopbackHostOnly: boolean
