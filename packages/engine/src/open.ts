@@ -4,7 +4,7 @@ import { BitcaskStore, bitcaskDefaults } from './bitcask/bitcask-store.js'
 import { KeptCatalog } from './database/kept-catalog.js'
 import { withEncryption } from './encryption/encrypted-storage.js'
 import { checkKeys } from './encryption/key-check.js'
-import { WrongKeyError } from './errors.js'
+import { CaskadeError, WrongKeyError } from './errors.js'
 import { isCopyOnWrite } from './io/copy-on-write.js'
 import { memoryLimitBytes, sizeForMemory } from './io/memory-limit.js'
 import { openNodeStorage } from './io/node-storage.js'
@@ -66,7 +66,19 @@ export const openStore = (directory: string, options: OpenOptions = {}): Promise
 export async function openOn(pool: WorkerPool, directory: string, options: OpenOptions): Promise<Store> {
   checkOpenOptions(directory, options)
   const path = resolve(directory)
-  return waitForLock(options, () => openStoreNow(pool, path, options))
+  try {
+    return await waitForLock(options, () => openStoreNow(pool, path, options))
+  } catch (error) {
+    throw options.readOnly === undefined ? withReadOnlyAdvice(error, path) : error
+  }
+}
+
+/** A caller that does not offer `readOnly` to its users, such as the server, avoids this advice with `readOnly: false`. */
+function withReadOnlyAdvice(error: unknown, directory: string): unknown {
+  if (!(error instanceof CaskadeError)) return error
+  const { code, message, cause } = error
+  if ((cause as NodeJS.ErrnoException | undefined)?.code !== 'EROFS' || !storeExists(directory)) return error
+  return new CaskadeError(code, `${message}. To read it as it is, open it with { readOnly: true }`, { cause })
 }
 
 function openStoreNow(pool: WorkerPool, directory: string, options: OpenOptions): Promise<Store> {

@@ -7,6 +7,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs'
@@ -38,7 +39,65 @@ const collect = async <T>(items: AsyncIterable<T>): Promise<T[]> => {
 const fill = (count: number, value = 'value') =>
   db.batch(Array.from({ length: count }, (_, i) => ({ type: 'put', key: String(i).padStart(6, '0'), value }) as const))
 
+describe('readOnly', () => {
+  const files = () =>
+    readdirSync(db.location).map((name) => {
+      const path = join(db.location, name)
+      return [name, statSync(path).mtimeMs, readFileSync(path, 'base64')]
+    })
+
+  test.each(['the constructor', 'open'])('given to %s: reads work, writes fail, and no file changes', async (where) => {
+    await fill(100)
+    await db.close()
+    const before = files()
+    const reader = new CaskadeLevel(db.location, where === 'open' ? {} : { readOnly: true })
+    await reader.open(where === 'open' ? { readOnly: true } : {})
+    await using second = new CaskadeLevel(db.location, { readOnly: true })
+    for (const level of [reader, reader.sublevel('empty')] as CaskadeLevel[]) {
+      const writes = [
+        () => level.put('a', '1'),
+        () => level.put('a', '1', { sync: true }),
+        () => level.del('000001'),
+        () => level.batch([{ type: 'del', key: '000001' }]),
+        () => level.batch().put('a', '1').write(),
+        () => level.clear(),
+        () => level.clear({ limit: 1 }),
+        () => reader.compactRange('0', '9'),
+      ]
+      for (const write of writes)
+        await expect(write()).rejects.toMatchObject({
+          code: 'LEVEL_READONLY',
+          message: expect.stringContaining('opened with readOnly'),
+        })
+    }
+    expect(await reader.keys().all()).toHaveLength(100)
+    expect(await second.get('000001')).toBe('value')
+    await reader.close()
+    await second.close()
+    expect(files()).toEqual(before)
+  })
+
+  test('creates no database', async () => {
+    const missing = new CaskadeLevel(join(directory, 'missing'), { readOnly: true, createIfMissing: true })
+    await expect(missing.open()).rejects.toMatchObject({
+      cause: { code: 'LEVEL_IO_ERROR', message: expect.stringContaining('does not exist (readOnly is true)') },
+    })
+    expect(existsSync(missing.location)).toBe(false)
+  })
+
+  test('is refused by a database that is already open for writing', async () => {
+    await expect(db.open({ readOnly: true })).rejects.toThrow('already open for writing')
+  })
+})
+
 describe('opening', () => {
+  test.each(['readOnly', 'syncIntervalMs'])('the engine gets and checks %s', async (name) => {
+    await db.close()
+    await expect(db.open({ [name]: 'yes' })).rejects.toMatchObject({
+      cause: { message: expect.stringContaining(`the option ${name} is`) },
+    })
+  })
+
   test('needs a location', () => {
     for (const location of [{}, '', undefined])
       expect(() => new CaskadeLevel(location as string)).toThrow(

@@ -95,8 +95,6 @@ export interface ChainedBatch<TDatabase, KDefault, VDefault>
 
 /** Inherited methods of abstract-level, with the option types of this package. */
 export interface CaskadeLevel<KDefault, VDefault> {
-  open(): Promise<void>
-  open(options: OpenOptions): Promise<void>
   get(key: KDefault): Promise<VDefault | undefined>
   get<K = KDefault, V = VDefault>(key: K, options: GetOptions<K, V>): Promise<V | undefined>
   getSync(key: KDefault): VDefault | undefined
@@ -127,7 +125,7 @@ export interface CaskadeLevel<KDefault, VDefault> {
 
 /**
  * An abstract-level database that replaces `ClassicLevel` of classic-level 3. Only one thread of one process may have
- * it open; others get `LEVEL_LOCKED`.
+ * it open for writing; others get `LEVEL_LOCKED`.
  */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the interface only adds option types to inherited methods
 export class CaskadeLevel<KDefault = string, VDefault = string> extends AbstractLevel<
@@ -143,7 +141,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   #closing = new AbortController()
   #opened: Store | undefined
 
-  /** `location`: a directory. It and its parents are created if needed, unless `createIfMissing` is `false`. */
+  /** `location`: a directory. It and its parents are created if needed, unless `createIfMissing` is `false` or `readOnly` is set. */
   constructor(location: string, options?: DatabaseOptions<KDefault, VDefault>) {
     checkLocation(location)
     super(manifest, options)
@@ -161,6 +159,19 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     return this.#opened
   }
 
+  /** abstract-level ignores the options if the database is already open. For `readOnly` that is an error. */
+  override open(options?: OpenOptions): Promise<void> {
+    const opened = super.open(options as OpenOptions)
+    if (!options?.readOnly) return opened
+    return opened.then(() => {
+      if (this.#opened === undefined || this.#opened.stats().readOnlyReason !== undefined) return
+      throw new LevelError(
+        'LEVEL_NOT_SUPPORTED',
+        `${this.#location} is already open for writing: close it first, or pass readOnly to the constructor`,
+      )
+    })
+  }
+
   protected async _open(options: OpenOptions): Promise<void> {
     if (options.multithreading)
       throw new LevelError(
@@ -169,6 +180,8 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
       )
     refuseLevelDb(this.#location)
     const exists = storeExists(this.#location)
+    if (!exists && options.readOnly)
+      throw new LevelError('LEVEL_IO_ERROR', `${this.#location}: does not exist (readOnly is true)`)
     if (!exists && !options.createIfMissing)
       throw new LevelError('LEVEL_IO_ERROR', `${this.#location}: does not exist (createIfMissing is false)`)
     if (exists && options.errorIfExists)
@@ -353,6 +366,9 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     ...bounds
   }: LevelRange & { limit: number; reverse: boolean; snapshot?: LevelSnapshot }): Promise<void> {
     const store = this.#store
+    // Also if the range has nothing to delete.
+    const { readOnlyReason } = store.stats()
+    if (readOnlyReason !== undefined) throw new LevelError('LEVEL_READONLY', readOnlyReason)
     const range = storedRange(bounds)
     if (limit < 0 && snapshot === undefined) {
       for (const part of rangesSparingPages(store, range)) await store.deleteRange(part)

@@ -44,6 +44,13 @@ export interface OpenOptions extends AbstractOpenOptions {
    * - `interval`: a crash of the machine, except for writes of the last second
    */
   durability?: Durability | undefined
+  /** With `durability: 'interval'`: milliseconds between syncs; default 1000. */
+  syncIntervalMs?: number | undefined
+  /**
+   * Changes no file, and creates no database. Writes fail with `LEVEL_READONLY`. Many readers can have a database open
+   * together, but not beside a writer (`LEVEL_LOCKED`).
+   */
+  readOnly?: boolean | undefined
   /** How long to wait for a database that is open elsewhere, before `LEVEL_LOCKED`; default 0. `close()` ends the wait. */
   lockWaitMs?: number | undefined
   /** Size of Bloom filters in bits per key; default 10. */
@@ -111,7 +118,7 @@ const writeBufferSizeDefault = 16 << 20
 /** The engine's names for these options. Missing ones keep the engine's default. */
 export function engineOptions(options: OpenOptions): EngineOptions {
   const { compression, cacheSize, writeBufferSize, blockSize, maxFileSize } = options
-  const { durability, lockWaitMs, bloomBitsPerKey, mmap, encryption, onEvent } = options
+  const { durability, syncIntervalMs, readOnly, lockWaitMs, bloomBitsPerKey, mmap, encryption, onEvent } = options
   const given = {
     compression: compression === undefined ? undefined : compression ? 'lz4' : 'none',
     cacheBytes: cacheSize,
@@ -119,6 +126,8 @@ export function engineOptions(options: OpenOptions): EngineOptions {
     blockBytes: blockSize,
     tableBytes: maxFileSize,
     durability,
+    syncIntervalMs,
+    readOnly,
     lockWaitMs,
     bloomBitsPerKey,
     mmap,

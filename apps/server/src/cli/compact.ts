@@ -31,6 +31,7 @@ async function compactDirectory(context: Context, directory: string): Promise<vo
   if (kind === undefined) throw new CliError(exitCode.failed, `there is no store in ${directory}`)
   await using store = await openStore(directory, {
     store: kind,
+    readOnly: false,
     uniqueVersions: true,
     encryption: await encryptionFrom(config),
   })

@@ -49,6 +49,7 @@ export async function openRecords(
       store: config.store,
       clock: config.clock,
       runtime: config.runtime,
+      readOnly: false,
       uniqueVersions: true,
       onEvent(event) {
         if (isWaitForTime(event, start.clusterClock)) return

@@ -74,6 +74,7 @@ export class NodeStores {
       await openStore(join(this.#options.directory, 'node'), {
         ...this.#options.stateOptions,
         ...replicaEngineOptions,
+        readOnly: false,
         isMember: true,
         softDeletes: true,
         onEvent: (event) => {

@@ -98,8 +98,8 @@ describe('in files', () => {
   })
   afterEach(() => rmSync(parent, { recursive: true, force: true }))
 
-  const fill = async () => {
-    const store = await openStore(directory, { memtableBytes: 64 << 10 })
+  const fill = async (at = directory, kind: 'lsm' | 'bitcask' = 'lsm') => {
+    const store = await openStore(at, { store: kind, memtableBytes: 64 << 10 })
     for (let i = 0; i < 2000; i++) store.putSync(bytes(`key ${i}`), bytes(`value ${i}`))
     await store.close()
   }
@@ -130,17 +130,24 @@ describe('in files', () => {
     'on a read-only file system reads work, and a normal open is refused with advice',
     async () => {
       mkdirSync(directory)
-      execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=4m', 'tmpfs', directory])
+      execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=32m', 'tmpfs', directory])
       try {
-        await fill()
+        const kinds = ['lsm', 'bitcask'] as const
+        for (const store of kinds) await fill(join(directory, store), store)
         execFileSync('mount', ['-o', 'remount,ro', directory])
-        const reader = await openStore(directory, { readOnly: true })
-        expect(texts(reader)).toHaveLength(2000)
-        await reader.close()
-        await expect(openStore(directory)).rejects.toMatchObject({
-          code: 'CASKADE_IO',
-          message: expect.stringContaining('mounted read-only'),
-        })
+        for (const store of kinds) {
+          const at = join(directory, store)
+          const reader = await openStore(at, { store, readOnly: true })
+          expect(texts(reader)).toHaveLength(2000)
+          await reader.close()
+          await expect(openStore(at, { store })).rejects.toMatchObject({
+            code: 'CASKADE_IO',
+            message: expect.stringMatching(/mounted read-only.*readOnly: true/),
+          })
+          // The option is no help to a caller that must write, nor where there is no store.
+          await expect(openStore(at, { store, readOnly: false })).rejects.toThrow(/another directory$/)
+          await expect(openStore(directory, { store })).rejects.toThrow(/another directory$/)
+        }
       } finally {
         execFileSync('umount', [directory])
       }

@@ -38,7 +38,12 @@ export class ReplacedRecords {
 
   async #write(entries: readonly Entry[]): Promise<void> {
     if (entries.length === 0) return
-    this.#store ??= await openStore(this.#directory, { encryption: this.#encryption, clock, memtableBytes: 4 << 20 })
+    this.#store ??= await openStore(this.#directory, {
+      encryption: this.#encryption,
+      clock,
+      readOnly: false,
+      memtableBytes: 4 << 20,
+    })
     for (const { key, value, expiresAt, tag, version, writtenAt } of entries)
       await this.#store.put(key, value, { expiresAt, tag, ...(version < versionMin ? { writtenAt } : { version }) })
     await this.#store.sync()
