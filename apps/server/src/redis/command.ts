@@ -113,7 +113,10 @@ export interface Waiting {
   readonly type: CollectionType
   /** Only so many of its keys are waited for. Default: all. */
   readonly keyCount?: number
-  /** Call it only with valid arguments. It may be infinity. `undefined`: with these it does not wait. */
+  /**
+   * It may be infinity. `undefined`: with these arguments it does not wait. A pop must throw for any invalid argument, because
+   * in a cluster it may not run while its keys are empty.
+   */
   timeoutMs(args: CommandArguments): number | undefined
 }
 

@@ -5,6 +5,17 @@ import type { Partitions } from './partitions.js'
 const keptMs = 3000
 /** The node asks again after so long. */
 const renewMs = 900
+/** The node relies on a subscription for so long, which leaves a renewal time to arrive. */
+const trustedMs = 2000
+
+interface Subscription {
+  readonly partition: number
+  readonly leader: number
+  readonly askedAtMs: number
+  /** The prediction for a busy queue outlasts its subscription. */
+  usedAtMs: number
+  hasData: boolean
+}
 
 interface Question {
   readonly about: 'waits-for' | 'written'
@@ -18,15 +29,15 @@ interface Question {
  * also looks again from time to time, so a leader that forgets them, or dies, loses nothing.
  */
 export class KeyWaits {
-  /** Called with a key of `renew`. */
+  /** Called with a key of `subscribe`. */
   onWritten: (key: string) => void = () => {}
   readonly #partitions: Partitions | undefined
   /** At a leader, by key and node: until when. */
   readonly #wanted = new Map<string, Map<number, number>>()
   /** At a leader, by node: the keys that were written in this turn. */
   readonly #news = new Map<number, Set<string>>()
-  /** At the node of the clients, by key: its latest question. */
-  readonly #asked = new Map<string, { leader: number; atMs: number; answered: Promise<unknown> }>()
+  /** At the node of the clients, by key. */
+  readonly #subscriptions = new Map<string, Subscription>()
   #willSweep = false
 
   constructor(partitions: Partitions | undefined) {
@@ -41,27 +52,55 @@ export class KeyWaits {
     return this.#partitions?.areShared !== true
   }
 
-  /** Resolves when the leaders know that this node waits for the keys, or have not answered. */
-  async renew(keys: readonly string[]): Promise<void> {
+  /**
+   * Subscribes to writes of the keys, or renews that if it is due. There is no need to wait for the leaders' answers: a command
+   * that is submitted afterwards follows on the same connection, so each write is either seen by it or notified.
+   */
+  subscribe(keys: readonly string[]): void {
     const partitions = this.#partitions!
     const { topology, member } = partitions.node
-    const atMs = partitions.runtime.nowMs()
+    const nowMs = partitions.runtime.nowMs()
     const byLeader = new Map<number, string[]>()
     for (const key of topology === undefined ? [] : keys) {
-      const { leader } = topology!.rows[partitions.of(Buffer.from(key, 'latin1'), 0, key.length)]!.at(-1)!
-      const asked = this.#asked.get(key)
-      if (asked?.leader === leader && atMs - asked.atMs < renewMs) continue
+      const known = this.#subscriptions.get(key)
+      const partition = known?.partition ?? partitions.of(Buffer.from(key, 'latin1'), 0, key.length)
+      const leader = this.#leaderOf(partition)
+      if (known?.leader === leader && nowMs - known.askedAtMs < renewMs) continue
+      const hasData = known?.hasData ?? false
+      this.#subscriptions.set(key, { partition, leader, askedAtMs: nowMs, usedAtMs: nowMs, hasData })
       if (!byLeader.has(leader)) byLeader.set(leader, [])
       byLeader.get(leader)!.push(key)
     }
     for (const [leader, keys] of byLeader) {
       const question: Question = { about: 'waits-for', node: member, keys }
-      const answered =
-        leader === member ? Promise.resolve(this.#want(member, keys)) : partitions.askNode(leader, question)
-      for (const key of keys) this.#asked.set(key, { leader, atMs, answered })
+      if (leader === member) this.#want(member, keys)
+      else void partitions.askNode(leader, question)
+      this.#sweepLater()
     }
-    this.#sweepLater()
-    await Promise.all(keys.map((key) => this.#asked.get(key)?.answered))
+  }
+
+  isSubscribed(key: string): boolean {
+    const known = this.#subscriptions.get(key)
+    if (known === undefined || this.#partitions!.runtime.nowMs() - known.askedAtMs >= trustedMs) return false
+    return known.leader === this.#leaderOf(known.partition)
+  }
+
+  /** A prediction from the latest read, pop or notification of the key. `undefined`: there is none. */
+  expectsData(key: string): boolean | undefined {
+    if (this.#subscriptions.get(key)?.hasData === true) return true
+    return this.isSubscribed(key) ? false : undefined
+  }
+
+  /** Sets that prediction. It is kept only for keys that have had a subscription. */
+  expect(key: string, hasData: boolean): void {
+    const known = this.#subscriptions.get(key)
+    if (known === undefined) return
+    known.hasData = hasData
+    known.usedAtMs = this.#partitions!.runtime.nowMs()
+  }
+
+  #leaderOf(partition: number): number {
+    return this.#partitions!.node.topology!.rows[partition]!.at(-1)!.leader
   }
 
   #want(node: number, keys: readonly string[]): true {
@@ -92,7 +131,10 @@ export class KeyWaits {
   }
 
   #heard(keys: readonly string[]): true {
-    for (const key of keys) this.onWritten(key)
+    for (const key of keys) {
+      this.expect(key, true)
+      this.onWritten(key)
+    }
     return true
   }
 
@@ -103,13 +145,14 @@ export class KeyWaits {
     runtime.after(keptMs, () => {
       const nowMs = runtime.nowMs()
       this.#willSweep = false
-      for (const [key, { atMs }] of this.#asked) if (nowMs - atMs > renewMs) this.#asked.delete(key)
+      for (const [key, { usedAtMs }] of this.#subscriptions)
+        if (nowMs - usedAtMs > trustedMs) this.#subscriptions.delete(key)
       for (const [key, nodes] of this.#wanted) {
         for (const [node, untilMs] of nodes) if (untilMs < nowMs) nodes.delete(node)
         if (nodes.size === 0) this.#wanted.delete(key)
       }
       if (this.#wanted.size === 0) this.#partitions!.node.onCollection = undefined
-      if (this.#wanted.size + this.#asked.size > 0) this.#sweepLater()
+      if (this.#wanted.size + this.#subscriptions.size > 0) this.#sweepLater()
     })
   }
 }

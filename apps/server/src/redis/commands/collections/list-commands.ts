@@ -301,7 +301,13 @@ export const listCommands: readonly CollectionSpec[] = [
     arity: -5,
     flags: 'write blocking movablekeys',
     keyCountAt: 2,
-    waits: { type: 'list', timeoutMs: (args) => timeoutAt(args, 1) },
+    waits: {
+      type: 'list',
+      timeoutMs(args) {
+        popOfKeysAt(args, 2, 'left', 'right')
+        return timeoutAt(args, 1)
+      },
+    },
     summary: 'Take elements from the first list that has some, or wait for them',
     call: poppingMany(2),
   },
@@ -316,6 +322,14 @@ export const listCommands: readonly CollectionSpec[] = [
     ...waitsToMove,
     name: 'blmove',
     arity: 6,
+    waits: {
+      ...waitsToMove.waits,
+      timeoutMs(args) {
+        sideAt(args, 3)
+        sideAt(args, 4)
+        return timeoutAt(args, 5)
+      },
+    },
     summary: 'Move an element to another list, or wait for one',
     call: (call) => move(call, sideAt(call.args, 3), sideAt(call.args, 4), true),
   },

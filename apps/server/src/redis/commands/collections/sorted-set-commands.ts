@@ -352,7 +352,13 @@ export const sortedSetCommands: readonly CollectionSpec[] = [
     arity: -5,
     flags: 'write blocking movablekeys',
     keyCountAt: 2,
-    waits: { type: 'zset', timeoutMs: (args) => timeoutAt(args, 1) },
+    waits: {
+      type: 'zset',
+      timeoutMs(args) {
+        popOfKeysAt(args, 2, 'min', 'max')
+        return timeoutAt(args, 1)
+      },
+    },
     summary: 'Take members from the first sorted set that has some, or wait for them',
     call: poppingMany(2),
   },

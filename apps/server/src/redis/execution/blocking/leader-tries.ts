@@ -1,6 +1,13 @@
+import { byPartition } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import { encodeRedisCommand } from '../../../keyspace/passed-command-format.js'
+import {
+  decodeVersions,
+  encodeRedisCommand,
+  encodeStoredVersionsRequest,
+} from '../../../keyspace/passed-command-format.js'
 import { RequestError } from '../../../keyspace/request-error.js'
+import type { KeyWaits } from '../../../routing/key-waits.js'
+import type { Partitions } from '../../../routing/partitions.js'
 import { runOnce } from '../../../routing/run-once.js'
 import type { Command } from '../../command.js'
 import { lockedKeys } from '../../command-request.js'
@@ -9,17 +16,33 @@ import { isNothing, type Waiter } from './waiter.js'
 /** After a leader was not there. */
 const pauseMs = 50
 
-/** Runs the command of a waiter at the leaders of its keys, in the form that never waits. */
+/** The result of reading some keys of one partition: their versions, which are 0 without a record. */
+type KeysRead = { readonly versions: readonly number[] } | { readonly error: unknown }
+
+const isUnavailable = (error: unknown): boolean => error instanceof RequestError && error.code === 'CASKADE_UNAVAILABLE'
+
+/**
+ * Runs the command of a waiter at the leaders of its keys, in the form that never waits: docs/server/blocking.md#how-it-works.
+ * An attempt that finds nothing has checked each key at its leader after subscribing to it, or has woken the waiter again.
+ */
 export class LeaderTries {
   readonly #waiter: Waiter
+  readonly #keyWaits: KeyWaits
+  readonly #partitions: Partitions
+  readonly #keys: readonly string[]
+  #isFirst = false
 
-  constructor(waiter: Waiter) {
+  constructor(waiter: Waiter, keyWaits: KeyWaits) {
     this.#waiter = waiter
+    this.#keyWaits = keyWaits
+    this.#partitions = waiter.session.node.partitions!
+    this.#keys = [...waiter.keys.keys()]
   }
 
   /** Any error is the answer. It runs also if the time is over already. */
   async first(): Promise<void> {
     const waiter = this.#waiter
+    this.#isFirst = true
     for (const { at, args } of waiter.lastEntryQuestions) {
       let reply: Uint8Array | undefined
       do reply = await this.#run(waiter.session.node.commands.named('xrevrange')!, args)
@@ -27,31 +50,108 @@ export class LeaderTries {
       if (reply === undefined) return
       waiter.fixId(at, reply)
     }
-    for (const args of this.#forms((at) => waiter.argumentsFor(at))) {
-      if (waiter.session.closed) return
-      const reply = await this.#run(waiter.command, args)
-      if (reply !== undefined && !isNothing(reply)) return this.#answer(reply)
-    }
+    await (waiter.isOfStreams ? this.#tryStreams() : this.#tryPops())
   }
 
-  async again(): Promise<void> {
+  again(): Promise<void> {
+    this.#isFirst = false
+    this.#keyWaits.subscribe(this.#keys)
+    return this.#waiter.isOfStreams ? this.#tryStreams() : this.#tryPops()
+  }
+
+  get #mayRun(): boolean {
+    return this.#isFirst ? !this.#waiter.session.closed : !this.#waiter.isOver
+  }
+
+  /** A stream exists also without new entries, so only the command itself can tell whether it has some. */
+  async #tryStreams(): Promise<void> {
+    const isSubscribed = () => this.#keys.every((key) => this.#keyWaits.isSubscribed(key))
+    const wasSubscribed = isSubscribed()
+    if ((await this.#take(this.#keys[0]!)) || !this.#isFirst) return
+    if (wasSubscribed && isSubscribed()) this.#keyWaits.subscribe(this.#keys)
+    else this.#waiter.wake()
+  }
+
+  /** The first key that probably has an element is popped without a read, so that a busy queue costs one transaction. */
+  async #tryPops(): Promise<void> {
+    const keys = this.#keys
+    const keyWaits = this.#keyWaits
+    const likely = keys.findIndex((key) => keyWaits.expectsData(key) ?? !this.#takesLocks)
+    let checked = 0
+    if (likely >= 0) {
+      const key = keys[likely]!
+      if (likely > 0 && (await this.#readAndPop(keys.slice(0, likely)))) return
+      const wasSubscribed = keyWaits.isSubscribed(key)
+      if (await this.#pop(key)) return
+      checked = wasSubscribed && keyWaits.isSubscribed(key) ? likely + 1 : likely
+      keyWaits.subscribe([key])
+    }
+    await this.#readAndPop(keys.slice(checked))
+  }
+
+  /** A move to another partition writes a lock to the journal even if there is no element. */
+  get #takesLocks(): boolean {
+    const { command, args, database } = this.#waiter
+    if (command.waits!.keyCount === undefined) return false
+    const keys = lockedKeys([{ command, args, database }])
+    return new Set(keys.map(({ key }) => this.#partitions.of(key, 0, key.length))).size > 1
+  }
+
+  /** Subscribes to the keys, reads all of them at once, and pops from the first that has an element. True: the attempt is over. */
+  async #readAndPop(keys: readonly string[]): Promise<boolean> {
+    if (!this.#mayRun) return true
+    this.#keyWaits.subscribe(keys)
+    const reads = this.#read(keys)
+    const unavailable = new Set<KeysRead>()
+    // In the order of the keys, so that a slow partition delays no pop from an earlier key.
+    for (const [i, key] of keys.entries()) {
+      const read = await reads[i]!.read
+      if ('versions' in read && read.versions[reads[i]!.place] === 0) this.#keyWaits.expect(key, false)
+      else if ('error' in read && isUnavailable(read.error)) {
+        if (!unavailable.has(read)) await this.#retryLater(read.error)
+        unavailable.add(read)
+      }
+      // The command itself reports a wrong type, or a failure of the store.
+      else if (await this.#pop(key)) return true
+    }
+    return false
+  }
+
+  /** Sends one linearizable read to each partition. For each key: that read, and the place of the key in it. */
+  #read(keys: readonly string[]): { read: Promise<KeysRead>; place: number }[] {
+    const partitions = this.#partitions
+    const stored = keys.map((key) => Buffer.from(key, 'latin1'))
+    const reads = new Array(keys.length)
+    for (const [partition, indexes] of byPartition(keys.keys(), (i) => partitions.of(stored[i]!, 0, keys[i]!.length))) {
+      const read = partitions
+        .ask(partition, encodeStoredVersionsRequest(indexes.map((i) => stored[i]!)), false)
+        .then(({ reply }) => ({ versions: decodeVersions(reply) }))
+        .catch((error: unknown) => ({ error }))
+      for (const [place, i] of indexes.entries()) reads[i] = { read, place }
+    }
+    return reads
+  }
+
+  /** As `#take`, and updates the prediction for the key. */
+  async #pop(key: string): Promise<boolean> {
+    // A client that had to wait probably gets the only element. If others remain, the pop causes a notification.
+    if (!this.#isFirst) this.#keyWaits.expect(key, false)
+    const isOver = await this.#take(key)
+    if (this.#isFirst) this.#keyWaits.expect(key, isOver)
+    return isOver
+  }
+
+  /** Runs the command for this key. True: the attempt is over. */
+  async #take(key: string): Promise<boolean> {
+    if (!this.#mayRun) return true
     const waiter = this.#waiter
-    for (const args of this.#forms((at) => waiter.argumentsAgain(at))) {
-      if (waiter.isOver) return
-      const reply = await this.#run(waiter.command, args)
-      const answer = reply && waiter.answerTo(reply)
-      if (answer !== undefined) return this.#answer(answer)
-    }
-  }
-
-  /** What was taken is the answer, also if CLIENT UNBLOCK or the end of the time has come meanwhile. */
-  #answer(reply: Uint8Array): void {
-    this.#waiter.result = { reply }
-  }
-
-  /** A pop from several keys needs no transaction: it tries one key after the other. */
-  #forms(formFor: (at: number) => CommandArguments): Set<CommandArguments> {
-    return new Set(Array.from(this.#waiter.keys.values(), formFor))
+    const at = waiter.keys.get(key)!
+    const reply = await this.#run(waiter.command, this.#isFirst ? waiter.argumentsFor(at) : waiter.argumentsAgain(at))
+    if (reply === undefined || isNothing(reply)) return false
+    const answer = this.#isFirst ? reply : waiter.answerTo(reply)
+    // What was taken is the answer, also if CLIENT UNBLOCK or the end of the time has come meanwhile.
+    if (answer !== undefined) waiter.result = { reply: answer }
+    return answer !== undefined
   }
 
   /** `undefined`: it has not run, and never will. */
@@ -59,19 +159,23 @@ export class LeaderTries {
     const { session, database } = this.#waiter
     const keys = lockedKeys([{ command, args, database }])
     const bytes = encodeRedisCommand(session.protocol, database, args)
-    const partitions = session.node.partitions!
+    const partitions = this.#partitions
     try {
       if (!command.isWrite)
         return Uint8Array.from((await partitions.transact({ keys, command: bytes, writes: false })).reply)
       session.noteWritten(keys)
       return await runOnce(partitions, keys, bytes, () => session.closed)
     } catch (error) {
-      if (!(error instanceof RequestError) || error.code !== 'CASKADE_UNAVAILABLE') throw error
-      // A worker would otherwise wait here for as long as the cut lasts, while the other nodes have jobs.
-      if (partitions.isInMinority) throw error
-      await partitions.runtime.sleep(pauseMs)
-      this.#waiter.wake()
+      if (!isUnavailable(error)) throw error
+      await this.#retryLater(error)
       return undefined
     }
+  }
+
+  async #retryLater(error: unknown): Promise<void> {
+    // A worker would otherwise wait here for as long as the cut lasts, while the other nodes have jobs.
+    if (this.#partitions.isInMinority) throw error
+    await this.#partitions.runtime.sleep(pauseMs)
+    this.#waiter.wake()
   }
 }

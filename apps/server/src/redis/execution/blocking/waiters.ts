@@ -178,16 +178,15 @@ export class Waiters implements BlockedClients {
   // A cluster
 
   async #waitInCluster(waiter: Waiter, isFirst: boolean): Promise<void> {
-    const tries = new LeaderTries(waiter)
+    const tries = new LeaderTries(waiter, this.#keyWaits)
     const keys = [...waiter.keys.keys()]
     if (isFirst) await tries.first()
+    else waiter.wake()
     this.blocked.add(waiter)
     while (!waiter.isOver) {
-      // In this order no write is missed.
-      await this.#keyWaits.renew(keys)
-      await tries.again()
       const isNext = waiter.isOfStreams || keys.some((key) => this.#byKey.get(key)!.values().next().value === waiter)
       await waiter.sleep(isNext ? lookAgainMs : lookAgainLaterMs)
+      if (!waiter.isOver) await tries.again()
     }
   }
 
