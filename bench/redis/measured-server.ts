@@ -15,6 +15,14 @@ export function cpuUsOf(directory: string, ofChildren = false): number {
   return ((Number(fields[user]) + Number(fields[user + 1])) * 1e6) / ticksPerSecond
 }
 
+/** CPU time of a process to the microsecond, without threads that have ended. */
+export function exactCpuUsOf(pid: number): number {
+  const threads = `/proc/${pid}/task`
+  let ns = 0
+  for (const id of readdirSync(threads)) ns += Number.parseInt(readFileSync(`${threads}/${id}/schedstat`, 'utf8'), 10)
+  return Math.round(ns / 1000)
+}
+
 /** A server in a process of its own. Its CPU time and memory can be read. */
 export class MeasuredServer implements AsyncDisposable {
   readonly port: number
@@ -48,10 +56,7 @@ export class MeasuredServer implements AsyncDisposable {
 
   /** As `cpuUs` to the microsecond, but without threads that have ended. */
   exactCpuUs(): number {
-    const threads = `/proc/${this.program.pid}/task`
-    let ns = 0
-    for (const id of readdirSync(threads)) ns += Number.parseInt(readFileSync(`${threads}/${id}/schedstat`, 'utf8'), 10)
-    return Math.round(ns / 1000)
+    return exactCpuUsOf(this.program.pid)
   }
 
   /** Of the main thread alone. */

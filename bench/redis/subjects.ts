@@ -15,6 +15,7 @@ export interface Subject extends AsyncDisposable {
   readonly port: number
   /** Of a server that passes commands on to `port`, if there is one. */
   readonly otherPort: number
+  readonly pids: readonly number[]
   /** Of all its processes. */
   cpuUs(): Promise<number>
   /** A server alone is stopped afterwards, so that its background work slows only itself. */
@@ -27,6 +28,7 @@ function subjectOf(name: string, servers: readonly MeasuredServer[]): Subject {
     name: servers.length === 1 ? name : `${name}-${servers.length}`,
     port,
     otherPort: port,
+    pids: servers.map((server) => server.program.pid),
     cpuUs: async () => sum(servers.map((server) => server.cpuUs())),
     awake(work) {
       if (servers.length > 1) return work()
@@ -60,6 +62,7 @@ export async function caskadeSubject(count: number): Promise<Subject> {
     name: `caskade-${count}`,
     port: leader.resp,
     otherPort: all.find((ports) => ports !== leader)!.resp,
+    pids: cluster.processes.map(({ pid }) => pid),
     cpuUs: async () => (await cluster.usage()).cpuUs,
     awake: (work) => work(),
     [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose](),

@@ -72,6 +72,27 @@ export const tables: Record<string, Table[]> = {
     { only: /^(?:HGETALL|.UNIONSTORE|RENAME) /, subject: '', bench: '', replyMs: 'until the reply' },
   ],
   jobs: [{ subject: '', jobsPerSecond: 'jobs per second', cpuUs: 'CPU time of the server', ratio: 'ratio' }],
+  'round-trips': [
+    {
+      subject: '',
+      phase: '',
+      call: '',
+      p50Us: 'latency',
+      peerP50Us: 'Redis',
+      ratio: 'ratio',
+      cpuUs: 'CPU time',
+      peerCpuUs: 'Redis',
+      cpuRatio: 'ratio',
+    },
+    {
+      only: /caskade-/,
+      subject: '',
+      phase: '',
+      call: '',
+      plainTimes: 'times the latency of `LPUSH` plus `RPOP`',
+      plainCpuTimes: 'times their CPU time',
+    },
+  ],
   collections: [{ bench: '', members: 'members', pageBytes: 'page', cpuUs: 'CPU time', bytes: 'bytes written' }],
   client: [{ only: /-256 /, subject: 'client', ...rate, serverCpuUsPerOp: 'CPU time of the nodes' }],
   http: [

@@ -72,6 +72,12 @@ test.skipIf(lacksRedis)('bench:jobs compares a node alone and three nodes with R
   expect(page).toMatch(/\| redis \|.*\| caskade \|.*\| caskade-3 \|/s)
 })
 
+test.skipIf(lacksRedis)('bench round-trips has each call cold and warm, alone and on three nodes', async () => {
+  const { lines, page } = await run('redis', 'round-trips --rounds 1 --cold-calls 2 --warm-up 2 --calls 2')
+  expect(lines).toHaveLength(5 * 2 * 2)
+  expect(page).toMatch(/\| caskade \| cold \|.*\| caskade-3 \| warm \|.*times the latency/s)
+})
+
 test.skipIf(lacksRedis)('bench:holds has a ratio for each command, alone and on three nodes', async () => {
   const { page } = await run('redis', 'holds --members 200 --rounds 1')
   expect(page.match(/\| redis \| \*\*/g)).toHaveLength(2 * 16)
