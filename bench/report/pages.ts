@@ -104,8 +104,8 @@ const libraries: Record<string, string> = {
   'bloom-filters':
     '{bloom absent, with hashing} for an absent key. It hashes each key itself, whereas a read hashes once for all tables',
   'lz4-napi':
-    '{decompress a value of 100 bytes} to decompress 100 bytes and {decompress a value of 1000 bytes} for 1 KB, because each ' +
-    'native call allocates a buffer. It is faster for large values: {decompress a value of 16000 bytes} for 16 KB',
+    '{decompress a value of 100 bytes} to decompress 100 bytes, {decompress a value of 1000 bytes} for 1 KB and ' +
+    '{decompress a value of 16000 bytes} for 16 KB. Each native call allocates a buffer',
 }
 
 function librariesOf({ micro }: Results): string {

@@ -117,6 +117,41 @@ test('`atomic` writes everything or nothing', async () => {
   expect(db.getSync('ada')).toBe(3)
 })
 
+test.each([
+  ['lsm', 'on'],
+  ['lsm', 'off'],
+  ['bitcask', 'on'],
+] as const)('scanned values have memory of their own, also while the loop writes: %s, mmap %s', async (store, mmap) => {
+  const at = place()
+  const values = new Map(
+    [10, 400, 1000, 5000, 300_000, 2000].map((size, i) => [`k${i}`, Buffer.alloc(size, `value ${i}`)]),
+  )
+  {
+    await using db = await open(at, { store })
+    for (const [key, value] of values) await db.put(key, value)
+  }
+  {
+    await using engine = await openStore(at, { store })
+    await engine.compactRange()
+  }
+  await using db = await open<Buffer>(at, { store, mmap })
+  await db.put('k2', values.get('k2')!)
+  for (const reverse of [false, true]) {
+    const found = []
+    for (const entry of db.scan({ prefix: 'k', reverse })) {
+      found.push(entry)
+      db.putSync('other', db.getSync('k3')!)
+    }
+    expect(found).toHaveLength(values.size)
+    for (const { key, value, version } of found) {
+      expect(value.equals(values.get(key)!)).toBe(true)
+      expect(value.buffer.byteLength).toBe(value.length)
+      expect(version).toBe((await db.getEntry(key))!.version)
+      value.fill(0)
+    }
+  }
+})
+
 test('a database of bytes', async () => {
   await using db = await open(place(), { encoding: 'bytes', keyEncoding: 'bytes' })
   const key = Buffer.from([255, 0])

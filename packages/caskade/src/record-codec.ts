@@ -2,13 +2,16 @@ import { isUtf8 } from 'node:buffer'
 import { isDate, isUint8Array } from 'node:util/types'
 import type { Change as StoredChange, StoredRecord } from '@caskade/client'
 import {
+  type BorrowedEntry,
   type BorrowedRecord,
   collectionTypeOf,
+  isOfCollection,
   keptBuffer,
   kindOf,
   type KeyRange as StoredRange,
   textOf,
   valueTag,
+  withoutHead,
 } from '@caskade/engine'
 import type { Change, Entry, Key, KeyRange } from './database.js'
 
@@ -97,10 +100,10 @@ export function checkText(key: string): void {
     throw new TypeError(`the key ${JSON.stringify(key)} has half of a surrogate pair, which has no UTF-8`)
 }
 
-function decodeKey(key: Uint8Array): string {
-  const text = textOf(key, 0, key.length)
-  if (isLossless(text, key, 0, key.length)) return text
-  const hex = Buffer.from(key.subarray(0, 32)).toString('hex')
+function decodeKey(bytes: Uint8Array, start: number, end: number): string {
+  const text = textOf(bytes, start, end)
+  if (isLossless(text, bytes, start, end)) return text
+  const hex = Buffer.from(bytes.subarray(start, Math.min(end, start + 32))).toString('hex')
   throw new TypeError(`the key with the bytes ${hex} is not UTF-8: open the database with keyEncoding: 'bytes'`)
 }
 
@@ -135,8 +138,19 @@ export class RecordDecoder<K extends Key> {
     return this.#encodings.keyEncoding === 'bytes' || (options.encoding ?? this.#encodings.encoding) === 'bytes'
   }
 
-  key(bytes: Uint8Array): K {
-    return (this.#encodings.keyEncoding === 'bytes' ? keptBuffer(bytes, 0, bytes.length) : decodeKey(bytes)) as K
+  key(bytes: Uint8Array, start = 0, end: number = bytes.length): K {
+    return (this.#encodings.keyEncoding === 'bytes' ? keptBuffer(bytes, start, end) : decodeKey(bytes, start, end)) as K
+  }
+
+  borrowedKey({ keyBytes, keyStart, keyEnd }: BorrowedEntry): K {
+    return this.key(keyBytes, keyStart, keyEnd)
+  }
+
+  /** The value as a scan shows it: of a collection, only a description. */
+  listedValue(record: ValuePlace, options?: Encodings): unknown {
+    if (!isOfCollection(record.tag)) return this.value(record, options)
+    const { bytes, valueStart, valueEnd, tag } = record
+    return this.whole(withoutHead({ value: bytes.subarray(valueStart, valueEnd), tag }), options)
   }
 
   value({ bytes, valueStart, valueEnd, tag }: ValuePlace, options?: Encodings): unknown {

@@ -1,4 +1,5 @@
 import {
+  type BorrowedEntry,
   type BorrowedRecord,
   borrowPlain,
   EventTurn,
@@ -17,7 +18,6 @@ import {
   Utf8Scratch,
   versionOf,
   withMembers,
-  withoutHead,
 } from '@caskade/engine'
 import { Collector, groundOf, prefetchAt } from '@caskade/engine/internal'
 import { caches, startEviction } from './cache-limit.js'
@@ -291,30 +291,35 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
 
   keys(options?: ScanOptions): EmbeddedResults<K> {
     checkOptions('keys', options)
-    return this.#results(options, true, ({ key }) => this.#decoder.key(key))
+    return this.#results(options, true, (record) => this.#decoder.borrowedKey(record))
   }
 
   entries<T>(options?: ScanOptions & Encodings): EmbeddedResults<[K, T]> {
     checkOptions('entries', options)
-    return this.#results(options, false, (stored) => {
-      const { key, value } = this.#decoder.entry(withoutHead(stored), options)
-      return [key, value as T]
-    })
+    return this.#results(options, false, (record) => [
+      this.#decoder.borrowedKey(record),
+      this.#decoder.listedValue(record, options) as T,
+    ])
   }
 
   scan<T>(options?: ScanOptions & Encodings): EmbeddedResults<Entry<T, K>> {
     checkOptions('scan', options)
-    return this.#results(options, false, (stored) => this.#decoder.entry(withoutHead(stored), options) as Entry<T, K>)
+    return this.#results(options, false, (record) => ({
+      key: this.#decoder.borrowedKey(record),
+      value: this.#decoder.listedValue(record, options) as T,
+      version: versionOf(record),
+      expiresAt: record.expiresAt || undefined,
+    }))
   }
 
   #results<T>(
     { reverse = false, limit = Number.POSITIVE_INFINITY, ...range }: ScanOptions = {},
     keysOnly: boolean,
-    toResult: (stored: StoredEntry) => T,
+    toResult: (record: BorrowedEntry) => T,
   ): EmbeddedResults<T> {
     // Records that are left out do not count.
     const options = { ...encodeRange(range), reverse, limit: limit > 0 ? Number.POSITIVE_INFINITY : limit, keysOnly }
-    return new StoreResults(() => this.#store.scan(options), limit, toResult, this.#turn)
+    return new StoreResults(() => this.#store.borrowRange(options), limit, toResult, this.#turn)
   }
 
   watch<T extends V>(options: StreamOptions): AsyncIterable<StreamChange<T, K>>

@@ -1,5 +1,13 @@
-import { databaseOfKey, type Entry, type EventTurn, type Scan, type Store, scanSteps } from '@caskade/engine'
-import { inTurns, paging, realRuntime, recordIs } from '@caskade/engine/internal'
+import {
+  type BorrowedEntry,
+  databaseOfKey,
+  type Entry,
+  type EventTurn,
+  hiddenSpaceOf,
+  type Store,
+  scanSteps,
+} from '@caskade/engine'
+import { inTurns, paging, realRuntime, recordIs, tagIs } from '@caskade/engine/internal'
 import type { EmbeddedResults } from './database.js'
 
 const pause: unique symbol = Symbol('pause')
@@ -8,7 +16,17 @@ const passedPerTurn = 1000
 const pageBytes = 256 << 10
 
 /** The directory of a server has other records too. */
-const isListed = (entry: Entry): boolean => recordIs('listed', entry) && databaseOfKey(entry.key) === 0
+const isListed = (entry: Pick<Entry, 'key' | 'tag'>): boolean =>
+  recordIs('listed', entry) && databaseOfKey(entry.key) === 0
+
+/** As `isListed`. An ordinary record needs no view of its key. */
+function isBorrowedListed({ keyBytes, keyStart, keyEnd, tag }: BorrowedEntry): boolean {
+  if (tagIs.listed(tag) && hiddenSpaceOf(keyBytes, keyStart, keyEnd) === 0)
+    return databaseOfKey(keyBytes, keyStart, keyEnd) === 0
+  return isListed({ key: keyBytes.subarray(keyStart, keyEnd), tag })
+}
+
+type BorrowedScan = ReturnType<Store['borrowRange']>
 
 /** Each page is a scan of its own, so a reader that stalls keeps no file. */
 export async function* pagesUnder(store: Store, prefix: Uint8Array): AsyncGenerator<Entry[], undefined> {
@@ -24,13 +42,14 @@ export async function* pagesUnder(store: Store, prefix: Uint8Array): AsyncGenera
   } while (after !== undefined)
 }
 
+/** Reads borrowed records, so that `toResult` makes the only copy of a value. */
 export class StoreResults<T> implements EmbeddedResults<T> {
-  readonly #scan: () => Scan
+  readonly #scan: () => BorrowedScan
   readonly #limit: number
-  readonly #toResult: (entry: Entry) => T
+  readonly #toResult: (entry: BorrowedEntry) => T
   readonly #turn: EventTurn
 
-  constructor(scan: () => Scan, limit: number, toResult: (entry: Entry) => T, turn: EventTurn) {
+  constructor(scan: () => BorrowedScan, limit: number, toResult: (entry: BorrowedEntry) => T, turn: EventTurn) {
     this.#scan = scan
     this.#limit = limit
     this.#toResult = toResult
@@ -67,7 +86,7 @@ export class StoreResults<T> implements EmbeddedResults<T> {
     if (left <= 0) return void scan[Symbol.iterator]().return?.()
     for (const entry of pauses ? scanSteps(scan) : scan) {
       if (entry === undefined) yield pause
-      else if (!isListed(entry)) {
+      else if (!isBorrowedListed(entry)) {
         if (pauses && passed++ % passedPerTurn === 0) yield pause
       } else {
         yield this.#toResult(entry)

@@ -56,7 +56,8 @@ export function write(record: Version, isNewKey: bool): void {
   if (record.size >= longValueBytesMin) writeLong(record, isNewKey)
   else if (record.dictionaryId === dictionaryId) append(record, isNewKey, value, record.storedBytes, false)
   else if (record.storedBytes === record.size) writePlain(record, isNewKey, value)
-  else if (decompress(record, plain)) writePlain(record, isNewKey, plain)
+  else if (decompress(record.dictionary, record.dictionaryBytes, value, record.storedBytes, plain, record.size))
+    writePlain(record, isNewKey, plain)
   else refuse(record.run, record.key, faultValue)
 }
 

@@ -1,12 +1,18 @@
 import { copy } from './bytes'
-import { Version } from './record'
 
 /** As src/lsm/table/value-decoder.ts. False: the value is malformed, or has another size than its record says. */
-export function decompress(record: Version, target: usize): bool {
-  let at = record.key + record.keyBytes
+export function decompress(
+  dictionary: usize,
+  dictionaryBytes: i32,
+  stored: usize,
+  storedBytes: i32,
+  target: usize,
+  size: i32,
+): bool {
+  let at = stored
   let to = target
-  const end = at + record.storedBytes
-  const limit = target + record.size
+  const end = at + storedBytes
+  const limit = target + size
   while (at < end) {
     const token: i32 = load<u8>(at++)
     let literals = token >> 4
@@ -27,10 +33,10 @@ export function decompress(record: Version, target: usize): bool {
       byte = load<u8>(at++)
     }
     const inDictionary = distance - i32(to - target)
-    if (distance === 0 || matched > i32(limit - to) || inDictionary > record.dictionaryBytes) return false
+    if (distance === 0 || matched > i32(limit - to) || inDictionary > dictionaryBytes) return false
     if (inDictionary > 0) {
       const part = min(matched, inDictionary)
-      to = copy(to, record.dictionary + record.dictionaryBytes - inDictionary, part)
+      to = copy(to, dictionary + dictionaryBytes - inDictionary, part)
       matched -= part
       if (matched === 0) continue
     }

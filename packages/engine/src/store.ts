@@ -370,7 +370,7 @@ export interface Store extends AsyncDisposable {
    * Hot path: the records of `scan` without copies. Every step yields the same object, which is valid until the next
    * step or the next call on the store.
    */
-  borrowRange(options?: ScanOptions & ReadOptions): Iterable<BorrowedEntry>
+  borrowRange(options?: ScanOptions & ReadOptions): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep'>
   /**
    * A scan first sorts what was written since the last one, which can take a second. This sorts a few thousand
    * of those records, and returns whether none is left. To avoid the pause, call it once in each turn until then.

@@ -388,11 +388,11 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     return sliceIterator(this.#scan(options, (record) => record.own(keysOnly)))
   }
 
-  borrowRange(options: ScanOptions & ReadOptions = {}): Iterable<BorrowedEntry> {
+  borrowRange(options: ScanOptions & ReadOptions = {}): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep'> {
     const { keysOnly = false } = options
     const borrowed = newBorrowed()
     const scan = this.#scan(options, (record) => record.lendEntry(borrowed, keysOnly))
-    return { [Symbol.iterator]: () => scan }
+    return { [Symbol.iterator]: () => scan, prepareStep: () => scan.prepareStep() }
   }
 
   #scan<T extends object>(options: ScanOptions & ReadOptions, take: (record: FoundRecord) => T): KeydirScan<T> {

@@ -20,6 +20,14 @@ export interface KernelCode {
   /** The result is signed. */
   crc32(at: number, length: number, seed: number): number
   isWellFormed(block: number, length: number): Bit
+  decompress(
+    dictionary: number,
+    dictionaryBytes: number,
+    stored: number,
+    storedBytes: number,
+    target: number,
+    size: number,
+  ): Bit
   checkFrames(start: number, length: number, position: number, salt: number, found: number): number
   beginVersions(snapshots: number, count: number, nowMs: number, droppableTo: number): void
   addDeletedRange(

@@ -298,10 +298,10 @@ export class LsmReads {
     return sliceIterator(this.#scan(options, (record) => record.own(keysOnly)))
   }
 
-  borrowRange(options: ScanOptions & ReadOptions): Iterable<BorrowedEntry> {
+  borrowRange(options: ScanOptions & ReadOptions): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep'> {
     const { keysOnly = false, reverse = false } = options
     const scan = this.#scan(options, lendInTurn(reverse, keysOnly))
-    return { [Symbol.iterator]: () => scan }
+    return { [Symbol.iterator]: () => scan, prepareStep: () => scan.prepareStep() }
   }
 
   #scan<T extends object>(options: ScanOptions & ReadOptions, take: (record: RecordCursor) => T): LazyScan<T> {

@@ -413,7 +413,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     return this.#open.scan(options)
   }
 
-  borrowRange(options: ScanOptions & ReadOptions = {}): Iterable<BorrowedEntry> {
+  borrowRange(options: ScanOptions & ReadOptions = {}): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep'> {
     return this.#open.borrowRange(options)
   }
 

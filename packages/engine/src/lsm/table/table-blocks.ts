@@ -21,10 +21,10 @@ import { checksumBytes, headerBytes, partBlock } from './table-format.js'
 const checked = 0x80
 const readaheadBytes = 256 * 1024
 /**
- * A scan asks the system to read ahead only after so many blocks, if this process has had them in memory. The system looks
- * at each page of that range, in each table, and a short scan needs one or two of them.
+ * A scan asks the system to read ahead only after so many bytes of a table, if this process has had them in memory. The
+ * system looks at each page of that range, in each table, and a short scan needs few of them.
  */
-const unadvisedBlocks = 4
+const unadvisedBytes = 128 * 1024
 /**
  * A mapped table is cold while more than this part of its blocks (a sixteenth) is unread. Below that, prefetching no
  * longer pays: it costs a third of a read.
@@ -52,8 +52,8 @@ export class BlockScratch {
   advisedTo = 0
   /** The system has been told to drop the mapping up to here. */
   releasedTo = 0
-  /** How often the cursor has entered a mapped block, going forward. */
-  entered = 0
+  /** Size of the mapped blocks that the cursor has entered, going forward. */
+  enteredBytes = 0
 
   constructor(pattern: AccessPattern) {
     this.pattern = pattern
@@ -368,7 +368,8 @@ export class TableBlocks {
   }
 
   #advise(block: number, scratch: BlockScratch): void {
-    const isShort = ++scratch.entered <= unadvisedBlocks && scratch.pattern === 'sequential'
+    const isShort = scratch.enteredBytes < unadvisedBytes && scratch.pattern === 'sequential'
+    scratch.enteredBytes += this.storedBytes(block)
     if (isShort && hasFlag(this.#entries, block, checked)) return
     const offset = this.offsetOf(block)
     if (scratch.advisedTo === 0) scratch.advisedTo = this.#advisedTo

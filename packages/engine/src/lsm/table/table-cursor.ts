@@ -1,5 +1,5 @@
 import { sameSlices, sharedLength } from '../../bytes/bytes.js'
-import { copyWide, noBytes, ownedMemory, ownedTogetherMax } from '../../bytes/copy-bytes.js'
+import { copyViewed, copyWide, noBytes, ownedMemory, ownedTogetherMax } from '../../bytes/copy-bytes.js'
 import { entryOf } from '../../entry.js'
 import { CorruptionError } from '../../errors.js'
 import { FoundRecord } from '../../log/record.js'
@@ -11,7 +11,7 @@ import { blockHeaderBytes, decodeRecord, getUint48, offsetAt } from './block-lay
 import { newPlace } from './block-memory.js'
 import { type AccessPattern, BlockScratch, type TableBlocks } from './table-blocks.js'
 import type { TableSections } from './table-sections.js'
-import { ValueDecoder } from './value-decoder.js'
+import { kernelValueBytesMin, ValueDecoder } from './value-decoder.js'
 
 /** Reused by every cursor. */
 const before = new FoundRecord()
@@ -149,6 +149,7 @@ export class TableCursor extends FoundRecord implements RecordCursor {
   }
 
   override own(keysOnly: boolean): Entry {
+    if (!keysOnly && this.#compressedSize >= kernelValueBytesMin) this.decompress()
     const { keyStart, keyEnd, valueStart, valueEnd } = this
     const size = this.#compressedSize
     const valueLength = size === 0 ? valueEnd - valueStart : size
@@ -164,7 +165,7 @@ export class TableCursor extends FoundRecord implements RecordCursor {
     if (!keysOnly) {
       const at = ownedMemory.reserve(valueLength)
       const target = ownedMemory.view
-      if (size === 0) copyWide(this.valueView, this.valueBytes.length, valueStart, valueEnd, target, at)
+      if (size === 0) copyViewed(this.valueBytes, this.valueView, valueStart, valueEnd, ownedMemory.bytes, target, at)
       else {
         this.#decoder ??= new ValueDecoder(this.#table.sections.dictionary)
         if (!this.#decoder.decodeTo(target, at, bytes, view, valueStart, valueEnd, size))

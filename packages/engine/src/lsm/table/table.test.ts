@@ -293,4 +293,6 @@ test('a short scan reads ahead only from blocks that are new to the process, and
   expect([advicesOf(0, 2), advicesOf(300, 2)]).toEqual([1, 1])
   expect([advicesOf(0, 2), advicesOf(300, 2)]).toEqual([0, 0])
   expect([advicesOf(0, 50), advicesOf(300, 50), advicesOf(0, 50)]).toEqual([1, 1, 1])
+  // 100 KB are still short.
+  expect([advicesOf(300, 25), advicesOf(0, 25)]).toEqual([0, 0])
 })

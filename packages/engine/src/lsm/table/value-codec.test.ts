@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto'
 import fc from 'fast-check'
 import { compressSync } from 'lz4-napi'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { viewOf } from '../../bytes/bytes.js'
 import { wideBytes } from '../../bytes/copy-bytes.js'
 import { compressedValueBytesMax, ValueCompressor } from './value-compressor.js'
-import { ValueDecoder } from './value-decoder.js'
+import { kernelValueBytesMin, ValueDecoder } from './value-decoder.js'
 import { dictionaryBytesMax, makeDictionary } from './value-dictionary.js'
 
 const none = new Uint8Array(0)
@@ -68,6 +68,43 @@ test('the decoder reads LZ4 blocks as lz4-napi writes them', () => {
     }),
     { numRuns: 300 },
   )
+})
+
+test('the kernel decodes and refuses the same long values as JavaScript', () => {
+  // A thread begins in JavaScript.
+  const zeros = Buffer.alloc(compressedValueBytesMax)
+  const first = new ValueCompressor(none)
+  const length = first.compress(zeros, 0, zeros.length)
+  for (let i = 0; i < 2; i++)
+    expect(zeros.equals(decode(none, first.output.subarray(0, length), zeros.length)!)).toBe(true)
+
+  const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 2 })
+  const outcomes = new Set<boolean>()
+  fc.assert(
+    fc.property(content, content, damage, (dictionary, bytes, changes) => {
+      const value = Buffer.concat([
+        dictionary.subarray(-20),
+        bytes,
+        Buffer.alloc(kernelValueBytesMin, bytes),
+        dictionary,
+      ])
+      const compressor = new ValueCompressor(dictionary)
+      const storedBytes = compressor.compress(value, 0, value.length)
+      fc.pre(storedBytes > 0)
+      const stored = compressor.output.subarray(0, storedBytes)
+      for (const [at, byte] of changes) stored[at % storedBytes] = byte
+      // This compares the bytes of both decoders.
+      const decoded = decode(dictionary, stored, value.length)
+      if (changes.length === 0) expect(value.equals(decoded!)).toBe(true)
+      const decoder = new ValueDecoder(dictionary)
+      const inJavaScript = vi.spyOn(decoder, 'decodeTo')
+      decoder.decode(stored, viewOf(stored), 0, storedBytes, value.length)
+      expect(inJavaScript).toHaveBeenCalledTimes(decoded === undefined ? 1 : 0)
+      outcomes.add(decoded === undefined)
+    }),
+    { numRuns: 300 },
+  )
+  expect(outcomes.size).toBe(2)
 })
 
 test('any bytes are refused, or decoded to exactly the size asked for, within both ranges', () => {

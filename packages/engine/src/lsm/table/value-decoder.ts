@@ -1,6 +1,12 @@
 import { viewOf } from '../../bytes/bytes.js'
 import { copyWide, wideBytes } from '../../bytes/copy-bytes.js'
+import { withKernel } from '../../kernel/kernel.js'
 import type { RecordFields } from '../../log/record.js'
+
+/** From this size on, the kernel decodes a value faster than JavaScript, although it needs a copy of the dictionary. */
+export const kernelValueBytesMin = 512
+/** A thread first decodes this much in JavaScript, so that a process with a few reads does not pay for the kernel's start. */
+let bytesUntilKernel = 256 << 10
 
 /**
  * Decompresses the values of one table. `bytes` has the table's dictionary and then, from `start` on, the latest value,
@@ -13,9 +19,11 @@ export class ValueDecoder {
   view: DataView
   /** Where every value begins: after the dictionary. */
   readonly start: number
+  readonly #dictionary: Uint8Array
 
   constructor(dictionary: Uint8Array) {
     this.start = dictionary.length
+    this.#dictionary = dictionary
     this.bytes = new Uint8Array(dictionary.length + 1024)
     this.bytes.set(dictionary)
     this.view = viewOf(this.bytes)
@@ -40,10 +48,31 @@ export class ValueDecoder {
   decode(source: Uint8Array, sourceView: DataView, at: number, end: number, size: number): boolean {
     const needed = this.start + size + wideBytes
     if (needed > this.bytes.length) this.#grow(needed)
+    if (size >= kernelValueBytesMin) {
+      if (bytesUntilKernel > 0) bytesUntilKernel -= size
+      else if (this.#decodeInKernel(source, at, end, size)) return true
+    }
     return this.decodeTo(this.view, this.start, source, sourceView, at, end, size)
   }
 
-  /** As `decode`, to `view[start, start + size)`. It may overwrite up to `wideBytes` after that. */
+  /** False: the value is malformed, or the kernel cannot run. */
+  #decodeInKernel(source: Uint8Array, at: number, end: number, size: number): boolean {
+    const isDecoded = withKernel((kernel) => {
+      const { code } = kernel
+      const dictionary = code.allocate(this.start + (end - at) + size)
+      const stored = dictionary + this.start
+      const target = stored + (end - at)
+      const { bytes } = kernel
+      bytes.set(this.#dictionary, dictionary)
+      bytes.set(source.subarray(at, end), stored)
+      if (code.decompress(dictionary, this.start, stored, end - at, target, size) === 0) return false
+      this.bytes.set(bytes.subarray(target, target + size), this.start)
+      return true
+    })
+    return isDecoded === true
+  }
+
+  /** As `decode`, in JavaScript, to `view[start, start + size)`. It may overwrite up to `wideBytes` after that. */
   decodeTo(
     view: DataView,
     start: number,
