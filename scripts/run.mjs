@@ -36,7 +36,11 @@ function benchmark(name = '--help') {
   const [folder, entry] = [all.get(name), `${name}-main.js`]
   if (folder !== 'peers/src') return { filter: '@caskade/bench...', project: 'bench', entry: join(folder, entry) }
   // embed packs our packages, with tools of the root.
-  return { filter: name === 'embed' ? '*' : '@caskade/bench-peers...', project: 'bench/peers', entry }
+  return {
+    filter: ['embed', 'workloads'].includes(name) ? '*' : '@caskade/bench-peers...',
+    project: 'bench/peers',
+    entry,
+  }
 }
 
 export async function become(name, [...args]) {

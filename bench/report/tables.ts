@@ -33,6 +33,12 @@ export const tables: Record<string, Table[]> = {
     { subject: '', ...versus('diskBytes', '', /^disk/) },
     { subject: '', ...versus('rssBytes', '', /^memory/) },
   ],
+  workloads: [
+    { subject: '', ...versus('cpuUsPerOp', 'CPU time', /^short-/) },
+    { subject: '', n: 'after short processes', files: 'files' },
+    { subject: '', ...versus('opsPerSec', 'per second', /^put-sync/) },
+    { subject: '', ...versus('diskBytes', 'peak disk', /^overwrite/) },
+  ],
   native: [versus('opsPerSec', 'per second', /./)],
   large: [
     { ...rate, p99Us: 'p99', rssBytes: 'memory', diskBytes: 'disk' },

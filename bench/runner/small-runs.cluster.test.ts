@@ -37,6 +37,14 @@ test('bench:deletions gives its figures to the page', async () => {
   expect(page).toMatch(/live data.*random ids/s)
 })
 
+test('bench:workloads compares both stores with a peer', async () => {
+  const sizes = '--keys 200 --processes 1 --operations 5 --rounds 1 --live-mib 1 --value-bytes 64000'
+  const { page } = await run('../peers/dist', `workloads --unpacked ${sizes}`)
+  for (const row of ['short-process', 'put-sync-one-writer', 'overwrite-64000'])
+    for (const store of ['lsm', 'bitcask']) expect(page).toMatch(RegExp(`\\| caskade-${store} \\| ${row} \\|.*\\*\\*`))
+  expect(page).toMatch(/short-scan .*short-scan-compacted.*files/s)
+})
+
 test('bench:compaction compares flushes, compactions and opens with another checkout', async () => {
   const sizes = '--flush-writes 10000 --reopen-keys 1000 --rounds 1'
   const { page } = await run(

@@ -19,14 +19,15 @@ declare module 'classic-level' {
     constructor(directory: string, options: object)
     open(options?: object): Promise<void>
     batch(operations: { type: 'put'; key: K; value: V }[], options?: object): Promise<void>
-    put(key: K, value: V): Promise<void>
+    put(key: K, value: V, options?: object): Promise<void>
     getSync(key: K): V | undefined
     getMany(keys: readonly K[]): Promise<(V | undefined)[]>
     iterator(options: object): {
       nextv(size: number): Promise<[K, V][]>
+      all(): Promise<[K, V][]>
       close(): Promise<void>
     }
-    compactRange(start: Uint8Array, end: Uint8Array): Promise<void>
+    compactRange(start: K, end: K): Promise<void>
     close(): Promise<void>
   }
 }

@@ -1,0 +1,117 @@
+import { execFileSync } from 'node:child_process'
+import { cpSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { inTurns, mean, medianBy, option, runPhase, startBench, temporaryDirectory } from '@caskade/bench'
+import { compare, type Measurement } from './measurement.js'
+import { installPacked } from './package-size.js'
+import { isOurs } from './stores/all-peers.js'
+import { byteStores } from './stores/byte-stores.js'
+import { keyOf, type WorkloadFigures, type WorkloadRequest } from './workloads-run.js'
+
+const { options, report, progress, save } = startBench('workloads', {
+  rows: option.someOf(['process', 'scan', 'sync', 'disk'], 'to measure'),
+  stores: option.someOf(Object.keys(byteStores), 'to measure'),
+  keys: option.count(20_000, 'of the store for processes and scans', 200),
+  processes: option.count(40, 'that each write one key'),
+  operations: option.count(2000, 'scans, and durable puts, in each round'),
+  rounds: option.count(3, 'of scans, and of durable puts'),
+  liveMib: option.count(320, 'of values that are overwritten three times'),
+  valueBytes: option.counts([4000, 64_000, 1_000_000], 'of those values', 1, 1 << 20),
+  unpacked: option.flag('uses `caskade` as compiled, whose import is slower than that of its package'),
+})
+const { rows, stores, keys, processes, operations, rounds, liveMib, unpacked } = options
+
+const runUrl = new URL('workloads-run.js', import.meta.url).href
+const processPath = fileURLToPath(new URL('workloads-process-main.js', import.meta.url))
+const scratch = temporaryDirectory().path
+if (!unpacked) installPacked(scratch)
+const caskade = unpacked
+  ? import.meta.resolve('caskade')
+  : pathToFileURL(join(scratch, 'node_modules/caskade/bundle/index.js')).href
+
+async function run(
+  workload: WorkloadRequest['workload'],
+  subject: string,
+  directory: string,
+  more?: Partial<WorkloadRequest>,
+): Promise<WorkloadFigures | undefined> {
+  const request = { workload, subject, directory, caskade, keys, valueBytes: 1000, operations, ...more }
+  return (await runPhase<WorkloadRequest, WorkloadFigures>(runUrl, request))[0]
+}
+
+function reportCompared(lines: Measurement[], score: (line: Measurement) => number): void {
+  report(...lines, ...compare(lines, isOurs, score))
+}
+
+/** Reports the median round of each store that has the workload. */
+async function reportRounds(
+  bench: string,
+  score: (figures: WorkloadFigures) => number,
+  round: (subject: string) => Promise<WorkloadFigures | undefined>,
+): Promise<void> {
+  progress(bench)
+  const found = await inTurns(stores, { rounds }, round)
+  const lines = stores.flatMap((subject, i) => {
+    const measured = found[i]!.filter((figures) => figures !== undefined)
+    return measured.length === 0 ? [] : [{ bench, subject, ...medianBy(measured, score) }]
+  })
+  reportCompared(lines, score)
+}
+
+const byCpuTime = ({ cpuUsPerOp }: WorkloadFigures): number => 1 / cpuUsPerOp!
+const filled = (subject: string): string => join(scratch, subject)
+if (rows.includes('process') || rows.includes('scan'))
+  for (const subject of stores) await run('fill', subject, filled(subject))
+
+if (rows.includes('process')) {
+  progress('short-process')
+  const copyOf = (subject: string): string => `${filled(subject)}-processes`
+  for (const subject of stores) cpSync(filled(subject), copyOf(subject), { recursive: true })
+  let started = 0
+  const found = await inTurns(stores, { rounds: processes }, (subject) => {
+    const request = JSON.stringify({ subject, directory: copyOf(subject), caskade })
+    return Number(execFileSync(process.execPath, [processPath, request, keyOf(started++ % keys)], { encoding: 'utf8' }))
+  })
+  const lines = stores.map((subject, i) => ({
+    bench: 'short-process',
+    subject,
+    n: processes,
+    // The mean, because some processes do the merges for the others.
+    cpuUsPerOp: Math.round(mean(found[i]!)),
+    files: readdirSync(copyOf(subject)).length,
+  }))
+  reportCompared(lines, byCpuTime)
+}
+
+if (rows.includes('scan')) {
+  const scan = (subject: string) => run('scan', subject, filled(subject))
+  await reportRounds('short-scan', byCpuTime, scan)
+  for (const subject of stores) await run('compact', subject, filled(subject))
+  await reportRounds('short-scan-compacted', byCpuTime, scan)
+}
+
+if (rows.includes('sync'))
+  await reportRounds(
+    'put-sync-one-writer',
+    ({ opsPerSec }) => opsPerSec!,
+    async (subject) => {
+      using directory = temporaryDirectory()
+      return await run('put', subject, directory.path, { valueBytes: 100, isDurable: true })
+    },
+  )
+
+for (const valueBytes of rows.includes('disk') ? options.valueBytes : []) {
+  const bench = `overwrite-${valueBytes}`
+  const liveKeys = Math.floor((liveMib * 2 ** 20) / valueBytes)
+  const lines: Measurement[] = []
+  // With its default settings, the compactions of classic-level would take most of the run.
+  for (const subject of stores.filter((name) => name !== 'classic-level')) {
+    progress(`${bench}: ${subject}`)
+    using directory = temporaryDirectory()
+    const sizes = { keys: liveKeys, valueBytes, operations: 3 * liveKeys }
+    lines.push({ bench, subject, ...(await run('overwrite', subject, directory.path, sizes))! })
+  }
+  reportCompared(lines, ({ diskBytes }) => 1 / diskBytes!)
+}
+save({ keys, liveMib })
