@@ -1,21 +1,26 @@
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { openRecordLog } from '@caskade/engine'
 import { realRuntime } from '@caskade/engine/internal'
+import { lendingLog } from '@caskade/engine/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { LogBacklog } from './log-backlog.js'
 
 const until = <T>(get: () => T) => vi.waitUntil(get, { timeout: 60_000, interval: 5 })
 
 function start(directory: string, onUnreadable = () => {}) {
-  const backlog = new LogBacklog({
-    directory,
-    bytesMax: 100,
-    runtime: realRuntime,
-    encryption: undefined,
-    wake: () => {},
-    onUnreadable,
-  })
+  const backlog = new LogBacklog(
+    {
+      directory,
+      bytesMax: 100,
+      runtime: realRuntime,
+      encryption: undefined,
+      wake: () => {},
+      onUnreadable,
+    },
+    async (...parameters) => lendingLog(await openRecordLog(...parameters)),
+  )
   onTestFinished(() => backlog.close())
   return backlog
 }
@@ -50,7 +55,11 @@ test('a start leaves out a damaged chunk, and a read notices later damage', asyn
   damage(directory, 'writes 2')
   const backlog = start(directory)
   const stored = await until(() => backlog.stored())
-  expect(stored.map(({ place }) => backlog.read(place).entries[0]!.time)).toEqual([1, 3])
+  const entries = stored.map(({ place }) => backlog.read(place).entries[0]!)
+  expect(entries.map(({ time, writes }) => [time, Buffer.from(writes).toString()])).toEqual([
+    [1, 'writes 1'],
+    [3, 'writes 3'],
+  ])
   damage(directory, 'writes 1')
   expect(() => backlog.read(stored[0]!.place)).toThrow(expect.objectContaining({ code: 'CASKADE_CORRUPTION' }))
 })

@@ -33,6 +33,7 @@ export interface LogBacklogOptions {
 /** The backlog in a record log of the engine. Its directory exists only while a replica needs it. */
 export class LogBacklog implements BacklogStorage {
   readonly #options: LogBacklogOptions
+  readonly #openLog: typeof openRecordLog
   readonly #writer = new ByteWriter()
   readonly #reader = new ByteReader()
   #log: RecordLog | undefined
@@ -45,8 +46,9 @@ export class LogBacklog implements BacklogStorage {
   #failure: StoreError | undefined
   #isClosed = false
 
-  constructor(options: LogBacklogOptions) {
+  constructor(options: LogBacklogOptions, openLog: typeof openRecordLog = openRecordLog) {
     this.#options = options
+    this.#openLog = openLog
     if (!existsSync(options.directory)) return
     this.#stored = undefined
     this.#run(async () => {
@@ -76,7 +78,7 @@ export class LogBacklog implements BacklogStorage {
     const { directory, encryption } = this.#options
     // Mapped segments would count as memory of the process. A damaged chunk is left out, which ends its chain.
     const options = { mmap: 'off', segmentBytes, encryption, isMember: true, onDamage: () => {} } as const
-    this.#log = await openRecordLog(directory, options)
+    this.#log = await this.#openLog(directory, options)
   }
 
   async #load(): Promise<StoredChunk[]> {

@@ -322,3 +322,19 @@ describe('the comparison of journal and store at a start', () => {
     expect(store.records.healing!.wasRepaired).toBe(false)
   })
 })
+
+test.each([1, 2])(
+  'an entry that was read from a journal of version %i stays valid after later calls',
+  async (version) => {
+    const log = await openInlineRecordLog(new PowerCutStorage({ mapped: true }))
+    const journal = new LogJournal(log, { onSynced: () => {}, onSyncFailed: () => {} })
+    if (version > 1) journal.raiseVersion()
+    const texts = ['short', 'long '.repeat(20_000), 'last']
+    const places = texts.map((text, number) =>
+      journal.append(0, { number, term: 1 }, { term: 1, time: number, writes: Buffer.from(text) }, 0),
+    )
+    const entries = places.map((place) => journal.read(place))
+    await log.close()
+    expect(entries.map(({ writes }) => Buffer.from(writes).toString())).toEqual(texts)
+  },
+)

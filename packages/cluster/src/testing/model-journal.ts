@@ -11,6 +11,7 @@ import {
   wallMsOf,
 } from '@caskade/engine'
 import { restoreKey } from '@caskade/engine/internal'
+import { Lender } from '@caskade/engine/testing'
 import { partitionOfSlot } from '../placement/partition.js'
 import { StoreError } from '../store/store-error.js'
 import { BlockCursor, partHeaderBytes, readEntryHeader } from '../strong/journal/block-format.js'
@@ -274,6 +275,7 @@ const isRestoreKey = (key: Uint8Array, start: number, end: number) =>
 export class ModelStrongStore implements StrongStore {
   readonly #storage: ModelJournalStorage
   readonly #records = new Map<string, Stored>()
+  readonly #lender = new Lender()
   /** What the end of the machine may undo. */
   #undo: Done[] = []
   #syncing = 0
@@ -332,7 +334,7 @@ export class ModelStrongStore implements StrongStore {
   readonly records: RecordReader = {
     borrow: (source, start, end) => {
       const stored = this.#read(textOf(source, start, end))
-      return stored && borrowed(stored)
+      return stored && this.#lend(borrowed(stored))
     },
     getEntry: (key): StoredEntry | undefined => {
       const stored = this.#read(textOf(key))
@@ -342,6 +344,12 @@ export class ModelStrongStore implements StrongStore {
     },
     borrowRange: (options) => this.#scan(options),
     prepareScan: () => true,
+  }
+
+  /** Overwrites the value that was lent before, as the engine does when it decompresses the next one. */
+  #lend<T extends BorrowedRecord>(record: T): T {
+    this.#lender.reclaim()
+    return { ...record, bytes: this.#lender.lend(record.bytes) }
   }
 
   #read(key: string): Stored | undefined {
@@ -459,7 +467,7 @@ export class ModelStrongStore implements StrongStore {
       // Pages of the history and of listings have limits of their own.
       const isCounted = record.tag !== valueTag.hidden && options?.lte === undefined && options?.keysOnly === undefined
       if (isCounted) this.scanned.records++
-      yield record
+      yield this.#lend(record)
       if (isCounted) this.scanned.bytes += record.valueEnd - record.valueStart
     }
   }

@@ -3,9 +3,10 @@ import type { RecordLog } from '../record-log.js'
 import { StoredRecordLog, type StoredRecordLogOptions } from '../records/stored-record-log.js'
 import { encryptedOn } from './encrypted-disk.js'
 import { inlineRunners } from './inline-jobs.js'
+import { lendingLog } from './lender.js'
 
-/** Opens a record log on any storage. As with `openInline`, every run is the same. */
-export function openInlineRecordLog(
+/** Opens a record log on any storage. As with `openInline`, every run is the same. It overwrites lent bytes at its next call. */
+export async function openInlineRecordLog(
   storage: Storage,
   options: Partial<StoredRecordLogOptions> = {},
   later: (run: () => void) => void = queueMicrotask,
@@ -13,7 +14,7 @@ export function openInlineRecordLog(
 ): Promise<RecordLog> {
   let salt = 1
   const whole = { segmentBytes: 16 << 10, salt: () => salt++, onEvent: () => {}, later, ...options }
-  return StoredRecordLog.open(storage, directory, whole, inlineRunners(storage, later))
+  return lendingLog(await StoredRecordLog.open(storage, directory, whole, inlineRunners(storage, later)))
 }
 
 /** The disks that a record log is tested on, each with its `openInlineRecordLog`. */

@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { compareBytes } from '../bytes/bytes.js'
 import { versionMin } from '../bytes/hybrid-time.js'
 import type { BatchOperation, Entry, KeyRange, ScanOptions, Snapshot, Store } from '../store.js'
+import { Lender } from './lender.js'
 import { stampOptions } from './stamp-options.js'
 
 /** A random operation as plain data, so that fast-check can shrink a failing sequence and print it. */
@@ -14,7 +15,8 @@ export type Operation =
   | { type: 'snapshot' | 'close-snapshot' | 'read-snapshot'; at: number }
   | { type: 'ingest'; records: { key: string; value: string }[] }
   | { type: 'pass'; milliseconds: number }
-  | { type: 'flush' | 'compact' | 'compact-part' | 'clear' | 'reopen' }
+  | { type: 'compact-part'; lower: string; upper: string }
+  | { type: 'flush' | 'compact' | 'clear' | 'reopen' }
 
 export type RangeShape = 'between' | 'within' | 'prefix' | 'from' | 'to'
 
@@ -101,19 +103,41 @@ export const operation: fc.Arbitrary<Operation> = fc.oneof(
     arbitrary: fc.record({ type: fc.constant('pass' as const), milliseconds: fc.integer({ min: 1, max: 30 }) }),
   },
   { weight: 3, arbitrary: fc.record({ type: fc.constantFrom('flush' as const, 'reopen' as const) }) },
-  { weight: 2, arbitrary: fc.record({ type: fc.constantFrom('compact' as const, 'compact-part' as const) }) },
+  { weight: 1, arbitrary: fc.record({ type: fc.constant('compact' as const) }) },
+  { weight: 1, arbitrary: fc.record({ type: fc.constant('compact-part' as const), lower: key, upper: key }) },
   { weight: 1, arbitrary: fc.record({ type: fc.constant('clear' as const) }) },
 )
 
-const bytes = (text: string) => new Uint8Array(Buffer.from(text, 'latin1'))
+type Bytes = (text: string) => Uint8Array
+
 const text = (value: Uint8Array) => Buffer.from(value).toString('latin1')
 
 /** All fields of an entry, for comparisons. */
 export const plain = ({ key, value, sequence, expiresAt, tag, writtenAt, version }: Entry) =>
   [text(key), text(value), sequence, expiresAt, tag, writtenAt, version] as const
 
-/** Performs an operation and returns its result, which must be the same for every store. */
+/** `plain`, which then overwrites the entry's bytes: they are the caller's own copy. */
+function consume(entry: Entry): unknown {
+  const fields = plain(entry)
+  entry.key.fill(0xdb)
+  entry.value.fill(0xdb)
+  return fields
+}
+
+/**
+ * Performs an operation and returns its result, which must be the same for every store. Then it overwrites the keys, values and
+ * bounds that it passed, so a store that keeps them differs from the model.
+ */
 export async function perform(operation: Operation, run: Run): Promise<unknown> {
+  const lender = new Lender()
+  try {
+    return await performWith((each) => lender.lend(Buffer.from(each, 'latin1')), operation, run)
+  } finally {
+    lender.reclaim()
+  }
+}
+
+async function performWith(bytes: Bytes, operation: Operation, run: Run): Promise<unknown> {
   const { store } = run
   switch (operation.type) {
     case 'put': {
@@ -125,16 +149,16 @@ export async function perform(operation: Operation, run: Run): Promise<unknown> 
     case 'delete':
       return store.delete(bytes(operation.key))
     case 'batch':
-      return performBatch(operation, store)
+      return performBatch(bytes, operation, store)
     case 'scan': {
       const { lower, upper, open, reverse, limit } = operation.options
       const options: ScanOptions = open
         ? { gt: bytes(lower), lt: bytes(upper), reverse, limit }
         : { gte: bytes(lower), lte: bytes(upper), reverse, limit }
-      return [...store.scan(options)].map(plain)
+      return Array.from(store.scan(options), consume)
     }
     case 'delete-range':
-      return performDeleteRange(operation, store)
+      return performDeleteRange(bytes, operation, store)
     case 'snapshot':
       run.snapshots.push(store.snapshot())
       return run.snapshots.length
@@ -146,8 +170,8 @@ export async function perform(operation: Operation, run: Run): Promise<unknown> 
       return snapshot && everythingAt(store, snapshot)
     }
     case 'ingest': {
-      const records = operation.records.map(({ key, value }) => ({ key: bytes(key), value: bytes(value) }))
-      return store.ingest(records.sort((a, b) => Buffer.compare(a.key, b.key)))
+      const sorted = operation.records.toSorted((a, b) => (a.key < b.key ? -1 : 1))
+      return store.ingest(sorted.map(({ key, value }) => ({ key: bytes(key), value: bytes(value) })))
     }
     case 'pass':
       run.now += operation.milliseconds
@@ -157,7 +181,7 @@ export async function perform(operation: Operation, run: Run): Promise<unknown> 
     case 'compact':
       return store.compactRange()
     case 'compact-part':
-      return store.compactRange({ gte: bytes('k2'), lt: bytes('same') })
+      return store.compactRange({ gte: bytes(operation.lower), lt: bytes(operation.upper) })
     case 'clear':
       return store.clear()
     case 'reopen':
@@ -168,7 +192,11 @@ export async function perform(operation: Operation, run: Run): Promise<unknown> 
 
 const takenBack = new Error('taken back')
 
-function performBatch({ operations, fails }: Operation & { type: 'batch' }, store: Store): number | string {
+function performBatch(
+  bytes: Bytes,
+  { operations, fails }: Operation & { type: 'batch' },
+  store: Store,
+): number | string {
   const batch = operations.map(
     ({ key, value }): BatchOperation =>
       value === undefined ? { type: 'delete', key: bytes(key) } : { type: 'put', key: bytes(key), value: bytes(value) },
@@ -186,6 +214,7 @@ function performBatch({ operations, fails }: Operation & { type: 'batch' }, stor
 }
 
 function performDeleteRange(
+  bytes: Bytes,
   { lower, upper, shape, fails }: Operation & { type: 'delete-range' },
   store: Store,
 ): number | string {
@@ -221,7 +250,7 @@ async function everythingAt(store: Store, snapshot: Snapshot): Promise<unknown> 
       const found = store.getEntry(each, { snapshot })
       return found && plain(found)
     }),
-    values: (await store.getMany([...keys, bytes('k1'), bytes('k2')], { snapshot })).map(
+    values: (await store.getMany([...keys, Buffer.from('k1'), Buffer.from('k2')], { snapshot })).map(
       (found) => found && text(found),
     ),
   }

@@ -1,0 +1,50 @@
+import type { BorrowedBytes, PlacedRecord, RecordLog } from '../record-log.js'
+
+/** Lends copies of bytes, and overwrites each when it is no longer valid. So a borrower that keeps one fails its tests. */
+export class Lender {
+  #lent: Uint8Array[] = []
+
+  lend(bytes: Uint8Array, start = 0, end = bytes.length): Uint8Array {
+    const copy = Buffer.from(bytes.subarray(start, end))
+    this.#lent.push(copy)
+    return copy
+  }
+
+  /** Overwrites everything that was lent. */
+  reclaim(): void {
+    for (const bytes of this.#lent.splice(0)) bytes.fill(0xdb)
+  }
+}
+
+/** The same log, but each call overwrites the bytes that the call before returned. */
+export function lendingLog(log: RecordLog): RecordLog {
+  const lender = new Lender()
+  /** Keeps one byte before the record, so that `start` is never 0. */
+  const lend = ({ bytes, start, end }: BorrowedBytes): BorrowedBytes => ({
+    bytes: lender.lend(bytes, start - 1, end),
+    start: 1,
+    end: 1 + end - start,
+  })
+  const reads: Pick<RecordLog, 'read' | 'records'> = {
+    read: (place, from, to) => lend(log.read(place, from, to)),
+    *records(from): Generator<PlacedRecord> {
+      for (const record of log.records(from)) {
+        try {
+          yield { ...lend(record), place: record.place }
+        } finally {
+          lender.reclaim()
+        }
+      }
+    },
+  }
+  return new Proxy(log, {
+    get(_, name) {
+      const member: unknown = Reflect.get(Object.hasOwn(reads, name) ? reads : log, name)
+      if (typeof member !== 'function') return member
+      return (...parameters: unknown[]): unknown => {
+        if (name !== 'verifyPart') lender.reclaim()
+        return member.apply(log, parameters)
+      }
+    },
+  })
+}
