@@ -53,6 +53,12 @@ describe.skipIf(whyNot !== undefined)(whyNot ?? 'a node of this program beside t
     expect(await repliesTo(nodes[2]!, 'XGROUP CREATE s:KEY g $ MKSTREAM', waiting)).toEqual(['*-1\r\n'])
   })
 
+  test('a blocking pop finds the first element among the keys of old and new leaders', async () => {
+    const replies = await repliesTo(nodes[2]!, 'RPUSH c:KEY job', 'RPUSH d:KEY late', 'BLPOP a:KEY b:KEY c:KEY d:KEY 5')
+    expect(replies.length).toBeGreaterThan(0)
+    for (const reply of replies) expect(reply).toMatch(/\r\njob\r\n$/)
+  })
+
   test("old and new nodes read each other's collections and cursors", async () => {
     const features = new UsedFeatures(6)
     await features.switchOn(nodes[0]!.ports)

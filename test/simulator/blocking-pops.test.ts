@@ -142,6 +142,28 @@ describe('races', () => {
     }
   })
 
+  test('a write between an empty first run and the subscription wakes the waiter', async () => {
+    const { send, run, replyTo, advance, newKeys, routers } = await start()
+    const partitions = routers[0]!.partitions!
+    const { transact } = Object.getPrototypeOf(partitions) as typeof partitions
+    for (const [wait, write, wanted] of [
+      ['BLPOP KEY 0', 'RPUSH KEY job', 'job'],
+      ['XREAD BLOCK 0 STREAMS KEY 0', 'XADD KEY 1-1 job 1', '1-1 job 1'],
+    ] as const) {
+      const [key] = newKeys()
+      vi.mocked(partitions.transact).mockImplementationOnce(async (transaction) => {
+        const answer = await transact.call(partitions, transaction)
+        const reply = Uint8Array.from(answer.reply)
+        await partitions.runtime.sleep(promptMs)
+        return { ...answer, reply }
+      })
+      const waiting = send(wait.replace('KEY', key))
+      await advance(promptMs / 4)
+      await run(write.replace('KEY', key), 1)
+      expect(await replyTo(waiting, 2 * promptMs), wait).toBe(`${key} ${wanted}`)
+    }
+  })
+
   test('after a wake-up, an earlier key comes first even if its notification is lost', async () => {
     const { send, run, replyTo, advance, newKeys, routers, leadingNode } = await start()
     const keys = [...newKeys(), ...newKeys()].filter((key) => leadingNode(key) !== 0)

@@ -53,6 +53,18 @@ describe.each(places)('$where', ({ testNode }) => {
     expect(await admin.last('EXISTS a b')).toBe(':0')
   })
 
+  test('a pop in another database finds its element in a later key, and each timeout counts as a call', async () => {
+    const { admin } = await start()
+    await admin.all('RPUSH b other', 'SELECT 3', 'RPUSH c job')
+    expect(await admin.last('BLPOP a b c 0.001')).toBe('*2 c job')
+    const calls = async () => Number(/cmdstat_brpop:calls=(\d+)/.exec(await admin.last('INFO commandstats'))?.[1] ?? 0)
+    const before = await calls()
+    // In a cluster, the key must be known as empty. Otherwise the leader runs the command, and counts it.
+    await expect
+      .poll(async () => [await admin.last('BRPOP b 0.001'), (await calls()) - before], patiently)
+      .toEqual(['*-1', 1])
+  })
+
   test('a stream is read from its end, by all readers, and by one consumer of a group', async () => {
     const { admin, blocked } = await start()
     await admin.all('XADD s 1-1 old 1', 'XGROUP CREATE s g $')

@@ -26,6 +26,8 @@ const isUnavailable = (error: unknown): boolean => error instanceof RequestError
  * An attempt that finds nothing has checked each key at its leader after subscribing to it, or has woken the waiter again.
  */
 export class LeaderTries {
+  /** False while the keys have only been read. */
+  hasRunCommand = false
   readonly #waiter: Waiter
   readonly #keyWaits: KeyWaits
   readonly #partitions: Partitions
@@ -146,6 +148,7 @@ export class LeaderTries {
     if (!this.#mayRun) return true
     const waiter = this.#waiter
     const at = waiter.keys.get(key)!
+    this.hasRunCommand = true
     const reply = await this.#run(waiter.command, this.#isFirst ? waiter.argumentsFor(at) : waiter.argumentsAgain(at))
     if (reply === undefined || isNothing(reply)) return false
     const answer = this.#isFirst ? reply : waiter.answerTo(reply)

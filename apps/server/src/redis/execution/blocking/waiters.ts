@@ -188,6 +188,8 @@ export class Waiters implements BlockedClients {
       await waiter.sleep(isNext ? lookAgainMs : lookAgainLaterMs)
       if (!waiter.isOver) await tries.again()
     }
+    // Leaders count the runs of a command.
+    if (!tries.hasRunCommand) this.#node().statistics.add(waiter.command.number, 0)
   }
 
   /** All that read a stream, and the oldest waiter for each other type. That one wakes the next when it leaves. */
