@@ -14,13 +14,15 @@ const { options, report, progress, save } = startBench('workloads', {
   stores: option.someOf(Object.keys(byteStores), 'to measure'),
   keys: option.count(20_000, 'of the store for processes and scans', 200),
   processes: option.count(40, 'that each write one key'),
-  operations: option.count(2000, 'scans, and durable puts, in each round'),
+  scans: option.count(5000, 'in each round, after as many to warm up'),
+  puts: option.count(1000, 'of the durable writer in each round, after as many to warm up'),
   rounds: option.count(3, 'of scans, and of durable puts'),
-  liveMib: option.count(320, 'of values that are overwritten three times'),
-  valueBytes: option.counts([4000, 64_000, 1_000_000], 'of those values', 1, 1 << 20),
+  liveMib: option.count(320, 'of values that are overwritten'),
+  overwrites: option.count(12, 'of each value; with few, the run ends before the peak'),
+  valueBytes: option.counts([4000, 1_000_000], 'of those values', 1, 1 << 20),
   unpacked: option.flag('uses `caskade` as compiled, whose import is slower than that of its package'),
 })
-const { rows, stores, keys, processes, operations, rounds, liveMib, unpacked } = options
+const { rows, stores, keys, processes, scans, puts, rounds, liveMib, overwrites, unpacked } = options
 
 const runUrl = new URL('workloads-run.js', import.meta.url).href
 const processPath = fileURLToPath(new URL('workloads-process-main.js', import.meta.url))
@@ -36,7 +38,7 @@ async function run(
   directory: string,
   more?: Partial<WorkloadRequest>,
 ): Promise<WorkloadFigures | undefined> {
-  const request = { workload, subject, directory, caskade, keys, valueBytes: 1000, operations, ...more }
+  const request = { workload, subject, directory, caskade, keys, valueBytes: 1000, operations: scans, ...more }
   return (await runPhase<WorkloadRequest, WorkloadFigures>(runUrl, request))[0]
 }
 
@@ -97,7 +99,7 @@ if (rows.includes('sync'))
     ({ opsPerSec }) => opsPerSec!,
     async (subject) => {
       using directory = temporaryDirectory()
-      return await run('put', subject, directory.path, { valueBytes: 100, isDurable: true })
+      return await run('put', subject, directory.path, { valueBytes: 100, operations: puts, isDurable: true })
     },
   )
 
@@ -109,9 +111,9 @@ for (const valueBytes of rows.includes('disk') ? options.valueBytes : []) {
   for (const subject of stores.filter((name) => name !== 'classic-level')) {
     progress(`${bench}: ${subject}`)
     using directory = temporaryDirectory()
-    const sizes = { keys: liveKeys, valueBytes, operations: 3 * liveKeys }
+    const sizes = { keys: liveKeys, valueBytes, operations: overwrites * liveKeys }
     lines.push({ bench, subject, ...(await run('overwrite', subject, directory.path, sizes))! })
   }
   reportCompared(lines, ({ diskBytes }) => 1 / diskBytes!)
 }
-save({ keys, liveMib })
+save({ keys, liveMib, overwrites })
