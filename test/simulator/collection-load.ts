@@ -179,7 +179,10 @@ export class CollectionLoad {
     if (member === undefined || store.isRotten) return undefined
     const stored = rows.map(() => new CollectionRecords())
     for (const record of store.records.borrowRange({ keysOnly: false }))
-      stored[store.partitionOf(record.keyBytes, 0)]!.write(record.keyBytes, record)
+      stored[store.partitionOf(record.keyBytes, 0)]!.write(record.keyBytes, {
+        ...record,
+        bytes: Buffer.from(record.bytes),
+      })
     for (const [partition, records] of stored.entries())
       if (rows[partition]!.at(-1)!.owners.includes(member) && !records.equals(this.#committed[partition]!))
         return `owner ${member} of partition ${partition} has other heads or pages than were committed`
