@@ -9,6 +9,7 @@ import type { MakeDisk } from './world.js'
 /** Small sizes, so that every run includes flushes and compactions. */
 const lsmOptions = {
   durability: 'sync',
+  isServer: true,
   cacheBytes: 64 << 10,
   tables: { blockBytes: 256, bloomBitsPerKey: 10, compression: 'lz4' },
   ...replicaEngineOptions,

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { join, resolve } from 'node:path'
 import { BitcaskStore, bitcaskDefaults } from './bitcask/bitcask-store.js'
 import { KeptCatalog } from './database/kept-catalog.js'
+import { isProcessDedicated } from './dedicated-process.js'
 import { withEncryption } from './encryption/encrypted-storage.js'
 import { checkKeys } from './encryption/key-check.js'
 import { CaskadeError, WrongKeyError } from './errors.js'
@@ -33,6 +34,8 @@ const pool = new WorkerPool(new URL('./job-worker.js', import.meta.url), answerJ
 
 const newSalt = () => randomBytes(4).readUInt32LE()
 
+const isServer = ({ blocksWriters }: OpenOptions): boolean => blocksWriters === false || isProcessDedicated()
+
 const newRunners = (pool: WorkerPool, mmap: 'auto' | 'off', keys: KeyRing | undefined): StoreRunners => ({
   flusher: pool.runner('writers', mmap, keys),
   compactor: pool.runner('background', mmap, keys),
@@ -56,7 +59,8 @@ function storageFor(directory: string, mmap: 'auto' | 'off', keys: KeyRing | und
 
 /**
  * Opens the store in a directory, or creates it. Only one process at a time can have it open. After a crash the log is
- * replayed, which takes some 100 ms for each full memtable that was not flushed. Throws `LockedError`,
+ * replayed, which takes some 100 ms for each full memtable that was not flushed. If earlier processes have left background
+ * work far behind, it waits for that. Throws `LockedError`,
  * `CorruptionError`, `NewerFormatError` or `WrongKeyError`, and a `TypeError` or `RangeError` for wrong options.
  */
 export const openStore = (directory: string, options: OpenOptions = {}): Promise<Store> =>
@@ -104,6 +108,7 @@ function openStoreNow(pool: WorkerPool, directory: string, options: OpenOptions)
     },
     addFeatures: (host: FeatureHost) => new KeptCatalog(host, options.runtime),
     clock: options.clock ?? systemClock,
+    isServer: isServer(options),
     salt: newSalt,
     onEvent: options.onEvent ?? (() => {}),
   }
@@ -121,6 +126,7 @@ function openBitcask(
     dataFileBytes: sizeForMemory(bitcaskDefaults.dataFileBytes),
     ...Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)),
     clock: options.clock ?? systemClock,
+    isServer: isServer(options),
     salt: newSalt,
     onEvent: options.onEvent ?? (() => {}),
   }

@@ -1,6 +1,7 @@
 import type { StoreCatalog } from './catalog.js'
 import type { Witnesses } from './io/storage.js'
 import type { CatalogState } from './manifest/manifest-state.js'
+import type { KeyInterval } from './scan-range.js'
 import type { BorrowedEntry, IngestRecord, KeyRange, Store, StoreEvent } from './store.js'
 
 /* All that a backend and the features in `database/` know of each other. Whoever opens a store connects the two. */
@@ -66,6 +67,8 @@ export interface StoreFeatures extends StoreCatalog {
   readonly bare: Store['bareCatalog']
   /** Call it when the store can take writes. */
   open(): void
+  /** Does the background work that earlier processes have left. `tableBytesIn` measures without sorting a memtable. */
+  finishOwed(tableBytesIn: (range: KeyInterval) => number): Promise<void>
   /** Call it before records from `first` to `last` change without a commit. Without these: any records. */
   rebuildIndexes(first?: Uint8Array, last?: Uint8Array): void
   /** For writes that go past the history. Readers get a reset, but not before the returned function is called. */

@@ -15,7 +15,7 @@ import type { Keydir } from './keydir/keydir.js'
 import type { KeydirLog } from './keydir-log.js'
 import { Merge } from './merge.js'
 import { outputsAtMost } from './merge-outputs.js'
-import { chooseMerge, type MergeCandidate, type MergePolicyOptions, upTo } from './merge-policy.js'
+import { chooseMerge, chooseOwedMerge, type MergeCandidate, type MergePolicyOptions, upTo } from './merge-policy.js'
 
 export interface BitcaskBackgroundOptions extends BackgroundWorkOptions {
   directory: string
@@ -33,9 +33,10 @@ export interface BitcaskBackgroundOptions extends BackgroundWorkOptions {
   isSpaceShort: () => boolean
 }
 
-/** A merge of no more than this is completed when the store is closed, unless its job waits longer for a thread. */
-const smallMergeBytes = 64 << 10
-const smallMergeMs = 20
+/** An open waits for the hints of so many files. Each process that is killed leaves one or two without. */
+const owedHints = 3
+/** Each process that writes leaves a file, however small, and a store has a limited number of files. */
+const keptFilesMax = 1024
 
 interface RunningMerge {
   readonly merge: Merge
@@ -89,9 +90,21 @@ export class BitcaskBackground extends BackgroundWork {
     this.#finalizeNext()
     const now = this.#options.clock()
     this.wakeAt(this.#nextExpiry(now), now)
-    if (this.#merging !== undefined || this.#manual > 0) return
-    const chosen = chooseMerge(this.#candidates(), this.#policy)
+    const { admitted } = this
+    if (admitted === 'none' || this.#merging !== undefined || this.#manual > 0) return
+    const chosen =
+      admitted === 'all'
+        ? chooseMerge(this.#candidates(), this.#policy)
+        : chooseOwedMerge(this.#candidates(), this.#policy, this.counters.bytesMerged)
     if (chosen.length > 0) this.#beginMerge(chosen, () => {})
+  }
+
+  protected override async finishOwed(): Promise<void> {
+    const owesHints = this.#unhinted.length >= owedHints
+    this.schedule()
+    while (this.awaitsOwed && (this.#merging !== undefined || (owesHints && this.#finalizer.busy)))
+      await this.progress()
+    await this.#live.removed()
   }
 
   /** Limits merges to half of the free disk space. On a nearly full disk, files with few dead bytes are merged too. */
@@ -161,23 +174,10 @@ export class BitcaskBackground extends BackgroundWork {
   }
 
   override async stop(): Promise<void> {
-    this.#endSmallMerge()
     this.halt()
     await Promise.all([this.#finalizer.stop(), this.#merger.stop()])
     this.#endMerge()
     this.changed()
-  }
-
-  /** Completes a small merge: programs that open the store only briefly would otherwise leave more files each time. */
-  #endSmallMerge(): void {
-    const isSmall = ({ merge }: RunningMerge) =>
-      merge.inputs.reduce((sum, { summary }) => sum + summary.bytes, 0) <= smallMergeBytes
-    while (this.#merging !== undefined && isSmall(this.#merging) && !this.isHalted) {
-      const merging = this.#merging
-      const { isCopying } = merging
-      this.wait(smallMergeMs)
-      if (isCopying && merging.isCopying) return
-    }
   }
 
   /** Bytes in finalized files, and how many are live. Writers are slowed by this ratio. */
@@ -200,9 +200,9 @@ export class BitcaskBackground extends BackgroundWork {
   keptFiles(): DataFile[] {
     let bytes = 0
     const logs = [...this.#finalized()].filter(({ merged }) => !merged).sort((a, b) => b.number - a.number)
-    const firstFree = logs.findIndex(({ end }) => {
+    const firstFree = logs.findIndex(({ end }, i) => {
       bytes += end
-      return bytes > this.#options.changesBytes
+      return bytes > this.#options.changesBytes || i >= keptFilesMax
     })
     return firstFree < 0 ? logs : logs.slice(0, firstFree)
   }
@@ -252,7 +252,8 @@ export class BitcaskBackground extends BackgroundWork {
         if (!isWanted) {
           if (error !== undefined) this.#failedUnwanted(error)
           storage.remove(hint)
-        } else if (error !== undefined) throw error
+        } else if (error !== undefined && active === undefined) this.onJobError(error)
+        else if (error !== undefined) throw error
         else if (active !== undefined) {
           const source = storage.open(path)
           try {
@@ -326,9 +327,10 @@ export class BitcaskBackground extends BackgroundWork {
     else while (this.#merging === merging) this.#step()
   }
 
-  #finishMerge({ done }: RunningMerge, error: unknown): void {
+  #finishMerge({ done }: RunningMerge, error: unknown, isOfJob = false): void {
     this.#merging = undefined
-    if (error !== undefined) this.onError(error)
+    if (error !== undefined && isOfJob) this.onJobError(error)
+    else if (error !== undefined) this.onError(error)
     done(error)
     this.changed()
   }
@@ -350,7 +352,7 @@ export class BitcaskBackground extends BackgroundWork {
       if (!merging.isWanted || result === undefined) {
         this.#discard(job.outputs)
         if (!merging.isWanted && error !== undefined) this.#failedUnwanted(error)
-        this.#finishMerge(merging, merging.isWanted ? error : undefined)
+        this.#finishMerge(merging, merging.isWanted ? error : undefined, true)
         return
       }
       // The inputs are pinned until they are closed in steps: removing a mapped file would stop this thread for 10 ms.

@@ -100,6 +100,7 @@ export const bitcaskDefaults = {
   policy: {},
   snapshotKeysMin: 100_000,
   retryMs: 1000,
+  startDelayMs: 1000,
   later: inNextTurn,
   wakeLater,
 } as const satisfies Partial<BitcaskOptions>
@@ -194,6 +195,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
       secret: manifest.state.bitcask!.secret,
       readOnly: this.readOnlyReason,
       isSpaceShort: () => this.isSpaceShort,
+      isUnderLoad: () => this.log.bytesWritten >= dataFileBytes || this.isSpaceShort,
       beforeRetry: () => this.rotateForSpace(),
       onFailure: (error) => this.fail(error),
     })
@@ -236,7 +238,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
         runners,
         clockFile,
       )
-      store.background.schedule()
+      await store.background.start()
       return store
     })
   }

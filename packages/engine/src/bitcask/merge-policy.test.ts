@@ -1,5 +1,12 @@
 import { describe, expect, test } from 'vitest'
-import { chooseMerge, defaultMergePolicy, type MergeCandidate, mergeDelayPerMiB, upTo } from './merge-policy.js'
+import {
+  chooseMerge,
+  chooseOwedMerge,
+  defaultMergePolicy,
+  type MergeCandidate,
+  mergeDelayPerMiB,
+  upTo,
+} from './merge-policy.js'
 
 const options = { ...defaultMergePolicy, smallBytes: 100, copyBytesMax: 4000 }
 let number = 0
@@ -77,5 +84,23 @@ describe('mergeDelayPerMiB', () => {
     expect(delays).toEqual(delays.toSorted((a, b) => a - b))
     expect(delays[0]).toBeGreaterThan(0)
     expect(delays.at(-1)).toBe(40)
+  })
+})
+
+describe('chooseOwedMerge', () => {
+  const sizes = { ...options, smallBytes: 16 << 20, copyBytesMax: 512 << 20 }
+  const owed = (files: MergeCandidate[], copiedBytes = 0) => chooseOwedMerge(files, sizes, copiedBytes)
+
+  test('merges the smallest of five small files, and leaves a much larger one', () => {
+    const tiny = Array.from({ length: 4 }, () => file(1000, 0))
+    expect(owed(tiny)).toEqual([])
+    expect(owed([file(10 << 20, 0), ...tiny])).toEqual(numbers(tiny))
+  })
+
+  test('merges dead files while half of the store is dead, until the open has copied enough', () => {
+    const dead = file(100 << 20, 90 << 20)
+    expect(owed([dead, file(100 << 20, 0)])).toEqual([])
+    expect(owed([dead, file(50 << 20, 0)])).toEqual([dead.number])
+    expect(owed([dead, file(50 << 20, 0)], sizes.copyBytesMax)).toEqual([])
   })
 })

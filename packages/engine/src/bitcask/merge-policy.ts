@@ -1,3 +1,5 @@
+import { tieredCount } from '../log/tiered-policy.js'
+
 /** A finalized data file that can be merged. */
 export interface MergeCandidate {
   number: number
@@ -61,6 +63,29 @@ export function chooseMerge(files: readonly MergeCandidate[], options: MergePoli
   if (chosen.length > 0) return chosen
   const small = files.filter((file) => file.bytes < options.smallBytes)
   const together = small.length >= options.smallFiles ? upTo(small, options.copyBytesMax) : []
+  return together.length > 1 ? together : []
+}
+
+/** Less than the space that a merge's own files take. */
+const owedDeadBytesMin = 16 << 10
+
+/**
+ * Chooses a merge that is owed: `open` waits for it, because the process may end before background work does. `copiedBytes`
+ * were merged since the open. They limit the wait of a large store, whose next open goes on.
+ */
+export function chooseOwedMerge(
+  files: readonly MergeCandidate[],
+  options: MergePolicyOptions,
+  copiedBytes: number,
+): number[] {
+  const bytes = files.reduce((sum, file) => sum + file.bytes, 0)
+  const dead = files.reduce((sum, file) => sum + file.deadBytes, 0)
+  const isHalfDead = dead > Math.max(bytes / 2, options.smallBytes / 16, owedDeadBytesMin)
+  const chosen = isHalfDead && copiedBytes < options.copyBytesMax ? chooseMerge(files, options) : []
+  const small = files.filter((file) => file.bytes < options.smallBytes).sort((a, b) => a.bytes - b.bytes)
+  if (chosen.length > 0 || small.length <= Math.max(options.smallFiles / 2, 1)) return chosen
+  const sizes = small.map((file) => file.bytes)
+  const together = upTo(small.slice(0, tieredCount(sizes, Math.ceil(options.smallFiles / 4))), options.copyBytesMax)
   return together.length > 1 ? together : []
 }
 

@@ -107,6 +107,10 @@ export class KeptCatalog implements StoreFeatures {
     this.ground.changed()
   }
 
+  readonly finishOwed: StoreFeatures['finishOwed'] = async (tableBytesIn) => {
+    if (this.#mayNote) await this.history.trimIfOwed(tableBytesIn)
+  }
+
   get value(): Catalog | undefined {
     return this.#state?.value
   }

@@ -16,7 +16,17 @@ const wakeMsMin = 1000
 /** The clock may jump forwards meanwhile, as that of a cluster member does once its time is confirmed. */
 const wakeMsMax = 60_000
 
-export interface BackgroundWorkOptions {
+/** How a store treats its first moments: docs/engine/lsm.md#short-lived-processes. */
+export interface StartOptions {
+  /** For so long after the open only owed compactions start: a short-lived process would cancel the others. */
+  startDelayMs: number
+  /** The process is long-lived. Its open waits for nothing, and all work starts at once. */
+  isServer?: boolean
+}
+
+export interface BackgroundWorkOptions extends StartOptions {
+  /** Ends `startDelayMs` early: the process has written much, or needs disk space. */
+  isUnderLoad: () => boolean
   clock: () => number
   wakeLater: WakeLater
   /** Pause before work is tried again that found no space, or no free descriptor. */
@@ -50,6 +60,9 @@ export abstract class BackgroundWork implements Background {
   #waiting: (() => void)[] = []
   #wakeTime = Infinity
   #cancelWake = () => {}
+  #phase: 'opening' | 'starting' | 'running' | 'closing' = 'opening'
+  #hasOwedFailed = false
+  #cancelStart = () => {}
 
   constructor(options: BackgroundWorkOptions) {
     this.#options = options
@@ -61,6 +74,66 @@ export abstract class BackgroundWork implements Background {
   abstract wait(timeoutMs: number): void
   abstract flushed(): Promise<void>
   abstract stop(): Promise<void>
+
+  /** Starts the owed flushes and compactions, and resolves when they have ended. */
+  protected abstract finishOwed(): Promise<void>
+
+  /**
+   * Call it once, at the end of the open. Waits for the work that earlier processes have left, and then for the owed work of
+   * the store's other parts. It does not reject: work that fails is left to the background.
+   */
+  async start(finishOthers?: () => Promise<void>): Promise<void> {
+    const { isServer, startDelayMs, wakeLater } = this.#options
+    if (isServer !== true && !this.isHalted) {
+      try {
+        await this.finishOwed()
+        if (!this.isHalted && !this.#hasOwedFailed) await finishOthers?.()
+      } catch (error) {
+        if (!this.isHalted && !this.#hasOwedFailed) this.#postpone(error)
+      }
+    }
+    const run = () => {
+      this.#phase = 'running'
+      this.schedule()
+    }
+    if (isServer === true || startDelayMs === 0 || this.failure !== undefined) return run()
+    this.#phase = 'starting'
+    this.#cancelStart = wakeLater(run, startDelayMs)
+    this.schedule()
+  }
+
+  /** No compaction starts from now on, because `stop` would cancel it. */
+  beginClose(): void {
+    this.#cancelStart()
+    this.#phase = 'closing'
+  }
+
+  /** Which compactions or merges may start now. */
+  protected get admitted(): 'all' | 'owed' | 'none' {
+    const phase = this.#phase
+    if (phase === 'running' || (phase === 'starting' && this.#options.isUnderLoad())) return 'all'
+    return phase === 'closing' || this.#hasOwedFailed ? 'none' : 'owed'
+  }
+
+  /** Whether the open still waits for owed work. */
+  protected get awaitsOwed(): boolean {
+    return this.#phase === 'opening' && !this.#hasOwedFailed && !this.isHalted
+  }
+
+  /**
+   * As `onError`, for a job that has changed nothing and can be repeated. If the open waits for it, the store stays as usable
+   * as if the job had not run. The next attempt is ordinary background work.
+   */
+  protected onJobError(error: unknown): void {
+    if (this.awaitsOwed) this.#postpone(error)
+    else this.onError(error)
+  }
+
+  #postpone(error: unknown): void {
+    this.#hasOwedFailed = true
+    const message = error instanceof Error ? error.message : String(error)
+    this.#options.onEvent({ level: 'warn', name: 'compaction-postponed', details: { message } })
+  }
 
   /** Whether nothing may be started now. */
   protected get isHalted(): boolean {

@@ -28,7 +28,7 @@ import type {
   WriteOptions,
 } from '../store.js'
 import type { StoreFeatures } from '../store-features.js'
-import { passingEvents } from './background-work.js'
+import { passingEvents, type StartOptions } from './background-work.js'
 import { type ClockFile, writeClockFile } from './clock-file.js'
 import { DiskSpace, releaseReserve, type SpaceUser } from './disk-space.js'
 import { GroupSync, syncSegments } from './group-sync.js'
@@ -39,7 +39,7 @@ import { SegmentSupply } from './segment-supply.js'
 import type { SegmentWriter } from './segment-writer.js'
 import type { WriteThrottle } from './write-throttle.js'
 
-export interface LogStoreOptions {
+export interface LogStoreOptions extends StartOptions {
   durability: Durability
   syncIntervalMs: number
   readOnly: boolean
@@ -84,6 +84,7 @@ export interface Background {
   wait(timeoutMs: number): void
   /** Resolves when nothing that is sealed now is needed as log any more. */
   flushed(): Promise<void>
+  beginClose(): void
   stop(): Promise<void>
 }
 
@@ -625,6 +626,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   async #close(): Promise<void> {
     const { log, live, runners } = this
     const { durability, readOnly, onEvent } = this.#base
+    this.background.beginClose()
     clearInterval(this.#syncTimer)
     this.#stopLooking?.()
     live.manifest.look()

@@ -8,14 +8,9 @@ import { inNextTurn, setImmediate } from '../real-timers.js'
 import { type KeyInterval, successor } from '../scan-range.js'
 import type { CompactOptions } from '../store.js'
 import { type CompactionPiece, splitCompaction } from './compaction/compaction-pieces.js'
-import {
-  chooseCompaction,
-  chooseCovered,
-  chooseExpired,
-  nextExpiry,
-  type PolicyOptions,
-} from './compaction/compaction-policy.js'
-import type { CompactionChoice, Levels } from './compaction/policy-tables.js'
+import { chooseCompaction, chooseCovered, chooseExpired, nextExpiry } from './compaction/compaction-policy.js'
+import { chooseOwed } from './compaction/owed-policy.js'
+import type { CompactionChoice, Levels, PolicyOptions } from './compaction/policy-tables.js'
 import { independentRanges, RangeCompaction, spanOfRange } from './compaction/range-compaction.js'
 import { overlap, spanOf, union } from './compaction/table-span.js'
 import type { RunningCompaction } from './ingest/ingest-policy.js'
@@ -41,6 +36,8 @@ export interface LsmBackgroundOptions extends BackgroundWorkOptions {
   damagedTables: 'stop' | 'set-aside'
   /** Whether writers wait for space: then small compactions that give some back go first. */
   isSpaceShort: () => boolean
+  /** Whether the open waits for the flush of the replayed memtables. */
+  owesFlushes: boolean
   /** See `OpenOptions`. */
   beforeFlush?: (() => Promise<void>) | undefined
 }
@@ -128,12 +125,20 @@ export class LsmBackground extends BackgroundWork {
     if (!this.#compacting) this.#dropObsolete(now)
     if (this.#aside.size > 0 && this.#tree.version.ranges.latest > this.#asideSince) this.#aside.clear()
     for (const number of this.#aside) if (!this.#tree.has(number)) this.#aside.delete(number)
-    while (!this.#compacting && !this.isHalted && !this.#yieldsToStep) {
-      const choice = chooseCompaction(this.#levels, this.#aside, this.#policy, this.#snapshots.oldest, now)
+    const { admitted } = this
+    while (admitted !== 'none' && !this.#compacting && !this.isHalted && !this.#yieldsToStep) {
+      const choose = admitted === 'all' ? chooseCompaction : chooseOwed
+      const choice = choose(this.#levels, this.#aside, this.#policy, this.#snapshots.oldest, now)
       if (choice === undefined) break
       this.#compact(choice)
     }
     this.wakeAt(nextExpiry(this.#levels, now), now)
+  }
+
+  protected async finishOwed(): Promise<void> {
+    this.schedule()
+    while (this.awaitsOwed && (this.#compacting || (this.#options.owesFlushes && this.#flusher.busy)))
+      await this.progress()
   }
 
   /** Regular compactions take turns with the steps of `compactRanges`, unless level 0 is far behind. */
@@ -188,7 +193,13 @@ export class LsmBackground extends BackgroundWork {
    * turns, since neither succeeds always. And runs are merged sooner, which frees overwritten records.
    */
   get #policy(): PolicyOptions {
-    const policy = { ...this.#options.policy(), jobBytesMax: this.#outputBytesMax }
+    const policy = {
+      ...this.#options.policy(),
+      jobBytesMax: this.#outputBytesMax,
+      tableBytes: this.#options.tableBytes,
+      unflushedSequence:
+        this.#log.sealed.find(({ largestSequence }) => largestSequence > 0)?.smallestSequence ?? Infinity,
+    }
     if (!this.#options.isSpaceShort()) return { ...policy, isTableByTable: this.#refusedBytes > 0 }
     return {
       ...policy,
@@ -402,6 +413,8 @@ export class LsmBackground extends BackgroundWork {
         if (!this.#log.sealed.includes(memtable)) this.#discard(written)
         else if (error?.code === 'CASKADE_CORRUPTION' && job.salvageSalt === undefined && this.willHeal(error, true))
           this.#isFlushHeld = memtable.number > this.#salvagedThrough
+        // A job with `keep` syncs the segment, and a failed sync must not be repeated.
+        else if (error !== undefined && !job.keep) this.onJobError(error)
         else if (error !== undefined) throw error
         else {
           this.#tree.apply({
@@ -497,6 +510,9 @@ export class LsmBackground extends BackgroundWork {
     const span = inputs.map(spanOf).reduce(union)
     const bytes = inputs.reduce((sum, { fileBytes }) => sum + fileBytes, 0)
     const { cuts = [] } = choice
+    // A merge within level 0 writes one table, and as a flush does.
+    const isInLevel0 = choice.outputLevel === 0
+    const outputCount = isInLevel0 ? 1 : Math.ceil(bytes / tableBytes) + cuts.length + 2
     const job: CompactJob = {
       type: 'compact',
       inputs: inputs.map(({ number, sequenceShift = 0 }) => ({
@@ -507,14 +523,14 @@ export class LsmBackground extends BackgroundWork {
       bytes,
       from,
       to,
-      outputs: Array.from({ length: Math.ceil(bytes / tableBytes) + cuts.length + 2 }, () => this.#outputFile()),
+      outputs: Array.from({ length: outputCount }, () => this.#outputFile()),
       tableBytes,
       cuts,
       bottom: choice.bottom,
       snapshots: this.#snapshots.distinct,
       deleted: this.#tree.version.ranges.within(span.lower, span.upper && successor(span.upper)).fragments,
       now: clock(),
-      tables,
+      tables: isInLevel0 ? { ...tables, compression: 'none' } : tables,
       buildsIndexes: true,
       ...jobOptions,
     }
@@ -533,7 +549,7 @@ export class LsmBackground extends BackgroundWork {
         this.#disksFull++
         this.#refusedBytes = Math.max(this.#refusedBytes, bytes)
       }
-      this.onError(error)
+      this.onJobError(error)
       end(error)
     })
   }

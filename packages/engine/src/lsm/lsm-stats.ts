@@ -1,6 +1,7 @@
 import type { WriteThrottle } from '../log/write-throttle.js'
 import type { StoreStats } from '../store.js'
-import { debtOfSizes, type PolicyOptions } from './compaction/compaction-policy.js'
+import { debtOfSizes } from './compaction/compaction-policy.js'
+import type { PolicyOptions } from './compaction/policy-tables.js'
 import type { LsmBackground } from './lsm-background.js'
 import type { MemtableLog } from './memtable-log.js'
 import type { Tree } from './tree.js'
@@ -16,7 +17,7 @@ export function lsmStats(
   { pauses }: WriteThrottle,
   policy: PolicyOptions,
 ): Omit<StoreStats, 'readOnlyReason' | 'writesRefused'> {
-  const { levels, parts, bytes: tableBytes } = tree.version
+  const { levels, metas, parts, bytes: tableBytes } = tree.version
   const memtables = [...log.sealed, log.active]
   const keptBytes = sum([...tree.keptSegments].map(({ bytes }) => bytes))
   const levelBytes = parts.map(({ bytes }) => bytes)
@@ -30,7 +31,7 @@ export function lsmStats(
     'lsm.bytesWritten': log.bytesWritten,
     'lsm.kept.bytes': keptBytes,
     'lsm.unmappedBytes': sum(parts.map(({ unmappedBytes }) => unmappedBytes)),
-    'lsm.debtBytes': debtOfSizes(levelBytes, levels[0]!.length, policy),
+    'lsm.debtBytes': debtOfSizes(metas, levelBytes, policy),
     // Bytes written to files for each byte written to the store.
     'lsm.amplification.write': ratio(
       log.bytesWritten + counters.bytesFlushed + counters.bytesCompacted,

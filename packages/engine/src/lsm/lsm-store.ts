@@ -58,8 +58,10 @@ import type {
 } from '../store.js'
 import type { AddFeatures, CommitHook, StoreFeatures } from '../store-features.js'
 import { LsmCensus } from './census/lsm-census.js'
-import { defaultPolicy, type PolicyOptions } from './compaction/compaction-policy.js'
+import { defaultPolicy } from './compaction/compaction-policy.js'
 import { sizesFor } from './compaction/growth-policy.js'
+import { owesFlushes } from './compaction/owed-policy.js'
+import type { PolicyOptions } from './compaction/policy-tables.js'
 import type { SpannedTable } from './compaction/table-span.js'
 import { delayPerMiB } from './compaction/throttle-policy.js'
 import { Reclaimer } from './garbage/reclaimer.js'
@@ -126,6 +128,7 @@ export const lsmDefaults = {
   tableBytes: 32 << 20,
   policy: defaultPolicy,
   retryMs: 1000,
+  startDelayMs: 1000,
   damagedTables: 'set-aside',
   wakeLater,
   emptyKeysMin: 32,
@@ -168,7 +171,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     directory: string,
     options: LsmOptions,
     lock: StorageLock,
-    { manifest, memtables, sequence, sequenceFloor }: Recovered,
+    { manifest, memtables, sequence, sequenceFloor, wasIdle }: Recovered,
     opener: TableOpener,
     tables: readonly LiveTable[],
     runners: StoreRunners,
@@ -207,6 +210,10 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       onFailure: (error) => this.fail(error),
       readOnly: this.readOnlyReason,
       isSpaceShort: () => this.isSpaceShort,
+      isUnderLoad: () => this.log.bytesWritten >= options.memtableBytes || this.isSpaceShort,
+      // `beforeFlush` may wait for the result of the open.
+      isServer: options.isServer === true || options.beforeFlush !== undefined,
+      owesFlushes: owesFlushes(memtables.length, wasIdle),
       beforeRetry: () => this.rotateForSpace(),
     })
     const skipped = new SkippedKeys(this.log, options.garbageBytesMin / 16)
@@ -344,7 +351,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         throw error
       })
       const store = new LsmStore(storage, directory, fitting, lock, recovered, opener, tables, runners, clockFile)
-      store.background.schedule()
+      await store.background.start(() => store.#finishOwed())
       store.warmup.start()
       return store
     }
@@ -363,6 +370,15 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         return open(lock)
       }
     })
+  }
+
+  /** The owed work besides flushes and compactions. */
+  async #finishOwed(): Promise<void> {
+    const { counters } = this.background
+    await this.catalog.finishOwed((range) => this.#tree.version.approximateSize(range))
+    await this.reclaimer.finishOwed(counters.compactions > 0)
+    await this.#tree.closed()
+    await this.live.removed()
   }
 
   // Reading

@@ -18,6 +18,8 @@ export interface Recovered {
   sequence: number
   /** New writes get sequences above it. */
   sequenceFloor: number
+  /** The last process began a segment, and wrote nothing to it. */
+  wasIdle: boolean
 }
 
 export interface RecoveryOptions {
@@ -72,6 +74,7 @@ export function recover(storage: Storage, directory: string, options: RecoveryOp
   )
   const memtables = replayed.map(({ index }) => index)
   const sequence = Math.max(inTables, ...memtables.map(({ largestSequence }) => largestSequence))
+  const wasIdle = [...state.segments.keys()].some((number) => number > (memtables.at(-1)?.number ?? 0))
   const { leap } = options
   const sequenceFloor = leap ? noteLeap(state, { ...leap, sequence, isNew, hasCrashed: numbers.length > 0 }).to : 0
   let manifest: ManifestLog | undefined
@@ -98,7 +101,7 @@ export function recover(storage: Storage, directory: string, options: RecoveryOp
   }
   const details = { tables: state.tables.size, segments: state.segments.size, sequence }
   if (!isNew) onEvent({ level: 'info', name: 'recovered', details })
-  return { manifest, memtables, sequence, sequenceFloor }
+  return { manifest, memtables, sequence, sequenceFloor, wasIdle }
 }
 
 /**

@@ -142,6 +142,11 @@ export class LiveFiles {
    */
   async drain(): Promise<void> {
     await this.manifest.syncLater()
+    await this.removed()
+  }
+
+  /** As `drain`, but changes that make no file obsolete need not be on disk. */
+  async removed(): Promise<void> {
     this.#remover.pump()
     this.#removeObsolete()
     if (this.#pins === 0 && this.#removing) await new Promise<void>((resolve) => this.#drained.push(resolve))

@@ -21,6 +21,7 @@ export function openInlineBitcask(
     onEvent: () => {},
     later: later ?? queueMicrotask,
     wakeLater: () => () => {},
+    startDelayMs: 0,
     ...options,
   }
   return BitcaskStore.open(storage, directory, whole, inlineRunners(storage, later))

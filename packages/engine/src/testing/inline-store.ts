@@ -25,6 +25,7 @@ export function openInline(
     salt: () => salt++,
     onEvent: () => {},
     wakeLater: () => () => {},
+    startDelayMs: 0,
     addFeatures: (host) => new KeptCatalog(host, options.runtime),
     ...options,
   }

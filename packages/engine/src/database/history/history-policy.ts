@@ -68,6 +68,16 @@ export interface RetentionFacts {
 export const mayNeedTrim = ({ keepMs, bytesMax, since }: CatalogHistory, nowMs: number, bytes: number): boolean =>
   bytes > bytesMax || nowMs - wallMsOf(since) > keepMs + Math.min(keepMs / 10, slackMsMax)
 
+/** A smaller excess is within the error of `bytesAfter`. */
+const owedBytesMin = 64 << 10
+
+/** Whether an open waits for a trim: an eighth of the history is too old, or above `bytesMax`. */
+export function owesTrim(history: CatalogHistory, { nowMs, bytesAfter }: Omit<RetentionFacts, 'isDiskFull'>): boolean {
+  const bytes = bytesAfter(history.since)
+  const recent = mayNeedTrim(history, nowMs, 0) ? bytesAfter(hybridTimeOf(nowMs - history.keepMs)) : bytes
+  return bytes - Math.min(recent, history.bytesMax) > Math.max(bytes / 8, owedBytesMin)
+}
+
 /** Where the history should begin. `since` if it can stay as it is. */
 export function trimmedSince(history: CatalogHistory, { nowMs, isDiskFull, bytesAfter }: RetentionFacts): number {
   const { keepMs, bytesMax, since } = history

@@ -1,5 +1,6 @@
 import type { Catalog, HistorySettings, StoreCatalog } from '../../catalog.js'
 import { newTimelineId } from '../../new-ids.js'
+import type { KeyInterval } from '../../scan-range.js'
 import { prepareScan } from '../../slice-iterator.js'
 import type { FeatureHost } from '../../store-features.js'
 import type { HistoryPage, HistoryPosition, HistoryRequest, HistoryStatus, StoreHistory } from '../../store-history.js'
@@ -8,8 +9,15 @@ import type { AddedTask, Round } from '../tasks.js'
 import { markOfTime } from './commits.js'
 import { CursorTooOldError, comparePositions, endOfTime, isBetweenCommits } from './cursor-format.js'
 import { HistoryFeed, type SourcePage } from './history-feed.js'
-import { endOfHistoryKey, historyKeyAfter, historyKeyBytes, newHistoryKey, writeHistoryKey } from './history-format.js'
-import { checkHistorySettings, historyOff, historyStatusOf, withHistory } from './history-policy.js'
+import {
+  endOfHistoryKey,
+  historyKeyAfter,
+  historyKeyBytes,
+  historyKeys,
+  newHistoryKey,
+  writeHistoryKey,
+} from './history-format.js'
+import { checkHistorySettings, historyOff, historyStatusOf, owesTrim, withHistory } from './history-policy.js'
 import { ChangeList, HistorySpace } from './history-records.js'
 import { RecentCommits } from './recent-commits.js'
 import { cursorAfter } from './timeline-format.js'
@@ -177,6 +185,14 @@ export class StoredHistory implements StoreHistory {
   trimSoon(): void {
     this.#trimsAtMs = this.#host.store.clock.latestMs + 1000
     this.#trimming.wake()
+  }
+
+  /** A short-lived process ends before the trimmer has run. */
+  async trimIfOwed(bytesIn: (range: KeyInterval) => number): Promise<void> {
+    const history = this.#ground.catalog?.history
+    const bytesAfter = (time: number) => bytesIn({ lower: historyKeyAfter(endOfTime(time)), upper: historyKeys.lt })
+    if (history !== undefined && owesTrim(history, { nowMs: this.#host.store.clock.now(), bytesAfter }))
+      await this.#ground.tasks.runOnce(this.#trimmer.name, 'full', this.#trim)
   }
 
   close(): void {

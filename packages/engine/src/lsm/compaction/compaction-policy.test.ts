@@ -9,9 +9,8 @@ import {
   chooseRange,
   compactionDebt,
   nextExpiry,
-  type PolicyOptions,
 } from './compaction-policy.js'
-import type { PolicyTable } from './policy-tables.js'
+import type { PolicyOptions, PolicyTable } from './policy-tables.js'
 
 const options: PolicyOptions = { level0Tables: 4, baseBytes: 100, growth: 10 }
 let numbers = 0

@@ -4,26 +4,13 @@ import {
   type CompactionChoice,
   hasDeletions,
   type Levels,
+  type PolicyOptions,
   type PolicyTable,
   runBytesOf,
 } from './policy-tables.js'
 import { chooseCrowded, chooseCut, chooseFullest, chooseSinking, crossesCut, cutsOf, slicesOf } from './slice-policy.js'
+import { chooseSmallTables, chooseWithinLevel0, isLevel0Light } from './small-table-policy.js'
 import { overlap, overlappingInRun, overlapsRun, spanOf, type TableSpan, union } from './table-span.js'
-
-export interface PolicyOptions {
-  /** Level 0 is compacted from this many tables on. */
-  level0Tables: number
-  /** Level 0 is merged straight into a last level of up to this size. A larger one has runs above it. */
-  baseBytes: number
-  /** How many times larger the last level is than the runs above it together. */
-  growth: number
-  /** Of level 0 the oldest so many go down together: inputs stay on disk until the outputs are there too. */
-  level0InputsMax?: number
-  /** The free disk space that a job may take. It limits the size of a new run. A merge into the last level is split into pieces instead. */
-  jobBytesMax?: number
-  /** The disk may have no room for the merge of a slice. */
-  isTableByTable?: boolean
-}
 
 export const defaultPolicy: PolicyOptions = { level0Tables: 4, baseBytes: 256 << 20, growth: 4 }
 
@@ -62,12 +49,12 @@ export const sliceBytesOf = (levels: Levels, { baseBytes }: PolicyOptions): numb
 
 /** Bytes that compaction still has to move: level 0 if it is due, and level 1 or what the runs have too much. */
 export const compactionDebt = (levels: Levels, options: PolicyOptions): number =>
-  debtOfSizes(levels.map(bytesOf), levels[0]!.length, options)
+  debtOfSizes(levels, levels.map(bytesOf), options)
 
-/** The same from the bytes of each level. */
-export function debtOfSizes(bytes: readonly number[], level0Tables: number, options: PolicyOptions): number {
-  const level0 = level0Tables < options.level0Tables ? 0 : bytes[0]!
+/** The same if the bytes of each level are known. */
+export function debtOfSizes(levels: Levels, bytes: readonly number[], options: PolicyOptions): number {
   const [runs, last] = [bytes.slice(1, -1).reduce((sum, each) => sum + each, 0), bytes.at(-1)!]
+  const level0 = levels[0]!.length < options.level0Tables || isLevel0Light(levels, runs + last, options) ? 0 : bytes[0]!
   return level0 + Math.max(bytes[1]!, Math.ceil(runs - runShareFor(last, options) * last))
 }
 
@@ -83,15 +70,31 @@ export function chooseCompaction(
   oldestSnapshot = Infinity,
   now = 0,
 ): CompactionChoice | undefined {
-  const hasDebt = compactionDebt(levels, options) > 0
+  const [level0, ...below] = levels as [Levels[number], ...Levels]
+  const bytesBelow = runBytesOf(levels) + bytesOf(levels.at(-1)!)
+  if (level0.length > 0 && busy.size === 0 && isLevel0Light(levels, bytesBelow, options))
+    return chooseWithinLevel0(level0, options) ?? chooseCompaction([[], ...below], busy, options, oldestSnapshot, now)
+  const hasDebt = compactionDebt(levels, options) > 0 || (busy.size > 0 && level0.length >= options.level0Tables)
   return (
     (hasDebt ? chooseForDebt(levels, busy, options) : undefined) ??
     (hasDebt && busy.size > 0 ? chooseAroundBusy(levels, busy) : undefined) ??
     chooseDead(levels, busy, options, oldestSnapshot) ??
     chooseHalfExpired(levels, busy, oldestSnapshot, now) ??
     (hasDebt && options.isTableByTable ? chooseOneTable(levels, busy, options) : undefined) ??
-    (hasDebt && busy.size > 0 ? chooseBesideBusy(levels, busy, options) : undefined)
+    (hasDebt && busy.size > 0 ? chooseBesideBusy(levels, busy, options) : undefined) ??
+    chooseSmallBelow(levels, busy, options)
   )
+}
+
+/** Merges small tables below level 0. In each slice, one table for each run is normal. */
+export function chooseSmallBelow(
+  levels: Levels,
+  busy: ReadonlySet<number>,
+  options: PolicyOptions,
+): CompactionChoice | undefined {
+  // Slices have between half of `sliceBytesOf` and twice that.
+  const slices = isSliced(levels, options) ? (2 * bytesOf(levels.at(-1)!)) / sliceBytesOf(levels, options) : 1
+  return chooseSmallTables(levels, busy, options, slices * (levels.length - 2))
 }
 
 /** Level 1 is freed first. Then comes level 0 or the runs, whichever is further above its limit. */

@@ -1,4 +1,5 @@
-import { defaultPolicy, type PolicyOptions } from './compaction-policy.js'
+import { defaultPolicy } from './compaction-policy.js'
+import type { PolicyOptions } from './policy-tables.js'
 
 export interface GrowthOptions {
   readonly memtableBytes: number

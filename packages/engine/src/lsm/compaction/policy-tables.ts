@@ -5,6 +5,8 @@ import type { SpannedTable } from './table-span.js'
 export interface PolicyTable extends SpannedTable, TableExpiry {
   number: number
   fileBytes: number
+  /** Uncompressed. */
+  valueBytes?: number
   entries: number
   tombstones: number
   smallestSequence: number
@@ -15,6 +17,25 @@ export interface PolicyTable extends SpannedTable, TableExpiry {
 
 /** As in a `Version`: each level below 0 is in key order. */
 export type Levels = readonly (readonly PolicyTable[])[]
+
+export interface PolicyOptions {
+  /** Level 0 is compacted from this many tables on. */
+  level0Tables: number
+  /** Level 0 is merged straight into a last level of up to this size. A larger one has runs above it. */
+  baseBytes: number
+  /** How many times larger the last level is than the runs above it together. */
+  growth: number
+  /** Of level 0 the oldest so many go down together: inputs stay on disk until the outputs are there too. */
+  level0InputsMax?: number
+  /** The free disk space that a job may take. It limits the size of a new run. A merge into the last level is split into pieces instead. */
+  jobBytesMax?: number
+  /** The disk may have no room for the merge of a slice. */
+  isTableByTable?: boolean
+  /** Size of the tables that a compaction writes. Absent: small tables below level 0 are not merged. */
+  tableBytes?: number
+  /** The smallest sequence in the sealed memtables. */
+  unflushedSequence?: number
+}
 
 export interface CompactionChoice {
   inputs: number[]

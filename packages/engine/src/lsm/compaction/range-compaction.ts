@@ -1,8 +1,8 @@
 import { compareBytes } from '../../bytes/bytes.js'
 import { noBytes } from '../../bytes/copy-bytes.js'
 import { type KeyInterval, successor } from '../../scan-range.js'
-import { chooseBeforeRange, chooseRange, isSliced, type PolicyOptions, sliceBytesOf } from './compaction-policy.js'
-import { bytesOf, type CompactionChoice, type Levels, type PolicyTable } from './policy-tables.js'
+import { chooseBeforeRange, chooseRange, isSliced, sliceBytesOf } from './compaction-policy.js'
+import { bytesOf, type CompactionChoice, type Levels, type PolicyOptions, type PolicyTable } from './policy-tables.js'
 import { cutsOf, slicesOf } from './slice-policy.js'
 import { overlap, spanOf, type TableSpan, union } from './table-span.js'
 

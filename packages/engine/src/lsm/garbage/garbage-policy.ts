@@ -48,6 +48,16 @@ export function chooseGarbageRanges(
   return dueBytes >= garbageBytesMin ? ranges.filter(isDue) : []
 }
 
+/** An open rewrites about so many bytes at most to reclaim space. The next open goes on. */
+const owedBytesMax = 256 << 20
+
+/** The first of the due ranges, for which an open waits. */
+export function owedRanges(due: readonly SizedRange[]): SizedRange[] {
+  let count = 0
+  for (let bytes = 0; count < due.length && bytes < owedBytesMax; count++) bytes += due[count]!.bytes
+  return due.slice(0, count)
+}
+
 function rangeOf(ranges: readonly KeyInterval[], key: Uint8Array): number {
   let low = 0
   for (let high = ranges.length - 1; low < high; ) {

@@ -37,7 +37,7 @@ describe.each([
       softDeletes,
       clock: () => time.nowMs,
     }
-    const open = () => openInline(storage, options)
+    const open = (isServer = false) => openInline(storage, { ...options, isServer })
     const store = await open()
     for (const i of new SeededRandom(1).shuffled(all))
       await store.put(key(i), value(i, bytesOf(i)), { expiresAt: expiryOf(i) })
@@ -101,12 +101,12 @@ describe.each([
     await expectIdle()
   })
 
-  test('frees what was deleted before the store was opened', async () => {
+  test('a server frees what was deleted before the store was opened', async () => {
     const { store, open, passMinute } = await filled()
     await store.compactRange()
     for (const i of all) store.deleteSync(key(i))
     await store.close()
-    const reopened = await open()
+    const reopened = await open(true)
     expect(tableBytes(reopened)).toBeGreaterThan(1_000_000)
     await passMinute(reopened)
     expect(tableBytes(reopened)).toBe(0)

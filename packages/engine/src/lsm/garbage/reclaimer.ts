@@ -1,7 +1,15 @@
 import type { KeyInterval } from '../../scan-range.js'
 import type { StoreEvent } from '../../store.js'
 import type { LsmBackground } from '../lsm-background.js'
-import { chooseGarbageRanges, garbageBytesOf, secondsBetweenChecks } from './garbage-policy.js'
+import { estimateGarbage } from './garbage-estimate.js'
+import {
+  chooseGarbageRanges,
+  type GarbageSample,
+  garbageBytesOf,
+  owedRanges,
+  type SizedRange,
+  secondsBetweenChecks,
+} from './garbage-policy.js'
 import type { SkippedKeys } from './skipped-keys.js'
 import { TableGarbage, type TableGarbageParts } from './table-garbage.js'
 
@@ -40,12 +48,31 @@ export class Reclaimer {
     })
   }
 
+  /**
+   * For the open, since a short-lived process never reaches the first check. The estimate needs no reads, but misses a few
+   * large values among many small ones. So an open that `hasCompacted` anyway also samples the tables.
+   */
+  async finishOwed(hasCompacted: boolean): Promise<void> {
+    const { tree, clock, garbageBytesMin } = this.#parts
+    const { signal } = this.#stopped
+    if (tree.bytes < garbageBytesMin) return
+    const { metas, ranges } = tree.version
+    const bytesIn = ({ number }: { number: number }, range: KeyInterval) =>
+      tree.table(number)!.reader.approximateSize(range)
+    let due = this.#dueRanges(estimateGarbage(metas, ranges.fragments, bytesIn, clock()))
+    if (due.length === 0 && hasCompacted && this.#tables.isCheckDue) {
+      await this.#tables.check(signal, true)
+      due = this.#dueRanges(this.#tables.samples)
+    }
+    await this.#compact(owedRanges(due), signal)
+  }
+
   stop(): void {
     this.#stopped.abort()
   }
 
   async #run(): Promise<void> {
-    const { tree, skipped, garbageBytesMin, onEvent } = this.#parts
+    const { tree, skipped, snapshots, garbageBytesMin, onEvent } = this.#parts
     const { signal } = this.#stopped
     const checksTables = --this.#secondsToCheck <= 0
     if (signal.aborted || (!checksTables && (this.#hasFailed || !skipped.hasNewSamples))) return
@@ -57,7 +84,7 @@ export class Reclaimer {
         this.#secondsToCheck = secondsBetweenChecks(this.#tables.liveSampleCount)
       }
       signal.throwIfAborted()
-      await this.#compact(this.#dueRanges(), signal)
+      await this.#compact(this.#dueRanges([...this.#tables.samples, ...skipped.droppable(snapshots.oldest)]), signal)
     } catch (error) {
       this.#hasFailed = true
       this.#secondsToCheck = secondsAfterFailure
@@ -65,9 +92,8 @@ export class Reclaimer {
     }
   }
 
-  #dueRanges(): KeyInterval[] {
-    const { tree, background, skipped, snapshots, garbageBytesMin } = this.#parts
-    const samples = [...this.#tables.samples, ...skipped.droppable(snapshots.oldest)]
+  #dueRanges(samples: readonly GarbageSample[]): SizedRange[] {
+    const { tree, background, garbageBytesMin } = this.#parts
     if (garbageBytesOf(samples) < garbageBytesMin) return []
     const ranges = background.independentRanges.map((range) => ({
       ...range,

@@ -88,8 +88,8 @@ export class TableGarbage {
     return `${log.sequence} ${tree.bytes} ${snapshots.oldest} ${snapshots.distinct.length}`
   }
 
-  /** Checks the samples of all tables, one table in each turn of the event loop. */
-  async check(signal: AbortSignal): Promise<void> {
+  /** Checks the samples of all tables, one table in each turn of the event loop. `isAwaited`: that starts no thread. */
+  async check(signal: AbortSignal, isAwaited = false): Promise<void> {
     const { tree } = this.#parts
     const state = this.#state
     let isComplete = true
@@ -98,7 +98,7 @@ export class TableGarbage {
       await nextTurn()
       signal.throwIfAborted()
       try {
-        if (tree.has(meta.number)) await this.#checkTable(meta, signal)
+        if (tree.has(meta.number)) await this.#checkTable(meta, signal, isAwaited)
       } catch (error) {
         if (!(error instanceof CaskadeError)) throw error
         // Reads, compactions and scrubs report damage. Other errors pass: a compaction may just have removed the file.
@@ -108,9 +108,9 @@ export class TableGarbage {
     this.#checkedState = isComplete ? state : ''
   }
 
-  async #checkTable(meta: TableMeta, signal: AbortSignal): Promise<void> {
+  async #checkTable(meta: TableMeta, signal: AbortSignal, isAwaited: boolean): Promise<void> {
     const { tree, loader } = this.#parts
-    const samples = this.#tables.get(meta.number) ?? (await this.#sample(meta))
+    const samples = this.#tables.get(meta.number) ?? (await this.#sample(meta, isAwaited))
     const garbage = new Set<SampledRecord>()
     for (const sample of samples.live) {
       const { key } = sample
@@ -127,10 +127,11 @@ export class TableGarbage {
     samples.garbage.push(...garbage)
   }
 
-  async #sample({ number, fileBytes, sequenceShift = 0 }: TableMeta): Promise<TableSamples> {
+  async #sample({ number, fileBytes, sequenceShift = 0 }: TableMeta, isAwaited: boolean): Promise<TableSamples> {
     const { directory, tree, sampler } = this.#parts
     const input = { number, path: tablePath(directory, number), sequenceShift }
-    const job: SampleJob = { type: 'sample', input, count: sampleCountFor(fileBytes, tree.bytes), bytes: fileBytes }
+    const count = sampleCountFor(fileBytes, tree.bytes)
+    const job: SampleJob = { type: 'sample', input, count, bytes: isAwaited ? 0 : fileBytes }
     const samples: TableSamples = { live: await resultOf(sampler, job), garbage: [] }
     this.#tables.set(number, samples)
     return samples

@@ -1,0 +1,102 @@
+/*
+ * Merges small tables with each other, so that a few KiB do not cause a rewrite of the last level. Short-lived processes and
+ * small ingests leave such tables. docs/engine/lsm.md#small-tables
+ */
+import { tieredCount } from '../../log/tiered-policy.js'
+import { bytesOf, type CompactionChoice, type Levels, type PolicyOptions, type PolicyTable } from './policy-tables.js'
+import { slicesOf } from './slice-policy.js'
+
+/** The most tables in one merge within level 0, and within the last level. */
+const level0InputsMax = 32
+const lastInputsMax = 8
+/** So many adjacent small tables of the last level are merged. */
+const adjacentTables = 4
+
+const mergeOf = (tables: readonly PolicyTable[], outputLevel: number, bottom: boolean): CompactionChoice => ({
+  inputs: tables.map(({ number }) => number),
+  outputLevel,
+  bottom,
+  move: false,
+})
+
+/** The first of the tables that `tieredCount` chooses. */
+function tiered(tables: readonly PolicyTable[], tablesMax: number): readonly PolicyTable[] {
+  const sizes = tables.map(({ fileBytes }) => fileBytes)
+  return tables.slice(0, tieredCount(sizes, tablesMax))
+}
+
+/** So many small tables in level 0 must be merged. */
+export const smallLevel0Tables = ({ level0Tables }: PolicyOptions): number => Math.ceil(1.5 * level0Tables)
+
+/**
+ * Whether level 0 is too small to pay for a merge with the `bytesBelow` it. Its keys count too: each may delete or replace a
+ * much larger record.
+ */
+export function isLevel0Light(levels: Levels, bytesBelow: number, options: PolicyOptions): boolean {
+  const level0 = levels[0]!
+  if (options.isTableByTable || options.level0Tables === 1) return false
+  if (bytesOf(level0) >= Math.min(options.baseBytes / 16, bytesBelow / 8)) return false
+  let entriesMissing = 3 * level0.reduce((most, { entries }) => Math.max(most, entries), 0)
+  for (const tables of levels.slice(1))
+    for (const { entries } of tables) {
+      entriesMissing -= entries
+      if (entriesMissing < 0) return true
+    }
+  return false
+}
+
+/**
+ * Intra-level-0 compaction, as in RocksDB: merges the newest tables into one. Level 0 is ordered by each table's largest
+ * sequence, so the inputs must be consecutive in age. That includes memtables: one that is older than an ingested table would
+ * be flushed behind the output, although it is newer than the other inputs.
+ */
+export function chooseWithinLevel0(
+  level0: readonly PolicyTable[],
+  options: PolicyOptions,
+): CompactionChoice | undefined {
+  const limit = smallLevel0Tables(options)
+  if (level0.length < limit || level0[0]!.largestSequence > (options.unflushedSequence ?? Infinity)) return undefined
+  return mergeOf(tiered(level0.slice(0, level0InputsMax), Math.floor(limit / 2)), 0, false)
+}
+
+/** Merges small tables below level 0. `runTablesMax` of them are normal in the runs. */
+export function chooseSmallTables(
+  levels: Levels,
+  busy: ReadonlySet<number>,
+  options: PolicyOptions,
+  runTablesMax: number,
+): CompactionChoice | undefined {
+  if (options.isTableByTable) return undefined
+  const smallBytes = Math.min(options.tableBytes ?? 0, options.baseBytes / 8) / 4
+  // Also uncompressed, or the tables of a large ingest would be rewritten.
+  const isSmall = ({ number, fileBytes, valueBytes = 0 }: PolicyTable): boolean =>
+    Math.max(fileBytes, valueBytes) < smallBytes && !busy.has(number)
+  const fits = (tables: readonly PolicyTable[]): boolean =>
+    bytesOf(tables) <= (options.jobBytesMax ?? Infinity) && !tables.some(({ number }) => busy.has(number))
+  const last = levels.length - 1
+  const adjacent = adjacentSmall(levels[last]!, isSmall)
+  if (adjacent !== undefined && fits(adjacent)) return mergeOf(adjacent, last, true)
+  const runsOf = (part: Levels): PolicyTable[] => part.slice(1, -1).flat()
+  const countSmall = (tables: readonly PolicyTable[]): number => tables.filter(isSmall).length
+  if (countSmall(runsOf(levels)) <= runTablesMax) return undefined
+  const [crowded] = slicesOf(levels)
+    .map((slice) => runsOf(slice.levels))
+    .filter((tables) => countSmall(tables) > 2 && fits(tables))
+    .sort((a, b) => countSmall(b) - countSmall(a))
+  return crowded && mergeOf(crowded, last - 1, false)
+}
+
+/** The tables to merge from the first row of small ones that is long enough. */
+function adjacentSmall(
+  run: readonly PolicyTable[],
+  isSmall: (table: PolicyTable) => boolean,
+): readonly PolicyTable[] | undefined {
+  for (let start = 0, end = 0; start < run.length; start = ++end) {
+    while (end < run.length && isSmall(run[end]!)) end++
+    if (end - start < adjacentTables) continue
+    const row = run.slice(start, end)
+    if (row[0]!.fileBytes > row.at(-1)!.fileBytes) row.reverse()
+    return tiered(row.slice(0, lastInputsMax), adjacentTables / 2)
+  }
+  return undefined
+}

@@ -1,0 +1,46 @@
+import type { KeyInterval } from '../../scan-range.js'
+import { expiresSoon } from '../compaction/compaction-policy.js'
+import type { Levels, PolicyTable } from '../compaction/policy-tables.js'
+import { overlappingInRun, spanOf } from '../compaction/table-span.js'
+import type { RangeFragment } from '../range/range-tombstones.js'
+import type { GarbageSample } from './garbage-policy.js'
+
+/**
+ * Estimates the garbage of each table without reading a record, for a store without snapshots. Each tombstone is taken to
+ * delete an older record of average size. A compaction into the last level removes all that is counted here, so a wrong
+ * estimate causes only one.
+ */
+export function estimateGarbage(
+  levels: Levels,
+  deletedRanges: readonly RangeFragment[],
+  bytesIn: (table: PolicyTable, range: KeyInterval) => number,
+  now: number,
+): GarbageSample[] {
+  const shares = new Map<PolicyTable, number>()
+  const add = (table: PolicyTable, share: number): void => {
+    if (share > 0) shares.set(table, Math.min(1, (shares.get(table) ?? 0) + share))
+  }
+  // Newest first. In level 0, each table is a run.
+  const runs = [...levels[0]!.map((table) => [table]), ...levels.slice(1)]
+  for (const [age, run] of runs.entries()) {
+    for (const table of run) {
+      add(table, expiredShare(table, now) + (table.olderVersions ?? 0) / table.entries)
+      if (table.tombstones === 0) continue
+      const older = runs.slice(age + 1).flatMap((each) => overlappingInRun(each, spanOf(table)))
+      const entries = older.reduce((sum, each) => sum + each.entries - each.tombstones, 1)
+      for (const each of older) add(each, table.tombstones / entries)
+    }
+    for (const range of deletedRanges) {
+      const span = { ...range, closed: false }
+      for (const table of overlappingInRun(run, span))
+        if (table.largestSequence < range.sequences[0]!) add(table, bytesIn(table, range) / table.fileBytes)
+    }
+  }
+  return [...shares].map(([table, share]) => ({ key: table.smallestKey, bytes: share * table.fileBytes }))
+}
+
+function expiredShare(table: PolicyTable, now: number): number {
+  const { halfExpiry = Infinity, latestExpiry = Infinity } = table
+  if (latestExpiry <= now) return 1
+  return halfExpiry <= now && !expiresSoon(table, now) ? 0.5 : 0
+}

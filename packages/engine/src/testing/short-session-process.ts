@@ -1,0 +1,12 @@
+// Increments a counter in a store, and ends as its arguments say.
+import { openStore } from '../open.js'
+import type { StoreKind } from '../store.js'
+
+const [directory, kind, ending] = process.argv.slice(2)
+const store = await openStore(directory!, { store: kind as StoreKind })
+const key = Buffer.from('count')
+await store.put(key, Uint8Array.of((store.getSync(key)?.[0] ?? 0) + 1))
+if (ending === 'close') await store.close()
+if (ending === 'exit') process.exit()
+if (ending === 'kill') process.kill(process.pid, 'SIGKILL')
+if (ending === 'throw') throw new Error('uncaught')
