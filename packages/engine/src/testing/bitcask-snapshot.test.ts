@@ -10,7 +10,9 @@ const text = (value: Uint8Array | undefined) => value && Buffer.from(value).toSt
 
 async function opened(disk: PowerCutStorage | FaultStorage, options: Partial<BitcaskOptions> = {}) {
   const events: StoreEvent[] = []
-  const store = await openInlineBitcask(disk, { onEvent: (event) => events.push(event), ...options })
+  // Dead records stay until `compactRange`, so that each open finds the same files.
+  const policy = { deadRatioMax: 2, totalDeadRatioMax: 2 }
+  const store = await openInlineBitcask(disk, { policy, onEvent: (event) => events.push(event), ...options })
   const named = (name: string) => events.filter((event) => event.name === name)
   return { store, named, source: named('recovered')[0]?.details?.source }
 }

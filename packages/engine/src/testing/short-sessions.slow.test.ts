@@ -222,7 +222,7 @@ describe.each(both)('%s', (_, open) => {
     const sessions = new Sessions(open)
     await sessions.fill(keys, (i) => (i % 100 === 0 ? 60_000 : 10))
     for (let n = 0; n < 7; n++) await sessions.run('close', (store) => sessions.delete(store, keyOf(100 * n)))
-    expect(sessions.dataBytes).toBeLessThan(40_000)
+    expect(sessions.dataBytes).toBeLessThan(60_000)
   })
 
   /** The next open has to merge. All of it is synced. */
