@@ -1,3 +1,4 @@
+import { RequestError } from '@caskade/server/simulated'
 import { describe, expect, test, vi } from 'vitest'
 import { cluster } from './places.js'
 
@@ -227,6 +228,30 @@ describe('races', () => {
     const waiting = send(wait, 2)
     world.nodes[2]!.resume()
     expect(await replyTo(waiting, 5000)).toBe(`${key} job`)
+  })
+
+  test('many unavailable partitions extend a timeout by one pause', async () => {
+    const { run, newKeys, routers } = await start()
+    const keys = [...newKeys(), ...newKeys(), ...newKeys()].join(' ')
+    expect(await run(`BLPOP ${keys} 0.01`)).toBe('*-1')
+    vi.mocked(routers[0]!.partitions!.ask).mockRejectedValue(new RequestError('CASKADE_UNAVAILABLE', 'no leader'))
+    expect(await run(`BLPOP ${keys} 0.01`)).toBe('*-1')
+  })
+
+  test('a waiter subscribes again if its read has outlasted the subscription', async () => {
+    const { send, run, replyTo, advance, newKeys, routers } = await start()
+    const partitions = routers[0]!.partitions!
+    const { ask } = Object.getPrototypeOf(partitions) as typeof partitions
+    const [key] = newKeys()
+    expect(await run(`BLPOP ${key} 0.01`)).toBe('*-1')
+    vi.mocked(partitions.ask).mockImplementationOnce(async (...parameters) => {
+      await partitions.runtime.sleep(7000)
+      return ask.apply(partitions, parameters)
+    })
+    const waiting = send(`BLPOP ${key} 0`)
+    await advance(7000 + 2 * promptMs)
+    await run(`RPUSH ${key} job`, 1)
+    expect(await replyTo(waiting)).toBe(`${key} job`)
   })
 
   test('a later key whose leader does not answer delays no pop from an earlier key', async () => {

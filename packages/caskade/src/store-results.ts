@@ -42,7 +42,7 @@ export async function* pagesUnder(store: Store, prefix: Uint8Array): AsyncGenera
   } while (after !== undefined)
 }
 
-/** Reads borrowed records, so that `toResult` makes the only copy of a value. */
+/** Reads borrowed records, so that in a forward scan of a store on disk `toResult` makes the only copy of a value. */
 export class StoreResults<T> implements EmbeddedResults<T> {
   readonly #scan: () => BorrowedScan
   readonly #limit: number

@@ -54,7 +54,8 @@ export class KeyWaits {
 
   /**
    * Subscribes to writes of the keys, or renews that if it is due. There is no need to wait for the leaders' answers: a command
-   * that is submitted afterwards follows on the same connection, so each write is either seen by it or notified.
+   * that is submitted afterwards follows on the same connection, so each write is either seen by it or notified. A lost connection,
+   * a full outbox or a new leader breaks this until the next renewal.
    */
   subscribe(keys: readonly string[]): void {
     const partitions = this.#partitions!

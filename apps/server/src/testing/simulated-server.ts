@@ -34,6 +34,7 @@ import { Partitions } from '../routing/partitions.js'
 import { Router } from '../routing/router.js'
 import { type ProcessHost, SimulatedMember } from './simulated-member.js'
 
+export { RequestError } from '../keyspace/request-error.js'
 export { RespServer } from '../resp/resp-server.js'
 export { UserCatalog } from '../routing/user-catalog.js'
 export { type ProcessHost, Router }

@@ -37,7 +37,7 @@ const turnsPerSortStep = 100
 /** Writes during a snapshot are sent with it. So that they stay a small part, the pass sends so many times as much. */
 const sentPerWritten = 15
 
-/** Adapts the result of `borrowRange` for `scanSteps`: only its iterator has the methods of a `Scan`. */
+/** Adapts the result of `borrowRange` for `scanSteps`: only its iterator has `passedKey`. */
 export function asScan(
   records: Iterable<BorrowedEntry>,
 ): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep' | 'passedKey'> {

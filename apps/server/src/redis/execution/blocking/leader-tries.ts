@@ -104,18 +104,18 @@ export class LeaderTries {
     if (!this.#mayRun) return true
     this.#keyWaits.subscribe(keys)
     const reads = this.#read(keys)
-    const unavailable = new Set<KeysRead>()
-    // In the order of the keys, so that a slow partition delays no pop from an earlier key.
+    let unavailable: unknown
+    // In the order of the keys, so that a pop waits only for the partitions of its own and earlier keys.
     for (const [i, key] of keys.entries()) {
       const read = await reads[i]!.read
       if ('versions' in read && read.versions[reads[i]!.place] === 0) this.#keyWaits.expect(key, false)
-      else if ('error' in read && isUnavailable(read.error)) {
-        if (!unavailable.has(read)) await this.#retryLater(read.error)
-        unavailable.add(read)
-      }
+      else if ('error' in read && isUnavailable(read.error)) unavailable = read.error
       // The command itself reports a wrong type, or a failure of the store.
       else if (await this.#pop(key)) return true
     }
+    if (unavailable !== undefined) await this.#retryLater(unavailable)
+    // A new leader may have answered a read, although the subscription went to the old one.
+    else if (!keys.every((key) => this.#keyWaits.isSubscribed(key))) await this.#wakeLater()
     return false
   }
 
@@ -178,6 +178,10 @@ export class LeaderTries {
   async #retryLater(error: unknown): Promise<void> {
     // A worker would otherwise wait here for as long as the cut lasts, while the other nodes have jobs.
     if (this.#partitions.isInMinority) throw error
+    await this.#wakeLater()
+  }
+
+  async #wakeLater(): Promise<void> {
     await this.#partitions.runtime.sleep(pauseMs)
     this.#waiter.wake()
   }
