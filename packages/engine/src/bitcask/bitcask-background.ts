@@ -99,6 +99,11 @@ export class BitcaskBackground extends BackgroundWork {
     if (chosen.length > 0) this.#beginMerge(chosen, () => {})
   }
 
+  protected override get hasManySmallFiles(): boolean {
+    const { smallBytes, smallFiles } = this.#options.policy
+    return this.#candidates().filter(({ bytes }) => bytes < smallBytes).length >= smallFiles
+  }
+
   protected override async finishOwed(): Promise<void> {
     const owesHints = this.#unhinted.length >= owedHints
     this.schedule()

@@ -512,6 +512,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
       this.deleteAgain(error, () => this.#dropAll())
     }
     await this.live.drain()
+    this.restoreReserve()
   }
 
   /** Drops all data files with one edit of the manifest. If it throws, nothing has changed. */

@@ -20,7 +20,7 @@ const wakeMsMax = 60_000
 export interface StartOptions {
   /** For so long after the open only owed compactions start: a short-lived process would cancel the others. */
   startDelayMs: number
-  /** The process is long-lived. Its open waits for nothing, and all work starts at once. */
+  /** The process is long-lived. All work starts at once, and its open waits only if it `hasManySmallFiles`. */
   isServer?: boolean
 }
 
@@ -75,6 +75,9 @@ export abstract class BackgroundWork implements Background {
   abstract flushed(): Promise<void>
   abstract stop(): Promise<void>
 
+  /** Whether small files are piling up, because even the processes of a server end too soon. */
+  protected abstract get hasManySmallFiles(): boolean
+
   /** Starts the owed flushes and compactions, and resolves when they have ended. */
   protected abstract finishOwed(): Promise<void>
 
@@ -84,12 +87,12 @@ export abstract class BackgroundWork implements Background {
    */
   async start(finishOthers?: () => Promise<void>): Promise<void> {
     const { isServer, startDelayMs, wakeLater } = this.#options
-    if (isServer !== true && !this.isHalted) {
+    if (!this.isHalted && (isServer !== true || this.hasManySmallFiles)) {
       try {
         await this.finishOwed()
-        if (!this.isHalted && !this.#hasOwedFailed) await finishOthers?.()
+        if (isServer !== true && this.awaitsOwed) await finishOthers?.()
       } catch (error) {
-        if (!this.isHalted && !this.#hasOwedFailed) this.#postpone(error)
+        if (this.awaitsOwed) this.#postpone(error)
       }
     }
     const run = () => {

@@ -179,6 +179,7 @@ export abstract class LogStore<S extends SegmentWriter> {
       this.clock.keepNow()
       this.#clockFile.settle(durability !== 'os')
       this.#warnOfClock()
+      this.restoreReserve()
       if (this.readOnlyReason === undefined) this.reclaim()
     })
     if (durability !== 'interval') return
@@ -249,13 +250,21 @@ export abstract class LogStore<S extends SegmentWriter> {
   protected admitPut(): void {
     this.admitWrite()
     if (this.isSpaceShort && this.#isSpaceStillShort() && !this.#space.isInMargin) throw this.#space.refusal
+    this.#space.reserve(false)
+  }
+
+  /** Creates the reserve file again if it was used and there is room, before values or another program take that. */
+  protected restoreReserve(): void {
+    if (this.isClosed || this.readOnlyReason !== undefined) return
+    if (this.isSpaceShort) this.#space.check()
+    else this.#space.reserve(false)
   }
 
   keepMargin(): (checksNow?: boolean) => CaskadeError | undefined {
     this.#space.hasMargin = true
     return (checksNow) => {
       if (this.isClosed) return undefined
-      if (checksNow === true && !this.log.inAtomic) this.#checkSpace()
+      if (checksNow === true && !this.log.inAtomic) this.checkSpace()
       return this.isSpaceShort && this.#isSpaceStillShort() ? this.#space.refusal : undefined
     }
   }
@@ -303,13 +312,13 @@ export abstract class LogStore<S extends SegmentWriter> {
     runners.allocator.pump()
     runners.remover.pump()
     this.throttle.throttle(log.bytesWritten, this.#space.delayPerMiB)
-    this.#checkSpace()
+    this.checkSpace()
     if (this.#space.refusal !== undefined) return
     this.#space.reserve(true)
     this.supply.prepare(log.active.file, log.active.end)
   }
 
-  #checkSpace(): void {
+  protected checkSpace(): void {
     if (!this.#space.check()) return
     const { message } = this.#space.refusal!
     this.#base.onEvent({ level: 'warn', name: 'values-refused', details: { message } })

@@ -1,6 +1,7 @@
 import { CaskadeError, CorruptionError, isDiskFull } from '../errors.js'
 import type { Storage } from '../io/storage.js'
 import { type JobRunner, resultOf } from '../jobs/job-runner.js'
+import { firstAllocation } from '../log/allocation-policy.js'
 import { BackgroundWork, type BackgroundWorkOptions } from '../log/background-work.js'
 import type { StoreRunners } from '../log/log-store.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
@@ -9,7 +10,7 @@ import { type KeyInterval, successor } from '../scan-range.js'
 import type { CompactOptions } from '../store.js'
 import { type CompactionPiece, splitCompaction } from './compaction/compaction-pieces.js'
 import { chooseCompaction, chooseCovered, chooseExpired, nextExpiry } from './compaction/compaction-policy.js'
-import { chooseOwed } from './compaction/owed-policy.js'
+import { chooseOwed, hasManySmallTables, owedBytesMax } from './compaction/owed-policy.js'
 import type { CompactionChoice, Levels, PolicyOptions } from './compaction/policy-tables.js'
 import { independentRanges, RangeCompaction, spanOfRange } from './compaction/range-compaction.js'
 import { overlap, spanOf, union } from './compaction/table-span.js'
@@ -36,6 +37,8 @@ export interface LsmBackgroundOptions extends BackgroundWorkOptions {
   damagedTables: 'stop' | 'set-aside'
   /** Whether writers wait for space: then small compactions that give some back go first. */
   isSpaceShort: () => boolean
+  /** Updates `isSpaceShort`. */
+  checkSpace: () => void
   /** Whether the open waits for the flush of the replayed memtables. */
   owesFlushes: boolean
   /** See `OpenOptions`. */
@@ -135,10 +138,15 @@ export class LsmBackground extends BackgroundWork {
     this.wakeAt(nextExpiry(this.#levels, now), now)
   }
 
+  protected get hasManySmallFiles(): boolean {
+    return hasManySmallTables(this.#levels, this.#options.policy())
+  }
+
   protected async finishOwed(): Promise<void> {
+    const awaitsCompaction = (): boolean => this.#compacting && this.counters.bytesCompacted < owedBytesMax
+    const awaitsFlush = (): boolean => this.#options.owesFlushes && this.#flusher.busy
     this.schedule()
-    while (this.awaitsOwed && (this.#compacting || (this.#options.owesFlushes && this.#flusher.busy)))
-      await this.progress()
+    while (this.awaitsOwed && (awaitsCompaction() || awaitsFlush())) await this.progress()
   }
 
   /** Regular compactions take turns with the steps of `compactRanges`, unless level 0 is far behind. */
@@ -455,7 +463,7 @@ export class LsmBackground extends BackgroundWork {
     if (largestSequence === 0) return {}
     const kept = [...this.#tree.keptSegments]
     // A segment of an earlier process is open for reading only, and does not tell how much of it is allocated.
-    const bytes = Math.max(file.allocated, end)
+    const bytes = Math.max(file.allocated, end, firstAllocation(file.capacity))
     const segment = { number, salt, end, bytes, smallestSequence, largestSequence }
     const dropKept = new Set(chooseDropped([...kept, segment], changesBytes))
     if (dropKept.delete(number)) return dropKept.size === 0 ? {} : { dropKept: [...dropKept] }
@@ -548,6 +556,11 @@ export class LsmBackground extends BackgroundWork {
       if (isDiskFull(error)) {
         this.#disksFull++
         this.#refusedBytes = Math.max(this.#refusedBytes, bytes)
+        // A short-lived process gets no later attempt, so its open also tries the two ways of `#policy` that need less space.
+        if (this.awaitsOwed && this.#disksFull <= 2 && bytes > this.#outputBytesMax) {
+          this.#options.checkSpace()
+          return end(error)
+        }
       }
       this.onJobError(error)
       end(error)

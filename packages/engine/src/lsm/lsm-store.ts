@@ -201,6 +201,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       manifest.close()
       throw error
     }
+    // `beforeFlush` may wait for the result of the open.
+    const isServer = options.isServer === true || options.beforeFlush !== undefined
     this.background = new LsmBackground(this.log, this.#tree, this.#snapshots, runners, {
       ...options,
       policy: () => this.#sizes.policy,
@@ -211,9 +213,9 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       readOnly: this.readOnlyReason,
       isSpaceShort: () => this.isSpaceShort,
       isUnderLoad: () => this.log.bytesWritten >= options.memtableBytes || this.isSpaceShort,
-      // `beforeFlush` may wait for the result of the open.
-      isServer: options.isServer === true || options.beforeFlush !== undefined,
-      owesFlushes: owesFlushes(memtables.length, wasIdle),
+      checkSpace: () => this.checkSpace(),
+      isServer,
+      owesFlushes: !isServer && owesFlushes(memtables.length, wasIdle),
       beforeRetry: () => this.rotateForSpace(),
     })
     const skipped = new SkippedKeys(this.log, options.garbageBytesMin / 16)
@@ -551,6 +553,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.deleteRangeSync({})
     // The records of a small memtable go with its next flush.
     if (!isInActive || active.end >= smallClearBytes) await this.#dropEverything()
+    this.restoreReserve()
     await this.durable()
   }
 

@@ -310,6 +310,24 @@ describe.each(both)('%s', (_, open) => {
     for (const run of jobs) run()
   })
 
+  test('servers that end before their background work leave few files too', async () => {
+    const sessions = new Sessions(open)
+    await sessions.fill(keys)
+    for (let n = 0; n < 40; n++) {
+      // Only the open and the close give jobs the time that they need.
+      let isAwaited = true
+      const store = await open(sessions.disk, { isServer: true }, (run) => setImmediate(() => isAwaited && run()))
+      isAwaited = false
+      for (let i = 0; i < 100; i++) sessions.put(store, someKey(sessions))
+      const { runners } = store as unknown as { runners: Record<'compactor', { pump(): void }> }
+      runners.compactor.pump = () => {}
+      isAwaited = true
+      await store.close()
+      expect(sessions.disk.list(storeDirectory).length).toBeLessThanOrEqual(21)
+    }
+    await sessions.run('close', (store) => sessions.check(store))
+  })
+
   test('work that is not owed starts after the start delay, and not during close', async () => {
     const sessions = new Sessions(open)
     // Level 0 gets four tables, and of the data files one is dead.
@@ -356,6 +374,43 @@ describe('lsm', () => {
     expect(sessions.dataBytes).toBeLessThan(350_000)
     await sessions.run('close', (store) => sessions.check(store))
   })
+
+  test('tombstones of keys that never reached a table do not cause a rewrite at each open', async () => {
+    const sessions = new Sessions(lsm)
+    await sessions.fill(20, () => 20_000)
+    sessions.mergedBytes = 0
+    for (let n = 0; n < 5; n++)
+      await sessions.run('close', (store) => {
+        for (let i = 0; i < 10; i++) sessions.delete(store, `${keyOf(2 * i)} temporary`)
+      })
+    expect(sessions.mergedBytes).toBe(0)
+  })
+
+  test('segments of killed processes count for changesBytes with the space that they take', async () => {
+    const sessions = new Sessions((storage, options, later) =>
+      lsm(storage, { ...options, changesBytes: 64 << 10 }, later),
+    )
+    for (let n = 0; n < 60; n++) await sessions.run('exit at once', (store) => sessions.put(store, 'key', 10))
+    expect(sessions.filesMax).toBeLessThanOrEqual(20 + 64 / 8)
+  })
+
+  test.each([{ freeBytes: 300_000 }, { freeBytes: 120_000 }])(
+    'files stay few on a disk without room for a merge of all of level 0: %o',
+    async ({ freeBytes }) => {
+      const sessions = new Sessions(lsm)
+      for (let n = 0; n < 3; n++)
+        await sessions.run('close', (store) => {
+          for (let i = n; i < 4 * keys; i += 3) sessions.put(store, keyOf(i))
+        })
+      sessions.disk.totalBytes = sessions.disk.usedBytes + freeBytes
+      for (let n = 0; n < 40; n++)
+        await sessions.run('close', (store) => {
+          for (let i = 0; i < 10; i++) sessions.delete(store, keyOf(10 * n + i))
+        })
+      expect(sessions.filesMax).toBeLessThanOrEqual(20)
+      await sessions.run('close', (store) => sessions.check(store))
+    },
+  )
 
   test('a damaged table neither fails the open nor lets level 0 grow', async () => {
     const sessions = new Sessions(lsm)

@@ -49,3 +49,9 @@ test('runs are owed when they are larger than the last level', () => {
   expect(owed({ 5: tables(1, 15 << 20), 6: last })).toBeUndefined()
   expect(owed({ 4: tables(1, 15 << 20), 5: tables(1, 15 << 20), 6: last })).toMatchObject({ outputLevel: 6 })
 })
+
+test('small tables of level 0 do not wait until a large store has freed level 1', () => {
+  const tiny = tables(6, 1024)
+  const levels = { 0: [...tiny, ...tables(4, 60 << 20)], 1: tables(1, 200 << 20), 6: tables(1, 2 ** 30) }
+  expect(owed(levels)).toMatchObject({ inputs: tiny.map(({ number }) => number), outputLevel: 0 })
+})

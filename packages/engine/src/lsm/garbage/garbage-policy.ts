@@ -4,6 +4,7 @@
  */
 import { compareBytes } from '../../bytes/bytes.js'
 import type { KeyInterval } from '../../scan-range.js'
+import { owedBytesMax } from '../compaction/owed-policy.js'
 import type { SampledRecord } from '../lsm-jobs.js'
 
 /** One key that represents an estimated number of garbage bytes around it. */
@@ -48,10 +49,7 @@ export function chooseGarbageRanges(
   return dueBytes >= garbageBytesMin ? ranges.filter(isDue) : []
 }
 
-/** An open rewrites about so many bytes at most to reclaim space. The next open goes on. */
-const owedBytesMax = 256 << 20
-
-/** The first of the due ranges, for which an open waits. */
+/** The first of the due ranges, for which an open waits: one at least, and no more after `owedBytesMax`. */
 export function owedRanges(due: readonly SizedRange[]): SizedRange[] {
   let count = 0
   for (let bytes = 0; count < due.length && bytes < owedBytesMax; count++) bytes += due[count]!.bytes

@@ -23,6 +23,8 @@ export interface ReclaimerParts extends TableGarbageParts {
 }
 
 const secondsAfterFailure = 30
+/** An open samples no store with more tables, because that would take seconds with a cold page cache. */
+const sampledTablesMax = 24
 
 /** Flushes and compacts where `chooseGarbageRanges` says so. */
 export class Reclaimer {
@@ -48,19 +50,31 @@ export class Reclaimer {
     })
   }
 
-  /**
-   * For the open, since a short-lived process never reaches the first check. The estimate needs no reads, but misses a few
-   * large values among many small ones. So an open that `hasCompacted` anyway also samples the tables.
-   */
+  /** For the open, since a short-lived process never reaches the first check. No `tick` runs beside it. */
   async finishOwed(hasCompacted: boolean): Promise<void> {
+    if (this.running !== undefined) return
+    const owed = this.#reclaimOwed(hasCompacted)
+    this.running = owed.catch(() => {})
+    await owed.finally(() => {
+      this.running = undefined
+    })
+  }
+
+  /**
+   * The estimate needs no reads, but misses a few large values among many small ones. So an open that `hasCompacted` anyway also
+   * samples the tables, if they are few.
+   */
+  async #reclaimOwed(hasCompacted: boolean): Promise<void> {
     const { tree, clock, garbageBytesMin } = this.#parts
     const { signal } = this.#stopped
     if (tree.bytes < garbageBytesMin) return
     const { metas, ranges } = tree.version
-    const bytesIn = ({ number }: { number: number }, range: KeyInterval) =>
+    const bytesIn = ({ number }: { number: number }, range: KeyInterval): number =>
       tree.table(number)!.reader.approximateSize(range)
     let due = this.#dueRanges(estimateGarbage(metas, ranges.fragments, bytesIn, clock()))
-    if (due.length === 0 && hasCompacted && this.#tables.isCheckDue) {
+    const hasFewTables = metas.flat().length <= sampledTablesMax
+    if (hasFewTables && (due.length > 0 || hasCompacted) && this.#tables.isCheckDue) {
+      // Also corrects the estimate, which counts tombstones of keys that never reached a table.
       await this.#tables.check(signal, true)
       due = this.#dueRanges(this.#tables.samples)
     }
