@@ -262,7 +262,11 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       owedPauseMsMax: options.blocksWriters === false ? 1000 : 10,
       sharesPauses: options.blocksWriters === false,
       delayPerMiB: () =>
-        delayPerMiB({ memtables: this.log.sealed.length, level0Tables: this.#tree.version.levels[0]!.length }),
+        delayPerMiB({
+          memtables: this.log.sealed.length,
+          level0Tables: this.#tree.version.levels[0]!.length,
+          isCompacting: this.background.runningCompaction !== undefined,
+        }),
       wait: (ms) => this.background.wait(ms),
     })
     // A read-only store has nothing to sync.

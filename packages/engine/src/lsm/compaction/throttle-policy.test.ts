@@ -1,0 +1,22 @@
+import { expect, test } from 'vitest'
+import { delayPerMiB } from './throttle-policy.js'
+
+/** The most tables in level 0 during an hour, with memtables of 4 MiB and a writer that could write 500 MiB a second. */
+function peakTables(compactedMibPerSecond: number): number {
+  let [level0Mib, peak] = [0, 0]
+  for (let ms = 0; ms < 3_600_000; ms += 100) {
+    const level0Tables = Math.floor(level0Mib / 4)
+    const writtenMib = 100 / (2 + delayPerMiB({ memtables: 1, level0Tables, isCompacting: true }))
+    level0Mib = Math.max(0, level0Mib + writtenMib - compactedMibPerSecond / 10)
+    peak = Math.max(peak, level0Tables)
+  }
+  return peak
+}
+
+test.each([100, 10, 0.5])('level 0 stays bounded if compactions manage only %f MiB a second', (rate) => {
+  expect(peakTables(rate)).toBeLessThan(60)
+})
+
+test('writers keep 20 MiB a second while no compaction can run', () => {
+  expect(delayPerMiB({ memtables: 1, level0Tables: 500, isCompacting: false })).toBe(50)
+})
