@@ -22,7 +22,7 @@ test('the same seed gives the same run over the engine too', { timeout: 600_000 
 
 test('owners replace damaged tables from each other', { timeout: 600_000 }, async () => {
   const rotting: SeedRunOptions = { ...options, faults: ['bit-rot', 'crash'] }
-  for (const seed of [39, 51]) {
+  for (const seed of [51, 61]) {
     const { violations, counts } = await runPlan(planOf(seed, rotting), rotting)
     expect(violations).toEqual([])
     expect(counts['event.partition-refetched'], `no repair with seed ${seed}: choose another`).toBeGreaterThan(0)

@@ -12,7 +12,7 @@ import type { Store, StoreEvent } from '../store.js'
 import { encryptedLsm, lsm } from '../testing/backends.js'
 import { checkedCipher, encryptedOn, otherTestKey, testKey } from '../testing/encrypted-disk.js'
 import { FaultStorage } from '../testing/fault-storage.js'
-import { openInlineRecordLog } from '../testing/inline-record-log.js'
+import { openInlineRecordLog, openUnwrappedRecordLog } from '../testing/inline-record-log.js'
 import { bytes, copyOf, makeIntact, options, usedBytes } from '../testing/intact-store.js'
 import { PowerCutStorage } from '../testing/power-cut-storage.js'
 import { rounds } from '../testing/rounds.js'
@@ -200,7 +200,7 @@ test('a record log decrypts a frame once while its file is being read, and then 
     const cipher = checkedCipher('koffi')(key)
     return { ...cipher, open: (...given) => ++decrypted > 0 && cipher.open(...given) }
   }
-  const log = await openInlineRecordLog(withEncryption(disk, ringOf(testKey), counting))
+  const log = await openUnwrappedRecordLog(withEncryption(disk, ringOf(testKey), counting))
   const read = (i: number) => {
     const { bytes: found, start, end } = log.read(places[i]!)
     expect(text(found.subarray(start, end))).toBe(`record ${i}`.padEnd(100))

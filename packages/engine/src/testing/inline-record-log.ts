@@ -5,8 +5,8 @@ import { encryptedOn } from './encrypted-disk.js'
 import { inlineRunners } from './inline-jobs.js'
 import { lendingLog } from './lender.js'
 
-/** Opens a record log on any storage. As with `openInline`, every run is the same. It overwrites lent bytes at its next call. */
-export async function openInlineRecordLog(
+/** Opens a record log on any storage. As with `openInline`, every run is the same. */
+export function openUnwrappedRecordLog(
   storage: Storage,
   options: Partial<StoredRecordLogOptions> = {},
   later: (run: () => void) => void = queueMicrotask,
@@ -14,8 +14,12 @@ export async function openInlineRecordLog(
 ): Promise<RecordLog> {
   let salt = 1
   const whole = { segmentBytes: 16 << 10, salt: () => salt++, onEvent: () => {}, later, ...options }
-  return lendingLog(await StoredRecordLog.open(storage, directory, whole, inlineRunners(storage, later)))
+  return StoredRecordLog.open(storage, directory, whole, inlineRunners(storage, later))
 }
+
+/** As `openUnwrappedRecordLog`, but the log overwrites lent bytes at its next call. */
+export const openInlineRecordLog: typeof openUnwrappedRecordLog = async (...parameters) =>
+  lendingLog(await openUnwrappedRecordLog(...parameters))
 
 /** The disks that a record log is tested on, each with its `openInlineRecordLog`. */
 export const recordLogCases = [
