@@ -391,7 +391,9 @@ describe('lsm', () => {
       lsm(storage, { ...options, changesBytes: 64 << 10 }, later),
     )
     for (let n = 0; n < 60; n++) await sessions.run('exit at once', (store) => sessions.put(store, 'key', 10))
-    expect(sessions.filesMax).toBeLessThanOrEqual(20 + 64 / 8)
+    // Each takes 8 KiB. Up to four more wait for their flush.
+    const segments = sessions.disk.list(storeDirectory).filter((name) => name.endsWith('.log'))
+    expect(segments.length).toBeLessThanOrEqual(64 / 8 + 4)
   })
 
   test.each([{ freeBytes: 300_000 }, { freeBytes: 120_000 }])(
