@@ -96,8 +96,8 @@ export const strongBugs: Record<string, StrongBug> = {
   'the first entry of a term is not synced': data('isNewTerm ? storage.ticket : ', ''),
   'an owner counts again after an old message': following('toBoot === this.#parts.boot', 'true'),
   'a partition waits for ever if too few owners remember everything': leaderRecovery(
-    'if (!isCertain && ',
-    'if (!isCertain || ',
+    'if (!isCertain && !this.#hasAskedAll(',
+    'if (!isCertain || !this.#hasAskedAll(',
   ),
   'a snapshot replaces a journal that has its last entry': following(
     'number <= owner.commit || owner.journal.termAt(number) === term',
