@@ -51,7 +51,7 @@ export const cacheBugs = {
   },
   healing: {
     title: 'a node keeps its pages after it has healed',
-    ...before('journal/healing.js', 'owner.storeTicket = 0;', 'owner.keepsPages = true;'),
+    ...before('journal/healing.js', 'owner.storeLsn = 0;', 'owner.keepsPages = true;'),
     also: [usesKept, onLead('owner.keepsPages')],
   },
   restore: {

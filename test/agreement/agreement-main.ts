@@ -7,11 +7,11 @@ import { inspect, parseArgs } from 'node:util'
 import { SeededRandom } from '@caskade/engine/testing'
 import { AgreementRun } from './agreement-run.js'
 import { Copies } from './copies.js'
-import { EmbeddedGround } from './embedded-ground.js'
-import type { Ground } from './ground.js'
+import type { Deployment } from './deployment.js'
+import { EmbeddedDeployment } from './embedded-deployment.js'
 import { passHour } from './process-clock.js'
 import { roundsOf } from './rounds.js'
-import { ServerGround } from './server-ground.js'
+import { ServerDeployment } from './server-deployment.js'
 
 const usage = `npm run -s agreement -- [options]
 
@@ -40,12 +40,12 @@ const { values } = parseArgs({
 })
 
 const cacheBytes = values['tiny-cache'] ? 32 << 10 : 16 << 20
-const grounds: Record<string, (random: SeededRandom, directory: string) => Promise<Ground>> = {
-  embedded: EmbeddedGround.start,
-  alone: (...given) => ServerGround.start(1, ...given, cacheBytes),
-  cluster: (...given) => ServerGround.start(3, ...given, cacheBytes),
+const deployments: Record<string, (random: SeededRandom, directory: string) => Promise<Deployment>> = {
+  embedded: EmbeddedDeployment.start,
+  alone: (...given) => ServerDeployment.start(1, ...given, cacheBytes),
+  cluster: (...given) => ServerDeployment.start(3, ...given, cacheBytes),
 }
-const start = grounds[values.ground]
+const start = deployments[values.ground]
 const [seed, cycles] = [Number(values.seed), Number(values.cycles)]
 if (values.help || start === undefined || !Number.isInteger(seed) || !(cycles >= 1)) {
   process.stdout.write(usage)
@@ -57,8 +57,8 @@ const report = { ground: values.ground, seed, rounds: 0, violations: 0 }
 try {
   passHour()
   const random = new SeededRandom(seed)
-  await using ground = await start(random.fork(), join(directory, 'data'))
-  await using run = new AgreementRun(ground, random.fork(), directory)
+  await using deployment = await start(random.fork(), join(directory, 'data'))
+  await using run = new AgreementRun(deployment, random.fork(), directory)
   await run.begin()
   const rounds = roundsOf(run)
   for (const name of Array.from({ length: cycles }, () => random.shuffled(values.only ?? Object.keys(rounds))).flat()) {
@@ -73,7 +73,7 @@ try {
   await run.backup.stop()
   console.log(`copies, after ${Math.round(process.uptime())} s`)
   const copies = new Copies(directory, run.contents)
-  await ground.copy(copies)
+  await deployment.copy(copies)
   Object.assign(report, { restores: run.backup.restores, copies: [...copies.ways], outcomes: run.outcomes })
 } catch (error) {
   console.log(`${inspect(error)}\nthe directory is kept: ${directory}`)

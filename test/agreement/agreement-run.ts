@@ -6,7 +6,7 @@ import type { SeededRandom } from '@caskade/engine/testing'
 import type { StoredRecords } from '../stored-records.js'
 import { BackupCopy } from './backup-copy.js'
 import { type Contents, contentsOf, modelOf, shown } from './contents.js'
-import { type Fault, type Ground, isPassing } from './ground.js'
+import { type Deployment, type Fault, isPassing } from './deployment.js'
 import { compareIndexes, createIndexes, expectOnlyMatches } from './index-checks.js'
 import { hourMs, type Model } from './model.js'
 import { writerNumbers } from './operations.js'
@@ -19,7 +19,7 @@ const clockToleranceMs = 300
 
 /** Writers, readers and a backup on one ground, and the comparison of what they have. */
 export class AgreementRun implements AsyncDisposable {
-  readonly ground: Ground
+  readonly ground: Deployment
   readonly random: SeededRandom
   readonly backup: BackupCopy
   /** How often each route has had each outcome. */
@@ -34,13 +34,13 @@ export class AgreementRun implements AsyncDisposable {
   /** Earlier moments without a write under way, with the records then. */
   readonly #moments: [ms: number, contents: Contents][] = []
 
-  constructor(ground: Ground, random: SeededRandom, directory: string) {
-    this.ground = ground
+  constructor(deployment: Deployment, random: SeededRandom, directory: string) {
+    this.ground = deployment
     this.random = random
     this.#trace = join(directory, 'trace.log')
     this.#writers = writerNumbers.map((number) => new Writer(number, random.fork()))
     this.backup = new BackupCopy(directory, (line) => this.note(line))
-    ground.beforeEnd = () => this.backup.stop()
+    deployment.beforeEnd = () => this.backup.stop()
   }
 
   async begin(): Promise<void> {
@@ -108,19 +108,19 @@ export class AgreementRun implements AsyncDisposable {
 
   /** Call it while nothing is written. */
   async compare(): Promise<void> {
-    const { ground, random, backup } = this
+    const { ground: deployment, random, backup } = this
     const [prompt, late] = this.#readers
     const quietMs = Date.now() + clockToleranceMs
     this.startRunner()
     const records = await this.#checkedRecords(false)
     this.contents = contentsOf(records)
-    await compareIndexes('the database', ground.indexes, this.contents)
+    await compareIndexes('the database', deployment.indexes, this.contents)
 
-    const endMs = Math.max(quietMs, wallMsOf((await ground.history.read({})).latest))
+    const endMs = Math.max(quietMs, wallMsOf((await deployment.history.read({})).latest))
     const readers = random.chance(0.5) ? [prompt, late] : [prompt]
     for (const reader of readers)
       await until('a reader has caught up', async () => {
-        await reader.readPage(ground.history, 1000)
+        await reader.readPage(deployment.history, 1000)
         return reader.time >= hybridTimeOf(endMs + 1)
       })
     const busyMs = random.pick([...prompt.moments, 0])

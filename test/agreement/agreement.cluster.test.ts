@@ -44,16 +44,19 @@ describe.each(Array.from({ length: rounds(3, 1) }, (_, i) => testSeed + i))('see
   test.for(['cluster', 'alone', 'embedded'])(
     '%s: records, change stream, indexes and copies agree',
     options,
-    async (ground, { signal }) => {
-      const only = fewRounds[ground]!.slice(0, rounds(0, Number.POSITIVE_INFINITY)).flatMap((name) => ['--only', name])
-      const cache = (seed % 2 === 1) === (ground === 'cluster') ? ['--tiny-cache'] : []
-      const report = await agreement(['--ground', ground, '--seed', `${seed}`, ...only, ...cache], signal)
+    async (deployment, { signal }) => {
+      const only = fewRounds[deployment]!.slice(0, rounds(0, Number.POSITIVE_INFINITY)).flatMap((name) => [
+        '--only',
+        name,
+      ])
+      const cache = (seed % 2 === 1) === (deployment === 'cluster') ? ['--tiny-cache'] : []
+      const report = await agreement(['--ground', deployment, '--seed', `${seed}`, ...only, ...cache], signal)
       expect(report, report.message).toMatchObject({ violations: 0 })
       // A product that refuses all writes, or offers no earlier moment, would agree with itself.
-      for (const route of ground === 'embedded' ? ['batch', 'atomic'] : ['batch', 'http', 'multi', 'script'])
+      for (const route of deployment === 'embedded' ? ['batch', 'atomic'] : ['batch', 'http', 'multi', 'script'])
         expect(Object.keys(report.outcomes)).toEqual(expect.arrayContaining([`${route} done`, `${route} refused`]))
       expect(report.restores).toBeGreaterThan(2 * report.rounds)
-      const ways = Object.keys(copyRules).filter((way) => (way === 'cluster') === (ground === 'cluster'))
+      const ways = Object.keys(copyRules).filter((way) => (way === 'cluster') === (deployment === 'cluster'))
       expect(report.copies.sort()).toEqual(ways.sort())
     },
   )

@@ -3,7 +3,7 @@ import { valueTag } from '@caskade/engine'
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import type { TestClusterNode } from '@caskade/server/testing'
 import { Disagreement } from './contents.js'
-import type { Outcome } from './ground.js'
+import type { Outcome } from './deployment.js'
 import type { Write } from './model.js'
 import { databasePrefix, type Operation } from './operations.js'
 

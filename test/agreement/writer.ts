@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { SeededRandom } from '@caskade/engine/testing'
 import { Disagreement, expectSame, shown } from './contents.js'
-import type { Ground, Outcome } from './ground.js'
+import type { Deployment, Outcome } from './deployment.js'
 import { applied, type Model, unexpired } from './model.js'
 import { type Operation, OperationMaker, writerOf } from './operations.js'
 
@@ -23,10 +23,10 @@ export class Writer {
     return this.#open === undefined
   }
 
-  async write(ground: Ground): Promise<[Operation, Outcome]> {
+  async write(deployment: Deployment): Promise<[Operation, Outcome]> {
     const before = unexpired(this.#states.at(-1)!)
-    const operation = this.#maker.next(ground.routes, before)
-    const outcome = await ground.run(operation)
+    const operation = this.#maker.next(deployment.routes, before)
+    const outcome = await deployment.run(operation)
     if (operation.isUndone && outcome === 'done') throw new Disagreement(`it was not refused: ${shown(operation)}`)
     if (outcome === 'done') this.#states.push(operation.writes.reduce(applied, before))
     if (outcome === 'unknown' && !operation.isUndone) this.#open = operation

@@ -99,15 +99,15 @@ export class ModelDisk implements Disk {
 
   work(): void {
     const { store } = this
-    const ticket = store.syncWantedTicket
-    if (this.hangs || this.#syncing || ticket <= store.durableTicket) return
+    const lsn = store.syncWantedLsn
+    if (this.hangs || this.#syncing || lsn <= store.durableTicket) return
     this.#syncing = true
     const opening = this.#openings
     const [min, max] = this.#syncMs
     this.#after(min + this.#random.next() * (max - min + this.slownessMs), () => {
       if (opening !== this.#openings) return
       this.#syncing = false
-      store.becomeDurable(ticket)
+      store.becomeDurable(lsn)
       this.#onDurable()
       this.work()
     })
@@ -115,11 +115,11 @@ export class ModelDisk implements Disk {
 
   crash(): void {
     this.#openings++
-    const { ticket, durableTicket } = this.store
+    const { ticket: lsn, durableTicket: durableLsn } = this.store
     // A disk may have written more than it has confirmed: all, nothing or a part of the rest.
-    const extra = this.#random.chance(0.5) ? 0 : this.#random.between(0, ticket - durableTicket + 1)
+    const extra = this.#random.chance(0.5) ? 0 : this.#random.between(0, lsn - durableLsn + 1)
     const { full } = this
-    this.store.crash(durableTicket + extra)
+    this.store.crash(durableLsn + extra)
     this.full = full
   }
 

@@ -136,14 +136,12 @@ test.each([0, 1e6])('a late step does nothing when the limit has become %d', asy
 test('the others evict while one leader gives no answers, and the task says so', async () => {
   const place = await cluster()
   await put(place, names(0, 30))
-  place.routers
-    .find(({ ground }) => ground.leads(Buffer.from('{100}')))!
-    .partitions!.topics.set('eviction-walk', () => {})
+  place.routers.find(({ env }) => env.leads(Buffer.from('{100}')))!.partitions!.topics.set('eviction-walk', () => {})
   await limit(place, 1)
   await place.advance(15_000)
   expect(keysIn(place)).toContain('{100}')
   expect(keysIn(place).length).toBeLessThan(30)
-  const errors = place.routers.map(({ ground }) => ground.tasks.status('evictor').lastError?.message)
+  const errors = place.routers.map(({ env }) => env.tasks.status('evictor').lastError?.message)
   expect(errors).toContain('the leader of some partitions does not answer')
 })
 

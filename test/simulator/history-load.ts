@@ -141,7 +141,7 @@ export class HistoryLoad {
 
   #change(edit: (history: CatalogHistory) => Partial<CatalogHistory>): void {
     const change = (catalog: Catalog) => ({ ...catalog, history: { ...catalog.history!, ...edit(catalog.history!) } })
-    this.#random.pick(this.#world.nodes).process?.server?.use(({ ground }) => ground.change(change))
+    this.#random.pick(this.#world.nodes).process?.server?.use(({ env }) => env.change(change))
   }
 
   /** After all faults have ended, and nobody writes any more. */

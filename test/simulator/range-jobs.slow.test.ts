@@ -14,8 +14,8 @@ async function filled(seed: number, nodes: number, keys: string[]) {
 
 async function buildIndex({ use, advance, routers }: Place) {
   await use(({ indexes }) => indexes.create('by-n', { paths: ['n'] }))
-  for (let i = 0; i < 300 && routers[0]!.ground.catalog!.indexes![0]!.building; i++) await advance(100)
-  expect(routers[0]!.ground.catalog!.indexes![0]!.building).toBeUndefined()
+  for (let i = 0; i < 300 && routers[0]!.env.catalog!.indexes![0]!.building; i++) await advance(100)
+  expect(routers[0]!.env.catalog!.indexes![0]!.building).toBeUndefined()
 }
 
 test('the work of the busiest node for a count, an index and a clear falls with the number of nodes', async () => {
@@ -181,7 +181,7 @@ test('without a majority a clear is refused without effect, or is uncertain if i
   expect(await count(place)).toBe(800)
   atPage(place, 3, kill)
   await expect(clear(place)).rejects.toMatchObject({ code: 'CASKADE_UNCERTAIN' })
-  expect(place.routers[0]!.ground.tasks.status('clear').state).toBe('idle')
+  expect(place.routers[0]!.env.tasks.status('clear').state).toBe('idle')
 })
 
 test('clears at all nodes at once, as cluster clients send them, delete each key once', async () => {
@@ -189,7 +189,7 @@ test('clears at all nodes at once, as cluster clients send them, delete each key
   for (const { process } of place.world.nodes.slice(1)) process!.server!.use((router) => router.clear(0))
   await place.use((router) => router.clear(0))
   await place.advance(2000)
-  expect(place.routers.reduce((sum, { ground }) => sum + ground.tasks.status('clear').done, 0)).toBe(600)
+  expect(place.routers.reduce((sum, { env }) => sum + env.tasks.status('clear').done, 0)).toBe(600)
 })
 
 describe('while a leader sorts its memtable for longer than the request timeout', () => {

@@ -154,7 +154,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     runtime: config.runtime,
     onWarning: (event, { message }) => log.warn({ event, reason: message }),
   })
-  const { ground } = router
+  const { env } = router
   const { maxmemory, maxmemoryPolicy: policy } = config
   const flagsTaken = router.eviction.takeFlags({
     ...(maxmemory !== undefined && { maxmemory }),
@@ -163,7 +163,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   const partitionNotes = keepPartitionNotes(config, savedNotes, partitions, log)
   const scrub = new Scrub({
     store,
-    tasks: ground.tasks,
+    tasks: env.tasks,
     partitions,
     encryption: config.encryption,
     intervalMs: 1000 * config.scrubIntervalSeconds,
@@ -177,7 +177,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     health.close()
     certificate?.close()
     await scrub.close()
-    ground.tasks.close()
+    env.tasks.close()
     router.stopListings()
     await closeStore()
     await partitionNotes?.written()
@@ -240,7 +240,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     const live = new LiveView({
       config,
       store,
-      ground,
+      env,
       partitions,
       cluster,
       resp,
@@ -287,7 +287,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       probes: nodeProbes(reported),
       cluster,
       scrub,
-      compaction: new ManualCompaction(store, partitions, ground.tasks),
+      compaction: new ManualCompaction(store, partitions, env.tasks),
       members: new Members(partitions, { host: config.machine, zone: config.zone }, config.replicas),
       givingUp: partitions && new GivingUp(partitions, (report) => log.warn({ event: 'nodes-given-up', ...report })),
       onFailure: (error, code, request) => httpLog('error', { ...request, err: error }, `request failed: ${code}`),

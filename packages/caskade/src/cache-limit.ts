@@ -1,10 +1,10 @@
 import type { EvictionPolicy, EvictionSettings, OpenOptions, Store } from '@caskade/engine'
 import {
   Evictor,
+  envOf,
   evictedStore,
   evictionPolicies,
   evicts,
-  groundOf,
   policyWarning,
   RecentReads,
   ranksByUse,
@@ -48,7 +48,7 @@ export function startEviction(
   { runtime, onEvent }: Pick<OpenOptions, 'onEvent' | 'runtime'>,
   onGarbage: () => void,
 ): () => Promise<void> {
-  const ground = groundOf(store, runtime)
+  const env = envOf(store, runtime)
   const reads = new RecentReads(store, () => store.logged!.sequence)
   if (ranksByUse(settings.policy)) reads.start(settings.maxmemory)
   const warning = policyWarning(settings.policy)
@@ -56,7 +56,7 @@ export function startEviction(
   const onError = ({ message: reason }: Error) =>
     onEvent?.({ level: 'warn', name: 'keys-not-evicted', details: { reason } })
   const rules = { onError, endsWithProcess: true }
-  const evictor = new Evictor(ground.tasks, settings, evictedStore(ground, { reads, onGarbage }), rules)
+  const evictor = new Evictor(env.tasks, settings, evictedStore(env, { reads, onGarbage }), rules)
   let finished: Promise<void> | undefined
   return () => (finished ??= evictor.finish().catch(onError))
 }

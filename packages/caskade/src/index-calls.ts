@@ -6,7 +6,7 @@ import {
   type StoreIndexes,
   sleep,
 } from '@caskade/engine'
-import { explainQuery, type Ground, queryDirectly } from '@caskade/engine/internal'
+import { type DatabaseEnv, explainQuery, queryDirectly } from '@caskade/engine/internal'
 import { checkOptions } from './call-options.js'
 import type { Entry, IndexOptions, Key, QueryOptions, QueryResults } from './database.js'
 import { QuerySink } from './query-sink.js'
@@ -39,15 +39,15 @@ export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>>
   readonly #query: IndexQuery
   readonly #decoder: RecordDecoder<K>
   readonly #encodings: Encodings
-  readonly #ground: Ground | undefined
+  readonly #env: DatabaseEnv | undefined
 
-  /** `ground`: of a directory. */
+  /** `env`: of a directory. */
   constructor(
     indexes: StoreIndexes,
     name: string,
     options: (QueryOptions & Encodings) | undefined,
     decoder: RecordDecoder<K>,
-    ground?: Ground,
+    env?: DatabaseEnv,
   ) {
     checkOptionsObject('query', options)
     const { encoding, ...query } = options ?? {}
@@ -59,13 +59,13 @@ export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>>
     this.#query = query
     this.#decoder = decoder
     this.#encodings = asBytes
-    this.#ground = ground
+    this.#env = env
   }
 
   #readDirectly(query: IndexQuery): ResultPage<Entry<T, K>> | undefined {
-    if (this.#ground === undefined) return undefined
+    if (this.#env === undefined) return undefined
     const sink = new QuerySink(this.#decoder, this.#encodings)
-    const cursor = queryDirectly(this.#ground, this.#name, query, sink)
+    const cursor = queryDirectly(this.#env, this.#name, query, sink)
     return cursor && { entries: sink.finish() as Entry<T, K>[], cursor }
   }
 

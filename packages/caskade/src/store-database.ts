@@ -19,7 +19,7 @@ import {
   versionOf,
   withMembers,
 } from '@caskade/engine'
-import { Collector, groundOf, prefetchAt } from '@caskade/engine/internal'
+import { Collector, envOf, prefetchAt } from '@caskade/engine/internal'
 import { caches, startEviction } from './cache-limit.js'
 import { checkBatch, checkExpire, checkFunction, checkGetMany, checkOptions, clearedRange } from './call-options.js'
 import { changeHistory, changeStream } from './change-stream.js'
@@ -88,7 +88,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     if (store.isFormatRaised !== true || store.stats().readOnlyReason !== undefined) return
     const warn = ({ message: reason }: Error) =>
       options.onEvent?.({ level: 'warn', name: 'pages-not-removed', details: { reason } })
-    this.#collector = new Collector(groundOf(store, options.runtime), warn, true)
+    this.#collector = new Collector(envOf(store, options.runtime), warn, true)
     this.#collector.wake()
   }
 
@@ -351,7 +351,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   }
 
   query<T>(index: string, options?: QueryOptions & Encodings): QueryResults<Entry<T, K>> {
-    return new IndexResults(this.#indexes, index, options, this.#decoder, groundOf(this.#store))
+    return new IndexResults(this.#indexes, index, options, this.#decoder, envOf(this.#store))
   }
 
   get #indexes(): StoreIndexes {

@@ -40,7 +40,7 @@ export * from './database/collections/stored-collections.js'
 export * from './database/collections/stream.js'
 export * from './database/collections/stream-group.js'
 export type { Tree, TreeEntry } from './database/collections/tree.js'
-export type { IndexWork } from './database/ground.js'
+export type { IndexWork } from './database/database-env.js'
 export {
   CursorTooOldError,
   comparePositions,

@@ -10,8 +10,8 @@ import type { ReportedNode } from './reported-node.js'
 import { damageFacts } from './scrub/damage-summary.js'
 import { taskUnits } from './task-text.js'
 
-export const taskStatuses = ({ ground }: Router): TaskStatus[] =>
-  Object.keys(taskUnits).map((name) => ground.tasks.status(name))
+export const taskStatuses = ({ env }: Router): TaskStatus[] =>
+  Object.keys(taskUnits).map((name) => env.tasks.status(name))
 
 /** The body of `GET /api/v1/status`. */
 export async function nodeStatus(node: ReportedNode): Promise<object> {

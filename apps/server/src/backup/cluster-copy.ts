@@ -20,7 +20,7 @@ import {
 import { copyCatalog, hasTemporaryHistory } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'
 import { admitCollections } from '../routing/collection-gate.js'
-import { asRequestError } from '../routing/node-ground.js'
+import { asRequestError } from '../routing/node-env.js'
 import type { Partitions } from '../routing/partitions.js'
 import type { Router } from '../routing/router.js'
 import { spaceProblem } from './copy-space-policy.js'
@@ -78,8 +78,8 @@ export class ClusterCopy {
 
   /** History stays on while any node makes a backup. */
   async #withHistory(copy: () => Promise<void>): Promise<void> {
-    const { ground } = this.#router
-    const set = async (isOn: boolean) => ground.cluster!.history.set(isOn && {}, true).catch(asRequestError)
+    const { env } = this.#router
+    const set = async (isOn: boolean) => env.cluster!.history.set(isOn && {}, true).catch(asRequestError)
     this.#needsHistory = true
     try {
       await set(true)
@@ -93,7 +93,7 @@ export class ClusterCopy {
       this.#needsHistory = false
       const isNeeded = async () => (await this.#partitions.askOthers({ about: 'backup-needs-history' })).includes(true)
       // If this fails, the next backup switches it off.
-      if (hasTemporaryHistory(ground.catalog) && !(await isNeeded())) await set(false).catch(() => {})
+      if (hasTemporaryHistory(env.catalog) && !(await isNeeded())) await set(false).catch(() => {})
     }
   }
 
@@ -108,7 +108,7 @@ export class ClusterCopy {
       })
       await this.#fill(store, options)
       await store.flush(options)
-      const { catalog } = this.#router.ground
+      const { catalog } = this.#router.env
       await copyCatalog('cluster', hasTemporaryHistory(catalog) ? { ...catalog!, history: undefined } : catalog, store)
       await store.checkpoint(path, options)
     } finally {

@@ -41,7 +41,7 @@ export async function loadRecords(router: Router, puts: readonly Operation[]): P
   }
   const write = (some: readonly Operation[]) => router.writeParts(some, {}, nobody, 'restore')
   // A restore creates its indexes last, but the database may have some already.
-  const isIndexed = (router.ground.catalog?.indexes?.length ?? 0) > 0
+  const isIndexed = (router.env.catalog?.indexes?.length ?? 0) > 0
   if (isIndexed) return new WriteSteps(router.runtime, keysAtOnce).run(operations, write)
   for (let at = 0; at < operations.length; at += keysAtOnce)
     await orInHalves(operations.slice(at, at + keysAtOnce), write)

@@ -62,7 +62,7 @@ interface HistoryRouteOptions {
 
 /** `/api/v1/history` switches the history, and `/api/v1/changes` reads it. */
 export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: HttpPort): FastifyPluginAsyncTypebox {
-  const { history, ground } = router
+  const { history, env } = router
   const status = async () => JSON.stringify(await history.status())
   return async (app) => {
     const schema = { querystring: NoQuery, response: answers(HistoryAnswer, [400, 503]) }
@@ -82,7 +82,7 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
       },
       async (request, reply) => {
         const settings = readJsonBody(request, HistorySettings)
-        request.caller?.check('caskade.history|on', historyChange(ground.catalog, settings))
+        request.caller?.check('caskade.history|on', historyChange(env.catalog, settings))
         await history.set(settings)
         return reply.type(jsonType).send(await status())
       },
@@ -123,7 +123,7 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
         })
         if (port.isClosing || response.destroyed) ending.abort()
         const records = () => strongRecords(router, prefix)
-        const batches = followHistory(history, { since, prefix, database: 0, signal, records }, ground.runtime)
+        const batches = followHistory(history, { since, prefix, database: 0, signal, records }, env.runtime)
         try {
           // So a refusal has its status, and "now" is before the client sees the headers.
           const first = since === undefined ? (await batches.next()).value : await check(router, since, prefix)

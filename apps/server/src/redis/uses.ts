@@ -58,8 +58,8 @@ export const writesAllKeys = (): Use[] => [allKeys(keyRight.write)]
 export const keysMatching = (pattern: Uint8Array): Use => keysUnder(literalStart(pattern).start)
 
 /** An index that this node does not know yet may have any key. */
-export const keysOfIndex = ({ ground }: Router, name: string): Use =>
-  keysUnder(Buffer.from(ground.catalog?.indexes?.find((index) => index.name === name)?.prefix ?? ''))
+export const keysOfIndex = ({ env }: Router, name: string): Use =>
+  keysUnder(Buffer.from(env.catalog?.indexes?.find((index) => index.name === name)?.prefix ?? ''))
 
 export const channelsIn = (args: CommandArguments, each: 'channel' | 'pattern', last = args.count - 1): Use[] => [
   { kind: 'arguments', each, args, last },

@@ -4,10 +4,10 @@ import { CaskadeError, type EvictionSettings } from '@caskade/engine'
 import {
   areSameSettings,
   type Census,
+  type DatabaseEnv,
   deleteVictims,
   type EvictedDatabase,
   evictorName,
-  type Ground,
   type Round,
   unnoticed,
   type Victim,
@@ -57,7 +57,7 @@ const unavailable = (message: string) => new RequestError('CASKADE_UNAVAILABLE',
 
 /** Eviction at one member. One of them runs the evictor, which has each leader walk its own keys. */
 export class ClusterEviction implements EvictedDatabase {
-  readonly #ground: Ground
+  readonly #env: DatabaseEnv
   readonly #partitions: Partitions
   readonly #node: EvictingNode
   readonly #steps: WriteSteps
@@ -66,17 +66,17 @@ export class ClusterEviction implements EvictedDatabase {
   /** By asker. */
   readonly #walks = new Map<number, { id: string; answer: WalkAnswer; stopping: AbortController }>()
 
-  constructor(ground: Ground, partitions: Partitions, node: EvictingNode) {
-    this.#ground = ground
+  constructor(env: DatabaseEnv, partitions: Partitions, node: EvictingNode) {
+    this.#env = env
     this.#partitions = partitions
     this.#node = node
-    this.#steps = new WriteSteps(ground.runtime)
+    this.#steps = new WriteSteps(env.runtime)
     partitions.runEvictionStep = (store, command) => this.#runStep(store, command)
     partitions.topics
       .set('eviction-walk', (question: WalkQuestion) => this.#answerWalk(question))
       .set('eviction-writes', ({ bytes }: WritesQuestion) => {
         node.bytes = bytes
-        return ground.store.logged!.bytesWritten
+        return env.store.logged!.bytesWritten
       })
   }
 
@@ -131,7 +131,7 @@ export class ClusterEviction implements EvictedDatabase {
     }
     const byLeader = byPartition(rows.keys(), (partition) => rows[partition]!.at(-1)!.leader ?? 0)
     const results = await Promise.all(Array.from(byLeader, walkAt))
-    round.done = this.#ground.tasks.status(evictorName).done
+    round.done = this.#env.tasks.status(evictorName).done
     return results.flat()
   }
 
@@ -153,7 +153,7 @@ export class ClusterEviction implements EvictedDatabase {
     const stopping = new AbortController()
     this.#walks.set(question.asker, { id: question.id, answer, stopping })
     const run = async (round: Round) => void Object.assign(answer, await this.#walkHere(question, round))
-    this.#ground.tasks
+    this.#env.tasks
       .runOnce(evictorName, 'shared', run, stopping.signal)
       .catch(({ message }: Error) => (answer.error = message))
     return answer
@@ -197,7 +197,7 @@ export class ClusterEviction implements EvictedDatabase {
       has: (key) => led.has(partitionOf(key)),
       evict: (victims) => this.#steps.run(victims, evictSome),
     }
-    return { census: await walk(this.#ground, part, order, round), ...(error !== undefined && { error }) }
+    return { census: await walk(this.#env, part, order, round), ...(error !== undefined && { error }) }
   }
 
   #runStep(store: PartitionStore, command: Uint8Array): Uint8Array {
@@ -216,7 +216,7 @@ export class ClusterEviction implements EvictedDatabase {
     const deleted: Uint8Array[] = []
     const run = () => deleteVictims(store, victims, sharedVersionOf, (key) => deleted.push(Buffer.from(key)))
     try {
-      unnoticed(this.#ground.store, () => store.atomic(run))
+      unnoticed(this.#env.store, () => store.atomic(run))
     } catch (error) {
       if (error instanceof CaskadeError) return encodeFailure(error)
       throw error

@@ -4,11 +4,11 @@ import { type Catalog, type EvictionSettings, hybridTimeOf } from '@caskade/engi
 import {
   type AddedTask,
   areSameSettings,
+  type DatabaseEnv,
   Evictor,
   evictedStore,
   evictorName,
   evicts,
-  type Ground,
   noEviction,
   policyWarning,
   RecentReads,
@@ -16,7 +16,7 @@ import {
 } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'
 import { ClusterEviction, type EvictingNode } from './cluster-eviction.js'
-import { asRequestError } from './node-ground.js'
+import { asRequestError } from './node-env.js'
 import { becomingMember } from './partition-error.js'
 import type { Partitions } from './partitions.js'
 import type { KeyObserver } from './route.js'
@@ -43,7 +43,7 @@ export class NodeEviction implements EvictingNode {
   evictedKeys = 0
   readonly reads: RecentReads
   readonly onGarbage: () => void
-  readonly #ground: Ground
+  readonly #env: DatabaseEnv
   readonly #partitions: Partitions | undefined
   readonly #hooks: EvictionHooks
   readonly #cluster: ClusterEviction | undefined
@@ -51,9 +51,9 @@ export class NodeEviction implements EvictingNode {
   /** While flags wait to be stored. */
   #storingFlags: AddedTask | undefined
 
-  constructor(ground: Ground, partitions: Partitions | undefined, hooks: EvictionHooks) {
-    const { store } = ground
-    this.#ground = ground
+  constructor(env: DatabaseEnv, partitions: Partitions | undefined, hooks: EvictionHooks) {
+    const { store } = env
+    this.#env = env
     this.#partitions = partitions
     this.#hooks = hooks
     this.onGarbage = hooks.onGarbage
@@ -61,9 +61,9 @@ export class NodeEviction implements EvictingNode {
     this.reads = new RecentReads(store, () =>
       this.#isShared ? hybridTimeOf(partitions!.clock() + 1) : store.logged!.sequence,
     )
-    this.#cluster = partitions && new ClusterEviction(ground, partitions, this)
-    ground.onChange((catalog) => this.#adopt(catalog))
-    this.#adopt(ground.catalog)
+    this.#cluster = partitions && new ClusterEviction(env, partitions, this)
+    env.onChange((catalog) => this.#adopt(catalog))
+    this.#adopt(env.catalog)
   }
 
   get #isShared(): boolean {
@@ -103,7 +103,7 @@ export class NodeEviction implements EvictingNode {
       // At a start, the other members may not be there yet.
       if ((error as RequestError).code !== 'CASKADE_UNAVAILABLE') this.#hooks.onError(error)
     }
-    this.#storingFlags = this.#ground.tasks.add({ name: evictorName, run, onError })
+    this.#storingFlags = this.#env.tasks.add({ name: evictorName, run, onError })
     // If it fails, the task tries again and reports the error.
     if (!this.#isShared) await run().catch(() => {})
     this.#storingFlags?.wake()
@@ -120,11 +120,11 @@ export class NodeEviction implements EvictingNode {
   }
 
   async #change(edit: (stored: StoredSettings) => StoredSettings): Promise<void> {
-    const ground = this.#ground
+    const env = this.#env
     const topology = this.#partitions?.node.topology
     const needsUpgrade = topology !== undefined && protocolOf(topology) < gates.eviction.protocol
-    if (!needsUpgrade) await ground.catchUp()
-    const stored = ground.catalog?.eviction ?? noEviction
+    if (!needsUpgrade) await env.catchUp()
+    const stored = env.catalog?.eviction ?? noEviction
     // Programs set the defaults to be sure, and that is no reason for a first catalog.
     if (JSON.stringify(edit(stored)) !== JSON.stringify(stored)) {
       if (needsUpgrade)
@@ -132,9 +132,9 @@ export class NodeEviction implements EvictingNode {
           'CASKADE_UPGRADE_NEEDED',
           `eviction needs protocol ${gates.eviction.protocol}: run all nodes with this release, then run "caskade upgrade finish"`,
         )
-      await ground.change((catalog) => ({ ...catalog, eviction: edit(catalog.eviction ?? noEviction) }), true)
+      await env.change((catalog) => ({ ...catalog, eviction: edit(catalog.eviction ?? noEviction) }), true)
     }
-    await ground.spread()
+    await env.spread()
   }
 
   #adopt(catalog: Catalog | undefined): void {
@@ -149,14 +149,14 @@ export class NodeEviction implements EvictingNode {
     if (!evicts(settings)) return void this.reads.stop()
     if (ranksByUse(policy)) this.reads.start(maxmemory)
     else this.reads.stop()
-    const { tasks } = this.#ground
+    const { tasks } = this.#env
     const { reads, onGarbage, onEvicted } = this
     const admit = () => {
       if (this.#isShared) throw becomingMember()
     }
     const rules = { onError: this.#hooks.onError, onCounted: (bytes: number) => (this.bytes = bytes) }
     // The times of a directory and of a cluster cannot be compared, so each has its own evictor.
-    const alone = evictedStore(this.#ground, { reads, onGarbage, onEvicted, admit })
+    const alone = evictedStore(this.#env, { reads, onGarbage, onEvicted, admit })
     const cluster = this.#cluster
     this.#evictors = [new Evictor(tasks, settings, alone, { ...rules, isWanted: () => !this.#isShared })]
     if (cluster === undefined) return

@@ -8,7 +8,7 @@ import {
 } from '@caskade/engine'
 import { needsStrong } from '../keyspace/bucket-table.js'
 import { RequestError } from '../keyspace/request-error.js'
-import { asRequestError, type NodeGround } from './node-ground.js'
+import { asRequestError, type NodeEnv } from './node-env.js'
 import type { Partitions } from './partitions.js'
 
 export interface HistoryFigures extends HistorySettings {
@@ -21,35 +21,35 @@ export interface HistoryFigures extends HistorySettings {
 
 /** The history, for all ports. */
 export class NodeHistory implements StoreHistory {
-  readonly #ground: NodeGround
+  readonly #env: NodeEnv
   readonly #partitions: Partitions | undefined
 
-  constructor(ground: NodeGround, partitions: Partitions | undefined) {
-    this.#ground = ground
+  constructor(env: NodeEnv, partitions: Partitions | undefined) {
+    this.#env = env
     this.#partitions = partitions
   }
 
   /** For metrics and the page. It asks no other node. `undefined`: history is off. */
   figures(nowMs: number): HistoryFigures | undefined {
-    const history = this.#ground.catalog?.history
+    const history = this.#env.catalog?.history
     if (!history?.since) return undefined
-    const { bytes, readers } = (this.#partitions?.node.history ?? this.#ground.store.catalog)!.figures
+    const { bytes, readers } = (this.#partitions?.node.history ?? this.#env.store.catalog)!.figures
     const { keepMs, bytesMax, since } = history
     return { keepMs, bytesMax, keptMs: Math.max(0, nowMs - wallMsOf(since)), bytes, readers }
   }
 
   async set(settings: Partial<HistorySettings> | false): Promise<void> {
-    await this.#ground.history.set(settings).catch(asRequestError)
+    await this.#env.history.set(settings).catch(asRequestError)
   }
 
   async status(): Promise<HistoryStatus> {
-    return this.#ground.history.status().catch(asRequestError)
+    return this.#env.history.status().catch(asRequestError)
   }
 
   async read(request: HistoryRequest): Promise<HistoryPage> {
     const bucket = request.prefix && this.#partitions?.buckets?.multiMasterOf(request.prefix)
     if (bucket !== undefined)
       throw new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrong('a change stream', bucket))
-    return this.#ground.history.read(request).catch(asRequestError)
+    return this.#env.history.read(request).catch(asRequestError)
   }
 }

@@ -12,7 +12,7 @@ import {
 import { buildProblem } from '@caskade/engine/internal'
 import { nameOf, prefixesOverlap } from '../keyspace/bucket-table.js'
 import { RequestError } from '../keyspace/request-error.js'
-import { asRequestError, type NodeGround } from './node-ground.js'
+import { asRequestError, type NodeEnv } from './node-env.js'
 import type { Partitions } from './partitions.js'
 
 /** Each note of progress is a new topology. */
@@ -23,14 +23,14 @@ export class NodeIndexes implements StoreIndexes {
   readonly #partitions: Partitions | undefined
   readonly #indexes: StoreIndexes
 
-  constructor(ground: NodeGround, partitions: Partitions | undefined, onError: (error: Error) => void) {
+  constructor(env: NodeEnv, partitions: Partitions | undefined, onError: (error: Error) => void) {
     this.#partitions = partitions
-    this.#indexes = partitions ? new Indexes(ground, () => buildProblem(ground.tasks)) : indexesOf(ground.store)
+    this.#indexes = partitions ? new Indexes(env, () => buildProblem(env.tasks)) : indexesOf(env.store)
     if (partitions === undefined) return
     // While the node is alone, its store builds. Then the leader of the first partition has all leaders build.
     const isWanted = () => partitions.node.topology?.rows[0]?.at(-1)?.leader === partitions.node.member
-    const builder = new IndexBuilder(ground.cluster!, { isWanted, onError, noteEveryMs })
-    ground.onChange(() => queueMicrotask(() => builder.wake()))
+    const builder = new IndexBuilder(env.cluster!, { isWanted, onError, noteEveryMs })
+    env.onChange(() => queueMicrotask(() => builder.wake()))
     builder.wake()
   }
 

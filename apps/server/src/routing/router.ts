@@ -28,8 +28,8 @@ import {
   type Quorum,
   type Written,
 } from './multi-master-route.js'
+import { NodeEnv } from './node-env.js'
 import { NodeEviction } from './node-eviction.js'
-import { NodeGround } from './node-ground.js'
 import { NodeHistory } from './node-history.js'
 import { NodeIndexes } from './node-indexes.js'
 import type { ListedRange, Partitions, Services } from './partitions.js'
@@ -71,7 +71,7 @@ export class Router {
   readonly store: Store
   readonly partitions: Partitions | undefined
   readonly runtime: Runtime
-  readonly ground: NodeGround
+  readonly env: NodeEnv
   readonly traffic: Traffic
   readonly effects: Effects
   readonly indexes: NodeIndexes
@@ -89,20 +89,20 @@ export class Router {
     this.store = store
     this.partitions = partitions
     this.runtime = runtime ?? partitions?.runtime ?? realRuntime
-    this.ground = new NodeGround(store, partitions, this.runtime)
+    this.env = new NodeEnv(store, partitions, this.runtime)
     this.traffic = new Traffic(this.runtime)
-    this.garbage = new Collector(this.ground, (error) => onWarning?.('pages-not-removed', error))
-    this.eviction = new NodeEviction(this.ground, partitions, {
+    this.garbage = new Collector(this.env, (error) => onWarning?.('pages-not-removed', error))
+    this.eviction = new NodeEviction(this.env, partitions, {
       observer,
       onGarbage: () => this.garbage.wake(),
       onError: (error) => onWarning?.('keys-not-evicted', error),
       onPolicyWarning: (message) => onWarning?.('lfu-runs-as-lru', new Error(message)),
     })
     this.effects = partitions?.effects ?? new Effects()
-    this.history = new NodeHistory(this.ground, partitions)
+    this.history = new NodeHistory(this.env, partitions)
     this.#alone = new AloneRoute(store, this.runtime, partitionCount, observer, () => this.route)
-    this.indexes = new NodeIndexes(this.ground, partitions, (error) => onWarning?.('index-not-built', error))
-    const jobs = this.ground.cluster?.jobs
+    this.indexes = new NodeIndexes(this.env, partitions, (error) => onWarning?.('index-not-built', error))
+    const jobs = this.env.cluster?.jobs
     if (jobs !== undefined) jobs.collect = (ownerKeys, round) => this.garbage.collect(ownerKeys, round)
     this.strong = partitions && new StrongRoute(partitions, jobs!)
     this.multiMaster = partitions && new MultiMasterRoute(partitions, observer, jobs!)

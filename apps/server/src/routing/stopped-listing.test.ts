@@ -9,7 +9,7 @@ test('a listing ends when its node stops', async () => {
   const router = new Router({ store })
   let visited = 0
   const listing = router.visit({ purpose: 'counted', database: 0 }, () => ++visited > 0)
-  router.ground.tasks.close()
+  router.env.tasks.close()
   router.stopListings()
   await expect(listing).rejects.toMatchObject({ code: 'CASKADE_CLOSED' })
   expect(visited).toBeLessThan(keys)

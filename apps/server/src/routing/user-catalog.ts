@@ -1,6 +1,6 @@
 import type { Catalog, CatalogUser } from '@caskade/engine'
 import { RequestError } from '../keyspace/request-error.js'
-import { asRequestError } from './node-ground.js'
+import { asRequestError } from './node-env.js'
 import type { Partitions } from './partitions.js'
 import type { Router } from './router.js'
 
@@ -33,8 +33,8 @@ export class UserCatalog {
     this.#router = router
     this.#hasOwnSecret = hasOwnSecret
     this.#onChange = onChange
-    const { ground, partitions } = router
-    ground.onChange((catalog) => onChange(catalog?.users ?? []))
+    const { env, partitions } = router
+    env.onChange((catalog) => onChange(catalog?.users ?? []))
     // A cluster with another kind of secret has no users.
     if (partitions !== undefined && hasOwnSecret) partitions.onJoining = () => void this.#join(partitions)
   }
@@ -48,7 +48,7 @@ export class UserCatalog {
   }
 
   get users(): readonly CatalogUser[] {
-    return this.#router.ground.catalog?.users ?? []
+    return this.#router.env.catalog?.users ?? []
   }
 
   get #admitsClientsAsNodes(): boolean {
@@ -62,7 +62,7 @@ export class UserCatalog {
 
   /** Resolves when the result is on disk, and in force at all living nodes. `edit` is called several times. */
   async change(edit: Edit): Promise<void> {
-    const { ground, partitions } = this.#router
+    const { env, partitions } = this.#router
     const isShared = partitions?.areShared === true
     // Before the first catalog is written, which earlier releases cannot read.
     const tried = this.#checked(edit, this.users)
@@ -73,7 +73,7 @@ export class UserCatalog {
       users: this.#checked(edit, catalog.users ?? []),
       userChanges: (catalog.userChanges ?? 0) + 1,
     })
-    await ground.change(editCatalog, true).then(ground.spread).catch(asRequestError)
+    await env.change(editCatalog, true).then(env.spread).catch(asRequestError)
   }
 
   #checked(edit: Edit, before: readonly CatalogUser[]): readonly CatalogUser[] {

@@ -27,7 +27,7 @@ export function answerAboutCopies({ node, topics }: Partitions): void {
       ({ entries }: CopiesQuestion): CopiesAnswer =>
         entries.map(([partition, number]) => node.strong?.copies(partition, number) ?? null),
     )
-    .set('sync', ({ ticket }: SyncQuestion) => node.strong?.syncJournals(ticket))
+    .set('sync', ({ ticket: lsn }: SyncQuestion) => node.strong?.syncJournals(lsn))
 }
 
 /** What is known of the writes to a partition. */

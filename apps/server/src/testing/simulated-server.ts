@@ -73,9 +73,9 @@ export class SimulatedServer {
     partitions.node = member as unknown as RunningNode
     const router = new Router({ store: records, partitions, onWarning: (_, error) => this.#check(error) })
     const kept = { records, derivedBytes: 0, removeRange: store.removeRange.bind(store) }
-    member.history = new ClusterHistory(member, kept, router.ground.tasks, (error) => this.#check(error))
+    member.history = new ClusterHistory(member, kept, router.env.tasks, (error) => this.#check(error))
     // Short subtasks, so that faults come between them.
-    router.ground.cluster!.jobs.limits = { ms: 100, keys: 60, batchKeys: 25, batchBytes: 2000 }
+    router.env.cluster!.jobs.limits = { ms: 100, keys: 60, batchKeys: 25, batchBytes: 2000 }
     this.member = member
     this.router = router
     this.#partitions = partitions
@@ -196,7 +196,7 @@ export class SimulatedServer {
   /** The process has ended. */
   end(): void {
     for (const end of this.#open) end()
-    this.router.ground.tasks.close()
+    this.router.env.tasks.close()
     this.member.progress.closed()
     this.member.core = undefined
   }

@@ -147,9 +147,9 @@ export class Coordination implements ColdReceiver {
 
   /** Delivers the answers that have become durable. Returns whether there were any. */
   onDurable(now: Now): boolean {
-    const { durableTicket } = this.#parts.store
+    const { durableTicket: durableLsn } = this.#parts.store
     let delivered = false
-    while (this.#own.length > 0 && this.#own[0]!.ticket <= durableTicket) {
+    while (this.#own.length > 0 && this.#own[0]!.ticket <= durableLsn) {
       const { type, body } = this.#own.shift()!
       this.#toProposer(type, body, now)
       delivered = true

@@ -125,7 +125,7 @@ export class CoordinatedNode {
   #hasRead = false
   /** How often this node's process has been started. 0 until it has been read and stored. */
   #boot = 0
-  #bootTicket = 0
+  #bootLsn = 0
   #bootAtMs = 0
   #clientAddresses: ClientAddresses | undefined
   #readdressAtMs = Number.POSITIVE_INFINITY
@@ -243,7 +243,7 @@ export class CoordinatedNode {
       this.#heldUntilMs,
     )
     if (this.#boot === 0) return Math.min(wakeAtMs, this.#bootAtMs)
-    if (this.#coordination === undefined && this.#options.store.durableTicket >= this.#bootTicket) return 0
+    if (this.#coordination === undefined && this.#options.store.durableTicket >= this.#bootLsn) return 0
     return Math.min(
       wakeAtMs,
       this.#membership?.wakeAtMs ?? Number.POSITIVE_INFINITY,
@@ -481,11 +481,11 @@ export class CoordinatedNode {
   #watchSyncs({ storage, store, config }: StrongOptions): void {
     this.#health?.watch({
       quietMs: config.durability === 'machine' ? 0 : journalQuietMs,
-      synced: () => storage.syncedTicket,
+      synced: () => storage.syncedLsn,
       sync() {
-        const { ticket } = storage
-        if (ticket > storage.syncedTicket) storage.sync()
-        return ticket
+        const { lsn } = storage
+        if (lsn > storage.syncedLsn) storage.sync()
+        return lsn
       },
     })
     this.#health?.watch({
@@ -508,7 +508,7 @@ export class CoordinatedNode {
       if (now.monotonicMs < this.#bootAtMs) return
       try {
         this.#boot = countBoot(store)
-        this.#bootTicket = store.ticket
+        this.#bootLsn = store.ticket
       } catch (error) {
         const code = storeErrorCode(error)
         if (code === undefined) throw error
@@ -517,7 +517,7 @@ export class CoordinatedNode {
       }
       return
     }
-    if (store.durableTicket < this.#bootTicket) return
+    if (store.durableTicket < this.#bootLsn) return
     const node = this.#node!
     this.#membership = this.#makeMembership(now)
     this.#coordination = this.#makeCoordination(node)

@@ -76,7 +76,7 @@ export class MultiMasterNode {
   readonly #intake: RequestIntake
   readonly #header: FrameHeader
   readonly #store: ReplicaStore
-  #syncedTicket = 0
+  #syncedLsn = 0
   #seenDurable = 0
 
   /**
@@ -231,9 +231,9 @@ export class MultiMasterNode {
 
   /** Call this when the store's `durableTicket` has risen. */
   onDurable(now: Now): void {
-    const { durableTicket } = this.#store
-    if (durableTicket === this.#seenDurable) return
-    this.#seenDurable = durableTicket
+    const { durableTicket: durableLsn } = this.#store
+    if (durableLsn === this.#seenDurable) return
+    this.#seenDurable = durableLsn
     this.gets.onDurable(now)
     this.minter.onDurable(inWholeMs(now))
   }
@@ -253,9 +253,9 @@ export class MultiMasterNode {
     this.rebalance.onTimer(now)
     this.absences.onTimer(now, this.rebalance.propose)
     this.messenger.onTimer(now)
-    const { ticket } = this.#store
-    if (ticket !== this.#syncedTicket) {
-      this.#syncedTicket = ticket
+    const { ticket: lsn } = this.#store
+    if (lsn !== this.#syncedLsn) {
+      this.#syncedLsn = lsn
       this.#store.sync()
     }
     this.onDurable(now)

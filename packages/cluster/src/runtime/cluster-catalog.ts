@@ -15,7 +15,7 @@ const everyMs = 10
 
 export const unavailable = (why: string): CaskadeError => new CaskadeError('CASKADE_UNAVAILABLE', why)
 
-/** The catalog of a cluster, at one member. `Ground` says what the calls promise. */
+/** The catalog of a cluster, at one member. `DatabaseEnv` says what the calls promise. */
 export class ClusterCatalog {
   readonly #node: NodeRequests
 

@@ -105,7 +105,7 @@ export class ClusterHistory implements StoreHistory {
 
   // The catalog
 
-  /** See `Ground.change`. */
+  /** See `DatabaseEnv.change`. */
   changeCatalog(edit: CatalogEdit): Promise<void> {
     return this.sharedCatalog.change(edit)
   }

@@ -219,9 +219,9 @@ export class EngineStrongStore implements StrongStore {
   }
 
   async syncNow(): Promise<void> {
-    const { ticket, sequence } = this
+    const { ticket: lsn, sequence } = this
     await this.records.sync()
-    this.durableTicket = Math.max(this.durableTicket, ticket)
+    this.durableTicket = Math.max(this.durableTicket, lsn)
     this.syncedSequence = Math.max(this.syncedSequence, sequence)
   }
 

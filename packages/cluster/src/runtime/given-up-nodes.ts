@@ -18,7 +18,7 @@ export class GivenUpNodes {
   readonly #store: ReplicaStore
   readonly #ids: Set<NodeId>
   readonly #disconnect: (id: NodeId) => void
-  #ticket = 0
+  #lsn = 0
 
   constructor(store: ReplicaStore, disconnect: (id: NodeId) => void) {
     this.#store = store
@@ -36,9 +36,9 @@ export class GivenUpNodes {
     for (const id of ids.filter((each) => !this.has(each))) {
       this.#ids.add(id)
       this.#disconnect(id)
-      this.#ticket = 0
+      this.#lsn = 0
     }
-    if (this.#ticket === 0) {
+    if (this.#lsn === 0) {
       try {
         this.#store.putMeta(metaName, Buffer.from([...this.#ids].join(''), 'hex'))
         this.#store.sync()
@@ -46,9 +46,9 @@ export class GivenUpNodes {
         // For example because the disk is full.
         return false
       }
-      this.#ticket = this.#store.ticket
+      this.#lsn = this.#store.ticket
     }
-    return this.#store.durableTicket >= this.#ticket
+    return this.#store.durableTicket >= this.#lsn
   }
 
   /** A member that is not in the topology may have joined the nodes that were given up, and may have their topology. */

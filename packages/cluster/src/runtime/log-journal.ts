@@ -19,7 +19,7 @@ import { noteStoreLoss, type StoreLoss, storeLossOf } from '../strong/journal/st
 import { JournalRecords, placeAfter } from './journal-records.js'
 
 export interface LogJournalOptions {
-  /** Called when `syncedTicket` has risen. */
+  /** Called when `syncedLsn` has risen. */
   readonly onSynced: () => void
   /** Nothing becomes synced any more, and the log takes no more records. */
   readonly onSyncFailed: (error: unknown) => void
@@ -46,7 +46,7 @@ export class LogJournal implements JournalStorage {
   version: number
   /** The log had neither a state nor a note of the store. */
   readonly isEmpty: boolean
-  committedTicket = 0
+  committedLsn = 0
   /** Set it when the log has been read. */
   isDamaged = false
   /** The damaged places of the log that are known. */
@@ -123,7 +123,7 @@ export class LogJournal implements JournalStorage {
 
   /** Verifies the checksums of the log. Yields the bytes of each record. It adds to `damages`. */
   *check(): Iterable<number> {
-    const last = this.ticket
+    const last = this.lsn
     for (const { place, start, end } of this.#log.records()) {
       if (place >= last) return
       yield end - start
@@ -179,11 +179,11 @@ export class LogJournal implements JournalStorage {
     return this.#records.written
   }
 
-  get ticket(): number {
+  get lsn(): number {
     return this.#log.end
   }
 
-  get syncedTicket(): number {
+  get syncedLsn(): number {
     return this.#log.syncedEnd
   }
 
@@ -266,24 +266,24 @@ export class LogJournal implements JournalStorage {
 
   commit(): void {
     // Only new records can say that more entries were applied.
-    if (this.ticket !== this.committedTicket) this.#noteSequenceIfRoom()
+    if (this.lsn !== this.committedLsn) this.#noteSequenceIfRoom()
     this.#log.commit()
-    this.committedTicket = this.ticket
+    this.committedLsn = this.lsn
   }
 
   sync(): void {
     // The log syncs only what is committed.
     this.commit()
-    const { ticket } = this
-    if (ticket <= Math.max(this.syncedTicket, this.#syncing)) return
-    this.#syncing = ticket
+    const { lsn } = this
+    if (lsn <= Math.max(this.syncedLsn, this.#syncing)) return
+    this.#syncing = lsn
     this.#log.sync().then(this.#options.onSynced, this.#options.onSyncFailed)
   }
 
   rotate(): void {
     this.commit()
     this.#log.rotate()
-    this.committedTicket = this.ticket
+    this.committedLsn = this.lsn
   }
 
   forget(place: number): number {

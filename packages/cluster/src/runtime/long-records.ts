@@ -7,7 +7,7 @@ import {
   type KeyRange,
   type Store,
 } from '@caskade/engine'
-import { groundOf, type Round, type Steps, tagIs, visiting } from '@caskade/engine/internal'
+import { envOf, type Round, type Steps, tagIs, visiting } from '@caskade/engine/internal'
 import { clusterRecordBytesMax, passedBytesMax } from '../strong/commands/command-format.js'
 
 const shownKeyBytesMax = 200
@@ -78,7 +78,7 @@ export class LongRecords {
   }
 
   #run(): Promise<void> {
-    this.#search ??= groundOf(this.#store)
+    this.#search ??= envOf(this.#store)
       .tasks.runOnce('long-records', 'full', (round) => this.#searchAll(round))
       // What cannot be read here cannot be copied either, and is reported there.
       .catch(() => {})

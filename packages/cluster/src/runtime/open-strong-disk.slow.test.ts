@@ -229,7 +229,7 @@ test('a sync during a turn does not put off the one of what the turn has written
     journal.commit()
     journal.sync()
     await new Promise((resolve) => setImmediate(resolve))
-    expect(journal.syncedTicket).toBe(journal.ticket)
+    expect(journal.syncedLsn).toBe(journal.lsn)
   }
   await log.close()
 })

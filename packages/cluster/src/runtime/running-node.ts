@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { keyBytesMax, type Store } from '@caskade/engine'
-import { groundOf, realRuntime, until } from '@caskade/engine/internal'
+import { envOf, realRuntime, until } from '@caskade/engine/internal'
 import type { NewNode } from '../coordination/create-topology.js'
 import { ClusterClock, canBeOutvoted } from '../health/cluster-clock.js'
 import { dropIdentity, hasForgottenLife, storedIdentity, storedPromise, storePromise } from '../node/identity-store.js'
@@ -432,7 +432,7 @@ export class RunningNode extends NodeRequests {
       settings.replicas === defaultSettings.replicas ? 0 : gates.replicationFactor.protocol,
       Math.min(highestProtocol, ...spoken),
     )
-    const history = new ClusterHistory(this, store, groundOf(store.records).tasks, ({ message: reason }) =>
+    const history = new ClusterHistory(this, store, envOf(store.records).tasks, ({ message: reason }) =>
       sink.event('history-not-trimmed', { reason }),
     )
     this.core = new CoordinatedNode({
@@ -682,7 +682,7 @@ export class RunningNode extends NodeRequests {
     this.#finder.close()
     this.files?.close()
     this.history?.close()
-    if (this.#stores.records !== undefined) groundOf(this.records).tasks.close()
+    if (this.#stores.records !== undefined) envOf(this.records).tasks.close()
     await this.formats.close()
     await this.#stores.closeAfter(0)
   }

@@ -61,11 +61,11 @@ export class EngineReplicaStore implements ReplicaStore {
   readonly #announced = Buffer.allocUnsafeSlow(keysPerPrefetch * prefetchedKeyBytesMax)
   readonly #announcedBounds = new Int32Array(2 * keysPerPrefetch)
   #announcedCount = 0
-  #ticket = 0
-  #durableTicket = 0
-  #syncingTicket = 0
+  #lsn = 0
+  #durableLsn = 0
+  #syncingLsn = 0
   /** Of the latest write that must reach the disk. */
-  #diskTicket = 0
+  #diskLsn = 0
   #markedClosed = false
   /** Of the metadata that must reach the disk: what this process has written or removed. */
   readonly #written = new Map<string, Uint8Array | undefined>()
@@ -80,11 +80,11 @@ export class EngineReplicaStore implements ReplicaStore {
   }
 
   get ticket(): number {
-    return this.#ticket
+    return this.#lsn
   }
 
   get durableTicket(): number {
-    return this.#durableTicket
+    return this.#durableLsn
   }
 
   get(partition: number, key: Uint8Array): Uint8Array | undefined {
@@ -139,7 +139,7 @@ export class EngineReplicaStore implements ReplicaStore {
       if (storeErrorCode(error) === 'CASKADE_DISK_FULL') this.#fullError?.(true)
       throw error
     }
-    this.#ticket++
+    this.#lsn++
   }
 
   putReserved(partition: number, key: Uint8Array, record: Uint8Array): void {
@@ -147,7 +147,7 @@ export class EngineReplicaStore implements ReplicaStore {
     const end = this.#compose(partition, key)
     if (this.#store.putReserved === undefined) this.#store.putFrom(this.#key, 0, end, record, 0, record.length, 0, 0, 0)
     else this.#store.putReserved(this.#key, 0, end, record)
-    this.#ticket++
+    this.#lsn++
   }
 
   get refusesValues(): boolean {
@@ -159,7 +159,7 @@ export class EngineReplicaStore implements ReplicaStore {
     const end = this.#compose(partition, key)
     if (this.#store.borrow(this.#key, 0, end) === undefined) return
     this.#store.deleteFrom(this.#key, 0, end)
-    this.#ticket++
+    this.#lsn++
   }
 
   scan(partition: number, after: Uint8Array | undefined, limit: number, prefix: Uint8Array = nothing): KeyedRecord[] {
@@ -231,7 +231,7 @@ export class EngineReplicaStore implements ReplicaStore {
         this.#store.deleteRangeSync(range)
         for (const { key, record } of kept) if (record !== undefined) this.putReserved(partition, key, record)
       })
-      this.#ticket++
+      this.#lsn++
     }
     return { ranges: ranges.length, last: last?.subarray(prefixBytes) }
   }
@@ -239,7 +239,7 @@ export class EngineReplicaStore implements ReplicaStore {
   dropPartition(partition: number, prefix: Uint8Array = nothing): void {
     this.#checkOpen()
     this.#store.deleteRangeSync({ prefix: this.#ownedKey(partition, prefix) })
-    this.#ticket++
+    this.#lsn++
   }
 
   getMeta(name: string): Uint8Array | undefined {
@@ -249,7 +249,7 @@ export class EngineReplicaStore implements ReplicaStore {
   putMeta(name: string, bytes: Uint8Array): void {
     this.putReserved(metaPartition, latin1(name), bytes)
     if (this.#options.mustReachDisk?.(name) !== true) return
-    this.#diskTicket = this.#ticket
+    this.#diskLsn = this.#lsn
     this.#written.set(name, Uint8Array.from(bytes))
   }
 
@@ -271,17 +271,17 @@ export class EngineReplicaStore implements ReplicaStore {
   }
 
   sync(): void {
-    const ticket = this.#ticket
-    if (ticket === this.#durableTicket || ticket === this.#syncingTicket) return
-    const durable = this.#diskTicket > this.#durableTicket ? this.#store.sync() : this.#store.durable()
+    const lsn = this.#lsn
+    if (lsn === this.#durableLsn || lsn === this.#syncingLsn) return
+    const durable = this.#diskLsn > this.#durableLsn ? this.#store.sync() : this.#store.durable()
     if (durable === undefined) {
-      this.#durableTicket = ticket
+      this.#durableLsn = lsn
       return
     }
-    this.#syncingTicket = ticket
+    this.#syncingLsn = lsn
     durable.then(
       () => {
-        this.#durableTicket = Math.max(this.#durableTicket, ticket)
+        this.#durableLsn = Math.max(this.#durableLsn, lsn)
         this.#options.onDurable()
       },
       (error: unknown) => this.#options.onSyncFailed(error),

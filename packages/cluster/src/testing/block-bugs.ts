@@ -29,7 +29,7 @@ export const blockBugs: Record<string, StrongBug> = {
   ),
   'a block names no exceptions': following('!exceptions.has(partition)', 'true'),
   'blocks count as committed whose exceptions are lost': following('number <= after', 'false'),
-  'a block is applied before the log has it': following('ticket > storage.committedTicket', 'false'),
+  'a block is applied before the log has it': following('lsn > storage.committedLsn', 'false'),
   'a follower does not store what a block has committed': following('if (start < end)', 'if (false)'),
   'entries of a lost block are never sent again': leading('this.#touchAll([block, ...block.told])', ''),
 }

@@ -52,8 +52,8 @@ function* entriesOf(bytes: Uint8Array, start: number, end: number) {
 
 /** Journals in memory. The end of the machine undoes the newest changes. */
 export class ModelJournalStorage implements JournalStorage {
-  syncedTicket = 0
-  committedTicket = 0
+  syncedLsn = 0
+  committedLsn = 0
   /** Whether `sync` takes effect at once. Otherwise `becomeSynced` does it, and later writes need another sync. */
   isQuick = true
   /** The disk takes no more writes. */
@@ -66,12 +66,12 @@ export class ModelJournalStorage implements JournalStorage {
   #changes: Change[] = []
   #begin = 0
   /** When the machine went down last. */
-  #downTicket = 0
-  #recoveredTicket = 0
+  #downLsn = 0
+  #recoveredLsn = 0
   #hasNoted = false
 
   get wentDown(): boolean {
-    return this.#downTicket > this.#recoveredTicket
+    return this.#downLsn > this.#recoveredLsn
   }
 
   raiseVersion(version: number = journalVersions.blocks): void {
@@ -92,10 +92,10 @@ export class ModelJournalStorage implements JournalStorage {
   }
 
   noteRecovered(): void {
-    this.#recoveredTicket = this.ticket
+    this.#recoveredLsn = this.lsn
   }
 
-  get ticket(): number {
+  get lsn(): number {
     return this.#begin + this.#changes.length
   }
 
@@ -105,7 +105,7 @@ export class ModelJournalStorage implements JournalStorage {
   }
 
   get written(): number {
-    return this.ticket
+    return this.lsn
   }
 
   get reservedTime(): number {
@@ -136,14 +136,14 @@ export class ModelJournalStorage implements JournalStorage {
 
   append(partition: number, before: EntryId, entry: Entry, commit: number): number {
     this.#add({ partition, before, entry, commit })
-    return this.ticket - 1
+    return this.lsn - 1
   }
 
   appendBlock(bytes: Uint8Array, start: number, end: number): number {
-    const { ticket } = this
+    const { lsn } = this
     for (const { partition, number, entry, commit } of entriesOf(bytes, start, end))
       this.#add({ partition, before: { number: number - 1, term: entry.term }, entry, commit })
-    return ticket
+    return lsn
   }
 
   placeAfter(place: number): number {
@@ -167,29 +167,29 @@ export class ModelJournalStorage implements JournalStorage {
   }
 
   commit(): void {
-    this.committedTicket = this.ticket
+    this.committedLsn = this.lsn
   }
 
   /** What was not committed is gone. */
   endProcess(): void {
-    this.#changes.length = Math.min(this.ticket, this.committedTicket) - this.#begin
-    this.committedTicket = this.ticket
-    if (this.#recoveredTicket > this.ticket) this.#recoveredTicket = 0
+    this.#changes.length = Math.min(this.lsn, this.committedLsn) - this.#begin
+    this.committedLsn = this.lsn
+    if (this.#recoveredLsn > this.lsn) this.#recoveredLsn = 0
   }
 
   sync(): void {
     this.commit()
-    this.#syncing = this.ticket
+    this.#syncing = this.lsn
     if (this.isQuick) this.becomeSynced()
   }
 
   /** `becomeSynced` would have an effect. */
   get isSyncing(): boolean {
-    return this.#syncing > this.syncedTicket
+    return this.#syncing > this.syncedLsn
   }
 
   becomeSynced(): void {
-    this.syncedTicket = Math.max(this.syncedTicket, this.#syncing)
+    this.syncedLsn = Math.max(this.syncedLsn, this.#syncing)
   }
 
   rotate(): void {
@@ -206,13 +206,13 @@ export class ModelJournalStorage implements JournalStorage {
   crash(kept: number): void {
     this.endProcess()
     this.backlog.crash()
-    const end = this.syncedTicket + Math.round((this.ticket - this.syncedTicket) * kept)
+    const end = this.syncedLsn + Math.round((this.lsn - this.syncedLsn) * kept)
     this.#changes.length = end - this.#begin
-    this.committedTicket = end
-    this.syncedTicket = end
+    this.committedLsn = end
+    this.syncedLsn = end
     this.#syncing = end
-    this.#downTicket = end
-    this.#recoveredTicket = 0
+    this.#downLsn = end
+    this.#recoveredLsn = 0
   }
 
   get isDamaged(): boolean {
@@ -229,7 +229,7 @@ export class ModelJournalStorage implements JournalStorage {
 
   /** The committed change at this part of all, from 0 to 1, becomes unreadable while the node runs. */
   rot(at: number): void {
-    const count = this.committedTicket - this.#begin
+    const count = this.committedLsn - this.#begin
     if (count <= 0) return
     this.#changes[Math.floor(count * at)] = damaged
     this.wasDamaged = true
@@ -259,7 +259,7 @@ interface Done {
   readonly before: Stored | undefined
   readonly wasRotten: boolean
   /** The journal had so much when this was written. */
-  readonly journalTicket: number
+  readonly journalLsn: number
 }
 
 const textOf = (bytes: Uint8Array, start = 0, end = bytes.length) =>
@@ -495,7 +495,7 @@ export class ModelStrongStore implements StrongStore {
   #set(key: string, stored: Stored | undefined): void {
     this.#storage.checkSpace()
     const before = this.#records.get(key)
-    this.#undo.push({ key, before, wasRotten: this.#rotten.delete(key), journalTicket: this.#storage.ticket })
+    this.#undo.push({ key, before, wasRotten: this.#rotten.delete(key), journalLsn: this.#storage.lsn })
     this.#replace(key, stored)
   }
 
@@ -526,8 +526,8 @@ export class ModelStrongStore implements StrongStore {
 
   /** The end of the machine, after that of the journal. `kept`: how much remains of what may, from 0 to 1. */
   crash(kept: number): void {
-    const { ticket } = this.#storage
-    const most = this.#undo.filter(({ journalTicket }) => journalTicket <= ticket).length
+    const { lsn } = this.#storage
+    const most = this.#undo.filter(({ journalLsn }) => journalLsn <= lsn).length
     for (const { key, before, wasRotten } of this.#undo.splice(Math.round(most * kept)).reverse()) {
       this.#replace(key, before)
       if (wasRotten) this.#rotten.add(key)

@@ -58,7 +58,7 @@ test('on a slow disk, writes become durable by becomeDurable(), up to the last s
   store.put(1, bytes('b'), bytes('1'))
   store.sync()
   store.put(1, bytes('c'), bytes('1'))
-  expect([store.durableTicket, store.syncWantedTicket]).toEqual([0, 2])
+  expect([store.durableTicket, store.syncWantedLsn]).toEqual([0, 2])
   store.becomeDurable(1)
   expect(store.durableTicket).toBe(1)
   store.becomeDurable(3)

@@ -52,8 +52,8 @@ export class ModelReplicaStore implements ReplicaStore {
   readonly #loaded = new Set<string>()
   #borrowed: Uint8Array | undefined
   #readOnly = false
-  #ticket = 0
-  #durableTicket = 0
+  #lsn = 0
+  #durableLsn = 0
   #syncWanted = 0
   #lostUnsynced = false
   readonly #partitions = new Map<number, Map<string, StoredRecord>>()
@@ -62,11 +62,11 @@ export class ModelReplicaStore implements ReplicaStore {
   readonly #undo: Undo[] = []
 
   get ticket(): number {
-    return this.#ticket
+    return this.#lsn
   }
 
   get durableTicket(): number {
-    return this.#durableTicket
+    return this.#durableLsn
   }
 
   get lostUnsynced(): boolean {
@@ -74,7 +74,7 @@ export class ModelReplicaStore implements ReplicaStore {
   }
 
   /** The ticket up to which `sync` was requested. */
-  get syncWantedTicket(): number {
+  get syncWantedLsn(): number {
     return this.#syncWanted
   }
 
@@ -122,13 +122,13 @@ export class ModelReplicaStore implements ReplicaStore {
 
   putReserved(partition: number, key: Uint8Array, record: Uint8Array): void {
     this.#checkWritable()
-    this.#set(++this.#ticket, partition, nameOf(key), { key: copyOf(key), record: copyOf(record), rotten: false })
+    this.#set(++this.#lsn, partition, nameOf(key), { key: copyOf(key), record: copyOf(record), rotten: false })
   }
 
   remove(partition: number, key: Uint8Array): void {
     this.#checkWritable()
     const name = nameOf(key)
-    if (this.#partitions.get(partition)?.has(name)) this.#set(++this.#ticket, partition, name, undefined)
+    if (this.#partitions.get(partition)?.has(name)) this.#set(++this.#lsn, partition, name, undefined)
   }
 
   scan(partition: number, after: Uint8Array | undefined, limit: number, prefix?: Uint8Array): KeyedRecord[] {
@@ -176,9 +176,9 @@ export class ModelReplicaStore implements ReplicaStore {
 
   dropPartition(partition: number, prefix: Uint8Array = new Uint8Array(0)): void {
     this.#checkWritable()
-    this.#ticket++
+    this.#lsn++
     for (const name of this.#namesOf(partition))
-      if (name.startsWith(nameOf(prefix))) this.#set(this.#ticket, partition, name, undefined)
+      if (name.startsWith(nameOf(prefix))) this.#set(this.#lsn, partition, name, undefined)
   }
 
   getMeta(name: string): Uint8Array | undefined {
@@ -204,16 +204,16 @@ export class ModelReplicaStore implements ReplicaStore {
   }
 
   sync(): void {
-    this.#syncWanted = this.#ticket
+    this.#syncWanted = this.#lsn
     if (!this.slow) this.becomeDurable()
   }
 
   /** Makes all writes durable for which `sync` was called, or those up to `ticket`. */
-  becomeDurable(ticket = this.#syncWanted): void {
+  becomeDurable(lsn = this.#syncWanted): void {
     if (this.#readOnly) return
-    this.#durableTicket = Math.max(this.#durableTicket, Math.min(ticket, this.#syncWanted))
+    this.#durableLsn = Math.max(this.#durableLsn, Math.min(lsn, this.#syncWanted))
     let kept = 0
-    while (kept < this.#undo.length && this.#undo[kept]!.ticket <= this.#durableTicket) kept++
+    while (kept < this.#undo.length && this.#undo[kept]!.ticket <= this.#durableLsn) kept++
     this.#undo.splice(0, kept)
   }
 
@@ -223,11 +223,11 @@ export class ModelReplicaStore implements ReplicaStore {
   }
 
   /**
-   * Simulates a power cut and the next open. Durable writes remain, and others up to `survivingTicket`, because a disk
+   * Simulates a power cut and the next open. Durable writes remain, and others up to `survivingLsn`, because a disk
    * may have written more than it has confirmed. All faults except damaged records and `shortage` end.
    */
-  crash(survivingTicket = this.#durableTicket): void {
-    const last = Math.max(this.#durableTicket, Math.min(survivingTicket, this.#ticket))
+  crash(survivingLsn = this.#durableLsn): void {
+    const last = Math.max(this.#durableLsn, Math.min(survivingLsn, this.#lsn))
     for (let undo = this.#undo.pop(); undo !== undefined; undo = this.#undo.pop())
       if (undo.ticket > last) this.#place(undo.partition, undo.name, undo.before)
     this.#reopen(true)
@@ -270,7 +270,7 @@ export class ModelReplicaStore implements ReplicaStore {
         const [before, now] = [flushed.get(partition), this.#partitions.get(partition)]
         for (const name of new Set([...(before?.keys() ?? []), ...(now?.keys() ?? [])]))
           if (before?.get(name) !== now?.get(name) && isLost())
-            this.#set(++this.#ticket, partition, name, before?.get(name))
+            this.#set(++this.#lsn, partition, name, before?.get(name))
       }
     }
   }
@@ -286,8 +286,8 @@ export class ModelReplicaStore implements ReplicaStore {
     if (this.full) throw new StoreError('CASKADE_DISK_FULL', 'the disk is full: free some space')
   }
 
-  #set(ticket: number, partition: number, name: string, stored: StoredRecord | undefined): void {
-    this.#undo.push({ ticket, partition, name, before: this.#partitions.get(partition)?.get(name) })
+  #set(lsn: number, partition: number, name: string, stored: StoredRecord | undefined): void {
+    this.#undo.push({ ticket: lsn, partition, name, before: this.#partitions.get(partition)?.get(name) })
     this.#place(partition, name, stored)
   }
 
@@ -316,8 +316,8 @@ export class ModelReplicaStore implements ReplicaStore {
   }
 
   #reopen(lostUnsynced: boolean): void {
-    this.#ticket = 0
-    this.#durableTicket = 0
+    this.#lsn = 0
+    this.#durableLsn = 0
     this.#syncWanted = 0
     this.#lostUnsynced = lostUnsynced
     this.#loaded.clear()

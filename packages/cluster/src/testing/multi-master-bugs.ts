@@ -6,7 +6,7 @@ const minter = inFile('minter.js')
 
 /** Deliberate bugs of multi-master buckets and of the register. The simulator must find each. */
 export const multiMasterBugs = {
-  'ack-before-write': local('this.#undurable.ticketOf(partition, key)', '0'),
+  'ack-before-write': local('this.#undurable.lsnOf(partition, key)', '0'),
   'hint-counts-strictly': minter('write.sloppy ? [', 'true ? ['),
   'epoch-unchecked': inFile('replica.js')('if (message.since > route.since)', 'return replyStatus.ok; if (false)'),
   'quorum-in-new-set-only': inFile('route.js')('[mask(now), mask(next)]', '[mask(next)]'),

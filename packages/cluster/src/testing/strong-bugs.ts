@@ -25,7 +25,7 @@ export const strongBugs: Record<string, StrongBug> = {
     'reachedByMajority(leaderState.row.owners',
     'reachedByMajority([this.#parts.self]',
   ),
-  'a promise is not on disk before it is sent': data('owner.promiseTicket = storage.ticket', ''),
+  'a promise is not on disk before it is sent': data('owner.promiseLsn = storage.lsn', ''),
   'a promise is forgotten with the data': turns(
     'this.#data.promise(owner, term, leader);\n        this.#following.giveUp(owner);',
     'owner.promised = 0; this.#following.giveUp(owner);',
@@ -93,7 +93,7 @@ export const strongBugs: Record<string, StrongBug> = {
     'promises.get(member)?.whole',
     'promises.get(member)?.damaged === false',
   ),
-  'the first entry of a term is not synced': data('isNewTerm ? storage.ticket : ', ''),
+  'the first entry of a term is not synced': data('isNewTerm ? storage.lsn : ', ''),
   'an owner counts again after an old message': following('toBoot === this.#parts.boot', 'true'),
   'a partition waits for ever if too few owners remember everything': leaderRecovery(
     'if (!isCertain && !this.#hasAskedAll(',
@@ -130,11 +130,11 @@ export const strongBugs: Record<string, StrongBug> = {
     'isCertain && promised.damaged',
   ),
   'a leader goes on with damaged records in silence': leaderRecovery("sink.hasLost(partition, 'damaged')", ''),
-  'an entry counts before its time is reserved': data('Math.max(owner.termTicket, reservedTicket)', 'owner.termTicket'),
+  'an entry counts before its time is reserved': data('Math.max(owner.termLsn, reservedLsn)', 'owner.termLsn'),
   'what the store has lost is not applied again': restore('commit = wentDown ?', 'commit = false ?'),
-  'the log is given back before the store has its entries on disk': data('store.durableTicket < ticket', 'false'),
+  'the log is given back before the store has its entries on disk': data('store.durableTicket < lsn', 'false'),
   'a leader counts entries that are not synced': leading(
-    'syncedTicket >= ticket ? journal.last : leaderState.synced',
+    'syncedLsn >= lsn ? journal.last : leaderState.synced',
     'journal.last',
   ),
 }

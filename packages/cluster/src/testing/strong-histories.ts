@@ -302,7 +302,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     // The two owners that had the write lose it.
     history.restartMachine(2, 0)
     history.member(2).storage.isQuick = true
-    storage.damage(0, storage.ticket)
+    storage.damage(0, storage.lsn)
     history.start(history.member(1))
     history.appoint(3)
     history.work(300, [1, 2, 3])
@@ -319,7 +319,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     // It has the write, but does not know that it has everything.
     history.restartMachine(2, 1)
     second!.storage.isQuick = true
-    first!.storage.damage(0, first!.storage.ticket)
+    first!.storage.damage(0, first!.storage.lsn)
     first!.store.crash(0)
     history.start(first!)
     history.appoint(1)
@@ -447,7 +447,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     storage.becomeSynced()
     // The store has lost both writes, and the journal the first one.
     history.lose(member, 1, 0)
-    storage.damage((storage.ticket - 2) / storage.ticket, 1)
+    storage.damage((storage.lsn - 2) / storage.lsn, 1)
     storage.isQuick = true
     history.start(member)
     history.tell(member)

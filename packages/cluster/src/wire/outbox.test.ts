@@ -16,9 +16,9 @@ function setUp(bytesMax = 10_000) {
     if (writer !== undefined) outbox.end()
     return writer !== undefined
   }
-  const flush = (durableTicket: number) => {
+  const flush = (durableLsn: number) => {
     frames.length = 0
-    outbox.flush(durableTicket, { send: (_, frame) => frames.push(frame) })
+    outbox.flush(durableLsn, { send: (_, frame) => frames.push(frame) })
     return frames.map(valuesIn)
   }
   return { outbox, push, flush, frames }

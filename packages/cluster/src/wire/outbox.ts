@@ -114,16 +114,16 @@ export class Outbox {
    * Call this at the end of a turn with the store's newest ticket. Messages that were added with `afterSync` since the
    * last call wait for it, because they may depend on any write up to it.
    */
-  mark(ticket: number): void {
+  mark(lsn: number): void {
     for (let i = 0; i < this.#busy.length; i++) {
       const { unsynced, marks } = this.#busy[i]!
       const end = unsynced.length
-      if (end > (marks.at(-1) ?? 0)) marks.push(ticket, end)
+      if (end > (marks.at(-1) ?? 0)) marks.push(lsn, end)
     }
   }
 
   /** Sends everything that does not wait for a later ticket, or for the connection. */
-  flush(durableTicket: number, sink: Pick<NodeSink, 'send' | 'isFull'>): void {
+  flush(durableLsn: number, sink: Pick<NodeSink, 'send' | 'isFull'>): void {
     let kept = 0
     for (let i = 0; i < this.#busy.length; i++) {
       const queue = this.#busy[i]!
@@ -131,7 +131,7 @@ export class Outbox {
         this.#busy[kept++] = queue
         continue
       }
-      this.#release(queue, durableTicket)
+      this.#release(queue, durableLsn)
       const { ready } = queue
       if (ready.length > 0) {
         const frame = frameMemory.copy(ready.buffer, 0, ready.length)
@@ -148,11 +148,11 @@ export class Outbox {
     while (this.#busy.length > kept) this.#busy.pop()
   }
 
-  #release(queue: PeerQueue, durableTicket: number): void {
+  #release(queue: PeerQueue, durableLsn: number): void {
     const { ready, unsynced, marks } = queue
     let released = 0
     let passed = 0
-    while (passed < marks.length && marks[passed]! <= durableTicket) {
+    while (passed < marks.length && marks[passed]! <= durableLsn) {
       released = marks[passed + 1]!
       passed += 2
     }

@@ -18,7 +18,7 @@ import { begunAt, withLastId, withOpen } from './history/timeline-policy.js'
 import { IndexBuilder } from './indexes/index-builder.js'
 import { dropsIndex, withStale } from './indexes/index-policy.js'
 import { Indexes } from './indexes/indexes.js'
-import { StoreGround } from './store-ground.js'
+import { StoreEnv } from './store-env.js'
 
 /** While a program writes, background tasks take at most this part of the time. */
 const busyShare = 0.25
@@ -29,7 +29,7 @@ const unbuildable = {
 
 /** The catalog of a store in its manifest, with the times of its commits. It gives the store its history and indexes. */
 export class KeptCatalog implements StoreFeatures {
-  readonly ground: StoreGround
+  readonly env: StoreEnv
   readonly history: StoredHistory
   readonly indexes: Indexes
   readonly #host: FeatureHost
@@ -50,7 +50,7 @@ export class KeptCatalog implements StoreFeatures {
     this.#host = host
     this.#runtime = runtime
     this.#state = host.found
-    const ground = new StoreGround(host.store, runtime, {
+    const env = new StoreEnv(host.store, runtime, {
       plain: host.plain,
       // Until `#begin` has noted it.
       catalog: () => (this.#state?.hasStaleIndexes === true ? withStale(this.value!, runtime.random()) : this.value),
@@ -64,14 +64,14 @@ export class KeptCatalog implements StoreFeatures {
       },
       isDiskFull: host.isDiskFull,
     })
-    this.ground = ground
+    this.env = env
     let seen = 0
-    ground.tasks.share = () => {
+    env.tasks.share = () => {
       const isIdle = seen === this.latest
       seen = this.latest
       return this.#active && (isIdle ? 1 : busyShare)
     }
-    this.history = new StoredHistory(host, ground, {
+    this.history = new StoredHistory(host, env, {
       isActive: () => this.#mayNote,
       admit: (isReading) => (isReading ? this.#admitReader() : this.#checkOwn('history')),
       beginReading: () => this.#beginReading(),
@@ -83,14 +83,14 @@ export class KeptCatalog implements StoreFeatures {
         this.#witness?.noteClosed(closed)
       },
     })
-    const builder = new IndexBuilder(ground, {
+    const builder = new IndexBuilder(env, {
       isWanted: () => this.#mayNote,
       onError: ({ message }) =>
         host.onEvent?.({ level: 'warn', name: 'index-not-built', details: { reason: message } }),
       noteEveryMs: 1000,
     })
-    ground.onChange(() => builder.wake())
-    this.indexes = new Indexes(ground, () => (host.isReadOnly ? unbuildable : builder.problem))
+    env.onChange(() => builder.wake())
+    this.indexes = new Indexes(env, () => (host.isReadOnly ? unbuildable : builder.problem))
   }
 
   open(): void {
@@ -104,7 +104,7 @@ export class KeptCatalog implements StoreFeatures {
     if (!isReadOnly) this.#start = { from: this.latest, began, mayHaveLost }
     this.#trying(() => this.#begin())
     this.#noteClockLead()
-    this.ground.changed()
+    this.env.changed()
   }
 
   readonly finishOwed: StoreFeatures['finishOwed'] = async (tableBytesIn) => {
@@ -220,7 +220,7 @@ export class KeptCatalog implements StoreFeatures {
       active.times.reserved = reserved
       active.commits.catalog = next.value
     }
-    if (isChanged) this.ground.changed()
+    if (isChanged) this.env.changed()
   }
 
   /** For work that no caller waits for. It is tried again later. */
@@ -362,7 +362,7 @@ export class KeptCatalog implements StoreFeatures {
     this.#noteClockLead()
     this.#isStopped = true
     this.#stopLooking?.()
-    this.ground.tasks.close()
+    this.env.tasks.close()
     this.history.close()
   }
 

@@ -1,5 +1,5 @@
 import { CaskadeError } from '@caskade/engine'
-import { type AddedTask, type Ground, isListedIn, paging, type Round, unnoticed } from '@caskade/engine/internal'
+import { type AddedTask, type DatabaseEnv, isListedIn, paging, type Round, unnoticed } from '@caskade/engine/internal'
 import { percentDecode, percentEncode } from '../../keyspace/percent-bytes.js'
 import { type KeySample, sampledKeyBytesMax } from '../../routing/traffic.js'
 import { highest, rankedKeysMax } from './hot-keys.js'
@@ -15,7 +15,7 @@ const shown = { purpose: 'listed', database: 0 } as const
 /** The keys with the longest values: of those that were sampled, and those that a slow walk through the store has met. */
 export class BigKeys {
   readonly stop: () => void
-  readonly #ground: Ground
+  readonly #env: DatabaseEnv
   #found: RankedKey[] = []
   /** Where the walk goes on. */
   #after: Uint8Array | undefined
@@ -25,19 +25,19 @@ export class BigKeys {
   #owedMs = 0
   readonly #walking: AddedTask
 
-  constructor(ground: Ground) {
-    this.#ground = ground
-    this.#walking = ground.tasks.add({
+  constructor(env: DatabaseEnv) {
+    this.#env = env
+    this.#walking = env.tasks.add({
       name: 'big-keys',
-      isWanted: () => !this.#isBusy && ground.store.capabilities.ordered,
+      isWanted: () => !this.#isBusy && env.store.capabilities.ordered,
       run: (round) => this.#walk(round),
     })
     this.stop = this.#walking.stop
   }
 
   step(samples: readonly KeySample[], isBusy: boolean): RankedKey[] {
-    const untilMs = this.#ground.runtime.nowMs() + (isBusy ? busyMs : idleMs) - this.#owedMs
-    const hasTime = () => this.#ground.runtime.nowMs() < untilMs
+    const untilMs = this.#env.runtime.nowMs() + (isBusy ? busyMs : idleMs) - this.#owedMs
+    const hasTime = () => this.#env.runtime.nowMs() < untilMs
     try {
       // They may have been changed or deleted.
       if (hasTime()) for (const { key } of this.#found.splice(0)) this.#measure(percentDecode(key))
@@ -46,21 +46,21 @@ export class BigKeys {
       // The page is needed most when the store has failed.
       if (!(error instanceof CaskadeError)) throw error
     }
-    this.#owedMs = Math.max(0, this.#ground.runtime.nowMs() - untilMs)
+    this.#owedMs = Math.max(0, this.#env.runtime.nowMs() - untilMs)
     this.#isBusy = isBusy
     this.#walking.wake()
     return [...this.#found]
   }
 
   #measure(key: Uint8Array): void {
-    const { store } = this.#ground
+    const { store } = this.#env
     const record = unnoticed(store, () => store.borrow(key, 0, key.length))
     if (record !== undefined) this.#note(key, record.valueEnd - record.valueStart, record.tag)
   }
 
   async #walk(round: Round): Promise<void> {
     const range = { ...shown, after: this.#after, workMax }
-    const { entries, last } = await round.through(paging(this.#ground.store, range))
+    const { entries, last } = await round.through(paging(this.#env.store, range))
     for (const { key, value, tag } of entries) this.#note(key, value.length, tag)
     round.done = this.#walked = (this.#after === undefined ? 0 : this.#walked) + entries.length
     this.#after = last

@@ -1,5 +1,5 @@
 import { openStore, valueTag } from '@caskade/engine'
-import { groundOf } from '@caskade/engine/internal'
+import { envOf } from '@caskade/engine/internal'
 import { expect, test } from 'vitest'
 import { createLog } from '../../log.js'
 import { Traffic } from '../../routing/traffic.js'
@@ -39,7 +39,7 @@ test('big keys are found without requests for them, and deleted or hidden ones a
   await using store = await openStore(await temporaryDirectory())
   for (let i = 1; i <= 100; i++) store.putSync(Buffer.from(`k${i}`), Buffer.alloc(i))
   store.putSync(Buffer.from('hidden'), Buffer.alloc(1000), { tag: valueTag.hidden })
-  const bigKeys = new BigKeys(groundOf(store))
+  const bigKeys = new BigKeys(envOf(store))
   const biggest = () => expect.poll(() => bigKeys.step([], false)[0], { interval: 1, timeout: 30_000 })
   await biggest().toEqual({ key: 'k100', amount: 100 })
   store.deleteSync(Buffer.from('k100'))

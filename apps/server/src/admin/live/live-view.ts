@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http'
 import type { Store } from '@caskade/engine'
-import { type Cancel, type Ground, sleepUnless } from '@caskade/engine/internal'
+import { type Cancel, type DatabaseEnv, sleepUnless } from '@caskade/engine/internal'
 import type { Backups } from '../../backup/backups.js'
 import type { NodeConfig } from '../../config/node-config.js'
 import type { Logger } from '../../log.js'
@@ -17,7 +17,7 @@ import type { UpdateBuilder } from './update-builder.js'
 export interface LiveSources {
   config: NodeConfig
   store: Store
-  ground: Ground
+  env: DatabaseEnv
   partitions: Partitions | undefined
   cluster: ClusterView
   resp: RespFigures
@@ -73,7 +73,7 @@ export class LiveView {
 
   async #sendWhileWatched(): Promise<void> {
     this.#isSending = true
-    const pause = () => sleepUnless(this.#sources.ground.runtime, everyMs, this.#closing.signal)
+    const pause = () => sleepUnless(this.#sources.env.runtime, everyMs, this.#closing.signal)
     try {
       const { UpdateBuilder } = await import('./update-builder.js')
       const builder = new UpdateBuilder(this.#sources)
@@ -121,7 +121,7 @@ export class LiveView {
       this.#sources.traffic.isWatched = true
     }
     this.#cancelUnwatch?.()
-    this.#cancelUnwatch = this.#sources.ground.runtime.after(watchedMs, () => this.#stopSampling())
+    this.#cancelUnwatch = this.#sources.env.runtime.after(watchedMs, () => this.#stopSampling())
   }
 
   #stopSampling(): void {

@@ -43,7 +43,7 @@ export class NodeSampler {
 
   constructor(sources: LiveSources) {
     this.#sources = sources
-    this.#bigKeys = new BigKeys(sources.ground)
+    this.#bigKeys = new BigKeys(sources.env)
     this.#totals = totalsOf(sources)
   }
 
@@ -53,7 +53,7 @@ export class NodeSampler {
 
   sample(): NodeSample {
     const before = this.#totals
-    if (this.#latest !== undefined && this.#sources.ground.runtime.nowMs() - before.atMs < sampleMs) return this.#latest
+    if (this.#latest !== undefined && this.#sources.env.runtime.nowMs() - before.atMs < sampleMs) return this.#latest
     const { traffic, partitions, warnings } = this.#sources
     const now = totalsOf(this.#sources)
     this.#totals = now
@@ -94,12 +94,12 @@ interface Totals {
   errors: number
 }
 
-function totalsOf({ ground, resp, traffic }: LiveSources): Totals {
+function totalsOf({ env, resp, traffic }: LiveSources): Totals {
   const waited = (of: number) => traffic.waits.addBuckets(of, [])
   const runs = [...resp.bucketsByKind(), waited(kind.httpRead), waited(kind.httpWrite)]
   const waits = [waited(kind.redisRead), waited(kind.redisWrite), ...runs.slice(2)]
   return {
-    atMs: ground.runtime.nowMs(),
+    atMs: env.runtime.nowMs(),
     idleMs: performance.nodeTiming.idleTime,
     runs,
     waits,

@@ -47,7 +47,7 @@ function integerAt(args: CommandArguments, at: number): number {
 
 /** The cursor before the first change that is kept. `undefined`: history is off, which the read will tell. */
 function oldestOf({ node }: Session): string | undefined {
-  const { catalog } = node.router.ground
+  const { catalog } = node.router.env
   return catalog?.history && cursorAfter(catalog, catalog.history.since)
 }
 

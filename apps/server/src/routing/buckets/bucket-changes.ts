@@ -36,7 +36,7 @@ export class BucketChanges {
   readonly #ending = new Map<number, Promise<void>>()
   #cancelTimer: Cancel | undefined
   /** With it the latest topology was stored. */
-  #adoptedTicket = 0
+  #adoptedLsn = 0
   #isClosed = false
 
   constructor(partitions: Partitions) {
@@ -74,7 +74,7 @@ export class BucketChanges {
   /** There is a new topology. */
   adopted(): void {
     // The first one comes while the node is being opened, from its disk.
-    this.#adoptedTicket = this.#partitions.node?.replicaStore?.ticket ?? 0
+    this.#adoptedLsn = this.#partitions.node?.replicaStore?.ticket ?? 0
     const open = this.#partitions.buckets?.multiMaster.filter(({ state }) => state !== 'active') ?? []
     if (open.length === 0 || this.#isClosed) return
     this.#cancelTimer ??= this.#partitions.runtime.after(abandonedMs, async () => {
@@ -192,8 +192,7 @@ export class BucketChanges {
     if ((node.topology?.epoch ?? 0) < epoch) return false
     // A restart must not bring the earlier topology back.
     return (
-      bucket === undefined ||
-      (!node.requests.isWriting(bucket) && node.replicaStore!.durableTicket >= this.#adoptedTicket)
+      bucket === undefined || (!node.requests.isWriting(bucket) && node.replicaStore!.durableTicket >= this.#adoptedLsn)
     )
   }
 

@@ -231,7 +231,7 @@ export class Pulls {
     // The pass from the next owner will not compare these with the earlier ones.
     const checksNew = !pass.isFirst && (purpose === 'fill' || answer.status === replyStatus.damaged)
     for (const each of answer.records) {
-      const { ticket } = store
+      const { ticket: lsn } = store
       const status = this.#absorb(pass, each, now)
       // The source has a deleted sibling, which it must remove itself. Its other records are still worth having.
       if (status === replyStatus.overloaded) pass.isPartial ||= purpose !== 'scrub'
@@ -239,7 +239,7 @@ export class Pulls {
         this.#end(pass, false)
         return
       }
-      if (checksNew && store.ticket !== ticket) newKeys.push(each.key)
+      if (checksNew && store.ticket !== lsn) newKeys.push(each.key)
     }
     const compares = question!.hashes.length === 0 && question!.level > 0 && this.#compares(pass, answer)
     if (!compares && newKeys.length === 0) {

@@ -108,7 +108,7 @@ function visitRange(
       scannedBytes += record.length
       const mayGoOn = ++scanned < share * scannedMax && scannedBytes < share * scannedBytesMax
       if (compareClientKey(key, gte) < 0 || (lt !== undefined && compareClientKey(key, lt) >= 0)) return mayGoOn
-      if (local.ticketOf(partition, key) > store.durableTicket) return visit(partition, key, record, 0) && mayGoOn
+      if (local.lsnOf(partition, key) > store.durableTicket) return visit(partition, key, record, 0) && mayGoOn
       if (!hasVisibleSibling(record, wallMs)) return mayGoOn
       hashRecord(key, record)
       return visit(partition, key, record, (hash[0]! >>> 11) * 2 ** 32 + (hash[1]! >>> 0)) && mayGoOn

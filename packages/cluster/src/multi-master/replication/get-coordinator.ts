@@ -52,7 +52,7 @@ interface OpenRead extends OpenRequest {
   isWritingBack: boolean
   /** This node's record, which counts once the ticket is durable. Infinity: it does not wait for that. */
   own: Uint8Array | undefined
-  ownTicket: number
+  ownLsn: number
 }
 
 /**
@@ -107,7 +107,7 @@ export class GetCoordinator {
       repairedMs: 0,
       isWritingBack: false,
       own: undefined,
-      ownTicket: Number.POSITIVE_INFINITY,
+      ownLsn: Number.POSITIVE_INFINITY,
     }
     this.table.add(request)
     this.#askEnough(request)
@@ -160,7 +160,7 @@ export class GetCoordinator {
   #askSelf(request: OpenRead, bit: number): void {
     const { local, loads } = this.#parts
     const { partition, key, bucket } = request
-    if (request.ownTicket !== Number.POSITIVE_INFINITY) return
+    if (request.ownLsn !== Number.POSITIVE_INFINITY) return
     if (loads.mustWait(partition, key)) {
       this.#askSelfLater(request, bit)
       return
@@ -174,7 +174,7 @@ export class GetCoordinator {
     }
     request.repairedMs = Math.max(request.repairedMs, local.stamps.repairedMsFor(partition, bucket))
     request.own = request.isWritingBack ? undefined : local.record
-    request.ownTicket = local.ticketOf(partition, key)
+    request.ownLsn = local.lsnOf(partition, key)
     this.#countOwn(request)
   }
 
@@ -190,8 +190,8 @@ export class GetCoordinator {
 
   /** Returns false as long as a crash could undo this node's record. */
   #countOwn(request: OpenRead): boolean {
-    if (request.ownTicket > this.#parts.store.durableTicket) return false
-    request.ownTicket = Number.POSITIVE_INFINITY
+    if (request.ownLsn > this.#parts.store.durableTicket) return false
+    request.ownLsn = Number.POSITIVE_INFINITY
     this.#note(request, bitOf(request.route, this.#parts.self), replyStatus.ok, request.own)
     return true
   }
@@ -275,7 +275,7 @@ export class GetCoordinator {
     request.isWritingBack = true
     request.asked = holders
     request.askedFirst = 0
-    request.ownTicket = Number.POSITIVE_INFINITY
+    request.ownLsn = Number.POSITIVE_INFINITY
     this.#ask(request, owners & ~holders)
     this.#wait(request, now)
   }

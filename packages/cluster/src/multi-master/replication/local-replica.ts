@@ -71,8 +71,8 @@ export class LocalReplica {
   }
 
   /** The ticket that must be durable before anybody may learn the result of `read`. */
-  ticketOf(partition: number, key: Uint8Array): number {
-    return this.#undurable.ticketOf(partition, key)
+  lsnOf(partition: number, key: Uint8Array): number {
+    return this.#undurable.lsnOf(partition, key)
   }
 
   /**
@@ -222,15 +222,15 @@ const undurableCells = 4096
  * hash table without keys. Two keys in the same cell wait for each other's writes, which is safe.
  */
 class UndurableKeys {
-  readonly #tickets = new Float64Array(undurableCells)
+  readonly #lsns = new Float64Array(undurableCells)
 
-  note(partition: number, key: Uint8Array, ticket: number): void {
-    this.#tickets[cellOf(partition, key)] = ticket
+  note(partition: number, key: Uint8Array, lsn: number): void {
+    this.#lsns[cellOf(partition, key)] = lsn
   }
 
   /** The ticket that must be durable before anybody may learn the key's record. */
-  ticketOf(partition: number, key: Uint8Array): number {
-    return this.#tickets[cellOf(partition, key)]!
+  lsnOf(partition: number, key: Uint8Array): number {
+    return this.#lsns[cellOf(partition, key)]!
   }
 }
 

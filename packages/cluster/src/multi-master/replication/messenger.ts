@@ -51,8 +51,8 @@ export class Messenger {
    * its own write, because no fence stops it at its target.
    */
   replicate(to: MemberNumber, message: KeyMessage, record: Uint8Array, hintFor = 0): boolean {
-    const { ticket } = message.asker === asker.hints ? this.#parts.store : this.#epoch
-    const writer = this.#ask(to, messageType.replicate, message, record.length, ticket)
+    const { ticket: lsn } = message.asker === asker.hints ? this.#parts.store : this.#epoch
+    const writer = this.#ask(to, messageType.replicate, message, record.length, lsn)
     if (writer !== undefined) writeCopy(writer, { hintFor, record })
     return this.#end(writer)
   }
@@ -64,7 +64,7 @@ export class Messenger {
 
   /** A reply that shows or acknowledges this node's record of the key. It waits until that is durable. */
   confirmRecord(to: MemberNumber, asked: KeyMessage, record: Uint8Array | undefined, repairedMs = 0): void {
-    this.#reply(to, asked, replyStatus.ok, record, repairedMs, this.#parts.local.ticketOf(asked.partition, asked.key))
+    this.#reply(to, asked, replyStatus.ok, record, repairedMs, this.#parts.local.lsnOf(asked.partition, asked.key))
   }
 
   /** The same for a hint. */
@@ -91,24 +91,24 @@ export class Messenger {
     status: number,
     record: Uint8Array | undefined,
     repairedMs: number,
-    ticket: number,
+    lsn: number,
   ): void {
-    const writer = this.#begin(to, messageType.reply, record?.length ?? 0, ticket)
+    const writer = this.#begin(to, messageType.reply, record?.length ?? 0, lsn)
     if (writer !== undefined) writeReply(writer, { asker: asked.asker, id: asked.id, status, repairedMs, record })
     this.#end(writer)
   }
 
-  #ask(to: MemberNumber, type: number, message: KeyMessage, bytes: number, ticket: number): ByteWriter | undefined {
-    const writer = this.#begin(to, type, message.key.length + bytes, ticket)
+  #ask(to: MemberNumber, type: number, message: KeyMessage, bytes: number, lsn: number): ByteWriter | undefined {
+    const writer = this.#begin(to, type, message.key.length + bytes, lsn)
     if (writer !== undefined) writeKeyMessage(writer, message)
     return writer
   }
 
   /** The message leaves when the store is durable up to `ticket`. */
-  #begin(to: MemberNumber, type: number, bytes: number, ticket: number): ByteWriter | undefined {
+  #begin(to: MemberNumber, type: number, bytes: number, lsn: number): ByteWriter | undefined {
     const { peers, outbox, store } = this.#parts
     const peer = peers.of(to)
-    return peer && outbox.begin(peer.queue, type, fixedBytesMax + bytes, ticket > store.durableTicket)
+    return peer && outbox.begin(peer.queue, type, fixedBytesMax + bytes, lsn > store.durableTicket)
   }
 
   #end(writer: ByteWriter | undefined): boolean {

@@ -31,7 +31,7 @@ interface Minted extends OpenRequest {
   later: Uint8Array | undefined
   sentAtMs: number
   /** This node's own copy counts once this ticket is durable. Infinity: it does not wait for that. */
-  ownTicket: number
+  ownLsn: number
   acks: number
   /** Those that cannot store the record at present. */
   failed: number
@@ -119,7 +119,7 @@ export class Minter {
       phase: 'first',
       later: undefined,
       sentAtMs: now.monotonicMs,
-      ownTicket: Number.POSITIVE_INFINITY,
+      ownLsn: Number.POSITIVE_INFINITY,
       acks: 0,
       failed: 0,
       hinted: 0,
@@ -160,7 +160,7 @@ export class Minter {
     this.table.add(request)
     this.table.wakeAt(request, now.monotonicMs + config.resendIntervalMs)
     request.sentAtMs = now.monotonicMs
-    request.ownTicket = isStoredHere ? local.ticketOf(request.partition, request.key) : Number.POSITIVE_INFINITY
+    request.ownLsn = isStoredHere ? local.lsnOf(request.partition, request.key) : Number.POSITIVE_INFINITY
     request.acks = request.hinted = 0
     request.fallbacks = undefined
     this.#send(request, false)
@@ -228,8 +228,8 @@ export class Minter {
   }
 
   #countOwn(request: Minted, now: Now): void {
-    if (request.ownTicket > this.#parts.store.durableTicket) return
-    request.ownTicket = Number.POSITIVE_INFINITY
+    if (request.ownLsn > this.#parts.store.durableTicket) return
+    request.ownLsn = Number.POSITIVE_INFINITY
     request.acks |= bitOf(request.route, this.#parts.self)
     this.#check(request, now)
   }

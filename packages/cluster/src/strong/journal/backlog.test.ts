@@ -35,7 +35,7 @@ test.each<[string, Steps]>([
 ])('after %s, a replica fetches only what it has missed, and the backlogs are released', (_, meanwhile) => {
   const history = afterAbsence(meanwhile)
   const missedBytes = history.sentBytes
-  for (const { storage } of history.members) expect(storage.ticket - storage.begin).toBeLessThan(80)
+  for (const { storage } of history.members) expect(storage.lsn - storage.begin).toBeLessThan(80)
   history.dead.clear()
   history.finish()
   expect(history.sentBytes - missedBytes).toBeLessThan(1.2 * missedBytes)

@@ -49,9 +49,9 @@ export class Closing {
     // Without a catalog it would not know after a power cut that it may have noted anything.
     if (catalog === undefined) return
     const timeMs = Math.min(askedMs, Math.floor(Math.max(now.wallMs, this.#parts.judgedMs)))
-    const ticket = this.#data.noteTime(timeMs)
+    const lsn = this.#data.noteTime(timeMs)
     this.hasNoted = true
-    this.#parts.sendToNode(from, { kind: 'noted', boot, round, timeMs, version: leases.version }, ticket)
+    this.#parts.sendToNode(from, { kind: 'noted', boot, round, timeMs, version: leases.version }, lsn)
   }
 
   onNoted(from: MemberNumber, { boot, round, timeMs, version }: Noted): void {
@@ -70,10 +70,10 @@ export class Closing {
       latestMs = Math.max(latestMs, notedMs)
       time = Math.min(time, Math.max(owner.appliedTime, Math.min(hybridTimeOf(notedMs), this.nextTime(owner)) - 1))
     }
-    const ticket = this.#data.noteTime(latestMs)
+    const lsn = this.#data.noteTime(latestMs)
     this.hasNoted = true
     this.#parts.storage.commit()
-    return { time, ticket }
+    return { time, ticket: lsn }
   }
 
   /** This node counts as one that has noted it: `close` does that. */

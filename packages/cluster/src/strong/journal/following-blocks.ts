@@ -57,10 +57,10 @@ export class FollowingBlocks {
     const applied = this.#applyCommitted(sender, block)
     this.#cursor.begin(block.entries).check()
     const entries = this.#advance(from, block.entries)
-    let ticket = entries.length > 0 ? this.#append(entries) : 0
-    if (entries.length > 0) sender.blocks.push({ number, entries, ticket: storage.ticket })
-    if (config.durability === 'machine') ticket = storage.ticket
-    this.#parts.sendToNode(from, { kind: 'took', boot, number, refused: this.#refused, applied }, ticket)
+    let lsn = entries.length > 0 ? this.#append(entries) : 0
+    if (entries.length > 0) sender.blocks.push({ number, entries, ticket: storage.lsn })
+    if (config.durability === 'machine') lsn = storage.lsn
+    this.#parts.sendToNode(from, { kind: 'took', boot, number, refused: this.#refused, applied }, lsn)
   }
 
   /** Forgetting blocks is always safe: the leader then tells each partition what is committed. */
@@ -113,7 +113,7 @@ export class FollowingBlocks {
     const owner = this.#owners[partition]
     const { storage } = this.#parts
     if (owner === undefined || storage.version === 1 || owner.waits.length > 0) return false
-    const isSynced = Math.max(owner.promiseTicket, owner.termTicket) <= storage.syncedTicket
+    const isSynced = Math.max(owner.promiseLsn, owner.termLsn) <= storage.syncedLsn
     const isLevel = owner.whole && owner.wasLevel && isSound(owner) && owner.journal.lastTerm === term
     const follows = isSynced && isLevel && owner.promised === term && owner.leader === leader
     if (follows) owner.blockTerm = term
@@ -125,10 +125,10 @@ export class FollowingBlocks {
     const { storage, table } = this.#parts
     const { numbers } = table
     const cursor = this.#cursor
-    let ticket: number
+    let lsn: number
     let place: number
     try {
-      ticket = this.#data.reserveTime(this.#latestTime)
+      lsn = this.#data.reserveTime(this.#latestTime)
       place = storage.appendBlock(entries, 0, entries.length)
     } catch (error) {
       this.#takeBack(column.last, entries, 0, entries.length)
@@ -141,9 +141,9 @@ export class FollowingBlocks {
       place = storage.placeAfter(place, cursor.to - cursor.from)
       numbers[line + column.time] = Math.max(numbers[line + column.time]!, cursor.time)
       numbers[line + column.acknowledged] = Math.max(numbers[line + column.acknowledged]!, cursor.number)
-      if (ticket > 0) this.#owners[partition]!.termTicket = Math.max(this.#owners[partition]!.termTicket, ticket)
+      if (lsn > 0) this.#owners[partition]!.termLsn = Math.max(this.#owners[partition]!.termLsn, lsn)
     }
-    return ticket
+    return lsn
   }
 
   /** The disk has refused these entries, so the numbers in this column go back before them. */
@@ -164,11 +164,11 @@ export class FollowingBlocks {
     const exceptions = uncommitted.length === 0 ? undefined : new Set(uncommitted)
     let applied = 0
     while (blocks.length > 0 && blocks[0]!.number <= upTo) {
-      const { number, entries, ticket } = blocks.shift()!
+      const { number, entries, ticket: lsn } = blocks.shift()!
       // The message that named it is lost, and with it the exceptions.
       if (number <= after) continue
       // The store keeps at once what is applied. The journal must not lack it if the process ends now.
-      if (ticket > storage.committedTicket) storage.commit()
+      if (lsn > storage.committedLsn) storage.commit()
       applied += this.#apply(entries, exceptions)
     }
     return applied

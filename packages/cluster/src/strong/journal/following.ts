@@ -152,11 +152,11 @@ export class Following {
   }
 
   #acknowledge(owner: Owner, to: MemberNumber, has: number): void {
-    const { partition, promised, commit, termTicket } = owner
+    const { partition, promised, commit, termLsn } = owner
     const { config, storage } = this.#parts
     if (has > owner.acknowledged) owner.acknowledged = has
-    const ticket = config.durability === 'machine' ? storage.ticket : termTicket
-    this.#parts.send(owner, to, { kind: 'appended', partition, term: promised, has, applied: commit }, ticket)
+    const lsn = config.durability === 'machine' ? storage.lsn : termLsn
+    this.#parts.send(owner, to, { kind: 'appended', partition, term: promised, has, applied: commit }, lsn)
   }
 
   // Snapshots
@@ -195,7 +195,7 @@ export class Following {
     if (owner.eraser !== undefined) this.#pass.leave(owner.eraser)
     const ended = (): void => {
       owner.eraser = undefined
-      owner.storeTicket = store.ticket
+      owner.storeLsn = store.ticket
       this.#touch(owner)
       store.sync()
       this.#data.setResume(owner, resume)
@@ -251,15 +251,15 @@ export class Following {
 
   /** Call it at the end of each turn: notes what the store has on disk now. */
   finish(owner: Owner): void {
-    const { receipt, storeTicket } = owner
-    const { durableTicket } = this.#parts.store
+    const { receipt, storeLsn } = owner
+    const { durableTicket: durableLsn } = this.#parts.store
     if (receipt === undefined) {
-      if (!owner.partial || owner.eraser !== undefined || durableTicket < storeTicket) return
+      if (!owner.partial || owner.eraser !== undefined || durableLsn < storeLsn) return
       this.#data.save(owner, { partial: false })
     } else if (receipt.complete === undefined) {
       // This node is to lead, and no earlier row is left: the sender was given up.
       if (owner.leaderState !== undefined && !owner.rows[0]!.settled) this.erase(owner)
-    } else if (durableTicket >= receipt.complete.ticket) {
+    } else if (durableLsn >= receipt.complete.ticket) {
       const { leader, complete } = receipt
       const { end, entries, last, time } = complete
       owner.time = Math.max(owner.time, time)

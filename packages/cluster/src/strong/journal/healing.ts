@@ -47,7 +47,7 @@ export class Healing {
   /** Partitions with nothing wrong but the damage that the store is removing. */
   #otherwiseSound = new Set<Owner>()
   /** The partitions are noted as damaged once the journal has synced up to it. `undefined`: they are not noted yet. */
-  #ticket: number | undefined
+  #lsn: number | undefined
   #discardsAtMs = 0
   /** The store verifies all its files before it removes the damage. */
   #checksAll = false
@@ -81,7 +81,7 @@ export class Healing {
     const { self, store } = this.#parts
     if (rows.some(({ owners }) => owners.length === 1 && owners[0] === self)) this.#alone.add(partition)
     else this.#alone.delete(partition)
-    store.willHeal = this.#ticket !== undefined || this.#alone.size === 0
+    store.willHeal = this.#lsn !== undefined || this.#alone.size === 0
   }
 
   /** The records of the partition cannot be trusted. `isJournalSound`: its entries can. */
@@ -96,7 +96,7 @@ export class Healing {
     this.#otherwiseSound.delete(owner)
     if (partial) this.#following.erase(owner)
     else this.#data.save(owner, { damaged: true, whole: whole && isJournalSound && staysWhole(this.#parts.storage) })
-    owner.storeTicket = 0
+    owner.storeLsn = 0
     this.#stopServing(owner, isJournalSound)
   }
 
@@ -160,13 +160,13 @@ export class Healing {
     if (!this.#isReported) sink.damaged(store.damage, store.willHeal)
     this.#isReported = true
     if (!store.willHeal) return
-    if (this.#ticket === undefined) {
+    if (this.#lsn === undefined) {
       this.#markPartitions()
       storage.sync()
-      this.#ticket = storage.ticket
+      this.#lsn = storage.lsn
       this.#discardsAtMs = 0
     }
-    if (storage.syncedTicket < this.#ticket || now.monotonicMs < this.#discardsAtMs) return
+    if (storage.syncedLsn < this.#lsn || now.monotonicMs < this.#discardsAtMs) return
     this.#discardsAtMs = now.monotonicMs + discardAgainMs
     store.discardDamaged(this.#checksAll, (lost) => this.#discarded(lost))
   }
@@ -190,7 +190,7 @@ export class Healing {
     for (const owner of this.#node.owners()) if (owner.needsRepair) owner.unrepaired = unionOf(owner.unrepaired, ranges)
     const soundKeys = lost && keysBesides(lost)
     for (const owner of this.#otherwiseSound) owner.soundKeys = soundKeys
-    this.#ticket = undefined
+    this.#lsn = undefined
     this.#isReported = false
     this.#parts.store.willHeal = this.#alone.size === 0
     for (const owner of this.#node.owners()) this.#node.touch(owner)

@@ -7,13 +7,13 @@ import type { ResumePoint } from './resume-point.js'
 /**
  * Where a node keeps the journals of its strong partitions, and what it must not forget of them. It is one log for all
  * partitions. Writes are visible at once, and survive the end of the process after `commit`. Only those before
- * `syncedTicket` survive the end of the machine; of the others, the newest are lost.
+ * `syncedLsn` survive the end of the machine; of the others, the newest are lost.
  */
 export interface JournalStorage {
   /** The place of the next write. */
-  readonly ticket: number
+  readonly lsn: number
   /** Never falls. */
-  readonly syncedTicket: number
+  readonly syncedLsn: number
   /** So many bytes this process has written. Tickets do not tell: they may leap. */
   readonly written: number
   /**
@@ -53,8 +53,8 @@ export interface JournalStorage {
   /** What was written before survives the end of the process. Call it in each turn. */
   commit(): void
   /** The place of the next write when `commit` was called last. */
-  readonly committedTicket: number
-  /** Raises `syncedTicket`, at once or later. */
+  readonly committedLsn: number
+  /** Raises `syncedLsn`, at once or later. */
   sync(): void
   /** Later writes go to another file. So `forget` can remove all that was written before. */
   rotate(): void

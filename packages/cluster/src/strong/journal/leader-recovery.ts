@@ -189,7 +189,7 @@ export class LeaderRecovery {
 
   /** Rule 29: this node has the best journal, and damaged records. Returns whether it goes on with them now. */
   #keepsDamage(owner: Owner, leaderState: LeaderState, isCertain: boolean): boolean {
-    const { partition, whole, outdated, storeTicket } = owner
+    const { partition, whole, outdated, storeLsn } = owner
     const { sink } = this.#parts
     const sound = [...leaderState.promises].filter(
       ([member, { damaged, last }]) => !damaged && last.number > 0 && !outdated.includes(member),
@@ -200,7 +200,7 @@ export class LeaderRecovery {
     }
     if (!this.#hasAskedAll(owner, leaderState)) return false
     // Later leaders would not know of the loss, so it cannot wait for the first entry.
-    if (isCertain && storeTicket === 0 && !isHealing(this.#parts.store)) sink.hasLost(partition, 'damaged')
+    if (isCertain && storeLsn === 0 && !isHealing(this.#parts.store)) sink.hasLost(partition, 'damaged')
     return this.#data.keepDamaged(owner, leaderState.term)
   }
 

@@ -145,8 +145,8 @@ export class LeadingBlocks {
     return group
   }
 
-  #needsSync({ termTicket }: Owner): boolean {
-    return this.#parts.config.durability === 'machine' || termTicket > this.#parts.storage.syncedTicket
+  #needsSync({ termLsn }: Owner): boolean {
+    return this.#parts.config.durability === 'machine' || termLsn > this.#parts.storage.syncedLsn
   }
 
   /** False: the partition must be looked at too. */

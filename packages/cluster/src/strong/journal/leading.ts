@@ -557,15 +557,15 @@ export class Leading {
     member === this.#parts.self ? this.#ownEnd : (this.#counted!.progressOf(member)?.has ?? 0)
 
   /** The leader may count its own entries up to this one. */
-  #durableEnd({ journal, termTicket }: Owner, leaderState: LeaderState): number {
+  #durableEnd({ journal, termLsn }: Owner, leaderState: LeaderState): number {
     const { storage, config } = this.#parts
-    const { ticket, syncedTicket } = storage
-    if (config.durability === 'process') return syncedTicket >= termTicket ? journal.last : 0
-    if (syncedTicket >= leaderState.syncing.ticket) {
+    const { lsn, syncedLsn } = storage
+    if (config.durability === 'process') return syncedLsn >= termLsn ? journal.last : 0
+    if (syncedLsn >= leaderState.syncing.ticket) {
       leaderState.synced = leaderState.syncing.end
-      leaderState.syncing = { ticket, end: journal.last }
+      leaderState.syncing = { ticket: lsn, end: journal.last }
     }
-    return syncedTicket >= ticket ? journal.last : leaderState.synced
+    return syncedLsn >= lsn ? journal.last : leaderState.synced
   }
 
   /** Whether leases of a majority run now. */

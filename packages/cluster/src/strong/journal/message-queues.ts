@@ -20,34 +20,34 @@ export class MessageQueues {
   readonly #sink: StrongSink
   readonly #queues = new Map<MemberNumber, Queue>()
   /** At the last `flush`. */
-  #syncedTicket = 0
+  #syncedLsn = 0
 
   constructor(storage: JournalStorage, sink: StrongSink) {
     this.#storage = storage
     this.#sink = sink
   }
 
-  add(to: MemberNumber, message: StrongMessage, ticket = 0): void {
+  add(to: MemberNumber, message: StrongMessage, lsn = 0): void {
     let queue = this.#queues.get(to)
     if (queue === undefined) {
       queue = { ready: [], waiting: [] }
       this.#queues.set(to, queue)
     }
-    if (ticket <= this.#storage.syncedTicket) queue.ready.push(message)
-    else if (queue.waiting.length < waitingMax) queue.waiting.push({ ticket, message })
+    if (lsn <= this.#storage.syncedLsn) queue.ready.push(message)
+    else if (queue.waiting.length < waitingMax) queue.waiting.push({ ticket: lsn, message })
   }
 
   /** Returns whether messages still wait for a sync. */
   flush(): boolean {
-    const { syncedTicket } = this.#storage
-    const hasSynced = syncedTicket !== this.#syncedTicket
-    this.#syncedTicket = syncedTicket
+    const { syncedLsn } = this.#storage
+    const hasSynced = syncedLsn !== this.#syncedLsn
+    this.#syncedLsn = syncedLsn
     let isWaiting = false
     for (const [to, queue] of this.#queues) {
       const { ready, waiting } = queue
       if (hasSynced && waiting.length > 0) {
-        for (const { ticket, message } of waiting) if (ticket <= syncedTicket) ready.push(message)
-        queue.waiting = waiting.filter(({ ticket }) => ticket > syncedTicket)
+        for (const { ticket: lsn, message } of waiting) if (lsn <= syncedLsn) ready.push(message)
+        queue.waiting = waiting.filter(({ ticket: lsn }) => lsn > syncedLsn)
       }
       isWaiting ||= queue.waiting.length > 0
       if (ready.length === 0) continue

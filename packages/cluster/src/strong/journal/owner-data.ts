@@ -26,7 +26,7 @@ export class OwnerData {
   /** Applied entries that will be noted as `saved` once the store has them on disk. */
   #saving: { readonly ticket: number; readonly applied: Map<Owner, EntryId> } | undefined
   /** Once this is synced, the log before the newest mark may be given back. */
-  #savedTicket = 0
+  #savedLsn = 0
   readonly #backlog: Backlog
   /** The log before this place is given back when the backlog has what replicas need of it. */
   #forgetsBefore: number | undefined
@@ -42,8 +42,8 @@ export class OwnerData {
     this.#parts = parts
     this.#owners = owners
     this.#times = new ReservedTimes(parts.storage)
-    const { ticket, written } = parts.storage
-    this.#marks = [{ place: ticket, written }]
+    const { lsn, written } = parts.storage
+    this.#marks = [{ place: lsn, written }]
   }
 
   /** Notes the owner's state on disk, with these changes. If the storage throws, nothing has changed. */
@@ -94,7 +94,7 @@ export class OwnerData {
     owner.acknowledged = 0
     // If it was asked for a later term, it grants no leases for this one: `Leases.stop`.
     if (owner.asked <= term) owner.lastLease = undefined
-    owner.promiseTicket = storage.ticket
+    owner.promiseLsn = storage.lsn
     leases.changed()
   }
 
@@ -120,7 +120,7 @@ export class OwnerData {
     const { journal, partition } = owner
     const { storage } = this.#parts
     owner.unpack()
-    const reservedTicket = this.#times.reserve(entry.time)
+    const reservedLsn = this.#times.reserve(entry.time)
     const isNewTerm = entry.term !== journal.lastTerm
     const place =
       entry instanceof NumberedEntry && storage.version > 1
@@ -128,7 +128,7 @@ export class OwnerData {
         : storage.append(partition, { number: journal.last, term: journal.lastTerm }, entry, owner.commit)
     journal.append(entry, place)
     owner.time = Math.max(owner.time, entry.time)
-    owner.termTicket = isNewTerm ? storage.ticket : Math.max(owner.termTicket, reservedTicket)
+    owner.termLsn = isNewTerm ? storage.lsn : Math.max(owner.termLsn, reservedLsn)
   }
 
   /** The same in a packed partition, for an entry whose time is reserved. The sink gets the answer. Returns its serial. */
@@ -161,10 +161,10 @@ export class OwnerData {
   noteTime(timeMs: number): number {
     const { storage, config } = this.#parts
     // After a power cut the reservation stands for it.
-    const reservedTicket = this.#times.reserve(hybridTimeOf(timeMs))
+    const reservedLsn = this.#times.reserve(hybridTimeOf(timeMs))
     if (timeMs > storage.notedMs) storage.note(timeMs)
     judgingMs(this.#parts, timeMs)
-    return config.durability === 'machine' ? storage.ticket : reservedTicket
+    return config.durability === 'machine' ? storage.lsn : reservedLsn
   }
 
   /** Times were reserved, and this must be synced. */
@@ -202,7 +202,7 @@ export class OwnerData {
     const { partition, journal } = owner
     const { store, storage } = this.#parts
     // The store keeps at once what is applied. The journal must not lack it if the process ends now.
-    if (journal.placeOf(end) >= storage.committedTicket) storage.commit()
+    if (journal.placeOf(end) >= storage.committedLsn) storage.commit()
     while (owner.commit < end) {
       const number = owner.commit + 1
       const entry = journal.entry(number)!
@@ -328,7 +328,7 @@ export class OwnerData {
     // The records are of no use before the log has all these entries.
     if (owner.partial) this.save(owner, { partial: false })
     owner.appliedBefore = owner.journal.last
-    owner.termTicket = this.#parts.storage.ticket
+    owner.termLsn = this.#parts.storage.lsn
   }
 
   /**
@@ -339,13 +339,13 @@ export class OwnerData {
     const { store } = this.#parts
     const { last } = owner.journal
     if (isHealing(store)) return false
-    if (owner.storeTicket === 0) {
+    if (owner.storeLsn === 0) {
       owner.soundKeys = undefined
       this.restoreEntries(owner, last)
-      owner.storeTicket = store.ticket
+      owner.storeLsn = store.ticket
       store.sync()
     }
-    if (store.durableTicket < owner.storeTicket) return false
+    if (store.durableTicket < owner.storeLsn) return false
     // Its snapshots will replace the records of the others, so it first takes what they can read (rule 41).
     if (repairsInPlace(this.#parts.storage)) {
       this.save(owner, { damagedRanges: allKeys })
@@ -411,7 +411,7 @@ export class OwnerData {
   #beginDrop(): void {
     const { storage } = this.#parts
     storage.rotate()
-    this.#marks = [{ place: storage.ticket, written: Number.NEGATIVE_INFINITY }]
+    this.#marks = [{ place: storage.lsn, written: Number.NEGATIVE_INFINITY }]
     this.#isDropDue = false
     this.#isDropping = true
   }
@@ -425,7 +425,7 @@ export class OwnerData {
     // The owners of a partition get the same writes, and should not all pause for this at the same time.
     const bytesMax = config.checkpointBytes * (1 - (self % 4) / 16)
     if (this.#forgetsBefore !== undefined) this.#forget(this.#forgetsBefore)
-    else if (this.#savedTicket > 0) this.#beginToForget()
+    else if (this.#savedLsn > 0) this.#beginToForget()
     else if (this.#saving !== undefined) this.#noteSaved(this.#saving)
     else if (this.#isDropDue || storage.written - this.#marks.at(-1)!.written > bytesMax) {
       if (this.#isDropDue) this.#beginDrop()
@@ -439,11 +439,11 @@ export class OwnerData {
     }
   }
 
-  #noteSaved({ ticket, applied }: { readonly ticket: number; readonly applied: Map<Owner, EntryId> }): void {
+  #noteSaved({ ticket: lsn, applied }: { readonly ticket: number; readonly applied: Map<Owner, EntryId> }): void {
     const { store, storage } = this.#parts
-    if (store.durableTicket < ticket) return
+    if (store.durableTicket < lsn) return
     this.#saving = undefined
-    const place = storage.ticket
+    const place = storage.lsn
     for (const owner of this.#owners) {
       if (owner === undefined) continue
       const saved = applied.get(owner)
@@ -455,7 +455,7 @@ export class OwnerData {
     // What was just written is not counted. Otherwise it could be enough for the next time.
     this.#marks.push({ place, written: storage.written })
     storage.renew()
-    this.#savedTicket = storage.ticket
+    this.#savedLsn = storage.lsn
     storage.sync()
   }
 
@@ -472,8 +472,8 @@ export class OwnerData {
 
   #beginToForget(): void {
     const { storage, config } = this.#parts
-    if (storage.syncedTicket < this.#savedTicket) return
-    this.#savedTicket = 0
+    if (storage.syncedLsn < this.#savedLsn) return
+    this.#savedLsn = 0
     const kept = this.#marks.findLastIndex(({ written }) => storage.written - written >= config.keptBytes)
     if (kept < 0) return
     this.#marks.splice(0, kept)

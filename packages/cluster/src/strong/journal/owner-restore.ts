@@ -38,8 +38,8 @@ export function restoredOwner(
   owner.committedBefore = commit
   if (wentDown) data.save(owner)
   // Perhaps an earlier process wrote them, but did not sync.
-  owner.promiseTicket = storage.ticket
-  owner.termTicket = storage.ticket
+  owner.promiseLsn = storage.lsn
+  owner.termLsn = storage.lsn
   return owner
 }
 
@@ -49,5 +49,5 @@ export function restoredOwner(
  */
 export function noteDamage({ storage }: StrongParts, data: OwnerData, owner: Owner, term: number): void {
   data.save(owner, { promised: Math.max(owner.promised, term), whole: false, damaged: true })
-  owner.promiseTicket = storage.ticket
+  owner.promiseLsn = storage.lsn
 }

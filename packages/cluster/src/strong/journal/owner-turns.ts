@@ -26,7 +26,7 @@ export class OwnerTurns {
   readonly #open = new Set<Owner>()
   #lookedAtMs = Number.NEGATIVE_INFINITY
   /** At the last look. Answers may wait for it. */
-  #syncedTicket = 0
+  #syncedLsn = 0
   /** By follower: the time in the last heartbeat before a release. */
   readonly #toldMs = new Map<MemberNumber, number>()
 
@@ -76,17 +76,17 @@ export class OwnerTurns {
     return this.#open.size > 0 ? this.#lookedAtMs + this.#parts.config.retryMs / 4 : Number.POSITIVE_INFINITY
   }
 
-  look(syncedTicket: number): void {
+  look(syncedLsn: number): void {
     const { now, config } = this.#parts
-    if (syncedTicket > this.#syncedTicket || now.monotonicMs - this.#lookedAtMs >= config.retryMs / 4) {
-      this.#syncedTicket = syncedTicket
+    if (syncedLsn > this.#syncedLsn || now.monotonicMs - this.#lookedAtMs >= config.retryMs / 4) {
+      this.#syncedLsn = syncedLsn
       this.#lookedAtMs = now.monotonicMs
       for (const owner of this.#open) if (now.monotonicMs >= owner.quietUntilMs) this.touch(owner)
     }
   }
 
   /** `isKept`: the log has the writes of this turn. Returns whether a leader waits until its own entries are on disk. */
-  end(isKept: boolean, syncedTicket: number): boolean {
+  end(isKept: boolean, syncedLsn: number): boolean {
     const touched = this.#touched
     this.#touched = []
     const read = this.#read
@@ -102,7 +102,7 @@ export class OwnerTurns {
         this.#refusals.refused(error)
       }
       this.#setOpen(owner, isOpen)
-      needsSync ||= owner.leaderState !== undefined && owner.termTicket > syncedTicket
+      needsSync ||= owner.leaderState !== undefined && owner.termLsn > syncedLsn
     }
     for (const owner of read) {
       owner.isRead = false

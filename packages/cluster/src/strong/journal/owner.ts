@@ -69,15 +69,15 @@ export class Owner {
   /** Removes the records that were given up. */
   eraser: Eraser | undefined
   /** The records that an eraser leaves, or that damage has left, are on disk once this write of the store is. */
-  storeTicket = 0
+  storeLsn = 0
   /** A snapshot is arriving. */
   receipt: Receipt | undefined
   /** Answers that wait for an entry to be committed. None while the partition is packed. */
   readonly waits: Wait[] = []
   /** Messages about the partition may leave once this is synced: the promise. */
-  promiseTicket = 0
+  promiseLsn = 0
   /** The last term of the journal, and a reservation of its times, are on disk once this is synced. */
-  termTicket = 0
+  termLsn = 0
   /** Something has happened in this turn that `StrongNode` must look at when it ends. */
   isTouched = false
   /** Something is under way, so `StrongNode` looks at it now and then. */

@@ -45,7 +45,7 @@ export class ReplicaPositions {
     if (message.kind === 'positionsRequest') {
       const applied = Array.from(this.#owners, (owner) => owner?.commit ?? 0)
       // The answer waits for a sync of the journal, so it still holds after a power cut.
-      this.#parts.sendToNode(from, { kind: 'positions', applied }, this.#parts.storage.ticket)
+      this.#parts.sendToNode(from, { kind: 'positions', applied }, this.#parts.storage.lsn)
       return
     }
     // A replica without entries gets a snapshot, which includes all that is committed now.

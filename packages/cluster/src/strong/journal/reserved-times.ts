@@ -15,14 +15,14 @@ export class ReservedTimes {
   #end = 0
   #next = 0
   /** `next` is synced when this is. */
-  #ticket = 0
+  #lsn = 0
 
   constructor(storage: JournalStorage) {
     this.#storage = storage
   }
 
   get isWaiting(): boolean {
-    return this.#storage.syncedTicket < this.#ticket
+    return this.#storage.syncedLsn < this.#lsn
   }
 
   /** Returns what must be synced before an entry with this time counts. */
@@ -31,8 +31,8 @@ export class ReservedTimes {
     if (time > this.#next || (time > this.#next - reservedAhead / 2 && !this.isWaiting)) {
       this.#storage.reserve(time + reservedAhead)
       this.#next = time + reservedAhead
-      this.#ticket = this.#storage.ticket
+      this.#lsn = this.#storage.lsn
     }
-    return time > this.#end ? this.#ticket : 0
+    return time > this.#end ? this.#lsn : 0
   }
 }

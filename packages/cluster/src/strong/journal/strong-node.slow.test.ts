@@ -259,7 +259,7 @@ test('a partition without a majority does not hold back the log of the others', 
   const [first, second] = history.partitions
   history.write(1)
   history.work(1, [1])
-  const { ticket } = storage
+  const { lsn } = storage
   history.partition = second!
   history.tell(history.member(1))
   history.work(20, [1])
@@ -267,7 +267,7 @@ test('a partition without a majority does not hold back the log of the others', 
     history.write(1)
     history.work(3, [1])
   }
-  expect(storage.begin).toBeGreaterThan(ticket)
+  expect(storage.begin).toBeGreaterThan(lsn)
   expect(history.answered).toBe(50)
   history.partition = first!
   history.work(20, [1, 2, 3])

@@ -135,8 +135,8 @@ export class StrongNode {
       now,
       judgedMs: storage.notedMs,
       catalog: undefined,
-      send: (owner, to, message, ticket = 0) => this.#queues.add(to, message, Math.max(owner.promiseTicket, ticket)),
-      sendToNode: (to, message, ticket) => this.#queues.add(to, message, ticket),
+      send: (owner, to, message, lsn = 0) => this.#queues.add(to, message, Math.max(owner.promiseLsn, lsn)),
+      sendToNode: (to, message, lsn) => this.#queues.add(to, message, lsn),
     }
     this.#parts = parts
     this.#queues = new MessageQueues(storage, sink)
@@ -290,10 +290,10 @@ export class StrongNode {
   }
 
   /** If the log is not synced up to the ticket, that begins now. */
-  isSynced(ticket: number): boolean {
+  isSynced(lsn: number): boolean {
     const { storage } = this.#parts
-    if (storage.syncedTicket < ticket) this.refusals.attempt(() => storage.sync())
-    return storage.syncedTicket >= ticket
+    if (storage.syncedLsn < lsn) this.refusals.attempt(() => storage.sync())
+    return storage.syncedLsn >= lsn
   }
 
   // Damage
@@ -698,18 +698,17 @@ export class StrongNode {
     const { config, storage } = this.#parts
     if (!this.refusals.isPausing && !this.isHealing) this.refusals.attempt(() => this.#scan())
     if (this.#healing.hasWork) this.refusals.attempt(() => this.#healing.work())
-    const { syncedTicket } = storage
-    this.#turns.look(syncedTicket)
+    const { syncedLsn } = storage
+    this.#turns.look(syncedLsn)
     // Before any answer.
     const isKept = this.refusals.attempt(() => storage.commit())
     this.refusals.attempt(() => this.#leadingBlocks.commit())
     this.#leadingBlocks.send()
-    const needsSync = this.#turns.end(isKept, syncedTicket)
+    const needsSync = this.#turns.end(isKept, syncedLsn)
     this.#beat()
     this.refusals.attempt(() => this.#data.trimLog())
     if (!this.refusals.attempt(() => storage.commit())) return
-    const isUnsynced =
-      this.#data.isReserving || (storage.ticket > storage.syncedTicket && config.durability === 'machine')
+    const isUnsynced = this.#data.isReserving || (storage.lsn > storage.syncedLsn && config.durability === 'machine')
     if (this.#queues.flush() || isUnsynced || needsSync) storage.sync()
   }
 

@@ -115,10 +115,10 @@ export interface StrongParts {
   catalog?: Catalog | undefined
   /** See `judgingMs`. */
   judgedMs: number
-  /** `ticket`: what the message says must be on disk before it leaves, besides the promise. */
-  send(owner: Owner, to: MemberNumber, message: PartitionMessage, ticket?: number): void
-  /** For a message about many partitions. Its `ticket` must cover their promises. */
-  sendToNode(to: MemberNumber, message: StrongMessage, ticket?: number): void
+  /** `lsn`: what the message says must be on disk before it leaves, besides the promise. */
+  send(owner: Owner, to: MemberNumber, message: PartitionMessage, lsn?: number): void
+  /** For a message about many partitions. Its `lsn` must cover their promises. */
+  sendToNode(to: MemberNumber, message: StrongMessage, lsn?: number): void
 }
 
 /**

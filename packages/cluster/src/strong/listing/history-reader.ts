@@ -85,9 +85,9 @@ export class HistoryReader {
       if (question !== undefined && question.deadlineMs > monotonicMs) this.#attempt(question, now)
     }
     this.#pages = this.#pages.filter(
-      ({ question, answer, ticket }) =>
+      ({ question, answer, ticket: lsn }) =>
         question.deadlineMs > monotonicMs &&
-        !(this.#strong.isSynced(ticket) && this.#replies.answer(question.from, answer)),
+        !(this.#strong.isSynced(lsn) && this.#replies.answer(question.from, answer)),
     )
     const hasWork = this.#sorting.length > 0 || (this.#waiting.length > 0 ? isOver : this.#next.length > 0)
     const goesOn = this.#pages.length === 0 && hasWork
@@ -125,7 +125,7 @@ export class HistoryReader {
       return
     }
     const since = this.catalog?.value.history?.since ?? 0
-    const { time, ticket } = strong.close(led)
+    const { time, ticket: lsn } = strong.close(led)
     const closed = historyKeyAfter(endOfTime(time))
     const from = range.after.length === 0 ? undefined : endOfHistoryKey(range.after, 0).time
     let cut: Uint8Array | undefined
@@ -141,7 +141,7 @@ export class HistoryReader {
     }
     const history = { since, latest: Math.max(latest, time), isCut: cut !== undefined }
     const answer = { id, elsewhere, last: cut ?? closed, records: this.#list.take(), history }
-    this.#pages.push({ question, answer, ticket })
+    this.#pages.push({ question, answer, ticket: lsn })
   }
 
   /** These two fill the list, and return the key at which they have stopped before the closed time. */

@@ -412,15 +412,15 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   /** Begins to sync the journals of this node. Ask again with the same ticket until they are. */
-  syncJournals(ticket: number = this.#options.storage.ticket): { ticket: number; isSynced: boolean } {
+  syncJournals(lsn: number = this.#options.storage.lsn): { ticket: number; isSynced: boolean } {
     const { storage } = this.#options
-    const isSynced = storage.syncedTicket >= ticket
+    const isSynced = storage.syncedLsn >= lsn
     try {
       if (!isSynced) storage.sync()
     } catch (error) {
       if (storeErrorCode(error) === undefined) throw error
     }
-    return { ticket, isSynced }
+    return { ticket: lsn, isSynced }
   }
 
   /** See `PlannedPace`. */

@@ -4,7 +4,7 @@ import { hiddenPrefix, hiddenSpace } from '../../hidden-key-format.js'
 import { type ListPage, paging } from '../../listing.js'
 import { kindOf } from '../../spaces.js'
 import type { Store } from '../../store.js'
-import { type GarbageStep, type Ground, pagesOf } from '../ground.js'
+import { type DatabaseEnv, type GarbageStep, pagesOf } from '../database-env.js'
 import { unnoticed } from '../recent-reads.js'
 import type { AddedTask, Round } from '../tasks.js'
 import { inSpace } from './collection-format.js'
@@ -30,19 +30,19 @@ const nameOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1')
 
 /** Deletes the pages that no head reaches: docs/engine/collections.md#the-collector. */
 export class Collector {
-  readonly #ground: Ground
+  readonly #env: DatabaseEnv
   readonly #task: AddedTask
   #round: Round | undefined
   #waitMs = idleMs
 
   /** `isEmbedded`: nobody creates collections here, so the task ends when none has pages, or with the program. */
-  constructor(ground: Ground, onError: (error: Error) => void, isEmbedded = false) {
-    this.#ground = ground
-    this.#task = ground.tasks.add({
+  constructor(env: DatabaseEnv, onError: (error: Error) => void, isEmbedded = false) {
+    this.#env = env
+    this.#task = env.tasks.add({
       name,
       endsWithProcess: isEmbedded,
       // Otherwise the store has never had a collection.
-      isWanted: () => ground.store.isFormatRaised !== false,
+      isWanted: () => env.store.isFormatRaised !== false,
       everyMs: () => (this.#waitMs = Math.min(4 * this.#waitMs, idleMs)),
       run: async (round) => {
         this.#round = round
@@ -67,15 +67,15 @@ export class Collector {
 
   /** Removes the garbage of the whole database, also that of other leaders. */
   collectEverywhere(): Promise<void> {
-    return this.#ground.tasks.runOnce(name, 'full', async (round) => {
+    return this.#env.tasks.runOnce(name, 'full', async (round) => {
       for await (const keys of this.#keysUnder(owners, round)) await this.collect(keys, round)
     })
   }
 
   /** The store of this process may be behind, so it only tells which collections to ask about. */
   async #collectHere(round: Round): Promise<void> {
-    const ground = this.#ground
-    const { store } = ground
+    const env = this.#env
+    const { store } = env
     const suspects: Uint8Array[] = []
     const headAt = (key: Uint8Array) => unnoticed(store, () => store.borrow(key, 0, key.length))
     let after: Uint8Array | undefined
@@ -83,7 +83,7 @@ export class Collector {
       const range = { prefix: owners, after, limit: recordsPerStep, workMax: 16 * recordsPerStep }
       const { entries, last }: ListPage = await round.through(paging(store, range))
       for (const { key: ownerKey, value: key, tag } of entries)
-        if (isPage(tag) && ground.leads(ownerKey) && !isHeadOf(ownerKey, key, headAt(key))) suspects.push(ownerKey)
+        if (isPage(tag) && env.leads(ownerKey) && !isHeadOf(ownerKey, key, headAt(key))) suspects.push(ownerKey)
       round.done += entries.length
       after = last
       if (after === undefined || suspects.length >= recordsPerStep) await this.collect(suspects.splice(0), round)
@@ -93,16 +93,16 @@ export class Collector {
 
   /** Removes those of the collections with these owner records that have no head. */
   async collect(ownerKeys: readonly Uint8Array[], round: Round): Promise<void> {
-    const ground = this.#ground
+    const env = this.#env
     const asked = await Promise.all(
       ownerKeys.map(async (ownerKey) => ({ ownerKey, version: await this.#step({ ownerKey, version: 0 }, []) })),
     )
     const garbage = asked.filter(({ version }) => version !== 0)
     // A restore writes pages before their heads.
-    if (garbage.length === 0 || (await ground.has(Buffer.from(restoreKey)))) return
+    if (garbage.length === 0 || (await env.has(Buffer.from(restoreKey)))) return
     if (round.pace === 'slow') round.pace = 'shared'
     // An unordered store looks at all keys for a prefix, so all its collections share one pass.
-    if (!ground.store.capabilities.ordered) await this.#removePages(pages, garbage, round)
+    if (!env.store.capabilities.ordered) await this.#removePages(pages, garbage, round)
     else for (const each of garbage) await this.#removePages(inSpace(each.ownerKey, hiddenSpace.page), [each], round)
   }
 
@@ -124,15 +124,15 @@ export class Collector {
 
   async *#keysUnder(gte: Uint8Array, round: Round): AsyncGenerator<Uint8Array[], undefined> {
     const range = { gte, lt: prefixSuccessor(gte), limit: recordsPerStep, isInOneSlot: gte.length > pages.length }
-    for await (const { entries } of pagesOf(this.#ground, range, round)) {
+    for await (const { entries } of pagesOf(this.#env, range, round)) {
       round.done += entries.length
       yield entries.flatMap(({ key, tag }) => (isPage(tag) ? [key] : []))
     }
   }
 
   async #step(garbage: Garbage, deleted: readonly Uint8Array[]): Promise<number> {
-    await this.#ground.store.backpressure()
-    return this.#ground.collect({ ...garbage, deleted })
+    await this.#env.store.backpressure()
+    return this.#env.collect({ ...garbage, deleted })
   }
 }
 

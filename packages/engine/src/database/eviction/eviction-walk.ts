@@ -8,7 +8,7 @@ import type { BorrowedRecord, Entry, Store } from '../../store.js'
 import { inSpace } from '../collections/collection-format.js'
 import { restoreKey } from '../collections/collector.js'
 import { isHeadOf } from '../collections/stored-collections.js'
-import type { Ground } from '../ground.js'
+import type { DatabaseEnv } from '../database-env.js'
 import { type RecentReads, unnoticed } from '../recent-reads.js'
 import type { Round } from '../tasks.js'
 import {
@@ -52,7 +52,7 @@ const restoreKeyBytes = Buffer.from(restoreKey)
 
 /** Evicts the keys up to the cutoff, and counts the others. Pages count with their head. */
 export async function walk(
-  { store, runtime }: Pick<Ground, 'store' | 'runtime'>,
+  { store, runtime }: Pick<DatabaseEnv, 'store' | 'runtime'>,
   part: WalkedPart,
   { settings, ranking, cutoff, ignoresReads, isUrgent }: WalkOrder,
   round: Round,

@@ -1,5 +1,5 @@
 import type { EvictionSettings } from '../../catalog.js'
-import type { Ground } from '../ground.js'
+import type { DatabaseEnv } from '../database-env.js'
 import { unnoticed } from '../recent-reads.js'
 import type { AddedTask, Round, Task, Tasks } from '../tasks.js'
 import {
@@ -125,10 +125,10 @@ export interface StoreEvictionHooks extends Pick<WalkedPart, 'reads' | 'onGarbag
 
 /** A database that is one store. */
 export function evictedStore(
-  ground: Ground,
+  env: DatabaseEnv,
   { admit, onEvicted = () => {}, ...hooks }: StoreEvictionHooks,
 ): EvictedDatabase {
-  const { store } = ground
+  const { store } = env
   const timeOf: WalkedPart['timeOf'] = ({ sequence }) => sequence
   return {
     writtenBytes: () => store.logged!.bytesWritten,
@@ -138,7 +138,7 @@ export function evictedStore(
         admit?.()
         unnoticed(store, () => deleteVictims(store, victims, timeOf, onEvicted))
       }
-      return [await walk(ground, { ...hooks, timeOf, victimsPerStep: 64, has: () => true, evict }, order, round)]
+      return [await walk(env, { ...hooks, timeOf, victimsPerStep: 64, has: () => true, evict }, order, round)]
     },
   }
 }

@@ -4,7 +4,7 @@ import type { KeyInterval } from '../../scan-range.js'
 import { prepareScan } from '../../slice-iterator.js'
 import type { FeatureHost } from '../../store-features.js'
 import type { HistoryPage, HistoryPosition, HistoryRequest, HistoryStatus, StoreHistory } from '../../store-history.js'
-import type { Ground } from '../ground.js'
+import type { DatabaseEnv } from '../database-env.js'
 import type { AddedTask, Round } from '../tasks.js'
 import { markOfTime } from './commits.js'
 import { CursorTooOldError, comparePositions, endOfTime, isBetweenCommits } from './cursor-format.js'
@@ -50,7 +50,7 @@ const changesPerPageMax = 2000
 /** The history of a store alone: docs/engine/history.md. */
 export class StoredHistory implements StoreHistory {
   readonly #host: FeatureHost
-  readonly #ground: Ground
+  readonly #env: DatabaseEnv
   readonly #keeper: HistoryKeeper
   readonly #feed: HistoryFeed
   readonly #space: HistorySpace
@@ -71,21 +71,21 @@ export class StoredHistory implements StoreHistory {
   /** History is off, and its records have been removed. */
   #isEmptied = false
 
-  constructor(host: FeatureHost, ground: Ground, keeper: HistoryKeeper) {
+  constructor(host: FeatureHost, env: DatabaseEnv, keeper: HistoryKeeper) {
     this.#host = host
-    this.#ground = ground
+    this.#env = env
     this.#keeper = keeper
     const { store } = host
     this.#feed = new HistoryFeed(
       {
         get catalog(): Catalog | undefined {
           keeper.admit(true)
-          return ground.catalog
+          return env.catalog
         },
         read: (after, pageBytes) => this.#read(after, pageBytes),
         pause: () => this.#pause(),
       },
-      ground.runtime,
+      env.runtime,
     )
     this.#space = new HistorySpace(store, (lower, upper) => {
       if (!keeper.isActive()) return
@@ -94,9 +94,9 @@ export class StoredHistory implements StoreHistory {
     })
     this.#trimmer = new Trimmer({
       get catalog() {
-        return keeper.isActive() ? ground.catalog : undefined
+        return keeper.isActive() ? env.catalog : undefined
       },
-      change: async (edit) => (keeper.isActive() ? ground.change(edit) : undefined),
+      change: async (edit) => (keeper.isActive() ? env.change(edit) : undefined),
       space: this.#space,
       clockMs: () => store.clock.now(),
       isDiskFull: host.isDiskFull,
@@ -108,9 +108,9 @@ export class StoredHistory implements StoreHistory {
       stored: keeper.stored,
       leftUpTo: () => store.catalog!.latest,
     })
-    this.#trimming = ground.tasks.add({
+    this.#trimming = env.tasks.add({
       name: this.#trimmer.name,
-      isWanted: () => keeper.isActive() && (ground.catalog!.history !== undefined || !this.#isEmptied),
+      isWanted: () => keeper.isActive() && (env.catalog!.history !== undefined || !this.#isEmptied),
       run: this.#trim,
       onError: ({ message }) =>
         host.onEvent?.({ level: 'warn', name: 'history-not-trimmed', details: { reason: message } }),
@@ -120,24 +120,24 @@ export class StoredHistory implements StoreHistory {
   readonly set = async (settings: Partial<HistorySettings> | false): Promise<void> => {
     checkHistorySettings(settings)
     this.#keeper.admit()
-    const ground = this.#ground
-    if (settings === false && ground.catalog?.history === undefined) return
-    await ground.change((catalog) => {
+    const env = this.#env
+    if (settings === false && env.catalog?.history === undefined) return
+    await env.change((catalog) => {
       const changed = withHistory(catalog, settings, this.#keeper.closeTime())
       const { history } = changed
       return history && !catalog.history
-        ? { ...changed, history: begunAt(history, history.since, newTimelineId(ground.runtime)) }
+        ? { ...changed, history: begunAt(history, history.since, newTimelineId(env.runtime)) }
         : changed
     })
-    await ground.tasks.runOnce(this.#trimmer.name, 'full', this.#trim)
+    await env.tasks.runOnce(this.#trimmer.name, 'full', this.#trim)
   }
 
   readonly status = async (): Promise<HistoryStatus> => {
     this.#keeper.admit()
-    if (this.#ground.catalog?.history === undefined) return { isOn: false }
+    if (this.#env.catalog?.history === undefined) return { isOn: false }
     this.#keeper.beginReading()
     const { end } = await this.#read(undefined, 0)
-    return historyStatusOf(this.#ground.catalog, end.time, this.#space.bytes)
+    return historyStatusOf(this.#env.catalog, end.time, this.#space.bytes)
   }
 
   readonly read = async (request: HistoryRequest): Promise<HistoryPage> => {
@@ -147,7 +147,7 @@ export class StoredHistory implements StoreHistory {
   }
 
   get figures(): StoreCatalog['figures'] {
-    return { bytes: this.#ground.catalog?.history === undefined ? 0 : this.#space.bytes, readers: this.#feed.readers }
+    return { bytes: this.#env.catalog?.history === undefined ? 0 : this.#space.bytes, readers: this.#feed.readers }
   }
 
   // For the catalog
@@ -189,10 +189,10 @@ export class StoredHistory implements StoreHistory {
 
   /** A short-lived process ends before the trimmer has run. */
   async trimIfOwed(bytesIn: (range: KeyInterval) => number): Promise<void> {
-    const history = this.#ground.catalog?.history
+    const history = this.#env.catalog?.history
     const bytesAfter = (time: number) => bytesIn({ lower: historyKeyAfter(endOfTime(time)), upper: historyKeys.lt })
     if (history !== undefined && owesTrim(history, { nowMs: this.#host.store.clock.now(), bytesAfter }))
-      await this.#ground.tasks.runOnce(this.#trimmer.name, 'full', this.#trim)
+      await this.#env.tasks.runOnce(this.#trimmer.name, 'full', this.#trim)
   }
 
   close(): void {
@@ -203,7 +203,7 @@ export class StoredHistory implements StoreHistory {
   /** One at a time, so that `set` resolves when the disk space is free. */
   readonly #trim = (round: Round): Promise<void> => {
     const trimmed = this.#lastTrim.then(async () => {
-      const [wasOff, lastCommit] = [this.#ground.catalog?.history === undefined, this.#lastCommit]
+      const [wasOff, lastCommit] = [this.#env.catalog?.history === undefined, this.#lastCommit]
       this.#keeper.noteClockLead()
       await this.#trimmer.run(round)
       this.#isEmptied = wasOff && lastCommit === this.#lastCommit
@@ -215,7 +215,7 @@ export class StoredHistory implements StoreHistory {
   // Reading
 
   async #pause(): Promise<void> {
-    const { runtime } = this.#ground
+    const { runtime } = this.#env
     if (!this.#hasNews)
       await new Promise<void>((resolve) => {
         const cancel = runtime.after(1000, () => this.#wake?.())
@@ -237,7 +237,7 @@ export class StoredHistory implements StoreHistory {
     // The caller may be inside an atomic batch.
     await (firstTime === undefined || this.#recent.from(firstTime) ? null : prepareScan(store))
     this.#keeper.admit(true)
-    const catalog = this.#ground.catalog!
+    const catalog = this.#env.catalog!
     const { history } = catalog
     if (history === undefined) throw historyOff()
     const oldest = endOfTime(history.since)

@@ -1,10 +1,10 @@
 import type { Catalog, CatalogHistory } from '../../catalog.js'
-import type { Ground } from '../ground.js'
+import type { DatabaseEnv } from '../database-env.js'
 import type { Round, Task } from '../tasks.js'
 import type { HistorySpace } from './history-records.js'
 
 /** What differs between a store alone and a member of a cluster. */
-export interface TrimmerHost extends Pick<Ground, 'catalog' | 'change'> {
+export interface TrimmerHost extends Pick<DatabaseEnv, 'catalog' | 'change'> {
   readonly space: HistorySpace
   clockMs(): number
   isDiskFull(): boolean

@@ -2,7 +2,7 @@ import { prefixSuccessor } from '../../bytes/bytes.js'
 import type { CatalogIndex } from '../../catalog.js'
 import type { Entry } from '../../store.js'
 import { valueTag } from '../../value-tag.js'
-import { type Ground, type PageRange, pagesOf } from '../ground.js'
+import { type DatabaseEnv, type PageRange, pagesOf } from '../database-env.js'
 import { bufferOf, bytesOf, indexedKeyBytesMax, leastValue } from './index-key-format.js'
 import { IndexShape } from './index-shape.js'
 
@@ -18,9 +18,9 @@ export interface EmptyIndex {
 }
 
 /** Why a ready index has no entries. `undefined`: it has some, or there are no records, or they cannot be read now. */
-export async function whyEmpty(ground: Pick<Ground, 'list'>, index: CatalogIndex): Promise<EmptyIndex | undefined> {
+export async function whyEmpty(env: Pick<DatabaseEnv, 'list'>, index: CatalogIndex): Promise<EmptyIndex | undefined> {
   const shape = IndexShape.of(index)
-  const records = await sampleIfEmpty(ground, shape).catch((error: unknown) => {
+  const records = await sampleIfEmpty(env, shape).catch((error: unknown) => {
     // The list of indexes must not depend on the records.
     if (String((error as { code?: string }).code).startsWith('CASKADE_')) return []
     throw error
@@ -37,9 +37,9 @@ export async function whyEmpty(ground: Pick<Ground, 'list'>, index: CatalogIndex
   return { unmatched: records.length, hint: `the index has no entries: ${reasons.join('; ')}` }
 }
 
-async function sampleIfEmpty(ground: Pick<Ground, 'list'>, shape: IndexShape): Promise<Entry[]> {
+async function sampleIfEmpty(env: Pick<DatabaseEnv, 'list'>, shape: IndexShape): Promise<Entry[]> {
   const firstOf = async (range: PageRange): Promise<Entry[]> => {
-    for await (const { entries } of pagesOf(ground, range)) if (entries.length > 0) return entries
+    for await (const { entries } of pagesOf(env, range)) if (entries.length > 0) return entries
     return []
   }
   const { entryPrefix, keys } = shape

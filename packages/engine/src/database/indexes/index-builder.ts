@@ -3,7 +3,7 @@ import type { Catalog, CatalogIndex } from '../../catalog.js'
 import type { ErrorCode } from '../../errors.js'
 import { type Runtime, realRuntime } from '../../runtime.js'
 import type { IndexStatus } from '../../store-indexes.js'
-import { type BuildProgress, type Ground, type PageRange, pagesOf } from '../ground.js'
+import { type BuildProgress, type DatabaseEnv, type PageRange, pagesOf } from '../database-env.js'
 import { type AddedTask, type Round, Tasks } from '../tasks.js'
 import { bufferOf, bytesOf, indexedKeyBytesMax, indexPrefix } from './index-key-format.js'
 import { numbersPerCount, withProgress } from './index-policy.js'
@@ -36,14 +36,14 @@ export function buildProblem(tasks: Tasks): IndexStatus['problem'] {
 
 /** Indexes the records that are older than an index, and removes the entries of indexes that are gone. */
 export class IndexBuilder {
-  readonly #source: IndexSource | Ground
+  readonly #source: IndexSource | DatabaseEnv
   readonly #noteEveryMs: number
   readonly #tasks: Tasks
   readonly #task: AddedTask
   /** The indexes of the catalog at the last removal. */
   #swept = ''
 
-  constructor(source: IndexSource | Ground, { isWanted, onError, noteEveryMs }: IndexBuilderOptions) {
+  constructor(source: IndexSource | DatabaseEnv, { isWanted, onError, noteEveryMs }: IndexBuilderOptions) {
     this.#source = source
     this.#noteEveryMs = noteEveryMs
     // A source of a program makes its own pauses.

@@ -6,7 +6,7 @@ import { databaseKeys } from '../../database-key-format.js'
 import type { BorrowedRecord, Store } from '../../store.js'
 import type { PlainWrites } from '../../store-features.js'
 import { valueTag } from '../../value-tag.js'
-import type { IndexWork } from '../ground.js'
+import type { IndexWork } from '../database-env.js'
 import {
   bufferOf,
   bytesOf,

@@ -11,7 +11,7 @@ import type {
   IndexStatus,
   StoreIndexes,
 } from '../../store-indexes.js'
-import { type Ground, pageBytesMax, pagesOf } from '../ground.js'
+import { type DatabaseEnv, pageBytesMax, pagesOf } from '../database-env.js'
 import { whyEmpty } from './empty-index.js'
 import { bytesOf, recordKeyOf, skipNote } from './index-key-format.js'
 import { checkIndexDefinition, checkIndexName, hasIndex, indexNamed, withIndex, withoutIndex } from './index-policy.js'
@@ -19,7 +19,7 @@ import { checkIndexQuery, decodeCursor, encodeCursor, IndexRange } from './index
 import { IndexShape } from './index-shape.js'
 import type { IndexSource } from './index-source.js'
 
-type Source = Omit<IndexSource, 'pause'> & Partial<Ground>
+type Source = Omit<IndexSource, 'pause'> & Partial<DatabaseEnv>
 
 const pageRecordsMax = 1000
 /** A page is given as it is after so many listings. */
@@ -31,7 +31,7 @@ export class Indexes implements StoreIndexes {
   readonly #source: Source
   readonly #problem: () => IndexStatus['problem']
 
-  constructor(source: IndexSource | Ground, problem: () => IndexStatus['problem']) {
+  constructor(source: IndexSource | DatabaseEnv, problem: () => IndexStatus['problem']) {
     this.#problem = problem
     this.#source = source
   }

@@ -41,7 +41,7 @@ export function usedByHistoryOn(args: CommandArguments, { node }: Session): read
   if (args.count !== 4) return noUses
   const numberAt = (at: number) =>
     args.length(at) === 0 ? undefined : readInteger(args.bytes, args.start(at), args.end(at))
-  return historyChange(node.router.ground.catalog, { keepMs: numberAt(2), bytesMax: numberAt(3) })
+  return historyChange(node.router.env.catalog, { keepMs: numberAt(2), bytesMax: numberAt(3) })
 }
 
 export const usedByBackup = (args: CommandArguments): readonly Use[] =>

@@ -109,7 +109,7 @@ export const load = answering('caskade.load', async ({ node }, args) => {
 export const backup = answering('caskade.backup', async ({ node, user, link }, args) => {
   const is = (word: string, count: number) => args.is(1, word) && args.count === count
   if (is('settings', 2)) {
-    const { catalog } = node.router.ground
+    const { catalog } = node.router.env
     const isCluster = node.router.route.epoch !== 0
     const text = JSON.stringify({ catalog: withoutUsers(catalog), buckets: bucketSettingsOf(node.router), isCluster })
     return (out) => out.bulkBytes(Buffer.from(text))

@@ -94,7 +94,7 @@ export function clearInCluster(session: Session, args: CommandArguments, out: Re
 }
 
 async function pollClear({ node, user, link }: Session, range: KeyRange, handle: string): Promise<Reply> {
-  const { runtime, partitions, ground, multiMaster } = node.router
+  const { runtime, partitions, env, multiMaster } = node.router
   const strong = node.router.strong!
   const polled = await strong.clientClears.longPoll(handle, clearPollMs)
   if (polled === undefined) {
@@ -102,7 +102,7 @@ async function pollClear({ node, user, link }: Session, range: KeyRange, handle:
     node.users.log.action(user.name, 'caskade.clear', link.address)
     const first = strong.clientClears.add(async ({ isValid, confirm }) => {
       // The node that has issued an unknown handle may still be deleting, until its lease and then those of the leaders expire.
-      const lateMs = partitions!.listing.bucketsIn(range).length > 0 ? ground.cluster!.jobs.lateDeletionMs : 0
+      const lateMs = partitions!.listing.bucketsIn(range).length > 0 ? env.cluster!.jobs.lateDeletionMs : 0
       const earlier = handle === '' ? undefined : runtime.sleep(2 * leaseWaitMs + lateMs)
       const watcher = { isWanted: isValid, confirm }
       const error = await strong

@@ -14,6 +14,6 @@ test('a count ends when its client has gone, and the next one serves those that 
   sessions[0]!.closed = sessions[1]!.closed = true
   await expect(first).rejects.toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
   await last
-  expect(router.ground.tasks.status('count')).toMatchObject({ state: 'idle', done: 30_000, failures: 0 })
-  router.ground.tasks.close()
+  expect(router.env.tasks.status('count')).toMatchObject({ state: 'idle', done: 30_000, failures: 0 })
+  router.env.tasks.close()
 })

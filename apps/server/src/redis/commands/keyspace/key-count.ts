@@ -58,7 +58,7 @@ async function countAlone({ node, database }: Session, watcher: RangeWatcher): P
   const counted = node.counted.get(database)
   if (counted?.sequence === sequence) return counted.keys
   let expiring = false
-  const keys = await asClientTask(node.router.ground.tasks, 'count', (round) =>
+  const keys = await asClientTask(node.router.env.tasks, 'count', (round) =>
     node.router.visit({ purpose: 'counted', database }, ({ expiresAt }) => {
       if (expiresAt !== 0) expiring = true
       if (++round.done % keysPerLook === 0) reportTo(watcher, keysPerLook)

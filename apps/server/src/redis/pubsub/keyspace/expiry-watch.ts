@@ -45,7 +45,7 @@ export class ExpiryWatch {
         everyMs: () => (this.#scannedAt === undefined ? retryMs : groupMs),
       },
       { name: 'expiry-events', run: (round: Round) => this.#tellDue(round), everyMs: () => groupMs },
-    ].map((task) => node.router.ground.tasks.add({ ...task, onError }))
+    ].map((task) => node.router.env.tasks.add({ ...task, onError }))
     for (const task of this.#tasks) task.wake()
   }
 

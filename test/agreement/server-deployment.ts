@@ -6,12 +6,12 @@ import type { SeededRandom } from '@caskade/engine/testing'
 import { createTestCluster, type TestCluster, type TestClusterNode } from '@caskade/server/testing'
 import { latin1, recordsOfServer, type StoredRecords } from '../stored-records.js'
 import { type Copies, clusterSecret } from './copies.js'
-import type { Fault, Ground, Outcome } from './ground.js'
+import type { Deployment, Fault, Outcome } from './deployment.js'
 import type { Operation, Route } from './operations.js'
 import { call, send } from './server-requests.js'
 
 /** A node alone or a cluster, with real files and sockets. */
-export class ServerGround implements Ground {
+export class ServerDeployment implements Deployment {
   readonly routes: readonly Route[] = [
     'single',
     'batch',
@@ -45,10 +45,10 @@ export class ServerGround implements Ground {
     random: SeededRandom,
     directory: string,
     collectionCacheBytes: number,
-  ): Promise<Ground> {
-    const ground = new ServerGround(random, directory)
+  ): Promise<Deployment> {
+    const deployment = new ServerDeployment(random, directory)
     const config = (node: number) => ({
-      clock: () => Date.now() + (ground.#clockErrorsMs.get(node) ?? 0),
+      clock: () => Date.now() + (deployment.#clockErrorsMs.get(node) ?? 0),
       memtableBytes: 1 << 20,
       collectionCacheBytes,
       requestTimeoutMs: 30_000,
@@ -56,13 +56,13 @@ export class ServerGround implements Ground {
       logLevel: 'info',
       logFile: `${directory}-node-${node}.log`,
     })
-    ground.#cluster = await createTestCluster({ nodes, partitions: 4, config })
-    ground.database = await connect(
-      `caskade://${ground.#cluster.nodes.map(({ host, port }) => `${host}:${port}`)}`,
+    deployment.#cluster = await createTestCluster({ nodes, partitions: 4, config })
+    deployment.database = await connect(
+      `caskade://${deployment.#cluster.nodes.map(({ host, port }) => `${host}:${port}`)}`,
       {},
       call,
     )
-    return ground
+    return deployment
   }
 
   get faults(): Record<string, Fault> {

@@ -1,7 +1,16 @@
 import { type ClusterHistory, WriteCursor } from '@caskade/cluster'
 import { sortedByPartition } from '@caskade/cluster/internal'
 import type { Catalog, CatalogIndex, Entry, IndexWork, Store } from '@caskade/engine'
-import type { CatalogEdit, GarbageStep, Ground, Page, PageRange, Round, Runtime, Tasks } from '@caskade/engine/internal'
+import type {
+  CatalogEdit,
+  DatabaseEnv,
+  GarbageStep,
+  Page,
+  PageRange,
+  Round,
+  Runtime,
+  Tasks,
+} from '@caskade/engine/internal'
 import { encodeGarbageStep } from '../keyspace/garbage-step.js'
 import { decodeVersions, encodeStoredVersionsRequest, entryAt } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
@@ -17,7 +26,7 @@ const keysPerStep = 4000
 const syncMs = 30_000
 
 /** The ground of a cluster, at one member. Reads are listings, and steps are commands at the leaders. */
-export class ClusterGround implements Ground {
+export class ClusterEnv implements DatabaseEnv {
   readonly runtime: Runtime
   readonly tasks: Tasks
   readonly store: Store

@@ -15,7 +15,7 @@ import {
 import { openInline, PowerCutStorage, type SeededRandom, storeDirectory } from '@caskade/engine/testing'
 import { latin1, recordsOfStore, type StoredRecords } from '../stored-records.js'
 import type { Copies } from './copies.js'
-import type { Fault, Ground, Outcome } from './ground.js'
+import type { Deployment, Fault, Outcome } from './deployment.js'
 import type { Write } from './model.js'
 import { type Operation, type Route, undoneMark } from './operations.js'
 
@@ -23,7 +23,7 @@ const bytes = (text: string): Buffer => Buffer.from(text, 'latin1')
 const undo = new Error('the program takes its writes back')
 
 /** The store of a program. Its disk is in memory, holds syncs back, and can lose what was not synced. */
-export class EmbeddedGround implements Ground {
+export class EmbeddedDeployment implements Deployment {
   readonly routes: readonly Route[] = ['single', 'single', 'batch', 'batch', 'atomic', 'atomic', 'atomic', 'range']
   readonly faults: Record<string, Fault> = {
     compaction: { strike: () => this.#store.compactRange() },
@@ -49,10 +49,10 @@ export class EmbeddedGround implements Ground {
   }
 
   /** `directory` gets the files at the end. */
-  static async start(random: SeededRandom, directory: string): Promise<Ground> {
-    const ground = new EmbeddedGround(random, directory)
-    await ground.#open(ground.#disk, 'sync')
-    return ground
+  static async start(random: SeededRandom, directory: string): Promise<Deployment> {
+    const deployment = new EmbeddedDeployment(random, directory)
+    await deployment.#open(deployment.#disk, 'sync')
+    return deployment
   }
 
   async #open(disk: PowerCutStorage, durability: Durability): Promise<void> {

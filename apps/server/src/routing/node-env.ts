@@ -1,7 +1,7 @@
 import { CaskadeError, type Catalog, historyOf, type Store, type StoreHistory } from '@caskade/engine'
-import { type Ground, groundOf, type Runtime, type Tasks } from '@caskade/engine/internal'
+import { type DatabaseEnv, envOf, type Runtime, type Tasks } from '@caskade/engine/internal'
 import { RequestError, type RequestErrorCode } from '../keyspace/request-error.js'
-import { ClusterGround } from './cluster-ground.js'
+import { ClusterEnv } from './cluster-env.js'
 import type { Partitions } from './partitions.js'
 
 /** These are the client's matter, and no failure of the node. */
@@ -29,25 +29,25 @@ export function asRequestError(error: unknown): never {
 }
 
 /** The ground of the store while the node is alone, then that of the cluster. It may switch between any two calls. */
-export class NodeGround implements Ground {
+export class NodeEnv implements DatabaseEnv {
   readonly runtime: Runtime
   readonly tasks: Tasks
   readonly store: Store
   /** Absent: this node can have no others. */
-  readonly cluster: ClusterGround | undefined
-  readonly #alone: Ground
+  readonly cluster: ClusterEnv | undefined
+  readonly #alone: DatabaseEnv
   readonly #partitions: Partitions | undefined
 
   constructor(store: Store, partitions: Partitions | undefined, runtime: Runtime) {
     this.store = store
     this.runtime = runtime
     this.#partitions = partitions
-    this.#alone = groundOf(store, runtime)
+    this.#alone = envOf(store, runtime)
     this.tasks = this.#alone.tasks
-    this.cluster = partitions && new ClusterGround(store, partitions, this.tasks)
+    this.cluster = partitions && new ClusterEnv(store, partitions, this.tasks)
   }
 
-  get #present(): Ground {
+  get #present(): DatabaseEnv {
     return this.#partitions?.areShared === true ? this.cluster! : this.#alone
   }
 
@@ -60,32 +60,32 @@ export class NodeGround implements Ground {
     return this.#present === this.#alone ? historyOf(this.store) : this.cluster!.history
   }
 
-  readonly onChange: Ground['onChange'] = (listener) => {
+  readonly onChange: DatabaseEnv['onChange'] = (listener) => {
     // The store of a member has only a late copy of the catalog.
     this.#alone.onChange((catalog) => this.#present === this.#alone && listener(catalog))
     this.cluster?.onChange(listener)
   }
 
-  readonly leads: Ground['leads'] = (key) => this.#present.leads(key)
-  readonly admit: Ground['admit'] = () => this.#present.admit()
-  readonly catchUp: Ground['catchUp'] = () => this.#present.catchUp()
-  readonly change: Ground['change'] = (edit, isBare) => this.#present.change(edit, isBare)
-  readonly announce: Ground['announce'] = () => this.#present.announce()
-  readonly spread: Ground['spread'] = () => this.#present.spread()
-  readonly has: Ground['has'] = (key) => this.#present.has(key)
-  readonly collect: Ground['collect'] = (step) => this.#present.collect(step)
-  readonly sync: Ground['sync'] = () => this.#present.sync()
-  readonly list: Ground['list'] = (range) => this.#repeatable((ground) => ground.list(range))
-  readonly work: Ground['work'] = (work) => this.#repeatable((ground) => ground.work(work))
-  readonly remove: Ground['remove'] = (range, round) => this.#repeatable((ground) => ground.remove(range, round))
+  readonly leads: DatabaseEnv['leads'] = (key) => this.#present.leads(key)
+  readonly admit: DatabaseEnv['admit'] = () => this.#present.admit()
+  readonly catchUp: DatabaseEnv['catchUp'] = () => this.#present.catchUp()
+  readonly change: DatabaseEnv['change'] = (edit, isBare) => this.#present.change(edit, isBare)
+  readonly announce: DatabaseEnv['announce'] = () => this.#present.announce()
+  readonly spread: DatabaseEnv['spread'] = () => this.#present.spread()
+  readonly has: DatabaseEnv['has'] = (key) => this.#present.has(key)
+  readonly collect: DatabaseEnv['collect'] = (step) => this.#present.collect(step)
+  readonly sync: DatabaseEnv['sync'] = () => this.#present.sync()
+  readonly list: DatabaseEnv['list'] = (range) => this.#repeatable((env) => env.list(range))
+  readonly work: DatabaseEnv['work'] = (work) => this.#repeatable((env) => env.work(work))
+  readonly remove: DatabaseEnv['remove'] = (range, round) => this.#repeatable((env) => env.remove(range, round))
 
   /** These take several turns, and the store refuses the rest when the cluster has taken it over. */
-  async #repeatable<T>(call: (ground: Ground) => Promise<T>): Promise<T> {
-    const ground = this.#present
+  async #repeatable<T>(call: (env: DatabaseEnv) => Promise<T>): Promise<T> {
+    const env = this.#present
     try {
-      return await call(ground)
+      return await call(env)
     } catch (error) {
-      if (ground === this.#present) throw error
+      if (env === this.#present) throw error
       return call(this.#present)
     }
   }

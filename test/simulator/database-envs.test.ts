@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest'
 import { cluster, directory, type Place, stored } from './places.js'
 
 const text = (bytes: Uint8Array) => Buffer.from(bytes).toString()
-const statuses = ({ routers }: Place, task: string) => routers.map(({ ground }) => ground.tasks.status(task))
+const statuses = ({ routers }: Place, task: string) => routers.map(({ env }) => env.tasks.status(task))
 const elements = Array.from({ length: 100 }, (_, i) => `${i}`.padEnd(100, '.'))
 const user = { name: 'reader', id: '1', isOn: true, passwords: [], selectors: [] }
 
@@ -18,7 +18,7 @@ describe.each([
     const { command, use, advance, routers } = place
     for (let n = 0; n < 60; n++) await command('SET', `{${n}}`, JSON.stringify({ n }))
     expect(await use(({ indexes }) => indexes.create('by-n', { paths: ['n'] }))).toBe(true)
-    for (const { ground } of routers) expect(ground.catalog?.indexes).toMatchObject([{ name: 'by-n' }])
+    for (const { env } of routers) expect(env.catalog?.indexes).toMatchObject([{ name: 'by-n' }])
     await command('SET', '{7}', '{"n":100}')
     await command('DEL', '{59}')
     await advance(3000)

@@ -16,7 +16,7 @@ export interface Fault {
 }
 
 /** A database under test. Its calls stay valid across faults, during which they may fail with a code that `isPassing` knows. */
-export interface Ground extends AsyncDisposable {
+export interface Deployment extends AsyncDisposable {
   readonly routes: readonly Route[]
   readonly faults: Readonly<Record<string, Fault>>
   readonly history: StoreHistory

@@ -63,7 +63,7 @@ export interface BuildProgress {
 export type CatalogEdit = (catalog: Catalog) => Catalog
 
 /** What the features need of a database, be it a directory or a cluster. Puts and gets do not pass it. */
-export interface Ground {
+export interface DatabaseEnv {
   readonly runtime: Runtime
   readonly tasks: Tasks
   /** The records in this process. In a cluster they are only a part, and may be behind. */
@@ -113,12 +113,12 @@ export interface Ground {
 
 /** The pages of a range, with a pause of the round between two. */
 export async function* pagesOf(
-  ground: Pick<Ground, 'list'>,
+  env: Pick<DatabaseEnv, 'list'>,
   range: PageRange,
   round?: Pick<Round, 'pause'>,
 ): AsyncGenerator<Page, undefined> {
   for (let { after } = range; ; await round?.pause()) {
-    const page = await ground.list({ ...range, after })
+    const page = await env.list({ ...range, after })
     yield page
     after = page.last
     if (after === undefined) return

@@ -10,13 +10,13 @@ import type { PlainWrites } from '../store-features.js'
 import { runGarbageStep } from './collections/collector.js'
 import {
   type CatalogEdit,
+  type DatabaseEnv,
   type GarbageStep,
-  type Ground,
   type IndexWork,
   type Page,
   type PageRange,
   pageBytesMax,
-} from './ground.js'
+} from './database-env.js'
 import { recordKeyOf } from './indexes/index-key-format.js'
 import { workOnIndex } from './indexes/index-writes.js'
 import { Tasks } from './tasks.js'
@@ -36,16 +36,16 @@ export interface DerivingHost {
 const keysPerStep = 256
 
 /** A store with a catalog has its ground, which ends with it. Any other gets a new one, whose tasks the caller closes. */
-export const groundOf = (store: Store, runtime: Runtime = realRuntime): Ground =>
-  (store.catalog as { ground?: Ground } | undefined)?.ground ?? new StoreGround(store, runtime)
+export const envOf = (store: Store, runtime: Runtime = realRuntime): DatabaseEnv =>
+  (store.catalog as { env?: DatabaseEnv } | undefined)?.env ?? new StoreEnv(store, runtime)
 
 /** The ground of a database that is one store. */
-export class StoreGround implements Ground {
+export class StoreEnv implements DatabaseEnv {
   readonly runtime: Runtime
   readonly tasks: Tasks
   readonly store: Store
   readonly #host: DerivingHost | undefined
-  readonly #listeners: Parameters<Ground['onChange']>[0][] = []
+  readonly #listeners: Parameters<DatabaseEnv['onChange']>[0][] = []
 
   /** Without `host` it has no indexes. */
   constructor(store: Store, runtime: Runtime, host?: DerivingHost) {
