@@ -8,6 +8,7 @@ import { pollMetric, untilClosing } from '../testing/port-waits.js'
 import { redisClient } from '../testing/redis-client.js'
 import { places, temporaryDirectory } from '../testing/test-node.js'
 import { version } from '../version.js'
+import { commandDefinitions } from './commands.js'
 import { withCommand } from './main.js'
 
 describe.each(places)('records $where', ({ testNode }) => {
@@ -196,6 +197,17 @@ describe('exit codes', () => {
     const help = await caskade(['help'])
     expect([help.code, help.out]).toEqual([0, expect.stringContaining('import')])
     expect((await caskade(['import', '--help'])).out).toContain('caskade import packages.ndjson.gz')
+  })
+
+  test('help groups the commands by task, with one line for each', async () => {
+    const sections = (await caskade(['--help'])).out.trimEnd().split('\n\n').slice(3)
+    const listed = sections
+      .flatMap((section) => section.split('\n').slice(1))
+      .map((line) => /^ {2}(\w+)/.exec(line)?.[1])
+    const firstWords = new Set(commandDefinitions.map(({ name }) => name.split(' ')[0]))
+    expect(listed.sort()).toEqual([...firstWords, 'help'].sort())
+    expect(sections[1]).toMatch(/^Read and write records:\n {2}get +Print the value of a key\n {2}put\|set /)
+    expect((await caskade(['node', '--help'])).out).toContain('drain [options] <nodes...>')
   })
 
   test('2 for a wrong command line', async () => {

@@ -1,7 +1,7 @@
 import { CommanderError } from 'commander'
 import { ConfigError } from '../config/config-error.js'
 import { settings } from '../config/settings.js'
-import { commandDefinitions, groupHelp } from './commands.js'
+import { commandDefinitions } from './commands.js'
 import { CliError, type ExitCode, exitCode } from './exit-code.js'
 import { createProgram, exitCodeOf, type ProgramStreams } from './program.js'
 import { escapingOutput } from './terminal-text.js'
@@ -53,7 +53,8 @@ export function withCommand(args: readonly string[]): readonly string[] {
   const [first] = nextWord()
   if (first === undefined) return ['server', ...args]
   if (first === 'help' || first === 'version') return [first, ...rest]
-  const words = Object.hasOwn(groupHelp, first) || first === 'backup' ? [first, ...nextWord()] : [first]
+  const hasSubcommands = commandDefinitions.some(({ name }) => name.startsWith(`${first} `))
+  const words = hasSubcommands ? [first, ...nextWord()] : [first]
   return [...words, ...flags, ...rest]
 }
 

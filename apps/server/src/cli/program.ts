@@ -4,8 +4,9 @@ import { describeType } from '../config/setting-type.js'
 import { type Setting, settings, variableOf } from '../config/settings.js'
 import { version } from '../version.js'
 import type { CommandContext } from './command-context.js'
-import { type CommandDefinition, commandDefinitions, groupHelp } from './commands.js'
+import { type CommandDefinition, commandDefinitions } from './commands.js'
 import { type ExitCode, exitCode } from './exit-code.js'
+import { helpSections } from './help-sections.js'
 import { escapingOutput } from './terminal-text.js'
 
 export type ProgramStreams = Pick<CommandContext, 'out' | 'err' | 'input' | 'parent'>
@@ -60,13 +61,18 @@ export function createProgram(
     .showHelpAfterError('("caskade help" lists all commands)')
   program.enablePositionalOptions()
 
+  for (const [heading, summaries] of Object.entries(helpSections)) {
+    program.commandsGroup(heading)
+    for (const [word, summary] of Object.entries(summaries)) program.command(word).summary(summary).description(summary)
+  }
+  program.helpCommand('help [command]', 'Show the arguments, flags and examples of a command')
+  // Without the arguments, each summary fits on one line. The commands, created above, do not inherit this setting.
+  program.configureHelp({ subcommandTerm: (command) => [command.name(), ...command.aliases()].join('|') })
+
   for (const definition of definitions) {
-    const words = definition.name.split(' ')
-    let parent = program
-    for (const word of words.slice(0, -1))
-      parent =
-        parent.commands.find((known) => known.name() === word) ?? parent.command(word).description(groupHelp[word]!)
-    const command = parent.command(words.at(-1)!).description(definition.help)
+    const [word, subcommand] = definition.name.split(' ')
+    const topLevel = program.commands.find((command) => command.name() === word)!
+    const command = (subcommand === undefined ? topLevel : topLevel.command(subcommand)).description(definition.help)
     if (definition.alias !== undefined) command.alias(definition.alias)
     for (const [name, help] of definition.arguments) command.argument(name, help)
     for (const setting of settings as readonly Setting[])
