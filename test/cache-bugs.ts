@@ -63,9 +63,9 @@ export const cacheBugs = {
   },
   expiry: {
     title: 'a collection stays open after it has expired',
-    file: 'collections/call.js',
+    file: 'collections/collection-call.js',
     text: 'const record = this.heads.borrow(bytes, start, end);',
-    instead: `const heads = (this.rules.heads ??= new Map()), name = databaseOf(this.heads) + this.args.text(index);
+    instead: `const heads = (this.deps.heads ??= new Map()), name = databaseOf(this.heads) + this.args.text(index);
       const found = this.heads.borrow(bytes, start, end), old = heads.get(name);
       const value = found && Buffer.from(found.bytes.subarray(found.valueStart, found.valueEnd));
       heads.set(name, found?.expiresAt ? { ...found, bytes: value, valueStart: 0, valueEnd: value.length } : undefined);

@@ -4,7 +4,7 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { memoryLimitBytes, type Store } from '@caskade/engine'
 import type { NodeConfig } from '../config/node-config.js'
-import type { NotesOfNode } from '../redis/partition-notes/partition-advice.js'
+import type { NodeNotes } from '../redis/partition-notes/partition-advice.js'
 import type { UserRisk } from '../redis/users/users.js'
 import type { TransitWarning } from '../tls/transit-warnings.js'
 import type { ClusterView } from './cluster-view.js'
@@ -24,7 +24,7 @@ export interface Checkup {
   /** What is unsafe about its connections. Earlier releases do not tell. */
   transit?: TransitWarning[]
   /** Absent with one partition, and in earlier releases. */
-  partitionNotes?: NotesOfNode | undefined
+  partitionNotes?: NodeNotes | undefined
   directory: string
   isEncrypted?: boolean
   dataBytes: number

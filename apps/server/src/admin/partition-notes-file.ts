@@ -2,7 +2,7 @@ import { readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { NodeConfig } from '../config/node-config.js'
 import type { Logger } from '../log.js'
-import { type NotesOfNode, partitionWarnings } from '../redis/partition-notes/partition-advice.js'
+import { type NodeNotes, partitionWarnings } from '../redis/partition-notes/partition-advice.js'
 import { PartitionNotes, withoutPrefixes } from '../redis/partition-notes/partition-notes.js'
 import {
   decodePartitionNotes,
@@ -15,7 +15,7 @@ export const partitionNotesOf = (directory: string): string => join(directory, '
 
 export interface PartitionNotesFile {
   readonly notes: PartitionNotes
-  report(): NotesOfNode
+  report(): NodeNotes
   /** Resolves when the file has all notes so far. */
   written(): Promise<void>
 }

@@ -28,7 +28,7 @@ export interface RespFigures {
   readonly clientBytes: number
   readonly collectionCache: PageCacheFigures
   readonly errorsByCode: ReadonlyMap<string, number>
-  commandFigures(): Iterable<CommandFigures>
+  commandStats(): Iterable<CommandFigures>
   bucketsByKind(): number[][]
 }
 

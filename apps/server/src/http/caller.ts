@@ -1,18 +1,18 @@
 import type { ServerResponse } from 'node:http'
 import type { RecordOperation } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
+import { type AclCheck, allKeys, keyPermission, noAclChecks } from '../redis/acl-checks.js'
 import type { Origin } from '../redis/users/access-log.js'
 import { describeDenial, type User } from '../redis/users/user.js'
 import type { Users } from '../redis/users/users.js'
-import { allKeys, keyRight, noUses, type Use } from '../redis/uses.js'
 import type { RequestHead } from './request-head.js'
 
 /** An operation needs the rights of this Redis command for its key. */
 const operationRights = {
-  get: ['get', keyRight.read],
-  check: ['exists', keyRight.any],
-  put: ['set', keyRight.write],
-  delete: ['del', keyRight.write],
+  get: ['get', keyPermission.read],
+  check: ['exists', keyPermission.any],
+  put: ['set', keyPermission.write],
+  delete: ['del', keyPermission.write],
 } as const
 
 export function originOf({ socket }: RequestHead): Origin {
@@ -22,8 +22,8 @@ export function originOf({ socket }: RequestHead): Origin {
 }
 
 /** A key as the store has it. One that begins with a zero byte may be of another database, which no pattern names. */
-export const storedKeyUse = (name: Uint8Array, right: number): Use =>
-  name[0] === 0 ? allKeys(right) : { kind: 'key', name, right }
+export const storedKeyUse = (name: Uint8Array, right: number): AclCheck =>
+  name[0] === 0 ? allKeys(right) : { kind: 'key', name, permission: right }
 
 /** The user of one request. Rights are named by Redis commands. */
 export class Caller {
@@ -42,12 +42,12 @@ export class Caller {
     return this.user.isRestricted || !this.user.stored.isOn
   }
 
-  may(command: string, uses: readonly Use[] = noUses): boolean {
+  may(command: string, uses: readonly AclCheck[] = noAclChecks): boolean {
     return this.user.stored.isOn && this.user.denial(this.#users.commands.named(command)!, uses) === undefined
   }
 
   /** @throws RequestError */
-  check(command: string, uses: readonly Use[] = noUses): void {
+  check(command: string, uses: readonly AclCheck[] = noAclChecks): void {
     const { user } = this
     if (!user.stored.isOn) throw new RequestError('CASKADE_FORBIDDEN', `the user ${user.name} is switched off`)
     const denial = user.denial(this.#users.commands.named(command)!, uses)
@@ -66,7 +66,7 @@ export class Caller {
 
   /** Throws unless the user may read the key with at least one of these commands. */
   checkRead(commands: readonly string[], key: Uint8Array): void {
-    const uses = [storedKeyUse(key, keyRight.read)]
+    const uses = [storedKeyUse(key, keyPermission.read)]
     if (commands.some((command) => this.may(command, uses))) return
     // With a command that the user has, the refusal names the key.
     this.check(commands.find((command) => this.may(command)) ?? commands[0]!, uses)
@@ -77,7 +77,7 @@ export class Caller {
   }
 
   /** Cuts an answer that does not end by itself, when the user loses this right. */
-  cutWithout(command: string, uses: readonly Use[], response: ServerResponse): void {
+  cutWithout(command: string, uses: readonly AclCheck[], response: ServerResponse): void {
     const { listeners } = this.#users
     const look = () => {
       if (!this.may(command, uses)) response.destroy()

@@ -3,7 +3,7 @@ import type { ServerResponse } from 'node:http'
 import { collectionTypeOf, followHistory, type ListedRecord, type StreamEvent } from '@caskade/engine'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { RequestError } from '../keyspace/request-error.js'
-import { historyChange } from '../redis/uses.js'
+import { historyChangeChecks } from '../redis/acl-checks.js'
 import { pageBytesMax } from '../routing/answer-limits.js'
 import type { EntryPage } from '../routing/buckets/bucket-listing.js'
 import type { Router } from '../routing/router.js'
@@ -82,7 +82,7 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
       },
       async (request, reply) => {
         const settings = readJsonBody(request, HistorySettings)
-        request.caller?.check('caskade.history|on', historyChange(env.catalog, settings))
+        request.caller?.check('caskade.history|on', historyChangeChecks(env.catalog, settings))
         await history.set(settings)
         return reply.type(jsonType).send(await status())
       },

@@ -44,7 +44,7 @@ export class Logins {
   #admitted(request: RequestHead): User | undefined {
     const users = this.#users
     const named = this.#named(request)
-    if (named !== undefined) return users.admitsAtOnce(named.user, named.password) ? named.user : undefined
+    if (named !== undefined) return users.admitsWithoutHashing(named.user, named.password) ? named.user : undefined
     const isRight = users.default.stored.isOn && this.#isPassword?.(request.headers.authorization) !== false
     return isRight ? users.default : undefined
   }

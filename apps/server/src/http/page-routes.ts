@@ -3,8 +3,8 @@ import type { FastifyPluginAsync } from 'fastify'
 import { type LiveView, viewersMax } from '../admin/live/live-view.js'
 import type { PageLogin } from '../admin/live/update.js'
 import { RequestError } from '../keyspace/request-error.js'
+import { readsAllKeys } from '../redis/acl-checks.js'
 import type { Users } from '../redis/users/users.js'
-import { readsAllKeys } from '../redis/uses.js'
 import { eventsType } from './event-source.js'
 
 export interface PageOptions {

@@ -4,7 +4,7 @@ import { checkConditions, entityTag, headerConditions, isNotModified } from '../
 import { JsonScanner } from '../keyspace/json-scanner.js'
 import { type Operation, withoutValue } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
-import { keyRight } from '../redis/uses.js'
+import { keyPermission } from '../redis/acl-checks.js'
 import { contextFrom, contextHeader } from '../routing/context-text.js'
 import type { Quorum, Written } from '../routing/multi-master-route.js'
 import { typeChooser } from './accept.js'
@@ -152,6 +152,6 @@ function withHeaders(write: Operation, headers: IncomingHttpHeaders): Operation 
 
 /** Siblings are what others have written. */
 const shownTo = ({ request }: Reply, key: Buffer, written: Written): Written =>
-  written.siblings === undefined || request.caller!.may('get', [storedKeyUse(key, keyRight.read)])
+  written.siblings === undefined || request.caller!.may('get', [storedKeyUse(key, keyPermission.read)])
     ? written
     : { ...written, siblings: undefined }

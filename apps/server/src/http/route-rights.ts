@@ -1,6 +1,6 @@
 import type { FastifyRequest } from 'fastify'
 import { revealKey } from '../keyspace/percent-bytes.js'
-import { keyRight, keysOfIndex, keysUnder, type Use, valuesShown } from '../redis/uses.js'
+import { type AclCheck, keyPermission, keysOfIndex, keysUnder, valueChecks } from '../redis/acl-checks.js'
 import type { Router } from '../routing/router.js'
 import { storedKeyUse } from './caller.js'
 
@@ -8,7 +8,7 @@ export interface RouteRight {
   /** The Redis command whose right it needs. Absent: a login is enough, and the router checks each operation. */
   readonly command?: string
   /** Called when the request has been validated. */
-  readonly uses?: (request: FastifyRequest, router: Router) => Use[]
+  readonly uses?: (request: FastifyRequest, router: Router) => AclCheck[]
   /** The log tells who has asked for it. */
   readonly isAudited?: boolean
   /** Its answer does not end by itself. */
@@ -19,10 +19,12 @@ const param = ({ params }: FastifyRequest, name: string) => (params as Record<st
 const prefixOf = ({ query }: FastifyRequest) => Buffer.from((query as { prefix?: string }).prefix ?? '', 'latin1')
 const prefixInQuery: RouteRight['uses'] = (request) => [keysUnder(prefixOf(request))]
 /** The answer tells how many keys there were. */
-const cleared: RouteRight['uses'] = (request) => [keysUnder(prefixOf(request), keyRight.read | keyRight.write)]
+const cleared: RouteRight['uses'] = (request) => [
+  keysUnder(prefixOf(request), keyPermission.read | keyPermission.write),
+]
 const listed: RouteRight['uses'] = (request, router) => [
   ...prefixInQuery(request, router),
-  ...valuesShown((request.query as { values?: boolean }).values !== false),
+  ...valueChecks((request.query as { values?: boolean }).values !== false),
 ]
 const indexInPath: RouteRight['uses'] = (request, router) => [keysOfIndex(router, param(request, 'name'))]
 
@@ -47,7 +49,7 @@ export const routeRights: Readonly<Record<string, RouteRight>> = {
   'POST /api/v1/kv/batch/clear': { command: 'caskade.clear', uses: cleared, isAudited: true },
   'GET /api/v1/explain/:key': {
     command: 'get',
-    uses: (request) => [storedKeyUse(revealKey(param(request, 'key')), keyRight.read)],
+    uses: (request) => [storedKeyUse(revealKey(param(request, 'key')), keyPermission.read)],
   },
   'GET /api/v1/indexes': { command: 'caskade.index|list' },
   'GET /api/v1/indexes/:name': { command: 'caskade.index|list' },

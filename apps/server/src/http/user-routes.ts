@@ -1,7 +1,7 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { revealKey } from '../keyspace/percent-bytes.js'
 import { RequestError } from '../keyspace/request-error.js'
-import { describeRights } from '../redis/users/rules.js'
+import { describePermissions } from '../redis/users/rules.js'
 import type { User } from '../redis/users/user.js'
 import type { Users } from '../redis/users/users.js'
 import { Type } from '../schema-type.js'
@@ -46,7 +46,7 @@ export function userRoutes(users: Users): FastifyPluginAsyncTypebox {
       isOn,
       passwords: user === users.default ? Number(users.hasPassword) : passwords.length,
       takesAnyPassword: users.takesAnyPassword(user),
-      rules: Buffer.from(describeRights(user.stored), 'latin1').toString(),
+      rules: Buffer.from(describePermissions(user.stored), 'latin1').toString(),
     }
   }
 

@@ -74,10 +74,11 @@ function optionValue(lua: Lua, index: number, [name, min, max = 2 ** 31 - 1]: Op
 
 function encode(lua: Lua, settings: JsonSettings): 1 {
   const out = new StringBuilder(lua)
-  const refuse = (index: number, why: string) => lua.fail(`Cannot serialise ${typeNames[lua.type(index)]}: ${why}`)
+  const refuse = (index: number, reason: string) =>
+    lua.fail(`Cannot serialise ${typeNames[lua.type(index)]}: ${reason}`)
   const textOfNumber = (index: number) => {
     const value = lua.number(index)
-    lua.work(100)
+    lua.addWork(100)
     if (Number.isFinite(value) || settings.encodesInvalid === true) return numberText(value, settings.digits)
     return settings.encodesInvalid || refuse(index, 'must not be NaN or Inf')
   }

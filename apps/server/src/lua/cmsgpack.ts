@@ -2,7 +2,7 @@ import { type Library, type Lua, luaType, type ValueSource } from './lua.js'
 import { StringBuilder } from './string-builder.js'
 
 /** First bytes of MessagePack. The same kind with twice as many bytes follows each one that has a size in its name. */
-const first = {
+const marker = {
   ...{ shortMap: 0x80, shortArray: 0x90, shortString: 0xa0, nil: 0xc0, false: 0xc2, true: 0xc3, float32: 0xca },
   ...{ uint8: 0xcc, int8: 0xd0, extension: 0xd4, string8: 0xd9, array16: 0xdc, map16: 0xde, negative: 0xe0 },
 }
@@ -21,35 +21,35 @@ function packInteger(out: StringBuilder, value: number, code: number, size: numb
 function packNumber(out: StringBuilder, value: number): void {
   if (!Number.isInteger(value) || value >= 2 ** 63 || value < -(2 ** 63)) {
     const isShort = Math.fround(value) === value
-    out.byte(isShort ? first.float32 : first.float32 + 1)
+    out.byte(isShort ? marker.float32 : marker.float32 + 1)
     out.float(value, isShort ? 4 : 8)
   } else if (value >= -32 && value < 128) out.byte(value)
-  else packInteger(out, value, value < 0 ? first.int8 : first.uint8, 1)
+  else packInteger(out, value, value < 0 ? marker.int8 : marker.uint8, 1)
 }
 
 function packValue(lua: Lua, out: StringBuilder, index: number, depth: number): void {
   const type = lua.type(index)
   if (type === luaType.number) packNumber(out, lua.number(index))
-  else if (type === luaType.boolean) out.byte(lua.boolean(index) ? first.true : first.false)
+  else if (type === luaType.boolean) out.byte(lua.boolean(index) ? marker.true : marker.false)
   else if (type === luaType.string) {
     const start = lua.stringStart(index)
     const length = lua.stringLength
-    if (length < 32) out.byte(first.shortString + length)
-    else packInteger(out, length, first.string8, 1)
+    if (length < 32) out.byte(marker.shortString + length)
+    else packInteger(out, length, marker.string8, 1)
     out.slice(start, start + length)
   } else if (type === luaType.table && depth < depthMax) {
     lua.growStack()
     lua.pushCopy(index)
     packTable(lua, out, depth + 1)
     lua.pop()
-  } else out.byte(first.nil)
+  } else out.byte(marker.nil)
 }
 
 function packTable(lua: Lua, out: StringBuilder, depth: number): void {
   const { count, highest } = lua.measureTable()
   const isArray = count === highest
-  if (count < 16) out.byte((isArray ? first.shortArray : first.shortMap) + count)
-  else packInteger(out, count, isArray ? first.array16 : first.map16, 2)
+  if (count < 16) out.byte((isArray ? marker.shortArray : marker.shortMap) + count)
+  else packInteger(out, count, isArray ? marker.array16 : marker.map16, 2)
   if (isArray)
     for (let position = 1; position <= count; position++) {
       lua.pushElement(-1, position)
@@ -88,13 +88,13 @@ class Unpacker implements ValueSource {
     const count = this.#countOf(code)
     if (count < 0) return void this.#pushScalar(code)
     const lua = this.#lua
-    const isMap = code < first.shortArray || code >= first.map16
+    const isMap = code < marker.shortArray || code >= marker.map16
     // A map grows as in Redis, because the order of `pairs` and of `cjson.encode` depends on that.
     if (isMap) lua.pushTable()
-    for (let taken = isMap ? 0 : lua.beginList(count, this); taken < count; taken++) {
+    for (let filled = isMap ? 0 : lua.beginList(count, this); filled < count; filled++) {
       lua.growStack()
       if (isMap) this.pushValue()
-      else lua.pushNumber(taken + 1)
+      else lua.pushNumber(filled + 1)
       this.pushValue()
       lua.setPair()
     }
@@ -102,22 +102,22 @@ class Unpacker implements ValueSource {
 
   /** -1 if the value is no table. */
   #countOf(code: number): number {
-    if (code >= first.shortMap && code < first.shortString) return code & 15
-    return code >= first.array16 && code < first.negative ? this.#integer(2 << (code & 1), false) : -1
+    if (code >= marker.shortMap && code < marker.shortString) return code & 15
+    return code >= marker.array16 && code < marker.negative ? this.#integer(2 << (code & 1), false) : -1
   }
 
   #pushScalar(code: number): void {
     const lua = this.#lua
-    if (code < first.shortMap) lua.pushNumber(code)
-    else if (code < first.nil) this.#pushString(code & 31)
-    else if (code === first.nil) lua.push(undefined)
-    else if (code === first.false || code === first.true) lua.push(code === first.true)
-    else if (code >= first.negative) lua.pushNumber(code - 256)
-    else if (code >= first.string8) this.#pushString(this.#integer(1 << (code - first.string8), false))
-    else if (code >= first.extension || code < first.float32) lua.fail('Bad data format in input.')
-    else if (code >= first.uint8) lua.pushNumber(this.#integer(1 << (code & 3), code >= first.int8))
+    if (code < marker.shortMap) lua.pushNumber(code)
+    else if (code < marker.nil) this.#pushString(code & 31)
+    else if (code === marker.nil) lua.push(undefined)
+    else if (code === marker.false || code === marker.true) lua.push(code === marker.true)
+    else if (code >= marker.negative) lua.pushNumber(code - 256)
+    else if (code >= marker.string8) this.#pushString(this.#integer(1 << (code - marker.string8), false))
+    else if (code >= marker.extension || code < marker.float32) lua.fail('Bad data format in input.')
+    else if (code >= marker.uint8) lua.pushNumber(this.#integer(1 << (code & 3), code >= marker.int8))
     else
-      lua.pushNumber(code === first.float32 ? lua.view.getFloat32(this.#take(4)) : lua.view.getFloat64(this.#take(8)))
+      lua.pushNumber(code === marker.float32 ? lua.view.getFloat32(this.#take(4)) : lua.view.getFloat64(this.#take(8)))
   }
 
   /** Returns where the bytes begin. */

@@ -3,7 +3,7 @@ import type { Lua } from './lua.js'
 import { StringBuilder } from './string-builder.js'
 
 /** The names of tokens appear in errors. */
-const marks: Record<string, string> = {
+const punctuation: Record<string, string> = {
   '{': 'T_OBJ_BEGIN',
   '}': 'T_OBJ_END',
   '[': 'T_ARR_BEGIN',
@@ -14,12 +14,12 @@ const marks: Record<string, string> = {
 }
 const scalars = ['T_STRING', 'T_NUMBER', 'T_BOOLEAN', 'T_NULL']
 const escapes: Record<string, string> = { '"': '"', '\\': '\\', '/': '/', b: '\b', t: '\t', n: '\n', f: '\f', r: '\r' }
-const blanks = /[ \t\r\n]*/y
-const word = /true|false|null/y
+const whitespace = /[ \t\r\n]*/y
+const literal = /true|false|null/y
 const plainText = /[^"\\\0]*/y
 const unicodeEscape = /\\u[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|\\u(?![dD][89a-fA-F])[\da-fA-F]{4}/y
-const numberOfC = /[-+]?(?:inf(?:inity)?|nan|0x[\da-f]+|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)/iy
-const notInJson = /\+|-?(?:0[x\d]|inf|nan)/iy
+const cNumber = /[-+]?(?:inf(?:inity)?|nan|0x[\da-f]+|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)/iy
+const nonJsonNumber = /\+|-?(?:0[x\d]|inf|nan)/iy
 
 /** `cjson.decode`. Unlike `JSON.parse` it keeps bytes that are not UTF-8, and the limits of a script can stop it. */
 export class JsonReader {
@@ -74,7 +74,7 @@ export class JsonReader {
     }
   }
 
-  #take(pattern: RegExp): string | undefined {
+  #match(pattern: RegExp): string | undefined {
     const start = this.#at
     pattern.lastIndex = start
     if (!pattern.test(this.#text)) return undefined
@@ -84,26 +84,26 @@ export class JsonReader {
 
   /** The name of the next token, or what is wrong with it. If it is a value, it is pushed. */
   #token(): string {
-    this.#lua.work(30)
-    if (this.#text.charCodeAt(this.#at) <= 0x20) this.#take(blanks)
+    this.#lua.addWork(30)
+    if (this.#text.charCodeAt(this.#at) <= 0x20) this.#match(whitespace)
     this.#start = this.#at
     const character = this.#text[this.#at] ?? '\0'
-    const mark = marks[character]
-    if (mark !== undefined || character === '"') {
+    const tokenName = punctuation[character]
+    if (tokenName !== undefined || character === '"') {
       this.#at++
-      return mark ?? this.#string()
+      return tokenName ?? this.#string()
     }
-    const found = this.#take(word)
+    const found = this.#match(literal)
     if (found === undefined) return this.#number(character === '-' || (character >= '0' && character <= '9'))
     this.#lua.push(found === 'null' ? null : found === 'true')
     return found === 'null' ? 'T_NULL' : 'T_BOOLEAN'
   }
 
-  #number(beginsAsUsual: boolean): string {
-    notInJson.lastIndex = this.#at
-    const isAllowed = notInJson.test(this.#text) ? this.#settings.decodesInvalid : beginsAsUsual
-    if (!isAllowed && !beginsAsUsual) return 'invalid token'
-    const text = isAllowed ? this.#take(numberOfC) : undefined
+  #number(hasValidStart: boolean): string {
+    nonJsonNumber.lastIndex = this.#at
+    const isAllowed = nonJsonNumber.test(this.#text) ? this.#settings.decodesInvalid : hasValidStart
+    if (!isAllowed && !hasValidStart) return 'invalid token'
+    const text = isAllowed ? this.#match(cNumber) : undefined
     if (text === undefined) return 'invalid number'
     const size = /inf/i.test(text) ? Number.POSITIVE_INFINITY : Number(text.replace(/^[-+]/, ''))
     this.#lua.push(text[0] === '-' ? -size : size)
@@ -112,7 +112,7 @@ export class JsonReader {
 
   #string(): string {
     const out = new StringBuilder(this.#lua)
-    for (out.text(this.#take(plainText)!); this.#text[this.#at] !== '"'; out.text(this.#take(plainText)!)) {
+    for (out.text(this.#match(plainText)!); this.#text[this.#at] !== '"'; out.text(this.#match(plainText)!)) {
       const problem = this.#text[this.#at] === '\\' ? this.#escape(out) : 'unexpected end of string'
       if (problem === undefined) continue
       this.#start = this.#at
@@ -127,7 +127,7 @@ export class JsonReader {
   #escape(out: StringBuilder): string | undefined {
     const letter = this.#text.charAt(this.#at + 1)
     if (letter === 'u') {
-      const escaped = this.#take(unicodeEscape)
+      const escaped = this.#match(unicodeEscape)
       if (escaped === undefined) return 'invalid unicode escape code'
       out.text(Buffer.from(JSON.parse(`"${escaped}"`)).toString('latin1'))
     } else {

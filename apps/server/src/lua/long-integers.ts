@@ -21,32 +21,32 @@ export function useLongIntegers(lua: Lua): void {
     original()
     return base === 10 || lua.isAbsent(-1) ? 1 : lua.push(unsignedOf(lua.text(1)!, base))
   })
-  takeInts(lua, 'select', 1)
-  takeInts(lua, 'unpack', 2, 3)
+  wrapIntArguments(lua, 'select', 1)
+  wrapIntArguments(lua, 'unpack', 2, 3)
   lua.pushField('table', luaType.table)
   lua.wrap('insert', (original) => {
     // With two arguments, the second is the value.
-    if (lua.top === 3) cutToInt(lua, 2)
+    if (lua.top === 3) truncateToInt32(lua, 2)
     return original()
   })
-  takeInts(lua, 'remove', 2)
-  takeInts(lua, 'concat', 3, 4)
+  wrapIntArguments(lua, 'remove', 2)
+  wrapIntArguments(lua, 'concat', 3, 4)
   lua.pop()
   lua.pushField('string', luaType.table)
   lua.wrap('format', (original) => {
     formatIntegers(lua)
     return original()
   })
-  takePositions(lua, 'sub', 2, 3)
-  takePositions(lua, 'byte', 2, 3)
-  takePositions(lua, 'find', 3)
-  takePositions(lua, 'match', 3)
-  takeInts(lua, 'gsub', 4)
-  takeInts(lua, 'rep', 2)
+  wrapPositionArguments(lua, 'sub', 2, 3)
+  wrapPositionArguments(lua, 'byte', 2, 3)
+  wrapPositionArguments(lua, 'find', 3)
+  wrapPositionArguments(lua, 'match', 3)
+  wrapIntArguments(lua, 'gsub', 4)
+  wrapIntArguments(lua, 'rep', 2)
   lua.pop()
 }
 
-const changingArguments =
+const argumentWrapper =
   (change: (lua: Lua, index: number) => void) =>
   (lua: Lua, name: string, ...indexes: number[]): void =>
     lua.wrap(name, (original) => {
@@ -55,15 +55,15 @@ const changingArguments =
     })
 
 /** C reads the argument as a `long`, and keeps its lower 32 bits. */
-function cutToInt(lua: Lua, index: number): void {
+function truncateToInt32(lua: Lua, index: number): void {
   const value = lua.number(index)
   if (!(Math.abs(value) <= int32Max)) lua.replace(index, Number(BigInt.asIntN(32, toInt64(value))))
 }
 
-const takeInts = changingArguments(cutToInt)
+const wrapIntArguments = argumentWrapper(truncateToInt32)
 
 /** In a string. All those behind its end mean the same. */
-const takePositions = changingArguments((lua, index) => {
+const wrapPositionArguments = argumentWrapper((lua, index) => {
   const position = lua.number(index)
   if (position > int32Max && position < 2 ** 63) lua.replace(index, int32Max)
 })
@@ -82,15 +82,15 @@ function formatIntegers(lua: Lua): void {
   let copied = 0
   let index = 1
   for (const match of format.matchAll(conversion)) {
-    const [whole, flags, width, precision, letter] = match
-    lua.work(50)
+    const [specifier, flags, width, precision, letter] = match
+    lua.addWork(50)
     if (letter === '%') continue
     if (++index > lua.top) break
     const value = lua.number(index)
     if (bases[letter!] === undefined || (value > -1 && value <= int32Max)) continue
     lua.replace(index, integerText(value, letter!, flags!, Number(width), precision))
     changed += `${format.slice(copied, match.index)}%s`
-    copied = match.index + whole.length
+    copied = match.index + specifier.length
   }
   if (copied > 0) lua.replace(1, changed + format.slice(copied))
 }

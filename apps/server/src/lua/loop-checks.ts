@@ -24,12 +24,12 @@ export function withLoopChecks(module: Uint8Array, name: string): Uint8Array {
   let counter = 0
   while (reader.remaining > 0) {
     const id = reader.u8()
-    let body = sized(reader)
+    let body = readSized(reader)
     if (id === section.imports) check = importIndex(body, name)
     else if (id === section.globals) {
       counter = body[0]!
       body = Uint8Array.of(counter + 1, ...body.subarray(1), i32.type, mutable, i32.const, 1, op.end)
-    } else if (id === section.code) body = changeFunctions(body, countDown(counter, check))
+    } else if (id === section.code) body = instrumentFunctions(body, countDown(counter, check))
     out.u8(id)
     out.varint(body.length)
     out.bytes(body)
@@ -50,7 +50,7 @@ function readerOf(bytes: Uint8Array): ByteReader {
   return reader
 }
 
-const sized = (reader: ByteReader) => reader.bytes(reader.varint())
+const readSized = (reader: ByteReader) => reader.bytes(reader.varint())
 
 function skipNumbers(reader: ByteReader, count: number): void {
   for (let left = count; left > 0; ) if (reader.u8() < 0x80) left--
@@ -60,19 +60,19 @@ function skipNumbers(reader: ByteReader, count: number): void {
 function importIndex(imports: Uint8Array, name: string): number {
   const reader = readerOf(imports)
   for (let index = 0, count = reader.varint(); index < count; index++) {
-    sized(reader)
-    if (Buffer.from(sized(reader)).toString() === name) return index
+    readSized(reader)
+    if (Buffer.from(readSized(reader)).toString() === name) return index
     skipNumbers(reader, 2)
   }
   throw new Error(`the Lua interpreter does not import ${name}`)
 }
 
-function changeFunctions(functions: Uint8Array, added: Uint8Array): Uint8Array {
+function instrumentFunctions(functions: Uint8Array, added: Uint8Array): Uint8Array {
   const reader = readerOf(functions)
   const out = new ByteWriter(2 * functions.length)
   out.varint(reader.varint())
   while (reader.remaining > 0) {
-    const code = sized(reader)
+    const code = readSized(reader)
     const starts = loopStarts(code)
     out.varint(code.length + starts.length * added.length)
     let copied = 0

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { Lua, luaType } from './lua.js'
-import { blackMark, callLayout, stateLayout, tableLayout, valueLayout } from './memory-layout.js'
+import { blackBit, callLayout, stateLayout, tableLayout, valueLayout } from './memory-layout.js'
 
 // What `Lua` does in memory is compared with the C API, so another build of the interpreter cannot go unnoticed.
 
@@ -75,7 +75,7 @@ test('elements that are set while the collector runs stay alive', () => {
   for (let position = 1; position <= count; position++) {
     c.lua_gc(state, collector.step, 0)
     lua.push(`element ${position}`)
-    if (lua.view.getUint8(lua.tableAddress(1) + tableLayout.marks) & blackMark) black++
+    if (lua.view.getUint8(lua.tableAddress(1) + tableLayout.marked) & blackBit) black++
     lua.setElement(position)
   }
   expect(black).toBeGreaterThan(0)

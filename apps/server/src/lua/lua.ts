@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { LimitError, SliceCopier } from '@caskade/engine'
 import { withLoopChecks } from './loop-checks.js'
-import { blackMark, callLayout, stateLayout, stringLayout, tableLayout, valueLayout } from './memory-layout.js'
+import { blackBit, callLayout, stateLayout, stringLayout, tableLayout, valueLayout } from './memory-layout.js'
 import { withLongerHashes } from './string-hash.js'
 
 /** TypeScript has these types only together with those of browsers. */
@@ -122,7 +122,7 @@ export class Lua {
   /** Of the latest `stringStart`. */
   stringLength = 0
   /** A script has changed a setting that later scripts would notice. */
-  isChanged = false
+  isTainted = false
   /** Room for a short string or a structure of C. */
   readonly scratch: number
   readonly #copier = new SliceCopier()
@@ -156,13 +156,13 @@ export class Lua {
     const called: CFunction[] = []
     return {
       [checkImport]: () => {
-        this.work(workPerCheck)
+        this.addWork(workPerCheck)
         return workPerCheck
       },
       // An error number: there are no environment variables.
       environ_sizes_get: () => 1,
       emscripten_memcpy_js: (to: number, from: number, length: number) => {
-        this.work(length >>> 4)
+        this.addWork(length >>> 4)
         this.memory.copyWithin(to, from, from + length)
       },
       emscripten_resize_heap: (needed: number) => {
@@ -184,7 +184,7 @@ export class Lua {
           called[pointer](first, second)
         } catch (error) {
           if (error !== longJump) throw error
-          this.work(1000)
+          this.addWork(1000)
           c.stackRestore(stack)
           c.setThrew(1, 0)
         }
@@ -194,13 +194,13 @@ export class Lua {
   }
 
   /** From now on `check` is called regularly during long work. It stops the work by throwing. */
-  watch(check: () => void): void {
+  setInterruptCheck(check: () => void): void {
     this.#check = check
     this.#nextCheckAt = this.workDone + uncheckedWork
   }
 
   /** Counts work that was done outside of the interpreter. */
-  work(rounds: number): void {
+  addWork(rounds: number): void {
     this.workDone += rounds
     if (this.workDone < this.#nextCheckAt) return
     this.#nextCheckAt = this.workDone + workPerCheck
@@ -209,13 +209,13 @@ export class Lua {
 
   // The stack in memory
 
-  #word(address: number): number {
+  #int32At(address: number): number {
     return this.view.getInt32(address, true)
   }
 
   /** The address of a value on the stack. Not for `registryIndex` and `globalsIndex`. */
   #slot(index: number): number {
-    if (index > 0) return this.#word(this.state + stateLayout.base) + (index - 1) * valueLayout.bytes
+    if (index > 0) return this.#int32At(this.state + stateLayout.base) + (index - 1) * valueLayout.bytes
     return this.#end() + index * valueLayout.bytes
   }
 
@@ -229,7 +229,7 @@ export class Lua {
 
   /** -1 above the top. */
   #typeAt(slot: number): number {
-    return slot < this.#end() ? this.#word(slot + valueLayout.type) : -1
+    return slot < this.#end() ? this.#int32At(slot + valueLayout.type) : -1
   }
 
   /** Pushes a value, and returns where its content belongs. */
@@ -249,8 +249,8 @@ export class Lua {
 
   /** The address of an element, or 0 if it is not in the array part of the table. */
   #elementAt(table: number, position: number): number {
-    if (position < 1 || position > this.#word(table + tableLayout.elementCount)) return 0
-    return this.#word(table + tableLayout.elements) + (position - 1) * valueLayout.bytes
+    if (position < 1 || position > this.#int32At(table + tableLayout.elementCount)) return 0
+    return this.#int32At(table + tableLayout.elements) + (position - 1) * valueLayout.bytes
   }
 
   // Reading
@@ -272,7 +272,7 @@ export class Lua {
   /** 0 for other values. */
   tableAddress(index: number): number {
     const slot = this.#slot(index)
-    return this.#typeAt(slot) === luaType.table ? this.#word(slot) : 0
+    return this.#typeAt(slot) === luaType.table ? this.#int32At(slot) : 0
   }
 
   /** The argument is nil or missing. */
@@ -282,7 +282,7 @@ export class Lua {
 
   boolean(index: number): boolean {
     const type = this.type(index)
-    return type === luaType.boolean ? this.#word(this.#slot(index)) !== 0 : type > luaType.nil
+    return type === luaType.boolean ? this.#int32At(this.#slot(index)) !== 0 : type > luaType.nil
   }
 
   number(index: number): number {
@@ -297,8 +297,8 @@ export class Lua {
     const slot = this.#slot(index)
     if (this.#typeAt(slot) !== luaType.string)
       return this.c.lua_tolstring(this.state, index, 0) && this.stringStart(index)
-    const string = this.#word(slot)
-    this.stringLength = this.#word(string + stringLayout.length)
+    const string = this.#int32At(slot)
+    this.stringLength = this.#int32At(string + stringLayout.length)
     return string + stringLayout.bytes
   }
 
@@ -311,7 +311,7 @@ export class Lua {
   text(index: number): string | undefined {
     const start = this.stringStart(index)
     if (start === 0) return undefined
-    this.work(50 + this.stringLength)
+    this.addWork(50 + this.stringLength)
     return this.memory.toString('latin1', start, start + this.stringLength)
   }
 
@@ -336,8 +336,8 @@ export class Lua {
 
   /** Makes room for a few more values. */
   growStack(): void {
-    this.work(20)
-    const limit = this.#word(this.#word(this.state + stateLayout.call) + callLayout.limit)
+    this.addWork(20)
+    const limit = this.#int32At(this.#int32At(this.state + stateLayout.call) + callLayout.limit)
     if (this.#end() + 5 * valueLayout.bytes > limit && this.c.lua_checkstack(this.state, 5) === 0)
       this.fail('stack overflow')
   }
@@ -357,9 +357,9 @@ export class Lua {
 
   #pushText(text: string): void {
     const { length } = text
-    const at = this.#roomFor(length)
+    const at = this.#allocate(length)
     writeText(text, this.memory, at)
-    this.#pushRoom(at, length)
+    this.#pushAndFree(at, length)
   }
 
   /** Replaces an argument. */
@@ -370,16 +370,16 @@ export class Lua {
 
   /** A caller that often has the same `bytes` is faster with a copier of its own. */
   pushBytes(bytes: Buffer, start: number, end: number, copier: SliceCopier = this.#copier): void {
-    const at = this.#roomFor(end - start)
+    const at = this.#allocate(end - start)
     copier.copy(bytes, start, end, this.memory, this.view, at)
-    this.#pushRoom(at, end - start)
+    this.#pushAndFree(at, end - start)
   }
 
-  #roomFor(length: number): number {
+  #allocate(length: number): number {
     return length <= scratchBytes ? this.scratch : this.c.malloc(length)
   }
 
-  #pushRoom(at: number, length: number): void {
+  #pushAndFree(at: number, length: number): void {
     this.pushSlice(at, length)
     if (at !== this.scratch) this.c.free(at)
   }
@@ -396,7 +396,7 @@ export class Lua {
   pushFunction(run: LuaFunction): void {
     const f = (state: number) => {
       this.state = state
-      this.work(50)
+      this.addWork(50)
       return run(this)
     }
     const table = this.c.__indirect_function_table
@@ -419,13 +419,13 @@ export class Lua {
     return status === 0
   }
 
-  /** Pops a value and keeps it for ever. `pushKept` takes the number that it returns. */
-  keep(): number {
+  /** Pops a value and keeps it for ever. `pushRef` takes the number that it returns. */
+  ref(): number {
     return this.c.luaL_ref(this.state, registryIndex)
   }
 
-  pushKept(kept: number): void {
-    this.c.lua_rawgeti(this.state, registryIndex, kept)
+  pushRef(reference: number): void {
+    this.c.lua_rawgeti(this.state, registryIndex, reference)
   }
 
   // Tables, without metamethods
@@ -461,7 +461,7 @@ export class Lua {
   /** Pops values into a table, which replaces the value below them. */
   #gather(count: number): void {
     this.pushTable(count === 0 ? 0 : 1 << (32 - Math.clz32(count - 1)))
-    const elements = this.#word(this.tableAddress(-1) + tableLayout.elements)
+    const elements = this.#int32At(this.tableAddress(-1) + tableLayout.elements)
     const first = this.#slot(-count - 1)
     for (let i = 0; i < count; i++) this.#copyValue(first + i * valueLayout.bytes, elements + i * valueLayout.bytes)
     this.#copyValue(this.#slot(-1), first - valueLayout.bytes)
@@ -478,7 +478,7 @@ export class Lua {
   setElement(position: number): void {
     const table = this.tableAddress(-2)
     const element = this.#elementAt(table, position)
-    if (element === 0 || (this.view.getUint8(table + tableLayout.marks) & blackMark) !== 0)
+    if (element === 0 || (this.view.getUint8(table + tableLayout.marked) & blackBit) !== 0)
       this.c.lua_rawseti(this.state, -2, position)
     else {
       this.pop()
@@ -490,7 +490,7 @@ export class Lua {
   mayHaveFields(): boolean {
     const table = this.tableAddress(-1)
     if (this.view.getUint8(table + tableLayout.pairCountLog) > 0) return true
-    return this.#word(this.#word(table + tableLayout.pairs) + valueLayout.type) !== luaType.nil
+    return this.#int32At(this.#int32At(table + tableLayout.pairs) + valueLayout.type) !== luaType.nil
   }
 
   /** Pops a key and a value into the table below them. */
@@ -506,8 +506,8 @@ export class Lua {
     let address = this.#names.get(name)
     if (address === undefined) {
       this.push(name)
-      address = this.#word(this.#slot(-1))
-      this.keep()
+      address = this.#int32At(this.#slot(-1))
+      this.ref()
       this.#names.set(name, address)
     }
     this.view.setInt32(this.#pushSlot(luaType.string), address, true)
@@ -542,9 +542,9 @@ export class Lua {
   wrap(name: string, run: (original: () => number) => number): void {
     this.pushField(name, luaType.function)
     const pointer = this.c.lua_tocfunction(this.state, -1)
-    const own = this.#functions.get(pointer)
+    const hostFunction = this.#functions.get(pointer)
     const inner = this.c.__indirect_function_table.get(pointer)
-    const original = own === undefined ? () => inner(this.state) : () => own(this)
+    const original = hostFunction === undefined ? () => inner(this.state) : () => hostFunction(this)
     this.pop()
     this.setFields({ [name]: () => run(original) })
   }
@@ -553,7 +553,7 @@ export class Lua {
   forEachPair(visit?: (position: number) => void): number {
     let count = 0
     for (this.push(undefined); this.c.lua_next(this.state, -2) !== 0; this.pop()) {
-      this.work(10)
+      this.addWork(10)
       visit?.(count)
       count++
     }

@@ -9,6 +9,6 @@ export const callLayout = { limit: 8 } as const
 /** `TString` */
 export const stringLayout = { length: 12, bytes: 16 } as const
 /** `Table`. `elements` and `pairs` are the addresses of its array part and its hash part. A pair begins with its value. */
-export const tableLayout = { marks: 5, pairCountLog: 7, elements: 12, pairs: 16, elementCount: 28 } as const
+export const tableLayout = { marked: 5, pairCountLog: 7, elements: 12, pairs: 16, elementCount: 28 } as const
 /** The garbage collector has been through a table with this mark, so it must hear of new values in it. */
-export const blackMark = 4
+export const blackBit = 4

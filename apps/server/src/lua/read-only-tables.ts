@@ -12,38 +12,38 @@ export function protectGlobals(lua: Lua): void {
   const tables = new Map<number, number>()
   const tableOfArgument = () => tables.get(lua.tableAddress(1))
 
-  /** Replaces the table at the top with a proxy. `pushShown` pushes what `getmetatable` gives for it. */
-  const protect = (pushShown: () => unknown = () => lua.push(false)) => {
-    const table = lua.keep()
+  /** Replaces the table at the top with a proxy. `pushPublicMetatable` pushes what `getmetatable` gives for it. */
+  const protect = (pushPublicMetatable: () => unknown = () => lua.push(false)) => {
+    const table = lua.ref()
     lua.pushTable()
     tables.set(lua.tableAddress(-1), table)
     lua.pushTable()
     lua.setFields({ __newindex: () => lua.fail(readOnly) })
-    lua.pushKept(table)
+    lua.pushRef(table)
     lua.setField('__index')
-    pushShown()
+    pushPublicMetatable()
     lua.setField('__metatable')
     c.lua_setmetatable(lua.state, -2)
   }
 
   // These functions ignore metatables.
-  const writing = (original: () => number) => {
+  const guardWrite = (original: () => number) => {
     if (tableOfArgument() === undefined) return original()
     lua.push(readOnly)
     return lua.raise()
   }
-  const reading = (original: () => number) => {
+  const redirectRead = (original: () => number) => {
     const table = tableOfArgument()
     if (table !== undefined) {
-      lua.pushKept(table)
+      lua.pushRef(table)
       c.lua_replace(lua.state, 1)
     }
     return original()
   }
-  for (const name of ['rawset', 'setmetatable']) lua.wrap(name, writing)
-  for (const name of ['rawget', 'next']) lua.wrap(name, reading)
+  for (const name of ['rawset', 'setmetatable']) lua.wrap(name, guardWrite)
+  for (const name of ['rawget', 'next']) lua.wrap(name, redirectRead)
   lua.pushField('table', luaType.table)
-  lua.wrap('insert', writing)
+  lua.wrap('insert', guardWrite)
   lua.pop()
   // `pairs` has its own reference to `next`.
   lua.pushField('pairs', luaType.function)

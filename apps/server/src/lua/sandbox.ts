@@ -24,11 +24,11 @@ export function openSandbox(lua: Lua, redis: Library, json: () => JsonSettings, 
   }
   lua.setFields({ pcall, load, loadstring })
   lua.wrap('setfenv', (original) => {
-    lua.isChanged = true
+    lua.isTainted = true
     return original()
   })
   lua.wrap('collectgarbage', (original) => {
-    lua.isChanged ||= /^(stop|set)/.test(lua.text(1) ?? '')
+    lua.isTainted ||= /^(stop|set)/.test(lua.text(1) ?? '')
     return original()
   })
   lua.wrap('unpack', (original) => (unpacksTooMany(lua) ? lua.fail('too many results to unpack') : original()))

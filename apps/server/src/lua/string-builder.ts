@@ -18,7 +18,7 @@ export class StringBuilder {
   #extend(count: number): number {
     const start = this.length
     this.length += count
-    this.#lua.work(10 + count)
+    this.#lua.addWork(10 + count)
     if (this.length > luaBytesMax / 2) throw outOfMemory()
     if (this.length > this.#bytes.length) {
       const larger = Buffer.allocUnsafe(2 * this.length)

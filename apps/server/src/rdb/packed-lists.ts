@@ -33,9 +33,9 @@ class Cursor {
     return digits(width === 8 ? this.take(8).readBigInt64LE() : this.take(width).readIntLE(0, width))
   }
 
-  /** `told`: how many elements the header has named. 65,535 stands for any more. */
-  finish(told: number, count: number): void {
-    if (this.at !== this.#bytes.length || (told !== count && told !== 0xffff)) throw damaged()
+  /** `headerCount`: how many elements the header has named. 65,535 stands for any more. */
+  finish(headerCount: number, count: number): void {
+    if (this.at !== this.#bytes.length || (headerCount !== count && headerCount !== 0xffff)) throw damaged()
   }
 }
 
@@ -54,7 +54,7 @@ function listpackElement(cursor: Cursor, first: number): Buffer {
 export const listpack: Unpack = function* (bytes) {
   const cursor = new Cursor(bytes)
   if (cursor.u32() !== bytes.length) throw damaged()
-  const told = cursor.take(2).readUInt16LE()
+  const headerCount = cursor.take(2).readUInt16LE()
   let count = 0
   for (let start = cursor.at, first = cursor.byte(); first !== end; start = cursor.at, first = cursor.byte(), count++) {
     const element = listpackElement(cursor, first)
@@ -64,7 +64,7 @@ export const listpack: Unpack = function* (bytes) {
     cursor.take(backBytes - Number(isShorter))
     yield element
   }
-  cursor.finish(told, count)
+  cursor.finish(headerCount, count)
 }
 
 const ziplistWidths: Record<number, number> = { 192: 2, 208: 4, 224: 8, 240: 3, 254: 1 }
@@ -81,14 +81,14 @@ function ziplistElement(cursor: Cursor, first: number): Buffer {
 export const ziplist: Unpack = function* (bytes) {
   const cursor = new Cursor(bytes)
   if (cursor.u32() !== bytes.length) throw damaged()
-  const told = cursor.take(6).readUInt16LE(4)
+  const headerCount = cursor.take(6).readUInt16LE(4)
   let count = 0
   // Each element begins with the length of the one before.
   for (let before = cursor.byte(); before !== end; before = cursor.byte(), count++) {
     if (before === 254) cursor.take(4)
     yield ziplistElement(cursor, cursor.byte())
   }
-  cursor.finish(told, count)
+  cursor.finish(headerCount, count)
 }
 
 export const intset: Unpack = function* (bytes) {

@@ -4,7 +4,7 @@ export const valueType = {
   string: 0,
   list: 1,
   set: 2,
-  zsetOfTexts: 3,
+  zsetTextScores: 3,
   hash: 4,
   zset: 5,
   module: 7,
@@ -13,19 +13,19 @@ export const valueType = {
   intset: 11,
   zsetZiplist: 12,
   hashZiplist: 13,
-  listOfZiplists: 14,
+  quicklist: 14,
   stream1: 15,
   hashListpack: 16,
   zsetListpack: 17,
-  listOfListpacks: 18,
+  quicklist2: 18,
   stream2: 19,
   setListpack: 20,
   stream3: 21,
   /** From here on, Redis and Valkey give a number different meanings. Valkey has only this one. */
-  earlyTimedHash: 22,
-  earlyTimedHashListpack: 23,
-  timedHash: 24,
-  timedHashListpack: 25,
+  hashTtlPreGa: 22,
+  hashTtlListpackPreGa: 23,
+  hashTtl: 24,
+  hashTtlListpack: 25,
   stream4: 26,
   stream5: 27,
   array: 28,
@@ -36,11 +36,11 @@ export const opcode = {
   keyMetadata: 243,
   slotInfo: 244,
   functions: 245,
-  moduleData: 247,
+  moduleAux: 247,
   idle: 248,
   frequency: 249,
-  field: 250,
-  sizes: 251,
+  aux: 250,
+  resizeDb: 251,
   expiryMs: 252,
   expirySeconds: 253,
   database: 254,
@@ -58,14 +58,14 @@ export const counterMax: number = 2 ** 52
 export const counterText = (count: number): string => `${Math.min(count, counterMax)}`
 
 /** What is said of a key, whether it comes in a file or by a command. */
-export const remark = {
+export const keyWarning = {
   expiringFields: 'its fields expire',
   producers: 'the ids by which XADD IDMP finds repeated entries are not kept',
   released: 'entries that XNACK has released are pending for a consumer with the empty name',
 } as const
 
 /** A word of a command. A string is UTF-8. */
-export type Word = string | Uint8Array
+export type Argument = string | Uint8Array
 
 export const isRdb = (start: string): boolean => /^(?:REDIS\d{4}|VALKEY\d{3})/.test(start)
 
@@ -82,4 +82,4 @@ export class RdbError extends Error {
 }
 
 /** A later Redis may have written it. Where it ends is unknown. */
-export class UnknownType extends RdbError {}
+export class UnknownTypeError extends RdbError {}

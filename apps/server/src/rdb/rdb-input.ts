@@ -2,31 +2,31 @@ import { Crc64 } from './crc64.js'
 import { RdbError } from './rdb-format.js'
 
 const chunkBytes = 1 << 20
-const none = Buffer.alloc(0)
+const empty = Buffer.alloc(0)
 /** With the longest references, LZF makes 264 bytes of three. */
 const lzfGrowthMax = 88
 
-function decompressLzf(packed: Buffer, length: number): Buffer {
+function decompressLzf(compressed: Buffer, length: number): Buffer {
   const bytes = Buffer.allocUnsafe(length)
   let written = 0
-  for (let at = 0; at < packed.length; ) {
-    const control = packed[at++]!
+  for (let at = 0; at < compressed.length; ) {
+    const control = compressed[at++]!
     if (control < 32) {
-      if (at + control >= packed.length || written + control >= length) break
-      written += packed.copy(bytes, written, at, at + control + 1)
+      if (at + control >= compressed.length || written + control >= length) break
+      written += compressed.copy(bytes, written, at, at + control + 1)
       at += control + 1
     } else {
-      const end = written + 2 + (control >> 5) + (control >> 5 === 7 ? packed[at++]! : 0)
-      let from = written - 1 - ((control & 31) << 8) - packed[at++]!
+      const end = written + 2 + (control >> 5) + (control >> 5 === 7 ? compressed[at++]! : 0)
+      let from = written - 1 - ((control & 31) << 8) - compressed[at++]!
       if (!(from >= 0 && end <= length)) break
       while (written < end) bytes[written++] = bytes[from++]!
     }
-    if (at === packed.length && written === length) return bytes
+    if (at === compressed.length && written === length) return bytes
   }
   throw new RdbError('a compressed string is damaged')
 }
 
-export interface RdbBytes {
+export interface RdbSource {
   readonly size: number
   /** Returns how many bytes it has read. */
   read(into: Buffer, position: number): number
@@ -37,13 +37,13 @@ export class RdbInput {
   readonly size: number
   /** A string that was longer than its limit, and was left out. */
   skippedBytes = 0
-  readonly #file: RdbBytes | undefined
+  readonly #file: RdbSource | undefined
   readonly #crc = new Crc64()
-  #chunk: Buffer = none
+  #chunk: Buffer = empty
   #chunkOffset = 0
   #at = 0
 
-  constructor(source: Buffer | RdbBytes) {
+  constructor(source: Buffer | RdbSource) {
     if (Buffer.isBuffer(source)) this.#chunk = source
     else this.#file = source
     this.size = this.#file?.size ?? this.#chunk.length
@@ -55,11 +55,11 @@ export class RdbInput {
 
   /** Of all bytes so far. */
   get checksum(): Buffer {
-    this.#forgetRead()
+    this.#dropConsumed()
     return this.#crc.bytes
   }
 
-  #forgetRead(): void {
+  #dropConsumed(): void {
     this.#crc.update(this.#chunk.subarray(0, this.#at))
     this.#chunk = this.#chunk.subarray(this.#at)
     this.#chunkOffset += this.#at
@@ -74,7 +74,7 @@ export class RdbInput {
   #take(length: number): number {
     if (this.#at + length > this.#chunk.length) {
       this.#expect(length)
-      this.#forgetRead()
+      this.#dropConsumed()
       const chunk = Buffer.allocUnsafeSlow(Math.min(Math.max(length, chunkBytes), this.size - this.offset))
       this.#chunk = this.#fill(chunk, this.#chunkOffset, this.#chunk.copy(chunk))
     }
@@ -92,7 +92,7 @@ export class RdbInput {
   }
 
   /** Reads a part once more. */
-  again(start: number, end: number): RdbInput {
+  reread(start: number, end: number): RdbInput {
     return new RdbInput(
       this.#file === undefined
         ? this.#chunk.subarray(start, end)
@@ -140,15 +140,15 @@ export class RdbInput {
       const width = 1 << (first - 0xc0)
       return Buffer.from(`${this.bytes(width).readIntLE(0, width)}`)
     }
-    const isPacked = first === 0xc3
-    const stored = this.length(isPacked ? undefined : first)
-    const length = isPacked ? this.length() : stored
+    const isCompressed = first === 0xc3
+    const stored = this.length(isCompressed ? undefined : first)
+    const length = isCompressed ? this.length() : stored
     this.#expect(stored)
-    if (isPacked && (length > lzfGrowthMax * stored || stored > 2 * length))
+    if (isCompressed && (length > lzfGrowthMax * stored || stored > 2 * length))
       throw new RdbError('a compressed string has a wrong length')
-    if (length <= bytesMax) return isPacked ? decompressLzf(this.bytes(stored), length) : this.bytes(length)
+    if (length <= bytesMax) return isCompressed ? decompressLzf(this.bytes(stored), length) : this.bytes(length)
     this.skip(stored)
     this.skippedBytes = length
-    return none
+    return empty
   }
 }

@@ -1,7 +1,7 @@
 import { Crc64 } from './crc64.js'
-import { skipKeyMetadata, skipModuleData } from './foreign-values.js'
-import { appendOnlyAdvice, isRdb, opcode, RdbError, UnknownType, valkeyVersionMin } from './rdb-format.js'
-import { type RdbBytes, RdbInput } from './rdb-input.js'
+import { appendOnlyAdvice, isRdb, opcode, RdbError, UnknownTypeError, valkeyVersionMin } from './rdb-format.js'
+import { RdbInput, type RdbSource } from './rdb-input.js'
+import { skipKeyMetadata, skipModuleData } from './unsupported-values.js'
 import { ValueReader } from './value-reader.js'
 
 /** A key. All commands of its value must be read before the next one. */
@@ -26,30 +26,30 @@ function readVersion(input: RdbInput): number {
   return Number(magic.replace(/^\D+/, ''))
 }
 
-function readsRightChecksum(input: RdbInput): boolean {
+function verifyChecksum(input: RdbInput): boolean {
   const [expected, stored] = [input.checksum, input.bytes(8)]
   // With `rdbchecksum no`, it is 0.
   return stored.equals(expected) || stored.every((byte) => byte === 0)
 }
 
 /** Whether the file is as its server has written it, as far as its end tells. It needs to know no type. */
-export function isIntact(file: RdbBytes): boolean {
+export function isIntact(file: RdbSource): boolean {
   const input = new RdbInput(file)
   const checksumBytes = readVersion(input) >= 5 ? 8 : 0
   const bodyBytes = input.size - input.offset - 1 - checksumBytes
   input.skip(bodyBytes)
-  return bodyBytes >= 0 && input.byte() === opcode.end && (checksumBytes === 0 || readsRightChecksum(input))
+  return bodyBytes >= 0 && input.byte() === opcode.end && (checksumBytes === 0 || verifyChecksum(input))
 }
 
 /** `code`: its first byte, which is read already. `key`: none in a file, where it follows the type. */
-function beginValue(input: RdbInput, code: number, version: number, valueBytesMax: number, key?: Buffer): ValueReader {
-  const isOfValkey = version >= valkeyVersionMin
-  const hasMetadata = code === opcode.keyMetadata && !isOfValkey
+function openValue(input: RdbInput, code: number, version: number, valueBytesMax: number, key?: Buffer): ValueReader {
+  const isValkey = version >= valkeyVersionMin
+  const hasMetadata = code === opcode.keyMetadata && !isValkey
   if (hasMetadata) skipKeyMetadata(input)
   const type = hasMetadata ? input.byte() : code
-  if (type > typeMax) throw new UnknownType(`the code ${type} is unknown`)
+  if (type > typeMax) throw new UnknownTypeError(`the code ${type} is unknown`)
   input.skippedBytes = 0
-  const value = new ValueReader(input, type, key ?? input.string(keyBytesMax), valueBytesMax, isOfValkey)
+  const value = new ValueReader(input, type, key ?? input.string(keyBytesMax), valueBytesMax, isValkey)
   if (input.skippedBytes > 0) value.problem = `its name has ${input.skippedBytes} bytes`
   if (hasMetadata) value.warnings.push('the data that a module has attached to it is not kept')
   return value
@@ -65,9 +65,9 @@ export function* readRdb(input: RdbInput, valueBytesMax: number): Generator<RdbK
     else if (code === opcode.expirySeconds) expiresAt = 1000 * input.bytes(4).readInt32LE()
     else if (code === opcode.frequency) input.byte()
     else if (code === opcode.idle) input.number()
-    else if (code === opcode.sizes || code === opcode.slotInfo)
-      for (let i = code === opcode.sizes ? 2 : 3; i > 0; i--) input.number()
-    else if (code === opcode.field) {
+    else if (code === opcode.resizeDb || code === opcode.slotInfo)
+      for (let i = code === opcode.resizeDb ? 2 : 3; i > 0; i--) input.number()
+    else if (code === opcode.aux) {
       const [name, text] = [`${input.string(100)}`, `${input.string(100)}`]
       if (name === 'repl-stream-db') yield { streamDatabase: Math.max(0, Number(text)) }
       if (name === 'aof-base' && text === '1')
@@ -77,13 +77,13 @@ export function* readRdb(input: RdbInput, valueBytesMax: number): Generator<RdbK
     } else if (code === opcode.functions) {
       const name = /name=(\w+)/.exec(input.string(keyBytesMax).toString('latin1', 0, 200))?.[1] ?? ''
       yield { problem: `the library ${name} of functions: Caskade has only scripts` }
-    } else if (code === opcode.moduleData) yield { problem: `the data of a module (${skipModuleData(input)})` }
+    } else if (code === opcode.moduleAux) yield { problem: `the data of a module (${skipModuleData(input)})` }
     else {
-      yield { database, expiresAt, value: beginValue(input, code, version, valueBytesMax) }
+      yield { database, expiresAt, value: openValue(input, code, version, valueBytesMax) }
       expiresAt = undefined
     }
   }
-  if (version >= 5 && !readsRightChecksum(input)) throw new RdbError('its checksum is wrong, so a byte before is')
+  if (version >= 5 && !verifyChecksum(input)) throw new RdbError('its checksum is wrong, so a byte before is')
   if (input.offset < input.size)
     throw new RdbError(
       input.byte() === 0x2a
@@ -93,9 +93,9 @@ export function* readRdb(input: RdbInput, valueBytesMax: number): Generator<RdbK
 }
 
 /** The value in a reply to DUMP. `undefined`: its checksum is wrong. */
-export function dumpedValue(payload: Buffer, key: Buffer, valueBytesMax: number): ValueReader | undefined {
+export function parseDumpPayload(payload: Buffer, key: Buffer, valueBytesMax: number): ValueReader | undefined {
   if (payload.length < 11) return undefined
   const version = payload.readUInt16LE(payload.length - 10)
   if (!new Crc64().update(payload.subarray(0, -8)).bytes.equals(payload.subarray(-8))) return undefined
-  return beginValue(new RdbInput(payload.subarray(1, -10)), payload[0]!, version, valueBytesMax, key)
+  return openValue(new RdbInput(payload.subarray(1, -10)), payload[0]!, version, valueBytesMax, key)
 }

@@ -14,7 +14,7 @@ export const writtenTypes = {
 } as const
 
 /** So many entries of a stream are one node. Only the last node has fewer. */
-export const nodeEntries = 100
+export const streamNodeEntries = 100
 
 export function encodeLength(length: number | bigint): Buffer {
   if (length < 0x40) return Buffer.of(Number(length))
@@ -75,7 +75,7 @@ export function encodeStreamNode(entries: readonly StreamEntry[]): Buffer {
 const encodeId = (id: StreamId) => [encodeLength(id >> 64n), encodeLength(id & sequenceMax)]
 
 /** It follows the nodes of a stream. `ids`: the last, the first, and the highest that was deleted. */
-export const encodeStreamFacts = (size: number, ids: readonly StreamId[], added: number, groups: number): Buffer =>
+export const encodeStreamMetadata = (size: number, ids: readonly StreamId[], added: number, groups: number): Buffer =>
   Buffer.concat([encodeLength(size), ...ids.flatMap(encodeId), encodeLength(added), encodeLength(groups)])
 
 /** Its pending entries follow, then the count of its consumers, and these. */

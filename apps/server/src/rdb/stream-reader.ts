@@ -1,6 +1,6 @@
 import { decodeStreamId, type StreamId, sequenceMax, streamIdText } from '@caskade/engine'
 import { listpack } from './packed-lists.js'
-import { counterMax, counterText, RdbError, remark, streamEntryFlag, type Word } from './rdb-format.js'
+import { type Argument, counterMax, counterText, keyWarning, RdbError, streamEntryFlag } from './rdb-format.js'
 import type { RdbInput } from './rdb-input.js'
 import type { ValueReader } from './value-reader.js'
 
@@ -21,19 +21,19 @@ function* entriesOf(first: Buffer, elements: Iterator<Buffer, undefined>): Gener
     if (!/^-?\d{1,19}$/.test(text)) throw damaged()
     return BigInt(text)
   }
-  const several = (count: bigint) => {
+  const nextMany = (count: bigint) => {
     const found: Buffer[] = []
     while (found.length < count) found.push(next())
     return found
   }
   const count = integer() + integer()
-  const names = several(integer())
+  const names = nextMany(integer())
   next()
   for (let i = 0; i < count; i++) {
     const flags = Number(integer())
     const id = (BigInt.asUintN(64, (base >> 64n) + integer()) << 64n) | BigInt.asUintN(64, base + integer())
     const fields =
-      flags & streamEntryFlag.sameFields ? names.flatMap((name) => [name, next()]) : several(2n * integer())
+      flags & streamEntryFlag.sameFields ? names.flatMap((name) => [name, next()]) : nextMany(2n * integer())
     next()
     if (fields.length === 0) throw damaged()
     if ((flags & streamEntryFlag.deleted) === 0) yield [id, fields]
@@ -42,20 +42,20 @@ function* entriesOf(first: Buffer, elements: Iterator<Buffer, undefined>): Gener
 }
 
 /** `version`: 1 to 5. */
-export function* streamCommands(value: ValueReader, version: number): Generator<Word[], undefined> {
+export function* streamCommands(value: ValueReader, version: number): Generator<Argument[], undefined> {
   const { input, key } = value
   const readId = () => (input.number() << 64n) | input.number()
   let [highest, count] = [0n, 0]
   for (let nodes = input.length(); nodes > 0; nodes--)
     for (const [id, fields] of value.untilDamage(entriesOf(input.string(16), value.unpacked(listpack)))) {
-      if (id <= highest) value.noteDamage(damage)
+      if (id <= highest) value.markDamaged(damage)
       highest = id
       count++
       yield ['XADD', key, streamIdText(id), ...fields]
     }
   const [length, lastId] = [input.length(), readId()]
   const [, deletedId, added] = version === 1 ? [0n, 0n, length] : [readId(), readId(), input.length()]
-  if (lastId < highest) value.noteDamage(damage)
+  if (lastId < highest) value.markDamaged(damage)
   if (length !== count) value.warnings.push(`its stored length is ${length}, but the number of its entries is ${count}`)
   if (added > counterMax) value.warnings.push(`its counter entries-added is lowered to ${counterMax}`)
   if (count === 0) yield ['XADD', key, 'MAXLEN', '0', '0-1', '', '']
@@ -81,7 +81,7 @@ export function* streamCommands(value: ValueReader, version: number): Generator<
     ]
     yield* pendingCommands(value, group, version)
   }
-  if (version >= 4 && skipProducers(input) > 0) value.warnings.push(remark.producers)
+  if (version >= 4 && skipProducers(input) > 0) value.warnings.push(keyWarning.producers)
 }
 
 /** Two settings of XADD IDMP, each producer with its own ids and those of their entries, and two counters. Returns the number of producers. */
@@ -106,7 +106,7 @@ const blockEntries = 64
 const readPending = (input: RdbInput) => [decodeStreamId(input.bytes(16)), [input.time(), input.length()]] as const
 
 /** The time and the count of deliveries for each pending entry of a group. They stay in the file, which has them in order. */
-class Deliveries {
+class PendingIndex {
   readonly count: number
   readonly #input: RdbInput
   readonly #blocks: { firstId: StreamId; start: number; end: number }[] = []
@@ -118,14 +118,14 @@ class Deliveries {
     this.count = input.length()
     for (let i = 0, highest = -1n; i < this.count; i++) {
       const [start, [id]] = [input.offset, readPending(input)]
-      if (id <= highest) value.noteDamage(damage)
+      if (id <= highest) value.markDamaged(damage)
       highest = id
       if (i % blockEntries === 0) this.#blocks.push({ firstId: id, start, end: 0 })
       this.#blocks.at(-1)!.end = input.offset
     }
   }
 
-  of(id: StreamId): readonly [time: number, count: number] | undefined {
+  get(id: StreamId): readonly [time: number, count: number] | undefined {
     if (!this.#lastRead.has(id) && this.count > 0) {
       let [low, high] = [0, this.#blocks.length]
       while (high - low > 1) {
@@ -133,7 +133,7 @@ class Deliveries {
         if (this.#blocks[middle]!.firstId <= id) low = middle
         else high = middle
       }
-      const block = this.#input.again(this.#blocks[low]!.start, this.#blocks[low]!.end)
+      const block = this.#input.reread(this.#blocks[low]!.start, this.#blocks[low]!.end)
       this.#lastRead = new Map()
       while (block.offset < block.size) this.#lastRead.set(...readPending(block))
     }
@@ -142,15 +142,15 @@ class Deliveries {
 }
 
 /** The file tells first what is pending, and then which consumer has it. */
-function* pendingCommands(value: ValueReader, group: Buffer, version: number): Generator<Word[], undefined> {
+function* pendingCommands(value: ValueReader, group: Buffer, version: number): Generator<Argument[], undefined> {
   const { input, key } = value
-  const deliveries = new Deliveries(value)
+  const deliveries = new PendingIndex(value)
   let claimed = 0
-  function* claims(consumer: Word, count: number): Generator<Word[], undefined> {
+  function* claims(consumer: Argument, count: number): Generator<Argument[], undefined> {
     for (let left = count; left > 0; left--, claimed++) {
       const id = decodeStreamId(input.bytes(16))
-      const found = deliveries.of(id)
-      if (found === undefined) value.noteDamage(damage)
+      const found = deliveries.get(id)
+      if (found === undefined) value.markDamaged(damage)
       else {
         const options = ['TIME', `${found[0]}`, 'RETRYCOUNT', counterText(found[1]), 'FORCE', 'JUSTID', 'DELETED']
         yield ['XCLAIM', key, group, consumer, '0', streamIdText(id), ...options]
@@ -164,7 +164,7 @@ function* pendingCommands(value: ValueReader, group: Buffer, version: number): G
     yield* claims(consumer, input.length())
   }
   const released = version >= 5 ? input.length() : 0
-  if (released > 0) value.warnings.push(remark.released)
+  if (released > 0) value.warnings.push(keyWarning.released)
   yield* claims('', released)
-  if (claimed !== deliveries.count) value.noteDamage(damage)
+  if (claimed !== deliveries.count) value.markDamaged(damage)
 }

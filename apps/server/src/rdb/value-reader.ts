@@ -1,8 +1,8 @@
-import { skipArray, skipModuleData } from './foreign-values.js'
 import { intset, listpack, type Unpack, ziplist, zipmap } from './packed-lists.js'
-import { RdbError, remark, UnknownType, valueType, type Word } from './rdb-format.js'
+import { type Argument, keyWarning, RdbError, UnknownTypeError, valueType } from './rdb-format.js'
 import type { RdbInput } from './rdb-input.js'
 import { streamCommands } from './stream-reader.js'
+import { skipArray, skipModuleData } from './unsupported-values.js'
 
 /** Of one command. */
 const membersMax = 1000
@@ -13,10 +13,10 @@ const packedBytesMax = 64 << 20
 export type TypeName = 'string' | 'list' | 'set' | 'zset' | 'hash' | 'stream' | 'module' | 'array'
 
 /** The command that adds members, and how many elements each has. */
-const adding = { list: ['RPUSH', 1], set: ['SADD', 1], zset: ['ZADD', 2], hash: ['HSET', 2] } as const
+const addCommands = { list: ['RPUSH', 1], set: ['SADD', 1], zset: ['ZADD', 2], hash: ['HSET', 2] } as const
 
 /** The types that are one string. */
-const packedTypes: Record<number, [keyof typeof adding, Unpack]> = {
+const packedTypes: Record<number, [keyof typeof addCommands, Unpack]> = {
   [valueType.hashZipmap]: ['hash', zipmap],
   [valueType.listZiplist]: ['list', ziplist],
   [valueType.intset]: ['set', intset],
@@ -25,20 +25,20 @@ const packedTypes: Record<number, [keyof typeof adding, Unpack]> = {
   [valueType.hashListpack]: ['hash', listpack],
   [valueType.zsetListpack]: ['zset', listpack],
   [valueType.setListpack]: ['set', listpack],
-  [valueType.earlyTimedHashListpack]: ['hash', listpack],
-  [valueType.timedHashListpack]: ['hash', listpack],
+  [valueType.hashTtlListpackPreGa]: ['hash', listpack],
+  [valueType.hashTtlListpack]: ['hash', listpack],
 }
 /** The types that begin with a count. */
-const countedTypes: Record<number, keyof typeof adding> = {
+const countedTypes: Record<number, keyof typeof addCommands> = {
   [valueType.list]: 'list',
   [valueType.set]: 'set',
-  [valueType.zsetOfTexts]: 'zset',
+  [valueType.zsetTextScores]: 'zset',
   [valueType.hash]: 'hash',
   [valueType.zset]: 'zset',
-  [valueType.listOfZiplists]: 'list',
-  [valueType.listOfListpacks]: 'list',
-  [valueType.earlyTimedHash]: 'hash',
-  [valueType.timedHash]: 'hash',
+  [valueType.quicklist]: 'list',
+  [valueType.quicklist2]: 'list',
+  [valueType.hashTtlPreGa]: 'hash',
+  [valueType.hashTtl]: 'hash',
 }
 const streamTypes: readonly number[] = [
   valueType.stream1,
@@ -68,35 +68,35 @@ export class ValueReader {
   readonly warnings: string[] = []
   readonly #type: number
   readonly #valueBytesMax: number
-  readonly #isOfValkey: boolean
+  readonly #isValkey: boolean
 
-  constructor(input: RdbInput, type: number, key: Buffer, valueBytesMax: number, isOfValkey: boolean) {
+  constructor(input: RdbInput, type: number, key: Buffer, valueBytesMax: number, isValkey: boolean) {
     this.input = input
     this.key = key
     this.#type = type
     this.#valueBytesMax = valueBytesMax
-    this.#isOfValkey = isOfValkey
+    this.#isValkey = isValkey
   }
 
   /** @throws UnknownType */
   get typeName(): TypeName {
     const type = this.#type
-    const isKnown = !this.#isOfValkey || type <= valueType.earlyTimedHash
+    const isKnown = !this.#isValkey || type <= valueType.hashTtlPreGa
     const name = isKnown ? nameOf(type) : undefined
-    if (name === undefined) throw new UnknownType(`its type ${type} is unknown`)
+    if (name === undefined) throw new UnknownTypeError(`its type ${type} is unknown`)
     return name
   }
 
   /** The key must have no record before the first one. */
-  *commands(): Generator<Word[], undefined> {
+  *commands(): Generator<Argument[], undefined> {
     for (const command of this.#allCommands()) if (this.problem === undefined) yield command
   }
 
-  #allCommands(): Iterable<Word[]> {
+  #allCommands(): Iterable<Argument[]> {
     const { typeName } = this
     if (typeName === 'string') return [['SET', this.key, this.string()]]
     if (typeName === 'stream') return streamCommands(this, streamTypes.indexOf(this.#type) + 1)
-    if (typeName !== 'module' && typeName !== 'array') return this.#added(typeName)
+    if (typeName !== 'module' && typeName !== 'array') return this.#batchedAdds(typeName)
     if (typeName === 'array') skipArray(this.input)
     const what = typeName === 'array' ? 'an array' : `a value of a module (${skipModuleData(this.input)})`
     this.problem ??= `it is ${what}`
@@ -104,7 +104,7 @@ export class ValueReader {
   }
 
   /** For damage after which the end of the value can still be found. */
-  noteDamage(reason: string): void {
+  markDamaged(reason: string): void {
     if (this.problem === undefined) this.problem = this.damage = reason
   }
 
@@ -114,7 +114,7 @@ export class ValueReader {
       yield* items
     } catch (error) {
       if (!(error instanceof RdbError)) throw error
-      this.noteDamage(error.message)
+      this.markDamaged(error.message)
     }
   }
 
@@ -146,16 +146,16 @@ export class ValueReader {
   *#elements(): Generator<Buffer, undefined> {
     const { input } = this
     const type = this.#type
-    if (type >= valueType.earlyTimedHash) return yield* this.#timedFields()
+    if (type >= valueType.hashTtlPreGa) return yield* this.#fieldsWithTtl()
     const packed = packedTypes[type]
     if (packed !== undefined) return yield* this.unpacked(packed[1])
     for (let left = input.length(); left > 0; left--) {
-      if (type === valueType.listOfZiplists) yield* this.unpacked(ziplist)
-      else if (type === valueType.listOfListpacks && this.#isNodePacked()) yield* this.unpacked(listpack)
+      if (type === valueType.quicklist) yield* this.unpacked(ziplist)
+      else if (type === valueType.quicklist2 && this.#isNodePacked()) yield* this.unpacked(listpack)
       else yield this.string()
       if (type === valueType.hash) yield this.string()
       else if (type === valueType.zset) yield scoreText(input.bytes(8).readDoubleLE())
-      else if (type === valueType.zsetOfTexts) yield this.#oldScore()
+      else if (type === valueType.zsetTextScores) yield this.#oldScore()
     }
   }
 
@@ -170,45 +170,45 @@ export class ValueReader {
     return length < 253 ? this.input.bytes(length) : Buffer.from(['nan', 'inf', '-inf'][length - 253]!)
   }
 
-  *#added(type: keyof typeof adding): Generator<Word[], undefined> {
-    const [name, width] = adding[type]
-    let words: Buffer[] = []
+  *#batchedAdds(type: keyof typeof addCommands): Generator<Argument[], undefined> {
+    const [name, width] = addCommands[type]
+    let args: Buffer[] = []
     let bytes = 0
     for (const element of this.#elements()) {
       bytes += element.length
-      if (words.push(element) % width !== 0) continue
+      if (args.push(element) % width !== 0) continue
       // The file has the member before its score.
-      if (type === 'zset') words.push(this.#checkedScore(words.pop()!), words.pop()!)
-      if (words.length < width * membersMax && bytes < commandBytesMax) continue
-      yield [name, this.key, ...words]
-      words = []
+      if (type === 'zset') args.push(this.#checkedScore(args.pop()!), args.pop()!)
+      if (args.length < width * membersMax && bytes < commandBytesMax) continue
+      yield [name, this.key, ...args]
+      args = []
       bytes = 0
     }
-    if (words.length % width !== 0) this.noteDamage('a member lacks its value')
-    if (words.length > 0) yield [name, this.key, ...words]
+    if (args.length % width !== 0) this.markDamaged('a member lacks its value')
+    if (args.length > 0) yield [name, this.key, ...args]
   }
 
   /** Of a hash in which each field can have a time of expiry. It stays in this form when none has one any more. */
-  *#timedFields(): Generator<Buffer, undefined> {
+  *#fieldsWithTtl(): Generator<Buffer, undefined> {
     const { input } = this
-    if (this.#type >= valueType.timedHash) input.time()
+    if (this.#type >= valueType.hashTtl) input.time()
     if (this.#type in packedTypes) {
       let count = 0
       for (const element of this.unpacked(listpack))
         if (++count % 3 !== 0) yield element
-        else if (`${element}` !== '0') this.problem ??= remark.expiringFields
+        else if (`${element}` !== '0') this.problem ??= keyWarning.expiringFields
       return
     }
     for (let left = input.length(); left > 0; left--) {
-      if (!this.#isOfValkey && input.length() !== 0) this.problem ??= remark.expiringFields
+      if (!this.#isValkey && input.length() !== 0) this.problem ??= keyWarning.expiringFields
       yield* [this.string(), this.string()]
-      if (this.#isOfValkey && input.time() !== -1) this.problem ??= remark.expiringFields
+      if (this.#isValkey && input.time() !== -1) this.problem ??= keyWarning.expiringFields
     }
   }
 
   #checkedScore(score: Buffer): Buffer {
     if (!/^[+-]?(?:inf|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?)$/i.test(score.toString('latin1', 0, 400)))
-      this.noteDamage('a score is no number')
+      this.markDamaged('a score is no number')
     return score
   }
 }

@@ -4,7 +4,7 @@ import type { CommandArguments } from '../keyspace/command-arguments.js'
 import type { Effects } from '../keyspace/effects.js'
 import type { Partitions } from '../routing/partitions.js'
 import type { Message } from '../routing/published-message-format.js'
-import type { CollectionRules } from './collections/collection-rules.js'
+import type { CollectionDeps } from './collections/collection-deps.js'
 import type { ReplyWriter } from './reply-writer.js'
 import type { ScanCursors } from './scan-cursors.js'
 
@@ -21,7 +21,7 @@ export interface CommandContext {
   readonly valueBytesMax: number
   readonly counters: { keyspaceHits: number; keyspaceMisses: number }
   readonly scripts: ScriptRunner
-  readonly collections: CollectionRules
+  readonly collections: CollectionDeps
   /** In a cluster of several nodes: where the command runs. */
   readonly partition?: number
   /** How many the cluster has. Absent: this node can have no others. */
@@ -36,7 +36,7 @@ export class LeaderContext implements CommandContext {
   readonly valueBytesMax: number
   readonly counters: CommandContext['counters']
   readonly scripts: ScriptRunner
-  readonly collections: CollectionRules
+  readonly collections: CollectionDeps
   partition = 0
   readonly partitionCount: number | undefined
 
@@ -53,7 +53,7 @@ export class LeaderContext implements CommandContext {
     this.store = store
     this.partition = partition
     this.now = store.nowMs
-    this.collections.work?.begin(store)
+    this.collections.budget?.begin(store)
     return this
   }
 }
@@ -74,7 +74,7 @@ export interface KeylessContext {
   readonly node: KeylessNode
   database: number
   /** A script or an EXEC is running the command. */
-  readonly executing: boolean
+  readonly inExecOrScript: boolean
 }
 
 export interface KeylessNode {

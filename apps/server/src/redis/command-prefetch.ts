@@ -25,13 +25,13 @@ class KeyBounds {
 export const keyListLength = ({ firstKey, lastKey, keyStep }: Command, args: CommandArguments): number =>
   lastKey < 0 && keyStep === 1 ? args.count + lastKey + 1 - firstKey : 0
 
-const listed = new KeyBounds()
+const listedKeys = new KeyBounds()
 
 /** Announces one batch of the keys in the arguments from `first` up to `end`. */
 export function prefetchArguments(store: CommandStore, args: CommandArguments, first: number, end: number): void {
-  listed.count = 0
-  for (let i = first; i < Math.min(end, first + keysPerPrefetch); i++) listed.add(args, i)
-  store.prefetch?.(args.bytes, listed.bounds, listed.count)
+  listedKeys.count = 0
+  for (let i = first; i < Math.min(end, first + keysPerPrefetch); i++) listedKeys.add(args, i)
+  store.prefetch?.(args.bytes, listedKeys.bounds, listedKeys.count)
 }
 
 /** For a key list that begins at argument 1, whose first batch `runInDatabase` has announced. Call it before each read. */
@@ -57,7 +57,7 @@ export class PipelinePrefetch {
     const index = command.firstKey
     const isBlind =
       command.isWrite &&
-      (command.records?.isBlind(args) ?? overwrites(command, args, index)) &&
+      (command.recordSpec?.isBlind(args) ?? overwrites(command, args, index)) &&
       store.loader?.isIndexed(args.bytes, args.start(index), args.end(index)) !== true
     const keys = isBlind ? this.#written : this.#read
     keys.add(args, index)

@@ -13,7 +13,7 @@ import { errorReply } from './error-replies.js'
 export interface RequestSource {
   readonly node: { readonly router: Pick<Router, 'mayHaveOldLeaders' | 'refusal'> }
   readonly database: number
-  readonly executing: boolean
+  readonly inExecOrScript: boolean
   readonly transaction?: { readonly database: number } | undefined
 }
 
@@ -27,21 +27,25 @@ export class CommandRequest implements Request {
   #firstKey = 0
   #keyStep = 1
   /** In place of these two. */
-  #found: readonly number[] | undefined
+  #keyIndexes: readonly number[] | undefined
   #isQueued = false
-  #isCalled = false
+  #isFromScript = false
 
   /** From now on it is this command, which has the right number of arguments. */
-  of({ node, transaction, database, executing }: RequestSource, command: Command, args: CommandArguments): this {
+  reset(
+    { node, transaction, database, inExecOrScript }: RequestSource,
+    command: Command,
+    args: CommandArguments,
+  ): this {
     const { firstKey, lastKey, keyStep } = command
     this.#node = node
     this.command = command
     this.args = args
     this.database = transaction === undefined ? database : transaction.database
     this.#isQueued = transaction !== undefined
-    this.#isCalled = executing
-    this.#found = command.findKeys?.(args)
-    if (this.#found !== undefined) this.keyCount = this.#found.length
+    this.#isFromScript = inExecOrScript
+    this.#keyIndexes = command.findKeys?.(args)
+    if (this.#keyIndexes !== undefined) this.keyCount = this.#keyIndexes.length
     else if (command.script === undefined) {
       const last = lastKey < 0 ? args.count + lastKey : lastKey
       this.#firstKey = firstKey
@@ -57,7 +61,7 @@ export class CommandRequest implements Request {
 
   /** Which argument this key is. */
   argumentOf(index: number): number {
-    return this.#found === undefined ? this.#firstKey + index * this.#keyStep : this.#found[index]!
+    return this.#keyIndexes === undefined ? this.#firstKey + index * this.#keyStep : this.#keyIndexes[index]!
   }
 
   keyBytes(): Uint8Array {
@@ -82,33 +86,33 @@ export class CommandRequest implements Request {
 
   get takesEmptyKey(): boolean {
     const { command } = this
-    if (command.runOnKeys === undefined || command.records !== undefined || this.#node.router.mayHaveOldLeaders)
+    if (command.runOnKeys === undefined || command.recordSpec !== undefined || this.#node.router.mayHaveOldLeaders)
       return false
     return command.script !== undefined || readsOrDeletes(command)
   }
 
   get writes(): boolean {
-    const { isWrite, records } = this.command
-    return isWrite && (records === undefined || records.writes(this.args))
+    const { isWrite, recordSpec } = this.command
+    return isWrite && (recordSpec === undefined || recordSpec.writes(this.args))
   }
 
   /** `undefined`: its result is only right if a leader orders all commands. */
   get access(): Access | undefined {
-    const { runOnKeys, script, isWrite, access, namesEvents } = this.command
+    const { runOnKeys, script, isWrite, access, emitsOwnEvents } = this.command
     // The pages of a collection could not be merged.
-    if (runOnKeys === undefined || script !== undefined || namesEvents === true) return undefined
+    if (runOnKeys === undefined || script !== undefined || emitsOwnEvents === true) return undefined
     if (!isWrite) return 'read'
     return typeof access === 'function' ? access(this.args) : access
   }
 
   bucketProblem(bucket: MultiMasterBucket, hasStrongKeys: boolean): string | undefined {
-    const { name, group, script, records, merge } = this.command
+    const { name, group, script, recordSpec, merge } = this.command
     // Their arguments are channels.
     if (group === 'pubsub') return undefined
     if (this.#isQueued) return needsStrong('MULTI', bucket)
-    if (this.#isCalled || script !== undefined) return needsStrong('A script', bucket)
+    if (this.#isFromScript || script !== undefined) return needsStrong('A script', bucket)
     // It refuses what it cannot do with the error codes of the client.
-    if (records !== undefined) return undefined
+    if (recordSpec !== undefined) return undefined
     if (this.access === undefined)
       return needsStrong(name === 'set' ? 'SET with NX, XX or GET' : name.toUpperCase(), bucket)
     if (!hasStrongKeys || merge !== undefined) return undefined
@@ -164,11 +168,11 @@ export function lockedKeys(commands: readonly QueuedCommand[], watched: Iterable
   }))
 }
 
-const checked = new CommandRequest()
+const scratchRequest = new CommandRequest()
 
 /** The error reply if a key of the command is invalid, or its bucket cannot run the command. */
 export function keyRefusal(source: RequestSource, command: Command, args: CommandArguments): string | undefined {
   if (command.firstKey === 0 && command.script === undefined && command.findKeys === undefined) return undefined
-  const error = source.node.router.refusal(checked.of(source, command, args))
+  const error = source.node.router.refusal(scratchRequest.reset(source, command, args))
   return error && errorReply(error)
 }

@@ -3,12 +3,12 @@ import type { CollectionType, RecordLoader } from '@caskade/engine'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import type { Access, QuorumRequest } from '../routing/buckets/quorum-run.js'
 import type { Router } from '../routing/router.js'
+import type { AclCheck } from './acl-checks.js'
 import type { CommandContext, KeylessContext, ScriptKind } from './command-context.js'
 import type { CommandIndex } from './command-index.js'
 import type { EventLog } from './error-replies.js'
 import { readInteger } from './integer-text.js'
 import type { ReplyWriter } from './reply-writer.js'
-import type { Use } from './uses.js'
 
 export type Reply = (out: ReplyWriter) => void
 
@@ -40,17 +40,17 @@ export interface CommandDescription {
   /** The slow log and MONITOR hide such an argument. */
   isSecret?: (index: number, args: CommandArguments) => boolean
   /** SUBSCRIBE and the like. They confirm each name, also after CLIENT REPLY OFF. */
-  confirms?: boolean
-  /** The command waits for changes at the client's request, so the slow log ignores the wait. Implied by `waits`. */
+  isSubscriptionCommand?: boolean
+  /** The command waits for changes at the client's request, so the slow log ignores the wait. Implied by `blocking`. */
   pollsChanges?: boolean
   /** PUBLISH and SPUBLISH. */
   publishes?: boolean
-  /** In place of `keyFlags`: the `keyRight` that the key in argument `index` needs. */
-  keyRightOf?: (args: CommandArguments, index: number) => number
+  /** In place of `keyFlags`: the `keyPermission` that the key in argument `index` needs. */
+  keyPermissionOf?: (args: CommandArguments, index: number) => number
   /** Of our own commands: those of Redis whose work it always does. A rule that takes one away takes this one too. */
   actsAs?: readonly string[]
   /** What a user needs rights for besides `keys`: ranges of keys, channels, and other commands. */
-  uses?: (args: CommandArguments) => readonly Use[]
+  aclChecks?: (args: CommandArguments) => readonly AclCheck[]
   /** Every user may run it after a login. */
   isForAllUsers?: boolean
   /** It changes the server or all keys, so the log tells who has run it. */
@@ -86,22 +86,22 @@ export interface QuorumNode extends EventLog, Pick<CommandContext, 'clock'> {
 }
 
 /** What the arguments of a command of the client say about its way in a cluster. */
-export interface RecordOptions {
+export interface RecordCommandSpec {
   writes(args: CommandArguments): boolean
   /** Whether it overwrites its first key without reading it. */
   isBlind(args: CommandArguments): boolean
   /** For a read of one key: up to which version a copy must have the partition to answer. `undefined`: only the leader may. */
   versionNeeded(args: CommandArguments): number | undefined
   /** Whether its reply is paired with the version up to which the client has then seen the partition. */
-  tellsVersion(args: CommandArguments): boolean
+  repliesWithVersion(args: CommandArguments): boolean
   /** In place of `loadCommand`, if it reads only some of its keys. */
   load?(loader: RecordLoader, args: CommandArguments): Promise<unknown> | undefined
-  /** In a multi-master bucket. `undefined`: it is refused, and `answer` has been called. */
-  atQuorum(
+  /** In a multi-master bucket. `undefined`: it is refused, and `respond` has been called. */
+  quorumRequest(
     node: QuorumNode,
     command: Command,
     args: CommandArguments,
-    answer: (reply: Reply) => void,
+    respond: (reply: Reply) => void,
   ): QuorumRequest | undefined
 }
 
@@ -109,7 +109,7 @@ export interface RecordOptions {
 export const firstScriptKey = 3
 
 /** What a blocking command waits for. */
-export interface Waiting {
+export interface BlockingSpec {
   readonly type: CollectionType
   /** Only so many of its keys are waited for. Default: all. */
   readonly keyCount?: number
@@ -136,19 +136,19 @@ export interface KeyCommandFields {
   /** Whether it reads keys that are not among its arguments. */
   usesOtherKeys?: (args: CommandArguments) => boolean
   /** It has no other events than those that it gives to `noteEvent`. */
-  namesEvents?: boolean
+  emitsOwnEvents?: boolean
   /** It is a command over collections. */
   usesPages?: boolean
   /** In a write group, it leaves the writing of its collections to the group. */
   joinsGroup?: boolean
   /** Of a blocking command. Its `runOnKeys` never waits, and answers null if there is nothing. */
-  waits?: Waiting
+  blocking?: BlockingSpec
   /** Whether its put keeps the expiry of the record, which is no event. */
   keepsExpiry?: (args: CommandArguments) => boolean
   /** Although it writes, a missing key is the event `keymiss`. */
-  tellsMiss?: boolean
+  notifiesMiss?: boolean
   /** Of CASKADE.READ and CASKADE.WRITE. */
-  records?: RecordOptions
+  recordSpec?: RecordCommandSpec
   /** It runs a script. Its arguments tell which of them are keys. */
   script?: ScriptKind
 }
@@ -160,9 +160,9 @@ export interface KeyCommandSpec extends CommandDescription, KeyCommandFields {
 
 export interface KeylessFields {
   /** Body of a command without keys that needs no connection, so a leader or the thread for large commands can run it. */
-  runAnywhere?: (context: KeylessContext, args: CommandArguments, out: ReplyWriter) => void
+  runWithoutSession?: (context: KeylessContext, args: CommandArguments, out: ReplyWriter) => void
   /** The command uses all records of this node, so a cluster with several partitions cannot run it in a transaction. */
-  usesStore?: boolean
+  isWholeKeyspace?: boolean
 }
 
 /** For `differs`. */
@@ -182,9 +182,9 @@ export interface Command extends CommandDescription, Partial<KeyCommandFields>, 
   readonly isPlainRead: boolean
   readonly isFast: boolean
   readonly needsAuth: boolean
-  readonly needsRight: boolean
-  /** Of `keyRight`, for each of `keyFlags`. */
-  readonly keyRights: readonly number[]
+  readonly needsPermission: boolean
+  /** Of `keyPermission`, for each of `keyFlags`. */
+  readonly keyPermissions: readonly number[]
   readonly firstKey: number
   readonly lastKey: number
   readonly keyStep: number
@@ -234,7 +234,7 @@ export function keyIndexes(command: Command, args: CommandArguments): number[] {
 }
 
 /** For a command with `keyCountAt`. With a wrong number it has only the keys before that. */
-export const countedKeys =
+export const numkeysFinder =
   (firstKey: number, keyCountAt: number) =>
   (args: CommandArguments): number[] => {
     const count = readInteger(args.bytes, args.start(keyCountAt), args.end(keyCountAt))

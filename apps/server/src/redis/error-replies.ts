@@ -4,7 +4,7 @@ import { ReplyError } from './record-type.js'
 import { ReplyTooLargeError } from './reply-writer.js'
 
 /** What the reply to a `RequestError` begins with. For other codes: `ERR`. */
-const errorWords: Partial<Record<RequestErrorCode, string>> = {
+const errorPrefixes: Partial<Record<RequestErrorCode, string>> = {
   CASKADE_OVERLOADED: 'TRYAGAIN',
   CASKADE_FORBIDDEN: 'NOPERM',
   CASKADE_READ_ONLY: 'MISCONF',
@@ -19,14 +19,14 @@ const errorWords: Partial<Record<RequestErrorCode, string>> = {
 export const latin1Of = (message: string): string => Buffer.from(message).toString('latin1')
 
 export const errorReply = ({ code, message }: RequestError): string =>
-  `${errorWords[code] ?? 'ERR'} ${latin1Of(message)}`
+  `${errorPrefixes[code] ?? 'ERR'} ${latin1Of(message)}`
 
 export interface EventLog {
   readonly onEvent: (level: 'info' | 'warn' | 'error', message: string, fields: Record<string, unknown>) => void
 }
 
 /** The reply to a command that threw. */
-export function storeFailure(node: EventLog, command: string, error: unknown): string {
+export function failureMessage(node: EventLog, command: string, error: unknown): string {
   if (error instanceof ReplyError) return error.message
   if (error instanceof ReplyTooLargeError)
     return `ERR ${error.message} (client-output-buffer-limit): ask for less at a time`

@@ -48,8 +48,8 @@ export class ReplyWriter {
   errors = 0
   /** Of the latest error reply, such as `ERR`. */
   errorCode = ''
-  /** The replies are those of an EXEC or a script that can still be undone: see own-limits.ts. */
-  canBeUndone = false
+  /** The replies are those of an EXEC or a script that can still be undone: see caskade-limits.ts. */
+  canRollBack = false
   readonly #bytesMax: number
   #view = viewOf(this.bytes)
   readonly #copier = new SliceCopier()
@@ -59,7 +59,7 @@ export class ReplyWriter {
   }
 
   /** @throws ReplyTooLargeError if so many more bytes will not fit, before they take memory */
-  expect(count: number): void {
+  checkFits(count: number): void {
     if (this.length + count > this.#bytesMax) throw new ReplyTooLargeError(this.#bytesMax)
   }
 
@@ -97,8 +97,8 @@ export class ReplyWriter {
   }
 
   /** Without the limit: for the reply of a command that is committed. */
-  rawAnyway(bytes: Uint8Array): void {
-    this.#reserveAnyway(bytes.length)
+  rawUnlimited(bytes: Uint8Array): void {
+    this.#reserveUnlimited(bytes.length)
     this.raw(bytes)
   }
 
@@ -108,7 +108,7 @@ export class ReplyWriter {
   }
 
   /** Without the limit: for replies without a value, because their command may have written already. */
-  #reserveAnyway(count: number): void {
+  #reserveUnlimited(count: number): void {
     const needed = this.length + count
     if (needed > this.bytes.length) this.#grow(needed, Number.POSITIVE_INFINITY)
   }
@@ -135,13 +135,13 @@ export class ReplyWriter {
 
   /** For a reply without a value. */
   #short(text: string): void {
-    this.#reserveAnyway(text.length)
+    this.#reserveUnlimited(text.length)
     this.#append(text)
   }
 
   /** Writes the type byte, a whole number in [0, 2^31) and the line end. */
   #header(type: number, value: number): void {
-    this.#reserveAnyway(16)
+    this.#reserveUnlimited(16)
     const { bytes } = this
     let at = this.length
     bytes[at++] = type
@@ -165,20 +165,20 @@ export class ReplyWriter {
 
   /** Appends encoded replies, whose length was limited before. */
   raw(replies: Uint8Array): void {
-    this.#reserveAnyway(replies.length)
+    this.#reserveUnlimited(replies.length)
     this.bytes.set(replies, this.length)
     this.length += replies.length
   }
 
   /** As `raw`, for a part of `source`. */
   rawSlice(source: Uint8Array, start: number, end: number): void {
-    this.#reserveAnyway(end - start)
+    this.#reserveUnlimited(end - start)
     this.#copier.copy(source, start, end, this.bytes, this.#view, this.length)
     this.length += end - start
   }
 
   ok(): void {
-    this.#reserveAnyway(5)
+    this.#reserveUnlimited(5)
     const { bytes, length } = this
     bytes[length] = 43
     bytes[length + 1] = 79
@@ -254,12 +254,12 @@ export class ReplyWriter {
   }
 
   /** Null, for a missing value. */
-  none(): void {
+  null(): void {
     this.#short(this.protocol === 3 ? '_\r\n' : '$-1\r\n')
   }
 
   /** Null, for the array of an aborted EXEC. */
-  noneArray(): void {
+  nullArray(): void {
     this.#short(this.protocol === 3 ? '_\r\n' : '*-1\r\n')
   }
 

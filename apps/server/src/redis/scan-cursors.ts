@@ -6,7 +6,7 @@ const entryBytes = 200
  * and 3 bits for `restartsLeft`. So the cursors of other nodes, and those from before a restart, are unknown here.
  */
 const cursorMin = 2 ** 52
-const cursorsOfProcess = 2 ** 35
+const cursorsPerProcess = 2 ** 35
 
 /** A scan whose cursor is lost begins again, but only so often: it must end. */
 export const restartsMax = 7
@@ -16,7 +16,7 @@ export const restartsMax = 7
  * cursor that was unused for longest is removed first. A place always has the same cursor.
  */
 export class ScanCursors {
-  readonly #places = new Map<string, string>()
+  readonly #positions = new Map<string, string>()
   /** Only those that were made here. */
   readonly #cursors = new Map<string, string>()
   readonly #bytesMax: number
@@ -26,48 +26,48 @@ export class ScanCursors {
 
   constructor(bytesMax: number, random: () => number) {
     this.#bytesMax = bytesMax
-    this.#first = cursorMin + Math.floor(random() * (cursorMin / cursorsOfProcess)) * cursorsOfProcess
+    this.#first = cursorMin + Math.floor(random() * (cursorMin / cursorsPerProcess)) * cursorsPerProcess
     this.#next = Math.floor(random() * 2 ** 32)
   }
 
   /** Returns the cursor for a place. */
-  remember(place: string, restartsLeft = 0): string {
-    let cursor = this.#cursors.get(place)
+  remember(position: string, restartsLeft = 0): string {
+    let cursor = this.#cursors.get(position)
     if (cursor === undefined) {
       this.#next = (this.#next + 1) >>> 0
       cursor = `${this.#first + this.#next * (restartsMax + 1) + restartsLeft}`
-      this.#cursors.set(place, cursor)
+      this.#cursors.set(position, cursor)
     }
-    this.keep(cursor, place)
+    this.store(cursor, position)
     return cursor
   }
 
   /** The cursor may be of another node. */
-  keep(cursor: string, place: string): void {
+  store(cursor: string, position: string): void {
     if (this.find(cursor) !== undefined) return
-    this.#places.set(cursor, place)
-    this.#bytes += 2 * place.length + entryBytes
-    for (const [oldest, its] of this.#places) {
+    this.#positions.set(cursor, position)
+    this.#bytes += 2 * position.length + entryBytes
+    for (const [oldest, oldPosition] of this.#positions) {
       if (this.#bytes <= this.#bytesMax || oldest === cursor) break
-      this.#places.delete(oldest)
-      if (this.#cursors.get(its) === oldest) this.#cursors.delete(its)
-      this.#bytes -= 2 * its.length + entryBytes
+      this.#positions.delete(oldest)
+      if (this.#cursors.get(oldPosition) === oldest) this.#cursors.delete(oldPosition)
+      this.#bytes -= 2 * oldPosition.length + entryBytes
     }
   }
 
   /** The place of a cursor, or `undefined` if it is unknown. */
   find(cursor: string): string | undefined {
-    const place = this.#places.get(cursor)
-    if (place === undefined) return undefined
-    this.#places.delete(cursor)
-    this.#places.set(cursor, place)
-    return place
+    const position = this.#positions.get(cursor)
+    if (position === undefined) return undefined
+    this.#positions.delete(cursor)
+    this.#positions.set(cursor, position)
+    return position
   }
 
   /** For an unknown cursor. 0 for one that was removed here, so that a scan over one connection returns no key twice. */
   restartsLeft(cursor: string): number {
     const number = Number(cursor)
-    const isOwn = number >= this.#first && number < this.#first + cursorsOfProcess
+    const isOwn = number >= this.#first && number < this.#first + cursorsPerProcess
     return isOwn || number < cursorMin || number >= 2 * cursorMin ? 0 : number % (restartsMax + 1)
   }
 }

@@ -1,5 +1,5 @@
 /** Bytes that arrive within so long count as having arrived together. */
-const togetherMs = 250
+const groupWindowMs = 250
 /** About so long it takes to read and refuse what a socket can hold. */
 const backlogMs = 1000
 
@@ -12,7 +12,7 @@ export class Arrivals {
   /** Of the oldest group. */
   oldestAtMs = 0
   /** An overdue command of the oldest group has got more time, and still no answer. */
-  hasWaitedInVain = false
+  hasTimedOutAgain = false
   /** A command of the oldest group has got no answer. */
   hasFailed = false
   /** The bytes of all other groups. */
@@ -25,7 +25,7 @@ export class Arrivals {
   begin(nowMs: number): void {
     if (nowMs < this.#backlogUntilMs) return
     this.oldestAtMs = nowMs
-    this.hasWaitedInVain = false
+    this.hasTimedOutAgain = false
     this.hasFailed = false
     if (this.laterBytes === 0) return
     this.laterBytes = 0
@@ -34,7 +34,7 @@ export class Arrivals {
 
   /** These bytes do. */
   add(bytes: number, nowMs: number): void {
-    const isLater = nowMs - (this.#later.at(-1)?.atMs ?? this.oldestAtMs) > togetherMs
+    const isLater = nowMs - (this.#later.at(-1)?.atMs ?? this.oldestAtMs) > groupWindowMs
     if (isLater && nowMs >= this.#backlogUntilMs) this.#later.push({ atMs: nowMs, bytes: 0 })
     const last = this.#later.at(-1)
     if (last === undefined) return
@@ -60,7 +60,7 @@ export class Arrivals {
     const next = this.#later.shift()
     if (next === undefined) return false
     this.oldestAtMs = next.atMs
-    this.hasWaitedInVain = false
+    this.hasTimedOutAgain = false
     this.hasFailed = false
     this.laterBytes -= next.bytes
     return true

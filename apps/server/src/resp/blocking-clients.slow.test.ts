@@ -11,7 +11,7 @@ import { RespServer, type RespServerOptions } from './resp-server.js'
 
 const mib = 2 ** 20
 
-async function alone(options: Partial<RespServerOptions> = {}) {
+async function standalone(options: Partial<RespServerOptions> = {}) {
   const resp = new RespServer({ store: new MemoryStore(), ...options })
   const { port } = await resp.listen(0, '127.0.0.1')
   onTestFinished(() => resp.close(0))
@@ -51,7 +51,7 @@ async function expectAllReplies(port: number, pairs: number, reads: number) {
 test.each([1, 3])(
   'a client that reads only after its whole pipeline gets all replies: %i GET for a SET',
   async (reads) => {
-    const { resp, port } = await alone()
+    const { resp, port } = await standalone()
     await expectAllReplies(port, 2500, reads)
     await expect.poll(() => resp.clientBytes).toBe(0)
   },
@@ -63,7 +63,7 @@ test('the same at a node of a cluster', async () => {
 })
 
 test('a pipeline with short replies may be longer than the limit', async () => {
-  const { port } = await alone({ valueBytesMax: 100_000, limits: { queryBytesMax: 16 * mib } })
+  const { port } = await standalone({ valueBytesMax: 100_000, limits: { queryBytesMax: 16 * mib } })
   const pair = Buffer.concat([
     encodeCommand(['SET', 'k', textOf(0, 50_000)]),
     encodeCommand(['ECHO', textOf(0, 10_000)]),
@@ -75,7 +75,7 @@ test('a pipeline with short replies may be longer than the limit', async () => {
 test('beyond the limit the connection is closed, and the log names the setting', async () => {
   const onEvent = vi.fn()
   const limits = { queryBytesMax: mib, slowReaderMs: 3_600_000 }
-  const { resp, port } = await alone({ valueBytesMax: 100_000, limits, onEvent })
+  const { resp, port } = await standalone({ valueBytesMax: 100_000, limits, onEvent })
   await expect(blocking(port, new Array(6000).fill(encodeCommand(['ECHO', textOf(0, 10_000)])))).rejects.toThrow()
   expect(onEvent.mock.calls).toEqual([
     ['warn', expect.stringContaining('client-query-buffer-limit'), expect.anything()],
@@ -84,7 +84,7 @@ test('beyond the limit the connection is closed, and the log names the setting',
 })
 
 test('a blocking client gets the error for a value over the limit, which takes no memory', async () => {
-  const { resp, port } = await alone()
+  const { resp, port } = await standalone()
   const socket = connected(port)
   socket.write(encodeCommand(['SET', 'k', 'x'.repeat(40 * mib)]))
   await once(socket, 'drain')
@@ -95,7 +95,7 @@ test('a blocking client gets the error for a value over the limit, which takes n
 })
 
 test('MGET of one large key 100 times is refused before its reply is written', async () => {
-  const { port } = await alone()
+  const { port } = await standalone()
   const written = vi.spyOn(ReplyWriter.prototype, 'bulk')
   onTestFinished(() => written.mockRestore())
   const commands = [['SET', 'k', 'x'.repeat(4 * mib)], ['MGET', ...new Array(100).fill('k')], ['PING']]
@@ -117,9 +117,9 @@ test.each([[['INCR a', 'PING']], [['MULTI', 'INCR a', 'INCR b', 'EXEC']]])(
     const client = await redisClient(server)
     const beganMs = performance.now()
     const replies = await client.all(...repeated(300, () => commands))
-    const tookMs = performance.now() - beganMs
+    const elapsedMs = performance.now() - beganMs
     expect(replies.filter((reply) => reply.startsWith('-'))).toEqual([])
     const waitedMs = timeouts().map((ms) => 60_000 - ms)
-    expect(Math.min(...waitedMs.slice(-10))).toBeLessThan(tookMs / 4)
+    expect(Math.min(...waitedMs.slice(-10))).toBeLessThan(elapsedMs / 4)
   },
 )

@@ -4,7 +4,7 @@ import type { NodeCertificate } from '../tls/node-certificate.js'
 import type { RespServer } from './resp-server.js'
 
 /** Not 1, 1000 or 10,000: people give such ports to the next node on a machine. */
-const aboveRespPort = 500
+const portOffset = 500
 
 /** Returns the port. If none is set and the usual one is taken, any will do: clients learn it from CLUSTER SLOTS. */
 export async function listenForClusterClients(
@@ -15,7 +15,7 @@ export async function listenForClusterClients(
 ): Promise<number> {
   const { clusterClientPort, respPort } = ports
   if (clusterClientPort !== undefined) return resp.listenForClusterClients(clusterClientPort, tls)
-  const usual = respPort + aboveRespPort
+  const usual = respPort + portOffset
   if (respPort === 0 || usual > 65_535) return resp.listenForClusterClients(0, tls)
   try {
     return await resp.listenForClusterClients(usual, tls)

@@ -15,7 +15,7 @@ test('every command runs once and in order, however the bytes arrive and whereve
       fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 20 }),
       (sent, cuts, stops) => {
         const stream = Buffer.concat(sent.map(encodeCommand))
-        const places = [0, ...cuts.map((cut) => cut % (stream.length + 1)).sort((a, b) => a - b), stream.length]
+        const offsets = [0, ...cuts.map((cut) => cut % (stream.length + 1)).sort((a, b) => a - b), stream.length]
         const parser = new RespParser({ argumentsMax: 100, bulkBytesMax: 1000 })
         const received = new ReceiveBuffer()
         const batch = new CommandBatch()
@@ -36,8 +36,8 @@ test('every command runs once and in order, however the bytes arrive and whereve
           }
           received.compact(parser)
         }
-        for (let i = 1; i < places.length; i++) {
-          const chunk = stream.subarray(places[i - 1], places[i])
+        for (let i = 1; i < offsets.length; i++) {
+          const chunk = stream.subarray(offsets[i - 1], offsets[i])
           received.add(chunk, chunk.length, parser)
           run()
         }

@@ -4,7 +4,7 @@ import { hasFirstKey, PipelinePrefetch } from '../redis/command-prefetch.js'
 import type { Pipeline } from '../redis/execution/pipeline-group.js'
 import type { Session } from '../redis/sessions/session.js'
 import type { Partitions } from '../routing/partitions.js'
-import type { Parsed, RespParser } from './resp-parser.js'
+import type { ParseResult, RespParser } from './resp-parser.js'
 
 const batchMax = 32
 
@@ -20,7 +20,7 @@ export class CommandBatch implements Pipeline {
   /** Position after each command. */
   readonly ends = new Int32Array(batchMax)
   /** After `prepare`: the entry of the command table for each name. */
-  readonly named: (Command | undefined)[] = Array.from({ length: batchMax }, () => undefined)
+  readonly commands: (Command | undefined)[] = Array.from({ length: batchMax }, () => undefined)
   readonly #prefetch = new PipelinePrefetch()
   #start = 0
 
@@ -30,19 +30,19 @@ export class CommandBatch implements Pipeline {
   }
 
   /** Returns what follows the batch; `command`: there may be more commands. */
-  fill(parser: RespParser, bytes: Buffer, end: number): Parsed {
+  fill(parser: RespParser, bytes: Buffer, end: number): ParseResult {
     // After AUTH other limits apply to the next command.
-    const most = parser.unauthenticated ? 1 : batchMax
+    const countMax = parser.unauthenticated ? 1 : batchMax
     this.#start = parser.frameStart
     this.count = 0
     this.hasFailedGroup = false
-    while (this.count < most) {
+    while (this.count < countMax) {
       const parsed = parser.next(bytes, end)
       if (parsed !== 'command') return parsed
-      const spare = this.args[this.count]!
+      const recycled = this.args[this.count]!
       this.args[this.count] = parser.args
       this.ends[this.count] = parser.position
-      parser.args = spare
+      parser.args = recycled
       this.count++
     }
     return 'command'
@@ -59,11 +59,11 @@ export class CommandBatch implements Pipeline {
     for (let i = 0; i < this.count; i++) {
       const args = this.args[i]!
       const command = commands.find(args.bytes, args.start(0), args.end(0))
-      this.named[i] = command
+      this.commands[i] = command
       if (this.count === 1 || !hasFirstKey(command, args)) continue
       const key = command.firstKey
       const isLedElsewhere = strong?.isLeader(partitions!.of(args.bytes, args.start(key), args.end(key))) === false
-      if (!isLedElsewhere || command.records?.versionNeeded(args) !== undefined)
+      if (!isLedElsewhere || command.recordSpec?.versionNeeded(args) !== undefined)
         this.#prefetch.add(store, command, args, database)
     }
     this.#prefetch.run(store, strong === undefined)

@@ -4,7 +4,7 @@ import type { ReplyWriter } from '../redis/reply-writer.js'
 import type { RespNode, Session } from '../redis/sessions/session.js'
 import type { ReplyMeter } from './reply-meter.js'
 import { SocketWriter } from './socket-writer.js'
-import { type Replier, TurnReplies } from './turn-replies.js'
+import { type ReplySender, TurnReplies } from './turn-replies.js'
 import { UnreadReplies } from './unread-replies.js'
 
 /** So many bytes of replies are sent at once, without waiting for the end of the received chunk. */
@@ -12,7 +12,7 @@ export const flushBytes: number = 64 * 1024
 const turn = new TurnReplies()
 
 /** Sends the replies and messages of one connection, and applies backpressure from the store and from the socket. */
-export class ConnectionOutput implements Replier {
+export class ConnectionOutput implements ReplySender {
   readonly #session: Session
   readonly #node: RespNode
   readonly #socket: Socket
@@ -197,7 +197,7 @@ export class ConnectionOutput implements Replier {
     this.unread ??= new UnreadReplies(socket, this.#node, {
       isBlocked: () => this.#onDrain !== undefined,
       unblock: () => this.#unblock(),
-      cut: () => this.#tooSlow(),
+      disconnect: () => this.#tooSlow(),
     })
     this.unread.watch()
     socket.pause()

@@ -14,9 +14,9 @@ async function withoutMajority(requestTimeoutMs: number) {
   // Keeps the connection open after an error, as when only some partitions are down.
   vi.spyOn(server.partitions!, 'isInMinority', 'get').mockReturnValue(false)
   // Whatever else runs on this machine.
-  const heldUp = vi.spyOn(server.partitions!.node, 'heldUpMs').mockReturnValue(0)
+  const stall = vi.spyOn(server.partitions!.node, 'heldUpMs').mockReturnValue(0)
   const timeouts = spyOnTimeouts(server)
-  return { server, ...(await redisClient(server)), timeouts, heldUp, [Symbol.asyncDispose]: () => cluster.close() }
+  return { server, ...(await redisClient(server)), timeouts, stall, [Symbol.asyncDispose]: () => cluster.close() }
 }
 
 test.each([
@@ -127,7 +127,7 @@ test('after an error and a long WAIT, the rest of a pipeline has all its time', 
 
 test('a node that was held up gives commands less time, but half of it at least', async () => {
   await using of = await withoutMajority(1000)
-  of.heldUp.mockRestore()
+  of.stall.mockRestore()
   await of.last('PING')
   of.raw.send('INCR a\r\n')
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1500)

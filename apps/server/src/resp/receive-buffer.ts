@@ -1,13 +1,13 @@
 import type { RespParser } from './resp-parser.js'
 
-const none = Buffer.alloc(0)
+const empty = Buffer.alloc(0)
 
 /**
  * Received bytes of a connection that are still needed: `bytes[0, end)`. A chunk is parsed where it was received. Only
  * an incomplete command at its end is copied to the connection's own memory, which doubles as more arrives.
  */
 export class ReceiveBuffer {
-  bytes: Buffer = none
+  bytes: Buffer = empty
   end = 0
   /** Size of the connection's own memory; 0: `bytes` is a received chunk. */
   capacity = 0
@@ -22,7 +22,7 @@ export class ReceiveBuffer {
     const needed = this.end + length
     if (needed > this.capacity) {
       const known = parser.frameBytesKnown
-      this.#own(0, known > needed ? Math.min(2 * needed, known) : 2 * needed)
+      this.#reallocate(0, known > needed ? Math.min(2 * needed, known) : 2 * needed)
     }
     chunk.copy(this.bytes, this.end, 0, length)
     this.end = needed
@@ -33,7 +33,7 @@ export class ReceiveBuffer {
     const start = parser.frameStart
     const length = this.end - start
     if (length === 0) this.drop()
-    else if (this.capacity === 0) this.#own(start, length)
+    else if (this.capacity === 0) this.#reallocate(start, length)
     else if (start > 0) this.bytes.copyWithin(0, start, this.end)
     this.end = length
     parser.moved()
@@ -41,16 +41,16 @@ export class ReceiveBuffer {
   }
 
   drop(): void {
-    this.bytes = none
+    this.bytes = empty
     this.end = 0
     this.capacity = 0
   }
 
-  #own(start: number, capacity: number): void {
+  #reallocate(start: number, capacity: number): void {
     // Small ones come from Node's pool: during a full collection, V8 marks for up to 10 ms at each new buffer.
-    const own = Buffer.allocUnsafe(capacity)
-    this.bytes.copy(own, 0, start, this.end)
-    this.bytes = own
+    const buffer = Buffer.allocUnsafe(capacity)
+    this.bytes.copy(buffer, 0, start, this.end)
+    this.bytes = buffer
     this.capacity = capacity
   }
 }

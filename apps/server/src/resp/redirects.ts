@@ -25,7 +25,7 @@ export class Redirects implements Redirector {
   readonly #received: ReceiveBuffer
   #chunkBytes = 0
   /** The latest chunk does not continue an earlier one. */
-  #isChunkAlone = false
+  #isChunkIsolated = false
   #movedInEpoch = 0
   #nextAtMs = 0
 
@@ -35,40 +35,41 @@ export class Redirects implements Redirector {
   }
 
   /** `isIdle`: all that came before has been answered. */
-  noteChunk(bytes: number, isIdle: boolean): void {
-    this.#isChunkAlone = isIdle && this.#chunkBytes < segmentBytesMin
+  recordChunk(bytes: number, isIdle: boolean): void {
+    this.#isChunkIsolated = isIdle && this.#chunkBytes < segmentBytesMin
     this.#chunkBytes = bytes
   }
 
   /** Whether this command, over keys of `partition` and outside of MULTI, should get MOVED. */
-  wants(command: Command, partition: number): boolean {
-    if (this.commandBytes !== this.#chunkBytes || !this.#isChunkAlone) return false
+  shouldRedirect(command: Command, partition: number): boolean {
+    if (this.commandBytes !== this.#chunkBytes || !this.#isChunkIsolated) return false
     const hasOneKey = command.lastKey === command.firstKey && (command.script ?? command.findKeys) === undefined
     if (command.isWrite || !hasOneKey) return false
     const { node, database, watched, isSubscribed } = this.#session
     const { topology, member } = node.partitions!.node
-    if (topology === undefined || topology.epoch === this.#movedInEpoch || node.mark < this.#nextAtMs) return false
+    if (topology === undefined || topology.epoch === this.#movedInEpoch || node.lastMonotonicMs < this.#nextAtMs)
+      return false
     // A connection to another node would not have this state.
     if (database !== 0 || watched.size > 0 || isSubscribed) return false
     return topology.rows[partition]!.at(-1)!.leader !== member
   }
 
-  /** Answers the read with MOVED. It is submitted after all, as `passed`, if a command with the same key follows. */
-  hold(args: CommandArguments, keyAt: number, partition: number, passed: Uint8Array, replies: ReplySlots): void {
+  /** Answers the read with MOVED. It is submitted after all, as `forwarded`, if a command with the same key follows. */
+  hold(args: CommandArguments, keyAt: number, partition: number, forwarded: Uint8Array, replies: ReplySlots): void {
     const { node } = this.#session
     const key = Buffer.from(args.view(keyAt))
-    const place = replies.add(passed.length, false)
-    this.#nextAtMs = node.mark + pauseMs
+    const replySlot = replies.add(forwarded.length, false)
+    this.#nextAtMs = node.lastMonotonicMs + pauseMs
     const decide = () => {
       if (this.#session.closed) return
       const { epoch, self, byPartition } = node.slotMap(this.#session.isTls)
       const { bytes, end } = this.#received
       const target = byPartition[partition]!
       if (target === self || bytes.subarray(0, end).includes(key))
-        return node.partitions!.submit(replies, place, partition, passed, false)
+        return node.partitions!.submit(replies, replySlot, partition, forwarded, false)
       this.#movedInEpoch = epoch
       const { host, port } = endpointOf(target, this.#session)
-      replies.answered(place, 'ok', Buffer.from(`-MOVED ${slotOfKey(key, 0, key.length)} ${host}:${port}\r\n`), 0)
+      replies.answered(replySlot, 'ok', Buffer.from(`-MOVED ${slotOfKey(key, 0, key.length)} ${host}:${port}\r\n`), 0)
     }
     // Sockets are read between the timer and the immediate.
     const { runtime } = this.#session.node.router

@@ -2,8 +2,8 @@ import { encodeCommand } from '@caskade/loadgen/testing'
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
 import type { Node } from '../node.js'
 import { postponed } from '../redis/command.js'
+import { InFlightScripts } from '../redis/execution/in-flight-scripts.js'
 import { ThreadRunner } from '../redis/execution/large/thread-runner.js'
-import { OpenScripts } from '../redis/execution/open-scripts.js'
 import { PipelineGroup } from '../redis/execution/pipeline-group.js'
 import { ReplyTooLargeError, ReplyWriter } from '../redis/reply-writer.js'
 import { MultiMasterRoute } from '../routing/multi-master-route.js'
@@ -55,7 +55,7 @@ async function observe(node: Node) {
   )
   const reset = () => Promise.all(admins.map((admin) => admin.all('CONFIG RESETSTAT', 'SLOWLOG RESET')))
   await reset()
-  async function figures(command: string) {
+  async function stats(command: string) {
     const texts = await Promise.all(nodes.map(metricsOf))
     const sum = (pattern: string, text = texts.join('\n')) =>
       [...text.matchAll(new RegExp(`^caskade_resp_${pattern}.* (\\S+)$`, 'gm'))].reduce(
@@ -87,16 +87,16 @@ async function observe(node: Node) {
   }
   /** The next call of the method takes `delayMs`. If it returns a promise, that takes the time. */
   function delay(object: object, method: string) {
-    const owner = object as Record<string, (...args: unknown[]) => unknown>
-    const original = owner[method]!
-    return vi.spyOn(owner, method).mockImplementationOnce(function (this: unknown, ...args) {
+    const target = object as Record<string, (...args: unknown[]) => unknown>
+    const original = target[method]!
+    return vi.spyOn(target, method).mockImplementationOnce(function (this: unknown, ...args) {
       const result = original.apply(this, args)
       if (result instanceof Promise) return result.finally(() => clock.work(delayMs))
       clock.work(delayMs)
       return result
     })
   }
-  return { client, admin: admins[0]!, clock, reset, figures, slowLog, delay }
+  return { client, admin: admins[0]!, clock, reset, stats, slowLog, delay }
 }
 
 const pair = ['HSET {a}hash x 1', 'HSET {a}hash y 1']
@@ -106,8 +106,8 @@ const large = "EVAL redis.call('lrange',KEYS[1],0,-1)"
 const failAllParts = () =>
   vi
     .spyOn(StrongRoute.prototype, 'submit')
-    .mockImplementation((_request, _site, _bytes, asker, place) =>
-      asker.answered(place, 'unavailable', new Uint8Array(), 0),
+    .mockImplementation((_request, _destination, _bytes, asker, slot) =>
+      asker.answered(slot, 'unavailable', new Uint8Array(), 0),
     )
 const failRead = () =>
   vi.spyOn(ReplyWriter.prototype, 'array').mockImplementationOnce(() => {
@@ -151,7 +151,7 @@ const routes = [
   {
     route: 'script in a lane',
     at: follower,
-    via: [OpenScripts, 'submit'] as const,
+    via: [InFlightScripts, 'submit'] as const,
     good: ["EVAL redis.call('incr',KEYS[1]) 1 a"],
     bad: "EVAL redis.call('incr',KEYS[1]) 1 {a}list",
   },
@@ -190,13 +190,13 @@ test.each(routes)(
   '$route: a success, an error and a delay are each counted once',
   async ({ at, via, good, bad, isGroup, fault }) => {
     const node = await at()
-    const { client, reset, figures, slowLog, delay } = await observe(node)
+    const { client, reset, stats, slowLog, delay } = await observe(node)
     const name = bad.split(' ')[0]!.toLowerCase()
     const count = good.length
     const grouped = isGroup && vi.spyOn(PipelineGroup.prototype, 'account')
 
     expect((await client.all(...good)).filter((reply) => reply.startsWith('-'))).toEqual([])
-    expect(await figures(name)).toEqual({
+    expect(await stats(name)).toEqual({
       replies: count,
       within10Ms: count,
       ms: 0,
@@ -209,7 +209,7 @@ test.each(routes)(
     const failing = fault?.()
     expect(await client.last(...good.slice(1), bad)).toMatch(/^-/)
     failing?.mockRestore()
-    expect(await figures(name)).toMatchObject({ replies: 2 * count, ms: 0, failed: 1, errors: [1, 1, 1] })
+    expect(await stats(name)).toMatchObject({ replies: 2 * count, ms: 0, failed: 1, errors: [1, 1, 1] })
     expect(await slowLog()).toEqual([])
 
     const delayed = via === undefined ? delay(node.store, 'durable') : delay(via[0].prototype, via[1])
@@ -219,19 +219,19 @@ test.each(routes)(
       await client.all(...good)
       expect(delayed).toHaveBeenCalled()
     }, 30_000)
-    expect(await figures(name)).toMatchObject({ replies: count, within10Ms: 0, ms: count * delayMs, errors: [0, 0, 0] })
+    expect(await stats(name)).toMatchObject({ replies: count, within10Ms: 0, ms: count * delayMs, errors: [0, 0, 0] })
     expect(await slowLog()).toEqual(good.map((command) => `${delayMs} ${command.split(' ', 2).join(' ')}`))
   },
 )
 
-const places = [
+const deployments = [
   { place: 'a standalone node', at: standalone },
   { place: 'the leader', at: leader },
   { place: 'a follower', at: follower },
 ]
 
-test.each(places)('at $place, each error of a pipeline counts for its own command', async ({ at }) => {
-  const { client, admin, figures } = await observe(await at())
+test.each(deployments)('at $place, each error of a pipeline counts for its own command', async ({ at }) => {
+  const { client, admin, stats } = await observe(await at())
   await client.all(
     'SET b 1',
     'GET {a}list',
@@ -247,8 +247,8 @@ test.each(places)('at $place, each error of a pipeline counts for its own comman
   )
   client.raw.send(Buffer.from('CLIENT REPLY OFF\r\nZADD a 1 1\r\nBLPOP a 1\r\nSET b 2\r\nCLIENT REPLY ON\r\n'))
   expect(await client.read(1)).toEqual(['+OK'])
-  expect(await figures('get')).toMatchObject({ replies: 3, failed: 1, rejected: 1, errors: [7, 7, 7] })
-  expect(await figures('unknown')).toMatchObject({ replies: 1, rejected: 1 })
+  expect(await stats('get')).toMatchObject({ replies: 3, failed: 1, rejected: 1, errors: [7, 7, 7] })
+  expect(await stats('unknown')).toMatchObject({ replies: 1, rejected: 1 })
   const info = await admin.last('INFO commandstats errorstats')
   expect(info.match(/(?<=cmdstat_)\w+(?=:\S+failed_calls=1)/g)!.sort()).toEqual([
     'blpop',
@@ -260,45 +260,45 @@ test.each(places)('at $place, each error of a pipeline counts for its own comman
   expect(info.match(/errorstat_\S+/g)).toEqual(['errorstat_ERR:count=2', 'errorstat_WRONGTYPE:count=5'])
 })
 
-test.each(places)(
+test.each(deployments)(
   'at $place, a blocking command delays neither the slow log nor the latency of later commands',
   async ({ at }) => {
-    const { client, admin, clock, figures, slowLog } = await observe(await at())
+    const { client, admin, clock, stats, slowLog } = await observe(await at())
     const replies = client.all('BLPOP {a}queue 0', 'GET a')
     await vi.waitFor(async () => expect(await admin.last('INFO clients')).toContain('blocked_clients:1'), 30_000)
     clock.work(delayMs)
     await admin.last('RPUSH {a}queue 1')
     await replies
-    expect([(await figures('blpop')).ms, (await figures('get')).ms, await slowLog()]).toEqual([delayMs, 0, []])
+    expect([(await stats('blpop')).ms, (await stats('get')).ms, await slowLog()]).toEqual([delayMs, 0, []])
   },
 )
 
 test('commands behind a slow one have the wait in their latency, but are not in the slow log', async () => {
-  const { client, figures, slowLog, delay } = await observe(follower())
+  const { client, stats, slowLog, delay } = await observe(follower())
   delay(StrongRoute.prototype, 'transact')
   await client.all('MULTI', 'INCR a', 'EXEC', 'GET a')
-  expect([(await figures('exec')).ms, (await figures('get')).ms]).toEqual([delayMs, delayMs])
-  expect((await figures('incr')).replies).toBe(0)
+  expect([(await stats('exec')).ms, (await stats('get')).ms]).toEqual([delayMs, delayMs])
+  expect((await stats('incr')).replies).toBe(0)
   expect(await slowLog()).toEqual([`${delayMs} EXEC`])
 })
 
 test('a command that is read during a wait counts from then, and one whose client has gone counts until then', async () => {
-  const { client, admin, clock, figures, slowLog } = await observe(follower())
+  const { client, admin, clock, stats, slowLog } = await observe(follower())
   const pass = vi.spyOn(Partitions.prototype, 'pass').mockImplementation(() => {})
-  const passed = (times: number) => vi.waitFor(() => expect(pass).toHaveBeenCalledTimes(times), 30_000)
+  const forwarded = (times: number) => vi.waitFor(() => expect(pass).toHaveBeenCalledTimes(times), 30_000)
   client.raw.send(encodeCommand(['INCR', 'a']))
-  await passed(1)
+  await forwarded(1)
   clock.work(100)
   client.raw.send(Buffer.from('DECR a\r\n'))
   await vi.waitFor(async () => expect(await admin.last('CLIENT LIST')).toContain('qbuf=8 '), 30_000)
   clock.work(20)
-  const [asker, place] = pass.mock.calls[0]!
-  asker.answered(place, 'ok', Buffer.from(':1\r\n'), 0)
+  const [asker, slot] = pass.mock.calls[0]!
+  asker.answered(slot, 'ok', Buffer.from(':1\r\n'), 0)
   await client.read(1)
-  await passed(2)
+  await forwarded(2)
   clock.work(30)
   await admin.last('CLIENT KILL TYPE normal')
-  expect([(await figures('incr')).ms, (await figures('decr')).ms]).toEqual([120, 50])
+  expect([(await stats('incr')).ms, (await stats('decr')).ms]).toEqual([120, 50])
   expect(await slowLog()).toEqual(['120 INCR a', '30 DECR a'])
 })
 
@@ -322,9 +322,9 @@ test('after a wait, the slow log has the right arguments of long, split and secr
   expect(log).not.toContain('hush')
 })
 
-test.each(places)('at $place, a write stall counts for the command that arrives during it', async ({ at }) => {
+test.each(deployments)('at $place, a write stall counts for the command that arrives during it', async ({ at }) => {
   const node = await at()
-  const { client, admin, clock, figures } = await observe(node)
+  const { client, admin, clock, stats } = await observe(node)
   let release = () => {}
   const stall = vi.spyOn(node.store, 'backpressure').mockReturnValue(new Promise((resolve) => (release = resolve)))
   await client.last('INCR a')
@@ -334,29 +334,29 @@ test.each(places)('at $place, a write stall counts for the command that arrives 
   clock.work(delayMs)
   release()
   await client.read(1)
-  expect([(await figures('incr')).ms, (await figures('decr')).ms]).toEqual([0, delayMs])
+  expect([(await stats('incr')).ms, (await stats('decr')).ms]).toEqual([0, delayMs])
 })
 
 test('a failed fsync and a malformed command count as errors', async () => {
   const node = await standalone()
-  const { client, admin, figures } = await observe(node)
+  const { client, admin, stats } = await observe(node)
   vi.spyOn(node.store, 'durable').mockRejectedValueOnce(new Error('EIO'))
   expect(await client.all('INCR a')).toEqual([])
   admin.raw.send(Buffer.from('*1\r\n$x\r\n'))
   await admin.read(1)
-  expect(await figures('incr')).toMatchObject({ replies: 1, failed: 1, errors: [2, 2, 2] })
+  expect(await stats('incr')).toMatchObject({ replies: 1, failed: 1, errors: [2, 2, 2] })
 })
 
 test('a poll of the change stream is not slow, and one pipeline fills at most half of the slow log', async () => {
   const node = await standalone()
-  const { client, admin, clock, figures, slowLog, delay } = await observe(node)
+  const { client, admin, clock, stats, slowLog, delay } = await observe(node)
   await admin.last('CASKADE.HISTORY ON')
   const replies = client.all('XREAD BLOCK 0 STREAMS __changes__: $', 'GET a')
   await vi.waitFor(async () => expect(await metricsOf(node)).toContain('caskade_history_readers 1'), 30_000)
   clock.work(delayMs)
   await admin.last('SET b 1')
   await replies
-  expect([(await figures('xread')).ms, (await figures('get')).ms, await slowLog()]).toEqual([delayMs, 0, []])
+  expect([(await stats('xread')).ms, (await stats('get')).ms, await slowLog()]).toEqual([delayMs, 0, []])
   delay(node.store, 'durable')
   await client.all(...Array(200).fill('INCR a'))
   expect(await slowLog()).toHaveLength(64)
@@ -364,7 +364,7 @@ test('a poll of the change stream is not slow, and one pipeline fills at most ha
 
 test('the polls of our own client are not slow either', async () => {
   const node = await standalone()
-  const { client, admin, clock, figures, slowLog } = await observe(node)
+  const { client, admin, clock, stats, slowLog } = await observe(node)
   await admin.last('CASKADE.HISTORY ON', 'SET b 0')
   const { newest } = (await (await fetch(`http://127.0.0.1:${node.http.port}/api/v1/history`)).json()) as {
     newest: string
@@ -379,47 +379,47 @@ test('the polls of our own client are not slow either', async () => {
     clock.work(delayMs)
     await admin.last(`SET ${key} 1`)
     await replies
-    expect((await figures(name.replace('|', '[|]'))).ms).toBe(delayMs)
-    expect([(await figures('get')).ms, await slowLog()]).toEqual([0, []])
+    expect((await stats(name.replace('|', '[|]'))).ms).toBe(delayMs)
+    expect([(await stats('get')).ms, await slowLog()]).toEqual([0, []])
   }
 })
 
 test('a postponed command counts once, with the time of all its attempts', async () => {
-  const { client, clock, figures, slowLog } = await observe(await standalone())
+  const { client, clock, stats, slowLog } = await observe(await standalone())
   const postpone = () => {
     clock.work(delayMs)
     throw postponed
   }
-  vi.spyOn(ReplyWriter.prototype, 'none').mockImplementationOnce(postpone).mockImplementationOnce(postpone)
+  vi.spyOn(ReplyWriter.prototype, 'null').mockImplementationOnce(postpone).mockImplementationOnce(postpone)
   await client.all('GET missing', 'TTL a')
-  expect(await figures('get')).toMatchObject({ replies: 1, ms: 2 * delayMs, errors: [0, 0, 0] })
+  expect(await stats('get')).toMatchObject({ replies: 1, ms: 2 * delayMs, errors: [0, 0, 0] })
   expect(await slowLog()).toEqual([`${2 * delayMs} GET missing`])
 })
 
 test('among equal reads, each is counted, and errors and slow ones are noticed', async () => {
   const node = await standalone()
-  const { client, admin, clock, figures, slowLog } = await observe(node)
-  vi.spyOn(ReplyWriter.prototype, 'none').mockImplementationOnce(function (this: ReplyWriter) {
+  const { client, admin, clock, stats, slowLog } = await observe(node)
+  vi.spyOn(ReplyWriter.prototype, 'null').mockImplementationOnce(function (this: ReplyWriter) {
     clock.work(delayMs)
-    this.none()
+    this.null()
   })
   await client.all('GET a', 'GET a', 'GET {a}list', 'GET a', 'GET slow', 'GET a', 'TTL a')
   await client.all('GET a', 'GET a')
   expect(await admin.last('INFO stats')).toContain('total_commands_processed:11 ')
-  expect(await figures('get')).toMatchObject({ replies: 8, within10Ms: 2, ms: 6 * delayMs, failed: 1 })
+  expect(await stats('get')).toMatchObject({ replies: 8, within10Ms: 2, ms: 6 * delayMs, failed: 1 })
   expect(await slowLog()).toEqual([`${delayMs} GET slow`])
 })
 
 test('if the commit of a write group fails, each of its commands counts', async () => {
-  const { client, reset, figures } = await observe(leader())
+  const { client, reset, stats } = await observe(leader())
   const { endHere } = Partitions.prototype
   vi.spyOn(Partitions.prototype, 'endHere').mockImplementation(function (this: Partitions, asker, ...rest) {
-    const answered = (place: number) => asker.answered(place, 'uncertain', new Uint8Array(), 0)
+    const answered = (slot: number) => asker.answered(slot, 'uncertain', new Uint8Array(), 0)
     return endHere.call(this, { client: asker.client, answered }, ...rest)
   })
   await vi.waitFor(async () => {
     await reset()
     for (const reply of await client.all('HSET {a}hash z 1', 'SADD {a}set 1')) expect(reply).toMatch(/^-UNCERTAIN/)
   }, 30_000)
-  for (const name of ['hset', 'sadd']) expect(await figures(name)).toMatchObject({ failed: 1, errors: [2, 2, 2] })
+  for (const name of ['hset', 'sadd']) expect(await stats(name)).toMatchObject({ failed: 1, errors: [2, 2, 2] })
 })

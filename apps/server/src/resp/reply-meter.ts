@@ -18,11 +18,11 @@ const arrivedAt = 1
 /** NaN if the slow log does not count its waits: it was rejected, or it blocks. */
 const startedAt = 2
 /** Its place in `PartitionReplies`, or -1. */
-const placeAt = 3
+const slotAt = 3
 /** Its position in the receive buffer, and later in its copy. */
 const positionAt = 4
-/** How many commands the row stands for: see `repeats`. */
-const timesAt = 5
+/** How many commands the row stands for: see `tryRepeat`. */
+const repeatCountAt = 5
 const rowLength = 6
 const noRows = new Float64Array()
 
@@ -50,7 +50,7 @@ export class ReplyMeter {
   #answered = 0
   #written = 0
   /** How many of the first rows no longer refer to the receive buffer. */
-  #kept = 0
+  #copied = 0
   /** The received bytes of the commands that wait. */
   #copy: ByteWriter | undefined
   /** By row: its shortened arguments, if it is not in `#copy`. */
@@ -59,7 +59,7 @@ export class ReplyMeter {
   readonly #logged: (SlowEntry | undefined)[] = []
   /** How many unanswered rows `failedAt` has passed. */
   #searched = 0
-  /** The number of the last row's command if `repeats` may add to that row, or -1. */
+  /** The number of the last row's command if `tryRepeat` may add to that row, or -1. */
   #repeatable = -1
   /** End of the last command in the receive buffer. 0: no command still refers to that buffer. */
   #end = 0
@@ -76,10 +76,10 @@ export class ReplyMeter {
   }
 
   /** Adds command `index` of the batch, which has used the event loop from `startedMs` to `endedMs`. */
-  add(batch: CommandBatch, index: number, command: Command, startedMs: number, endedMs: number, place = -1): void {
+  add(batch: CommandBatch, index: number, command: Command, startedMs: number, endedMs: number, slot = -1): void {
     const postponedMs = this.#postponedMs
     const beganMs = postponedMs ?? startedMs
-    this.#append(batch, index, command.number, beganMs, place)
+    this.#append(batch, index, command.number, beganMs, slot)
     if (command.isPlainRead && this.reads.isOneRead) this.#repeatable = command.number
     if (this.#node.slowLog.isSlow(endedMs - beganMs) && isLogged(command, postponedMs !== undefined))
       this.#logged[this.#count - 1] = this.#log(
@@ -91,9 +91,9 @@ export class ReplyMeter {
   }
 
   /** Fast path for a command that was neither slow nor an error: if it is the same read as the one before, they share a row. */
-  repeats({ number }: Command): boolean {
+  tryRepeat({ number }: Command): boolean {
     if (number !== this.#repeatable) return false
-    this.#rows[rowLength * (this.#count - 1) + timesAt]!++
+    this.#rows[rowLength * (this.#count - 1) + repeatCountAt]!++
     this.#node.counters.commands++
     return true
   }
@@ -107,7 +107,7 @@ export class ReplyMeter {
     this.#append(batch, index, command?.number ?? this.#node.replyStatistics.unknown, Number.NaN, -1)
   }
 
-  #append(batch: CommandBatch, index: number, number: number, startedMs: number, place: number): void {
+  #append(batch: CommandBatch, index: number, number: number, startedMs: number, slot: number): void {
     const at = rowLength * this.#count++
     if (at === this.#rows.length) this.#grow()
     const rows = this.#rows
@@ -117,8 +117,8 @@ export class ReplyMeter {
     rows[at + numberAt] = number
     rows[at + arrivedAt] = this.reads.arrivalMs(this.#received.end - this.#end)
     rows[at + startedAt] = startedMs
-    rows[at + placeAt] = place
-    rows[at + timesAt] = 1
+    rows[at + slotAt] = slot
+    rows[at + repeatCountAt] = 1
     rows[at + positionAt] = batch.startOf(index)
     this.#node.counters.commands++
   }
@@ -148,7 +148,7 @@ export class ReplyMeter {
   }
 
   /** The last command waits because the client has asked for that. */
-  blocks(): void {
+  markBlocking(): void {
     this.#rows[rowLength * (this.#count - 1) + startedAt] = Number.NaN
   }
 
@@ -175,9 +175,9 @@ export class ReplyMeter {
   }
 
   /** See `PartitionReplies.writeAll`. */
-  failedAt(place: number, bytes: Uint8Array, start: number): void {
+  failedAt(slot: number, bytes: Uint8Array, start: number): void {
     let row = this.#answered + this.#searched
-    while (row < this.#count && this.#rows[rowLength * row + placeAt] !== place) row++
+    while (row < this.#count && this.#rows[rowLength * row + slotAt] !== slot) row++
     if (row < this.#count) this.#countError(this.#numberOf(row), errorCodeAt(bytes, start), false)
     this.#searched = row - this.#answered
   }
@@ -191,7 +191,7 @@ export class ReplyMeter {
   /** The node closes the connection instead of replying, for example after a failed fsync. */
   failUnwritten(): void {
     for (let row = this.#written; row < this.#count; row++)
-      for (let left = this.#rows[rowLength * row + timesAt]!; left > 0; left--)
+      for (let left = this.#rows[rowLength * row + repeatCountAt]!; left > 0; left--)
         this.#countError(this.#numberOf(row), 'UNCERTAIN', false)
   }
 
@@ -201,13 +201,13 @@ export class ReplyMeter {
   }
 
   /** Copies the commands that still wait, for the slow log. Call it before `bytes`, their receive buffer, is reused. */
-  keepArguments(bytes: Buffer): void {
+  copyArguments(bytes: Buffer): void {
     const end = this.#end
     this.#end = 0
     this.#repeatable = -1
-    const first = Math.max(this.#written, this.#kept)
+    const first = Math.max(this.#written, this.#copied)
     if (first === this.#count || end === 0) return
-    this.#kept = this.#count
+    this.#copied = this.#count
     const { numbered } = this.#node.commands
     const rows = this.#rows
     const start = rows[rowLength * first + positionAt]!
@@ -244,7 +244,7 @@ export class ReplyMeter {
 
   #logWaits(first: number, end: number, nowMs: number): void {
     const { slowLog, commands } = this.#node
-    let hasRoom = true
+    let isAdmitted = true
     let text: string | undefined
     for (let row = first; row < end; row++) {
       const ms = nowMs - this.#rows[rowLength * row + startedAt]!
@@ -254,9 +254,9 @@ export class ReplyMeter {
       const command = commands.numbered[this.#numberOf(row)]!
       const logged = this.#logged[row]
       if (logged !== undefined) logged.microseconds = Math.floor(ms * 1000)
-      else if (row < this.#kept && isLogged(command, true)) {
-        hasRoom &&= slowLog.admitsWait(ms, nowMs)
-        if (!hasRoom) continue
+      else if (row < this.#copied && isLogged(command, true)) {
+        isAdmitted &&= slowLog.admitsWait(ms, nowMs)
+        if (!isAdmitted) continue
         text ??= keyName(this.#copy!.buffer, 0, this.#copy!.length)
         const position = this.#rows[rowLength * row + positionAt]!
         this.#logged[row] = this.#log(command, this.#shortened[row] ?? text, position, ms)
@@ -289,13 +289,13 @@ export class ReplyMeter {
       const arrivedMs = rows[at + arrivedAt]!
       let count = 0
       for (; at < end && rows[at + numberAt] === number && rows[at + arrivedAt] === arrivedMs; at += rowLength)
-        count += rows[at + timesAt]!
+        count += rows[at + repeatCountAt]!
       this.#addLatency(number, nowMs - arrivedMs, count)
     }
     if (written < this.#count) rows.copyWithin(0, end, rowLength * this.#count)
     if (this.#shortened.length > 0) this.#shortened.splice(0, written)
     if (this.#logged.length > 0) this.#logged.splice(0, written)
-    this.#kept = Math.max(0, this.#kept - written)
+    this.#copied = Math.max(0, this.#copied - written)
     this.#count -= written
     this.#answered -= written
     this.#written = 0

@@ -4,8 +4,8 @@ import { MemoryStore } from '@caskade/engine'
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest'
 import { argumentsOf } from '../keyspace/command-arguments.js'
+import { channelsIn, readsAllKeys } from '../redis/acl-checks.js'
 import { changeStreamVariants } from '../redis/commands/change-stream-commands.js'
-import { channelsIn, readsAllKeys } from '../redis/uses.js'
 import { createTestCluster } from '../testing/test-cluster.js'
 import { RespServer, type RespServerOptions } from './resp-server.js'
 
@@ -127,16 +127,16 @@ describe('memory is bounded', () => {
     const { server, connect } = await start({ store, limits: { outputBytesSoft: limit.outputBytesSoft } })
     const client = await connect()
     client.socket.setNoDelay(true).pause()
-    const sendAlone = async (piece: string) => {
+    const sendSeparately = async (piece: string) => {
       const received = server.counters.bytesReceived + piece.length
       client.send(piece)
       while (server.counters.bytesReceived < received) await new Promise(setImmediate)
     }
-    await sendAlone('GET big\r\n'.repeat(3))
-    for (let i = 0; i < 100; i++) for (const piece of limit.pieces) await sendAlone(piece)
+    await sendSeparately('GET big\r\n'.repeat(3))
+    for (let i = 0; i < 100; i++) for (const piece of limit.pieces) await sendSeparately(piece)
     const before = retainedBytes() - server.clientBytes
     const commands = 30_000 / limit.pieces.length
-    for (let i = 0; i < commands; i++) for (const piece of limit.pieces) await sendAlone(piece)
+    for (let i = 0; i < commands; i++) for (const piece of limit.pieces) await sendSeparately(piece)
     expect(retainedBytes() - server.clientBytes - before).toBeLessThan(2 * mib)
     client.socket.resume()
     expect((await client.replies(103 + commands)).slice(3).join('')).toBe('+PONG\r\n'.repeat(100 + commands))
@@ -154,7 +154,7 @@ describe('memory is bounded', () => {
 
   test('the rights for too many change streams are checked without an object for each', () => {
     const names = Array.from({ length: 1000 }, (_, i) => `__changes__:${i}`)
-    expect(changeStreamVariants.xread!.uses!(argumentsOf(['XREAD', 'STREAMS', ...names]))).toEqual(readsAllKeys())
+    expect(changeStreamVariants.xread!.aclChecks!(argumentsOf(['XREAD', 'STREAMS', ...names]))).toEqual(readsAllKeys())
   })
 
   test('a blocking command with too many keys for the memory of clients is closed', async () => {

@@ -4,12 +4,12 @@ import { descriptorOf, isTls, type Now, receiveBytes, receiveInto } from '@caska
 import { type Command, findCommand, type QueuedCommand, type Reply } from '../redis/command.js'
 import { mayLoad } from '../redis/commands/client/dump-commands.js'
 import { dispatch, loadAhead } from '../redis/execution/dispatch.js'
-import { noAnswerCodes, PartitionReplies } from '../redis/execution/partition-replies.js'
+import { noReplyCodes, PartitionReplies } from '../redis/execution/partition-replies.js'
 import { runGroup } from '../redis/execution/pipeline-group.js'
 import { submitCommand } from '../redis/execution/submit-command.js'
 import { submitGroup } from '../redis/execution/submit-group.js'
 import type { ReplyWriter } from '../redis/reply-writer.js'
-import { type ConnectionFigures, type RespNode, Session, type SessionLink } from '../redis/sessions/session.js'
+import { type ConnectionStats, type RespNode, Session, type SessionLink } from '../redis/sessions/session.js'
 import { Arrivals } from './arrivals.js'
 import { CommandBatch } from './command-batch.js'
 import { ConnectionOutput, flushBytes } from './connection-output.js'
@@ -33,7 +33,7 @@ const shared = Buffer.allocUnsafeSlow(receiveBytes)
 const batch = new CommandBatch()
 
 /** Whether a wait of this command is one that the client has asked for. */
-const isLongPoll = ({ waits, pollsChanges }: Command): boolean => waits !== undefined || pollsChanges === true
+const isLongPoll = ({ blocking, pollsChanges }: Command): boolean => blocking !== undefined || pollsChanges === true
 
 const formatAddress = (host: string | undefined, port: number | undefined) =>
   host?.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
@@ -60,7 +60,7 @@ export class RespConnection implements SessionLink {
   readonly #arrivals = new Arrivals()
   readonly #redirects: Redirects | undefined
   /** When it was opened, or last seen authenticated (`monotonic`). */
-  #trustedAt: number
+  #authenticatedAt: number
   #receivedCounted = 0
   /** The longest record that it has loaded beyond the limit of values. Its commands may be longer by so much. */
   #loadedBytes = 0
@@ -88,7 +88,7 @@ export class RespConnection implements SessionLink {
     this.#node = node
     this.#socket = socket
     this.#out = out
-    this.#trustedAt = node.monotonic()
+    this.#authenticatedAt = node.monotonic()
     this.#parser = new RespParser({
       argumentsMax: node.limits.argumentsMax,
       bulkBytesMax: node.valueBytesMax,
@@ -114,7 +114,7 @@ export class RespConnection implements SessionLink {
     socket.on('close', () => this.#closed())
   }
 
-  figures(): ConnectionFigures {
+  stats(): ConnectionStats {
     const { capacity, end } = this.#received
     return {
       descriptor: descriptorOf(this.#socket),
@@ -135,7 +135,7 @@ export class RespConnection implements SessionLink {
     this.#output.recountUnsent()
     return (
       this.#output.unsentBytes +
-      this.session.gatheredBytes +
+      this.session.pendingBytes +
       (this.#replies?.bytes ?? 0) +
       this.#receivedCounted +
       this.#output.backlogBytes +
@@ -167,10 +167,10 @@ export class RespConnection implements SessionLink {
     // If only few bytes wait, the socket sends them without emitting 'drain'.
     this.#output.recountUnsent()
     this.#meter.shrink()
-    if (this.session.authenticated) this.#trustedAt = now
+    if (this.session.authenticated) this.#authenticatedAt = now
     if (this.#waiting || this.#ended) return
     const silence = now - this.session.lastSeenAt
-    if (now - this.#trustedAt > limits.frameTimeoutMs) {
+    if (now - this.#authenticatedAt > limits.frameTimeoutMs) {
       counters.idleClosed++
       this.kill()
     } else if (this.#frameSince !== 0) {
@@ -195,14 +195,14 @@ export class RespConnection implements SessionLink {
     const { counters } = this.#node
     counters.reads++
     counters.bytesReceived += length
-    if (!this.#ended && this.#output.unread?.keeps(bytes, length) !== true) this.#receive(bytes, length)
+    if (!this.#ended && this.#output.unread?.tryBuffer(bytes, length) !== true) this.#receive(bytes, length)
   }
 
   #receive(bytes: Buffer, length: number): void {
     const now = this.#node.monotonic()
-    this.#node.mark = now
+    this.#node.lastMonotonicMs = now
     this.session.lastSeenAt = now
-    this.#redirects?.noteChunk(length, !this.#waiting && this.#received.end === 0)
+    this.#redirects?.recordChunk(length, !this.#waiting && this.#received.end === 0)
     const { partitions } = this.#node
     const arrivedAt = partitions?.areShared === true ? now - partitions.unreadMs(now) : now
     if (this.#waiting && this.#received.end > 0) {
@@ -230,26 +230,26 @@ export class RespConnection implements SessionLink {
     if (this.#ended) return false
     if (this.#received.end - latest <= limits.queryBytesMax + this.#loadedBytes) return true
     this.#out.protocol = this.session.protocol
-    this.#endBroken(
+    this.#endWithProtocolError(
       `Protocol error: a command is larger than ${limits.queryBytesMax} bytes (client-query-buffer-limit)`,
     )
     return false
   }
 
   /** What follows of the received bytes cannot be understood. */
-  #endBroken(reason: string): void {
+  #endWithProtocolError(reason: string): void {
     this.#meter.protocolError()
     this.#out.error(`ERR ${reason}`)
     this.#end()
   }
 
   #process(moreIsReady: boolean): void {
-    const { partitions, mark } = this.#node
+    const { partitions, lastMonotonicMs } = this.#node
     const { bytes, capacity } = this.#received
     try {
       if (partitions?.areShared === true) this.#runOnPartitions(moreIsReady)
       else {
-        this.#arrivals.begin(mark)
+        this.#arrivals.begin(lastMonotonicMs)
         this.#run(moreIsReady)
       }
     } catch (error) {
@@ -264,7 +264,7 @@ export class RespConnection implements SessionLink {
       this.kill()
     }
     if (partitions !== undefined) partitions.waitedMs = undefined
-    this.#meter.keepArguments(bytes)
+    this.#meter.copyArguments(bytes)
     if (capacity !== 0) batch.release()
   }
 
@@ -281,12 +281,12 @@ export class RespConnection implements SessionLink {
       const parsed = batch.fill(parser, bytes, end)
       batch.prepare(session)
       for (let i = 0; i < batch.count; i++) {
-        const grouped = batch.named[i]?.joinsGroup === true ? this.#runGroup(i) : 0
+        const grouped = batch.commands[i]?.joinsGroup === true ? this.#runGroup(i) : 0
         const pending = grouped > 0 ? undefined : this.#dispatch(i, false)
         if (grouped > 0) i += grouped - 1
         if (pending !== undefined) {
           parser.rewind(batch.ends[i]!)
-          this.#waitReading(this.#finishSliced(pending))
+          this.#waitReading(this.#finishAsync(pending))
           return
         }
         if (session.closeAfterReply || this.#ended) {
@@ -321,7 +321,7 @@ export class RespConnection implements SessionLink {
       }
       if (parsed === 'more') break
       if (parsed === 'broken') {
-        this.#endBroken(parser.error)
+        this.#endWithProtocolError(parser.error)
         return
       }
     }
@@ -345,14 +345,14 @@ export class RespConnection implements SessionLink {
     const out = this.#out
     const partitions = this.#node.partitions!
     const { now } = partitions
-    partitions.waitedMs = Math.floor(this.#node.mark - arrivals.oldestAtMs)
-    partitions.hasWaitedInVain = arrivals.hasWaitedInVain
+    partitions.waitedMs = Math.floor(this.#node.lastMonotonicMs - arrivals.oldestAtMs)
+    partitions.hasWaitedInVain = arrivals.hasTimedOutAgain
     out.protocol = session.protocol
     this.#node.now = this.#node.clock()
     this.#replies ??= new PartitionReplies(session.id, this.#node, out, this.#onComplete)
     const replies = this.#replies
     replies.heldFrom = out.length
-    this.#submittedAt = this.#node.mark
+    this.#submittedAt = this.#node.lastMonotonicMs
     this.#submittedWrites = 0
     let ran = 0
     let isStopped = false
@@ -363,17 +363,17 @@ export class RespConnection implements SessionLink {
       batch.prepare(session, partitions)
       for (let i = 0; i < batch.count; start = batch.ends[i++]!) {
         if (this.#redirects !== undefined) this.#redirects.commandBytes = batch.ends[i]! - start
-        const isFull = replies.count >= this.#submittedMax || replies.bytes > submittedBytesMax || replies.isClosed
-        const hasRoom = !isFull && ran++ < commandsInARowMax
-        const named = batch.named[i]
-        const beginsGroup = hasRoom && named?.joinsGroup === true && named.isWrite
+        const isFull = replies.count >= this.#submittedMax || replies.bytes > submittedBytesMax || replies.hasBarrier
+        const maySubmit = !isFull && ran++ < commandsInARowMax
+        const named = batch.commands[i]
+        const beginsGroup = maySubmit && named?.joinsGroup === true && named.isWrite
         const grouped = beginsGroup ? this.#submitGroup(i, now) : 0
-        if (grouped > 0 || (hasRoom && this.#submit(i, now))) {
+        if (grouped > 0 || (maySubmit && this.#submit(i, now))) {
           // If it was evicted, its replies in `out` must not reach the next connection.
           if (this.#ended) return void out.clear()
           ran += Math.max(0, grouped - 1)
           i += Math.max(0, grouped - 1)
-        } else if (!hasRoom || replies.count > 0) {
+        } else if (!maySubmit || replies.count > 0) {
           parser.rewind(start)
           isStopped = true
           break
@@ -381,7 +381,7 @@ export class RespConnection implements SessionLink {
           const pending = this.#dispatch(i, true)
           if (pending !== undefined) {
             parser.rewind(batch.ends[i]!)
-            this.#waitReading(this.#finishSliced(pending))
+            this.#waitReading(this.#finishAsync(pending))
             return
           }
           if (session.closeAfterReply || this.#ended) {
@@ -403,7 +403,7 @@ export class RespConnection implements SessionLink {
       if (isStopped || parsed === 'more') break
       if (parsed !== 'broken') continue
       if (replies.count === 0) {
-        this.#endBroken(parser.error)
+        this.#endWithProtocolError(parser.error)
         return
       }
       parser.rewind(start)
@@ -427,15 +427,16 @@ export class RespConnection implements SessionLink {
     const node = this.#node
     const out = this.#out
     const args = batch.args[index]!
-    const named = batch.named[index]
+    const named = batch.commands[index]
     const command = named && (findCommand(node, args, named) ?? named)
     // Waiting messages go first: the command may end their subscription, or change the protocol.
     if (session.subscriber !== undefined) out.raw(session.subscriber.take())
     const start = out.length
-    const startedMs = node.mark
+    const startedMs = node.lastMonotonicMs
     const outcome = dispatch(session, command, args, out, isInCluster)
-    const isPlain = outcome === 'ran' && session.replies === 'on' && !out.hasErrorAt(start)
-    if (isPlain && !node.slowLog.isSlow(node.mark - startedMs) && this.#meter.repeats(command!)) return undefined
+    const isPlain = outcome === 'ran' && session.replyMode === 'on' && !out.hasErrorAt(start)
+    if (isPlain && !node.slowLog.isSlow(node.lastMonotonicMs - startedMs) && this.#meter.tryRepeat(command!))
+      return undefined
     return this.#dispatched(index, command, outcome, start, startedMs)
   }
 
@@ -452,24 +453,24 @@ export class RespConnection implements SessionLink {
     const out = this.#out
     if (typeof outcome === 'object') {
       meter.answered()
-      meter.add(batch, index, command!, startedMs, node.mark)
-      if (isLongPoll(command!)) meter.blocks()
+      meter.add(batch, index, command!, startedMs, node.lastMonotonicMs)
+      if (isLongPoll(command!)) meter.markBlocking()
       return outcome
     }
     if (outcome === 'postponed') return void meter.postponed(startedMs)
-    if (outcome === 'ran') meter.add(batch, index, command!, startedMs, node.mark)
+    if (outcome === 'ran') meter.add(batch, index, command!, startedMs, node.lastMonotonicMs)
     else if (outcome === 'queued') meter.queued()
     else meter.addRejected(batch, index, command)
     meter.checkReply(start, outcome === 'rejected')
     meter.answered()
-    if (session.dropsReply() && !(outcome === 'ran' && command!.confirms === true)) out.length = start
+    if (session.dropsReply() && !(outcome === 'ran' && command!.isSubscriptionCommand === true)) out.length = start
     return undefined
   }
 
   /** Returns how many commands have run as a write group. */
   #runGroup(first: number): number {
     const start = this.#out.length
-    const startedMs = this.#node.mark
+    const startedMs = this.#node.lastMonotonicMs
     const group = runGroup(this.session, batch, first, this.#out)
     if (group === undefined) return 0
     const { count, commands, ends, endMs } = group
@@ -486,14 +487,14 @@ export class RespConnection implements SessionLink {
     const node = this.#node
     const replies = this.#replies!
     const args = batch.args[index]!
-    const command = findCommand(node, args, batch.named[index])
-    const place = replies.nextPlace
+    const command = findCommand(node, args, batch.commands[index])
+    const slot = replies.nextSlot
     const start = this.#out.length
-    const startedMs = node.mark
+    const startedMs = node.lastMonotonicMs
     if (!submitCommand(this.session, command, args, replies, this.#out, now)) return false
-    const hasPlace = replies.nextPlace > place
-    this.#meter.add(batch, index, command!, startedMs, node.mark, hasPlace ? place : -1)
-    if (!hasPlace) this.#meter.checkReply(start)
+    const hasSlot = replies.nextSlot > slot
+    this.#meter.add(batch, index, command!, startedMs, node.lastMonotonicMs, hasSlot ? slot : -1)
+    if (!hasSlot) this.#meter.checkReply(start)
     if (command!.isWrite) this.#submittedWrites++
     return true
   }
@@ -501,13 +502,13 @@ export class RespConnection implements SessionLink {
   /** Returns how many commands were submitted as a write group. */
   #submitGroup(first: number, now: Now): number {
     const replies = this.#replies!
-    const place = replies.nextPlace
-    const startedMs = this.#node.mark
+    const slot = replies.nextSlot
+    const startedMs = this.#node.lastMonotonicMs
     const group = submitGroup(this.session, batch, first, this.#submittedMax - replies.count, replies, this.#out, now)
     if (group === undefined) return 0
     const { count, commands, endMs, writes } = group
     for (let i = 0; i < count; i++)
-      this.#meter.add(batch, first + i, commands[i]!, i === 0 ? startedMs : endMs[i - 1]!, endMs[i]!, place + i)
+      this.#meter.add(batch, first + i, commands[i]!, i === 0 ? startedMs : endMs[i - 1]!, endMs[i]!, slot + i)
     this.#submittedWrites += writes
     return count
   }
@@ -528,12 +529,12 @@ export class RespConnection implements SessionLink {
     if (this.#ended || replies.count === 0 || !replies.areComplete) return
     out.protocol = this.session.protocol
     const nowMs = this.#node.monotonic()
-    const tookMs = this.#noteAnswers(replies.hasFailed, nowMs)
+    const elapsedMs = this.#recordReplies(replies.hasFailed, nowMs)
     const fitting = Math.max(1, Math.floor((submittedBytesMax * replies.count) / replies.bytes))
     // A few short replies say little about the next thousand.
     this.#submittedMax = Math.min(fitting, Math.max(32, 4 * replies.count), commandsInARowMax)
     // Commands that are submitted together wait for each other. In a busy cluster they must not use up their time so.
-    const inTime = Math.floor((replies.count * this.#node.partitions!.requestTimeoutMs) / 8 / tookMs)
+    const inTime = Math.floor((replies.count * this.#node.partitions!.requestTimeoutMs) / 8 / elapsedMs)
     this.#submittedMax = Math.min(this.#submittedMax, Math.max(1, inTime))
     let wait: Promise<void> | undefined
     replies.writeAll(() => {
@@ -546,13 +547,13 @@ export class RespConnection implements SessionLink {
     // A write stall counts for the latency of the next commands, but not for their deadlines.
     else if (pause !== undefined) this.#waitReading(pause.then(() => this.#arrivals.answered(this.#node.monotonic())))
     else if (this.#yields) this.#wait(nextTurn())
-    else this.#goOn()
+    else this.#resume()
   }
 
   /** Returns how long the answers to the submitted commands have taken; 0 if one is missing. */
-  #noteAnswers(hasFailed: boolean, nowMs: number): number {
+  #recordReplies(hasFailed: boolean, nowMs: number): number {
     if (hasFailed) {
-      this.#noteNoAnswer()
+      this.#recordNoReply()
       return 0
     }
     this.#arrivals.answered(nowMs)
@@ -560,21 +561,21 @@ export class RespConnection implements SessionLink {
   }
 
   /** A command has got no answer from its leader. Those behind it must not wait again and again. */
-  #noteNoAnswer(): void {
+  #recordNoReply(): void {
     const { partitions, monotonic } = this.#node
     const arrivals = this.#arrivals
     arrivals.hasFailed = true
     this.#hasMissedLeader = true
-    // After `hasWaitedInVain`, commands are refused at once. If that extended the backlog, a busy client would never be served again.
-    if (partitions === undefined || arrivals.hasWaitedInVain) return
+    // After `hasTimedOutAgain`, commands are refused at once. If that extended the backlog, a busy client would never be served again.
+    if (partitions === undefined || arrivals.hasTimedOutAgain) return
     const nowMs = monotonic()
     const overdueSinceMs = Math.max(this.#submittedAt, arrivals.oldestAtMs + partitions.requestTimeoutMs)
-    arrivals.hasWaitedInVain = nowMs - overdueSinceMs > partitions.timeoutMsMin / 2
+    arrivals.hasTimedOutAgain = nowMs - overdueSinceMs > partitions.timeoutMsMin / 2
     if (this.#socket.isPaused()) arrivals.failedUnread(nowMs)
   }
 
   /** Sends the earlier replies, then that of the long command. */
-  async #finishSliced(pending: Promise<Reply>): Promise<void> {
+  async #finishAsync(pending: Promise<Reply>): Promise<void> {
     const earlier = this.#output.emit()
     // Avoids an unhandled rejection: it may fail before it is awaited.
     earlier?.catch(() => {})
@@ -582,14 +583,17 @@ export class RespConnection implements SessionLink {
     await earlier
     if (this.#ended) return
     this.#out.protocol = this.session.protocol
-    this.#node.mark = this.#node.monotonic()
+    this.#node.lastMonotonicMs = this.#node.monotonic()
     if (this.session.subscriber !== undefined) this.#out.raw(this.session.subscriber.take())
     const { errors, length: start } = this.#out
     reply(this.#out)
     this.#meter.checkReply(start)
-    this.#meter.answeredAt(this.#node.mark)
+    this.#meter.answeredAt(this.#node.lastMonotonicMs)
     if (this.session.dropsReply()) this.#out.length = start
-    this.#noteAnswers(this.#out.errors > errors && noAnswerCodes.includes(this.#out.errorCode), this.#node.mark)
+    this.#recordReplies(
+      this.#out.errors > errors && noReplyCodes.includes(this.#out.errorCode),
+      this.#node.lastMonotonicMs,
+    )
     const command = this.session.lastCommand!
     if (isLongPoll(command) || command.name.startsWith('wait')) this.#endClientPause()
     await this.#output.emit()
@@ -611,7 +615,7 @@ export class RespConnection implements SessionLink {
   #waitReading(until: Promise<void>): void {
     this.#waiting = true
     until.then(
-      () => this.#goOn(),
+      () => this.#resume(),
       (error: unknown) => {
         // Its writes may be lost or not, so no reply would be correct.
         const reason = error instanceof Error ? error.message : String(error)
@@ -625,39 +629,39 @@ export class RespConnection implements SessionLink {
     )
   }
 
-  #goOn(): void {
+  #resume(): void {
     this.#waiting = false
     if (this.#ended) return
     if (this.session.closeAfterReply) {
       this.#end()
       return
     }
-    if (this.#received.end <= receivedAheadMax && !this.isClosing) this.#resume()
+    if (this.#received.end <= receivedAheadMax && !this.isClosing) this.#resumeSocket()
     if (this.#received.end > 0) {
-      this.#node.mark = this.#node.monotonic()
+      this.#node.lastMonotonicMs = this.#node.monotonic()
       this.#process(false)
     }
     if (this.#waiting || this.#ended) return
-    const kept = this.#output.unread?.next()
-    if (kept !== undefined) {
-      this.#receive(kept, kept.length)
+    const buffered = this.#output.unread?.next()
+    if (buffered !== undefined) {
+      this.#receive(buffered, buffered.length)
       if (!this.#waiting && !this.#ended) this.#wait(nextTurn())
-    } else if (this.isClosing || (this.#hasMissedLeader && this.#sendsClientAway())) this.#end()
-    else this.#resume()
+    } else if (this.isClosing || (this.#hasMissedLeader && this.#shouldDisconnect())) this.#end()
+    else this.#resumeSocket()
   }
 
   /**
    * Sentinel clients ask for the master again only when their connection ends. So a node that is cut off closes it, once all
    * received commands are answered. Cluster clients and Caskade's own client choose a node for each command.
    */
-  #sendsClientAway(): boolean {
+  #shouldDisconnect(): boolean {
     const { isClusterClient, lastCommand, transaction } = this.session
     if (this.#received.end > 0 || this.#wasReadFull || transaction !== undefined) return false
     this.#hasMissedLeader = false
     return !isClusterClient && lastCommand?.group !== 'caskade' && this.#node.partitions?.isInMinority === true
   }
 
-  #resume(): void {
+  #resumeSocket(): void {
     if (!this.#socket.isPaused() || this.#output.backlogBytes > 0) return
     // The pause does not count as silence of the client.
     this.session.lastSeenAt = this.#node.monotonic()
@@ -667,10 +671,10 @@ export class RespConnection implements SessionLink {
   #compact(): void {
     const { bytes, end, capacity } = this.#received
     // The rest will overwrite the commands before it.
-    if (capacity !== 0 && this.#parser.frameStart < end) this.#meter.keepArguments(bytes)
+    if (capacity !== 0 && this.#parser.frameStart < end) this.#meter.copyArguments(bytes)
     const moved = this.#received.compact(this.#parser)
     if (this.#received.end === 0) this.#frameSince = 0
-    else if (moved || this.#frameSince === 0) this.#frameSince = this.#node.mark
+    else if (moved || this.#frameSince === 0) this.#frameSince = this.#node.lastMonotonicMs
     if (this.#received.capacity !== this.#receivedCounted) this.#countReceived()
   }
 
@@ -724,8 +728,8 @@ export class RespConnection implements SessionLink {
     session.waiter?.wake()
     this.#output.release()
     this.#replies?.clear()
-    this.#node.clientBytes -= session.gatheredBytes
-    session.gatheredBytes = 0
+    this.#node.clientBytes -= session.pendingBytes
+    session.pendingBytes = 0
     this.#dropReceived()
     session.endTransaction()
     session.subscriber?.clear()

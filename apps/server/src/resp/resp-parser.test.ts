@@ -137,15 +137,15 @@ describe('RespParser', () => {
   })
 
   test('lower limits before authentication', () => {
-    const ask = (text: string) => {
+    const parseError = (text: string) => {
       const parser = new RespParser(limits)
       parser.unauthenticated = true
       const bytes = Buffer.from(text)
       return parser.next(bytes, bytes.length) === 'broken' ? parser.error : ''
     }
-    expect(ask('*11\r\n')).toBe('Protocol error: unauthenticated multibulk length')
-    expect(ask('*10\r\n$16385\r\n')).toBe('Protocol error: unauthenticated bulk length')
-    expect(ask('*10\r\n$16384\r\n')).toBe('')
+    expect(parseError('*11\r\n')).toBe('Protocol error: unauthenticated multibulk length')
+    expect(parseError('*10\r\n$16385\r\n')).toBe('Protocol error: unauthenticated bulk length')
+    expect(parseError('*10\r\n$16384\r\n')).toBe('')
   })
 
   test('inline words', () => {

@@ -21,7 +21,7 @@ export interface ParserLimits {
  * `command`: it is in `args`. `more`: the bytes end inside a command. `broken`: `error` says why; the stream is
  * unusable.
  */
-export type Parsed = 'command' | 'more' | 'broken'
+export type ParseResult = 'command' | 'more' | 'broken'
 
 const crMissing = -1
 const notNumber = -2
@@ -82,7 +82,7 @@ export class RespParser {
     this.#searched = 0
   }
 
-  next(bytes: Buffer, end: number): Parsed {
+  next(bytes: Buffer, end: number): ParseResult {
     const { args } = this
     args.bytes = bytes
     while (this.#remaining === 0) {
@@ -97,9 +97,10 @@ export class RespParser {
       }
       const count = this.#length(bytes, end)
       if (count === crMissing) return this.#lineMissing(end, 'too big mbulk count string')
-      if (count === notNumber || count > this.#limits.argumentsMax) return this.#broken('invalid multibulk length')
+      if (count === notNumber || count > this.#limits.argumentsMax)
+        return this.#protocolError('invalid multibulk length')
       if (this.unauthenticated && count > unauthenticatedArgumentsMax)
-        return this.#broken('unauthenticated multibulk length')
+        return this.#protocolError('unauthenticated multibulk length')
       this.position = this.#lengthEnd
       if (count > 0) this.#remaining = count
     }
@@ -108,12 +109,12 @@ export class RespParser {
         const length = this.#length(bytes, end)
         if (length === crMissing) return this.#lineMissing(end, 'too big bulk count string')
         const first = bytes[this.position]!
-        if (first !== 36) return this.#broken(`expected '$', got '${String.fromCharCode(first)}'`)
-        if (length < 0 || length > redisBulkBytesMax) return this.#broken('invalid bulk length')
+        if (first !== 36) return this.#protocolError(`expected '$', got '${String.fromCharCode(first)}'`)
+        if (length < 0 || length > redisBulkBytesMax) return this.#protocolError('invalid bulk length')
         if (length > this.#limits.bulkBytesMax && this.#limits.allowsLong?.(args, length) !== true)
           return this.#tooLong(length)
         if (this.unauthenticated && length > unauthenticatedBulkBytesMax)
-          return this.#broken('unauthenticated bulk length')
+          return this.#protocolError('unauthenticated bulk length')
         this.#bulkLength = length
         this.position = this.#lengthEnd
       }
@@ -162,12 +163,12 @@ export class RespParser {
     return /^-[1-9][0-9]{0,18}$/.test(text) ? -3 : notNumber
   }
 
-  #lineMissing(end: number, problem: string): Parsed {
-    return end - this.position > lineBytesMax ? this.#broken(problem) : 'more'
+  #lineMissing(end: number, problem: string): ParseResult {
+    return end - this.position > lineBytesMax ? this.#protocolError(problem) : 'more'
   }
 
   /** `undefined`: an empty line. */
-  #inline(bytes: Buffer, end: number): Parsed | undefined {
+  #inline(bytes: Buffer, end: number): ParseResult | undefined {
     const { args, position } = this
     const from = Math.max(position, this.#searched)
     const offset = bytes.subarray(from, end).indexOf(10)
@@ -178,9 +179,9 @@ export class RespParser {
     }
     const lineEnd = found > position && bytes[found - 1] === 13 ? found - 1 : found
     // Redis checks this only while the line end is missing. Here the answer must not depend on how the bytes arrive.
-    if (found - position > lineBytesMax) return this.#broken('too big inline request')
+    if (found - position > lineBytesMax) return this.#protocolError('too big inline request')
     const words = splitInline(bytes.subarray(position, lineEnd))
-    if (words === undefined) return this.#broken('unbalanced quotes in request')
+    if (words === undefined) return this.#protocolError('unbalanced quotes in request')
     this.position = found + 1
     this.frameStart = this.position
     if (words.length === 0) return undefined
@@ -193,16 +194,16 @@ export class RespParser {
     return 'command'
   }
 
-  #tooLong(length: number): Parsed {
-    if (this.unauthenticated) return this.#broken('unauthenticated bulk length')
+  #tooLong(length: number): ParseResult {
+    if (this.unauthenticated) return this.#protocolError('unauthenticated bulk length')
     this.isTooLong = true
-    const most = this.#limits.bulkBytesMax
-    return this.#broken(
-      `invalid bulk length: a value has at most ${most} bytes (setting value-bytes-max), not ${length}`,
+    const bytesMax = this.#limits.bulkBytesMax
+    return this.#protocolError(
+      `invalid bulk length: a value has at most ${bytesMax} bytes (setting value-bytes-max), not ${length}`,
     )
   }
 
-  #broken(problem: string): Parsed {
+  #protocolError(problem: string): ParseResult {
     this.error = `Protocol error: ${problem}`
     return 'broken'
   }

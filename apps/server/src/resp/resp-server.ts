@@ -9,12 +9,12 @@ import type { CommandFigures } from '../admin/port-figures.js'
 import { Backups } from '../backup/backups.js'
 import { invalidClasses, readEventClasses } from '../config/event-classes.js'
 import { listenBacklog } from '../config/listen-backlog.js'
-import { collectionRules } from '../redis/collections/collection-rules.js'
+import { collectionDeps } from '../redis/collections/collection-deps.js'
 import { LeaderContext } from '../redis/command-context.js'
 import { CommandTable } from '../redis/commands/command-table.js'
 import { compilePattern } from '../redis/commands/keyspace/key-filter.js'
-import { answerAboutCursor, type CursorQuestion } from '../redis/commands/keyspace/scan-places.js'
-import { answerAboutChannels, type ChannelQuestion } from '../redis/commands/pubsub/channel-commands.js'
+import { type CursorRequest, handleCursorRequest } from '../redis/commands/keyspace/scan-positions.js'
+import { type ChannelRequest, handleChannelRequest } from '../redis/commands/pubsub/channel-commands.js'
 import { listensToSentinel } from '../redis/commands/pubsub/sentinel-subscriptions.js'
 import { Waiters } from '../redis/execution/blocking/waiters.js'
 import { ThreadRunner } from '../redis/execution/large/thread-runner.js'
@@ -25,16 +25,16 @@ import { PubSub } from '../redis/pubsub/pubsub.js'
 import { ReplyWriter } from '../redis/reply-writer.js'
 import { defaultLimits, type RespLimits } from '../redis/resp-limits.js'
 import { ScanCursors } from '../redis/scan-cursors.js'
-import { answerAboutScripts, type ScriptQuestion } from '../redis/scripts/cluster-scripts.js'
+import { handleScriptRequest, type ScriptPeerRequest } from '../redis/scripts/cluster-scripts.js'
 import { Scripts } from '../redis/scripts/scripts.js'
 import { StoreClock } from '../redis/scripts/store-clock.js'
 import { Sentinel } from '../redis/sentinel/sentinel.js'
-import { answerAboutClients, type ClientsQuestion } from '../redis/sessions/client-line.js'
+import { type ClientListRequest, handleClientListRequest } from '../redis/sessions/client-line.js'
 import { ConfigParameters } from '../redis/sessions/config-parameters.js'
 import { Monitors } from '../redis/sessions/monitors.js'
 import { ScriptSession } from '../redis/sessions/script-session.js'
 import type { RespNode } from '../redis/sessions/session.js'
-import { closeForbidden } from '../redis/sessions/session-rights.js'
+import { closeForbidden } from '../redis/sessions/session-acl.js'
 import { LatencyEvents } from '../redis/statistics/latency-events.js'
 import { latencyKindOf, ReplyStatistics } from '../redis/statistics/reply-statistics.js'
 import { RespCounters } from '../redis/statistics/resp-counters.js'
@@ -134,7 +134,7 @@ export class RespServer {
         options.storeClock ?? new StoreClock(machineClock),
         options.partitionNotes,
       ),
-      collections: collectionRules(random, router, options.collectionCacheBytes),
+      collections: collectionDeps(random, router, options.collectionCacheBytes),
       partitionCount: partitions?.count,
     }
     this.#node = {
@@ -190,12 +190,12 @@ export class RespServer {
       port: 0,
       host: '',
       now: clock(),
-      mark: router.runtime.nowMs(),
+      lastMonotonicMs: router.runtime.nowMs(),
       clientBytes: 0,
       evict: () => this.#evict(),
       slotMap: (isTls) => currentSlotMap(partitions, this.addresses ?? this.#listenedAddresses(), isTls),
-      counting: new Map(),
-      counted: new Map(),
+      runningCounts: new Map(),
+      dbsizeCache: new Map(),
       databaseUses: 1,
     }
     this.#largeRunner = new ThreadRunner(this.#node)
@@ -206,7 +206,7 @@ export class RespServer {
       observer: notifications,
       deliver: this.#node.pubsub.deliver,
     })
-    if (partitions !== undefined) this.#serveOtherNodes(partitions)
+    if (partitions !== undefined) this.#servePeers(partitions)
     notifications.adopt({ classes, setAt: 0 })
     this.#ownsRouter = options.router === undefined
     this.#out = new ReplyWriter(limits.outputBytesMax)
@@ -217,14 +217,14 @@ export class RespServer {
     return { resp: address, http: address, clusterClient: address }
   }
 
-  #serveOtherNodes(partitions: Partitions): void {
+  #servePeers(partitions: Partitions): void {
     const { pubsub, notifications, scripts } = this.#node
     partitions.topics
-      .set('scripts', (question: ScriptQuestion) => answerAboutScripts(scripts, question))
+      .set('scripts', (request: ScriptPeerRequest) => handleScriptRequest(scripts, request))
       .set('garbage', () => this.#node.router.garbage.wake())
-      .set('clients', (question: ClientsQuestion) => answerAboutClients(this.#node, question))
-      .set('scan-cursor', (question: CursorQuestion) => answerAboutCursor(this.#node.cursors, question))
-      .set('channels', (question: ChannelQuestion) => answerAboutChannels(pubsub.channels, question))
+      .set('clients', (request: ClientListRequest) => handleClientListRequest(this.#node, request))
+      .set('scan-cursor', (request: CursorRequest) => handleCursorRequest(this.#node.cursors, request))
+      .set('channels', (request: ChannelRequest) => handleChannelRequest(pubsub.channels, request))
       .set('notifications', (setting: NotificationSetting) => notifications.adopt(setting))
   }
 
@@ -263,7 +263,7 @@ export class RespServer {
   }
 
   /** Totals of each command that this node has run or replied to. */
-  *commandFigures(): Generator<CommandFigures> {
+  *commandStats(): Generator<CommandFigures> {
     const { commands, statistics, replyStatistics } = this.#node
     for (const [number, command] of [...commands.numbered, undefined].entries()) {
       const calls = statistics.calls[number] ?? 0
@@ -403,7 +403,7 @@ export class RespServer {
     const now = this.#node.monotonic()
     for (const connection of this.#connections.values()) connection.sweep(now)
     this.#node.counters.sampleRate(now)
-    void this.#node.notifications.spread()
+    void this.#node.notifications.broadcast()
     this.#cutOffSweeps = this.#node.partitions?.isInMinority === true ? this.#cutOffSweeps + 1 : 0
     if (this.#cutOffSweeps === cutOffSweepsMax) this.#disconnectSubscribers()
   }

@@ -1,7 +1,7 @@
 import { viewOf, wideBytes } from '@caskade/engine'
 import type { ReplyWriter } from '../redis/reply-writer.js'
 
-export interface Replier {
+export interface ReplySender {
   /** The bytes are valid until it returns. */
   send(bytes: Buffer, start: number, end: number): void
 }
@@ -19,32 +19,32 @@ export class TurnReplies {
   readonly #bytes = Buffer.allocUnsafeSlow(turnBytes + wideBytes)
   readonly #view = viewOf(this.#bytes)
   #end = 0
-  #repliers: Replier[] = []
+  #senders: ReplySender[] = []
   #ends: number[] = []
 
   /** Copies the replies. False: they are too long; send them now. */
-  add(replier: Replier, out: ReplyWriter): boolean {
+  add(sender: ReplySender, out: ReplyWriter): boolean {
     const { length } = out
     if (length > replyBytesMax) return false
     if (this.#end + length > turnBytes) this.flush()
     if (this.#end === 0) setImmediate(() => this.flush())
     out.copyTo(this.#bytes, this.#view, this.#end)
     this.#end += length
-    this.#repliers.push(replier)
+    this.#senders.push(sender)
     this.#ends.push(this.#end)
     return true
   }
 
   flush(): void {
-    const repliers = this.#repliers
+    const senders = this.#senders
     const ends = this.#ends
-    if (repliers.length === 0) return
-    this.#repliers = []
+    if (senders.length === 0) return
+    this.#senders = []
     this.#ends = []
     let start = 0
-    for (let i = 0; i < repliers.length; i++) {
+    for (let i = 0; i < senders.length; i++) {
       const end = ends[i]!
-      repliers[i]!.send(this.#bytes, start, end)
+      senders[i]!.send(this.#bytes, start, end)
       start = end
     }
     this.#end = 0

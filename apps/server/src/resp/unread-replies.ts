@@ -4,7 +4,7 @@ import { pushChunk } from '@caskade/engine/internal'
 import type { RespNode } from '../redis/sessions/session.js'
 
 /** So often it is checked whether the client has read something. */
-const lookMs = 50
+const checkEveryMs = 50
 /** A client with the longest backlog is closed when it has read nothing for so long. */
 const fullMs = 2000
 
@@ -13,7 +13,7 @@ export interface UnreadRepliesHost {
   isBlocked(): boolean
   /** `creditBytes` has risen: run more commands. */
   unblock(): void
-  cut(): void
+  disconnect(): void
 }
 
 /**
@@ -46,7 +46,7 @@ export class UnreadReplies {
   watch(): void {
     if (this.#timer !== undefined) return
     this.#progress = this.#progressNow()
-    this.#timer = setInterval(() => this.#look(), lookMs).unref()
+    this.#timer = setInterval(() => this.#check(), checkEveryMs).unref()
   }
 
   drained(): void {
@@ -57,7 +57,7 @@ export class UnreadReplies {
   }
 
   /** Call it with all received bytes. True: they are in the backlog, and `next` returns them. */
-  keeps(bytes: Buffer, length: number): boolean {
+  tryBuffer(bytes: Buffer, length: number): boolean {
     const { limits } = this.#node
     const isBlocked = this.#host.isBlocked()
     if (this.backlogBytes === 0 && !isBlocked) {
@@ -102,10 +102,10 @@ export class UnreadReplies {
     return `${socket.bytesWritten - socket.writableLength} ${queuedBytes(socket)}`
   }
 
-  #look(): void {
+  #check(): void {
     const { limits, onEvent } = this.#node
     const progress = this.#progressNow()
-    this.#stalledMs = progress === this.#progress ? this.#stalledMs + lookMs : 0
+    this.#stalledMs = progress === this.#progress ? this.#stalledMs + checkEveryMs : 0
     this.#progress = progress
     if (this.#stalledMs === 0) return
     const isFull = this.backlogBytes >= limits.queryBytesMax
@@ -114,8 +114,8 @@ export class UnreadReplies {
         client: `${this.#socket.remoteAddress}:${this.#socket.remotePort}`,
         bytesMax: limits.queryBytesMax,
       })
-      this.#host.cut()
-    } else if (this.#stalledMs >= limits.slowReaderMs) this.#host.cut()
+      this.#host.disconnect()
+    } else if (this.#stalledMs >= limits.slowReaderMs) this.#host.disconnect()
     else if (this.creditBytes === 0) {
       // Enough for the rest of the bytes that are being run.
       this.creditBytes = 4 * receiveBytes

@@ -5,7 +5,7 @@ import { RespClient } from '@caskade/loadgen/testing'
 import { onTestFinished } from 'vitest'
 import { type Answer, RedisConnection } from '../cli/files/redis-connection.js'
 import { factsIn, scoreIn } from '../cli/move-in/value-pages.js'
-import { counterMax, type Word } from '../rdb/rdb-format.js'
+import { type Argument, counterMax } from '../rdb/rdb-format.js'
 import { RandomCollectionCommands } from './random-collection-commands.js'
 import { cachedRedis, majorOf, RedisProcess, type RedisSettings, redisMajor, valkeyMajor } from './redis-process.js'
 
@@ -58,7 +58,7 @@ export async function startSource(settings: RedisSettings = {}, program?: string
 }
 
 /** Integers of each width that Redis has an encoding for, and strings of each. */
-const edgeValues: Word[] = [
+const edgeValues: Argument[] = [
   ...[0n, 12n, 13n, 127n, 128n, 4095n, 4096n, 32767n, 32768n, 2n ** 23n, 2n ** 31n, 2n ** 63n - 1n].flatMap((n) => [
     `${n}`,
     `${-n - 1n}`,
@@ -69,7 +69,8 @@ const edgeValues: Word[] = [
 ]
 
 /** Valkey 9.1 cuts the index of LSET to 32 bits, and so changes an element where Redis 7.0 and Caskade answer with an error. */
-const hasLongIndex = ([name, , index]: Word[]): boolean => name === 'LSET' && Math.abs(Number(`${index}`)) >= 2 ** 31
+const hasLongIndex = ([name, , index]: Argument[]): boolean =>
+  name === 'LSET' && Math.abs(Number(`${index}`)) >= 2 ** 31
 
 /** Writes of all types in three databases. Some fail. */
 export class RandomWrites {
@@ -81,13 +82,13 @@ export class RandomWrites {
     this.#collections = new RandomCollectionCommands(this.#random)
   }
 
-  next(count: number): Word[][] {
+  next(count: number): Argument[][] {
     return Array.from({ length: count }, () => (this.#random.chance(0.6) ? [this.#ofCollection()] : this.#other()))
       .flat()
       .filter((words) => !hasLongIndex(words))
   }
 
-  #ofCollection(): Word[] {
+  #ofCollection(): Argument[] {
     const words = this.#collections.next()
     // Only Redis 7.0 lets the id go back behind a deleted entry.
     if (words[0] === 'XSETID') words[2] = `${this.#collections.newest}`
@@ -96,14 +97,14 @@ export class RandomWrites {
     return words
   }
 
-  #other(): Word[][] {
+  #other(): Argument[][] {
     const random = this.#random
     const [value, n] = [random.pick(edgeValues), random.below(8)]
     const integer = `${random.pick([1, -1]) * random.below(1000) * 1000 ** random.below(1 + (n % 5))}`
     const either = n < 4 ? integer : value
     const score = random.pick([integer, `${integer}.1`, '1e300', '-inf', '2.5e-300'])
     const key = Buffer.of(107, 255, n)
-    return random.pick<Word[][]>([
+    return random.pick<Argument[][]>([
       [['SELECT', random.pick(['0', '0', '1', '15'])]],
       [['SET', key, value]],
       [['SET', key, integer, random.pick(['EX', 'PX']), '90000000']],

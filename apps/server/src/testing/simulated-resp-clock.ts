@@ -11,15 +11,15 @@ import { RespConnection } from '../resp/resp-connection.js'
  * calls this before its first command.
  */
 export async function simulateRespClock(client: RespClient): Promise<Pick<SimulatedRuntime, 'work'>> {
-  const figures = vi.spyOn(RespConnection.prototype, 'figures')
+  const stats = vi.spyOn(RespConnection.prototype, 'stats')
   try {
     await client.call('CLIENT', 'INFO')
-    const { node } = (figures.mock.contexts[0] as RespConnection).session
+    const { node } = (stats.mock.contexts[0] as RespConnection).session
     const clock = new SimulatedRuntime()
     clock.work(node.monotonic())
     Object.assign(node, { monotonic: clock.nowMs })
     return clock
   } finally {
-    figures.mockRestore()
+    stats.mockRestore()
   }
 }

@@ -10,8 +10,8 @@ import { keyName } from '../keyspace/keys.js'
 import { unobserved } from '../keyspace/operations.js'
 import { decodeReplies, encodeRedisCommand, encodeTransaction } from '../keyspace/passed-command-format.js'
 import type { RequestError } from '../keyspace/request-error.js'
-import { type CollectionRules, collectionRules, collectionsWith } from '../redis/collections/collection-rules.js'
-import { LeaderWork } from '../redis/collections/leader-work.js'
+import { type CollectionDeps, collectionDeps, localCollectionDeps } from '../redis/collections/collection-deps.js'
+import { LeaderBudget } from '../redis/collections/leader-budget.js'
 import { findCommand } from '../redis/command.js'
 import { LeaderContext } from '../redis/command-context.js'
 import { lockedKeys } from '../redis/command-request.js'
@@ -21,8 +21,8 @@ import { compilePattern } from '../redis/commands/keyspace/key-filter.js'
 import { errorReply } from '../redis/error-replies.js'
 import { blockingMs } from '../redis/execution/blocking/waiter.js'
 import { Waiters } from '../redis/execution/blocking/waiters.js'
+import { forwardedKeys } from '../redis/execution/forwarded-request.js'
 import { commandRunner, leaderServices } from '../redis/execution/leader-commands.js'
-import { passedKeys } from '../redis/execution/passed-request.js'
 import { ReplyWriter } from '../redis/reply-writer.js'
 import { defaultLimits } from '../redis/resp-limits.js'
 import { noConnection, type RespNode, Session } from '../redis/sessions/session.js'
@@ -79,12 +79,12 @@ export class SimulatedServer {
     this.member = member
     this.router = router
     this.#partitions = partitions
-    const collections: CollectionRules = {
-      ...collectionRules(random, router, options.cacheBytes),
+    const collections: CollectionDeps = {
+      ...collectionDeps(random, router, options.cacheBytes),
       pageBytes,
       newId: () => Buffer.from(Array.from({ length: 8 }, () => 256 * random())),
       admit() {},
-      work: new LeaderWork(router, options.leaderPages),
+      budget: new LeaderBudget(router, options.leaderPages),
     }
     // It has no connections, scripts, users or notifications.
     const node = {
@@ -104,8 +104,8 @@ export class SimulatedServer {
       latency: new LatencyEvents(),
       users: {},
       effects: router.effects,
-      counted: new Map(),
-      scripts: { time: { together: (run: () => unknown) => run() } },
+      dbsizeCache: new Map(),
+      scripts: { scheduler: { runExec: (run: () => unknown) => run() } },
       traffic: { isWatched: false },
       notifications: { isOn: false },
       onEvent() {},
@@ -125,13 +125,19 @@ export class SimulatedServer {
   /** With tiny pieces. Some runs take longer than a lock may last without an announcement. */
   #largeRunner({ host, store, random, pageBytes }: SimulatedServerOptions): LargeRunner {
     const { newId } = this.#node.collections
-    const collections = { ...this.#node.collections, ...collectionsWith(random, 0), pageBytes, newId, work: undefined }
+    const collections = {
+      ...this.#node.collections,
+      ...localCollectionDeps(random, 0),
+      pageBytes,
+      newId,
+      budget: undefined,
+    }
     const node = { ...this.#node, collections }
     const { run } = commandRunner({ ...node, leaderContext: new LeaderContext(node) })
     const sizes = { pieceBytes: 10 * pageBytes, commitBytes: 30 * pageBytes, bytesMax: 1 << 30 }
     return replayingRunner({
       rules: { ...sizes, newId, partitionOf: store.partitionOf.bind(store) },
-      keysOf: (command) => passedKeys(node, command),
+      keysOf: (command) => forwardedKeys(node, command),
       run: (records, { command, partition }) => run(records, command, partition),
       later: (action) => host.after(random() < 0.02 ? 1500 : 1, action),
       committed: () => this.largeCommands++,

@@ -380,7 +380,7 @@ export function createMetrics(sources: MetricSources): Metrics {
   return {
     type: registry.contentType,
     async text() {
-      commands = [...sources.resp.commandFigures()]
+      commands = [...sources.resp.commandStats()]
       overview = sources.cluster()
       stats = sources.stats()
       // Which figures there are depends on the backend.

@@ -2,7 +2,7 @@
 import type { CollectionType } from '@caskade/engine'
 import type { Config } from '../../config/resolve-config.js'
 import { keyJson } from '../../http/record-json.js'
-import type { Word } from '../../rdb/rdb-format.js'
+import type { Argument } from '../../rdb/rdb-format.js'
 import { type Output, write } from '../command-context.js'
 import type { NodeClient } from '../node-client.js'
 import { type Answer, RedisError } from './redis-connection.js'
@@ -54,7 +54,7 @@ class Reader {
   }
 
   /** Asks for fewer members if the reply would be too long. */
-  async #some(words: (count: number) => Word[]): Promise<Answer[]> {
+  async #some(words: (count: number) => Argument[]): Promise<Answer[]> {
     for (;;)
       try {
         return (await this.#link.call(...words(this.#count))) as Answer[]
@@ -87,7 +87,7 @@ class Reader {
   }
 
   /** Each item of the replies begins with its id. */
-  async *#byId(words: (start: string, count: string) => Word[]): AsyncGenerator<Answer[][]> {
+  async *#byId(words: (start: string, count: string) => Argument[]): AsyncGenerator<Answer[][]> {
     for (let start = '-'; ; ) {
       const found = (await this.#some((count) => words(start, `${count}`))) as Answer[][]
       yield found

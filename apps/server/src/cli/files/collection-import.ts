@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { keyBytesMax } from '@caskade/engine'
 import { JsonScanner, storedDepthMax } from '../../keyspace/json-scanner.js'
-import type { Word } from '../../rdb/rdb-format.js'
+import type { Argument } from '../../rdb/rdb-format.js'
 import { settleMs } from './failover.js'
 import type { FailoverLink } from './failover-link.js'
 import { expiryJson, Fault, type ImportRules, type Member } from './line-writes.js'
@@ -19,7 +19,7 @@ export interface Piece {
   isMore: boolean
   expiresAt: number
   /** `key`: its name in its database. */
-  commands(key: Word): Word[][]
+  commands(key: Argument): Argument[][]
 }
 
 const types = ['hash', 'list', 'set', 'zset', 'stream']
@@ -111,7 +111,7 @@ export function pieceOf(
   const expiresAt = expiry === undefined ? 0 : Number(expiryJson(String(JSON.parse(expiry.json)), expiry.at))
   const isMore = read('more', (value = false) => expect(value as boolean, typeof value === 'boolean', 'true or false'))
 
-  const adding = (command: string, wordsOf: (item: unknown) => Word[]): Piece['commands'] => {
+  const adding = (command: string, wordsOf: (item: unknown) => Argument[]): Piece['commands'] => {
     const items = each('members', wordsOf)
     return (name) =>
       Array.from({ length: Math.ceil(items.length / itemsOfCommandMax) }, (_, i) => [

@@ -1,5 +1,5 @@
 import type { Config } from '../../config/resolve-config.js'
-import type { Word } from '../../rdb/rdb-format.js'
+import type { Argument } from '../../rdb/rdb-format.js'
 import type { Failover } from './failover.js'
 import { type Answer, RedisError } from './redis-connection.js'
 import { RedisLink } from './redis-link.js'
@@ -24,7 +24,7 @@ export class FailoverLink implements Disposable {
   }
 
   /** Only for reads. */
-  call(...words: Word[]): Promise<Answer> {
+  call(...words: Argument[]): Promise<Answer> {
     return this.retry((link) => link.call(...words))
   }
 

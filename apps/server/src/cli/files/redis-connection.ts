@@ -1,5 +1,5 @@
 import { encodeCommands, type RespClient, type RespValue } from '@caskade/client/internal'
-import type { Word } from '../../rdb/rdb-format.js'
+import type { Argument } from '../../rdb/rdb-format.js'
 import { CliError, ConnectionError, exitCode } from '../exit-code.js'
 
 export type Answer = RespValue<RedisError>
@@ -12,7 +12,7 @@ export class RedisError extends CliError {
 
 const errorOf = (message: string) => new RedisError(message)
 
-type Commands = readonly (readonly Word[])[]
+type Commands = readonly (readonly Argument[])[]
 
 /** To a Redis port. It connects when it is first used. After that, several calls may be under way. */
 export abstract class RedisConnection {
@@ -36,7 +36,7 @@ export abstract class RedisConnection {
   /** Sends what comes before all other commands. */
   protected abstract begin(): Promise<void>
 
-  async call(...words: Word[]): Promise<Answer> {
+  async call(...words: Argument[]): Promise<Answer> {
     return (await this.pipeline([words]))[0]!
   }
 

@@ -1,7 +1,7 @@
 import { databaseCount } from '@caskade/engine'
 import { argumentsOf } from '../../keyspace/command-arguments.js'
 import { keyProblem } from '../../keyspace/keys.js'
-import type { Word } from '../../rdb/rdb-format.js'
+import type { Argument } from '../../rdb/rdb-format.js'
 import { keyIndexes } from '../../redis/command.js'
 import { CommandTable } from '../../redis/commands/command-table.js'
 import { ConnectionError } from '../exit-code.js'
@@ -113,7 +113,7 @@ export class Follower {
     return chosen?.runOnKeys === undefined ? undefined : keyIndexes(chosen, args).map((at) => words[at] as Buffer)
   }
 
-  #problemOf(words: readonly Word[], keys: Buffer[], database: number): string | undefined {
+  #problemOf(words: readonly Argument[], keys: Buffer[], database: number): string | undefined {
     if (database >= databaseCount) return `there are only ${databaseCount} databases`
     const { valueBytesMax } = this.#rules
     if (words.some(({ length }) => length > valueBytesMax))

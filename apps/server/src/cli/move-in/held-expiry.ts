@@ -1,4 +1,4 @@
-import type { Word } from '../../rdb/rdb-format.js'
+import type { Argument } from '../../rdb/rdb-format.js'
 import type { RedisConnection } from '../files/redis-connection.js'
 import { scanKeys } from './key-scan.js'
 import { lower } from './source-writes.js'
@@ -28,15 +28,15 @@ const unitOfCommand: Record<string, string> = {
   psetex: 'px',
 }
 
-function held(unit: string, amount: Word): string {
+function held(unit: string, amount: Argument): string {
   const [ms, isRelative] = units[unit]!
   return `${heldMs + Math.max(0, ms * Number(lower(amount)) + (isRelative ? Date.now() : 0))}`
 }
 
 /** A command of the source, with its expiry held. The node refuses a time that is too late then. */
-export function withHeldExpiry(words: readonly Word[]): readonly Word[] {
+export function withHeldExpiry(words: readonly Argument[]): readonly Argument[] {
   const name = lower(words[0])
-  const [, key, second, ...rest] = words as [Word, Word, Word, ...Word[]]
+  const [, key, second, ...rest] = words as [Argument, Argument, Argument, ...Argument[]]
   const unit = unitOfCommand[name]
   // The source has checked the conditions.
   if (unit !== undefined)

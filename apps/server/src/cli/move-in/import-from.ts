@@ -1,5 +1,5 @@
 import { RdbError } from '../../rdb/rdb-format.js'
-import { dumpedValue } from '../../rdb/rdb-reader.js'
+import { parseDumpPayload } from '../../rdb/rdb-reader.js'
 import { CommandTable } from '../../redis/commands/command-table.js'
 import type { CommandContext } from '../command-context.js'
 import { ConnectionError, type ExitCode } from '../exit-code.js'
@@ -50,7 +50,7 @@ async function scan(source: RedisSource, loader: KeyLoader, rules: LoadRules): P
         const [key, time] = [keys[at + i]!, times[at + i]!]
         if (payload === null || time === -2) continue
         try {
-          const value = dumpedValue(payload, key, rules.valueBytesMax)
+          const value = parseDumpPayload(payload, key, rules.valueBytesMax)
           if (value === undefined) throw new RdbError('the checksum of its DUMP is wrong')
           await loader.load({ database, expiresAt: time < 0 ? undefined : time, value })
         } catch (error) {

@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises'
 import { databaseCount } from '@caskade/engine'
 import { keyProblem } from '../../keyspace/keys.js'
-import { RdbError, UnknownType, type Word } from '../../rdb/rdb-format.js'
-import { type RdbBytes, RdbInput } from '../../rdb/rdb-input.js'
+import { type Argument, RdbError, UnknownTypeError } from '../../rdb/rdb-format.js'
+import { RdbInput, type RdbSource } from '../../rdb/rdb-input.js'
 import { isIntact, type RdbKey, readRdb } from '../../rdb/rdb-reader.js'
 import type { TypeName } from '../../rdb/value-reader.js'
 import { expiresAtMax } from '../../redis/commands/expire-time.js'
@@ -31,7 +31,7 @@ export interface LoadCounts {
   readonly types: Partial<Record<TypeName, number>>
 }
 
-export interface RdbFile extends RdbBytes {
+export interface RdbFile extends RdbSource {
   /** For messages. */
   readonly name: string
 }
@@ -59,7 +59,7 @@ export class KeyLoader {
   #database = -1
   /** Commands so far, also those that are not sent. */
   #read = 0
-  #batch: Word[][] = []
+  #batch: Argument[][] = []
   /** For each command of the batch. */
   #keys: RdbKey[] = []
   #bytes = 0
@@ -104,7 +104,7 @@ export class KeyLoader {
       const where =
         current === undefined ? ', before the first key' : `, ${isInKey ? 'in' : 'after'} ${labelOf(current)}`
       const message = `${name} cannot be read at offset ${input.offset}${where}: ${error.message}`
-      if (error instanceof UnknownType && isIntact(file))
+      if (error instanceof UnknownTypeError && isIntact(file))
         throw new NewerFile(exitCode.failed, `${message}\n${newerAdvice}`)
       throw new CliError(exitCode.corruption, message)
     }
@@ -164,7 +164,7 @@ export class KeyLoader {
     }
   }
 
-  #add(found: RdbKey, command: Word[]): void {
+  #add(found: RdbKey, command: Argument[]): void {
     if (found.database !== this.#database) {
       this.#database = found.database
       this.#add(found, ['SELECT', `${found.database}`])

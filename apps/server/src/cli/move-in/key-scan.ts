@@ -1,13 +1,13 @@
 import { isUtf8 } from 'node:buffer'
 import { databaseCount } from '@caskade/engine'
-import type { Word } from '../../rdb/rdb-format.js'
+import type { Argument } from '../../rdb/rdb-format.js'
 import { type RedisConnection, RedisError } from '../files/redis-connection.js'
 import { printable } from '../terminal-text.js'
 
 const shownBytesMax = 200
 
 /** For messages. */
-export function keyLabel(database: number, key: Word): string {
+export function keyLabel(database: number, key: Argument): string {
   const bytes = Buffer.from(key)
   const start = bytes.subarray(0, shownBytesMax)
   const text = isUtf8(bytes)
@@ -19,8 +19,8 @@ export function keyLabel(database: number, key: Word): string {
 /** The pages of a SCAN, HSCAN, SSCAN or ZSCAN. `start`: its words before the cursor. */
 export async function* scanPages(
   link: RedisConnection,
-  start: readonly Word[],
-  options: readonly Word[] = [],
+  start: readonly Argument[],
+  options: readonly Argument[] = [],
 ): AsyncGenerator<Buffer[], undefined> {
   let cursor = '0'
   do {

@@ -2,8 +2,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { Crc64 } from '../../rdb/crc64.js'
-import { remark } from '../../rdb/rdb-format.js'
-import { encodeStreamFacts, encodeStreamNode } from '../../rdb/rdb-writer.js'
+import { keyWarning } from '../../rdb/rdb-format.js'
+import { encodeStreamMetadata, encodeStreamNode } from '../../rdb/rdb-writer.js'
 import { nodeWithCommands } from '../../testing/caskade-process.js'
 import { contentOf, redisFixture, TestLink } from '../../testing/redis-data.js'
 import { places, temporaryDirectory, testNode } from '../../testing/test-node.js'
@@ -29,7 +29,7 @@ function stream(ids: bigint[], length: number, lastId: bigint, fields = [Buffer.
   return Buffer.concat([
     Buffer.of(ids.length),
     ...nodes,
-    encodeStreamFacts(length, [lastId, 0n, 0n], length, 0),
+    encodeStreamMetadata(length, [lastId, 0n, 0n], length, 0),
   ]).toString('latin1')
 }
 
@@ -41,8 +41,8 @@ test('a file of Redis 8.8 has what its commands write, and the rest is named', a
     'left out: the key "expiring": its fields expire',
     'left out: the key "ring": it is an array',
     'left out: the key "vectors": it is a value of a module (vectorset)',
-    `warning: the key "jobs": ${remark.released}`,
-    `warning: the key "jobs": ${remark.producers}`,
+    `warning: the key "jobs": ${keyWarning.released}`,
+    `warning: the key "jobs": ${keyWarning.producers}`,
   ])
   expect(code).toBe(0)
   const pending = [

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { rounds, SeededRandom } from '@caskade/engine/testing'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { remark } from '../../rdb/rdb-format.js'
+import { keyWarning } from '../../rdb/rdb-format.js'
 import { nodeWithCommands } from '../../testing/caskade-process.js'
 import { follow } from '../../testing/following-import.js'
 import { contentOf, RandomWrites, redis8, startSource, TestLink, valkey } from '../../testing/redis-data.js'
@@ -103,7 +103,7 @@ describe.skipIf(!redis8.isThere)('from Redis 8', () => {
     const streams = Array.from({ length: rounds(600, place === 0 ? 200 : 30) }, () => streamLine(random))
     await link.run('SELECT 2', ...commandsOf([...ofBoth, ...ofRedis, ...streams]))
     const err = await end()
-    for (const text of [remark.producers, remark.released]) expect(err).toContain(`in database 2: ${text}`)
+    for (const text of [keyWarning.producers, keyWarning.released]) expect(err).toContain(`in database 2: ${text}`)
     expect(await comparable(node.respPort)).toEqual(await comparable(redis.port))
     expect((await node.caskade('compare', url)).out).toMatch(/ no difference\n$/)
   })

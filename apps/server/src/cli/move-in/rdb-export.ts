@@ -8,15 +8,15 @@ import {
   encodeLength,
   encodePending,
   encodeScore,
-  encodeStreamFacts,
+  encodeStreamMetadata,
   encodeStreamNode,
   encodeString,
   fileEnd,
   fileStart,
-  nodeEntries,
+  streamNodeEntries,
   writtenTypes,
 } from '../../rdb/rdb-writer.js'
-import { idOf } from '../../redis/commands/collections/stream-parts.js'
+import { idOf } from '../../redis/commands/collections/stream-codec.js'
 import { CliError, exitCode } from '../exit-code.js'
 import { type Answer, type RedisConnection, RedisError } from '../files/redis-connection.js'
 import { realExpiry } from './held-expiry.js'
@@ -78,14 +78,14 @@ async function* groupParts(node: RedisConnection, key: Buffer, group: Record<str
 }
 
 async function* streamParts(node: RedisConnection, key: Buffer, size: number): Parts {
-  yield encodeLength(Math.ceil(size / nodeEntries))
+  yield encodeLength(Math.ceil(size / streamNodeEntries))
   yield* counted(size, entryPages(node, key), (page) => [
     encodeStreamNode(page.map(([id, fields]) => ({ id: idIn(id), fields }))),
   ])
   const facts = factsIn(await node.call('XINFO', 'STREAM', key))
   const ids = ['last-generated-id', 'recorded-first-entry-id', 'max-deleted-entry-id'].map((name) => idIn(facts[name]))
   const groups = ((await node.call('XINFO', 'GROUPS', key)) as Answer[]).map(factsIn)
-  yield encodeStreamFacts(size, ids, facts['entries-added'] as number, groups.length)
+  yield encodeStreamMetadata(size, ids, facts['entries-added'] as number, groups.length)
   for (const group of groups) yield* groupParts(node, key, group)
 }
 

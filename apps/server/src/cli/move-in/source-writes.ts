@@ -1,4 +1,4 @@
-import type { Word } from '../../rdb/rdb-format.js'
+import type { Argument } from '../../rdb/rdb-format.js'
 import { keyLabel } from './key-scan.js'
 import type { StreamPlace } from './stream-place.js'
 
@@ -8,8 +8,8 @@ export interface SourceWrite {
   /** Of its command, in lower case. */
   readonly name: string
   readonly database: number
-  readonly words: readonly Word[]
-  readonly keys: readonly Word[]
+  readonly words: readonly Argument[]
+  readonly keys: readonly Argument[]
   /** Where the import goes on if only the writes before this one are applied. `undefined`: it must load everything again. */
   readonly from: StreamPlace | undefined
   /** It is in one transaction of the source with the write before it. */
@@ -39,7 +39,7 @@ const itemsOf = new Map(
 )
 
 /** A name, an option or a number, in lower case. Anything longer gives the empty text. */
-export const lower = (word: Word | undefined): string =>
+export const lower = (word: Argument | undefined): string =>
   word === undefined || word.length > 20 ? '' : Buffer.from(word).toString().toLowerCase()
 
 export const bytesOf = ({ words }: SourceWrite): number => words.reduce((sum, { length }) => sum + length, 0)

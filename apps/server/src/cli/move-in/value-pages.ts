@@ -1,13 +1,13 @@
 import { sequenceMax } from '@caskade/engine'
-import type { Word } from '../../rdb/rdb-format.js'
-import { nodeEntries } from '../../rdb/rdb-writer.js'
+import type { Argument } from '../../rdb/rdb-format.js'
+import { streamNodeEntries } from '../../rdb/rdb-writer.js'
 import type { Answer, RedisConnection } from '../files/redis-connection.js'
 import { scanPages } from './key-scan.js'
 
 /* Reads large collections in parts, with commands that Redis and Caskade both have. */
 
 export const sizeCommands = { list: 'LLEN', set: 'SCARD', zset: 'ZCARD', hash: 'HLEN', stream: 'XLEN' } as const
-const partMembers = nodeEntries
+const partMembers = streamNodeEntries
 
 type Entry = [id: Buffer, fields: Buffer[]]
 
@@ -29,7 +29,7 @@ export const memberPages = (
 /** Pages of `XRANGE` or `XPENDING`, whose items begin with an id. */
 async function* idPages<Item extends [Buffer, ...unknown[]]>(
   link: RedisConnection,
-  words: (first: string, count: string) => Word[],
+  words: (first: string, count: string) => Argument[],
 ): AsyncGenerator<Item[], undefined> {
   for (let first = '-'; ; ) {
     const items = (await link.call(...words(first, `${partMembers}`))) as unknown as Item[]

@@ -1,4 +1,4 @@
-import type { Word } from '../../rdb/rdb-format.js'
+import type { Argument } from '../../rdb/rdb-format.js'
 import { defaultLimits } from '../../redis/resp-limits.js'
 import { ConnectionError } from '../exit-code.js'
 import { type RedisConnection, RedisError } from '../files/redis-connection.js'
@@ -109,7 +109,7 @@ export class WriteApplier {
     ])
     const changed = () => new ConnectionError(`somebody else has changed ${key}`)
     if (`${found}` !== master.stored) throw changed()
-    const commands: (readonly Word[])[] = [['SET', key, text]]
+    const commands: (readonly Argument[])[] = [['SET', key, text]]
     const indexes = writes.map(({ database, words }, i) => {
       if (database !== (writes[i - 1]?.database ?? 0)) commands.push(['SELECT', `${database}`])
       return commands.push(words) - 1

@@ -1,4 +1,4 @@
-import { counterText, remark, type Word } from '../../rdb/rdb-format.js'
+import { type Argument, counterText, keyWarning } from '../../rdb/rdb-format.js'
 import { lower } from './source-writes.js'
 import { bitopScript, countScript, deleteScript, releaseScript, trimScript } from './write-scripts.js'
 
@@ -11,7 +11,7 @@ import { bitopScript, countScript, deleteScript, releaseScript, trimScript } fro
 export interface Step {
   /** Of its command. For a script, of the command that it stands for. */
   readonly name: string
-  readonly words: readonly Word[]
+  readonly words: readonly Argument[]
   /** Of a script. */
   readonly keys?: Buffer[]
 }
@@ -27,16 +27,24 @@ interface Translation {
 /** `undefined`: it stays as it is. */
 type Rule = (words: Buffer[], name: string) => Translation | undefined
 
-const command = (name: string, args: readonly Word[]): Translation => ({ steps: [{ name, words: [name, ...args] }] })
+const command = (name: string, args: readonly Argument[]): Translation => ({
+  steps: [{ name, words: [name, ...args] }],
+})
 
-function script(name: string, source: string, keys: Buffer[], args: readonly Word[], scratchCount = 0): Translation {
+function script(
+  name: string,
+  source: string,
+  keys: Buffer[],
+  args: readonly Argument[],
+  scratchCount = 0,
+): Translation {
   const all = [...keys, ...Array.from({ length: scratchCount }, (_, i) => `caskade:import:scratch:${i}`)]
   const counts = scratchCount > 0 ? [`${scratchCount}`] : []
   return { steps: [{ name, keys, words: ['EVAL', source, `${all.length}`, ...all, ...counts, ...args] }] }
 }
 
 /** As the start and the end of a range, an id without its second part would mean many. */
-const wholeId = (id: Buffer): Word => (id.includes('-') ? id : `${id}-0`)
+const wholeId = (id: Buffer): Argument => (id.includes('-') ? id : `${id}-0`)
 
 /** For each option, how many words follow it. A function gets the first of them. */
 type Syntax = Readonly<Record<string, number | ((next: string) => number)>>
@@ -81,7 +89,7 @@ const msetex: Rule = (words) => {
   }
 }
 
-const expiringFields: Rule = (words, name) => ({ steps: [{ name, words }], problem: remark.expiringFields })
+const expiringFields: Rule = (words, name) => ({ steps: [{ name, words }], problem: keyWarning.expiringFields })
 
 const hsetex: Rule = (words, name) => {
   const { options, pick, rest } = optionsIn(words, 2, { ...expiry, nx: 0, xx: 0, fnx: 0, fxx: 0, fields: counted(2) })
@@ -108,7 +116,7 @@ const ackedTrim = 'Redis does not send all that decides a trim with ACKED, so ac
 const addOrTrim: Rule = (words, name) => {
   const { options, pick, rest } = optionsIn(words, 2, ofTrims)
   const [key, bound, mode] = [words[1]!, pick(bounds), lower(pick(references)[0])]
-  const warning = pick(producers).length > 0 ? remark.producers : undefined
+  const warning = pick(producers).length > 0 ? keyWarning.producers : undefined
   // It sends a repeated entry too, which it has not added, and so has given no id.
   if (warning !== undefined && lower(rest[0]) === '*') return { steps: [], warning }
   const entry = [...(options.get('nomkstream') ?? []), ...rest]
@@ -147,7 +155,7 @@ const xnack: Rule = (words, name) => {
   const count = options.get('retrycount')?.[1] ?? (options.has('fatal') ? Number.POSITIVE_INFINITY : undefined)
   const deliveries = count === undefined ? lower(words[3]) : counterText(Number(`${count}`))
   const args = [words[2]!, deliveries, `${options.has('force')}`, ...ids.slice(2).map(wholeId)]
-  return { ...script(name, releaseScript, [words[1]!], args), warning: remark.released }
+  return { ...script(name, releaseScript, [words[1]!], args), warning: keyWarning.released }
 }
 
 /** A master sends it for one id, and always with the same options. */
@@ -156,7 +164,7 @@ const xclaim: Rule = (words, name) =>
     ? command(name, [...words.slice(1, 9), counterText(Number(lower(words[9]))), ...words.slice(10)])
     : undefined
 
-const ofProducers: Rule = () => ({ steps: [], warning: remark.producers })
+const ofProducers: Rule = () => ({ steps: [], warning: keyWarning.producers })
 
 const rules = new Map(
   Object.entries<Rule>({

@@ -6,7 +6,7 @@ import { createTestCluster } from '../../test-cluster/index.js'
 import { connectTo, startRespServer } from '../../testing/resp-server-start.js'
 import { simulateRespClock } from '../../testing/simulated-resp-clock.js'
 
-const patience = { timeout: 60_000, interval: 10 }
+const pollOptions = { timeout: 60_000, interval: 10 }
 const filling = Array.from({ length: 21 }, (_, i) => `${i}`.padEnd(100, '.'))
 const pushes = (count: number, key = 'list') => Array.from({ length: count }, (_, i) => `RPUSH ${key} ${i}`)
 
@@ -60,7 +60,7 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
     const headers = { 'content-type': 'application/json' }
     expect((await fetch(`${leader.url}/api/v1/history`, { method: 'PUT', headers, body: '{}' })).ok).toBe(true)
     await both()
-    await expect.poll(() => client.call('XRANGE', '__changes__:list', '-', '+'), patience).toMatch(/^\*32\r/)
+    await expect.poll(() => client.call('XRANGE', '__changes__:list', '-', '+'), pollOptions).toMatch(/^\*32\r/)
   })
 
   test('each command of a pipeline has its own reply, and sees those before it', async () => {
@@ -135,7 +135,7 @@ test.each([
 test('a waiter gets its element before the next command of a pipeline runs', async () => {
   const { leader, client } = await start(1)
   const popped = pipeline(await connectTo(leader.port), 'BLPOP queue 0')
-  await expect.poll(() => client.call('INFO', 'clients'), patience).toContain('blocked_clients:1')
+  await expect.poll(() => client.call('INFO', 'clients'), pollOptions).toContain('blocked_clients:1')
   expect(await pipeline(client, 'LPUSH queue a', 'LPUSH queue b', 'LPOP queue')).toEqual([':1', ':1', 'b'])
   expect(await popped).toEqual(['*2 queue a'])
 })
@@ -144,7 +144,7 @@ test('if the disk refuses a group, reads and deletions in it still work, and no 
   const { leader, client } = await start(1)
   await client.call('SADD', 'set', 'a')
   const popped = pipeline(await connectTo(leader.port), 'BLPOP queue 0')
-  await expect.poll(() => client.call('INFO', 'clients'), patience).toContain('blocked_clients:1')
+  await expect.poll(() => client.call('INFO', 'clients'), pollOptions).toContain('blocked_clients:1')
   const { store } = leader.server
   const put = store.putFrom.bind(store)
   // It fills up between a page and its head.

@@ -1,7 +1,7 @@
 import type { CommandStore } from '@caskade/cluster'
 import { noPage, type Store } from '@caskade/engine'
 import { storeBelow } from '../../keyspace/key-view.js'
-import type { OpenCollection, OpenCollections } from './open-collections.js'
+import type { CollectionPool, OpenCollection } from './collection-pool.js'
 
 /** A group is full with so many collections, or so many changed bytes. */
 const collectionsMax = 32
@@ -12,9 +12,9 @@ export function mayGroup(
   { notifications }: { readonly notifications: { readonly isOn: boolean } },
   store: CommandStore,
 ): boolean {
-  const below: Partial<Store> & { hasHistory?: boolean } = storeBelow(store)
-  if (below.batches === undefined || notifications.isOn) return false
-  return !(below.hasHistory ?? below.catalog?.value?.history !== undefined)
+  const base: Partial<Store> & { hasHistory?: boolean } = storeBelow(store)
+  if (base.batches === undefined || notifications.isOn) return false
+  return !(base.hasHistory ?? base.catalog?.value?.history !== undefined)
 }
 
 /**
@@ -24,18 +24,18 @@ export function mayGroup(
  */
 export class WriteGroup {
   isOpen = false
-  readonly #open: OpenCollections
+  readonly #pool: CollectionPool
   /** The oldest first. A key that was emptied and filled again has several. */
-  readonly #members: OpenCollection[] = []
+  readonly #collections: OpenCollection[] = []
   #failure: unknown
 
-  constructor(open: OpenCollections) {
-    this.#open = open
+  constructor(pool: CollectionPool) {
+    this.#pool = pool
   }
 
   begin(): void {
     this.isOpen = true
-    this.#open.cache.changedBytes = 0
+    this.#pool.cache.changedBytes = 0
   }
 
   /** What is not written by now is dropped. */
@@ -46,22 +46,22 @@ export class WriteGroup {
   }
 
   #closeAll(): void {
-    while (this.#members.length > 0) this.#open.close(this.#members.pop()!)
-    this.#open.cache.changedBytes = 0
+    while (this.#collections.length > 0) this.#pool.close(this.#collections.pop()!)
+    this.#pool.cache.changedBytes = 0
   }
 
   get isFull(): boolean {
-    return this.#members.length >= collectionsMax || this.#open.cache.changedBytes > changedBytesMax
+    return this.#collections.length >= collectionsMax || this.#pool.cache.changedBytes > changedBytesMax
   }
 
   add(collection: OpenCollection): void {
-    this.#members.push(collection)
+    this.#collections.push(collection)
   }
 
   find(database: number, source: Uint8Array, start: number, end: number): OpenCollection | undefined {
-    for (let i = this.#members.length - 1; i >= 0; i--) {
-      const member = this.#members[i]!
-      if (member.database === database && member.hasKey(source, start, end)) return member
+    for (let i = this.#collections.length - 1; i >= 0; i--) {
+      const collection = this.#collections[i]!
+      if (collection.database === database && collection.hasKey(source, start, end)) return collection
     }
     return undefined
   }
@@ -75,21 +75,21 @@ export class WriteGroup {
   /** Call it inside `atomic`. If it throws, all commands of the group must be undone. */
   readonly write = (): void => {
     if (this.#failure !== undefined) throw this.#failure
-    for (let i = 0; i < this.#members.length; i++) this.#write(this.#members[i]!)
+    for (let i = 0; i < this.#collections.length; i++) this.#write(this.#collections[i]!)
     this.#closeAll()
   }
 
-  #write(member: OpenCollection): void {
-    if (!member.isChanged) return
-    const { key, place, tag, exists, isStored } = member
+  #write(collection: OpenCollection): void {
+    if (!collection.isDirty) return
+    const { key, place, tag, exists, isStored } = collection
     // It was created and emptied again, which a WATCH of the key must notice.
     if (!exists && !isStored) place.heads.putFrom(key, 0, key.length, noPage, 0, 0, 0, tag, 0)
-    member.exists = true
-    member.save()
+    collection.exists = true
+    collection.save()
   }
 
   /** Runs a script with a group, and writes that. Inside `atomic` if the script may write. */
-  around(script: () => void): void {
+  runScript(script: () => void): void {
     this.begin()
     try {
       script()
@@ -102,18 +102,18 @@ export class WriteGroup {
   /** Whether collections wait to be written. Throws if an earlier write of the group has failed. */
   hasUnwritten(): boolean {
     if (this.#failure !== undefined) throw this.#failure
-    return this.#members.length > 0
+    return this.#collections.length > 0
   }
 
   /** Writes the collections with this key, in any database. */
   writeKey(source: Uint8Array, start: number, end: number): void {
-    const members = this.#members
-    for (let i = 0; i < members.length; i++) {
-      const member = members[i]!
-      if (!member.hasKey(source, start, end)) continue
-      this.#write(member)
-      members.splice(i--, 1)
-      this.#open.close(member)
+    const collections = this.#collections
+    for (let i = 0; i < collections.length; i++) {
+      const collection = collections[i]!
+      if (!collection.hasKey(source, start, end)) continue
+      this.#write(collection)
+      collections.splice(i--, 1)
+      this.#pool.close(collection)
     }
   }
 }

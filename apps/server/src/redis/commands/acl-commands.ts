@@ -6,12 +6,12 @@ import { helpReply, integerArgument } from '../command-replies.js'
 import { wrongArity } from '../error-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../sessions/session.js'
-import { denialOf } from '../sessions/session-rights.js'
-import { categories, commandsNamed, describeRights, selectorFields } from '../users/rules.js'
+import { denialOf } from '../sessions/session-acl.js'
+import { categories, commandsNamed, describePermissions, selectorFields } from '../users/rules.js'
 import { describeDenial, type User } from '../users/user.js'
 import type { CommandSpec, SessionCommandSpec } from './command-spec.js'
 
-const wrongCount = (args: CommandArguments) =>
+const subcommandArityError = (args: CommandArguments) =>
   `ERR unknown subcommand or wrong number of arguments for '${args.shown(1)}'. Try ACL HELP.`
 
 function writeTexts(out: ReplyWriter, texts: readonly string[]): void {
@@ -19,7 +19,7 @@ function writeTexts(out: ReplyWriter, texts: readonly string[]): void {
   for (const text of texts) out.bulkText(text)
 }
 
-const changing =
+const changingUsers =
   (change: (session: Session, args: CommandArguments) => Promise<Reply>) =>
   async (session: Session, args: CommandArguments): Promise<Reply> => {
     session.changesUsers = true
@@ -30,12 +30,12 @@ const changing =
     }
   }
 
-const setUser = changing(async ({ node, user }, args) => {
+const setUser = changingUsers(async ({ node, user }, args) => {
   await node.users.set(user, args.text(2), args.texts(3))
   return (out) => out.ok()
 })
 
-const deleteUsers = changing(async ({ node, user }, args) => {
+const deleteUsers = changingUsers(async ({ node, user }, args) => {
   const count = await node.users.delete(user, args.texts(2))
   return (out) => out.integer(count)
 })
@@ -51,7 +51,7 @@ function writeSelector(out: ReplyWriter, selector: CatalogSelector): void {
 
 function getUser(session: Session, args: CommandArguments, out: ReplyWriter): void {
   const user = session.node.users.named(args.text(2))
-  if (user === undefined) return void out.none()
+  if (user === undefined) return void out.null()
   const [root, ...others] = user.stored.selectors
   const flags = flagsOf(session, user)
   out.map(6)
@@ -73,7 +73,7 @@ function list(session: Session, _: CommandArguments, out: ReplyWriter): void {
   const lineOf = (user: User) => [
     ...['user', user.name, ...flagsOf(session, user)],
     ...user.stored.passwords.map((hash) => `#${hash}`),
-    describeRights(user.stored),
+    describePermissions(user.stored),
   ]
   writeTexts(
     out,
@@ -82,7 +82,7 @@ function list(session: Session, _: CommandArguments, out: ReplyWriter): void {
 }
 
 function cat({ node }: Session, args: CommandArguments, out: ReplyWriter): void {
-  if (args.count > 3) return void out.error(wrongCount(args))
+  if (args.count > 3) return void out.error(subcommandArityError(args))
   if (args.count === 2) return void writeTexts(out, categories)
   const named = commandsNamed(`@${args.text(2).toLowerCase()}`, node.commands)
   if (named === undefined) return void out.error(`ERR Unknown category '${args.shown(2, 128)}'`)
@@ -93,7 +93,7 @@ function cat({ node }: Session, args: CommandArguments, out: ReplyWriter): void 
 }
 
 function generatePassword(_: Session, args: CommandArguments, out: ReplyWriter): void {
-  if (args.count > 3) return void out.error(wrongCount(args))
+  if (args.count > 3) return void out.error(subcommandArityError(args))
   const bits = args.count === 2 ? 256 : integerArgument(args, 2, out)
   if (bits > 0 && bits <= 4096)
     out.bulkText(
@@ -110,20 +110,20 @@ function generatePassword(_: Session, args: CommandArguments, out: ReplyWriter):
 function dryRun(session: Session, args: CommandArguments, out: ReplyWriter): void {
   const user = session.node.users.named(args.text(2))
   if (user === undefined) return void out.error(`ERR User '${args.shown(2)}' not found`)
-  const tried = new CommandArguments()
-  tried.bytes = args.bytes
-  for (let i = 3; i < args.count; i++) tried.add(args.start(i), args.end(i))
-  const command = findCommand(session.node, tried)
+  const triedArgs = new CommandArguments()
+  triedArgs.bytes = args.bytes
+  for (let i = 3; i < args.count; i++) triedArgs.add(args.start(i), args.end(i))
+  const command = findCommand(session.node, triedArgs)
   if (command === undefined) return void out.error(`ERR Command '${args.shown(3)}' not found`)
-  if (!hasArity(command, tried.count)) return void out.error(wrongArity(command.fullName))
-  const denial = denialOf(user, session, command, tried)
+  if (!hasArity(command, triedArgs.count)) return void out.error(wrongArity(command.fullName))
+  const denial = denialOf(user, session, command, triedArgs)
   if (denial === undefined) out.ok()
   else out.bulkText(`User ${user.name} ${describeDenial(denial)}`)
 }
 
 function log({ node, user, link }: Session, args: CommandArguments, out: ReplyWriter): void {
   const { log } = node.users
-  if (args.count > 3) return void out.error(wrongCount(args))
+  if (args.count > 3) return void out.error(subcommandArityError(args))
   if (args.count === 3 && args.is(2, 'reset')) {
     log.action(user.name, 'acl|log reset', link.address)
     log.entries = []
@@ -150,7 +150,7 @@ function log({ node, user, link }: Session, args: CommandArguments, out: ReplyWr
   }
 }
 
-const noFile = (_: Session, __: CommandArguments, out: ReplyWriter) =>
+const noAclFile = (_: Session, __: CommandArguments, out: ReplyWriter) =>
   out.error('ERR This Redis instance is not configured to use an ACL file. Each change of users is stored at once.')
 
 const help = [
@@ -176,8 +176,8 @@ const help = [
   '    Return the user of this connection.',
 ]
 
-const forAll = 'noscript loading stale'
-const forAdmins = `admin ${forAll}`
+const publicFlags = 'noscript loading stale'
+const adminFlags = `admin ${publicFlags}`
 const stored = 'is persisted immediately, applies to [all nodes](../operations/users.md), and is rejected in `MULTI`'
 const hashes =
   'shows salted scrypt hashes of passwords instead of SHA-256. There is no `sanitize-payload` flag: `RESTORE` ' +
@@ -207,40 +207,40 @@ export const aclCommands: readonly CommandSpec[] = [
     complexity: 'Depends on subcommand.',
     summary: 'Show and change users and their rights',
     subcommands: [
-      subcommand('setuser', -3, forAdmins, 'Create a user, or change one', {
+      subcommand('setuser', -3, adminFlags, 'Create a user, or change one', {
         isSecret: (index) => index >= 2,
         differs: stored,
-        runSliced: setUser,
+        runAsync: setUser,
       }),
-      subcommand('deluser', -3, forAdmins, 'Delete users, and close their connections', {
+      subcommand('deluser', -3, adminFlags, 'Delete users, and close their connections', {
         differs: stored,
-        runSliced: deleteUsers,
+        runAsync: deleteUsers,
       }),
-      subcommand('getuser', 3, forAdmins, 'Show the rules of a user', { differs: hashes, run: getUser }),
-      subcommand('list', 2, forAdmins, 'Show the rules of all users', { differs: hashes, run: list }),
-      subcommand('users', 2, forAdmins, 'List the names of all users', {
+      subcommand('getuser', 3, adminFlags, 'Show the rules of a user', { differs: hashes, run: getUser }),
+      subcommand('list', 2, adminFlags, 'Show the rules of all users', { differs: hashes, run: list }),
+      subcommand('users', 2, adminFlags, 'List the names of all users', {
         run: ({ node }, _args, out) =>
           writeTexts(
             out,
             node.users.all.map(({ name }) => name),
           ),
       }),
-      subcommand('whoami', 2, forAll, 'Get the user of this connection', {
+      subcommand('whoami', 2, publicFlags, 'Get the user of this connection', {
         run: ({ user }, _args, out) => out.bulkText(user.name),
       }),
-      subcommand('cat', -2, forAll, 'List the categories, or the commands of one', { run: cat }),
-      subcommand('genpass', -2, forAll, 'Make a random password', { run: generatePassword }),
-      subcommand('dryrun', -4, forAdmins, 'Tell whether a user may run a command', {
+      subcommand('cat', -2, publicFlags, 'List the categories, or the commands of one', { run: cat }),
+      subcommand('genpass', -2, publicFlags, 'Make a random password', { run: generatePassword }),
+      subcommand('dryrun', -4, adminFlags, 'Tell whether a user may run a command', {
         since: '7.0.0',
         isSecret: (index) => index >= 4,
         run: dryRun,
       }),
-      subcommand('log', -2, forAdmins, 'Show the latest refusals of this node', {
+      subcommand('log', -2, adminFlags, 'Show the latest refusals of this node', {
         differs: 'includes HTTP denials, with the context `http`',
         run: log,
       }),
       ...['load', 'save'].map((name) =>
-        subcommand(name, 2, forAdmins, 'Answer that there is no ACL file', { run: noFile }),
+        subcommand(name, 2, adminFlags, 'Answer that there is no ACL file', { run: noAclFile }),
       ),
       subcommand('help', 2, 'loading stale', 'Show the subcommands', {
         run: (_session, _args, out) => helpReply(out, 'acl', help),

@@ -7,7 +7,7 @@ import type { CommandSpec } from './command-spec.js'
 
 const alreadyRunning = 'ERR Background save already in progress'
 
-function bgsave({ node, executing }: Session, args: CommandArguments, out: ReplyWriter): void {
+function bgsave({ node, inExecOrScript }: Session, args: CommandArguments, out: ReplyWriter): void {
   if (args.count > 2 || (args.count === 2 && !args.is(1, 'schedule'))) {
     out.error(syntaxError)
     return
@@ -19,7 +19,7 @@ function bgsave({ node, executing }: Session, args: CommandArguments, out: Reply
   node.backups.make().catch((error: unknown) => {
     node.onEvent('error', 'background save failed', { reason: error instanceof Error ? error.message : String(error) })
   })
-  out.simple(executing ? 'Background saving scheduled' : 'Background saving started')
+  out.simple(inExecOrScript ? 'Background saving scheduled' : 'Background saving started')
 }
 
 function save({ node }: Session, _: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
@@ -52,7 +52,7 @@ export const backupCommands: readonly CommandSpec[] = [
     summary: 'Make a backup in the directory for backups, and wait for it',
     differs: 'creates the same backup as `BGSAVE`, without blocking other clients',
     isAudited: true,
-    runSliced: save,
+    runAsync: save,
   },
   {
     name: 'lastsave',

@@ -1,12 +1,12 @@
 import { LimitError, valueTag } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { keyPermission } from '../acl-checks.js'
+import { redisValueBytesMax } from '../caskade-limits.js'
 import { type KeyCommandSpec, writesWholeValue } from '../command.js'
 import type { CommandContext } from '../command-context.js'
 import { lookupString } from '../command-replies.js'
 import { readInteger } from '../integer-text.js'
-import { redisValueBytesMax } from '../own-limits.js'
 import type { ReplyWriter } from '../reply-writer.js'
-import { keyRight } from '../uses.js'
 import { integerAt, syntaxError } from './collections/arguments.js'
 
 const overflows = ['wrap', 'sat', 'fail'] as const
@@ -43,23 +43,23 @@ function fieldsOf(args: CommandArguments, bitsMax: number): Field[] {
     if (action === 'overflow') overflow = overflows.find((word) => args.is(i + 1, word))
     if (overflow === undefined) throw new RangeError('Invalid OVERFLOW type specified')
     if (action !== 'overflow') {
-      const place = fieldAt(args, i + 1, bitsMax)
+      const location = fieldAt(args, i + 1, bitsMax)
       if (action !== 'get') integerAt(args, i + 3)
-      fields.push({ ...place, action, overflow, value: action === 'get' ? 0n : BigInt(args.text(i + 3)) })
+      fields.push({ ...location, action, overflow, value: action === 'get' ? 0n : BigInt(args.text(i + 3)) })
     }
     i += length
   }
   return fields
 }
 
-const cut = ({ isSigned, bits }: Field, value: bigint) =>
+const truncate = ({ isSigned, bits }: Field, value: bigint) =>
   isSigned ? BigInt.asIntN(bits, value) : BigInt.asUintN(bits, value)
 
 function read(bytes: Uint8Array, field: Field): bigint {
   let value = 0n
   for (let at = field.offset; at < field.offset + field.bits; at++)
     value = (value << 1n) | BigInt(((bytes[Math.floor(at / 8)] ?? 0) >> (7 - (at % 8))) & 1)
-  return cut(field, value)
+  return truncate(field, value)
 }
 
 function write(bytes: Uint8Array, { offset, bits }: Field, value: bigint): void {
@@ -73,16 +73,16 @@ function write(bytes: Uint8Array, { offset, bits }: Field, value: bigint): void 
 function newValue(field: Field, old: bigint): bigint | undefined {
   const { action, isSigned, bits, value, overflow } = field
   const exact = action === 'incrby' ? old + value : isSigned ? value : BigInt.asUintN(64, value)
-  const wrapped = cut(field, exact)
+  const wrapped = truncate(field, exact)
   if (wrapped === exact || overflow === 'wrap') return wrapped
   const highest = 2n ** BigInt(bits - Number(isSigned)) - 1n
-  return overflow === 'fail' ? undefined : exact > highest ? highest : cut(field, highest + 1n)
+  return overflow === 'fail' ? undefined : exact > highest ? highest : truncate(field, highest + 1n)
 }
 
 const bitfield = (mayWrite: boolean) => (context: CommandContext, args: CommandArguments, out: ReplyWriter) => {
   const fields = fieldsOf(args, 8 * context.valueBytesMax)
   const end = fields.reduce(
-    (most, { action, offset, bits }) => (action === 'get' ? most : Math.max(most, offset + bits)),
+    (highest, { action, offset, bits }) => (action === 'get' ? highest : Math.max(highest, offset + bits)),
     0,
   )
   if (end > 0 && !mayWrite) throw new RangeError('BITFIELD_RO only supports the GET subcommand')
@@ -93,7 +93,7 @@ const bitfield = (mayWrite: boolean) => (context: CommandContext, args: CommandA
   for (const field of fields) {
     const old = read(bytes, field)
     const value = field.action === 'get' ? old : newValue(field, old)
-    if (value === undefined) out.none()
+    if (value === undefined) out.null()
     else out.integer(field.action === 'set' ? old : value)
     if (value !== undefined && value !== old) write(bytes, field, value)
   }
@@ -105,16 +105,16 @@ const bitfield = (mayWrite: boolean) => (context: CommandContext, args: CommandA
     })
 }
 
-const described = { arity: -2, keys: [1, 1, 1], complexity: 'O(1) for each field.' } as const
+const baseSpec = { arity: -2, keys: [1, 1, 1], complexity: 'O(1) for each field.' } as const
 
 export const bitfieldCommands: readonly KeyCommandSpec[] = [
   {
-    ...described,
+    ...baseSpec,
     name: 'bitfield',
     flags: 'write denyoom',
     keyFlags: ['RW access update variable_flags'],
-    keyRightOf: (args) =>
-      keyRight.read | (args.texts(2).some((word) => /^(set|incrby)$/i.test(word)) ? keyRight.write : 0),
+    keyPermissionOf: (args) =>
+      keyPermission.read | (args.texts(2).some((word) => /^(set|incrby)$/i.test(word)) ? keyPermission.write : 0),
     since: '3.2.0',
     summary: 'Get, set and increment integers at any bit of a value',
     differs: writesWholeValue,
@@ -122,7 +122,7 @@ export const bitfieldCommands: readonly KeyCommandSpec[] = [
     runOnKeys: bitfield(true),
   },
   {
-    ...described,
+    ...baseSpec,
     name: 'bitfield_ro',
     flags: 'readonly fast',
     keyFlags: ['RO access'],

@@ -1,10 +1,10 @@
 import { valueTag } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { limitReply, redisValueBytesMax } from '../caskade-limits.js'
 import { type KeyCommandSpec, writesWholeValue } from '../command.js'
 import type { CommandContext } from '../command-context.js'
 import { integerArgument, lookupString, syntaxError } from '../command-replies.js'
 import { readInteger } from '../integer-text.js'
-import { limitReply, redisValueBytesMax } from '../own-limits.js'
 import type { ReplyWriter } from '../reply-writer.js'
 
 const badOffset = 'ERR bit offset is not an integer or out of range'

@@ -14,11 +14,11 @@ import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { plainKey, storedKey } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { answerBytesMax } from '../../routing/answer-limits.js'
+import { type AclCheck, keysUnder, readsAllKeys } from '../acl-checks.js'
 import type { Reply } from '../command.js'
 import { readInteger } from '../integer-text.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../sessions/session.js'
-import { keysUnder, readsAllKeys, type Use } from '../uses.js'
 import { failureReply } from './client/failure-reply.js'
 import { readHistory } from './client/history-commands.js'
 import { indexesFrom } from './collections/arguments.js'
@@ -46,7 +46,7 @@ function integerAt(args: CommandArguments, at: number): number {
 }
 
 /** The cursor before the first change that is kept. `undefined`: history is off, which the read will tell. */
-function oldestOf({ node }: Session): string | undefined {
+function oldestCursor({ node }: Session): string | undefined {
   const { catalog } = node.router.env
   return catalog?.history && cursorAfter(catalog, catalog.history.since)
 }
@@ -68,28 +68,34 @@ async function xread(session: Session, args: CommandArguments): Promise<Reply> {
     throw new RangeError("Unbalanced 'xread' list of streams: for each stream key an ID or '$' must be specified.")
   if (count > streamsMax) throw new RangeError(`XREAD takes at most ${streamsMax} streams`)
   const selections = Array.from({ length: count }, (_, i) => selectionOf(session, args, at + 1 + i))
-  const ending = new AbortController()
+  const controller = new AbortController()
   const deadlineMs = session.node.monotonic() + waitMs
   const found: [name: Uint8Array, page: HistoryPage][] = []
   const follow = async (selection: HistoryRequest, i: number) => {
     const id = args.text(at + 1 + count + i)
-    let since = id === '$' ? await now(session, selection) : /^0(-0)?$/.test(id) ? oldestOf(session) : id
+    let since = id === '$' ? await latestCursor(session, selection) : /^0(-0)?$/.test(id) ? oldestCursor(session) : id
     for (;;) {
-      const restMs = waitMs === 0 ? 0 : Math.max(1, deadlineMs - session.node.monotonic())
-      const page = await readHistory(session, { ...selection, since, limit, waitMs: restMs, signal: ending.signal })
+      const remainingMs = waitMs === 0 ? 0 : Math.max(1, deadlineMs - session.node.monotonic())
+      const page = await readHistory(session, {
+        ...selection,
+        since,
+        limit,
+        waitMs: remainingMs,
+        signal: controller.signal,
+      })
       if (page.changes.length > 0) found[i] = [args.view(at + 1 + i), page]
       if (page.changes.length > 0 || page.isNewest || session.closed) break
       since = endOf(page)
     }
-    if (waitMs > 0) ending.abort()
+    if (waitMs > 0) controller.abort()
   }
-  const unlessEnded = (error: unknown) => {
-    if (error !== ending.signal.reason) throw error
+  const ignoreAbort = (error: unknown) => {
+    if (error !== controller.signal.reason) throw error
   }
-  await Promise.all(selections.map((each, i) => follow(each, i).catch(unlessEnded))).finally(() => ending.abort())
+  await Promise.all(selections.map((each, i) => follow(each, i).catch(ignoreAbort))).finally(() => controller.abort())
   const streams = found.flat(0)
   return (out) => {
-    if (streams.length === 0) return out.noneArray()
+    if (streams.length === 0) return out.nullArray()
     if (out.protocol === 3) out.map(streams.length)
     else out.array(streams.length)
     for (const [name, { id, changes }] of streams) {
@@ -101,7 +107,7 @@ async function xread(session: Session, args: CommandArguments): Promise<Reply> {
 }
 
 /** After all commits so far. */
-async function now(session: Session, selection: HistoryRequest): Promise<string> {
+async function latestCursor(session: Session, selection: HistoryRequest): Promise<string> {
   const { id, end, latest } = await readHistory(session, selection)
   return cursorOf(id, end.time >= latest ? end : endOfTime(latest))
 }
@@ -126,13 +132,13 @@ async function xrange(session: Session, args: CommandArguments): Promise<Reply> 
   // Only a cursor can be of another past. For any other id, the changes before it in its millisecond are passed over.
   const from = start.replace('(', '')
   const isCursor = isCursorOf(id, from)
-  let since = after === undefined ? oldestOf(session) : isCursor ? cursorOf(id, after) : from.split('-')[0]
+  let since = after === undefined ? oldestCursor(session) : isCursor ? cursorOf(id, after) : from.split('-')[0]
   const changes: HistoryChange[] = []
   for (let bytes = 0; changes.length < count && !session.closed; ) {
     const page = await readHistory(session, { ...selection, since, limit: Math.min(count - changes.length, limitMax) })
     for (const change of page.changes) {
-      const isForOtherPast = isEndOfTime(change)
-      if (comparePositions(change, last) > 0 && !isForOtherPast) break
+      const isOtherLineage = isEndOfTime(change)
+      if (comparePositions(change, last) > 0 && !isOtherLineage) break
       if (after !== undefined && !isCursor && comparePositions(change, after) <= 0) continue
       changes.push(change)
       bytes += entryBytes + change.key.length + change.value.length
@@ -168,31 +174,34 @@ function writeEntries(out: ReplyWriter, database: number, id: string, changes: r
 }
 
 /** Each argument that names a stream, wherever it stands. With more than a command may have, it needs all keys. */
-function streamedKeys(args: CommandArguments): Use[] {
-  const uses: Use[] = []
+function streamAclChecks(args: CommandArguments): AclCheck[] {
+  const aclChecks: AclCheck[] = []
   for (let at = 1; at < args.count; at++)
-    if (isChanges(args, at) && uses.push(keysUnder(args.view(at).subarray(streamName.length))) > 2 * streamsMax)
+    if (
+      isChangeStream(args, at) &&
+      aclChecks.push(keysUnder(args.view(at).subarray(streamName.length))) > 2 * streamsMax
+    )
       return readsAllKeys()
-  return uses
+  return aclChecks
 }
 
 const variant = (run: typeof xread, applies: Variant['applies']): Variant => ({
   applies,
   flags: 'readonly noscript no_multi skip_slowlog',
   actsAs: ['caskade.history|read', 'get'],
-  uses: streamedKeys,
-  runSliced: (session, args) =>
+  aclChecks: streamAclChecks,
+  runAsync: (session, args) =>
     run(session, args).catch((error: unknown) => failureReply(session.node, run.name, error)),
 })
 
-const isChanges = (args: CommandArguments, at: number) =>
+const isChangeStream = (args: CommandArguments, at: number) =>
   at < args.count && args.bytes[args.start(at)] === 0x5f && args.text(at).startsWith(streamName)
 
 /** What XREAD and XRANGE do for the names of change streams, which are no keys. */
 export const changeStreamVariants: Readonly<Record<string, Variant>> = {
   xread: {
-    ...variant(xread, (args) => indexesFrom(1, args.count - 1).some((at) => isChanges(args, at))),
+    ...variant(xread, (args) => indexesFrom(1, args.count - 1).some((at) => isChangeStream(args, at))),
     pollsChanges: true,
   },
-  xrange: variant(xrange, (args) => isChanges(args, 1)),
+  xrange: variant(xrange, (args) => isChangeStream(args, 1)),
 }

@@ -10,10 +10,10 @@ import { CommandTable } from './command-table.js'
 test.skipIf(!hasReference)('docs/server/resp.md has the commands of the table', async () => {
   const redis = await startReference()
   onTestFinished(() => redis.stop())
-  const ask = (...words: string[]) =>
+  const query = (...words: string[]) =>
     JSON.parse(execFileSync('redis-cli', ['-p', String(redis.port), '--json', ...words], { encoding: 'utf8' }))
   const path = fileURLToPath(new URL('../../../../../docs/server/resp.md', import.meta.url))
   const [, before, after] = /^(.*?<!-- Generated .*?-->).*(<!-- End of .*)$/s.exec(readFileSync(path, 'utf8'))!
-  const generated = commandPage(new CommandTable(), ask('COMMAND', 'DOCS'))
+  const generated = commandPage(new CommandTable(), query('COMMAND', 'DOCS'))
   await expect([before, generated, after].join('\n\n')).toMatchFileSnapshot(path)
 })

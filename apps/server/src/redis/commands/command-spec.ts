@@ -14,7 +14,8 @@ export interface SessionCommandSpec
 }
 
 /** What a command over keys does instead, with arguments that name no keys. */
-export interface Variant extends Pick<SessionCommandSpec, 'flags' | 'actsAs' | 'uses' | 'runSliced' | 'pollsChanges'> {
+export interface Variant
+  extends Pick<SessionCommandSpec, 'flags' | 'actsAs' | 'aclChecks' | 'runAsync' | 'pollsChanges'> {
   applies(args: CommandArguments): boolean
 }
 

@@ -1,8 +1,8 @@
 import { lowerCase } from '../../keyspace/command-arguments.js'
-import { type Commands, countedKeys } from '../command.js'
+import { permissionOfFlags } from '../acl-checks.js'
+import { type Commands, numkeysFinder } from '../command.js'
 import { CommandIndex } from '../command-index.js'
 import type { ServerCommand } from '../sessions/session.js'
-import { rightOfFlags } from '../uses.js'
 import { aclCommands } from './acl-commands.js'
 import { backupCommands } from './backup-commands.js'
 import { bitfieldCommands } from './bitfield-commands.js'
@@ -28,7 +28,7 @@ import { expiryCommands } from './expiry-commands.js'
 import { hyperloglogCommands } from './hyperloglog/hyperloglog-commands.js'
 import { flushCommands } from './keyspace/flush-commands.js'
 import { keyspaceCommands } from './keyspace/keyspace-commands.js'
-import { notedInMulti } from './keyspace/noted-in-multi.js'
+import { withPartitionNote } from './keyspace/multi-partition-note.js'
 import { channelCommands } from './pubsub/channel-commands.js'
 import { publishCommands } from './pubsub/publish-commands.js'
 import { subscribeCommands } from './pubsub/subscribe-commands.js'
@@ -71,10 +71,10 @@ class AllFields {
   keyCountAt: unknown
   findKeys: unknown
   usesOtherKeys: unknown
-  namesEvents: unknown
+  emitsOwnEvents: unknown
   usesPages: unknown
   joinsGroup: unknown
-  waits: unknown
+  blocking: unknown
   keyFlags: unknown
   categories: unknown
   tips: unknown
@@ -83,15 +83,15 @@ class AllFields {
   summary: unknown
   differs: unknown
   isSecret: unknown
-  confirms: unknown
+  isSubscriptionCommand: unknown
   pollsChanges: unknown
   publishes: unknown
-  keyRightOf: unknown
+  keyPermissionOf: unknown
   actsAs: unknown
-  uses: unknown
+  aclChecks: unknown
   isForAllUsers: unknown
   isAudited: unknown
-  records: unknown
+  recordSpec: unknown
   runOnKeys: unknown
   merge: unknown
   access: unknown
@@ -99,21 +99,21 @@ class AllFields {
   targetDatabase: unknown
   event: unknown
   keepsExpiry: unknown
-  tellsMiss: unknown
+  notifiesMiss: unknown
   script: unknown
   runInCluster: unknown
   run: unknown
-  runAnywhere: unknown
-  sessionUses: unknown
-  runSliced: unknown
-  usesStore: unknown
+  runWithoutSession: unknown
+  sessionAclChecks: unknown
+  runAsync: unknown
+  isWholeKeyspace: unknown
   neverQueued: unknown
   subcommands: unknown
 }
 
 const variantOf = (command: ServerCommand, variant: Variant): ServerCommand & Variant =>
   Object.assign(new AllFields(), command, variant, {
-    ...{ keys: undefined, findKeys: undefined, runOnKeys: undefined, waits: undefined, firstKey: 0, lastKey: 0 },
+    ...{ keys: undefined, findKeys: undefined, runOnKeys: undefined, blocking: undefined, firstKey: 0, lastKey: 0 },
     joinsGroup: undefined,
     flagNames: variant.flags!.split(' '),
   })
@@ -135,9 +135,9 @@ export class CommandTable extends CommandIndex<ServerCommand> implements Command
       ['set', '@set', setCommands.map(groupedCommand)],
       ['sorted-set', '@sortedset', [...sortedSetCommands.map(groupedCommand), ...sortedSetAlgebra.map(keyCommand)]],
       ['generic', '@keyspace', expiryCommands],
-      ['generic', '@keyspace', keyspaceCommands.map(notedInMulti)],
+      ['generic', '@keyspace', keyspaceCommands.map(withPartitionNote)],
       ['generic', '@keyspace', dumpCommands(() => this).map(keyCommand)],
-      ['generic', '@keyspace', flushCommands.map(notedInMulti)],
+      ['generic', '@keyspace', flushCommands.map(withPartitionNote)],
       ['connection', '@connection', connectionCommands],
       ['connection', '@connection', waitCommands],
       ['pubsub', '@pubsub', [...publishCommands, ...subscribeCommands, ...channelCommands]],
@@ -160,7 +160,7 @@ export class CommandTable extends CommandIndex<ServerCommand> implements Command
       ['cluster', '', clusterCommands],
       ['caskade', '', clientCommands],
     ]
-    const place = (spec: CommandSpec, parent: string, group: string, category: string): ServerCommand => {
+    const register = (spec: CommandSpec, parent: string, group: string, category: string): ServerCommand => {
       const flagNames = spec.flags?.split(' ') ?? []
       const has = (flag: string) => flagNames.includes(flag)
       const [firstKey, lastKey, keyStep] = spec.keys ?? [0, 0, 0]
@@ -175,7 +175,7 @@ export class CommandTable extends CommandIndex<ServerCommand> implements Command
       ])
       const command: ServerCommand & { children: ServerCommand['children']; variant: ServerCommand['variant'] } =
         Object.assign(new AllFields(), spec, {
-          run: spec.run ?? spec.runAnywhere,
+          run: spec.run ?? spec.runWithoutSession,
           number,
           fullName: parent + spec.name,
           group,
@@ -185,12 +185,12 @@ export class CommandTable extends CommandIndex<ServerCommand> implements Command
           isPlainRead: has('readonly') && spec.script === undefined && spec.name !== 'dump',
           isFast: has('fast'),
           needsAuth: !has('no_auth'),
-          needsRight: !has('no_auth') && spec.isForAllUsers !== true,
-          keyRights: (spec.keyFlags ?? []).map(rightOfFlags),
+          needsPermission: !has('no_auth') && spec.isForAllUsers !== true,
+          keyPermissions: (spec.keyFlags ?? []).map(permissionOfFlags),
           firstKey,
           lastKey,
           keyStep,
-          findKeys: spec.keyCountAt === undefined ? spec.findKeys : countedKeys(firstKey, spec.keyCountAt),
+          findKeys: spec.keyCountAt === undefined ? spec.findKeys : numkeysFinder(firstKey, spec.keyCountAt),
           children: undefined,
           variant: undefined,
         })
@@ -198,13 +198,15 @@ export class CommandTable extends CommandIndex<ServerCommand> implements Command
       const variant = changeStreamVariants[command.fullName]
       command.variant = variant && variantOf(command, variant)
       if (spec.subcommands !== undefined) {
-        const below = spec.subcommands.map((sub) => place(sub, `${spec.name}|`, group, spec.categories ?? category))
-        command.children = new CommandIndex(below, lowerCase)
+        const children = spec.subcommands.map((sub) =>
+          register(sub, `${spec.name}|`, group, spec.categories ?? category),
+        )
+        command.children = new CommandIndex(children, lowerCase)
       }
       return command
     }
     super(
-      families.flatMap(([group, category, specs]) => specs.map((spec) => place(spec, '', group, category))),
+      families.flatMap(([group, category, specs]) => specs.map((spec) => register(spec, '', group, category))),
       lowerCase,
     )
     this.numbered = numbered

@@ -110,7 +110,7 @@ function clientSetname(session: Session, args: CommandArguments, out: ReplyWrite
 }
 
 function clientGetname(session: Session, _: CommandArguments, out: ReplyWriter): void {
-  if (session.name === '') out.none()
+  if (session.name === '') out.null()
   else out.bulkText(session.name)
 }
 
@@ -137,8 +137,8 @@ function clientType(args: CommandArguments, index: number, out: ReplyWriter): st
   return undefined
 }
 
-/** `ofOthers`: the lines of the other nodes. */
-function clientList(session: Session, args: CommandArguments, out: ReplyWriter, ofOthers = ''): void {
+/** `remoteLines`: the lines of the other nodes. */
+function clientList(session: Session, args: CommandArguments, out: ReplyWriter, remoteLines = ''): void {
   const { sessions } = session.node
   let listed = [...sessions.values()]
   if (args.count === 4 && args.is(2, 'type')) {
@@ -157,15 +157,15 @@ function clientList(session: Session, args: CommandArguments, out: ReplyWriter, 
     out.error(syntaxError)
     return
   }
-  out.verbatim(listed.map((one) => `${clientLine(one)}\n`).join('') + ofOthers)
+  out.verbatim(listed.map((one) => `${clientLine(one)}\n`).join('') + remoteLines)
 }
 
 /** Job queues find their workers so. A cluster client asks each node itself. */
 function clientListInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const type = args.count === 4 && args.is(2, 'type') ? args.text(3).toLowerCase() : undefined
   if (session.isClusterClient || (args.count > 2 && type === undefined)) return void clientList(session, args, out)
-  const answers = session.node.partitions!.askOthers<string>({ about: 'clients', ...{ type } })
-  return answers.then((lines) => (later) => clientList(session, args, later, lines.join('')))
+  const responses = session.node.partitions!.askOthers<string>({ about: 'clients', ...{ type } })
+  return responses.then((lines) => (later) => clientList(session, args, later, lines.join('')))
 }
 
 interface KillFilter {
@@ -254,18 +254,18 @@ function clientUnblock({ node }: Session, args: CommandArguments, out: ReplyWrit
   const id = integerArgument(args, 2, out)
   if (Number.isNaN(id)) return
   const waiter = node.sessions.get(id)?.waiter
-  out.integer(Number(waiter?.isOver === false))
-  if (waiter?.isOver === false) waiter.end(isError ? unblocked : undefined)
+  out.integer(Number(waiter?.isDone === false))
+  if (waiter?.isDone === false) waiter.end(isError ? unblocked : undefined)
 }
 
 function clientReply(session: Session, args: CommandArguments, out: ReplyWriter): void {
   if (args.is(2, 'on')) {
-    session.replies = 'on'
+    session.replyMode = 'on'
     out.ok()
   } else if (args.is(2, 'off')) {
-    session.replies = 'off'
+    session.replyMode = 'off'
   } else if (args.is(2, 'skip')) {
-    if (session.replies !== 'off') session.replies = 'skipNext'
+    if (session.replyMode !== 'off') session.replyMode = 'skipNext'
   } else {
     out.error(syntaxError)
   }
@@ -309,15 +309,15 @@ const clientHelp = [
   '    End the wait of a blocking command.',
 ]
 
-const handshake = 'noscript loading stale fast no_auth allow_busy'
-const ofClient = 'noscript loading stale'
-const adminOfClient = 'admin noscript loading stale'
+const handshakeFlags = 'noscript loading stale fast no_auth allow_busy'
+const clientFlags = 'noscript loading stale'
+const adminClientFlags = 'admin noscript loading stale'
 
 const clientSubcommands: readonly CommandSpec[] = [
   {
     name: 'id',
     arity: 2,
-    flags: ofClient,
+    flags: clientFlags,
     since: '5.0.0',
     complexity: 'O(1)',
     summary: 'Get the number of this connection',
@@ -326,7 +326,7 @@ const clientSubcommands: readonly CommandSpec[] = [
   {
     name: 'getname',
     arity: 2,
-    flags: ofClient,
+    flags: clientFlags,
     since: '2.6.9',
     complexity: 'O(1)',
     summary: 'Get the name of this connection',
@@ -336,7 +336,7 @@ const clientSubcommands: readonly CommandSpec[] = [
     name: 'setname',
     tips: 'request_policy:all_nodes response_policy:all_succeeded',
     arity: 3,
-    flags: ofClient,
+    flags: clientFlags,
     since: '2.6.9',
     complexity: 'O(1)',
     summary: 'Name this connection',
@@ -346,7 +346,7 @@ const clientSubcommands: readonly CommandSpec[] = [
     name: 'setinfo',
     tips: 'request_policy:all_nodes response_policy:all_succeeded',
     arity: 4,
-    flags: ofClient,
+    flags: clientFlags,
     since: '7.2.0',
     complexity: 'O(1)',
     summary: 'Set the name or version of the client library',
@@ -355,7 +355,7 @@ const clientSubcommands: readonly CommandSpec[] = [
   {
     name: 'info',
     arity: 2,
-    flags: ofClient,
+    flags: clientFlags,
     tips: 'nondeterministic_output',
     since: '6.2.0',
     complexity: 'O(1)',
@@ -365,7 +365,7 @@ const clientSubcommands: readonly CommandSpec[] = [
   {
     name: 'list',
     arity: -2,
-    flags: adminOfClient,
+    flags: adminClientFlags,
     tips: 'nondeterministic_output',
     since: '2.4.0',
     complexity: 'O(N) where N is the number of connections.',
@@ -381,7 +381,7 @@ const clientSubcommands: readonly CommandSpec[] = [
   {
     name: 'kill',
     arity: -3,
-    flags: adminOfClient,
+    flags: adminClientFlags,
     since: '2.4.0',
     complexity: 'O(N) where N is the number of connections.',
     summary: 'Close connections',
@@ -391,7 +391,7 @@ const clientSubcommands: readonly CommandSpec[] = [
   {
     name: 'unblock',
     arity: -3,
-    flags: adminOfClient,
+    flags: adminClientFlags,
     since: '5.0.0',
     complexity: 'O(1)',
     summary: 'End the wait of a blocking command',
@@ -401,7 +401,7 @@ const clientSubcommands: readonly CommandSpec[] = [
   {
     name: 'reply',
     arity: 3,
-    flags: ofClient,
+    flags: clientFlags,
     since: '3.2.0',
     complexity: 'O(1)',
     summary: 'Switch replies off and on',
@@ -410,7 +410,7 @@ const clientSubcommands: readonly CommandSpec[] = [
   {
     name: 'no-evict',
     arity: 3,
-    flags: adminOfClient,
+    flags: adminClientFlags,
     since: '7.0.0',
     complexity: 'O(1)',
     summary: 'When clients use too much memory, close other connections first',
@@ -421,7 +421,7 @@ const clientSubcommands: readonly CommandSpec[] = [
   {
     name: 'no-touch',
     arity: 3,
-    flags: ofClient,
+    flags: clientFlags,
     since: '7.2.0',
     complexity: 'O(1)',
     summary: 'Accepted without effect: access times are not stored',
@@ -464,7 +464,7 @@ export const connectionCommands: readonly CommandSpec[] = [
   {
     name: 'quit',
     arity: -1,
-    flags: handshake,
+    flags: handshakeFlags,
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Close this connection',
@@ -477,7 +477,7 @@ export const connectionCommands: readonly CommandSpec[] = [
   {
     name: 'reset',
     arity: 1,
-    flags: handshake,
+    flags: handshakeFlags,
     since: '6.2.0',
     complexity: 'O(1)',
     summary: 'Reset this connection to its initial state',
@@ -494,31 +494,31 @@ export const connectionCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Select one of the databases 0 to 15',
-    runAnywhere: select,
+    runWithoutSession: select,
   },
   {
     name: 'auth',
     arity: -2,
-    flags: handshake,
+    flags: handshakeFlags,
     isSecret: (index) => index >= 1,
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Log in with a password',
     differs: 'inside `MULTI`, only the user `default` can log in',
     run: auth,
-    runSliced: auth,
+    runAsync: auth,
   },
   {
     name: 'hello',
     arity: -1,
-    flags: handshake,
+    flags: handshakeFlags,
     isSecret: (index) => index >= 2,
     since: '6.0.0',
     complexity: 'O(1)',
     summary: 'Choose the protocol version, and authenticate',
     differs: 'inside `MULTI`, only the user `default` can log in',
     run: hello,
-    runSliced: hello,
+    runAsync: hello,
   },
   {
     name: 'client',

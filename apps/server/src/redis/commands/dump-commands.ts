@@ -11,8 +11,8 @@ import {
   streamIdMax,
 } from '@caskade/engine'
 import { argumentsOf, type CommandArguments } from '../../keyspace/command-arguments.js'
-import { RdbError, UnknownType } from '../../rdb/rdb-format.js'
-import { dumpedValue } from '../../rdb/rdb-reader.js'
+import { RdbError, UnknownTypeError } from '../../rdb/rdb-format.js'
+import { parseDumpPayload } from '../../rdb/rdb-reader.js'
 import {
   encodeConsumer,
   encodeDump,
@@ -20,30 +20,30 @@ import {
   encodeLength,
   encodePending,
   encodeScore,
-  encodeStreamFacts,
+  encodeStreamMetadata,
   encodeStreamNode,
   encodeString,
-  nodeEntries,
+  streamNodeEntries,
 } from '../../rdb/rdb-writer.js'
 import type { Commands } from '../command.js'
 import { lookup, ownValue } from '../command-replies.js'
 import { ReplyError } from '../record-type.js'
 import { integerAt, syntaxError } from './collections/arguments.js'
-import type { Call } from './collections/call.js'
+import type { CollectionCall } from './collections/collection-call.js'
 import { anyResult, type CollectionSpec } from './collections/specs.js'
 
 /* DUMP and RESTORE, with the values of Redis's files: docs/server/rdb-format.md */
 
-function* streamParts(stream: Stream): Generator<Buffer, undefined> {
+function* streamChunks(stream: Stream): Generator<Buffer, undefined> {
   const { size, lastId, deletedId, added } = stream
-  yield encodeLength(Math.ceil(size / nodeEntries))
-  for (let first = 0n, left = size; left > 0; left -= nodeEntries) {
-    const entries = [...stream.range(first, streamIdMax, nodeEntries).entries]
+  yield encodeLength(Math.ceil(size / streamNodeEntries))
+  for (let first = 0n, left = size; left > 0; left -= streamNodeEntries) {
+    const entries = [...stream.range(first, streamIdMax, streamNodeEntries).entries]
     first = entries.at(-1)!.id + 1n
     yield encodeStreamNode(entries)
   }
   const groups = StreamGroup.all(stream)
-  yield encodeStreamFacts(size, [lastId, stream.idAtEnd(false), deletedId], added, groups.length)
+  yield encodeStreamMetadata(size, [lastId, stream.idAtEnd(false), deletedId], added, groups.length)
   for (const group of groups) {
     yield encodeGroup(group.name, group.lastId, group.read, group.pendingCount)
     for (const { id, deliveredMs, deliveries } of group.pendingRange(0n, streamIdMax, group.pendingCount))
@@ -57,9 +57,9 @@ function* streamParts(stream: Stream): Generator<Buffer, undefined> {
   }
 }
 
-function* partsOf(collection: Collection): Generator<Buffer, undefined> {
+function* chunksOf(collection: Collection): Generator<Buffer, undefined> {
   const { type, size, trees } = collection
-  if (type === 'stream') return yield* streamParts(new Stream(collection))
+  if (type === 'stream') return yield* streamChunks(new Stream(collection))
   yield encodeLength(size)
   if (type === 'list') for (const { value } of trees[0]!.fromRank(0)) yield encodeString(value)
   else if (type === 'set') for (const { key } of new Members(trees[0]!).entries()) yield encodeString(key)
@@ -70,21 +70,21 @@ function* partsOf(collection: Collection): Generator<Buffer, undefined> {
       yield* [encodeString(member), encodeScore(score)]
 }
 
-function dump(call: Call): void {
+function dump(call: CollectionCall): void {
   const { context, args, out } = call
   const record = lookup(context, args, 1)
-  if (record === undefined) return void out.none()
+  if (record === undefined) return void out.null()
   const type = collectionTypeOf(record.tag)
-  const parts: Buffer[] = []
+  const chunks: Buffer[] = []
   let bytes = 0
-  for (const part of type === undefined
+  for (const chunk of type === undefined
     ? [encodeString(ownValue(record))]
-    : partsOf(call.of(args.view(1), type, record))) {
-    bytes += part.length
-    out.expect(bytes)
-    parts.push(part)
+    : chunksOf(call.openRecord(args.view(1), type, record))) {
+    bytes += chunk.length
+    out.checkFits(bytes)
+    chunks.push(chunk)
   }
-  out.bulkBytes(encodeDump(type ?? 'string', parts))
+  out.bulkBytes(encodeDump(type ?? 'string', chunks))
 }
 
 function restoreOptions(args: CommandArguments): { replaces: boolean; isAbsolute: boolean } {
@@ -106,7 +106,7 @@ const badData = () => new RangeError('Bad data format')
 const cannotKeep = (problem: string) => new LimitError(`the value cannot be kept: ${problem}`)
 
 /** It runs the commands that write the value. If one fails, none has an effect. */
-const restoring = (commands: () => Commands) => (call: Call) => {
+const restoreCommand = (commands: () => Commands) => (call: CollectionCall) => {
   const { context, args, out, heads } = call
   const { replaces, isAbsolute } = restoreOptions(args)
   const key = args.view(1)
@@ -114,8 +114,8 @@ const restoring = (commands: () => Commands) => (call: Call) => {
   if (old !== undefined && !replaces) throw new ReplyError('BUSYKEY Target key name already exists.')
   const ttl = integerAt(args, 2)
   if (ttl < 0) throw new RangeError('Invalid TTL value, must be >= 0')
-  const run = (words: Parameters<typeof argumentsOf>[0]) => {
-    const [{ length, errors }, called] = [out, argumentsOf(words)]
+  const run = (argv: Parameters<typeof argumentsOf>[0]) => {
+    const [{ length, errors }, called] = [out, argumentsOf(argv)]
     const command = commands().findText(called.text(0))!
     const chosen = command.children?.findText(called.text(1)) ?? command
     chosen.runOnKeys!(context, called, out)
@@ -123,31 +123,31 @@ const restoring = (commands: () => Commands) => (call: Call) => {
     if (out.errors !== errors) throw badData()
   }
   try {
-    const value = dumpedValue(args.view(3), key, context.valueBytesMax)
+    const value = parseDumpPayload(args.view(3), key, context.valueBytesMax)
     if (value === undefined) throw new RangeError('DUMP payload version or checksum are wrong')
     if (old !== undefined) run(['del', key])
-    for (const words of value.commands()) {
+    for (const argv of value.commands()) {
       // Compressed bytes can be far more work than their length lets on.
-      for (const _ of words) call.onPage()
-      run(words)
+      for (const _ of argv) call.onPage()
+      run(argv)
     }
     if (value.damage !== undefined) throw badData()
     if (value.problem !== undefined) throw cannotKeep(value.problem)
     if (value.input.offset < value.input.size || heads.borrow(key, 0, key.length) === undefined) throw badData()
   } catch (error) {
-    if (error instanceof UnknownType) throw cannotKeep(error.message)
+    if (error instanceof UnknownTypeError) throw cannotKeep(error.message)
     throw error instanceof RdbError ? badData() : error
   }
   if (ttl > 0) run([isAbsolute ? 'pexpireat' : 'pexpire', key, `${ttl}`])
   out.ok()
 }
 
-const described = { since: '2.6.0', complexity: 'O(N) where N is the size of the value.', namesEvents: false }
+const baseSpec = { since: '2.6.0', complexity: 'O(N) where N is the size of the value.', emitsOwnEvents: false }
 
 /** `commands`: the table that these are in. */
 export const dumpCommands = (commands: () => Commands): CollectionSpec[] => [
   {
-    ...described,
+    ...baseSpec,
     name: 'dump',
     arity: 2,
     flags: 'readonly',
@@ -157,7 +157,7 @@ export const dumpCommands = (commands: () => Commands): CollectionSpec[] => [
     call: dump,
   },
   {
-    ...described,
+    ...baseSpec,
     name: 'restore',
     arity: -4,
     flags: 'write denyoom',
@@ -166,6 +166,6 @@ export const dumpCommands = (commands: () => Commands): CollectionSpec[] => [
     event: 'restore',
     summary: 'Write a value that DUMP has given',
     differs: '`IDLETIME` and `FREQ` have no effect',
-    call: restoring(commands),
+    call: restoreCommand(commands),
   },
 ]

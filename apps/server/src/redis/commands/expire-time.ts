@@ -1,7 +1,7 @@
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { limitReply } from '../caskade-limits.js'
 import { integerArgument } from '../command-replies.js'
 import { fitsInteger64, readInteger64 } from '../integer-text.js'
-import { limitReply } from '../own-limits.js'
 import type { ReplyWriter } from '../reply-writer.js'
 
 /** Latest expiry the store can hold, ms since the epoch (year 287396). */

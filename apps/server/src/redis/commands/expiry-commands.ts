@@ -100,7 +100,7 @@ function persist(context: CommandContext, args: CommandArguments, out: ReplyWrit
 }
 
 const key1 = [1, 1, 1] as const
-const rewriting = 'O(N) where N is the length of the value: the whole value is written again.'
+const rewriteComplexity = 'O(N) where N is the length of the value: the whole value is written again.'
 
 const setter = (name: string, since: string, summary: string, unit: ExpireUnit, relative: boolean): KeyCommandSpec => ({
   name,
@@ -109,7 +109,7 @@ const setter = (name: string, since: string, summary: string, unit: ExpireUnit, 
   keys: key1,
   keyFlags: ['RW update'],
   since,
-  complexity: rewriting,
+  complexity: rewriteComplexity,
   summary,
   differs: writesWholeValue,
   access: 'rewrite',
@@ -146,7 +146,7 @@ export const expiryCommands: readonly KeyCommandSpec[] = [
     keys: key1,
     keyFlags: ['RW update'],
     since: '2.2.0',
-    complexity: rewriting,
+    complexity: rewriteComplexity,
     summary: 'Remove the expiry of a key',
     differs: writesWholeValue,
     access: 'rewrite',

@@ -2,7 +2,7 @@ import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import type { Reply } from '../command.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../sessions/session.js'
-import { originOf } from '../sessions/session-rights.js'
+import { originOf } from '../sessions/session-acl.js'
 import type { User } from '../users/user.js'
 
 const wrongPassword = 'WRONGPASS invalid username-password pair or user is disabled.'
@@ -33,10 +33,11 @@ export function logIn(
     then(writer)
   }
   const isSlow = name !== 'default' && users.hasOthers
-  if (isSlow && session.executing) return void out.error('ERR only the user default can log in inside a transaction')
+  if (isSlow && session.inExecOrScript)
+    return void out.error('ERR only the user default can log in inside a transaction')
   const user = users.named(name)
   const password = args.view(at)
-  if (user !== undefined && users.admitsAtOnce(user, password)) return void finish(user, out)
+  if (user !== undefined && users.admitsWithoutHashing(user, password)) return void finish(user, out)
   if (!isSlow) return void finish(undefined, out)
   return users.logIn(name, password, link.address.replace(/:\d+$/, '')).then((found) => (later) => finish(found, later))
 }

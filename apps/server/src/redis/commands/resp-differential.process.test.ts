@@ -181,7 +181,7 @@ describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%
     for (const client of clients) client.close()
   })
 
-  const answersTo = (text: string) =>
+  const repliesTo = (text: string) =>
     Promise.all(
       [redis.port, port].map(async (to) => {
         const client = await RespClient.connect(to)
@@ -192,7 +192,7 @@ describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%
     )
 
   test('a value over the limit: the reply of Redis, followed by the name of the setting', async () => {
-    const [theirs, ours] = await answersTo('*1 $8388609 ')
+    const [theirs, ours] = await repliesTo('*1 $8388609 ')
     const more = ': a value has at most 8388608 bytes (setting value-bytes-max), not 8388609'
     expect(ours).toBe(theirs!.replace('\r\n', `${more}\r\n`))
   })
@@ -229,7 +229,7 @@ describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%
     '  QUIT ',
     'client\treply\toff QUIT ',
   ])('raw bytes %#: the same reply until the connection closes', async (text) => {
-    const [theirs, ours] = await answersTo(text)
+    const [theirs, ours] = await repliesTo(text)
     expect(ours).toBe(theirs)
   })
 

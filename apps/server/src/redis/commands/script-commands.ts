@@ -5,14 +5,14 @@ import type { CommandContext, ScriptKind } from '../command-context.js'
 import { helpReply, integerArgument } from '../command-replies.js'
 import { lockedKeys } from '../command-request.js'
 import type { ReplyWriter } from '../reply-writer.js'
-import { askOthers, encodeForLeader, fetchScripts, shareScript } from '../scripts/cluster-scripts.js'
+import { broadcastRequest, encodeForLeader, fetchScripts, shareScript } from '../scripts/cluster-scripts.js'
 import { shaLength } from '../scripts/script-cache.js'
 import { noScript } from '../scripts/scripts.js'
 import type { Session } from '../sessions/session.js'
 import type { CommandSpec } from './command-spec.js'
 
 /** So many fit into one question to other nodes. */
-const askedShasMax = 10_000
+const requestedShasMax = 10_000
 
 function evaluate(kind: ScriptKind, context: CommandContext, args: CommandArguments, out: ReplyWriter) {
   if (kind.bySha && args.length(1) !== shaLength) return out.error(noScript)
@@ -31,8 +31,8 @@ async function fetchAndEvaluate(session: Session, args: CommandArguments): Promi
   await fetchScripts(node, [{ command, args, database }])
   const keys = lockedKeys([{ command, args, database }])
   if (command.isWrite) {
-    session.noteWritten(keys)
-    session.noteUndeclaredWrites({ command, args, database })
+    session.trackWrites(keys)
+    session.trackUndeclaredWrites({ command, args, database })
   }
   const { reply } = await node.router.strong!.transact({
     keys,
@@ -58,50 +58,50 @@ const evalCommand = (name: string, script: ScriptKind, summary: string): Command
   runInCluster: fetchAndEvaluate,
 })
 
-/** What a subcommand has done at this node. `others`: the reply when the other nodes of a cluster have done it too. */
-interface Done {
+/** What a subcommand has done at this node. `clusterReply`: the reply when the other nodes of a cluster have done it too. */
+interface SubcommandResult {
   readonly reply: Reply
-  readonly others: Promise<Reply>
+  readonly clusterReply: Promise<Reply>
 }
 
 /** Inside MULTI it cannot wait for the others. */
-const atAllNodes = (start: (session: Session, args: CommandArguments) => Done) => ({
+const atAllNodes = (start: (session: Session, args: CommandArguments) => SubcommandResult) => ({
   run: (session: Session, args: CommandArguments, out: ReplyWriter) => start(session, args).reply(out),
-  runInCluster: (session: Session, args: CommandArguments) => start(session, args).others,
+  runInCluster: (session: Session, args: CommandArguments) => start(session, args).clusterReply,
 })
 
-function load({ node }: Session, args: CommandArguments): Done {
+function load({ node }: Session, args: CommandArguments): SubcommandResult {
   const script = node.scripts.add(args.text(2), true)
   const reply: Reply = (out) => out.bulkText(script.sha)
-  return { reply, others: shareScript(node, script, true).then(() => reply) }
+  return { reply, clusterReply: shareScript(node, script, true).then(() => reply) }
 }
 
-function exists({ node }: Session, args: CommandArguments): Done {
+function exists({ node }: Session, args: CommandArguments): SubcommandResult {
   const all = Array.from({ length: args.count - 2 }, (_, i) => args.text(i + 2).toLowerCase())
   const { bySha } = node.scripts.cache
-  const shas = all.filter((sha) => sha.length === shaLength && !bySha.has(sha)).slice(0, askedShasMax)
-  const replyWith = (answers: string[][]) => (out: ReplyWriter) => {
-    const elsewhere = new Set(answers.flat())
+  const shas = all.filter((sha) => sha.length === shaLength && !bySha.has(sha)).slice(0, requestedShasMax)
+  const replyWith = (responses: string[][]) => (out: ReplyWriter) => {
+    const elsewhere = new Set(responses.flat())
     out.array(all.length)
     for (const sha of all) out.integer(Number(bySha.has(sha) || elsewhere.has(sha)))
   }
-  return { reply: replyWith([]), others: askOthers<string[]>(node, { to: 'find', shas }).then(replyWith) }
+  return { reply: replyWith([]), clusterReply: broadcastRequest<string[]>(node, { to: 'find', shas }).then(replyWith) }
 }
 
-function flush({ node }: Session, args: CommandArguments): Done {
+function flush({ node }: Session, args: CommandArguments): SubcommandResult {
   if (args.count > 3 || (args.count === 3 && !args.is(2, 'sync') && !args.is(2, 'async')))
     throw new RangeError('SCRIPT FLUSH only support SYNC|ASYNC option')
   if (node.partitions?.isStartingMember) throw becomingMember()
   node.scripts.flush()
   const reply: Reply = (out) => out.ok()
-  return { reply, others: askOthers(node, { to: 'flush' }).then(() => reply) }
+  return { reply, clusterReply: broadcastRequest(node, { to: 'flush' }).then(() => reply) }
 }
 
-function kill({ node }: Session): Done {
-  const here = node.scripts.kill()
-  const replyWith = (answers: boolean[]) => (out: ReplyWriter) =>
-    here || answers.includes(true) ? out.ok() : out.error('NOTBUSY No scripts in execution right now.')
-  return { reply: replyWith([]), others: askOthers<boolean>(node, { to: 'kill' }).then(replyWith) }
+function kill({ node }: Session): SubcommandResult {
+  const killedLocally = node.scripts.kill()
+  const replyWith = (responses: boolean[]) => (out: ReplyWriter) =>
+    killedLocally || responses.includes(true) ? out.ok() : out.error('NOTBUSY No scripts in execution right now.')
+  return { reply: replyWith([]), clusterReply: broadcastRequest<boolean>(node, { to: 'kill' }).then(replyWith) }
 }
 
 const help = [

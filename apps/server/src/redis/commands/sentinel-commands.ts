@@ -4,13 +4,13 @@ import type { CommandSpec, SessionCommandSpec } from './command-spec.js'
 const since = '2.8.4'
 
 const subcommands = sentinelSubcommands.map(
-  ({ answer, ...described }): SessionCommandSpec => ({
+  ({ handle, ...described }): SessionCommandSpec => ({
     ...described,
     since,
     flags: 'noscript loading stale',
     complexity: 'O(N) where N is the number of partitions.',
     run: ({ node, isTls, link }, args, out) =>
-      answer(args, out, node.sentinel.look(isTls), {
+      handle(args, out, node.sentinel.refresh(isTls), {
         localAddress: link.localAddress,
         sentinelAddressOf: ({ addresses }) => addresses.resp,
       }),

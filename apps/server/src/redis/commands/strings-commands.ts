@@ -1,6 +1,8 @@
 import { valueTag } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import type { Access } from '../../routing/buckets/quorum-run.js'
+import { keyPermission } from '../acl-checks.js'
+import { limitReply, redisValueBytesMax } from '../caskade-limits.js'
 import { type KeyCommandSpec, writesWholeValue } from '../command.js'
 import type { CommandContext } from '../command-context.js'
 import { prefetchLaterKeys } from '../command-prefetch.js'
@@ -15,10 +17,8 @@ import {
 } from '../command-replies.js'
 import { wrongArity } from '../error-replies.js'
 import { fitsInteger64, readInteger, readInteger64 } from '../integer-text.js'
-import { limitReply, redisValueBytesMax } from '../own-limits.js'
 import { typeOfTag } from '../record-type.js'
 import type { ReplyWriter } from '../reply-writer.js'
-import { keyRight } from '../uses.js'
 import { type ExpireUnit, positiveExpireTime } from './expire-time.js'
 import { addLongDouble, isInfinity, readLongDouble, writeLongDouble } from './long-double.js'
 import { longestCommonSubsequence } from './longest-common-subsequence.js'
@@ -59,7 +59,7 @@ function exists(context: CommandContext, args: CommandArguments, key: number): b
 
 function get(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
   const record = lookupString(context, args, 1)
-  if (record === undefined) out.none()
+  if (record === undefined) out.null()
   else out.bulk(record.bytes, record.valueStart, record.valueEnd)
 }
 
@@ -146,10 +146,10 @@ function set(context: CommandContext, args: CommandArguments, out: ReplyWriter):
   if (options.keepTtl && old !== undefined) expiresAt = old.expiresAt
   const refused = old === undefined ? options.xx : options.nx
   if (options.get) {
-    if (old === undefined) out.none()
+    if (old === undefined) out.null()
     else out.bulk(old.bytes, old.valueStart, old.valueEnd)
   } else if (refused) {
-    out.none()
+    out.null()
   } else {
     out.ok()
   }
@@ -182,7 +182,7 @@ function getset(context: CommandContext, args: CommandArguments, out: ReplyWrite
 function getdel(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
   const record = lookupString(context, args, 1)
   if (record === undefined) {
-    out.none()
+    out.null()
     return
   }
   out.bulk(record.bytes, record.valueStart, record.valueEnd)
@@ -194,7 +194,7 @@ function getex(context: CommandContext, args: CommandArguments, out: ReplyWriter
   if (options === undefined) return
   const { store, now } = context
   if (lookupString(context, args, 1) === undefined) {
-    out.none()
+    out.null()
     return
   }
   let expiresAt = 0
@@ -204,7 +204,7 @@ function getex(context: CommandContext, args: CommandArguments, out: ReplyWriter
   }
   const entry = store.getEntry(args.view(1))
   if (entry === undefined) {
-    out.none()
+    out.null()
     return
   }
   out.bulkBytes(entry.value)
@@ -224,11 +224,11 @@ function mget(context: CommandContext, args: CommandArguments, out: ReplyWriter)
   for (let i = 1; i < args.count; i++) {
     if (out.length > measureAt) {
       measureAt = Number.POSITIVE_INFINITY
-      out.expect(stringBytes(context, args, i))
+      out.checkFits(stringBytes(context, args, i))
     }
     prefetchLaterKeys(context.store, args, i, args.count)
     const record = lookup(context, args, i)
-    if (record === undefined || typeOfTag(record.tag) !== 'string') out.none()
+    if (record === undefined || typeOfTag(record.tag) !== 'string') out.null()
     else out.bulk(record.bytes, record.valueStart, record.valueEnd)
   }
 }
@@ -472,7 +472,8 @@ function owned(context: CommandContext, args: CommandArguments, index: number): 
 }
 
 const key1 = [1, 1, 1] as const
-const rewriting = 'O(N) where N is the length of the value: records are immutable, so the value is written anew.'
+const rewriteComplexity =
+  'O(N) where N is the length of the value: records are immutable, so the value is written anew.'
 
 /** Of SET. */
 function hasOption(args: CommandArguments, option: string): boolean {
@@ -507,7 +508,8 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Set the value of a key',
     access: accessOfSet,
-    keyRightOf: (args) => (hasOption(args, 'get') ? keyRight.read | keyRight.write : keyRight.write),
+    keyPermissionOf: (args) =>
+      hasOption(args, 'get') ? keyPermission.read | keyPermission.write : keyPermission.write,
     overwrites: (args) => args.count === 3 || accessOfSet(args) === 'overwrite',
     keepsExpiry: (args) => hasOption(args, 'keepttl'),
     runOnKeys: set,
@@ -556,7 +558,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Set the value of a key and return the old one',
-    tellsMiss: true,
+    notifiesMiss: true,
     runOnKeys: getset,
   },
   {
@@ -568,7 +570,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     since: '6.2.0',
     complexity: 'O(1)',
     summary: 'Get the value of a key and delete it',
-    tellsMiss: true,
+    notifiesMiss: true,
     runOnKeys: getdel,
   },
   {
@@ -578,12 +580,12 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     keys: key1,
     keyFlags: ['RW access update'],
     since: '6.2.0',
-    complexity: rewriting,
+    complexity: rewriteComplexity,
     summary: 'Get the value of a key and set or remove its expiry',
     differs: writesWholeValue,
     access: 'rewrite',
     event: 'expire',
-    tellsMiss: true,
+    notifiesMiss: true,
     runOnKeys: getex,
   },
   {
@@ -641,7 +643,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     keys: key1,
     keyFlags: ['RW insert'],
     since: '2.0.0',
-    complexity: rewriting,
+    complexity: rewriteComplexity,
     summary: 'Append to a value, or create it',
     differs: writesWholeValue,
     event: 'append',
@@ -676,7 +678,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     keys: key1,
     keyFlags: ['RW update'],
     since: '2.2.0',
-    complexity: rewriting,
+    complexity: rewriteComplexity,
     summary: 'Overwrite a part of a value from an offset on',
     differs: writesWholeValue,
     event: 'setrange',

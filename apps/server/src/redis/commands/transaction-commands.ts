@@ -5,13 +5,13 @@ import { storedKey } from '../../keyspace/keys.js'
 import { hasChanged, watchedVersionIn } from '../../keyspace/operations.js'
 import { decodeReplies, encodeTransaction } from '../../keyspace/passed-command-format.js'
 import { partitionError } from '../../routing/partition-error.js'
+import { allOrNothing, execAbort } from '../caskade-limits.js'
 import type { QueuedCommand, Reply } from '../command.js'
 import { lockedKeys, mayUseOtherKeys } from '../command-request.js'
-import { isPassed, notTogether } from '../host/leader-listing.js'
-import { execAbort, wholeOrNothing } from '../own-limits.js'
+import { isForwarded, wholeKeyspaceInMultiError } from '../host/leader-listing.js'
 import { ReplyError } from '../record-type.js'
 import type { ReplyWriter } from '../reply-writer.js'
-import { encodeForLeader, fetchScripts, lacksScript } from '../scripts/cluster-scripts.js'
+import { encodeForLeader, fetchScripts, isScriptMissing } from '../scripts/cluster-scripts.js'
 import type { Session, Transaction } from '../sessions/session.js'
 import { runCommand } from '../sessions/session-run.js'
 import type { CommandSpec } from './command-spec.js'
@@ -25,7 +25,7 @@ function multi(session: Session, _: CommandArguments, out: ReplyWriter): void {
     out.error('ERR MULTI calls can not be nested')
     return
   }
-  session.transaction = { queue: [], bytes: 0, database: session.database, broken: false }
+  session.transaction = { queue: [], bytes: 0, database: session.database, isAborted: false }
   out.ok()
 }
 
@@ -61,7 +61,7 @@ function newlyWatched(session: Session, args: CommandArguments, out: ReplyWriter
   return undefined
 }
 
-function noteWatched(session: Session, key: string, version: number): void {
+function recordWatched(session: Session, key: string, version: number): void {
   const { node } = session
   const bytes = key.length + watchedKeyBytes
   session.watched.set(key, version)
@@ -76,7 +76,7 @@ function watch(session: Session, args: CommandArguments, out: ReplyWriter): void
   if (indexes === undefined) return
   for (const i of indexes) {
     const key = storedKey(session.database, args.view(i))
-    noteWatched(session, key.toString('latin1'), watchedVersionIn(session.node.store, key))
+    recordWatched(session, key.toString('latin1'), watchedVersionIn(session.node.store, key))
   }
   out.ok()
 }
@@ -92,7 +92,7 @@ async function watchAtLeaders(session: Session, args: CommandArguments, indexes:
     indexes.map((i) => storedKey(session.database, args.view(i))),
   )
   return (out) => {
-    for (const [key, version] of versions) if (!session.watched.has(key)) noteWatched(session, key, version)
+    for (const [key, version] of versions) if (!session.watched.has(key)) recordWatched(session, key, version)
     out.ok()
   }
 }
@@ -101,7 +101,7 @@ async function watchAtLeaders(session: Session, args: CommandArguments, indexes:
  * Keys without a record that were watched while this node was alone: no leader has their marks. The own store has, as long
  * as it gets the writes of their partitions. Returns whether one may have been written.
  */
-function endOwnMarks({ watched, node }: Session): boolean {
+function resolveLocalMarks({ watched, node }: Session): boolean {
   for (const [name, version] of watched) {
     if (version >= 0) continue
     const key = Buffer.from(name, 'latin1')
@@ -128,25 +128,26 @@ function exec(session: Session, _: CommandArguments, out: ReplyWriter): void {
     out.error('ERR EXEC without MULTI')
     return
   }
-  const { queue, broken } = transaction
-  if (!broken && queue.some(({ command }) => command.script !== undefined)) session.node.scripts.time.admitExec()
-  const changed = !broken && watchedChanged(session)
+  const { queue, isAborted } = transaction
+  if (!isAborted && queue.some(({ command }) => command.script !== undefined))
+    session.node.scripts.scheduler.admitExec()
+  const changed = !isAborted && watchedChanged(session)
   // If it has to wait for a page, it runs again. Commands of the connection or the server must not.
-  const mayRunAgain = !broken && !changed && queue.every(({ command }) => command.runOnKeys !== undefined)
+  const mayRunAgain = !isAborted && !changed && queue.every(({ command }) => command.runOnKeys !== undefined)
   if (!mayRunAgain) {
     void session.node.collections.cache.loads.end()
     session.endTransaction()
   }
-  if (broken) {
+  if (isAborted) {
     out.error('EXECABORT Transaction discarded because of previous errors.')
     return
   }
   if (changed) {
-    out.noneArray()
+    out.nullArray()
     return
   }
   const { node, database } = session
-  const runAll = () => wholeOrNothing(node, out, () => runQueue(session, queue, out))
+  const runAll = () => allOrNothing(node, out, () => runQueue(session, queue, out))
   try {
     // One atomic batch: after a crash, all of it is there or nothing.
     node.effects.atomic(queue.some(({ command }) => command.isWrite) ? () => node.store.atomic(runAll) : runAll)
@@ -165,29 +166,30 @@ function runQueue(
   out: ReplyWriter,
   replies?: Iterator<Uint8Array>,
 ): void {
-  session.executing = true
+  session.inExecOrScript = true
   try {
     out.array(queue.length)
     const { node, link } = session
     for (const queued of queue) {
       const { command, args } = queued
       const start = out.length
-      const startedMs = node.mark
-      const ranAtLeader = replies !== undefined && isPassed(node, command)
+      const startedMs = node.lastMonotonicMs
+      const ranAtLeader = replies !== undefined && isForwarded(node, command)
       if (node.monitors.isOn) node.monitors.show(session, command, args)
-      if (ranAtLeader) out.rawAnyway(replies.next().value)
+      if (ranAtLeader) out.rawUnlimited(replies.next().value)
       else runCommand(session, command, args, out)
-      link.ranInExec?.(queued, start, ranAtLeader ? undefined : node.mark - startedMs)
+      link.ranInExec?.(queued, start, ranAtLeader ? undefined : node.lastMonotonicMs - startedMs)
     }
   } finally {
-    session.executing = false
+    session.inExecOrScript = false
   }
 }
 
 function refusalInCluster(session: Session, queue: readonly QueuedCommand[]): string | undefined {
   for (const { command, args } of queue) {
     // It was queued while this node was alone.
-    if (command.usesStore === true && !isPassed(session.node, command)) return notTogether(command)
+    if (command.isWholeKeyspace === true && !isForwarded(session.node, command))
+      return wholeKeyspaceInMultiError(command)
     // Such a leader would run the other commands without it.
     if (command.group === 'hyperloglog' && session.node.router.mayHaveOldLeaders)
       return `${command.name.toUpperCase()} works inside MULTI after "caskade upgrade finish"`
@@ -201,7 +203,7 @@ function refusalInCluster(session: Session, queue: readonly QueuedCommand[]): st
 /** The commands over keys run together at a leader, the others then here. */
 function execInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const { transaction, watched } = session
-  if (transaction === undefined || transaction.broken) return void exec(session, args, out)
+  if (transaction === undefined || transaction.isAborted) return void exec(session, args, out)
   const { queue } = transaction
   const refusal = refusalInCluster(session, queue)
   if (refusal !== undefined) {
@@ -209,12 +211,12 @@ function execInCluster(session: Session, args: CommandArguments, out: ReplyWrite
     out.error(execAbort(refusal))
     return undefined
   }
-  if (endOwnMarks(session)) {
+  if (resolveLocalMarks(session)) {
     session.endTransaction()
-    out.noneArray()
+    out.nullArray()
     return undefined
   }
-  const isLocal = watched.size === 0 && !queue.some(({ command }) => isPassed(session.node, command))
+  const isLocal = watched.size === 0 && !queue.some(({ command }) => isForwarded(session.node, command))
   return isLocal ? void exec(session, args, out) : execAtLeader(session, transaction)
 }
 
@@ -232,23 +234,23 @@ function encodeCommands(session: Session, commands: readonly QueuedCommand[]): U
 
 async function execAtLeader(session: Session, { queue, bytes }: Transaction): Promise<Reply> {
   const { watched, node } = session
-  const passed = queue.filter(({ command }) => isPassed(session.node, command))
+  const forwarded = queue.filter(({ command }) => isForwarded(session.node, command))
   let replies: Uint8Array[] | undefined
   try {
-    if (passed.some(({ command, args }) => lacksScript(node, command, args))) await fetchScripts(node, queue)
-    const keys = lockedKeys(passed, watched.keys())
-    const encoded = encodeTransaction(watched, encodeCommands(session, passed))
-    const writes = passed.some(({ command }) => command.isWrite)
-    session.noteWritten(keys)
-    if (writes) for (const queued of passed) session.noteUndeclaredWrites(queued)
+    if (forwarded.some(({ command, args }) => isScriptMissing(node, command, args))) await fetchScripts(node, queue)
+    const keys = lockedKeys(forwarded, watched.keys())
+    const encoded = encodeTransaction(watched, encodeCommands(session, forwarded))
+    const writes = forwarded.some(({ command }) => command.isWrite)
+    session.trackWrites(keys)
+    if (writes) for (const queued of forwarded) session.trackUndeclaredWrites(queued)
     const { reply } = await node.router.strong!.transact({
       keys,
-      hasOtherKeys: passed.some(mayUseOtherKeys),
+      hasOtherKeys: forwarded.some(mayUseOtherKeys),
       command: encoded,
       writes,
     })
     replies = decodeReplies(reply)
-    if (!session.closed) session.gather(bytes + reply.length)
+    if (!session.closed) session.setPendingBytes(bytes + reply.length)
   } catch (error) {
     // The leader has undone it, and the message is its reply.
     throw error instanceof CaskadeError && error.code === 'CASKADE_TOO_LARGE' ? new ReplyError(error.message) : error
@@ -256,19 +258,19 @@ async function execAtLeader(session: Session, { queue, bytes }: Transaction): Pr
     session.endTransaction()
   }
   return (out) => {
-    session.gather(0)
-    if (replies === undefined) out.noneArray()
+    session.setPendingBytes(0)
+    if (replies === undefined) out.nullArray()
     else runQueue(session, queue, out, replies.values())
   }
 }
 
-const atOnce = 'noscript loading stale fast allow_busy'
+const transactionFlags = 'noscript loading stale fast allow_busy'
 
 export const transactionCommands: readonly CommandSpec[] = [
   {
     name: 'multi',
     arity: 1,
-    flags: atOnce,
+    flags: transactionFlags,
     since: '1.2.0',
     complexity: 'O(1)',
     summary: 'Begin a transaction',
@@ -289,7 +291,7 @@ export const transactionCommands: readonly CommandSpec[] = [
   {
     name: 'discard',
     arity: 1,
-    flags: atOnce,
+    flags: transactionFlags,
     since: '2.0.0',
     complexity: 'O(N) where N is the number of queued commands.',
     summary: 'Drop the commands queued since MULTI',
@@ -299,7 +301,7 @@ export const transactionCommands: readonly CommandSpec[] = [
   {
     name: 'watch',
     arity: -2,
-    flags: atOnce,
+    flags: transactionFlags,
     keys: [1, -1, 1],
     keyFlags: ['RO'],
     since: '2.2.0',
@@ -313,7 +315,7 @@ export const transactionCommands: readonly CommandSpec[] = [
   {
     name: 'unwatch',
     arity: 1,
-    flags: atOnce,
+    flags: transactionFlags,
     since: '2.2.0',
     complexity: 'O(1)',
     summary: 'Forget the watched keys',

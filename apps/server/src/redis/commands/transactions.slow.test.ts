@@ -12,8 +12,8 @@ import { testNode } from '../../testing/test-node.js'
 
 const clients: RespClient[] = []
 let cluster: TestCluster
-let alone: RespServer
-let alonePort: number
+let standalone: RespServer
+let standalonePort: number
 
 function serverWith(partitions: object): RespServer {
   const store = new MemoryStore()
@@ -26,13 +26,13 @@ function serverWith(partitions: object): RespServer {
 
 beforeAll(async () => {
   cluster = await createTestCluster()
-  alone = new RespServer({ store: new MemoryStore() })
-  alonePort = (await alone.listen(0, '127.0.0.1')).port
+  standalone = new RespServer({ store: new MemoryStore() })
+  standalonePort = (await standalone.listen(0, '127.0.0.1')).port
 })
 
 afterAll(async () => {
   await cluster?.close()
-  await alone?.close()
+  await standalone?.close()
 })
 
 afterEach(() => {
@@ -64,7 +64,8 @@ const accounts = ['account:1', 'account:2', 'account:3', 'account:4']
 
 describe.each(['at a node alone', 'in a cluster'])('%s', (where) => {
   /** Of a node that leads nothing, then of others. */
-  const ports = () => (where === 'in a cluster' ? cluster.nodes.map(({ resp }) => resp.port).reverse() : [alonePort])
+  const ports = () =>
+    where === 'in a cluster' ? cluster.nodes.map(({ resp }) => resp.port).reverse() : [standalonePort]
   const start = async () => {
     const all = ports()
     const [client, other] = [await connect(all[0]!), await connect(all.at(-1)!)]
@@ -160,13 +161,13 @@ describe.each(['at a node alone', 'in a cluster'])('%s', (where) => {
     const { client } = await start()
     let isDone = false
     const seen = new Set<string>()
-    const looking = [...ports(), ...ports()].map(async (port) => {
+    const readers = [...ports(), ...ports()].map(async (port) => {
       const reader = await connect(port)
       while (!isDone) for (const reply of await replies(reader, 'MGET a b', 'EXISTS a b')) seen.add(reply)
     })
     for (let i = 0; i < 40; i++) await replies(client, 'MSET a 1 b 1', 'MSET a 2 b 2', 'DEL a b')
     isDone = true
-    await Promise.all(looking)
+    await Promise.all(readers)
     expect([...seen].filter((reply) => !/^(:[02]\r\n|\*2\r\n(.+)\2)$/s.test(reply))).toEqual([])
   })
 
@@ -209,19 +210,19 @@ describe.each(['at a node alone', 'in a cluster'])('%s', (where) => {
         }
       }
     }
-    const look = async (port: number) => {
+    const readLoop = async (port: number) => {
       const reader = await connect(port)
       while (!isDone) {
         const exec = (await replies(reader, 'MULTI', ...accounts.map((account) => `GET ${account}`), 'EXEC')).at(-1)!
         expect(stringsIn(exec).reduce((sum, amount) => sum + Number(amount), 0)).toBe(400)
       }
     }
-    const looking = ports().map(look)
+    const readers = ports().map(readLoop)
     await Promise.all(
       accounts.map((from, i) => move(ports()[i % ports().length]!, from, accounts[(i + 1) % accounts.length]!)),
     )
     isDone = true
-    await Promise.all(looking)
+    await Promise.all(readers)
     expect(moved).toBe(32)
   })
 })
@@ -326,7 +327,9 @@ test('MGET of several partitions that is too long for a transaction runs in part
     keys.find((key) => partitionOfSlot(slotOfKey(Buffer.from(key), 0, key.length), testPartitions) === partition),
   ) as [string, string]
   for (const key of [first, second]) await client.call('SET', key, key.padEnd(2 ** 20, '.'))
-  const asked = Array.from({ length: 14 }, (_, i) => (i % 2 === 0 ? first : second))
-  const values = stringsIn(await client.call('MGET', ...asked))
-  expect(values.map((value) => [value?.length, value?.split('.', 1)[0]])).toEqual(asked.map((key) => [2 ** 20, key]))
+  const requested = Array.from({ length: 14 }, (_, i) => (i % 2 === 0 ? first : second))
+  const values = stringsIn(await client.call('MGET', ...requested))
+  expect(values.map((value) => [value?.length, value?.split('.', 1)[0]])).toEqual(
+    requested.map((key) => [2 ** 20, key]),
+  )
 })

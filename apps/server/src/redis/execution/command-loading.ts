@@ -17,7 +17,7 @@ export function loadCommand(
   args: CommandArguments,
 ): Promise<unknown> | undefined {
   if (command.runOnKeys === undefined && command.name !== 'watch') return undefined
-  if (command.records?.load !== undefined) return command.records.load(loader, args)
+  if (command.recordSpec?.load !== undefined) return command.recordSpec.load(loader, args)
   const { firstKey, lastKey, script, findKeys } = command
   const hasOneKey = firstKey > 0 && lastKey === firstKey && script === undefined && findKeys === undefined
   return hasOneKey && firstKey < args.count

@@ -1,16 +1,16 @@
 import type { RecordLoader } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { execAbort } from '../caskade-limits.js'
 import { type Command, findCommand, hasArity, type Reply } from '../command.js'
 import { namedDatabase } from '../commands/keyspace/database-argument.js'
-import { storeFailure } from '../error-replies.js'
+import { failureMessage } from '../error-replies.js'
 import { addRunTime } from '../host/body-run.js'
-import { listsAtLeader, notTogether } from '../host/leader-listing.js'
-import { execAbort } from '../own-limits.js'
+import { listsAtLeader, wholeKeyspaceInMultiError } from '../host/leader-listing.js'
 import type { ReplyWriter } from '../reply-writer.js'
-import { refused } from '../sessions/command-refusal.js'
-import type { RunSliced, ServerCommand, Session } from '../sessions/session.js'
+import { commandRefusal } from '../sessions/command-refusal.js'
+import type { AsyncHandler, ServerCommand, Session } from '../sessions/session.js'
 import { audit, runCommand } from '../sessions/session-run.js'
-import { blockingMs, isNothing } from './blocking/waiter.js'
+import { blockingMs, isNullReply } from './blocking/waiter.js'
 import { loadCommand, loadNext } from './command-loading.js'
 
 /** Estimated memory of a queued command besides its bytes. */
@@ -39,12 +39,12 @@ export function dispatch(
     return 'rejected'
   }
   const refusal =
-    command.children !== undefined && args.count > 1 ? unknownSubcommand(args) : refused(session, command, args)
+    command.children !== undefined && args.count > 1 ? unknownSubcommand(args) : commandRefusal(session, command, args)
   if (refusal !== undefined) return reject(session, command, refusal, out)
   session.lastCommand = command
   if (session.transaction !== undefined && command.neverQueued !== true)
-    return isInCluster && command.usesStore === true && !listsAtLeader(node, command)
-      ? reject(session, command, notTogether(command), out)
+    return isInCluster && command.isWholeKeyspace === true && !listsAtLeader(node, command)
+      ? reject(session, command, wholeKeyspaceInMultiError(command), out)
       : enqueue(session, command, args, out)
   const pending = node.monitors.isOn
     ? node.monitors.watch(session, command, args, runAccepted.bind(undefined, session, command, args, out, isInCluster))
@@ -61,18 +61,18 @@ function runAccepted(
 ): Promise<Reply> | undefined {
   const { node } = session
   const start = out.length
-  const run = isInCluster ? (command.runInCluster ?? command.runSliced) : command.runSliced
-  if (run !== undefined) return runSliced(session, command, run, args, out)
-  const timeoutMs = command.waits && blockingMs(command, args)
+  const run = isInCluster ? (command.runInCluster ?? command.runAsync) : command.runAsync
+  if (run !== undefined) return runAsync(session, command, run, args, out)
+  const timeoutMs = command.blocking && blockingMs(command, args)
   if (isInCluster && timeoutMs !== undefined) return block(session, command, args, timeoutMs)
   const { loader } = node.store
   if (!isInCluster && loader?.isNeeded === true) runOrLoad(loader, session, command, args, out)
   else runCommand(session, command, args, out)
-  if (timeoutMs !== undefined && !session.isPostponed && isNothing(out.bytes, start)) {
+  if (timeoutMs !== undefined && !session.isPostponed && isNullReply(out.bytes, start)) {
     out.length = start
     return block(session, command, args, timeoutMs)
   }
-  if (node.waiters.countAlone !== 0) node.waiters.serveNews()
+  if (node.waiters.standaloneCount !== 0) node.waiters.serveReadyKeys()
   return undefined
 }
 
@@ -99,7 +99,7 @@ function runOrLoad(
 }
 
 function failure({ node }: Session, { fullName }: Command, error: unknown): Reply {
-  const message = storeFailure(node, fullName, error)
+  const message = failureMessage(node, fullName, error)
   return (out) => out.error(message)
 }
 
@@ -123,7 +123,7 @@ function reject(session: Session, command: Command | undefined, message: string,
     session.endTransaction()
     out.error(execAbort(message))
   } else {
-    if (transaction !== undefined) transaction.broken = true
+    if (transaction !== undefined) transaction.isAborted = true
     out.error(message)
   }
   return 'rejected'
@@ -132,11 +132,11 @@ function reject(session: Session, command: Command | undefined, message: string,
 function enqueue(session: Session, command: ServerCommand, args: CommandArguments, out: ReplyWriter): Outcome {
   const { node } = session
   const transaction = session.transaction!
-  // EXEC cannot wait for a command that has only `runSliced`.
+  // EXEC cannot wait for a command that has only `runAsync`.
   if (command.flagNames.includes('no_multi') || (command.run ?? command.runOnKeys) === undefined) {
     return reject(session, command, 'ERR Command not allowed inside a transaction', out)
   }
-  if (!transaction.broken) {
+  if (!transaction.isAborted) {
     const own = args.own()
     const bytes = own.bytes.length + own.offsets.byteLength + queuedCommandBytes
     if (transaction.bytes + bytes > node.limits.transactionBytesMax) {
@@ -154,10 +154,10 @@ function enqueue(session: Session, command: ServerCommand, args: CommandArgument
   return 'queued'
 }
 
-function runSliced(
+function runAsync(
   session: Session,
   command: ServerCommand,
-  run: RunSliced,
+  run: AsyncHandler,
   args: CommandArguments,
   out: ReplyWriter,
 ): Promise<Reply> | undefined {
@@ -179,10 +179,10 @@ function runSliced(
     addRunTime(node, command, started)
     return undefined
   }
-  if ((command.uses ?? command.sessionUses) !== undefined && command.flagNames.includes('readonly'))
-    session.reading = { command, args: own }
+  if ((command.aclChecks ?? command.sessionAclChecks) !== undefined && command.flagNames.includes('readonly'))
+    session.runningRead = { command, args: own }
   return pending.catch(fail).then((reply) => (later) => {
-    session.reading = undefined
+    session.runningRead = undefined
     // Includes the time in which other clients were served, because this client waited for it.
     addRunTime(node, command, started)
     const at = later.length

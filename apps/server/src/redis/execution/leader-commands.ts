@@ -17,11 +17,11 @@ import {
 } from '../../keyspace/passed-command-format.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Services } from '../../routing/partitions.js'
+import { allOrNothing, limitReply } from '../caskade-limits.js'
 import { findCommand } from '../command.js'
 import { hasFirstKey, PipelinePrefetch } from '../command-prefetch.js'
 import type { CommandHost } from '../host/command-host.js'
 import { listAtLeader, listsAtLeader } from '../host/leader-listing.js'
-import { limitReply, wholeOrNothing } from '../own-limits.js'
 import { ReplyError } from '../record-type.js'
 import { ReplyWriter } from '../reply-writer.js'
 import { ScriptFetches } from '../scripts/cluster-scripts.js'
@@ -29,7 +29,7 @@ import type { Scripts } from '../scripts/scripts.js'
 import type { RespNode } from '../sessions/session.js'
 import type { Users } from '../users/users.js'
 import { runLoaded, withPageLoads } from './command-loading.js'
-import { passedRequest } from './passed-request.js'
+import { forwardedRequest } from './forwarded-request.js'
 
 /** Of a command that is postponed. */
 const noReply = new Uint8Array()
@@ -44,7 +44,7 @@ export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<S
   const args = new CommandArguments()
   const out = new ReplyWriter(node.limits.outputBytesMax)
   const { scripts, leaderContext: context } = node
-  const { work } = node.collections
+  const { budget } = node.collections
   const run = (bytes: Uint8Array, at = 0) => {
     out.protocol = bytes[at] === 3 ? 3 : 2
     const flagged = readRedisCommand(bytes, args, at)
@@ -88,14 +88,14 @@ export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<S
       return noReply
     if (hasChanged(watched, (key) => versionIn(context.store, key))) return encodeReplies(undefined)
     let needsLeader: boolean | undefined
-    if (work !== undefined) work.needsLeader = () => (needsLeader ??= passedRequest(node, bytes) === undefined)
+    if (budget !== undefined) budget.needsLeader = () => (needsLeader ??= forwardedRequest(node, bytes) === undefined)
     const runAll = () =>
       commands.map((command) => {
-        work?.nextCommand(commands.length)
+        budget?.nextCommand(commands.length)
         run(command)
         return out.length
       })
-    const ends = node.effects.atomic(() => context.store.atomic(() => wholeOrNothing(node, out, runAll)))
+    const ends = node.effects.atomic(() => context.store.atomic(() => allOrNothing(node, out, runAll)))
     return encodeReplies(ends.map((end, i) => out.bytes.subarray(ends[i - 1] ?? 0, end)))
   }
   const runAny: RunCommand = (store, bytes, partition) => {
@@ -104,7 +104,7 @@ export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<S
     try {
       if (bytes[0] === commandKind.versions) return versions(bytes)
       if (bytes[0] === commandKind.transaction)
-        return scripts.time.together(() => withPageLoads(node, store.loader, () => transaction(bytes)))
+        return scripts.scheduler.runExec(() => withPageLoads(node, store.loader, () => transaction(bytes)))
     } catch (error) {
       if (error instanceof ReplyError) return encodeFailure({ code: 'CASKADE_TOO_LARGE', message: error.message })
       // The store has failed before a command has run.
@@ -131,9 +131,9 @@ export function leaderServices(node: RespNode): Pick<Services, 'run' | 'runInPla
   const args = new CommandArguments()
   const pipeline = new PipelinePrefetch()
   const prefetch: PrefetchCommands = (commands) => {
-    for (const passed of commands) {
-      if (passed.isStep || !isRedisCommand(passed)) continue
-      const database = readRedisCommand(passed.bytes, args, passed.start) & ~hasUserFlag
+    for (const forwarded of commands) {
+      if (forwarded.isStep || !isRedisCommand(forwarded)) continue
+      const database = readRedisCommand(forwarded.bytes, args, forwarded.start) & ~hasUserFlag
       const command = findCommand(node, args)
       if (hasFirstKey(command, args)) pipeline.add(node.store, command, args, database)
     }

@@ -4,9 +4,9 @@ import { tooLongMessage } from '../../routing/partition-error.js'
 import type { Merge } from '../command.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { ClientMemory } from '../resp-limits.js'
-import type { OpenScripts } from './open-scripts.js'
+import type { InFlightScripts } from './in-flight-scripts.js'
 
-interface Split {
+interface SplitCommand {
   readonly merge: Merge
   /** By part: which keys of the command it has. */
   readonly parts: readonly (readonly number[])[]
@@ -15,7 +15,7 @@ interface Split {
   readonly first: number
 }
 
-const failures: Record<Exclude<CommandOutcome, 'ok'>, string> = {
+const failureReplies: Record<Exclude<CommandOutcome, 'ok'>, string> = {
   unavailable:
     '-TRYAGAIN The command has not run: a partition had no leader, a key was locked for too long, or a node was too busy.\r\n',
   uncertain: '-UNCERTAIN The leader did not answer. The write may have been made, or may still be made.\r\n',
@@ -23,21 +23,23 @@ const failures: Record<Exclude<CommandOutcome, 'ok'>, string> = {
   refused: "-MISCONF The disk of the partition's leader is full. The command has changed nothing.\r\n",
 }
 /** Errors of commands that have got no answer from their leaders. */
-export const noAnswerCodes = ['TRYAGAIN', 'UNCERTAIN']
-const partly = Buffer.from('-UNCERTAIN The command may have run for some of its keys, and not for others.\r\n')
+export const noReplyCodes = ['TRYAGAIN', 'UNCERTAIN']
+const partialFailureReply = Buffer.from(
+  '-UNCERTAIN The command may have run for some of its keys, and not for others.\r\n',
+)
 /** Transactions of one connection that run at the same time have about so many keys. */
 const reservedMax = 1024
 /** An idle connection keeps the memory for so many places. */
-const keptPlacesMax = 128
+const retainedSlotsMax = 128
 const minus = 0x2d
-const none = new Uint8Array()
+const empty = new Uint8Array()
 /** In the place of a reply that has not come. */
-const awaited = new Uint8Array()
+const pendingReply = new Uint8Array()
 
 /** Connections share the memory for held replies: few of them wait at the same time. */
-const spares: ByteWriter[] = []
-const sparesMax = 256
-const spareBytesMax = 32 << 10
+const pool: ByteWriter[] = []
+const pooledMax = 256
+const pooledBytesMax = 32 << 10
 
 /**
  * The replies to commands of one connection, which come in any order and are sent in that of the commands. Those of commands
@@ -54,30 +56,30 @@ export class PartitionReplies implements Asker {
   /** Where the bytes begin in `out` that `hold` takes. */
   heldFrom = 0
   #held: ByteWriter | undefined
-  /** By place. Empty: the held bytes are the reply. The lists keep their memory, and may be longer than `nextPlace`. */
+  /** By place. Empty: the held bytes are the reply. The lists keep their memory, and may be longer than `nextSlot`. */
   readonly #replies: Uint8Array[] = []
   /** Four numbers for each place: the held bytes that it stands for, and which part of its own bytes is the reply. */
   readonly #bounds: number[] = []
-  nextPlace = 0
+  nextSlot = 0
   /** Replies without a place. */
-  #answered = 0
+  #immediateCount = 0
   /** By the place of the merged reply. */
-  readonly #splits = new Map<number, Split>()
+  readonly #splits = new Map<number, SplitCommand>()
   readonly #silent = new Set<number>()
   readonly #reserved = new Set<string>()
-  #missing = 0
+  #pendingCount = 0
   /** By the hash of a key in a multi-master bucket: the latest command with it. */
   readonly lastByKey = new Map<number, QuorumRun>()
   /** Later commands must wait until these replies have come. */
-  isClosed = false
+  hasBarrier = false
   /** Only commands for this partition may follow. -1: any. */
   onlyPartition = -1
-  #turn: { readonly place: number; readonly begin: () => void } | undefined
+  #deferred: { readonly slot: number; readonly begin: () => void } | undefined
   /** One of the commands has got no answer from its leader. */
   hasFailed = false
-  scripts: OpenScripts | undefined
+  scripts: InFlightScripts | undefined
   /** They are replies to PUBLISH. */
-  areOfMessages = false
+  arePublishes = false
 
   /** `client`: the number of the connection, whose commands write to `out`. `complete` is called when no reply is missing any more. */
   constructor(client: number, node: ClientMemory, out: ReplyWriter, complete: () => void) {
@@ -92,11 +94,11 @@ export class PartitionReplies implements Asker {
   }
 
   get count(): number {
-    return this.nextPlace + this.#answered
+    return this.nextSlot + this.#immediateCount
   }
 
   get areComplete(): boolean {
-    return this.#missing === 0
+    return this.#pendingCount === 0
   }
 
   /** Only commands that `reserve` their keys may follow. */
@@ -118,22 +120,22 @@ export class PartitionReplies implements Asker {
 
   /** The place of the next reply, that to a command of `bytes`. `start`: it has run, and `out` has its reply from there to `end`. */
   add(bytes: number, isSilent: boolean, start = this.#out.length, end = this.#out.length): number {
-    const place = this.nextPlace++
+    const slot = this.nextSlot++
     const before = (this.#held?.length ?? 0) - this.heldFrom
-    this.#replies[place] = awaited
-    this.#bounds[4 * place] = before + start
-    this.#bounds[4 * place + 1] = before + end
-    this.#bounds[4 * place + 2] = 0
-    this.#bounds[4 * place + 3] = 0
-    this.#missing++
-    if (isSilent) this.#silent.add(place)
-    this.#count(bytes)
-    return place
+    this.#replies[slot] = pendingReply
+    this.#bounds[4 * slot] = before + start
+    this.#bounds[4 * slot + 1] = before + end
+    this.#bounds[4 * slot + 2] = 0
+    this.#bounds[4 * slot + 3] = 0
+    this.#pendingCount++
+    if (isSilent) this.#silent.add(slot)
+    this.#chargeBytes(bytes)
+    return slot
   }
 
   /** The next reply is in `out` already. `complete` is not called for it. */
-  addAnswered(): void {
-    this.#answered++
+  addImmediate(): void {
+    this.#immediateCount++
   }
 
   /** Call it before `out` is sent. If any reply has a place, it takes those of this node out, so that all are sent together. */
@@ -142,63 +144,63 @@ export class PartitionReplies implements Asker {
     const start = this.heldFrom
     const end = out.length
     this.heldFrom = 0
-    if (this.nextPlace === 0 || start === end) return
-    this.#held ??= spares.pop() ?? new ByteWriter()
+    if (this.nextSlot === 0 || start === end) return
+    this.#held ??= pool.pop() ?? new ByteWriter()
     this.#held.slice(out.bytes, start, end)
     out.length = start
-    this.#count(end - start)
+    this.#chargeBytes(end - start)
   }
 
-  #count(bytes: number): void {
+  #chargeBytes(bytes: number): void {
     const node = this.#node
     this.#bytes += bytes
     node.clientBytes += bytes
     if (node.clientBytes > node.limits.clientsBytesMax) node.evict()
   }
 
-  #uncount(): void {
+  #releaseBytes(): void {
     this.#node.clientBytes -= this.#bytes
     this.#bytes = 0
   }
 
   /** The next replies are those of the parts of one command. Together they are sent in the place `replaced`. */
-  split(merge: Merge, parts: readonly (readonly number[])[], writes: boolean, replaced = this.nextPlace): void {
-    this.#splits.set(replaced, { merge, parts, writes, first: this.nextPlace })
+  split(merge: Merge, parts: readonly (readonly number[])[], writes: boolean, replaced = this.nextSlot): void {
+    this.#splits.set(replaced, { merge, parts, writes, first: this.nextSlot })
   }
 
-  answered(place: number, outcome: CommandOutcome, reply: Uint8Array): void {
+  answered(slot: number, outcome: CommandOutcome, reply: Uint8Array): void {
     // The connection has been closed meanwhile.
-    if (this.#missing === 0) return
+    if (this.#pendingCount === 0) return
     this.hasFailed ||= outcome === 'unavailable' || outcome === 'uncertain'
-    const bytes = outcome === 'ok' ? reply : Buffer.from(failures[outcome], 'latin1')
-    this.#take(place, bytes, 0, bytes.length)
+    const bytes = outcome === 'ok' ? reply : Buffer.from(failureReplies[outcome], 'latin1')
+    this.#setReply(slot, bytes, 0, bytes.length)
   }
 
   /** Not for the parts of a `split`. */
-  answeredIn(place: number, { bytes, start, end }: EncodedCommand): void {
-    if (this.#missing > 0) this.#take(place, start === end ? none : bytes, start, end)
+  answeredIn(slot: number, { bytes, start, end }: EncodedCommand): void {
+    if (this.#pendingCount > 0) this.#setReply(slot, start === end ? empty : bytes, start, end)
   }
 
-  #take(place: number, bytes: Uint8Array, start: number, end: number): void {
-    this.#replies[place] = bytes
-    this.#bounds[4 * place + 2] = start
-    this.#bounds[4 * place + 3] = end
-    this.#missing--
-    this.#count(end - start)
-    if (this.#turn !== undefined) this.#giveTurn()
-    if (this.#missing === 0 && this.nextPlace > 0) this.#complete()
+  #setReply(slot: number, bytes: Uint8Array, start: number, end: number): void {
+    this.#replies[slot] = bytes
+    this.#bounds[4 * slot + 2] = start
+    this.#bounds[4 * slot + 3] = end
+    this.#pendingCount--
+    this.#chargeBytes(end - start)
+    if (this.#deferred !== undefined) this.#runDeferred()
+    if (this.#pendingCount === 0 && this.nextSlot > 0) this.#complete()
   }
 
   /** Calls `begin` in a microtask, when the commands before this place have their replies. For one place at a time. */
-  afterEarlier(place: number, begin: () => void): void {
-    this.#turn = { place, begin }
-    this.#giveTurn()
+  afterEarlier(slot: number, begin: () => void): void {
+    this.#deferred = { slot, begin }
+    this.#runDeferred()
   }
 
-  #giveTurn(): void {
-    const { place, begin } = this.#turn!
-    if (place > 0 && this.#replies.lastIndexOf(awaited, place - 1) >= 0) return
-    this.#turn = undefined
+  #runDeferred(): void {
+    const { slot, begin } = this.#deferred!
+    if (slot > 0 && this.#replies.lastIndexOf(pendingReply, slot - 1) >= 0) return
+    this.#deferred = undefined
     queueMicrotask(begin)
   }
 
@@ -206,32 +208,32 @@ export class PartitionReplies implements Asker {
    * Writes the replies to `out`, and forgets them. `written` is called after each that was not held. `errors` gets the error
    * replies, including those that CLIENT REPLY drops.
    */
-  writeAll(written: () => void, errors?: { failedAt(place: number, bytes: Uint8Array, start: number): void }): void {
+  writeAll(written: () => void, errors?: { failedAt(slot: number, bytes: Uint8Array, start: number): void }): void {
     const out = this.#out
     const replies = this.#replies
     // The socket counts them from now on.
-    this.#uncount()
+    this.#releaseBytes()
     let heldAt = 0
-    for (let place = 0; place < this.nextPlace; place++) {
-      const split = this.#splits.size > 0 ? this.#splits.get(place) : undefined
-      const heldStart = this.#bounds[4 * place]!
-      const heldEnd = this.#bounds[4 * place + 1]!
-      if (split === undefined && replies[place]!.length === 0) {
+    for (let slot = 0; slot < this.nextSlot; slot++) {
+      const split = this.#splits.size > 0 ? this.#splits.get(slot) : undefined
+      const heldStart = this.#bounds[4 * slot]!
+      const heldEnd = this.#bounds[4 * slot + 1]!
+      if (split === undefined && replies[slot]!.length === 0) {
         if (heldStart < heldEnd && this.#held!.buffer[heldStart] === minus)
-          errors?.failedAt(place, this.#held!.buffer, heldStart)
+          errors?.failedAt(slot, this.#held!.buffer, heldStart)
         continue
       }
       this.#writeHeld(heldAt, heldStart)
       heldAt = heldEnd
       const start = out.length
-      if (split === undefined) out.rawSlice(replies[place]!, this.#bounds[4 * place + 2]!, this.#bounds[4 * place + 3]!)
+      if (split === undefined) out.rawSlice(replies[slot]!, this.#bounds[4 * slot + 2]!, this.#bounds[4 * slot + 3]!)
       else {
         const last = split.first + split.parts.length
         writeMerged(out, split, replies.slice(split.first, last))
-        replies.fill(none, split.first, last)
+        replies.fill(empty, split.first, last)
       }
-      if (out.hasErrorAt(start)) errors?.failedAt(place, out.bytes, start)
-      if (this.#silent.size > 0 && this.#silent.has(place)) out.length = start
+      if (out.hasErrorAt(start)) errors?.failedAt(slot, out.bytes, start)
+      if (this.#silent.size > 0 && this.#silent.has(slot)) out.length = start
       written()
     }
     this.#writeHeld(heldAt, this.#held?.length ?? 0)
@@ -243,20 +245,20 @@ export class PartitionReplies implements Asker {
   }
 
   clear(): void {
-    for (let place = 0; place < this.nextPlace; place++) this.#replies[place] = none
-    if (this.nextPlace > keptPlacesMax) this.#replies.length = this.#bounds.length = 0
-    this.nextPlace = 0
-    this.#answered = 0
-    this.#held?.clear(spareBytesMax)
-    if (this.#held !== undefined && spares.length < sparesMax) spares.push(this.#held)
+    for (let slot = 0; slot < this.nextSlot; slot++) this.#replies[slot] = empty
+    if (this.nextSlot > retainedSlotsMax) this.#replies.length = this.#bounds.length = 0
+    this.nextSlot = 0
+    this.#immediateCount = 0
+    this.#held?.clear(pooledBytesMax)
+    if (this.#held !== undefined && pool.length < pooledMax) pool.push(this.#held)
     this.#held = undefined
-    this.#missing = 0
-    this.isClosed = false
+    this.#pendingCount = 0
+    this.hasBarrier = false
     this.onlyPartition = -1
-    if (this.#turn !== undefined) this.#giveTurn()
+    if (this.#deferred !== undefined) this.#runDeferred()
     this.hasFailed = false
     this.scripts = undefined
-    this.#uncount()
+    this.#releaseBytes()
     if (this.hasReserved) this.#reserved.clear()
     if (this.#splits.size > 0) this.#splits.clear()
     if (this.lastByKey.size > 0) this.lastByKey.clear()
@@ -264,9 +266,10 @@ export class PartitionReplies implements Asker {
   }
 }
 
-function writeMerged(out: ReplyWriter, { merge, parts, writes }: Split, replies: readonly Uint8Array[]): void {
-  const odd = replies.find((reply) => reply.length === 0 || reply[0] === minus)
-  if (odd !== undefined) out.raw(writes && replies.some((reply) => Buffer.compare(reply, odd) !== 0) ? partly : odd)
+function writeMerged(out: ReplyWriter, { merge, parts, writes }: SplitCommand, replies: readonly Uint8Array[]): void {
+  const failure = replies.find((reply) => reply.length === 0 || reply[0] === minus)
+  if (failure !== undefined)
+    out.raw(writes && replies.some((reply) => Buffer.compare(reply, failure) !== 0) ? partialFailureReply : failure)
   else if (merge === 'sum') {
     let sum = 0
     for (const reply of replies) sum += Number(Buffer.from(reply.subarray(1)).toString('latin1'))

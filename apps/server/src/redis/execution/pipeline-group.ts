@@ -4,7 +4,7 @@ import { type Command, findCommand } from '../command.js'
 import type { CommandContext } from '../command-context.js'
 import { addRunTime, runInDatabase } from '../host/body-run.js'
 import type { ReplyWriter } from '../reply-writer.js'
-import { refused } from '../sessions/command-refusal.js'
+import { commandRefusal } from '../sessions/command-refusal.js'
 import type { Session } from '../sessions/session.js'
 import { loadCommand } from './command-loading.js'
 
@@ -38,19 +38,20 @@ export class PipelineGroup {
   /** Whether it is worth a try, for a command with `joinsGroup`. */
   static mayBegin(session: Session, pipeline: Pipeline, first: number): boolean {
     if (first + 1 >= pipeline.count || pipeline.hasFailedGroup) return false
-    if (session.transaction !== undefined || session.subscriber !== undefined || session.replies !== 'on') return false
+    if (session.transaction !== undefined || session.subscriber !== undefined || session.replyMode !== 'on')
+      return false
     return findCommand(session.node, pipeline.args[first + 1]!)?.joinsGroup === true
   }
 
-  /** Runs and writes up to `most` commands from `first` on, while they are `wanted`. False: there are none. */
+  /** Runs and writes up to `countMax` commands from `first` on, while they are `accepts`. False: there are none. */
   run(
     session: Session,
     context: CommandContext,
     pipeline: Pipeline,
     first: number,
-    most: number,
+    countMax: number,
     out: ReplyWriter,
-    wanted?: (command: Command, args: CommandArguments) => boolean,
+    accepts?: (command: Command, args: CommandArguments) => boolean,
   ): boolean {
     const { node } = session
     const { group } = node.collections
@@ -60,15 +61,15 @@ export class PipelineGroup {
     const { keyspaceHits, keyspaceMisses } = node.counters
     group.begin()
     try {
-      for (let i = first; i < pipeline.count && this.count < most; i++) {
+      for (let i = first; i < pipeline.count && this.count < countMax; i++) {
         const args = pipeline.args[i]!
         const command = findCommand(node, args)
-        if (command?.joinsGroup !== true || refused(session, command, args, false) !== undefined) break
-        if (wanted?.(command, args) === false || !this.#runOne(session, context, command, args, out)) break
+        if (command?.joinsGroup !== true || commandRefusal(session, command, args, false) !== undefined) break
+        if (accepts?.(command, args) === false || !this.#runOne(session, context, command, args, out)) break
         this.#hits = node.counters.keyspaceHits - keyspaceHits
         this.#misses = node.counters.keyspaceMisses - keyspaceMisses
         // A waiter gets its element before the next command runs.
-        if (group.isFull || out.length - length > replyBytesMax || node.waiters.hasNews) break
+        if (group.isFull || out.length - length > replyBytesMax || node.waiters.hasReadyKeys) break
       }
       if (this.writes > 0) context.store.atomic(group.write)
     } catch {
@@ -118,7 +119,7 @@ export class PipelineGroup {
     const { node } = session
     const { count, commands } = this
     this.endMs[count - 1] = node.monotonic()
-    for (let i = 0; i < count; i++) addRunTime(node, commands[i]!, node.mark, this.endMs[i])
+    for (let i = 0; i < count; i++) addRunTime(node, commands[i]!, node.lastMonotonicMs, this.endMs[i])
     for (let i = 0; node.monitors.isOn && i < count; i++)
       node.monitors.show(session, commands[i]!, pipeline.args[first + i]!)
     node.counters.keyspaceHits += this.#hits
@@ -141,6 +142,6 @@ export function runGroup(
   if (!group.run(session, node, pipeline, first, pipeline.count, out)) return undefined
   group.account(session, pipeline, first)
   session.wrote ||= group.writes > 0
-  if (node.waiters.hasNews) node.waiters.serveNews()
+  if (node.waiters.hasReadyKeys) node.waiters.serveReadyKeys()
   return group
 }

@@ -5,11 +5,11 @@ import { readRedisCommand } from '../../keyspace/passed-command-format.js'
 import type { Access, QuorumRequest, QuorumRun } from '../../routing/buckets/quorum-run.js'
 import type { Command } from '../command.js'
 import { CommandRequest } from '../command-request.js'
-import { storeFailure } from '../error-replies.js'
+import { failureMessage } from '../error-replies.js'
 import { runOnKeys } from '../host/body-run.js'
 import { ReplyWriter } from '../reply-writer.js'
 import type { RespNode, Session } from '../sessions/session.js'
-import { noAnswerCodes, type PartitionReplies } from './partition-replies.js'
+import { noReplyCodes, type PartitionReplies } from './partition-replies.js'
 
 /* These are shared by all commands, and used only during one call. */
 const args = new CommandArguments()
@@ -18,7 +18,7 @@ const request = new CommandRequest()
 const out = new ReplyWriter(24 << 20)
 
 /**
- * For a command whose keys are all in multi-master buckets. `bytes`: from `encodeRedisCommand`. Its reply will be at `place`.
+ * For a command whose keys are all in multi-master buckets. `bytes`: from `encodeRedisCommand`. Its reply will be at `slot`.
  * `undefined`: it is there already.
  */
 export function prepareAtQuorum(
@@ -26,20 +26,20 @@ export function prepareAtQuorum(
   command: Command,
   bytes: Buffer,
   replies: PartitionReplies,
-  place: number,
+  slot: number,
 ): QuorumRun | undefined {
   const { node } = session
-  const { records } = command
-  const own = records === undefined ? args : new CommandArguments()
+  const { recordSpec } = command
+  const own = recordSpec === undefined ? args : new CommandArguments()
   readRedisCommand(bytes, own)
-  request.of(session, command, own)
+  request.reset(session, command, own)
   const body =
-    records === undefined
-      ? new QuorumCommand(node, command, request.access!, bytes, replies, place)
-      : records.atQuorum(node, command, own, (reply) => {
+    recordSpec === undefined
+      ? new QuorumCommand(node, command, request.access!, bytes, replies, slot)
+      : recordSpec.quorumRequest(node, command, own, (reply) => {
           node.statistics.add(command.number, 0)
           reply(out)
-          replies.answered(place, 'ok', takeReply())
+          replies.answered(slot, 'ok', takeReply())
         })
   return body && node.router.multiMaster!.prepare(request, body)
 }
@@ -51,7 +51,7 @@ class QuorumCommand implements QuorumRequest {
   readonly #command: Command
   readonly #bytes: Buffer
   readonly #replies: PartitionReplies
-  readonly #place: number
+  readonly #slot: number
   #reply: Uint8Array | undefined
 
   constructor(
@@ -60,14 +60,14 @@ class QuorumCommand implements QuorumRequest {
     access: Access,
     bytes: Buffer,
     replies: PartitionReplies,
-    place: number,
+    slot: number,
   ) {
     this.access = access
     this.#node = node
     this.#command = command
     this.#bytes = bytes
     this.#replies = replies
-    this.#place = place
+    this.#slot = slot
   }
 
   body(store: CommandStore): boolean {
@@ -83,13 +83,13 @@ class QuorumCommand implements QuorumRequest {
   }
 
   succeeded(): void {
-    this.#replies.answered(this.#place, 'ok', this.#reply!)
+    this.#replies.answered(this.#slot, 'ok', this.#reply!)
   }
 
   failed(error: unknown): void {
-    out.error(storeFailure(this.#node, this.#command.fullName, error))
-    this.#replies.hasFailed ||= noAnswerCodes.includes(out.errorCode)
-    this.#replies.answered(this.#place, 'ok', takeReply())
+    out.error(failureMessage(this.#node, this.#command.fullName, error))
+    this.#replies.hasFailed ||= noReplyCodes.includes(out.errorCode)
+    this.#replies.answered(this.#slot, 'ok', takeReply())
   }
 }
 

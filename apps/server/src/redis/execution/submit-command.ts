@@ -9,21 +9,21 @@ import { CommandRequest } from '../command-request.js'
 import { messageOf, messageRefusal } from '../commands/pubsub/publish-commands.js'
 import { runOnKeys } from '../host/body-run.js'
 import type { ReplyWriter } from '../reply-writer.js'
-import { encodeForLeader, lacksScript } from '../scripts/cluster-scripts.js'
+import { encodeForLeader, isScriptMissing } from '../scripts/cluster-scripts.js'
 import { hasOtherKeys } from '../scripts/undeclared-keys.js'
-import { refused } from '../sessions/command-refusal.js'
+import { commandRefusal } from '../sessions/command-refusal.js'
 import { type RespNode, type Session, writeState } from '../sessions/session.js'
 import { blockingMs } from './blocking/waiter.js'
 import { loadCommand, runLoaded } from './command-loading.js'
-import { OpenScripts } from './open-scripts.js'
+import { InFlightScripts } from './in-flight-scripts.js'
 import type { PartitionReplies } from './partition-replies.js'
 import { prepareAtQuorum } from './quorum-command.js'
-import { mayFollow, orAsTransaction, submitAsTransaction } from './submit-script.js'
+import { mayFollow, submitAsTransaction, withTransactionFallback } from './submit-script.js'
 
 /* The router tells where a command runs. This file keeps the order of the commands in a pipeline. */
 
-const submitted = new CommandRequest()
-const errorMark = 0x2d
+const scratchRequest = new CommandRequest()
+const errorPrefix = 0x2d
 
 /**
  * In a cluster: submits a command over keys to its route, or a message to all nodes. Its reply will be the next one in
@@ -42,78 +42,87 @@ export function submitCommand(
 ): boolean {
   const { node } = session
   if (command === undefined || session.transaction !== undefined) return false
-  if (command.waits !== undefined && blockingMs(command, args) !== undefined) return false
+  if (command.blocking !== undefined && blockingMs(command, args) !== undefined) return false
   const isMessage = command.runOnKeys === undefined
   if (isMessage && command.publishes !== true) return false
   // Who gets a message must see the writes before it.
-  if (replies.count > 0 && replies.areOfMessages !== isMessage) return false
-  replies.areOfMessages = isMessage
-  if (refused(session, command, args, false) !== undefined) return false
+  if (replies.count > 0 && replies.arePublishes !== isMessage) return false
+  replies.arePublishes = isMessage
+  if (commandRefusal(session, command, args, false) !== undefined) return false
   if (isMessage) {
     node.statistics.add(command.number, 0)
     submitMessage(node, args, replies, session.beginSubmitted(command, args))
     return true
   }
-  const request = submitted.of(session, command, args)
-  const site = node.router.locate(request)
-  if (replies.onlyPartition >= 0 && !mayFollow(replies, site)) return false
-  if (site === atQuorum) return submitToQuorum(session, request, replies)
-  if (lacksScript(node, command, args)) return false
+  const request = scratchRequest.reset(session, command, args)
+  const destination = node.router.locate(request)
+  if (replies.onlyPartition >= 0 && !mayFollow(replies, destination)) return false
+  if (destination === atQuorum) return submitToQuorum(session, request, replies)
+  if (isScriptMissing(node, command, args)) return false
   const isInLane = command.script !== undefined && request.writes && node.partitions!.hasLanes
-  if (!isInLane) replies.scripts?.overtake(site)
-  if (site === severalPartitions || hasOtherKeys(node, command, args)) return submitAcross(session, request, replies)
+  if (!isInLane) replies.scripts?.overtake(destination)
+  if (destination === severalPartitions || hasOtherKeys(node, command, args))
+    return submitMultiPartition(session, request, replies)
   if (replies.hasReserved) return false
   const isSilent = session.beginSubmitted(command, args)
   const asker = askerOf(request, replies)
   if (request.keyCount === 1 && !command.isWrite && command.script === undefined && !isSilent) {
-    if (command.records !== undefined && readCopy(session, request, site, asker, replies, out)) return true
-    if (asker === replies && readAtLeader(session, request, site, replies, out, now)) return true
+    if (command.recordSpec !== undefined && readLocalReplica(session, request, destination, asker, replies, out))
+      return true
+    if (asker === replies && readAtLeader(session, request, destination, replies, out, now)) return true
   }
-  if (request.writes) session.writeStates[site] = writeState.answered
+  if (request.writes) session.writeStates[destination] = writeState.acknowledged
   const isPlain = asker === replies && command.script === undefined && !isSilent
-  if (isPlain && runAtLeader(session, request, site, replies, out, now)) return true
-  const isRedirected = !isSilent && session.redirects?.wants(command, site) === true
+  if (isPlain && runAtLeader(session, request, destination, replies, out, now)) return true
+  const isRedirected = !isSilent && session.redirects?.shouldRedirect(command, destination) === true
   if (isPlain && !isRedirected) {
     const encoded = encodeArguments(session.protocol, request.database, args)
-    node.partitions!.pass(replies, replies.add(encoded.end - encoded.start, false), site, encoded, request.writes)
+    node.partitions!.pass(
+      replies,
+      replies.add(encoded.end - encoded.start, false),
+      destination,
+      encoded,
+      request.writes,
+    )
     return true
   }
   const bytes = encodeForLeader(session, request)
   if (isRedirected) {
-    replies.scripts?.overtake(site)
-    session.redirects!.hold(args, command.firstKey, site, bytes, replies)
+    replies.scripts?.overtake(destination)
+    session.redirects!.hold(args, command.firstKey, destination, bytes, replies)
     return true
   }
-  const answered = command.script === undefined ? asker : orAsTransaction(session, request, site, bytes, replies)
-  const place = replies.add(bytes.length, isSilent)
+  const finalAsker =
+    command.script === undefined ? asker : withTransactionFallback(session, request, destination, bytes, replies)
+  const slot = replies.add(bytes.length, isSilent)
   if (isInLane) {
-    replies.scripts ??= new OpenScripts(replies.client, node.partitions!)
-    replies.scripts.submit(answered, place, site, bytes)
-  } else node.router.strong!.submit(request, site, bytes, answered, place)
+    replies.scripts ??= new InFlightScripts(replies.client, node.partitions!)
+    replies.scripts.submit(finalAsker, slot, destination, bytes)
+  } else node.router.strong!.submit(request, destination, bytes, finalAsker, slot)
   return true
 }
 
 /** Publishes a message. The reply will be the next one in `replies`, when the other nodes have the message. */
 function submitMessage(node: RespNode, args: CommandArguments, replies: PartitionReplies, isSilent: boolean): void {
   const message = messageOf(args)
-  const place = replies.add(messageBytes(message), isSilent)
-  const answer = (reply: string) => replies.answered(place, 'ok', Buffer.from(`${reply}\r\n`))
+  const slot = replies.add(messageBytes(message), isSilent)
+  const respond = (reply: string) => replies.answered(slot, 'ok', Buffer.from(`${reply}\r\n`))
   const problem = messageRefusal(node, args, 'TRYAGAIN')
-  if (problem !== undefined) answer(`-${problem}`)
-  else node.pubsub.publish(message, (receivers) => answer(`:${receivers}`))
+  if (problem !== undefined) respond(`-${problem}`)
+  else node.pubsub.publish(message, (receivers) => respond(`:${receivers}`))
 }
 
 const askerOf = ({ command, args }: CommandRequest, replies: PartitionReplies): Asker =>
-  command.records?.tellsVersion(args) === true ? tellingVersions(replies) : replies
+  command.recordSpec?.repliesWithVersion(args) === true ? withVersions(replies) : replies
 
 /** For sessions: makes a pair of each reply and the version up to which the client has then seen the partition. */
-const tellingVersions = (replies: PartitionReplies): Asker => ({
+const withVersions = (replies: PartitionReplies): Asker => ({
   client: replies.client,
-  answered: (place, outcome, reply, version) =>
+  answered: (slot, outcome, reply, version) =>
     replies.answered(
-      place,
+      slot,
       outcome,
-      reply[0] === errorMark ? reply : Buffer.concat([Buffer.from(`*2\r\n:${version}\r\n`), reply]),
+      reply[0] === errorPrefix ? reply : Buffer.concat([Buffer.from(`*2\r\n:${version}\r\n`), reply]),
     ),
 })
 
@@ -135,13 +144,21 @@ function readAtLeader(
   const store = strong.storeAtLeader(request, partition, now)
   if (store === undefined) return false
   const start = out.length
-  runOnKeys(node, request.command, node.leaderContext.enter(store, partition), 0, request.args, out, node.mark)
+  runOnKeys(
+    node,
+    request.command,
+    node.leaderContext.enter(store, partition),
+    0,
+    request.args,
+    out,
+    node.lastMonotonicMs,
+  )
   // Without a reply, it is too large for this.
   if (strong.isHealing || out.length === start) {
     out.length = start
     return false
   }
-  if (replies.count > 0) replies.addAnswered()
+  if (replies.count > 0) replies.addImmediate()
   return true
 }
 
@@ -160,21 +177,21 @@ function runAtLeader(
   const start = out.length
   try {
     node.leaderContext.enter(store, partition)
-    runLoaded(node, command, database, args, out, node.mark)
+    runLoaded(node, command, database, args, out, node.lastMonotonicMs)
   } finally {
     partitions.leave(store)
   }
   const encoded = encodeArguments(protocol, database, args)
-  const outcome = partitions.endHere(replies, replies.nextPlace, encoded, writes)
+  const outcome = partitions.endHere(replies, replies.nextSlot, encoded, writes)
   if (outcome !== 'ran') out.length = start
   if (outcome === 'submit') return false
-  const place = replies.add(encoded.end - encoded.start, false, start)
-  if (outcome !== 'ran') replies.answered(place, outcome, new Uint8Array())
+  const slot = replies.add(encoded.end - encoded.start, false, start)
+  if (outcome !== 'ran') replies.answered(slot, outcome, new Uint8Array())
   return true
 }
 
 /** Runs a read of one key, if the client lets the copy of this node answer. `out` is as before afterwards. */
-function readCopy(
+function readLocalReplica(
   { node }: Session,
   { command, args, database }: CommandRequest,
   partition: number,
@@ -182,7 +199,7 @@ function readCopy(
   replies: PartitionReplies,
   out: ReplyWriter,
 ): boolean {
-  const since = command.records!.versionNeeded(args)
+  const since = command.recordSpec!.versionNeeded(args)
   if (since === undefined) return false
   const { loader } = node.store
   if (loader?.isNeeded === true && loadCommand(loader, command, database, args) !== undefined) return false
@@ -202,12 +219,12 @@ function readCopy(
  * For keys of several partitions. Transactions have no order among each other. Those of the client and of commands with
  * `merge` run side by side if their keys differ, and any other runs alone. With too many keys for one, a command runs in parts.
  */
-function submitAcross(session: Session, request: CommandRequest, replies: PartitionReplies): boolean {
+function submitMultiPartition(session: Session, request: CommandRequest, replies: PartitionReplies): boolean {
   const { router } = session.node
   const { command, args, keyCount } = request
   const runsInParts = command.merge !== undefined && keyCount > transactionKeysMax
-  const runsAlone = command.merge === undefined && command.records === undefined
-  if (runsInParts ? replies.hasReserved : runsAlone ? replies.count > 0 : !replies.reserve(keyNames(request)))
+  const isExclusive = command.merge === undefined && command.recordSpec === undefined
+  if (runsInParts ? replies.hasReserved : isExclusive ? replies.count > 0 : !replies.reserve(keyNames(request)))
     return false
   const isSilent = session.beginSubmitted(command, args)
   if (runsInParts) {
@@ -215,17 +232,18 @@ function submitAcross(session: Session, request: CommandRequest, replies: Partit
     return true
   }
   if (request.writes)
-    for (let i = 0; i < keyCount; i++) session.writeStates[router.strong!.partitionOf(request, i)] = writeState.answered
+    for (let i = 0; i < keyCount; i++)
+      session.writeStates[router.strong!.partitionOf(request, i)] = writeState.acknowledged
   const bytes = encodeForLeader(session, request)
-  if (request.writes) session.noteUndeclaredWrites(request)
+  if (request.writes) session.trackUndeclaredWrites(request)
   const asker =
     command.merge === undefined
       ? askerOf(request, replies)
-      : dividing(session, new CommandRequest().of(session, command, args.own()), replies, isSilent)
-  const place = replies.add(bytes.length, isSilent)
-  if (command.script === undefined) router.strong!.submit(request, severalPartitions, bytes, asker, place)
-  else submitAsTransaction(session, request, bytes, asker, place)
-  if (runsAlone) replies.isClosed = true
+      : splitIfTooLong(session, new CommandRequest().reset(session, command, args.own()), replies, isSilent)
+  const slot = replies.add(bytes.length, isSilent)
+  if (command.script === undefined) router.strong!.submit(request, severalPartitions, bytes, asker, slot)
+  else submitAsTransaction(session, request, bytes, asker, slot)
+  if (isExclusive) replies.hasBarrier = true
   return true
 }
 
@@ -233,13 +251,18 @@ const keyNames = (request: CommandRequest) =>
   Array.from({ length: request.keyCount }, (_, i) => request.args.text(request.argumentOf(i)))
 
 /** If the values are too long for a transaction, it has done nothing, and the command runs in parts. */
-const dividing = (session: Session, request: CommandRequest, replies: PartitionReplies, isSilent: boolean): Asker => ({
-  answered(place, outcome, reply) {
-    if (outcome !== 'too long') return replies.answered(place, outcome, reply)
+const splitIfTooLong = (
+  session: Session,
+  request: CommandRequest,
+  replies: PartitionReplies,
+  isSilent: boolean,
+): Asker => ({
+  answered(slot, outcome, reply) {
+    if (outcome !== 'too long') return replies.answered(slot, outcome, reply)
     queueMicrotask(() => {
       if (session.closed) return
-      submitParts(session, request, replies, isSilent, place)
-      replies.answered(place, 'ok', new Uint8Array())
+      submitParts(session, request, replies, isSilent, slot)
+      replies.answered(slot, 'ok', new Uint8Array())
     })
   },
 })
@@ -256,18 +279,18 @@ function submitParts(
   const { command, args, database, writes } = request
   const parts = router.split(request)
   replies.split(command.merge!, [...parts.values()], writes, replaced)
-  const encoded = Array.from(parts, ([site, keys]) => {
+  const encoded = Array.from(parts, ([destination, keys]) => {
     const bytes = encodeRedisCommand(session.protocol, database, args, [
       0,
       ...keys.map((key) => request.argumentOf(key)),
     ])
-    return { site, bytes, place: replies.add(bytes.length, isSilent) }
+    return { site: destination, bytes, slot: replies.add(bytes.length, isSilent) }
   })
-  for (const { site, bytes, place } of encoded) {
-    if (site === atQuorum) prepareAtQuorum(session, command, bytes, replies, place)?.startAfter(undefined)
+  for (const { site: destination, bytes, slot } of encoded) {
+    if (destination === atQuorum) prepareAtQuorum(session, command, bytes, replies, slot)?.startAfter(undefined)
     else {
-      if (writes) session.writeStates[site] = writeState.answered
-      router.strong!.submit(request, site, bytes, replies, place)
+      if (writes) session.writeStates[destination] = writeState.acknowledged
+      router.strong!.submit(request, destination, bytes, replies, slot)
     }
   }
 }
@@ -280,7 +303,7 @@ function submitToQuorum(session: Session, request: CommandRequest, replies: Part
   const { command, args, keyCount } = request
   if (keyCount === 1 ? replies.hasReserved : replies.count > 0) return false
   const isSilent = session.beginSubmitted(command, args)
-  if (keyCount > 1) replies.isClosed = true
+  if (keyCount > 1) replies.hasBarrier = true
   // MGET, DEL and the like may also have keys of strong buckets.
   if (keyCount > 1 && command.merge !== undefined) {
     submitParts(session, request, replies, isSilent)

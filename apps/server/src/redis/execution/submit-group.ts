@@ -3,9 +3,9 @@ import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { decodeReplies, encodeCommands } from '../../keyspace/passed-command-format.js'
 import { type Command, findCommand } from '../command.js'
 import { CommandRequest } from '../command-request.js'
-import { storeFailure } from '../error-replies.js'
+import { failureMessage } from '../error-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
-import { refused } from '../sessions/command-refusal.js'
+import { commandRefusal } from '../sessions/command-refusal.js'
 import { type RespNode, type Session, writeState } from '../sessions/session.js'
 import type { PartitionReplies } from './partition-replies.js'
 import { type Pipeline, PipelineGroup } from './pipeline-group.js'
@@ -20,27 +20,27 @@ const argumentBytesMax = 256 << 10
 /** -1: the command cannot be in a group. */
 function partitionOf(session: Session, args: CommandArguments): number {
   const command = findCommand(session.node, args)
-  if (command?.joinsGroup !== true || refused(session, command, args, false) !== undefined) return -1
-  return session.node.router.locate(request.of(session, command, args))
+  if (command?.joinsGroup !== true || commandRefusal(session, command, args, false) !== undefined) return -1
+  return session.node.router.locate(request.reset(session, command, args))
 }
 
 /**
- * In a cluster: runs up to `most` neighbouring commands, the first of which writes, as one entry of a partition that this node leads.
+ * In a cluster: runs up to `countMax` neighbouring commands, the first of which writes, as one entry of a partition that this node leads.
  * If another node becomes the leader before the commit, they run there as an EXEC does. `undefined`: none has run.
  */
 export function submitGroup(
   session: Session,
   pipeline: Pipeline,
   first: number,
-  most: number,
+  countMax: number,
   replies: PartitionReplies,
   out: ReplyWriter,
   now: Now,
 ): PipelineGroup | undefined {
   const { node } = session
   const isBehindOthers =
-    replies.hasReserved || replies.onlyPartition >= 0 || (replies.count > 0 && replies.areOfMessages)
-  if (most < 2 || isBehindOthers || !PipelineGroup.mayBegin(session, pipeline, first)) return undefined
+    replies.hasReserved || replies.onlyPartition >= 0 || (replies.count > 0 && replies.arePublishes)
+  if (countMax < 2 || isBehindOthers || !PipelineGroup.mayBegin(session, pipeline, first)) return undefined
   const partition = partitionOf(session, pipeline.args[first]!)
   if (partition < 0 || partitionOf(session, pipeline.args[first + 1]!) !== partition) return undefined
   const partitions = node.partitions!
@@ -49,37 +49,37 @@ export function submitGroup(
   if (store === undefined) return undefined
   const start = out.length
   let bytes = 0
-  const wanted = (command: Command, args: CommandArguments): boolean => {
+  const accepts = (command: Command, args: CommandArguments): boolean => {
     bytes += args.end(args.count - 1) - args.start(0)
-    return bytes <= argumentBytesMax && node.router.locate(request.of(session, command, args)) === partition
+    return bytes <= argumentBytesMax && node.router.locate(request.reset(session, command, args)) === partition
   }
-  if (!group.run(session, node.leaderContext.enter(store, partition), pipeline, first, most, out, wanted))
+  if (!group.run(session, node.leaderContext.enter(store, partition), pipeline, first, countMax, out, accepts))
     store.postpone()
   partitions.leave(store)
   const { count, ends } = group
   const encoded = encodeCommands(session.protocol, session.database, pipeline.args, first, count)
-  const asker = answeringEach(node, replies, group.commands.slice(0, count))
-  if (partitions.endHere(asker, replies.nextPlace, encoded, true) !== 'ran') {
+  const asker = fanOutReplies(node, replies, group.commands.slice(0, count))
+  if (partitions.endHere(asker, replies.nextSlot, encoded, true) !== 'ran') {
     out.length = start
     pipeline.hasFailedGroup = true
     return undefined
   }
   group.account(session, pipeline, first)
-  session.writeStates[partition] = writeState.answered
-  replies.areOfMessages = false
+  session.writeStates[partition] = writeState.acknowledged
+  replies.arePublishes = false
   for (let i = 0; i < count; i++)
     replies.add(i === 0 ? encoded.end - encoded.start : 0, false, i === 0 ? start : ends[i - 1], ends[i])
   return group
 }
 
 /** Gives the one answer to the place of each command. */
-const answeringEach = (node: RespNode, replies: PartitionReplies, commands: readonly Command[]): Asker => ({
+const fanOutReplies = (node: RespNode, replies: PartitionReplies, commands: readonly Command[]): Asker => ({
   client: replies.client,
-  answered(place, outcome, reply) {
+  answered(slot, outcome, reply) {
     const each = outcome === 'ok' && reply.length > 0 ? repliesIn(node, reply, commands) : undefined
     for (let i = 0; i < commands.length; i++) {
       const hasNoEffect = outcome === 'uncertain' && !commands[i]!.isWrite
-      replies.answered(place + i, hasNoEffect ? 'unavailable' : outcome, each?.[i] ?? noReply)
+      replies.answered(slot + i, hasNoEffect ? 'unavailable' : outcome, each?.[i] ?? noReply)
     }
   },
 })
@@ -88,7 +88,7 @@ function repliesIn(node: RespNode, reply: Uint8Array, commands: readonly Command
   try {
     return decodeReplies(reply)!
   } catch (error) {
-    const reason = storeFailure(node, commands[0]!.fullName, error).replace(/[\r\n]/g, ' ')
+    const reason = failureMessage(node, commands[0]!.fullName, error).replace(/[\r\n]/g, ' ')
     return commands.map(() => Buffer.from(`-${reason}\r\n`, 'latin1'))
   }
 }

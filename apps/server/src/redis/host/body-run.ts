@@ -2,13 +2,13 @@ import { notLent, type PartitionStore } from '@caskade/cluster'
 import { pageNotLoaded, reads } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { inDatabase, viewed } from '../../keyspace/key-view.js'
-import { HandedOver } from '../collections/leader-work.js'
+import { isCaskadeFailure } from '../caskade-limits.js'
+import { OffloadError } from '../collections/leader-budget.js'
 import { type Command, keyIndexes, postponed } from '../command.js'
 import type { CommandContext, KeylessContext } from '../command-context.js'
 import { keyListLength, prefetchArguments } from '../command-prefetch.js'
 import { readsOrDeletes } from '../command-request.js'
-import { storeFailure } from '../error-replies.js'
-import { isOwnFailure } from '../own-limits.js'
+import { failureMessage } from '../error-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { CommandHost } from './command-host.js'
 
@@ -22,7 +22,8 @@ export function runInDatabase(
   out: ReplyWriter,
 ): void {
   const { waiters, traffic } = node
-  if (waiters !== undefined && waiters.countAlone !== 0 && command.isWrite) waiters.noteWrite(command, args, database)
+  if (waiters !== undefined && waiters.standaloneCount !== 0 && command.isWrite)
+    waiters.signalKeysAsReady(command, args, database)
   if (database === 0 && traffic?.isWatched === true && traffic.wantsKey()) sampleKey(node, command, args)
   const listed = keyListLength(command, args)
   if (listed > 1)
@@ -41,7 +42,7 @@ export function runInDatabase(
 }
 
 function mayReadEmptyKey(command: Command, args: CommandArguments): boolean {
-  if (!readsOrDeletes(command) || command.records !== undefined) return false
+  if (!readsOrDeletes(command) || command.recordSpec !== undefined) return false
   for (let i = 1; i < args.count; i++) if (args.length(i) === 0) return true
   return false
 }
@@ -57,10 +58,10 @@ function runInView(
 ): void {
   if (database !== 0) node.databaseUses++
   const { clock, now, valueBytesMax, counters, scripts, collections, partition, partitionCount } = context
-  const run = (whole: CommandContext['store']) =>
+  const run = (fullStore: CommandContext['store']) =>
     command.runOnKeys!(
       {
-        store: viewed(inDatabase(whole, database)),
+        store: viewed(inDatabase(fullStore, database)),
         clock,
         now,
         valueBytesMax,
@@ -129,14 +130,14 @@ export function runOnKeys(
     if (error === pageNotLoaded) return void out.error('ERR a page is being read from the disk')
     // The command has met damage, and runs again at another owner.
     if (node.router.strong?.isHealing === true) return
-    if (out.canBeUndone && isOwnFailure(error)) throw error
-    if (error instanceof HandedOver) return
-    out.error(storeFailure(node, command.fullName, error))
+    if (out.canRollBack && isCaskadeFailure(error)) throw error
+    if (error instanceof OffloadError) return
+    out.error(failureMessage(node, command.fullName, error))
   }
   addRunTime(node, command, started)
 }
 
-/** Runs a command that has `runAnywhere`. Errors become its reply, unless they undo an EXEC or a script. */
+/** Runs a command that has `runWithoutSession`. Errors become its reply, unless they undo an EXEC or a script. */
 export function runKeyless(
   node: CommandHost,
   command: Command,
@@ -147,18 +148,18 @@ export function runKeyless(
   const started = node.monotonic()
   const start = out.length
   try {
-    command.runAnywhere!(context, args, out)
+    command.runWithoutSession!(context, args, out)
   } catch (error) {
     out.length = start
-    if (error === postponed || error === pageNotLoaded || (out.canBeUndone && isOwnFailure(error))) throw error
-    out.error(storeFailure(node, command.fullName, error))
+    if (error === postponed || error === pageNotLoaded || (out.canRollBack && isCaskadeFailure(error))) throw error
+    out.error(failureMessage(node, command.fullName, error))
   }
   addRunTime(node, command, started)
 }
 
 /** Counts one run of a body. Errors, latency and the slow log are counted per reply, by resp/reply-meter.ts. */
 export function addRunTime(node: CommandHost, command: Command, started: number, now = node.monotonic()): void {
-  node.mark = now
+  node.lastMonotonicMs = now
   const microseconds = ((now - started) * 1000) | 0
   node.statistics.add(command.number, microseconds)
   const { latency } = node

@@ -37,17 +37,17 @@ export interface CommandHost extends KeylessNode, EventLog, Omit<CommandContext,
     | undefined
   /** Blocked clients of a standalone node, which must learn of each write. */
   readonly waiters?: {
-    readonly countAlone: number
-    noteWrite(command: Command, args: CommandArguments, database: number): void
+    readonly standaloneCount: number
+    signalKeysAsReady(command: Command, args: CommandArguments, database: number): void
   }
   readonly traffic?: Traffic
   /** Run times of the bodies that have run here. */
   readonly statistics: CommandStatistics
   readonly latency: LatencyEvents
   /** The latest DBSIZE of each database, and the sequence at which it was correct. */
-  readonly counted: Map<number, { sequence: number; keys: number }>
+  readonly dbsizeCache: Map<number, { sequence: number; keys: number }>
   /** `monotonic` at the end of the latest command, which is the start of the next. */
-  mark: number
+  lastMonotonicMs: number
   newScriptCaller(): ScriptCaller
 }
 
@@ -57,7 +57,7 @@ export interface ScriptCaller extends KeylessContext {
   user: User
   /** The error reply if the command must not run. A missing right is logged. */
   refusal(command: Command, args: CommandArguments): string | undefined
-  hasRights(command: Command, args: CommandArguments): boolean
+  hasPermission(command: Command, args: CommandArguments): boolean
   /** Runs a command without keys. */
   run(command: Command, args: CommandArguments, out: ReplyWriter): void
   /** Shows the command to MONITOR. */

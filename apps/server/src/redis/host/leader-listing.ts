@@ -17,15 +17,15 @@ import type { CommandHost } from './command-host.js'
 const keysPerPage = 32
 
 /** Whether a command over all keys can be a part of a script or an EXEC in this cluster: see leader-listing.ts. */
-export const listsAtLeader = ({ partitionCount }: CommandHost, { usesStore, isWrite }: Command): boolean =>
-  usesStore === true && !isWrite && partitionCount === 1
+export const listsAtLeader = ({ partitionCount }: CommandHost, { isWholeKeyspace, isWrite }: Command): boolean =>
+  isWholeKeyspace === true && !isWrite && partitionCount === 1
 
 /** Whether the command goes to the leader with an EXEC. */
-export const isPassed = (node: CommandHost, command: Command): boolean =>
+export const isForwarded = (node: CommandHost, command: Command): boolean =>
   command.runOnKeys !== undefined || listsAtLeader(node, command)
 
 /** The error of a command over all keys inside MULTI, in a cluster. */
-export const notTogether = ({ name, isWrite }: Command): string =>
+export const wholeKeyspaceInMultiError = ({ name, isWrite }: Command): string =>
   `ERR ${name.toUpperCase()} uses all keys, which a transaction cannot do in a cluster of several nodes: send it by itself${isWrite ? '' : ', or use a cluster with --partitions 1'}`
 
 /** Runs a command of `listsAtLeader` as a part of the command that the leader is running. */
@@ -37,8 +37,8 @@ export function listAtLeader(
   out: ReplyWriter,
 ): void {
   const { capabilities } = node.store
-  const store = { capabilities, scan: scanOver(node, node.partitions!.running!) }
-  runKeyless(node, command, { node: { ...node, store }, database, executing: true }, args, out)
+  const store = { capabilities, scan: scanWithPendingWrites(node, node.partitions!.running!) }
+  runKeyless(node, command, { node: { ...node, store }, database, inExecOrScript: true }, args, out)
 }
 
 /** Those within the range, in its order. */
@@ -50,10 +50,10 @@ function* within(sorted: readonly Uint8Array[], range: ScanOptions): Generator<U
 }
 
 /** Scans the store with the writes that it does not have yet: those of the running command, and those before it. */
-function scanOver({ store, collections }: CommandHost, view: PartitionStore) {
+function scanWithPendingWrites({ store, collections }: CommandHost, view: PartitionStore) {
   const written = unappliedKeys(view)
-  const work = collections.work?.mayHandOver ? collections.work : undefined
-  const count = (keys: number): void => work?.add(Math.ceil(keys / keysPerPage), 0)
+  const budget = collections.budget?.mayOffload ? collections.budget : undefined
+  const count = (keys: number): void => budget?.add(Math.ceil(keys / keysPerPage), 0)
   count(written.length)
   const isLive = ({ expiresAt }: Entry) => expiresAt === 0 || expiresAt > view.nowMs
 

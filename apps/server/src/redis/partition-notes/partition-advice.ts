@@ -1,6 +1,6 @@
 import type { PartitionNote } from './partition-notes-format.js'
 
-export interface NotesOfNode {
+export interface NodeNotes {
   /** The cluster has begun, so the number of its partitions cannot change. */
   readonly isFixed: boolean
   readonly notes: readonly PartitionNote[]
@@ -17,7 +17,7 @@ const commandsIn = (notes: readonly PartitionNote[]): string =>
   listed(notes.map(({ kind, name }) => `${name} in ${kind === 'script' ? 'a script' : 'MULTI'}`))
 
 /** Prefixes are in double quotes, so that the log of a node with encrypted files hides them. */
-export function partitionWarnings({ isFixed, notes }: NotesOfNode): PartitionWarning[] {
+export function partitionWarnings({ isFixed, notes }: NodeNotes): PartitionWarning[] {
   const warnings: PartitionWarning[] = []
   const warn = (about: readonly PartitionNote[], text: string, advice: string): void => {
     if (about.length === 0) return

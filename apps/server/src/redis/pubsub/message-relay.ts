@@ -24,14 +24,14 @@ interface Batch {
 
 /** Sends messages to one other node, in their order and each at most once. One batch is under way at a time. */
 export class MessageRelay {
-  readonly #ask: (batch: Uint8Array) => Promise<Uint8Array | undefined>
+  readonly #request: (batch: Uint8Array) => Promise<Uint8Array | undefined>
   readonly #waiting: Batch[] = []
   #waitingBytes = 0
   #isSending = false
 
-  /** `ask` resolves to the answer of the node, or to `undefined` if none comes. */
-  constructor(ask: (batch: Uint8Array) => Promise<Uint8Array | undefined>) {
-    this.#ask = ask
+  /** `request` resolves to the answer of the node, or to `undefined` if none comes. */
+  constructor(request: (batch: Uint8Array) => Promise<Uint8Array | undefined>) {
+    this.#request = request
   }
 
   /** Further messages would be dropped. */
@@ -63,8 +63,8 @@ export class MessageRelay {
     while (this.#waiting.length > 0) {
       const { bytes, confirms } = this.#waiting.shift()!
       this.#waitingBytes -= bytes.length + overheadBytes * confirms.length
-      const answer = await this.#ask(bytes.buffer.subarray(0, bytes.length))
-      const receivers = answer === undefined ? [] : readReceivers(answer)
+      const response = await this.#request(bytes.buffer.subarray(0, bytes.length))
+      const receivers = response === undefined ? [] : readReceivers(response)
       for (const [i, confirm] of confirms.entries()) confirm(receivers[i])
     }
     this.#isSending = false

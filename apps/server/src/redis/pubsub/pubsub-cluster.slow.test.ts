@@ -5,7 +5,7 @@ import { redisClient } from '../../testing/redis-client.js'
 import { createTestCluster, type TestCluster } from '../../testing/test-cluster.js'
 import { testNode } from '../../testing/test-node.js'
 
-const patiently = { timeout: 60_000 }
+const pollOptions = { timeout: 60_000 }
 let cluster: TestCluster
 beforeAll(async () => {
   cluster = await createTestCluster({ clock: () => Date.now() })
@@ -54,10 +54,10 @@ test('a message leaves after the writes before it in the pipeline', async () => 
   const sender = cluster.nodes[2]!.partitions!.node
   const ask = sender.ask.bind(sender)
   let wasWritten: boolean | undefined
-  const spy = vi.spyOn(sender, 'ask').mockImplementation((node, question, timeoutMs) => {
-    if (question[0] === batchVersion)
+  const spy = vi.spyOn(sender, 'ask').mockImplementation((node, request, timeoutMs) => {
+    if (request[0] === batchVersion)
       wasWritten ??= stores.some((each) => each.getSync(Buffer.from('before')) !== undefined)
-    return ask(node, question, timeoutMs)
+    return ask(node, request, timeoutMs)
   })
   onTestFinished(() => spy.mockRestore())
   await (await clientAt(2)).all('SET before 1', 'PUBLISH d m')
@@ -90,13 +90,13 @@ test.each(['alone', 'in a cluster'])('a script publishes once, and not if it is 
   // It is stopped and begun again, before it fails.
   expect(await raw.call('EVAL', `${script} while true do end`, '1', 'a', 'never')).toMatch(/did not end/)
   expect(await raw.call('EVAL_RO', "redis.call('publish', 'news', 'never')", '0')).toMatch(/^-ERR Write commands/)
-  const heard = async (count: number) => (await listener.read(count)).map((message) => message.split(' * ')[1])
+  const received = async (count: number) => (await listener.read(count)).map((message) => message.split(' * ')[1])
   await raw.call('EVAL', script, '2', 'a', 'b', 'once')
-  expect(await heard(3)).toEqual(['__keyevent@4__:incrby a', 'news once', '__keyevent@4__:incrby b'])
+  expect(await received(3)).toEqual(['__keyevent@4__:incrby a', 'news once', '__keyevent@4__:incrby b'])
   await raw.call('EVAL', `redis.call('select', 6) ${script}`, '1', 'a', 'again')
-  expect(await heard(3)).toEqual(['__keyevent@6__:incrby a', 'news again', '__keyevent@6__:incrby a'])
+  expect(await received(3)).toEqual(['__keyevent@6__:incrby a', 'news again', '__keyevent@6__:incrby a'])
   await raw.call('EVAL', "redis.call('publish', 'news', 'last')", '0')
-  expect(await heard(1)).toEqual(['news last'])
+  expect(await received(1)).toEqual(['news last'])
 })
 
 test('a command that meets a lock and runs again causes its notification once', async () => {
@@ -121,19 +121,19 @@ test('a command that meets a lock and runs again causes its notification once', 
 test('leaders tell of expired keys, also new leaders; without a majority nothing is told', async () => {
   const events = await listen(cluster.nodes[2]!, 'x')
   const { all, last } = await clientAt(2)
-  await expect.poll(() => last('MSET a 1 b 1', 'WAIT 2 0'), patiently).toBe(':2')
+  await expect.poll(() => last('MSET a 1 b 1', 'WAIT 2 0'), pollOptions).toBe(':2')
   await all('PEXPIRE a 50', 'PEXPIRE b 50')
   expect((await events(2)).sort()).toEqual(['expired a', 'expired b'])
 
   await all('SET {a}2 1 EX 3600', 'SET {b}2 1 EX 3600')
   await cluster.nodes[0]!.close()
-  await expect.poll(() => last('MGET {a}2 {b}2'), patiently).toBe('*2 1 1')
+  await expect.poll(() => last('MGET {a}2 {b}2'), pollOptions).toBe('*2 1 1')
   const now = Date.now
   vi.spyOn(Date, 'now').mockImplementation(() => now() + 3_600_000)
   // The new leader may tell again of a key that expired just before the change.
-  const told = new Set(['expired a', 'expired b'])
-  while (told.size < 4) told.add((await events(1))[0]!)
-  expect([...told].slice(2).sort()).toEqual(['expired {a}2', 'expired {b}2'])
+  const expected = new Set(['expired a', 'expired b'])
+  while (expected.size < 4) expected.add((await events(1))[0]!)
+  expect([...expected].slice(2).sort()).toEqual(['expired {a}2', 'expired {b}2'])
 
   const leader = cluster.nodes[1]!
   const later = await listen(leader, '$')

@@ -7,7 +7,7 @@ import { redisClient } from '../../testing/redis-client.js'
 import type { RespLimits } from '../resp-limits.js'
 import { MessageRelay } from './message-relay.js'
 
-const patiently = { timeout: 60_000 }
+const pollOptions = { timeout: 60_000 }
 
 async function start(limits: Partial<RespLimits> = {}) {
   const store: Store = new MemoryStore()
@@ -30,7 +30,7 @@ test('a subscriber that reads nothing is closed, and another one gets every mess
     expect(server.clientBytes).toBeLessThan(3 << 20)
   }
   subscriber.raw.close()
-  await expect.poll(() => server.clientBytes, patiently).toBe(0)
+  await expect.poll(() => server.clientBytes, pollOptions).toBe(0)
   expect(await publisher.last('PUBSUB CHANNELS')).toBe('*0')
 })
 
@@ -53,7 +53,7 @@ test('a message does not overtake a confirmation that waits for the disk', async
     }),
   )
   const replies = subscriber.all('SET a 1', 'SUBSCRIBE c')
-  await expect.poll(() => publisher.last('PUBLISH c m'), patiently).toBe(':1')
+  await expect.poll(() => publisher.last('PUBLISH c m'), pollOptions).toBe(':1')
   synced()
   expect([...(await replies), ...(await subscriber.read(1))]).toEqual(['+OK', '*3 subscribe c :1', '*3 message c m'])
 })
@@ -78,7 +78,7 @@ test('CLIENT LIST and CLIENT KILL know subscribers, which are never closed as id
   expect(await publisher.last('CLIENT LIST TYPE pubsub')).toMatch(/^id=.* flags=P db=0 sub=1 psub=1 ssub=0 .*$/)
   await publisher.last('CONFIG SET timeout 1')
   await publisher.raw.untilClosed()
-  await expect.poll(async () => (await connect()).last('CLIENT KILL TYPE pubsub'), patiently).toBe(':1')
+  await expect.poll(async () => (await connect()).last('CLIENT KILL TYPE pubsub'), pollOptions).toBe(':1')
 })
 
 test('messages for another node are sent together, as the page of the format describes it', async () => {
@@ -94,14 +94,14 @@ test('messages for another node are sent together, as the page of the format des
 })
 
 test('messages for a node that does not answer take bounded memory, and are not sent twice', async () => {
-  const ask = vi.fn(async () => undefined)
-  const relay = new MessageRelay(ask)
+  const request = vi.fn(async () => undefined)
+  const relay = new MessageRelay(request)
   const message = { isSharded: false, channel: Buffer.from('a'), payload: Buffer.alloc(1 << 20) }
   const confirm = vi.fn()
   for (let i = 0; i < 70; i++) relay.send(message, confirm)
   expect([relay.isFull, confirm.mock.calls.length]).toEqual([true, 6])
-  await expect.poll(() => confirm.mock.calls, patiently).toEqual(Array(70).fill([undefined]))
-  expect([relay.isFull, ask.mock.calls.length]).toEqual([false, 64])
+  await expect.poll(() => confirm.mock.calls, pollOptions).toEqual(Array(70).fill([undefined]))
+  expect([relay.isFull, request.mock.calls.length]).toEqual([false, 64])
 })
 
 test.each([

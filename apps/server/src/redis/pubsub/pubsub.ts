@@ -30,23 +30,23 @@ export class PubSub {
    * or is given up.
    */
   publish(message: Message, done?: (receivers: number) => void): number {
-    const here = this.channels.deliver(message)
-    const living = this.#partitions?.livingOthers ?? []
-    let receivers = here
-    let missing = living.length
-    const note = (there: number | undefined) => {
-      if (there === undefined) this.unconfirmed++
+    const localCount = this.channels.deliver(message)
+    const aliveNodes = this.#partitions?.livingOthers ?? []
+    let receivers = localCount
+    let missing = aliveNodes.length
+    const countUnconfirmed = (remoteCount: number | undefined) => {
+      if (remoteCount === undefined) this.unconfirmed++
     }
-    const confirm = (there: number | undefined) => {
-      note(there)
-      receivers += there ?? 0
+    const confirm = (remoteCount: number | undefined) => {
+      countUnconfirmed(remoteCount)
+      receivers += remoteCount ?? 0
       if (--missing === 0) done?.(receivers)
     }
     if (missing === 0) done?.(receivers)
     // A node that is considered dead may only be slow. It gets the message, but nobody waits for it.
     for (const node of this.#partitions?.node.strong?.others ?? [])
-      this.#relayTo(node).send(message, living.includes(node) ? confirm : note)
-    return here
+      this.#relayTo(node).send(message, aliveNodes.includes(node) ? confirm : countUnconfirmed)
+    return localCount
   }
 
   #relayTo(node: number): MessageRelay {

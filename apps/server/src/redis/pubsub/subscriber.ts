@@ -6,9 +6,9 @@ import type { RespCounters } from '../statistics/resp-counters.js'
 import { type Channels, type Receiver, type SubscriptionKind, subscriptionKinds } from './channels.js'
 
 /** An empty inbox keeps at most so much memory. */
-const keptBytes = 4096
-const arrayMark = 0x2a
-const pushMark = 0x3e
+const retainedBytes = 4096
+const arrayPrefix = 0x2a
+const pushPrefix = 0x3e
 
 /** Estimated memory of a subscription. A compiled pattern has a table for each `[`. */
 export const subscriptionBytes = (kind: SubscriptionKind, name: string): number =>
@@ -93,7 +93,7 @@ export class Subscriber {
       return
     }
     inbox.bytes(message)
-    if (protocol === 3 && message[0] === arrayMark) inbox.buffer[length] = pushMark
+    if (protocol === 3 && message[0] === arrayPrefix) inbox.buffer[length] = pushPrefix
     if (length === 0) this.session.node.router.runtime.soon(() => link.sendMessages())
     node.clientBytes += message.length
     if (node.clientBytes > node.limits.clientsBytesMax) node.evict()
@@ -102,7 +102,7 @@ export class Subscriber {
   /** Removes the messages that wait. The bytes are valid until the next one comes. */
   take(): Buffer {
     const { buffer, length } = this.#inbox
-    this.#inbox.clear(keptBytes)
+    this.#inbox.clear(retainedBytes)
     this.session.node.clientBytes -= length
     return Buffer.from(buffer.buffer, 0, length)
   }

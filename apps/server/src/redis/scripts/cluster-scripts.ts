@@ -21,7 +21,7 @@ interface ScriptNode {
 }
 
 /** What one node asks the others. Sources are in base64. */
-export type ScriptQuestion =
+export type ScriptPeerRequest =
   | { to: 'add'; source: string; isLoaded: boolean }
   | { to: 'send'; sha: string }
   | { to: 'find'; shas: string[] }
@@ -30,15 +30,15 @@ export type ScriptQuestion =
 const base64Of = ({ source }: Script) => Buffer.from(source, 'latin1').toString('base64')
 const scriptIn = (base64: string) => scriptOf(Buffer.from(base64, 'base64').toString('latin1'))
 
-export function answerAboutScripts(scripts: Scripts, question: ScriptQuestion): unknown {
+export function handleScriptRequest(scripts: Scripts, request: ScriptPeerRequest): unknown {
   const { cache } = scripts
-  switch (question.to) {
+  switch (request.to) {
     case 'add':
-      return cache.add(scriptIn(question.source), question.isLoaded)
+      return cache.add(scriptIn(request.source), request.isLoaded)
     case 'send':
-      return cache.bySha.has(question.sha) ? base64Of(cache.bySha.get(question.sha)!) : undefined
+      return cache.bySha.has(request.sha) ? base64Of(cache.bySha.get(request.sha)!) : undefined
     case 'find':
-      return question.shas.filter((sha) => cache.bySha.has(sha))
+      return request.shas.filter((sha) => cache.bySha.has(sha))
     case 'flush':
       return scripts.flush()
     case 'kill':
@@ -46,24 +46,26 @@ export function answerAboutScripts(scripts: Scripts, question: ScriptQuestion): 
   }
 }
 
-export const askOthers = async <Answer>({ partitions }: ScriptNode, question: ScriptQuestion): Promise<Answer[]> =>
-  (await partitions?.askOthers<Answer>({ about: 'scripts', ...question })) ?? []
+export const broadcastRequest = async <Result>(
+  { partitions }: ScriptNode,
+  request: ScriptPeerRequest,
+): Promise<Result[]> => (await partitions?.askOthers<Result>({ about: 'scripts', ...request })) ?? []
 
 export const shareScript = (node: ScriptNode, script: Script, isLoaded: boolean): Promise<unknown> =>
-  askOthers(node, { to: 'add', source: base64Of(script), isLoaded })
+  broadcastRequest(node, { to: 'add', source: base64Of(script), isLoaded })
 
 const shaOf = (args: CommandArguments) => args.text(1).toLowerCase()
 
 /** Whether the command names a script that only other nodes may know. */
-export const lacksScript = ({ scripts }: ScriptNode, { script }: Command, args: CommandArguments): boolean =>
+export const isScriptMissing = ({ scripts }: ScriptNode, { script }: Command, args: CommandArguments): boolean =>
   script?.bySha === true && args.length(1) === shaLength && scripts.cache.named(args) === undefined
 
 /** Gets the scripts that commands name: from other nodes, or from earlier ones of the commands. */
 export async function fetchScripts(node: ScriptNode, commands: readonly QueuedCommand[]): Promise<void> {
   for (const { command, args } of commands) {
-    if (command.fullName === 'script|load') remember(node, args.text(2))
-    if (!lacksScript(node, command, args)) continue
-    const [source] = await askOthers<string>(node, { to: 'send', sha: shaOf(args) })
+    if (command.fullName === 'script|load') cacheAndShare(node, args.text(2))
+    if (!isScriptMissing(node, command, args)) continue
+    const [source] = await broadcastRequest<string>(node, { to: 'send', sha: shaOf(args) })
     if (source !== undefined) node.scripts.cache.add(scriptIn(source), false)
   }
 }
@@ -82,7 +84,7 @@ export class ScriptFetches {
 
   /** True: the command must be postponed. */
   mustWait(command: Command, args: CommandArguments): boolean {
-    if (!lacksScript(this.#node, command, args)) return false
+    if (!isScriptMissing(this.#node, command, args)) return false
     const sha = shaOf(args)
     if (!this.#states.has(sha)) void this.#fetch(sha)
     return this.#states.get(sha) === 'asked'
@@ -91,18 +93,19 @@ export class ScriptFetches {
   async #fetch(sha: string): Promise<void> {
     const node = this.#node
     this.#states.set(sha, 'asked')
-    const [source] = await askOthers<string>(node, { to: 'send', sha })
+    const [source] = await broadcastRequest<string>(node, { to: 'send', sha })
     if (source !== undefined) node.scripts.cache.add(scriptIn(source), false)
     // A node that is slow to answer may be the only one that has it.
-    const answers = source === undefined ? await askOthers<string[]>(node, { to: 'find', shas: [sha] }) : undefined
-    if (answers?.length !== node.partitions!.livingOthers.length || answers.flat().length > 0)
+    const responses =
+      source === undefined ? await broadcastRequest<string[]>(node, { to: 'find', shas: [sha] }) : undefined
+    if (responses?.length !== node.partitions!.livingOthers.length || responses.flat().length > 0)
       return void this.#states.delete(sha)
     this.#states.set(sha, 'unknown')
     this.#node.router.runtime.after(unknownMs, () => this.#states.delete(sha))
   }
 }
 
-function remember(node: ScriptNode, source: string): void {
+function cacheAndShare(node: ScriptNode, source: string): void {
   if (node.scripts.cache.bySource.has(source)) return
   try {
     void shareScript(node, node.scripts.add(source, false), false)
@@ -121,15 +124,15 @@ export function encodeForLeader(
   if (command.script === undefined) return encodeRedisCommand(protocol, database, args)
   const { topology } = node.partitions!.node
   // In an EXEC, a NOSCRIPT after SCRIPT FLUSH would leave the other commands done.
-  const takesSha =
+  const sendsSha =
     command.script.bySha &&
     sentInExec?.has(shaOf(args)) !== false &&
     topology !== undefined &&
     protocolOf(topology) >= gates.scriptsBySha.protocol
   if (command.script.bySha && scriptKeyCount(args) >= 0) sentInExec?.add(shaOf(args))
-  const passed = takesSha ? args : withSource(node, command, args)
-  if (!user.isRestricted) return encodeRedisCommand(protocol, database, passed)
-  const named = passed.own()
+  const forwarded = sendsSha ? args : withSource(node, command, args)
+  if (!user.isRestricted) return encodeRedisCommand(protocol, database, forwarded)
+  const named = forwarded.own()
   const { length } = named.bytes
   named.bytes = Buffer.concat([named.bytes, Buffer.from(user.name, 'latin1')])
   named.add(length, named.bytes.length)
@@ -138,19 +141,19 @@ export function encodeForLeader(
 
 /** EVALSHA becomes EVAL. */
 function withSource(node: ScriptNode, command: Command, args: CommandArguments): CommandArguments {
-  if (command.script?.bySha === false && scriptKeyCount(args) >= 0) remember(node, args.text(1))
+  if (command.script?.bySha === false && scriptKeyCount(args) >= 0) cacheAndShare(node, args.text(1))
   const script = command.script?.bySha ? node.scripts.cache.named(args) : undefined
   if (script === undefined) return args
   const name = command.isWrite ? 'eval' : 'eval_ro'
   const rest = args.bytes.subarray(args.start(2), args.end(args.count - 1))
   const sourceEnd = name.length + script.source.length
-  const passed = new CommandArguments()
-  passed.bytes = Buffer.allocUnsafe(sourceEnd + rest.length)
-  passed.bytes.write(name + script.source, 'latin1')
-  passed.bytes.set(rest, sourceEnd)
-  passed.add(0, name.length)
-  passed.add(name.length, sourceEnd)
+  const forwarded = new CommandArguments()
+  forwarded.bytes = Buffer.allocUnsafe(sourceEnd + rest.length)
+  forwarded.bytes.write(name + script.source, 'latin1')
+  forwarded.bytes.set(rest, sourceEnd)
+  forwarded.add(0, name.length)
+  forwarded.add(name.length, sourceEnd)
   const moved = sourceEnd - args.start(2)
-  for (let i = 2; i < args.count; i++) passed.add(args.start(i) + moved, args.end(i) + moved)
-  return passed
+  for (let i = 2; i < args.count; i++) forwarded.add(args.start(i) + moved, args.end(i) + moved)
+  return forwarded
 }

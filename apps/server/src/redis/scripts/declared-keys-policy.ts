@@ -6,7 +6,7 @@ import type { Commands } from '../command.js'
 const sourceLengthMax = 8192
 const commasMax = 400
 /** A comment, a string, a name or number, an operator. */
-const word =
+const tokenPattern =
   /(?:--)?\[(=*)\[[\s\S]*?\]\1\]|--[^\r\n]*|"(?:\\[\s\S]|[^"\\])*"|'(?:\\[\s\S]|[^'\\])*'|\w+|[=~<>]=|\.+|\S/g
 const operator = /^(?:[-+*/%^<>.:]|\.\.|[=~<>]=|and|or)$/
 /** With these, a script reaches `redis` and `KEYS` without naming them. */
@@ -14,7 +14,7 @@ const indirect: readonly string[] = ['_G', 'getfenv', 'setfenv', 'load', 'loadst
 /** They do not change the table that they get. */
 const readers: readonly string[] = ['ipairs', 'pairs', 'unpack']
 
-type Words = readonly string[]
+type Tokens = readonly string[]
 
 const isName = (text = ''): boolean => /^[a-z_]/i.test(text)
 
@@ -29,102 +29,102 @@ type CommandNames = Pick<Commands, 'findText'>
 /** What the source of a script shows of its keys. */
 export function keyUseOf(source: string, commands: CommandNames): KeyUse {
   if (source.length > sourceLengthMax) return 'any'
-  const words = (source.match(word) ?? []).filter((text) => !text.startsWith('--'))
+  const tokens = (source.match(tokenPattern) ?? []).filter((text) => !text.startsWith('--'))
   // Long lists would take time by the square of their length.
-  if (words.filter((text) => text === ',').length > commasMax) return 'any'
-  return (['declared', 'suffixed'] as const).find((use) => hasUse(words, use, commands)) ?? 'any'
+  if (tokens.filter((text) => text === ',').length > commasMax) return 'any'
+  return (['declared', 'suffixed'] as const).find((use) => hasUse(tokens, use, commands)) ?? 'any'
 }
 
-function hasUse(words: Words, use: KeyUse, commands: CommandNames): boolean {
-  const others = namesOfOtherValues(words, use)
-  if (['KEYS', ...readers].some((name) => others.has(name))) return false
-  return words.every((text, at) => {
-    if (text === 'KEYS') return isOnlyRead(words, at)
+function hasUse(tokens: Tokens, use: KeyUse, commands: CommandNames): boolean {
+  const nonKeyNames = findNonKeyNames(tokens, use)
+  if (['KEYS', ...readers].some((name) => nonKeyNames.has(name))) return false
+  return tokens.every((text, at) => {
+    if (text === 'KEYS') return isOnlyRead(tokens, at)
     if (text !== 'redis') return !indirect.includes(text)
-    if (words[at + 1] !== '.') return false
-    if (words[at + 2] !== 'call' && words[at + 2] !== 'pcall') return true
-    return words[at + 3] === '(' && callsWithKeys(listAt(words, at + 3), others, use, commands)
+    if (tokens[at + 1] !== '.') return false
+    if (tokens[at + 2] !== 'call' && tokens[at + 2] !== 'pcall') return true
+    return tokens[at + 3] === '(' && callsWithKeys(listAt(tokens, at + 3), nonKeyNames, use, commands)
   })
 }
 
 /** After the bracket that closes the one at `at`. */
-function afterBrackets(words: Words, at: number): number {
+function afterBrackets(tokens: Tokens, at: number): number {
   let depth = 0
   do {
-    if ('([{'.includes(words[at]!)) depth++
-    else if (')]}'.includes(words[at]!)) depth--
-  } while (++at < words.length && depth > 0)
+    if ('([{'.includes(tokens[at]!)) depth++
+    else if (')]}'.includes(tokens[at]!)) depth--
+  } while (++at < tokens.length && depth > 0)
   return at
 }
 
 /** After the expression that begins at `at`. */
-function afterExpression(words: Words, at: number): number {
+function afterExpression(tokens: Tokens, at: number): number {
   for (;;) {
-    while (['#', '-', 'not'].includes(words[at]!)) at++
-    at = afterBrackets(words, at)
-    while (/^[[({'"]/.test(words[at] ?? '')) at = afterBrackets(words, at)
-    if (!operator.test(words[at] ?? '')) return at
+    while (['#', '-', 'not'].includes(tokens[at]!)) at++
+    at = afterBrackets(tokens, at)
+    while (/^[[({'"]/.test(tokens[at] ?? '')) at = afterBrackets(tokens, at)
+    if (!operator.test(tokens[at] ?? '')) return at
     at++
   }
 }
 
 /** The words of each item in the brackets that open at `at`. */
-function listAt(words: Words, at: number): Words[] {
+function listAt(tokens: Tokens, at: number): Tokens[] {
   const items: string[][] = [[]]
-  for (let from = at + 1, end = afterBrackets(words, at) - 1; from < end; ) {
-    const to = afterBrackets(words, from)
-    if (words[from] === ',') items.push([])
-    else items.at(-1)!.push(...words.slice(from, to))
+  for (let from = at + 1, end = afterBrackets(tokens, at) - 1; from < end; ) {
+    const to = afterBrackets(tokens, from)
+    if (tokens[from] === ',') items.push([])
+    else items.at(-1)!.push(...tokens.slice(from, to))
     from = to
   }
   return items
 }
 
 /** Whether what ends before `at` is in a list of variables that get values. */
-function isAssigned(words: Words, at: number): boolean {
-  while (words[at] === ',') at = afterExpression(words, at + 1)
-  return words[at] === '=' || words[at] === 'in'
+function isAssigned(tokens: Tokens, at: number): boolean {
+  while (tokens[at] === ',') at = afterExpression(tokens, at + 1)
+  return tokens[at] === '=' || tokens[at] === 'in'
 }
 
-function isOnlyRead(words: Words, at: number): boolean {
-  if (words[at - 1] === '.') return false
-  if (words[at + 1] === '[') return !isAssigned(words, afterBrackets(words, at + 1))
-  return words[at - 1] === '#' || (words[at - 1] === '(' && readers.includes(words[at - 2]!))
+function isOnlyRead(tokens: Tokens, at: number): boolean {
+  if (tokens[at - 1] === '.') return false
+  if (tokens[at + 1] === '[') return !isAssigned(tokens, afterBrackets(tokens, at + 1))
+  return tokens[at - 1] === '#' || (tokens[at - 1] === '(' && readers.includes(tokens[at - 2]!))
 }
 
 /** The names that get a value anywhere, except by `local name = KEYS[…]` and `for _, name in ipairs(KEYS)`. */
-function namesOfOtherValues(words: Words, use: KeyUse): Set<string> {
+function findNonKeyNames(tokens: Tokens, use: KeyUse): Set<string> {
   const names = new Set<string>()
-  for (const [at, text] of words.entries()) {
-    if (text === 'function') for (const name of words.slice(at, words.indexOf(')', at))) names.add(name)
-    else if (isName(text) && isAssigned(words, at + 1) && !getsKey(words, at, use)) names.add(text)
+  for (const [at, text] of tokens.entries()) {
+    if (text === 'function') for (const name of tokens.slice(at, tokens.indexOf(')', at))) names.add(name)
+    else if (isName(text) && isAssigned(tokens, at + 1) && !getsKey(tokens, at, use)) names.add(text)
   }
   return names
 }
 
-function getsKey(words: Words, at: number, use: KeyUse): boolean {
-  if (words[at - 3] === 'for') return words.slice(at + 1, at + 7).join(' ') === 'in ipairs ( KEYS ) do'
+function getsKey(tokens: Tokens, at: number, use: KeyUse): boolean {
+  if (tokens[at - 3] === 'for') return tokens.slice(at + 1, at + 7).join(' ') === 'in ipairs ( KEYS ) do'
   let [first, from] = [at, at + 1]
-  while (words[first - 1] === ',') first -= 2
-  while (words[from] === ',') from += 2
-  if (words[first - 1] !== 'local' || words[from] !== '=') return false
+  while (tokens[first - 1] === ',') first -= 2
+  while (tokens[from] === ',') from += 2
+  if (tokens[first - 1] !== 'local' || tokens[from] !== '=') return false
   for (; first < at; first += 2) {
-    from = afterExpression(words, from + 1)
-    if (words[from] !== ',') return false
+    from = afterExpression(tokens, from + 1)
+    if (tokens[from] !== ',') return false
   }
   return (
-    words[from + 1] === 'KEYS' &&
-    keepsKey(words.slice(afterBrackets(words, from + 2), afterExpression(words, from + 1)), use)
+    tokens[from + 1] === 'KEYS' &&
+    keepsKey(tokens.slice(afterBrackets(tokens, from + 2), afterExpression(tokens, from + 1)), use)
   )
 }
 
 /** Whether an expression is such a key, if it begins with one and goes on with these words. */
-const keepsKey = (rest: Words, use: KeyUse): boolean =>
+const keepsKey = (rest: Tokens, use: KeyUse): boolean =>
   rest.length === 0 || (use === 'suffixed' && rest[0] === '..' && !rest.includes('and') && !rest.includes('or'))
 
 function callsWithKeys(
-  args: readonly Words[],
-  others: ReadonlySet<string>,
+  args: readonly Tokens[],
+  nonKeyNames: ReadonlySet<string>,
   use: KeyUse,
   commands: CommandNames,
 ): boolean {
@@ -133,16 +133,16 @@ function callsWithKeys(
     return false
   const { firstKey, lastKey, keyStep } = command
   if (firstKey === 0) return true
-  const isKey = (arg: Words) => {
+  const isKey = (arg: Tokens) => {
     if (arg[0] === 'KEYS') return keepsKey(arg.slice(afterBrackets(arg, 1)), use)
     if (arg[0] === 'unpack') return arg.join('') === 'unpack(KEYS)'
-    return isName(arg[0]) && arg[0] !== '_VERSION' && !others.has(arg[0]!) && keepsKey(arg.slice(1), use)
+    return isName(arg[0]) && arg[0] !== '_VERSION' && !nonKeyNames.has(arg[0]!) && keepsKey(arg.slice(1), use)
   }
   const last = lastKey < 0 ? Number.POSITIVE_INFINITY : lastKey
   return args.every((arg, i) => {
-    const isInPlaceOfKey = i >= firstKey && i <= last && (i - firstKey) % keyStep === 0
+    const isKeyPosition = i >= firstKey && i <= last && (i - firstKey) % keyStep === 0
     // A call at the end may give any number of arguments.
     const mayGiveKeys = i === args.length - 1 && i < last && !/^(?:\w+|\])$/.test(arg.at(-1) ?? '')
-    return !(isInPlaceOfKey || mayGiveKeys) || isKey(arg)
+    return !(isKeyPosition || mayGiveKeys) || isKey(arg)
   })
 }

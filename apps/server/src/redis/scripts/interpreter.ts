@@ -9,7 +9,7 @@ import type { ReplyWriter } from '../reply-writer.js'
 import { lineOf, ResultWriter } from './lua-replies.js'
 import { redisLibrary } from './redis-library.js'
 import type { Script } from './script-cache.js'
-import { type KeyNotes, ScriptClient, type ScriptRequest } from './script-client.js'
+import { type KeyRecorders, ScriptClient, type ScriptRequest } from './script-client.js'
 import { undeclaredKey } from './undeclared-keys.js'
 
 /** Between scripts, the stack has the handler of errors and the table of the globals. */
@@ -28,15 +28,15 @@ export class Interpreter {
   readonly #functions = new Map<string, number>()
   #json: JsonSettings | undefined
   /** Where the latest error was raised. */
-  #place = ''
+  #errorLocation = ''
   /** Stays true if an exception has interrupted Lua. */
   #isRunning = false
 
   /** `check` stops a script by throwing. */
-  constructor(node: CommandHost, noting: KeyNotes, check: () => void) {
-    this.#client = new ScriptClient(node, noting)
+  constructor(node: CommandHost, recorders: KeyRecorders, check: () => void) {
+    this.#client = new ScriptClient(node, recorders)
     this.#check = check
-    this.#lua.pushFunction(() => this.#notePlace())
+    this.#lua.pushFunction(() => this.#recordErrorLocation())
     openSandbox(
       this.#lua,
       redisLibrary(this.#lua, this.#client),
@@ -47,7 +47,7 @@ export class Interpreter {
 
   /** False: a new interpreter must replace this one. That is also the only way to give its memory back. */
   get isReusable(): boolean {
-    return !this.#isRunning && !this.#lua.isChanged && this.#lua.memory.length <= luaBytesMax / 4
+    return !this.#isRunning && !this.#lua.isTainted && this.#lua.memory.length <= luaBytesMax / 4
   }
 
   get usedBytes(): number {
@@ -61,12 +61,12 @@ export class Interpreter {
   /** A syntax error is a `RangeError`. */
   compile({ sha, body }: Script): number {
     const lua = this.#lua
-    lua.watch(this.#check)
+    lua.setInterruptCheck(this.#check)
     const known = this.#functions.get(sha)
     if (known !== undefined) return known
     this.#isRunning = true
     const problem = lua.compile(body, '@user_script') ? undefined : lineOf(lua)
-    if (problem === undefined) this.#functions.set(sha, lua.keep())
+    if (problem === undefined) this.#functions.set(sha, lua.ref())
     else lua.pop()
     this.#isRunning = false
     if (problem !== undefined) throw new RangeError(`Error compiling script (new function): ${problem}`)
@@ -84,12 +84,12 @@ export class Interpreter {
     client.begin(request, now)
     this.#setList('KEYS', args, firstScriptKey, keyCount)
     this.#setList('ARGV', args, firstScriptKey + keyCount, args.count - firstScriptKey - keyCount)
-    lua.pushKept(compiled)
-    client.node.mark = client.node.monotonic()
+    lua.pushRef(compiled)
+    client.node.lastMonotonicMs = client.node.monotonic()
     if (lua.c.lua_pcall(lua.state, 0, 1, stack.handler) === 0)
       new ResultWriter(lua, out, client.out.protocol, client.node.limits.outputBytesMax).write()
     else {
-      out.error(`${this.#errorText()} script: ${script.sha}, on ${this.#place}.`)
+      out.error(`${this.#errorText()} script: ${script.sha}, on ${this.#errorLocation}.`)
       lua.top = stack.globals
     }
     client.out.clear()
@@ -109,7 +109,7 @@ export class Interpreter {
   }
 
   /** The line that has raised the error, or has called the library function that did. */
-  #notePlace(): 1 {
+  #recordErrorLocation(): 1 {
     const lua = this.#lua
     const { c, state, scratch } = lua
     lua.pushName('Sl')
@@ -118,7 +118,7 @@ export class Interpreter {
       c.lua_getinfo(state, sourceAndLine, scratch)
       const source = lua.memory.readInt32LE(scratch + debug.source)
       const line = lua.memory.readInt32LE(scratch + debug.line)
-      this.#place = `${lua.memory.toString('latin1', source, source + 256).split('\0', 1)[0]}:${line}`
+      this.#errorLocation = `${lua.memory.toString('latin1', source, source + 256).split('\0', 1)[0]}:${line}`
       if (line >= 0) break
     }
     lua.pop()

@@ -11,7 +11,7 @@ const depthMax = 1000
 const lineBytesMax = 65_536
 
 /** Pushes `{[name] = text}`. */
-export function pushNamed(lua: Lua, name: string, text: string): 1 {
+export function pushFieldTable(lua: Lua, name: string, text: string): 1 {
   lua.pushTable()
   lua.push(text)
   lua.setField(name)
@@ -80,10 +80,10 @@ export class ReplyReader implements ValueSource {
 
   #pushList(count: number): void {
     const lua = this.#lua
-    for (let taken = lua.beginList(count, this); taken < count; taken++) {
+    for (let filled = lua.beginList(count, this); filled < count; filled++) {
       lua.growStack()
       this.pushValue()
-      lua.setElement(taken + 1)
+      lua.setElement(filled + 1)
     }
   }
 
@@ -139,20 +139,20 @@ export class ResultWriter {
     const out = this.#out
     if (out.length > this.#bytesMax) throw new ReplyTooLargeError(this.#bytesMax)
     const type = lua.type(-1)
-    lua.work(20)
+    lua.addWork(20)
     if (type === luaType.string) {
       const start = lua.stringStart(-1)
-      lua.work(lua.stringLength >>> 4)
+      lua.addWork(lua.stringLength >>> 4)
       out.bulk(lua.memory, start, start + lua.stringLength)
     } else if (type === luaType.number) {
       const value = Math.trunc(lua.number(-1))
       out.integer(Number.isSafeInteger(value) ? value : toInt64(value))
     } else if (type === luaType.boolean) this.#boolean(lua.boolean(-1))
-    else if (type !== luaType.table) out.none()
+    else if (type !== luaType.table) out.null()
     else if (depth === depthMax) out.error('ERR reached lua stack limit')
     else {
       lua.growStack()
-      if (lua.mayHaveFields() && this.#named(depth + 1)) lua.pop()
+      if (lua.mayHaveFields() && this.#typedReply(depth + 1)) lua.pop()
       else this.#array(depth + 1)
     }
     lua.pop()
@@ -160,25 +160,25 @@ export class ResultWriter {
 
   #boolean(value: boolean): void {
     const out = this.#out
-    if (this.#hasBooleans && out.protocol === 3) this.#ofResp3('#', value ? 't' : 'f')
+    if (this.#hasBooleans && out.protocol === 3) this.#resp3Scalar('#', value ? 't' : 'f')
     else if (this.#hasBooleans || value) out.integer(Number(value))
-    else out.none()
+    else out.null()
   }
 
   /** In RESP2 it is a string. */
-  #ofResp3(header: string, text: string): void {
+  #resp3Scalar(header: string, text: string): void {
     if (this.#out.protocol === 3) this.#out.raw(Buffer.from(`${header}${text}\r\n`, 'latin1'))
     else this.#out.bulkText(text)
   }
 
   /** If a field of the table names a kind of reply, this writes it, and leaves the field at the top. */
-  #named(depth: number): boolean {
+  #typedReply(depth: number): boolean {
     const lua = this.#lua
     const out = this.#out
     if (lua.pushField('err', luaType.string)) out.error(withoutLineEnds(`-${lineOf(lua)}`).slice(1))
     else if (lua.pushField('ok', luaType.string)) out.simple(lineOf(lua).replace(/[\r\n]/g, ' '))
-    else if (lua.pushField('double', luaType.number)) this.#ofResp3(',', doubleText(lua.number(-1)))
-    else if (lua.pushField('big_number', luaType.string)) this.#ofResp3('(', lineOf(lua).replace(/[\r\n]/g, ' '))
+    else if (lua.pushField('double', luaType.number)) this.#resp3Scalar(',', doubleText(lua.number(-1)))
+    else if (lua.pushField('big_number', luaType.string)) this.#resp3Scalar('(', lineOf(lua).replace(/[\r\n]/g, ' '))
     else if (this.#verbatim()) return true
     else if (lua.pushField('map', luaType.table)) {
       out.map(lua.forEachPair())
@@ -200,7 +200,7 @@ export class ResultWriter {
       return field
     })
     const isComplete = format !== undefined && text !== undefined
-    if (isComplete) this.#ofResp3(`=${text.length + 4}\r\n${format.slice(0, 3).padEnd(3)}:`, text)
+    if (isComplete) this.#resp3Scalar(`=${text.length + 4}\r\n${format.slice(0, 3).padEnd(3)}:`, text)
     else lua.pop()
     return isComplete
   }
@@ -219,7 +219,7 @@ export class ResultWriter {
     const lua = this.#lua
     let count = 0
     for (lua.pushElement(-1, 1); lua.type(-1) !== luaType.nil; lua.pushElement(-1, ++count + 1)) {
-      lua.work(5)
+      lua.addWork(5)
       lua.pop()
     }
     lua.pop()

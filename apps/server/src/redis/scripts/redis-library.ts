@@ -4,7 +4,7 @@ import { type Library, type Lua, luaType, workPerCheck } from '../../lua/lua.js'
 import { findCommand } from '../command.js'
 import { doubleText } from '../double-text.js'
 import { redisVersion } from '../redis-version.js'
-import { lineOf, pushNamed, ReplyReader, withoutLineEnds } from './lua-replies.js'
+import { lineOf, pushFieldTable, ReplyReader, withoutLineEnds } from './lua-replies.js'
 import { sha1Of } from './script-cache.js'
 import type { ScriptClient } from './script-client.js'
 
@@ -15,18 +15,18 @@ const workPerCommandMs = workPerCheck / 2
 /** Less work of Lua takes a few microseconds, which count for the next command. That saves reading the clock. */
 const untimedWork = 2000
 /** The first arguments of a command have room for the text of an integer, so that it needs no string of Lua. */
-const integerRooms = 64
+const integerSlots = 64
 const integerBytes = 17
 const loggedBytesMax = 1024
 const notOneString = 'ERR wrong number or type of arguments'
 
 function raise(lua: Lua, message: string): never {
-  pushNamed(lua, 'err', `ERR ${message}`)
+  pushFieldTable(lua, 'err', `ERR ${message}`)
   return lua.raise()
 }
 
 /** Makes `args` the arguments of the function, without a copy. Returns what is wrong with them. */
-function readArguments(lua: Lua, args: CommandArguments, rooms: number): string | undefined {
+function readArguments(lua: Lua, args: CommandArguments, integerBuffer: number): string | undefined {
   const { top } = lua
   if (top === 0) return 'Please specify at least one argument for this redis lib call'
   args.count = 0
@@ -34,8 +34,8 @@ function readArguments(lua: Lua, args: CommandArguments, rooms: number): string 
     if (lua.type(index) === luaType.number) {
       // The sum makes 0 of -0.
       const value = lua.number(index) + 0
-      if (index <= integerRooms && Number.isSafeInteger(value)) {
-        const end = rooms + index * integerBytes
+      if (index <= integerSlots && Number.isSafeInteger(value)) {
+        const end = integerBuffer + index * integerBytes
         let start = end - digitsOf(Math.abs(value))
         writeDigits(lua.memory, start, end, Math.abs(value))
         if (value < 0) lua.memory[--start] = 0x2d
@@ -59,26 +59,26 @@ const hasOneString = (lua: Lua) => lua.top === 1 && lua.type(1) === luaType.stri
 export function redisLibrary(lua: Lua, client: ScriptClient): Library {
   const { node, out } = client
   const args = new CommandArguments()
-  const rooms = lua.c.malloc(integerRooms * integerBytes)
+  const integerBuffer = lua.c.malloc(integerSlots * integerBytes)
   const replies = new ReplyReader(lua, out)
-  let workAtMark = 0
+  let workAtClockRead = 0
 
   /** Pushes the reply. False: it is an error. */
   const call = (): boolean => {
-    const problem = readArguments(lua, args, rooms)
+    const problem = readArguments(lua, args, integerBuffer)
     if (problem !== undefined) {
-      pushNamed(lua, 'err', `ERR ${problem}`)
+      pushFieldTable(lua, 'err', `ERR ${problem}`)
       return false
     }
-    lua.work(args.count)
-    if (lua.workDone - workAtMark > untimedWork) node.mark = node.monotonic()
-    const started = node.mark
+    lua.addWork(args.count)
+    if (lua.workDone - workAtClockRead > untimedWork) node.lastMonotonicMs = node.monotonic()
+    const started = node.lastMonotonicMs
     client.call(args)
     // Most commands have read the clock at their end. Refused ones and listings at a leader have not.
-    if (node.mark === started) node.mark = node.monotonic()
+    if (node.lastMonotonicMs === started) node.lastMonotonicMs = node.monotonic()
     // A slow command cannot be told from a stall, so a few of them must not make a script long.
-    lua.work(Math.min(commandWork + workPerCommandMs * (node.mark - started), workPerCheck) | 0)
-    workAtMark = lua.workDone
+    lua.addWork(Math.min(commandWork + workPerCommandMs * (node.lastMonotonicMs - started), workPerCheck) | 0)
+    workAtClockRead = lua.workDone
     lua.top = 0
     return replies.push()
   }
@@ -89,11 +89,12 @@ export function redisLibrary(lua: Lua, client: ScriptClient): Library {
       call()
       return 1
     },
-    status_reply: () => (hasOneString(lua) ? pushNamed(lua, 'ok', lua.text(1)!) : pushNamed(lua, 'err', notOneString)),
+    status_reply: () =>
+      hasOneString(lua) ? pushFieldTable(lua, 'ok', lua.text(1)!) : pushFieldTable(lua, 'err', notOneString),
     error_reply() {
       const text = hasOneString(lua) ? lineOf(lua).replace(/^-/, '') : notOneString
       const blank = text.indexOf(' ')
-      return pushNamed(
+      return pushFieldTable(
         lua,
         'err',
         `${blank < 0 ? 'ERR' : text.slice(0, blank)} ${withoutLineEnds(text.slice(blank + 1))}`,
@@ -120,7 +121,7 @@ export function redisLibrary(lua: Lua, client: ScriptClient): Library {
       return 0
     },
     acl_check_cmd() {
-      const problem = readArguments(lua, args, rooms)
+      const problem = readArguments(lua, args, integerBuffer)
       if (problem !== undefined) raise(lua, problem)
       const command = findCommand(node, args) ?? raise(lua, 'Invalid command passed to redis.acl_check_cmd()')
       return lua.push(client.mayRun(command, args))

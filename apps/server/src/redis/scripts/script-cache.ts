@@ -13,7 +13,7 @@ export interface Script {
   readonly flags: readonly string[] | undefined
   /** Absent until a cluster needs it. */
   keyUse?: KeyUse
-  /** For `KeySample`. */
+  /** For `KeySampler`. */
   readonly runs: { sinceMs: number; count: number }
 }
 

@@ -3,6 +3,7 @@ import { gates } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { counting, databaseOf, inDatabase, storeBelow } from '../../keyspace/key-view.js'
 import { luaBytesMax, ScriptLimitError } from '../../lua/lua.js'
+import { limitReply } from '../caskade-limits.js'
 import type { WriteGroup } from '../collections/write-group.js'
 import { type Command, findCommand, firstScriptKey, hasArity, keyIndexes } from '../command.js'
 import type { CommandContext } from '../command-context.js'
@@ -10,11 +11,10 @@ import { CommandRequest } from '../command-request.js'
 import { runOnKeys } from '../host/body-run.js'
 import type { CommandHost, ScriptCaller } from '../host/command-host.js'
 import { listAtLeader, listsAtLeader } from '../host/leader-listing.js'
-import { limitReply } from '../own-limits.js'
 import type { PartitionNotes } from '../partition-notes/partition-notes.js'
 import { ReplyWriter } from '../reply-writer.js'
 import type { User } from '../users/user.js'
-import type { KeySample } from './key-sample.js'
+import type { KeySampler } from './key-sampler.js'
 import { undeclaredKey } from './undeclared-keys.js'
 
 /** An EVAL or a similar command. */
@@ -27,16 +27,16 @@ export interface ScriptRequest {
 }
 
 /** Records what several partitions would refuse or slow down. */
-export interface KeyNotes {
+export interface KeyRecorders {
   readonly notes: PartitionNotes | undefined
-  readonly sample: KeySample | undefined
+  readonly sampler: KeySampler | undefined
 }
 
 /** Redis takes any key. */
 const refusedKey = /^(?:ERR invalid key|WRONGBUCKET)/
 
 /** The limits of a client's command. That of Lua's memory is not enough: a script can pass one string thousands of times. */
-function tooLarge({ valueBytesMax, limits }: CommandHost, args: CommandArguments): string | undefined {
+function sizeError({ valueBytesMax, limits }: CommandHost, args: CommandArguments): string | undefined {
   let bytes = 0
   for (let i = 0; i < args.count; i++) {
     if (args.length(i) > valueBytesMax)
@@ -49,7 +49,7 @@ function tooLarge({ valueBytesMax, limits }: CommandHost, args: CommandArguments
 }
 
 /** Writes the collections of the group that a command outside of the group may read. */
-function writeUsed(group: WriteGroup, command: Command, args: CommandArguments): void {
+function flushUsedCollections(group: WriteGroup, command: Command, args: CommandArguments): void {
   if (!group.hasUnwritten() || command.publishes === true) return
   if (command.runOnKeys === undefined || command.usesOtherKeys?.(args) === true) group.write()
   else for (const at of keyIndexes(command, args)) group.writeKey(args.bytes, args.start(at), args.end(at))
@@ -63,7 +63,7 @@ export class ScriptClient {
   /** The script has reached for a key that only a transaction can fetch. */
   needsTransaction = false
   readonly #caller: ScriptCaller
-  readonly #noting: KeyNotes
+  readonly #recorders: KeyRecorders
   readonly #keys = new CommandRequest()
   #request!: ScriptRequest
   #context!: CommandContext
@@ -72,11 +72,11 @@ export class ScriptClient {
   #declaredKeys: Set<string> | undefined
   readonly #clock = () => this.#context.now
 
-  constructor(node: CommandHost, noting: KeyNotes) {
+  constructor(node: CommandHost, recorders: KeyRecorders) {
     this.node = node
     this.#caller = node.newScriptCaller()
-    this.#noting = noting
-    this.out.canBeUndone = true
+    this.#recorders = recorders
+    this.out.canRollBack = true
   }
 
   /** A script begins. All its commands run at the time `now`. */
@@ -103,17 +103,17 @@ export class ScriptClient {
     if (this.needsTransaction) throw undeclaredKey(this.#request.context.store)
     cache.loads.throwIfWaiting()
     if (command !== undefined && command.joinsGroup !== true && hasArity(command, args.count))
-      writeUsed(group, command, args)
-    const refusal = command ? this.#refused(command, args) : 'ERR Unknown Redis command called from script'
+      flushUsedCollections(group, command, args)
+    const refusal = command ? this.#refusal(command, args) : 'ERR Unknown Redis command called from script'
     out.clear()
     node.counters.commands++
     // At a leader, the script may be of a client of another node, and may run several times.
     if (this.#context.partition === undefined && refusal === undefined) this.#caller.show?.(command!, args)
     if (refusal !== undefined) out.error(refusal)
-    else if (command!.usesStore === true && this.#context.partition !== undefined)
+    else if (command!.isWholeKeyspace === true && this.#context.partition !== undefined)
       listAtLeader(node, command!, this.#caller.database, args, out)
     else if (command!.runOnKeys === undefined) this.#caller.run(command!, args, out)
-    else runOnKeys(node, command!, this.#context, this.#caller.database, args, out, node.mark)
+    else runOnKeys(node, command!, this.#context, this.#caller.database, args, out, node.lastMonotonicMs)
     if (group.isOpen && group.isFull) group.write()
     const bytesMax = node.limits.transactionBytesMax
     if (this.#counter.writtenBytes > bytesMax) throw new ScriptLimitError(`it writes more than ${bytesMax} bytes`)
@@ -123,34 +123,34 @@ export class ScriptClient {
   mayRun(command: Command, args: CommandArguments): boolean {
     const { user } = this.#caller
     if (!user.isRestricted) return true
-    return hasArity(command, args.count) && this.#caller.hasRights(command, args)
+    return hasArity(command, args.count) && this.#caller.hasPermission(command, args)
   }
 
   /** Throws if Redis would run the command, and this node cannot. */
-  #refused(command: Command, args: CommandArguments): string | undefined {
+  #refusal(command: Command, args: CommandArguments): string | undefined {
     if (!hasArity(command, args.count)) return 'ERR Wrong number of args calling Redis command from script'
     if (command.flagNames.includes('noscript')) return 'ERR This Redis command is not allowed from script'
     if ((command.isWrite || command.publishes) && !this.#request.mayWrite)
       return 'ERR Write commands are not allowed from read-only scripts.'
     const refusal = this.#caller.refusal(command, args)
     if (refusal !== undefined && !refusedKey.test(refusal)) return refusal
-    if (refusal === undefined) this.#note(command, args)
-    const limit = refusal ?? tooLarge(this.node, args) ?? this.#refusedInCluster(command, args)
+    if (refusal === undefined) this.#recordKeys(command, args)
+    const limit = refusal ?? sizeError(this.node, args) ?? this.#refusalInCluster(command, args)
     // There is no write to undo yet, and no script can count on a certain key from it.
     const mayCatch = command.name === 'randomkey' && this.#counter.writtenBytes === 0
     if (limit !== undefined && !this.needsTransaction && !mayCatch) limitReply(this.out, limit)
     return limit
   }
 
-  #note(command: Command, args: CommandArguments): void {
-    const { notes, sample } = this.#noting
-    if (command.usesStore === true) notes?.add('script', command.fullName.toUpperCase().replace('|', ' '))
-    else if (sample?.isOn === true) sample.see(command, args)
+  #recordKeys(command: Command, args: CommandArguments): void {
+    const { notes, sampler } = this.#recorders
+    if (command.isWholeKeyspace === true) notes?.add('script', command.fullName.toUpperCase().replace('|', ' '))
+    else if (sampler?.isOn === true) sampler.observe(command, args)
   }
 
-  #refusedInCluster(command: Command, args: CommandArguments): string | undefined {
+  #refusalInCluster(command: Command, args: CommandArguments): string | undefined {
     if (this.#context.partition === undefined) return undefined
-    if (command.usesStore === true && !listsAtLeader(this.node, command)) {
+    if (command.isWholeKeyspace === true && !listsAtLeader(this.node, command)) {
       const orOne = command.isWrite ? '' : ', or use a cluster with --partitions 1'
       return `ERR ${command.name.toUpperCase()} uses all keys, which a script cannot do in a cluster of several nodes: send it by itself${orOne}`
     }
@@ -168,7 +168,7 @@ export class ScriptClient {
   /** The index of the first key that would have to be fetched. */
   #missingKey(command: Command, args: CommandArguments): number | undefined {
     if (command.firstKey === 0 && command.findKeys === undefined) return undefined
-    const keys = this.#keys.of(this.#caller, command, args)
+    const keys = this.#keys.reset(this.#caller, command, args)
     for (let i = 0; i < keys.keyCount; i++)
       if (!this.#hasKey(command, args, keys.argumentOf(i))) return keys.argumentOf(i)
     return undefined

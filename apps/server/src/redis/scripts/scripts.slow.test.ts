@@ -19,7 +19,7 @@ async function connect(node: Node): Promise<RespClient> {
   return client
 }
 
-const alone = async (config: Partial<NodeConfig> = {}) =>
+const standalone = async (config: Partial<NodeConfig> = {}) =>
   connect((await testNode({ scriptTimeoutMs: 100_000, ...config })).node)
 
 function pipeline(client: RespClient, ...commands: string[][]): Promise<string[]> {
@@ -40,7 +40,7 @@ describe('limits', () => {
     'local t = {} for i = 1, 9 do t[i] = t end cmsgpack.pack(t)',
     'local t = {} t[1] = t t[2] = t return t',
   ])('time ends this, and its writes are taken back: %s', async (source) => {
-    const client = await alone({ scriptTimeoutMs: 20 })
+    const client = await standalone({ scriptTimeoutMs: 20 })
     expect(await client.call('EVAL', `redis.call('set', 'a', 1) ${source}`, '0')).toMatch(tooLong)
     expect(await client.call('EVAL', "return redis.call('get', 'a')", '0')).toBe(none)
   })
@@ -50,14 +50,14 @@ describe('limits', () => {
     ["for i = 1, 9 do redis.pcall('setrange', 'a', 8000000, i) end", /writes more than \d+ bytes/],
     ["string.find(string.rep('a', 300000), string.rep('a?', 300000))", /^-ERR Maximum call stack size exceeded/],
   ])('memory ends this, and its writes are taken back: %s', async (source, error) => {
-    const client = await alone()
+    const client = await standalone()
     await client.call('CONFIG', 'SET', 'busy-reply-threshold', '100000')
     expect(await client.call('EVAL', `redis.call('set', 'a', 1) ${source}`, '0')).toMatch(error)
     expect(await client.call('EVAL', "return redis.call('get', 'a')", '0')).toBe(none)
   })
 
   test('a command of a script is no larger than one of a client', async () => {
-    const client = await alone()
+    const client = await standalone()
     await client.call('CONFIG', 'SET', 'busy-reply-threshold', '100000')
     const call = (words: string) =>
       client.call('EVAL', `local s = 'x' for i = 1, 23 do s = s .. s end return redis.call(${words})`, '0')
@@ -67,14 +67,14 @@ describe('limits', () => {
   })
 
   test('unpack refuses a range whose length overflows', async () => {
-    const client = await alone()
+    const client = await standalone()
     for (const range of ['0, 2^31 - 1', '-2^31', 'nil, 2^31 - 1', '2^40 + 2^31, 1'])
       expect(await client.call('EVAL', `unpack({1}, ${range})`, '0'), range).toContain('too many results to unpack')
     expect(await client.call('EVAL', 'return {unpack({1, 2}, 2)}', '0')).toBe('*1\r\n:2\r\n')
   })
 
   test('a script that needs several attempts writes once, in the order of its connection', async () => {
-    const client = await alone()
+    const client = await standalone()
     await client.call('CONFIG', 'SET', 'busy-reply-threshold', '1')
     const long = ['EVAL', "local n = redis.call('incr', 'a') for i = 1, 3e6 do end return n", '0']
     const replies = await pipeline(client, long, ['INCR', 'a'], long, ['INCR', 'a'])
@@ -92,7 +92,7 @@ describe('limits', () => {
   })
 
   test('an endless script takes back its whole EXEC', async () => {
-    const client = await alone({ scriptTimeoutMs: 60 })
+    const client = await standalone({ scriptTimeoutMs: 60 })
     const all = [['MULTI'], ['INCR', 'a'], ['EVAL', endless, '1', 'a'], ['INCR', 'a'], ['EXEC']]
     // The second EXEC must wait for the pause after the first.
     const replies = await pipeline(client, ...all, ...all)
@@ -127,7 +127,7 @@ test('a script is found by all of its SHA-1, in any case, until the cache forget
 })
 
 test('a script cannot reach the system, or change what later scripts see', async () => {
-  const client = await alone()
+  const client = await standalone()
   for (const name of ['os', 'io', 'debug', 'require', 'package', 'newproxy'])
     expect(await client.call('EVAL', `return ${name}`, '0')).toContain('nonexistent global variable')
   expect(await client.call('EVAL', "redis.call('set', '\\0caskade\\0{1}', 1)", '0')).toMatch(/^-ERR invalid key/)
@@ -150,14 +150,14 @@ test('a script cannot reach the system, or change what later scripts see', async
 
 test('no key expires while a script runs', async () => {
   let now = Date.now()
-  const client = await alone({ clock: () => (now += 10) })
+  const client = await standalone({ clock: () => (now += 10) })
   const source = "redis.call('set', 'a', 1, 'px', 5) redis.call('incr', 'a') return redis.call('pttl', 'a')"
   expect(await pipeline(client, ['EVAL', source, '0'], ['GET', 'a'])).toEqual([':5\r\n', none])
 })
 
 test('no key expires during an EXEC, also not after its script', async () => {
   let now = Date.now()
-  const client = await alone({ clock: () => (now += 10) })
+  const client = await standalone({ clock: () => (now += 10) })
   const queue = [
     ['SET', 'a', '1', 'PX', '5'],
     ['EVAL', 'return 1', '0'],
@@ -168,7 +168,7 @@ test('no key expires during an EXEC, also not after its script', async () => {
 })
 
 test('DBSIZE forgets what it has counted in a script that was taken back', async () => {
-  const client = await alone({ scriptTimeoutMs: 20 })
+  const client = await standalone({ scriptTimeoutMs: 20 })
   await client.call('SET', 'a', '1')
   await client.call('EVAL', "redis.call('set', 'b', 1) redis.call('dbsize') while true do end", '0')
   expect(await pipeline(client, ['SET', 'a', '2'], ['DBSIZE'])).toEqual(['+OK\r\n', ':1\r\n'])
@@ -212,7 +212,7 @@ describe('in a cluster', () => {
     const [client, , other] = await clients()
     const source = "return redis.call('incr', KEYS[1])"
     const { partitions } = cluster.nodes[0]!
-    const asked = cluster.nodes.map((node) => vi.spyOn(node.partitions!.node.strong!, 'copies'))
+    const spies = cluster.nodes.map((node) => vi.spyOn(node.partitions!.node.strong!, 'copies'))
     const partitionOf = (key: string) => partitions!.of(Buffer.from(key), 0, key.length)
     // Without writes, WAITAOF asks about partition 0.
     const key = ['{a}waited', '{b}waited'].find((each) => partitionOf(each) !== 0)!
@@ -220,7 +220,7 @@ describe('in a cluster', () => {
     await cluster.nodes[2]!.partitions!.askOthers({ about: 'scripts', ...{ to: 'flush' } })
     expect(await client.call('EVALSHA', sha1Of(source), '1', key)).toBe(':1\r\n')
     await client.call('WAITAOF', '1', '1', '0')
-    expect(asked.flatMap(({ mock }) => mock.calls)).toContainEqual([partitionOf(key), 0])
+    expect(spies.flatMap(({ mock }) => mock.calls)).toContainEqual([partitionOf(key), 0])
   })
 
   test('a script is undone when its message has no room', async () => {

@@ -8,16 +8,16 @@ import type { PartitionNotes } from '../partition-notes/partition-notes.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { User } from '../users/user.js'
 import type { Interpreter } from './interpreter.js'
-import { KeySample } from './key-sample.js'
+import { KeySampler } from './key-sampler.js'
 import { type Script, ScriptCache, scriptOf } from './script-cache.js'
 import type { ScriptRequest } from './script-client.js'
-import { ScriptTime } from './script-time.js'
+import { ScriptScheduler } from './script-scheduler.js'
 import type { StoreClock } from './store-clock.js'
 
 export const noScript = 'NOSCRIPT No matching script. Please use EVAL.'
 
 /** SCRIPT FLUSH keeps an interpreter that uses less memory: making a new one takes milliseconds. */
-const keptBytesMax = 64 * 1024
+const retainedBytesMax = 64 * 1024
 
 const require = createRequire(import.meta.url)
 const interpreterPath = fileURLToPath(new URL('./interpreter.js', import.meta.url))
@@ -30,10 +30,10 @@ if (!('require_module' in process.features && process.features.require_module))
 /** The scripts of a node. */
 export class Scripts implements ScriptRunner {
   cache = new ScriptCache()
-  readonly time: ScriptTime
+  readonly scheduler: ScriptScheduler
   /** Both absent if the node will not have several partitions. */
   readonly notes: PartitionNotes | undefined
-  readonly sample: KeySample | undefined
+  readonly sampler: KeySampler | undefined
   /** Set it before a command that runs a script. */
   caller: User | undefined
   /** While a script runs as a large command. */
@@ -46,22 +46,22 @@ export class Scripts implements ScriptRunner {
 
   constructor(node: () => CommandHost, storeClock: StoreClock, notes?: PartitionNotes) {
     this.notes = notes
-    this.sample = notes && new KeySample(notes)
+    this.sampler = notes && new KeySampler(notes)
     this.#node = node
     this.#storeClock = storeClock
-    this.time = new ScriptTime({
+    this.scheduler = new ScriptScheduler({
       monotonic: () => node().monotonic(),
-      processorMs() {
+      cpuMs() {
         const { user, system } = process.cpuUsage()
         return (user + system) / 1000
       },
       afterTurn: (task) => node().router.runtime.soon(task),
       firstAttemptMs: () => node().limits.scriptAttemptMs,
       limitMs: () => Math.min(node().limits.scriptTimeoutMs, node().router.route.runMsMax),
-      handOver() {
+      offload() {
         const { limits, router, partitions, collections } = node()
         const hasMoreTime = partitions?.running !== undefined && limits.scriptTimeoutMs > router.route.runMsMax
-        return hasMoreTime && collections.work!.mayHandOver ? collections.work!.handOver() : undefined
+        return hasMoreTime && collections.budget!.mayOffload ? collections.budget!.offload() : undefined
       },
     })
   }
@@ -83,7 +83,7 @@ export class Scripts implements ScriptRunner {
   add(source: string, isLoaded: boolean): Script {
     const known = this.cache.bySource.get(source)
     const script = known ?? scriptOf(source)
-    if (known === undefined) this.#use((interpreter) => this.time.runOnce(() => interpreter.compile(script)))
+    if (known === undefined) this.#use((interpreter) => this.scheduler.runOnce(() => interpreter.compile(script)))
     this.cache.add(script, isLoaded)
     return script
   }
@@ -92,12 +92,12 @@ export class Scripts implements ScriptRunner {
   kill(): boolean {
     const { killLarge } = this
     killLarge?.()
-    return this.time.kill() || killLarge !== undefined
+    return this.scheduler.kill() || killLarge !== undefined
   }
 
   flush(): void {
     this.cache = new ScriptCache()
-    if (this.usedBytes > keptBytesMax) this.#interpreter = undefined
+    if (this.usedBytes > retainedBytesMax) this.#interpreter = undefined
   }
 
   evaluate(
@@ -122,41 +122,41 @@ export class Scripts implements ScriptRunner {
   #run(script: Script, request: ScriptRequest, out: ReplyWriter): void {
     const { context, args, mayWrite } = request
     const now = context.clock()
-    this.sample?.begin(script, args, request.keyCount, now)
-    const { stoppedAt } = this.#storeClock
-    this.#storeClock.stoppedAt = stoppedAt ?? now
+    this.sampler?.begin(script, args, request.keyCount, now)
+    const { frozenAt } = this.#storeClock
+    this.#storeClock.frozenAt = frozenAt ?? now
     this.isRunning = true
     try {
       this.#use((interpreter) => {
         // Compiling does not count for the attempt, which may be short.
-        if (!interpreter.hasCompiled(script)) this.time.prepare(() => interpreter.compile(script))
+        if (!interpreter.hasCompiled(script)) this.scheduler.prepare(() => interpreter.compile(script))
         const interpret = () => {
           interpreter.run(script, request, now, out)
           context.collections.cache.loads.throwIfWaiting()
         }
         const run = mayGroup(this.#node(), context.store)
-          ? () => context.collections.group.around(interpret)
+          ? () => context.collections.group.runScript(interpret)
           : interpret
         const attempt = mayWrite ? () => context.store.atomic(run) : run
-        this.time.run(script, args, () => this.#node().effects.atomic(attempt))
+        this.scheduler.run(script, args, () => this.#node().effects.atomic(attempt))
       })
     } catch (error) {
       // DBSIZE may have counted writes that were taken back.
-      this.#node().counted.clear()
+      this.#node().dbsizeCache.clear()
       throw error
     } finally {
       this.isRunning = false
-      this.#storeClock.stoppedAt = stoppedAt
+      this.#storeClock.frozenAt = frozenAt
     }
   }
 
   /** At a node alone. The scripts of an EXEC share their time limit, and no key expires between its commands. */
   inExec(run: () => void): void {
-    this.#storeClock.stoppedAt = this.#node().clock()
+    this.#storeClock.frozenAt = this.#node().clock()
     try {
-      this.time.together(run)
+      this.scheduler.runExec(run)
     } finally {
-      this.#storeClock.stoppedAt = undefined
+      this.#storeClock.frozenAt = undefined
     }
   }
 
@@ -167,9 +167,9 @@ export class Scripts implements ScriptRunner {
       loaded ??= require(interpreterPath) as typeof import('./interpreter.js')
       this.#interpreter = new loaded.Interpreter(node, this, () => {
         node.collections.cache.loads.noteWork()
-        this.time.check()
+        this.scheduler.check()
       })
-      this.time.count(node.monotonic() - start)
+      this.scheduler.count(node.monotonic() - start)
     }
     try {
       work(this.#interpreter)

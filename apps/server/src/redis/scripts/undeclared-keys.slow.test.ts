@@ -46,8 +46,8 @@ test('a script that reaches for an undeclared key keeps its place in the pipelin
 })
 
 test('so it does with protocol 6', async () => {
-  const spoken = vi.spyOn(PeerTransport.prototype, 'highestProtocolOf').mockReturnValue(6)
-  onTestFinished(() => spoken.mockRestore())
+  const protocolSpy = vi.spyOn(PeerTransport.prototype, 'highestProtocolOf').mockReturnValue(6)
+  onTestFinished(() => protocolSpy.mockRestore())
   const { start, peer } = await fixedNodes()
   const nodes = [await start(0), await start(1, { join: [peer(0)] })]
   await untilWhole(nodes[1]!, [1, 2])
@@ -56,12 +56,12 @@ test('so it does with protocol 6', async () => {
 })
 
 test('so it does if the upgrade from protocol 5 is finished while the script is on its way', async () => {
-  const spoken = vi.spyOn(PeerTransport.prototype, 'highestProtocolOf').mockReturnValue(5)
-  onTestFinished(() => spoken.mockRestore())
+  const protocolSpy = vi.spyOn(PeerTransport.prototype, 'highestProtocolOf').mockReturnValue(5)
+  onTestFinished(() => protocolSpy.mockRestore())
   const { start, peer, url } = await fixedNodes()
   const nodes = [await start(0), await start(1, { join: [peer(0)] })]
   await untilWhole(nodes[1]!, [1, 2])
-  spoken.mockRestore()
+  protocolSpy.mockRestore()
   const redis = await redisClient(nodes[0]!)
   const commands = ["EVAL return{redis.call('incr',KEYS[1]),redis.call('incr',ARGV[1])} 1 a b", 'INCR a', 'INCR b']
   expect(await redis.all(...commands)).toEqual([expect.stringContaining('non local key'), ':1', ':1'])
@@ -105,12 +105,12 @@ test('WAIT counts the copies of undeclared keys too', async () => {
   const cluster = await createTestCluster({ nodes: 5, config: { requestTimeoutMs: 60_000 } })
   onTestFinished(() => cluster.close())
   const partitions = cluster.node(1).server.partitions!
-  const ownersAt = (partition: number) => partitions.node.topology!.rows[partition]!.at(-1)!.owners
-  const ownersOf = (key: string) => ownersAt(partitions.of(Buffer.from(key), 0, key.length))
+  const replicasAt = (partition: number) => partitions.node.topology!.rows[partition]!.at(-1)!.owners
+  const replicasOf = (key: string) => replicasAt(partitions.of(Buffer.from(key), 0, key.length))
   // Without writes, WAIT asks about partition 0.
-  const dead = [2, 3, 4, 5].find((node) => !ownersAt(0).includes(node))!
+  const dead = [2, 3, 4, 5].find((node) => !replicasAt(0).includes(node))!
   const names = Array.from({ length: 100 }, (_, i) => `key${i}`)
-  const [withTwo, withThree] = [true, false].map((has) => names.find((key) => ownersOf(key).includes(dead) === has))
+  const [withTwo, withThree] = [true, false].map((has) => names.find((key) => replicasOf(key).includes(dead) === has))
   await cluster.stop(dead)
   const replies = async (...commands: string[]) => (await redisClient(cluster.node(1).server)).all(...commands)
 

@@ -45,7 +45,7 @@ const haveHashTags = (command: Command, args: CommandArguments): boolean =>
   keyIndexes(command, args).every((index) => /^[^{]*\{[^}]+\}/.test(args.text(index)))
 
 /** Whether the script may use a key of a partition that none of its declared keys is in. */
-export function mayLeaveItsPartitions(
+export function mayUseOtherPartitions(
   node: ScriptLookup,
   script: Script | undefined,
   command: Command,
@@ -60,4 +60,4 @@ export function mayLeaveItsPartitions(
 export const hasUnknownPartitions = (node: ScriptLookup, { command, args }: QueuedCommand): boolean =>
   command.script === undefined
     ? command.usesOtherKeys?.(args) === true
-    : mayLeaveItsPartitions(node, scriptIn(node, command, args), command, args)
+    : mayUseOtherPartitions(node, scriptIn(node, command, args), command, args)

@@ -27,11 +27,11 @@ export interface SentinelSubcommand {
   /** With 3, the last argument is the name of a master. */
   readonly arity: 2 | 3
   readonly summary: string
-  answer(args: CommandArguments, out: ReplyWriter, view: SentinelView, client: SentinelClient): void
+  handle(args: CommandArguments, out: ReplyWriter, view: SentinelView, client: SentinelClient): void
 }
 
 /** An advertised address, for a client that has reached this node at `localAddress`. */
-export const reachedAt = (localAddress: string, advertised: string): Address =>
+export const addressForClient = (localAddress: string, advertised: string): Address =>
   addressFrom(addressSeenAt(addressFrom(localAddress)?.host ?? '127.0.0.1', advertised))!
 
 export const otherSentinels = ({ nodes, self }: SentinelView, client: SentinelClient): SlotNode[] =>
@@ -42,9 +42,9 @@ function writeNode(
   out: ReplyWriter,
   node: SlotNode,
   { host, port }: Address,
-  own: Record<string, string | number>,
+  extraFields: Record<string, string | number>,
 ): void {
-  const fields = Object.entries({ name: idOf(node), ip: host, port, runid: idOf(node), ...own })
+  const fields = Object.entries({ name: idOf(node), ip: host, port, runid: idOf(node), ...extraFields })
   out.map(fields.length)
   for (const each of fields.flat()) out.bulkText(String(each))
 }
@@ -53,7 +53,7 @@ function writeNode(
 const writeMaster: WriteView = (out, view, client) => {
   const { name, master, epoch } = view
   if (master === undefined) return out.error('TRYAGAIN this node does not reach its cluster: ask another one')
-  writeNode(out, master, reachedAt(client.localAddress, master.addresses.resp), {
+  writeNode(out, master, addressForClient(client.localAddress, master.addresses.resp), {
     name,
     flags: 'master',
     'role-reported': 'master',
@@ -70,8 +70,8 @@ const writeMasters: WriteView = (out, view, client) => {
 }
 
 const writeAddress: WriteView = (out, { master }, { localAddress }) => {
-  if (master === undefined) return out.noneArray()
-  const { host, port } = reachedAt(localAddress, master.addresses.resp)
+  if (master === undefined) return out.nullArray()
+  const { host, port } = addressForClient(localAddress, master.addresses.resp)
   out.array(2)
   out.bulkText(host)
   out.bulkText(String(port))
@@ -81,29 +81,29 @@ const writeSentinels: WriteView = (out, view, client) => {
   const others = otherSentinels(view, client)
   out.array(others.length)
   for (const node of others) {
-    const address = reachedAt(client.localAddress, client.sentinelAddressOf(node)!)
+    const address = addressForClient(client.localAddress, client.sentinelAddressOf(node)!)
     writeNode(out, node, address, { flags: node.isAlive ? 'sentinel' : 's_down,sentinel' })
   }
 }
 
-const showing = (name: string, arity: 2 | 3, summary: string, write: WriteView): SentinelSubcommand => ({
+const viewSubcommand = (name: string, arity: 2 | 3, summary: string, write: WriteView): SentinelSubcommand => ({
   name,
   arity,
   summary,
-  answer(args, out, view, client) {
+  handle(args, out, view, client) {
     if (arity === 2 || args.text(2) === view.name) write(out, view, client)
-    else if (write === writeAddress) out.noneArray()
+    else if (write === writeAddress) out.nullArray()
     else out.error(`ERR No such master with that name: the setting sentinel-name is ${view.name}`)
   },
 })
 
 const subcommands: readonly SentinelSubcommand[] = [
-  showing('get-master-addr-by-name', 3, 'Show the address of the node that clients should use', writeAddress),
-  showing('master', 3, 'Describe that node', writeMaster),
-  showing('masters', 2, 'Describe that node, in a list', writeMasters),
-  showing('sentinels', 3, 'List the other nodes', writeSentinels),
-  showing('replicas', 3, 'List the replicas: there are none', (out) => out.array(0)),
-  showing('slaves', 3, 'The same as REPLICAS', (out) => out.array(0)),
+  viewSubcommand('get-master-addr-by-name', 3, 'Show the address of the node that clients should use', writeAddress),
+  viewSubcommand('master', 3, 'Describe that node', writeMaster),
+  viewSubcommand('masters', 2, 'Describe that node, in a list', writeMasters),
+  viewSubcommand('sentinels', 3, 'List the other nodes', writeSentinels),
+  viewSubcommand('replicas', 3, 'List the replicas: there are none', (out) => out.array(0)),
+  viewSubcommand('slaves', 3, 'The same as REPLICAS', (out) => out.array(0)),
 ]
 
 const help = subcommands.flatMap(({ name, arity, summary }) => [
@@ -113,5 +113,5 @@ const help = subcommands.flatMap(({ name, arity, summary }) => [
 
 export const sentinelSubcommands: readonly SentinelSubcommand[] = [
   ...subcommands,
-  showing('help', 2, 'Show the subcommands', (out) => helpReply(out, 'sentinel', help)),
+  viewSubcommand('help', 2, 'Show the subcommands', (out) => helpReply(out, 'sentinel', help)),
 ]

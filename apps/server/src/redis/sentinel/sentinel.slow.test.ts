@@ -5,15 +5,15 @@ import { fixedNodes, untilWhole } from '../../testing/fixed-nodes.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { places, testNode } from '../../testing/test-node.js'
 
-const askAddress = 'SENTINEL GET-MASTER-ADDR-BY-NAME mymaster'
-const questions = [askAddress, 'SENTINEL MASTERS', 'SENTINEL MASTER mymaster']
+const getMasterAddress = 'SENTINEL GET-MASTER-ADDR-BY-NAME mymaster'
+const requests = [getMasterAddress, 'SENTINEL MASTERS', 'SENTINEL MASTER mymaster']
 const noMaster = ['*-1', '*0', expect.stringMatching(/^-TRYAGAIN /)]
 
 test('a node alone names itself, in both protocols', async () => {
   const { node } = await testNode()
   const redis = await redisClient(node)
   const fields = `name mymaster ip 127.0.0.1 port ${node.resp.port} runid \\w{40} flags master .* num-other-sentinels 0$`
-  expect(await redis.last(askAddress)).toBe(`*2 127.0.0.1 ${node.resp.port}`)
+  expect(await redis.last(getMasterAddress)).toBe(`*2 127.0.0.1 ${node.resp.port}`)
   expect(await redis.last('SENTINEL MASTERS')).toMatch(new RegExp(`^\\*1 \\*18 ${fields}`))
   expect(await redis.last('HELLO 3', 'SENTINEL MASTER mymaster')).toMatch(new RegExp(`^%9 ${fields}`))
   for (const list of ['SENTINELS', 'REPLICAS', 'SLAVES'])
@@ -23,16 +23,16 @@ test('a node alone names itself, in both protocols', async () => {
 
 test('the name is a setting, and the address is the advertised one', async () => {
   const redis = await redisClient((await testNode({ sentinelName: 'shop', advertiseResp: 'db.test:6379' })).node)
-  expect(await redis.all('SENTINEL GET-MASTER-ADDR-BY-NAME shop', askAddress)).toEqual(['*2 db.test 6379', '*-1'])
+  expect(await redis.all('SENTINEL GET-MASTER-ADDR-BY-NAME shop', getMasterAddress)).toEqual(['*2 db.test 6379', '*-1'])
   expect(await redis.last('SENTINEL MASTER mymaster')).toMatch(/^-ERR No such master .* shop$/)
 })
 
 test('a node on all addresses names the one that was reached, to a user who may ask', async () => {
   const { node } = await testNode({ respHost: '0.0.0.0', password: 'secret' })
   const redis = await redisClient(node)
-  expect(await redis.last(askAddress)).toMatch(/^-NOAUTH /)
+  expect(await redis.last(getMasterAddress)).toMatch(/^-NOAUTH /)
   const login = ['AUTH secret', 'ACL SETUSER few on >word +sentinel -sentinel|failover', 'AUTH few word']
-  expect(await redis.all(...login, askAddress)).toEqual(['+OK', '+OK', '+OK', `*2 127.0.0.1 ${node.resp.port}`])
+  expect(await redis.all(...login, getMasterAddress)).toEqual(['+OK', '+OK', '+OK', `*2 127.0.0.1 ${node.resp.port}`])
   expect(await redis.last('SUBSCRIBE +switch-master')).toMatch(/^-NOPERM /)
 })
 
@@ -41,7 +41,7 @@ describe.each(places)('$where', ({ testNode }) => {
     const { node } = await testNode()
     const [redis, subscriber] = [await redisClient(node), await redisClient(node)]
     for (const write of ['SET a 1', 'MSET a 1 b 2'])
-      expect(await redis.last('MULTI', write, askAddress, 'ROLE', 'EXEC')).toMatch(
+      expect(await redis.last('MULTI', write, getMasterAddress, 'ROLE', 'EXEC')).toMatch(
         /^\*3 \+OK \*2 127.0.0.1 \d+ \*3 master/,
       )
     expect(await redis.last("EVAL return(redis.call('sentinel','masters')) 1 a")).toMatch(/^-.*not allowed/)
@@ -57,7 +57,7 @@ test('a master that is cut off names nobody, and only the other side announces a
   const old = cluster.leaderOf('any')
   const others = cluster.nodes.filter((node) => node !== old)
   const [atOld, atOther] = [await redisClient(old.server), await redisClient(others[0]!.server)]
-  await expect.poll(() => atOther.last(askAddress)).toBe(`*2 127.0.0.1 ${old.port}`)
+  await expect.poll(() => atOther.last(getMasterAddress)).toBe(`*2 127.0.0.1 ${old.port}`)
   for (const redis of [atOld, atOther])
     await expect.poll(() => redis.last('SENTINEL SENTINELS mymaster')).toMatch(/^\*2 /)
   const subscribers = await Promise.all(cluster.nodes.map(({ server }) => redisClient(server)))
@@ -71,24 +71,24 @@ test('a master that is cut off names nobody, and only the other side announces a
   cluster.partition(old)
   const from = `mymaster 127.0.0.1 ${old.port}`
   for (const each of subscribers) {
-    const heard: string[] = []
-    while (!heard.at(-1)?.startsWith('>3')) heard.push(...(await each.read(1)))
-    expect(heard[0]).toBe(`>4 pmessage [-+]sdown +sdown master ${from}`)
-    expect(others.map(({ port }) => `>3 message +switch-master ${from} 127.0.0.1 ${port}`)).toContain(heard.at(-1))
-    expect(heard.join()).not.toContain('pmessage *')
+    const received: string[] = []
+    while (!received.at(-1)?.startsWith('>3')) received.push(...(await each.read(1)))
+    expect(received[0]).toBe(`>4 pmessage [-+]sdown +sdown master ${from}`)
+    expect(others.map(({ port }) => `>3 message +switch-master ${from} 127.0.0.1 ${port}`)).toContain(received.at(-1))
+    expect(received.join()).not.toContain('pmessage *')
   }
   expect((await lettuce.read(1))[0]).toContain(`*4 pmessage * +switch-master ${from} `)
-  await expect.poll(() => atOld.all(...questions)).toEqual(noMaster)
+  await expect.poll(() => atOld.all(...requests)).toEqual(noMaster)
   expect(await cutOff!.read(1)).toEqual([`>4 pmessage [-+]sdown +sdown master ${from}`])
   expect(await cutOff!.last('PING')).toBe('+PONG')
-  expect(others.map(({ port }) => `*2 127.0.0.1 ${port}`)).toContain(await atOther.last(askAddress))
+  expect(others.map(({ port }) => `*2 127.0.0.1 ${port}`)).toContain(await atOther.last(getMasterAddress))
   expect(await atOther.last('SENTINEL SENTINELS mymaster')).toMatch(
     new RegExp(`port ${old.port} runid \\w+ flags s_down,`),
   )
 
   cluster.heal()
   await expect
-    .poll(async () => (await atOld.last(askAddress)) === `*2 127.0.0.1 ${cluster.leaderOf('any').port}`)
+    .poll(async () => (await atOld.last(getMasterAddress)) === `*2 127.0.0.1 ${cluster.leaderOf('any').port}`)
     .toBe(true)
 })
 
@@ -103,7 +103,7 @@ test('a node that is cut off closes the connections that it cannot serve, after 
   const inFlight = await connect()
   cluster.partition(1, { silent: true })
   expect(await inFlight.last('BLPOP other 0')).toMatch(/^-(?:TRYAGAIN|UNCERTAIN) /)
-  await expect.poll(() => idle.all(...questions)).toEqual(noMaster)
+  await expect.poll(() => idle.all(...requests)).toEqual(noMaster)
   const pipelines = [
     ['SET a 1', 'PING', 'GET a'],
     ['MSET a 1 b 2'],
@@ -136,7 +136,7 @@ test('a member that has lost its data names nobody', async () => {
   await nodes[1]!.halt()
   empty(1)
   const redis = await redisClient(await start(1))
-  await expect.poll(() => redis.all(...questions)).toEqual(noMaster)
+  await expect.poll(() => redis.all(...requests)).toEqual(noMaster)
 })
 
 test('a client that came before its node began to refuse all clients is disconnected after its first error', async () => {
@@ -144,8 +144,8 @@ test('a client that came before its node began to refuse all clients is disconne
   onTestFinished(() => server.close(0))
   const resp = await server.listen(0, '127.0.0.1')
   const early = await redisClient({ resp })
-  await early.all(askAddress)
+  await early.all(getMasterAddress)
   server.refuseClients('lost')
   expect(await early.all('GET a', 'GET a')).toEqual(['-MISCONF lost'])
-  expect(await (await redisClient({ resp })).all('GET a', askAddress)).toEqual(['-MISCONF lost', '*-1'])
+  expect(await (await redisClient({ resp })).all('GET a', getMasterAddress)).toEqual(['-MISCONF lost', '*-1'])
 })

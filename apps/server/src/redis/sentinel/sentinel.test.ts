@@ -29,12 +29,12 @@ function switchesDuring(views: string): string[] {
     slotMap: () => ({ epoch: 1, self: nodes[2]!, nodes, byPartition: [nodes[(view() || 3) - 1]!] }),
     canServe: () => view() > 0,
   })
-  const heard: string[] = []
-  const hear = (channel: string, text: string): void => void (channel === '+switch-master' && heard.push(text))
-  sentinel.listen({}, { isTls: false, localAddress: 'db:3', isListening: true, hear }, false)
+  const received: string[] = []
+  const notify = (channel: string, text: string): void => void (channel === '+switch-master' && received.push(text))
+  sentinel.listen({}, { isTls: false, localAddress: 'db:3', isListening: true, notify }, false)
   for (; nowMs < 500 * views.length; nowMs += 100)
     for (const timer of timers) if (timer.atMs <= nowMs && timers.delete(timer)) timer.run()
-  return heard
+  return received
 }
 
 test.each([

@@ -1,10 +1,10 @@
 import type { Cancel, Runtime } from '@caskade/engine/internal'
 import type { SlotMap, SlotNode } from '../../routing/slot-map.js'
 import { switchChannel } from '../pubsub/channels.js'
-import { reachedAt, type SentinelView } from './sentinel-replies.js'
+import { addressForClient, type SentinelView } from './sentinel-replies.js'
 
 export const downChannel = '+sdown'
-const lookEveryMs = 100
+const refreshEveryMs = 100
 /** node-redis asks first and subscribes then. So a new subscriber is told of a change that is at most so old. */
 const recentMs = 1000
 /**
@@ -21,7 +21,7 @@ export interface SentinelListener {
   /** Once this is false, the listener is dropped. */
   readonly isListening: boolean
   /** Sends the message if a subscription matches the channel. */
-  hear(channel: string, text: string): void
+  notify(channel: string, text: string): void
 }
 
 export interface SentinelSources {
@@ -49,7 +49,7 @@ export class Sentinel {
   readonly #histories = new Map<boolean, MasterHistory>()
   /** By connection. */
   readonly #listeners = new Map<object, SentinelListener>()
-  #cancelLook: Cancel | undefined
+  #cancelRefresh: Cancel | undefined
 
   constructor(name: string, sources: SentinelSources) {
     this.name = name
@@ -57,7 +57,7 @@ export class Sentinel {
   }
 
   /** The view for clients with or without TLS. If the master has changed, their subscribers are told. */
-  look(isTls: boolean): SentinelView {
+  refresh(isTls: boolean): SentinelView {
     const { slotMap, canServe, runtime } = this.#sources
     const map = slotMap(isTls)
     const leader = map.byPartition[0]!
@@ -69,7 +69,7 @@ export class Sentinel {
     if (former?.number !== master?.number) {
       history.change = { from: former ?? history.announced, atMs: runtime.nowMs() }
       const listeners = [...this.#listeners.values()].filter((each) => each.isTls === isTls)
-      for (const listener of listeners) this.#tellDown(listener, history.change.from)
+      for (const listener of listeners) this.#notifyDown(listener, history.change.from)
       if (master !== undefined) this.#announceLater(isTls, master, listeners)
     }
     return { ...map, name: this.name, master }
@@ -77,27 +77,27 @@ export class Sentinel {
 
   /** Call it after each new subscription that matches an event. */
   listen(connection: object, listener: SentinelListener, matchesDown: boolean): void {
-    this.look(listener.isTls)
+    this.refresh(listener.isTls)
     this.#listeners.set(connection, listener)
     const { change } = this.#histories.get(listener.isTls)!
     if (matchesDown && change !== undefined && this.#sources.runtime.nowMs() - change.atMs <= recentMs)
-      this.#tellDown(listener, change.from)
-    this.#lookSoon()
+      this.#notifyDown(listener, change.from)
+    this.#scheduleRefresh()
   }
 
   stop(): void {
-    this.#cancelLook?.()
+    this.#cancelRefresh?.()
     this.#listeners.clear()
   }
 
   /** The timer runs only while somebody listens. */
-  #lookSoon(): void {
-    this.#cancelLook ??= this.#sources.runtime.after(lookEveryMs, () => {
-      this.#cancelLook = undefined
+  #scheduleRefresh(): void {
+    this.#cancelRefresh ??= this.#sources.runtime.after(refreshEveryMs, () => {
+      this.#cancelRefresh = undefined
       for (const [connection, { isListening }] of this.#listeners) if (!isListening) this.#listeners.delete(connection)
       if (this.#listeners.size === 0) return
-      for (const isTls of this.#histories.keys()) this.look(isTls)
-      this.#lookSoon()
+      for (const isTls of this.#histories.keys()) this.refresh(isTls)
+      this.#scheduleRefresh()
     })
   }
 
@@ -109,21 +109,21 @@ export class Sentinel {
       return
     }
     this.#sources.runtime.after(switchDelayMs, () => {
-      if (this.#listeners.size > 0) this.look(isTls)
+      if (this.#listeners.size > 0) this.refresh(isTls)
       const from = history.announced
       if (history.current?.number !== to.number || from.number === to.number) return
       history.announced = to
       for (const each of listeners)
-        each.hear(switchChannel, `${this.name} ${addressFor(each, from)} ${addressFor(each, to)}`)
+        each.notify(switchChannel, `${this.name} ${addressFor(each, from)} ${addressFor(each, to)}`)
     })
   }
 
-  #tellDown(listener: SentinelListener, former: SlotNode): void {
-    listener.hear(downChannel, `master ${this.name} ${addressFor(listener, former)}`)
+  #notifyDown(listener: SentinelListener, former: SlotNode): void {
+    listener.notify(downChannel, `master ${this.name} ${addressFor(listener, former)}`)
   }
 }
 
 function addressFor({ localAddress }: SentinelListener, { addresses }: SlotNode): string {
-  const { host, port } = reachedAt(localAddress, addresses.resp)
+  const { host, port } = addressForClient(localAddress, addresses.resp)
   return `${host} ${port}`
 }

@@ -20,7 +20,7 @@ export function clientLine(session: Session, id = session.id): string {
   const { link, node, subscriber } = session
   const now = node.clock()
   const seconds = (since: number) => Math.max(0, Math.floor((now - since) / 1000))
-  const { descriptor, queryBytes, queryBytesFree, unsentBytes, isReading } = link.figures()
+  const { descriptor, queryBytes, queryBytesFree, unsentBytes, isReading } = link.stats()
   const fields = {
     id,
     addr: link.address,
@@ -61,7 +61,7 @@ export function clientLine(session: Session, id = session.id): string {
 export const typeOf = ({ isSubscribed }: Session): string => (isSubscribed ? 'pubsub' : 'normal')
 
 /** What one node asks the others for CLIENT LIST. */
-export interface ClientsQuestion {
+export interface ClientListRequest {
   /** Absent: all. */
   readonly type?: string | undefined
 }
@@ -69,7 +69,7 @@ export interface ClientsQuestion {
 /** Other nodes show an id plus the node's number times this, so that CLIENT KILL ID there ends no other connection. */
 const idsPerNode = 1e10
 
-export function answerAboutClients({ sessions, partitions }: RespNode, { type }: ClientsQuestion): string {
+export function handleClientListRequest({ sessions, partitions }: RespNode, { type }: ClientListRequest): string {
   const listed = [...sessions.values()].filter((each) => typeOf(each) === (type ?? typeOf(each)))
   return listed.map((each) => `${clientLine(each, partitions!.node.member * idsPerNode + each.id)}\n`).join('')
 }

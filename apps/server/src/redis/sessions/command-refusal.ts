@@ -3,14 +3,14 @@ import { type Command, hasArity } from '../command.js'
 import { keyRefusal } from '../command-request.js'
 import { wrongArity } from '../error-replies.js'
 import type { ServerCommand, Session } from './session.js'
-import { refusedToUser } from './session-rights.js'
+import { aclRefusal } from './session-acl.js'
 
-const withoutData =
+const dataFreeCommands =
   /^(?:auth|hello|quit|reset|select|discard|info|cluster\|myid|(?:client|command|config|sentinel)(?:\|.*)?)$/
 const noAuth = 'NOAUTH Authentication required.'
 
 /** The error if the command must not run. `isFinal`: no other call for this command follows. */
-export function refused(
+export function commandRefusal(
   session: Session,
   command: ServerCommand,
   args: CommandArguments,
@@ -18,17 +18,17 @@ export function refused(
 ): string | undefined {
   if (!hasArity(command, args.count)) return wrongArity(command.fullName)
   if (command.needsAuth && !session.authenticated) return noAuth
-  const forbidden = session.user.isRestricted ? refusedToUser(session, command, args, isFinal) : undefined
+  const forbidden = session.user.isRestricted ? aclRefusal(session, command, args, isFinal) : undefined
   if (forbidden !== undefined) return forbidden
   const { refusal } = session.node.config
-  if (refusal !== undefined && !withoutData.test(command.fullName)) return refusal
-  const notNow = session.isSubscribed ? refusedToSubscriber(session, command) : undefined
-  if (notNow !== undefined) return notNow
+  if (refusal !== undefined && !dataFreeCommands.test(command.fullName)) return refusal
+  const subscriberError = session.isSubscribed ? subscriberRefusal(session, command) : undefined
+  if (subscriberError !== undefined) return subscriberError
   return keyRefusal(session, command, args)
 }
 
 /** In RESP2 a client could not tell the replies of other commands from messages. */
-function refusedToSubscriber({ protocol }: Session, { fullName, confirms }: Command): string | undefined {
-  if (protocol === 3 || confirms === true || ['ping', 'quit', 'reset'].includes(fullName)) return undefined
+function subscriberRefusal({ protocol }: Session, { fullName, isSubscriptionCommand }: Command): string | undefined {
+  if (protocol === 3 || isSubscriptionCommand === true || ['ping', 'quit', 'reset'].includes(fullName)) return undefined
   return `ERR Can't execute '${fullName}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`
 }

@@ -22,8 +22,12 @@ export function monitorLine(
 ): Buffer {
   let line = `+${(node.clock() / 1000).toFixed(3)}000 [${database} ${link.address}]`
   let i = 0
-  for (let room = argumentBytesMax; i < args.count && room > 0; room -= args.length(i++) + 1) {
-    const cut = Math.max(0, args.length(i) - room)
+  for (
+    let remainingBytes = argumentBytesMax;
+    i < args.count && remainingBytes > 0;
+    remainingBytes -= args.length(i++) + 1
+  ) {
+    const cut = Math.max(0, args.length(i) - remainingBytes)
     if (isSecret?.(i, args) === true) line += ' "(redacted)"'
     else {
       const text = escaped(args.bytes.toString('latin1', args.start(i), args.end(i) - cut))

@@ -2,9 +2,9 @@ import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import type { Command } from '../command.js'
 import type { ScriptCaller } from '../host/command-host.js'
 import type { ReplyWriter } from '../reply-writer.js'
-import { refused } from './command-refusal.js'
+import { commandRefusal } from './command-refusal.js'
 import { noConnection, type RespNode, Session } from './session.js'
-import { denialOf } from './session-rights.js'
+import { denialOf } from './session-acl.js'
 import { runCommand } from './session-run.js'
 
 /** The session of the commands that scripts call on the event loop. */
@@ -12,14 +12,14 @@ export class ScriptSession extends Session implements ScriptCaller {
   constructor(node: RespNode) {
     super(0, node, noConnection)
     this.authenticated = true
-    this.executing = true
+    this.inExecOrScript = true
   }
 
   refusal(command: Command, args: CommandArguments): string | undefined {
-    return refused(this, command, args)
+    return commandRefusal(this, command, args)
   }
 
-  hasRights(command: Command, args: CommandArguments): boolean {
+  hasPermission(command: Command, args: CommandArguments): boolean {
     return denialOf(this.user, this, command, args) === undefined
   }
 

@@ -1,16 +1,16 @@
 import { pageNotLoaded } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { isCaskadeFailure } from '../caskade-limits.js'
 import { type Command, postponed } from '../command.js'
-import { storeFailure } from '../error-replies.js'
+import { failureMessage } from '../error-replies.js'
 import { addRunTime, runInDatabase } from '../host/body-run.js'
-import { isOwnFailure } from '../own-limits.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { ServerCommand, Session } from './session.js'
 
 /** Runs a command of the session on this node. Errors it throws become its reply, unless they undo an EXEC or a script. */
 export function runCommand(session: Session, command: ServerCommand, args: CommandArguments, out: ReplyWriter): void {
   const { node } = session
-  const started = node.mark
+  const started = node.lastMonotonicMs
   const start = out.length
   if (command.isWrite) session.wrote = true
   try {
@@ -23,13 +23,13 @@ export function runCommand(session: Session, command: ServerCommand, args: Comma
     }
   } catch (error) {
     out.length = start
-    if (error === pageNotLoaded && session.executing) throw error
+    if (error === pageNotLoaded && session.inExecOrScript) throw error
     if (error === postponed || error === pageNotLoaded) {
       session.isPostponed = true
       return
     }
-    if (out.canBeUndone && isOwnFailure(error)) throw error
-    out.error(storeFailure(node, command.fullName, error))
+    if (out.canRollBack && isCaskadeFailure(error)) throw error
+    out.error(failureMessage(node, command.fullName, error))
   }
   addRunTime(node, command, started)
 }

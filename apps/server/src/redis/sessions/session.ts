@@ -6,6 +6,7 @@ import type { Partitions } from '../../routing/partitions.js'
 import type { Router } from '../../routing/router.js'
 import type { SlotMap } from '../../routing/slot-map.js'
 import type { Traffic } from '../../routing/traffic.js'
+import type { AclCheck } from '../acl-checks.js'
 import type { Command, Commands, QueuedCommand, Reply } from '../command.js'
 import type { CommandHost } from '../host/command-host.js'
 import type { KeyspaceNotifications } from '../pubsub/keyspace/keyspace-notifications.js'
@@ -21,7 +22,6 @@ import type { ReplyStatistics } from '../statistics/reply-statistics.js'
 import type { SlowLog } from '../statistics/slow-log.js'
 import type { User } from '../users/user.js'
 import type { Users } from '../users/users.js'
-import type { Use } from '../uses.js'
 import type { ConfigParameters } from './config-parameters.js'
 import type { Monitors } from './monitors.js'
 
@@ -56,19 +56,19 @@ export interface RespNode extends CommandHost, ClientMemory {
   /** With the ports that a client with or without TLS can use. */
   slotMap(isTls: boolean): SlotMap
   /** By database: the DBSIZE count that runs now. */
-  readonly counting: Map<number, { readonly keys: Promise<number>; readonly askers: Session[] }>
+  readonly runningCounts: Map<number, { readonly keys: Promise<number>; readonly requesters: Session[] }>
 }
 
 /** Implemented by execution/blocking/waiters.ts. */
 export interface BlockedClients extends NonNullable<CommandHost['waiters']> {
   readonly blocked: { readonly size: number }
-  readonly hasNews: boolean
-  serveNews(): void
+  readonly hasReadyKeys: boolean
+  serveReadyKeys(): void
   wait(session: Session, command: Command, args: CommandArguments, timeoutMs: number): Promise<Reply>
 }
 
 /** Returns `undefined` if it has written the reply. */
-export type RunSliced = (session: Session, args: CommandArguments, out: ReplyWriter) => Promise<Reply> | undefined
+export type AsyncHandler = (session: Session, args: CommandArguments, out: ReplyWriter) => Promise<Reply> | undefined
 
 /** The parts of a command that need a connection. */
 export interface SessionHandlers {
@@ -78,11 +78,11 @@ export interface SessionHandlers {
    * For work that grows with the data, outside of transactions: other clients are served meanwhile. The promise gives a
    * function that writes the reply.
    */
-  runSliced?: RunSliced
-  /** Replaces `runSliced` in a cluster of several nodes. */
-  runInCluster?: RunSliced
+  runAsync?: AsyncHandler
+  /** Replaces `runAsync` in a cluster of several nodes. */
+  runInCluster?: AsyncHandler
   /** Replaces `uses` if the required rights depend on the state of the connection or the node. */
-  sessionUses?: (args: CommandArguments, session: Session) => readonly Use[]
+  sessionAclChecks?: (args: CommandArguments, session: Session) => readonly AclCheck[]
   /** The command runs at once, even inside MULTI. */
   neverQueued?: boolean
 }
@@ -90,7 +90,7 @@ export interface SessionHandlers {
 export interface ServerCommand extends Command, SessionHandlers {}
 
 /** What CLIENT LIST shows of a connection. */
-export interface ConnectionFigures {
+export interface ConnectionStats {
   /** File descriptor, -1 when the socket has none. */
   descriptor: number
   /** Received bytes that are still in the buffer, those of the running command included. */
@@ -111,7 +111,7 @@ export interface SessionLink {
   kill(): void
   /** Messages wait for its subscriber. Not while a command runs. */
   sendMessages(): void
-  figures(): ConnectionFigures
+  stats(): ConnectionStats
   /** This connection's part of `clientBytes`. */
   bytes(): number
   /** A command of an EXEC has written its reply from `replyStart` on. `runMs` is undefined if it ran at a leader. */
@@ -124,14 +124,14 @@ export const noConnection: SessionLink = {
   localAddress: '',
   kill() {},
   sendMessages() {},
-  figures: () => ({ descriptor: -1, queryBytes: 0, queryBytesFree: 0, unsentBytes: 0, isReading: false }),
+  stats: () => ({ descriptor: -1, queryBytes: 0, queryBytesFree: 0, unsentBytes: 0, isReading: false }),
   bytes: () => 0,
 }
 
 /** On the cluster client port, the connection decides which commands get MOVED. */
 export interface Redirector {
-  wants(command: Command, partition: number): boolean
-  hold(args: CommandArguments, keyAt: number, partition: number, passed: Uint8Array, replies: ReplySlots): void
+  shouldRedirect(command: Command, partition: number): boolean
+  hold(args: CommandArguments, keyAt: number, partition: number, forwarded: Uint8Array, replies: ReplySlots): void
 }
 
 /** The ordered replies of a pipeline. `add` reserves the place of the next one. */
@@ -146,11 +146,11 @@ export interface Transaction {
   /** What will be selected after the queued commands. */
   database: number
   /** A command was refused, so EXEC will be refused too. */
-  broken: boolean
+  isAborted: boolean
 }
 
 /** What WAIT and WAITAOF have found out about the writes of a connection: all owners have them, or have synced them. */
-export const writeState = { synced: 0, copied: 1, answered: 2 } as const
+export const writeState = { synced: 0, replicated: 1, acknowledged: 2 } as const
 
 /** State of one client. */
 export class Session {
@@ -168,19 +168,19 @@ export class Session {
   authenticated: boolean
   user: User
   /** While a blocking command waits. */
-  waiter: { readonly isOver: boolean; wake(): void; end(reply: Uint8Array | undefined): void } | undefined
+  waiter: { readonly isDone: boolean; wake(): void; end(reply: Uint8Array | undefined): void } | undefined
   /** Its running command changes users. */
   changesUsers = false
   /** Its running command, if that blocks or reads a range of keys, and others are served meanwhile. */
-  reading: Pick<QueuedCommand, 'command' | 'args'> | undefined
+  runningRead: Pick<QueuedCommand, 'command' | 'args'> | undefined
   transaction: Transaction | undefined
   /** For each watched key (as stored, latin1), its version then. Negative: see `watchedVersionIn`. */
   watched = new Map<string, number>()
   watchedBytes = 0
   /** EXEC runs its commands now. */
-  executing = false
+  inExecOrScript = false
   /** CLIENT REPLY. `skip`: drop the reply to this command, then back to `on`. */
-  replies: 'on' | 'off' | 'skipNext' | 'skip' = 'on'
+  replyMode: 'on' | 'off' | 'skipNext' | 'skip' = 'on'
   closeAfterReply = false
   /** It connected before the node began to refuse all clients, so the node may have named itself as the master to it. */
   predatesRefusal = false
@@ -195,22 +195,22 @@ export class Session {
   noEvict = false
   noTouch = false
   /** Bytes that a running KEYS or similar command has collected for its reply. */
-  gatheredBytes = 0
+  pendingBytes = 0
   closed = false
   lastCommand: Command | undefined
   /** Since its first subscription or MONITOR. */
   subscriber: Subscriber | undefined
   /** Only on the cluster client port. */
   redirects: Redirector | undefined
-  readonly #beganAlone: boolean
+  readonly #beganStandalone: boolean
   #writeStates: Uint8Array | undefined
 
-  /** `beganAlone`: the node has no others yet. */
-  constructor(id: number, node: RespNode, link: SessionLink, beganAlone = false) {
+  /** `beganStandalone`: the node has no others yet. */
+  constructor(id: number, node: RespNode, link: SessionLink, beganStandalone = false) {
     this.id = id
     this.node = node
     this.link = link
-    this.#beganAlone = beganAlone
+    this.#beganStandalone = beganStandalone
     this.user = node.users.default
     this.authenticated = !node.users.needsLogin
     this.createdAt = node.clock()
@@ -243,19 +243,19 @@ export class Session {
   /** In a cluster: the `writeState` of each partition. Writes of a node alone may be in any. */
   get writeStates(): Uint8Array {
     this.#writeStates ??= new Uint8Array(this.node.partitions!.count).fill(
-      this.#beganAlone ? writeState.answered : writeState.synced,
+      this.#beganStandalone ? writeState.acknowledged : writeState.synced,
     )
     return this.#writeStates
   }
 
   /** A transaction may write these keys. */
-  noteWritten(keys: readonly { readonly key: Uint8Array }[]): void {
-    for (const { key } of keys) this.writeStates[this.node.partitions!.of(key, 0, key.length)] = writeState.answered
+  trackWrites(keys: readonly { readonly key: Uint8Array }[]): void {
+    for (const { key } of keys) this.writeStates[this.node.partitions!.of(key, 0, key.length)] = writeState.acknowledged
   }
 
   /** For a command in a transaction that writes. If its partitions are unknown, WAIT must ask about all of them. */
-  noteUndeclaredWrites(queued: QueuedCommand): void {
-    if (hasUnknownPartitions(this.node, queued)) this.writeStates.fill(writeState.answered)
+  trackUndeclaredWrites(queued: QueuedCommand): void {
+    if (hasUnknownPartitions(this.node, queued)) this.writeStates.fill(writeState.acknowledged)
   }
 
   /** The command will not run through `dispatch`. Returns whether CLIENT REPLY drops its reply. */
@@ -267,8 +267,8 @@ export class Session {
 
   /** Whether CLIENT REPLY drops the reply to the current command. Call it once for each command. */
   dropsReply(): boolean {
-    if (this.replies === 'on') return false
-    if (this.replies !== 'off') this.replies = this.replies === 'skipNext' ? 'skip' : 'on'
+    if (this.replyMode === 'on') return false
+    if (this.replyMode !== 'off') this.replyMode = this.replyMode === 'skipNext' ? 'skip' : 'on'
     return true
   }
 
@@ -289,10 +289,10 @@ export class Session {
   }
 
   /** Counts `bytes` for the reply of a long command. This may close connections, this one too. */
-  gather(bytes: number): void {
+  setPendingBytes(bytes: number): void {
     const { node } = this
-    node.clientBytes += bytes - this.gatheredBytes
-    this.gatheredBytes = bytes
+    node.clientBytes += bytes - this.pendingBytes
+    this.pendingBytes = bytes
     if (node.clientBytes > node.limits.clientsBytesMax) node.evict()
   }
 
@@ -303,7 +303,7 @@ export class Session {
     this.database = 0
     this.subscriber?.clear()
     this.name = ''
-    this.replies = 'on'
+    this.replyMode = 'on'
     this.noEvict = false
     this.noTouch = false
     this.user = this.node.users.default

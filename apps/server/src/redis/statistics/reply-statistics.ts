@@ -12,7 +12,7 @@ const serverErrorCodes = ['ERR', 'TRYAGAIN', 'UNCERTAIN', 'MISCONF']
 
 /** Only `read` and `write` are expected to be fast: the others wait on request, or may work on all keys. */
 export function latencyKindOf(command: Command | undefined): 'read' | 'write' | 'blocking' | 'other' {
-  if (command?.waits !== undefined) return 'blocking'
+  if (command?.blocking !== undefined) return 'blocking'
   if (command?.runOnKeys === undefined) return command?.name === 'exec' ? 'write' : 'other'
   return command.isWrite ? 'write' : 'read'
 }
@@ -67,7 +67,7 @@ export class ReplyStatistics {
   }
 
   reset(): void {
-    for (const figures of [this.failed, this.rejected, this.#latencies]) figures.fill(0)
+    for (const counts of [this.failed, this.rejected, this.#latencies]) counts.fill(0)
     this.errorsByCode.clear()
     for (const code of serverErrorCodes) this.errorsByCode.set(code, 0)
   }

@@ -11,7 +11,7 @@ export interface Origin {
   describe(): string
 }
 
-export interface Refusal {
+export interface AccessLogEntry {
   readonly reason: Denial['reason'] | 'auth'
   readonly context: Origin['context']
   readonly object: string
@@ -33,7 +33,7 @@ const textBytesMax = 256
 export class AccessLog {
   entriesMax = 128
   /** The latest first. */
-  entries: Refusal[] = []
+  entries: AccessLogEntry[] = []
   #nextId = 0
   readonly #log: Logger | undefined
   readonly #limited: ReturnType<typeof limitRepeats> | undefined
@@ -68,10 +68,10 @@ export class AccessLog {
     this.#log?.info({ event: 'user-changed', user, change, target })
   }
 
-  #add(reason: Refusal['reason'], whole: string, name: string, origin: Origin): void {
+  #add(reason: AccessLogEntry['reason'], fullObject: string, name: string, origin: Origin): void {
     const { context } = origin
     // Copies: a slice would keep a long text in memory.
-    const [object, username] = [whole, name].map((text) =>
+    const [object, username] = [fullObject, name].map((text) =>
       Buffer.from(text.slice(0, textBytesMax), 'latin1').toString('latin1'),
     ) as [string, string]
     const atMs = this.#runtime.nowMs()

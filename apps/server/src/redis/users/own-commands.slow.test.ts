@@ -4,7 +4,7 @@ import { temporaryKeepMs } from '@caskade/backup/node-side'
 import { connect } from '@caskade/client'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { redisClient } from '../../testing/redis-client.js'
-import { testNode as nodeAlone, places, temporaryDirectory } from '../../testing/test-node.js'
+import { places, testNode as standaloneNode, temporaryDirectory } from '../../testing/test-node.js'
 import { httpAs, loggedIn, withOwnSecret } from '../../testing/user-clients.js'
 
 const runner = '%R~* +@read +info +caskade.backup +caskade.history|on'
@@ -39,18 +39,18 @@ describe.each(places)('$where', ({ testNode }) => {
     await set(`on nopass ${rules}`)
     const client = await connect(`caskade://ada:any@127.0.0.1:${node.resp.port}`)
     onTestFinished(() => client.close())
-    return { admin, set, client, logFile, ada: await loggedIn(node, 'ada'), ask: httpAs(node, 'ada') }
+    return { admin, set, client, logFile, ada: await loggedIn(node, 'ada'), request: httpAs(node, 'ada') }
   }
 
   test('a rule forbids an effect on each port, and nothing else', async () => {
-    const { set, ada, ask } = await start('~*')
+    const { set, ada, request } = await start('~*')
     for (const rule of new Set(effects.flatMap(([rules]) => rules))) {
       await set(`+@all ${rule}`)
       for (const [rules, line, route, body] of effects) {
         expect((await ada.last(line)).startsWith('-NOPERM'), `${rule}: ${line}`).toBe(rules.includes(rule))
         if (route === undefined) continue
         const [method, path] = route.split(' ')
-        const { status } = await ask(method!, `/api/v1/${path}`, body)
+        const { status } = await request(method!, `/api/v1/${path}`, body)
         expect(status === 403, `${rule}: ${route}`).toBe(rules.includes(rule))
       }
     }
@@ -81,7 +81,7 @@ describe.each(places)('$where', ({ testNode }) => {
   })
 
   test('the user of the backup runner can neither change a bucket nor shorten the history', async () => {
-    const { admin, ada, ask } = await start(runner)
+    const { admin, ada, request } = await start(runner)
     await admin.last(`CASKADE.HISTORY ON ${temporaryKeepMs} `)
     for (const line of [
       `HISTORY ON ${temporaryKeepMs - 1} `,
@@ -94,13 +94,13 @@ describe.each(places)('$where', ({ testNode }) => {
     for (const line of ['BACKUP BUCKET a: {"kind":"strong","ttlSeconds":1}', 'HISTORY ON 1000 ', 'HISTORY ON  1048576'])
       expect(await ada.last(`CASKADE.${line}`), line).toMatch(/^-NOPERM/)
     for (const body of [{ keepMs: 1000 }, { bytesMax: 1 << 20 }])
-      expect((await ask('PUT', '/api/v1/history', body)).status).toBe(403)
-    expect((await ask('PUT', '/api/v1/history', { keepMs: 2 * temporaryKeepMs })).status).toBe(200)
+      expect((await request('PUT', '/api/v1/history', body)).status).toBe(403)
+    expect((await request('PUT', '/api/v1/history', { keepMs: 2 * temporaryKeepMs })).status).toBe(200)
   })
 })
 
 test('rules of Redis and Valkey without an effect are taken, and mistakes are not', async () => {
-  const admin = await redisClient((await nodeAlone()).node)
+  const admin = await redisClient((await standaloneNode()).node)
   const rules = '+@all -debug +debug|sleep -client|pause -module|load +json.get -@search'
   expect(await admin.last(`ACL SETUSER ada alldbs ${rules} (alldbs -monitor)`)).toBe('+OK')
   expect(await admin.last('ACL LIST')).toContain(rules)
@@ -111,7 +111,7 @@ test('rules of Redis and Valkey without an effect are taken, and mistakes are no
 })
 
 test('the slow log shows no password', async () => {
-  const admin = await redisClient((await nodeAlone()).node)
+  const admin = await redisClient((await standaloneNode()).node)
   await admin.all(
     'CONFIG SET slowlog-log-slower-than 0',
     ...['REQUIREPASS', 'masterauth', 'primaryauth', 'tls-key-file-pass', 'maxclients password'].map(

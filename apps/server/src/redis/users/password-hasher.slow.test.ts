@@ -19,10 +19,10 @@ test('a hash is the scrypt of the digest, and takes no thread of the pool that s
 test('lanes take turns, equal logins share one hash, and a lane that is full leaves room for others', async () => {
   const hasher = new PasswordHasher()
   const order: string[] = []
-  const hash = (lane: string, password: string) =>
-    hasher.hash(lane, salt, digestOf(password)).then(() => order.push(password))
+  const hash = (queueKey: string, password: string) =>
+    hasher.hash(queueKey, salt, digestOf(password)).then(() => order.push(password))
   const hashes = ['1', '2', '3', '4', '5'].map((password) => hash('guesser', password))
-  const isFull = (lane: string, password: string) => hasher.isFull(lane, salt, digestOf(password))
+  const isFull = (queueKey: string, password: string) => hasher.isFull(queueKey, salt, digestOf(password))
   expect([isFull('guesser', '6'), isFull('guesser', '5'), isFull('other', 'right')]).toEqual([true, false, false])
   await Promise.all([...hashes, hash('other', 'right'), hash('other', 'right')])
   expect(order).toEqual(['1', '2', 'right', 'right', '3', '4', '5'])

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 
 const waitingMax = 256
-const waitingInLaneMax = 4
+const waitingInQueueMax = 4
 /** The thread ends when it has had no work for so long. */
 const idleMs = 10_000
 
@@ -16,7 +16,7 @@ interface Job {
 /** Computes scrypt in one thread of its own. Lanes take turns, so that a client with many wrong logins delays no other. */
 export class PasswordHasher {
   /** The next one first. */
-  readonly #lanes = new Map<string, Job[]>()
+  readonly #queues = new Map<string, Job[]>()
   /** By salt and digest: the connections of a pool log in at the same time. */
   readonly #results = new Map<string, Promise<string>>()
   #worker: Worker | undefined
@@ -24,17 +24,17 @@ export class PasswordHasher {
   #idle: NodeJS.Timeout | undefined
 
   /** Whether `hash` would make too many wait, in this lane or in all. */
-  isFull(lane: string, salt: string, digest: string): boolean {
+  isFull(queueKey: string, salt: string, digest: string): boolean {
     if (this.#results.has(salt + digest)) return false
-    return this.#results.size >= waitingMax || (this.#lanes.get(lane)?.length ?? 0) >= waitingInLaneMax
+    return this.#results.size >= waitingMax || (this.#queues.get(queueKey)?.length ?? 0) >= waitingInQueueMax
   }
 
   /** A password as it is kept. `digest`: its SHA-256, in hexadecimal. */
-  hash(lane: string, salt: string, digest: string): Promise<string> {
+  hash(queueKey: string, salt: string, digest: string): Promise<string> {
     const known = this.#results.get(salt + digest)
     if (known !== undefined) return known
     const result = new Promise<string>((resolve, reject) => {
-      this.#lanes.set(lane, [...(this.#lanes.get(lane) ?? []), { salt, digest, resolve, reject }])
+      this.#queues.set(queueKey, [...(this.#queues.get(queueKey) ?? []), { salt, digest, resolve, reject }])
     })
     this.#results.set(salt + digest, result)
     if (!this.#isWorking) void this.#work()
@@ -45,9 +45,9 @@ export class PasswordHasher {
     this.#isWorking = true
     clearTimeout(this.#idle)
     // A lane that is set again comes again, after the others.
-    for (const [lane, [job, ...rest]] of this.#lanes) {
-      this.#lanes.delete(lane)
-      if (rest.length > 0) this.#lanes.set(lane, rest)
+    for (const [queueKey, [job, ...rest]] of this.#queues) {
+      this.#queues.delete(queueKey)
+      if (rest.length > 0) this.#queues.set(queueKey, rest)
       await this.#compute(job!).then(job!.resolve, job!.reject)
       this.#results.delete(job!.salt + job!.digest)
     }

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import type { CatalogSelector, CatalogUser } from '@caskade/engine'
 import type { Command, Commands } from '../command.js'
 import { Glob } from '../glob.js'
-import { isAbsentCommand } from './absent-commands.js'
+import { isUnsupportedCommand } from './unsupported-commands.js'
 
 /* The language of ACL SETUSER, as pure functions over what the catalog keeps. All text is latin1. */
 
@@ -14,7 +14,7 @@ export const categories = (
 
 const passwordsMax = 8
 const nameBytesMax = 128
-const noRights: CatalogSelector = { keys: [], channels: [], commands: [] }
+const noPermissions: CatalogSelector = { keys: [], channels: [], commands: [] }
 const syntaxError = 'Syntax error'
 const unknownName = 'Unknown command or category name in ACL'
 
@@ -31,7 +31,7 @@ export function newUser(name: string, id: string): CatalogUser {
   if (/[\s\0]/.test(name)) throw new RangeError("Usernames can't contain spaces or null characters")
   if (!/^[!-~]+$/.test(name) || name.length > nameBytesMax)
     throw new RangeError(`the name of a user has 1 to ${nameBytesMax} printable ASCII characters`)
-  return { name, id, isOn: false, passwords: [], selectors: [noRights] }
+  return { name, id, isOn: false, passwords: [], selectors: [noPermissions] }
 }
 
 export interface RuleContext {
@@ -49,16 +49,16 @@ export const digestOf = (password: Uint8Array | string): string => createHash('s
 export const saltOf = (hash: string): string => hash.split(':')[1]!
 
 /** Why one rule is refused. */
-class RuleProblem extends Error {}
+class RuleError extends Error {}
 
 /** Throws a `RangeError` that names the first rule that is wrong. */
-export function withRules(user: CatalogUser, words: readonly string[], context: RuleContext): CatalogUser {
+export function withRules(user: CatalogUser, args: readonly string[], context: RuleContext): CatalogUser {
   let changed = user
-  for (const rule of joinSelectors(words)) {
+  for (const rule of joinSelectors(args)) {
     try {
       changed = withRule(changed, rule, context)
     } catch (error) {
-      if (!(error instanceof RuleProblem)) throw error
+      if (!(error instanceof RuleError)) throw error
       const shown = rule.replace(/([<>#!]).*/s, '$1...').slice(0, 200)
       throw new RangeError(`Error in ACL SETUSER modifier '${shown}': ${error.message}`)
     }
@@ -67,10 +67,10 @@ export function withRules(user: CatalogUser, words: readonly string[], context: 
 }
 
 /** A selector may come as several words, from `(` to `)`. */
-function joinSelectors(words: readonly string[]): string[] {
+function joinSelectors(args: readonly string[]): string[] {
   const rules: string[] = []
   let open: string | undefined
-  for (const word of words) {
+  for (const word of args) {
     const rule = open === undefined ? word : `${open} ${word}`
     open = rule.startsWith('(') && !rule.endsWith(')') ? rule : undefined
     if (open === undefined) rules.push(rule)
@@ -89,9 +89,9 @@ function withRule(user: CatalogUser, rule: string, context: RuleContext): Catalo
   if (word === 'clearselectors') return { ...user, selectors: [root!] }
   // These two are about RESTORE, and ACL LIST of Redis has them.
   if (['', 'sanitize-payload', 'skip-sanitize-payload'].includes(word)) return user
-  if (!word.startsWith('(')) return { ...user, selectors: [withRight(root!, rule, context.commands), ...others] }
+  if (!word.startsWith('(')) return { ...user, selectors: [withPermission(root!, rule, context.commands), ...others] }
   const inner = rule.slice(1, -1).split(' ').filter(Boolean)
-  const added = inner.reduce((selector, each) => withRight(selector, each, context.commands), noRights)
+  const added = inner.reduce((selector, each) => withPermission(selector, each, context.commands), noPermissions)
   const isKnown = others.some((other) => describeSelector(other) === describeSelector(added))
   return isKnown ? user : { ...user, selectors: [...user.selectors, added] }
 }
@@ -100,28 +100,28 @@ function withPasswordRule(user: CatalogUser, rule: string, context: RuleContext)
   const word = rule.toLowerCase()
   if (user.name === 'default') {
     if (word === 'nopass' && !context.hasPassword) return user
-    throw new RuleProblem("The password of 'default' is the setting --password. Create another user instead")
+    throw new RuleError("The password of 'default' is the setting --password. Create another user instead")
   }
   const { takesAnyPassword: _, ...rest } = user
   if (word === 'nopass') return { ...rest, passwords: [], takesAnyPassword: true }
   if (word === 'resetpass') return { ...rest, passwords: [] }
   const text = rule.slice(1)
   const isHash = rule[0] === '#' || rule[0] === '!'
-  const isKept = isHash && /^scrypt:[\w-]{22}:[\w-]{43}$/.test(text)
-  if (isHash && !isKept && !/^[\da-f]{64}$/.test(text))
-    throw new RuleProblem(
+  const isStoredHash = isHash && /^scrypt:[\w-]{22}:[\w-]{43}$/.test(text)
+  if (isHash && !isStoredHash && !/^[\da-f]{64}$/.test(text))
+    throw new RuleError(
       'The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters',
     )
   const digest = isHash ? text : digestOf(Buffer.from(text, 'latin1'))
-  const hashWith = (salt: string) => (isKept ? text : context.hashOf(salt, digest))
+  const hashWith = (salt: string) => (isStoredHash ? text : context.hashOf(salt, digest))
   const others = user.passwords.filter((hash) => hash !== hashWith(saltOf(hash)))
   const isKnown = others.length < user.passwords.length
   if (rule[0] === '<' || rule[0] === '!') {
     if (isKnown) return { ...user, passwords: others }
-    throw new RuleProblem('The password you are trying to remove from the user does not exist')
+    throw new RuleError('The password you are trying to remove from the user does not exist')
   }
   if (isKnown) return user
-  if (others.length >= passwordsMax) throw new RuleProblem(`A user has at most ${passwordsMax} passwords`)
+  if (others.length >= passwordsMax) throw new RuleError(`A user has at most ${passwordsMax} passwords`)
   // With one salt for all passwords of a user, a login takes one scrypt.
   return { ...rest, passwords: [...others, hashWith(others.length === 0 ? context.newSalt : saltOf(others[0]!))] }
 }
@@ -133,27 +133,27 @@ const aliases = new Map([
   ['nocommands', '-@all'],
 ])
 
-function withRight(selector: CatalogSelector, given: string, table: Commands): CatalogSelector {
+function withPermission(selector: CatalogSelector, given: string, table: Commands): CatalogSelector {
   const rule = aliases.get(given.toLowerCase()) ?? given
   if (rule.toLowerCase() === 'resetkeys') return { ...selector, keys: [] }
   if (rule.toLowerCase() === 'resetchannels') return { ...selector, channels: [] }
   if (rule.toLowerCase() === 'alldbs') return selector
   if (/^(?:resetdbs$|db[+-]?=)/i.test(rule))
-    throw new RuleProblem('Rights hold in all databases here. Limit the user by key patterns instead')
+    throw new RuleError('Rights hold in all databases here. Limit the user by key patterns instead')
   if (/^[~%]/.test(rule)) return { ...selector, keys: withKeys(selector.keys, rule) }
   if (rule.startsWith('&')) return { ...selector, channels: withChannels(selector.channels, rule.slice(1)) }
   if (/^[+-]/.test(rule)) return { ...selector, commands: withCommands(selector.commands, rule.toLowerCase(), table) }
-  throw new RuleProblem(syntaxError)
+  throw new RuleError(syntaxError)
 }
 
 function checkPattern(pattern: string): void {
-  if (/[ \t-\r\0]/.test(pattern)) throw new RuleProblem(syntaxError)
+  if (/[ \t-\r\0]/.test(pattern)) throw new RuleError(syntaxError)
   const glob = Glob.compile(Buffer.from(pattern, 'latin1'))
-  if (!(glob instanceof Glob)) throw new RuleProblem(glob.reason)
+  if (!(glob instanceof Glob)) throw new RuleError(glob.reason)
 }
 
-const afterAll = (flag: string, reset: string) =>
-  new RuleProblem(
+const patternAfterAllError = (flag: string, reset: string) =>
+  new RuleError(
     `Adding a pattern after the * pattern (or the '${flag}' flag) is not valid and does not have any effect. ` +
       `Try '${reset}' to start with an empty list of ${flag === 'allkeys' ? 'patterns' : 'channels'}`,
   )
@@ -161,7 +161,7 @@ const afterAll = (flag: string, reset: string) =>
 /** Of `~pattern`, `%R~pattern` or `%W~pattern`. */
 export function readKeyRule(rule: string): { pattern: string; reads: boolean; writes: boolean } {
   const [, letters = 'rw', pattern] = /^(?:%([rw]+))?~(.*)$/is.exec(rule) ?? []
-  if (pattern === undefined) throw new RuleProblem(syntaxError)
+  if (pattern === undefined) throw new RuleError(syntaxError)
   return { pattern, reads: /r/i.test(letters), writes: /w/i.test(letters) }
 }
 
@@ -173,14 +173,14 @@ function withKeys(keys: readonly string[], rule: string): readonly string[] {
   const [reads, writes] = [added.reads || before.reads, added.writes || before.writes]
   const merged = `${reads && writes ? '' : reads ? '%R' : '%W'}~${added.pattern}`
   if (merged === '~*') return [merged]
-  if (keys[0] === '~*') throw afterAll('allkeys', 'resetkeys')
+  if (keys[0] === '~*') throw patternAfterAllError('allkeys', 'resetkeys')
   return at < 0 ? [...keys, merged] : keys.map((each, i) => (i === at ? merged : each))
 }
 
 function withChannels(channels: readonly string[], pattern: string): readonly string[] {
   checkPattern(pattern)
   if (pattern === '*') return [pattern]
-  if (channels[0] === '*') throw afterAll('allchannels', 'resetchannels')
+  if (channels[0] === '*') throw patternAfterAllError('allchannels', 'resetchannels')
   return channels.includes(pattern) ? channels : [...channels, pattern]
 }
 
@@ -206,10 +206,11 @@ function withCommands(rules: readonly string[], rule: string, table: Commands): 
   if (name === '@all') return rule === '+@all' ? [rule] : []
   const named = commandsNamed(name, table)
   if (named === undefined && rule[0] === '+' && table.named(name.replace(/\|[^|]*$/, ''))?.fullName.includes('|'))
-    throw new RuleProblem('Allowing first-arg of a subcommand is not supported')
+    throw new RuleError('Allowing first-arg of a subcommand is not supported')
   // The rule for an absent command is kept, and holds when a later release has that command.
-  const isKnown = named === undefined ? isAbsentCommand(name) : named.firstArgument === undefined || rule[0] === '+'
-  if (!isKnown) throw new RuleProblem(unknownName)
+  const isKnown =
+    named === undefined ? isUnsupportedCommand(name) : named.firstArgument === undefined || rule[0] === '+'
+  if (!isKnown) throw new RuleError(unknownName)
   return [...rules.filter((each) => each.slice(1) !== name && !each.startsWith(`${name}|`, 1)), rule]
 }
 
@@ -226,5 +227,5 @@ function describeSelector(selector: CatalogSelector): string {
 }
 
 /** The rules that give a new user the same rights. */
-export const describeRights = ({ selectors }: CatalogUser): string =>
+export const describePermissions = ({ selectors }: CatalogUser): string =>
   selectors.map((each, i) => (i === 0 ? describeSelector(each) : `(${describeSelector(each)})`)).join(' ')

@@ -1,9 +1,9 @@
 import { type CatalogSelector, type CatalogUser, compareBytes, prefixSuccessor } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { keyName } from '../../keyspace/keys.js'
+import { type AclCheck, keyPermission, type NameCheck } from '../acl-checks.js'
 import { type Command, type Commands, firstScriptKey, scriptKeyCount } from '../command.js'
 import { Glob, literalStart } from '../glob.js'
-import { keyRight, type NamedUse, type Use } from '../uses.js'
 import { commandsNamed, readKeyRule } from './rules.js'
 
 /** Why a request is refused. `object`: the command, or the key, prefix or channel as latin1. */
@@ -15,17 +15,17 @@ export interface Denial {
 
 class Pattern {
   readonly text: string
-  /** Of `keyRight`. */
-  readonly rights: number
+  /** Of `keyPermission`. */
+  readonly permissions: number
   /** Only if it matches exactly the names that begin with these bytes. */
   readonly #prefix: Uint8Array | undefined
   readonly #glob: Glob | undefined
 
-  constructor(text: string, rights: number) {
+  constructor(text: string, permissions: number) {
     const bytes = Buffer.from(text, 'latin1')
     const { start, rest } = literalStart(bytes)
     this.text = text
-    this.rights = rights
+    this.permissions = permissions
     if (rest.length > 0 && rest.every((byte) => byte === 0x2a)) this.#prefix = start
     else this.#glob = Glob.compile(bytes) as Glob
   }
@@ -51,8 +51,8 @@ class Selector {
   /** By the number of a command. */
   readonly #mayRun: Uint8Array
   /** By the same number: the place of the last rule that has taken the command away, or given it by its name. 0: none. */
-  readonly #takenAt: Uint32Array
-  readonly #namedAt: Uint32Array
+  readonly #revokedAt: Uint32Array
+  readonly #grantedAt: Uint32Array
   readonly #table: Commands
   /** Of commands that may run only with one of these as their first argument. */
   readonly #firstArguments = new Map<Command, string[]>()
@@ -64,24 +64,24 @@ class Selector {
       .map(readKeyRule)
       .map(
         ({ pattern, reads, writes }) =>
-          new Pattern(pattern, (reads ? keyRight.read : 0) | (writes ? keyRight.write : 0)),
+          new Pattern(pattern, (reads ? keyPermission.read : 0) | (writes ? keyPermission.write : 0)),
       )
     this.#channels = channels.map((pattern) => new Pattern(pattern, 0))
     this.#mayRun = new Uint8Array(table.numbered.length)
-    this.#takenAt = new Uint32Array(table.numbered.length)
-    this.#namedAt = new Uint32Array(table.numbered.length)
+    this.#revokedAt = new Uint32Array(table.numbered.length)
+    this.#grantedAt = new Uint32Array(table.numbered.length)
     this.#table = table
     for (const [i, rule] of commands.entries()) {
       // A node of a later release may have written it.
       const { commands: named = [], firstArgument } = commandsNamed(rule.slice(1), table) ?? {}
       for (const command of named) {
-        if (/^\+[^@]/.test(rule)) this.#namedAt[command.number] = i + 1
+        if (/^\+[^@]/.test(rule)) this.#grantedAt[command.number] = i + 1
         if (firstArgument !== undefined)
           this.#firstArguments.set(command, [...(this.#firstArguments.get(command) ?? []), firstArgument])
         else {
           this.#firstArguments.delete(command)
           this.#mayRun[command.number] = Number(rule[0] === '+')
-          this.#takenAt[command.number] = rule[0] === '-' ? i + 1 : 0
+          this.#revokedAt[command.number] = rule[0] === '-' ? i + 1 : 0
         }
       }
     }
@@ -89,35 +89,40 @@ class Selector {
 
   mayRun(command: Command, args: CommandArguments | undefined): boolean {
     if (this.#mayRun[command.number] === 1) return true
-    const words = this.#firstArguments.get(command)
-    return words !== undefined && args !== undefined && args.count > 1 && words.some((word) => args.is(1, word))
+    const firstArguments = this.#firstArguments.get(command)
+    return (
+      firstArguments !== undefined &&
+      args !== undefined &&
+      args.count > 1 &&
+      firstArguments.some((argument) => args.is(1, argument))
+    )
   }
 
   /** The first other command whose work `command` may not do. */
-  deniedCommand(command: Command, uses: readonly Use[]): string | undefined {
-    if (command.actsAs !== undefined) for (const name of command.actsAs) if (this.#isTaken(name, command)) return name
-    for (const use of uses) {
-      if (use.kind === 'like' && this.#isTaken(use.fullName, command)) return use.fullName
-      if (use.kind === 'command' && !this.mayRun(this.#table.named(use.fullName)!, undefined)) return use.fullName
+  deniedCommand(command: Command, aclChecks: readonly AclCheck[]): string | undefined {
+    if (command.actsAs !== undefined) for (const name of command.actsAs) if (this.#isRevoked(name, command)) return name
+    for (const check of aclChecks) {
+      if (check.kind === 'like' && this.#isRevoked(check.fullName, command)) return check.fullName
+      if (check.kind === 'command' && !this.mayRun(this.#table.named(check.fullName)!, undefined)) return check.fullName
     }
     return undefined
   }
 
   /** A later rule that gives `from` by its name gives all that it does. */
-  #isTaken(fullName: string, from: Command): boolean {
-    return this.#takenAt[this.#table.named(fullName)!.number]! > this.#namedAt[from.number]!
+  #isRevoked(fullName: string, from: Command): boolean {
+    return this.#revokedAt[this.#table.named(fullName)!.number]! > this.#grantedAt[from.number]!
   }
 
-  #mayUseKey(bytes: Uint8Array, start: number, end: number, right: number): boolean {
+  #mayUseKey(bytes: Uint8Array, start: number, end: number, permission: number): boolean {
     const keys = this.#keys
     for (let i = 0; i < keys.length; i++)
-      if ((keys[i]!.rights & right) === right && keys[i]!.matches(bytes, start, end)) return true
+      if ((keys[i]!.permissions & permission) === permission && keys[i]!.matches(bytes, start, end)) return true
     return false
   }
 
   /** The first argument that is a key which the command may not use. 0: there is none. */
   deniedKey(command: Command, args: CommandArguments): number {
-    const { lastKey, keyRights, keyRightOf } = command
+    const { lastKey, keyPermissions, keyPermissionOf } = command
     if (command.findKeys !== undefined) return this.#deniedAmong(command.findKeys(args), command, args)
     const isScript = command.script !== undefined
     const first = isScript ? firstScriptKey : command.firstKey
@@ -125,26 +130,33 @@ class Selector {
     const last = isScript ? first + scriptKeyCount(args) - 1 : lastKey < 0 ? args.count + lastKey : lastKey
     const step = isScript ? 1 : command.keyStep
     for (let at = first, i = 0; at <= last; at += step) {
-      const right = keyRightOf === undefined ? keyRights[i]! : keyRightOf(args, at)
-      if (!this.#mayUseKey(args.bytes, args.start(at), args.end(at), right)) return at
+      const permission = keyPermissionOf === undefined ? keyPermissions[i]! : keyPermissionOf(args, at)
+      if (!this.#mayUseKey(args.bytes, args.start(at), args.end(at), permission)) return at
       // The last entry is for all remaining keys.
-      if (i + 1 < keyRights.length) i++
+      if (i + 1 < keyPermissions.length) i++
     }
     return 0
   }
 
-  #deniedAmong(indexes: readonly number[], { keyRights, keyRightOf }: Command, args: CommandArguments): number {
-    const rightOf = (at: number, i: number) => keyRightOf?.(args, at) ?? keyRights[i] ?? keyRights.at(-1)!
-    return indexes.find((at, i) => !this.#mayUseKey(args.bytes, args.start(at), args.end(at), rightOf(at, i))) ?? 0
+  #deniedAmong(
+    indexes: readonly number[],
+    { keyPermissions, keyPermissionOf }: Command,
+    args: CommandArguments,
+  ): number {
+    const permissionOf = (at: number, i: number) =>
+      keyPermissionOf?.(args, at) ?? keyPermissions[i] ?? keyPermissions.at(-1)!
+    return indexes.find((at, i) => !this.#mayUseKey(args.bytes, args.start(at), args.end(at), permissionOf(at, i))) ?? 0
   }
 
-  permits(use: NamedUse): boolean {
-    const { name } = use
-    switch (use.kind) {
+  permits(check: NameCheck): boolean {
+    const { name } = check
+    switch (check.kind) {
       case 'key':
-        return this.#mayUseKey(name, 0, name.length, use.right)
+        return this.#mayUseKey(name, 0, name.length, check.permission)
       case 'range':
-        return this.#keys.some((pattern) => (pattern.rights & use.right) === use.right && pattern.covers(name, use.lt))
+        return this.#keys.some(
+          (pattern) => (pattern.permissions & check.permission) === check.permission && pattern.covers(name, check.lt),
+        )
       case 'channel':
         return this.#channels.some((pattern) => pattern.matches(name, 0, name.length))
       case 'pattern':
@@ -185,10 +197,10 @@ export class User {
   }
 
   /**
-   * The one check of rights, for all ports. One selector must allow the command, the keys in `args`, and all of `uses`.
+   * The one check of rights, for all ports. One selector must allow the command, the keys in `args`, and all of `aclChecks`.
    * `args` has the right number of arguments.
    */
-  denial(command: Command, uses: readonly Use[], args?: CommandArguments): Denial | undefined {
+  denial(command: Command, aclChecks: readonly AclCheck[], args?: CommandArguments): Denial | undefined {
     this.#selectors ??= this.stored.selectors.map((each) => new Selector(each, this.#table))
     const selectors = this.#selectors
     let denial: Denial | undefined
@@ -196,31 +208,31 @@ export class User {
     for (let i = 0; i < selectors.length; i++) {
       const selector = selectors[i]!
       if (!selector.mayRun(command, args)) continue
-      const other = selector.deniedCommand(command, uses)
+      const other = selector.deniedCommand(command, aclChecks)
       if (other !== undefined) {
         denial ??= { reason: 'command', object: other, command }
         continue
       }
       const at = args === undefined ? 0 : selector.deniedKey(command, args)
-      const use = at === 0 && uses.length > 0 ? deniedUse(selector, uses) : undefined
-      if (at === 0 && use === undefined) return undefined
+      const check = at === 0 && aclChecks.length > 0 ? deniedCheck(selector, aclChecks) : undefined
+      if (at === 0 && check === undefined) return undefined
       // As in Redis, the selector that has come furthest tells what is missing.
       if (at < furthest) continue
       furthest = at
-      const reason = use?.kind === 'channel' || use?.kind === 'pattern' ? 'channel' : 'key'
-      const object = use === undefined ? args!.text(at) : keyName(use.name) + (use.kind === 'range' ? '*' : '')
+      const reason = check?.kind === 'channel' || check?.kind === 'pattern' ? 'channel' : 'key'
+      const object = check === undefined ? args!.text(at) : keyName(check.name) + (check.kind === 'range' ? '*' : '')
       denial = { reason, object, command }
     }
     return denial ?? { reason: 'command', object: command.fullName, command }
   }
 }
 
-function deniedUse(selector: Selector, uses: readonly Use[]): NamedUse | undefined {
-  for (const use of uses) {
-    if ('name' in use && !selector.permits(use)) return use
-    if (use.kind !== 'arguments') continue
-    for (let i = 1; i <= use.last; i++) {
-      const channel = { kind: use.each, name: use.args.view(i) }
+function deniedCheck(selector: Selector, aclChecks: readonly AclCheck[]): NameCheck | undefined {
+  for (const check of aclChecks) {
+    if ('name' in check && !selector.permits(check)) return check
+    if (check.kind !== 'arguments') continue
+    for (let i = 1; i <= check.last; i++) {
+      const channel = { kind: check.each, name: check.args.view(i) }
       if (!selector.permits(channel)) return channel
     }
   }

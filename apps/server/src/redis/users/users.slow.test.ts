@@ -108,18 +108,18 @@ test('a password that was right is refused after it is removed, and ACL LIST mov
 
 test('the routes create, replace, list and delete users', async () => {
   const { node } = await testNode()
-  const ask = httpAs(node, 'default')
+  const request = httpAs(node, 'default')
   const path = `/api/v1/users/${encodeURIComponent('team/ada')}`
-  await ask('PUT', path, { rules: '~a* +@all', password: 'two words' })
-  const replaced = await ask('PUT', path, { rules: '%R~é* +get (~b +set)' })
+  await request('PUT', path, { rules: '~a* +@all', password: 'two words' })
+  const replaced = await request('PUT', path, { rules: '%R~é* +get (~b +set)' })
   const rules = '%R~é* resetchannels -@all +get (~b resetchannels -@all +set)'
   expect(replaced.body).toEqual({ name: 'team/ada', isOn: true, passwords: 1, takesAnyPassword: false, rules })
   expect((await httpAs(node, 'team/ada', 'two words')('GET', '/api/v1/kv/é')).status).toBe(404)
   for (const wrong of [{ rules: '+nothing' }, { rules: '(~a' }, {}, { rules: '', password: '' }])
-    expect((await ask('PUT', path, wrong)).status).toBe(400)
-  expect((await ask('GET', '/api/v1/users')).body.users).toMatchObject([{ name: 'default' }, replaced.body])
+    expect((await request('PUT', path, wrong)).status).toBe(400)
+  expect((await request('GET', '/api/v1/users')).body.users).toMatchObject([{ name: 'default' }, replaced.body])
   const statuses = []
-  for (const each of [path, path, '/api/v1/users/default']) statuses.push((await ask('DELETE', each)).status)
+  for (const each of [path, path, '/api/v1/users/default']) statuses.push((await request('DELETE', each)).status)
   expect(statuses).toEqual([200, 404, 400])
 })
 
@@ -166,9 +166,9 @@ test('the log names the user of refusals and actions, and has no password and no
   )
   const ada = await loggedIn(node, 'ada', 'hush-1')
   await ada.all('GET hush-key', 'AUTH ada hush-2', 'AUTH hush-name x', 'CONFIG SET timeout 0')
-  const ask = httpAs(node, 'ada', 'hush-1')
-  await ask('PUT', '/api/v1/kv/hush-key', { value: 'hush-value' })
-  await ask('POST', '/api/v1/cluster/check')
+  const request = httpAs(node, 'ada', 'hush-1')
+  await request('PUT', '/api/v1/kv/hush-key', { value: 'hush-value' })
+  await request('POST', '/api/v1/cluster/check')
   expect(await admin.last('ACL LOG')).toMatch(/context http object set .*object AUTH username ada .*object hush-key/)
   expect(await admin.last('SLOWLOG GET 100')).not.toMatch(/hush-[12]/)
   expect(await admin.last('CASKADE.BACKUP SETTINGS')).not.toMatch(/\bada\b/)
@@ -207,16 +207,16 @@ test('while wrong logins wait, writes are synced, others log in, and the queue s
   await loggedIn(node, 'ada', 'right')
   const clients = await Promise.all(Array.from({ length: 40 }, () => redisClient(node)))
   const replies = new Set<string>()
-  let isOver = false
+  let isDone = false
   // They never stop by themselves, so whatever had to wait for them would never end.
   const guessing = clients.map(async (client, i) => {
-    for (let round = 0; !isOver; round++) replies.add((await client.last(`AUTH ada ${i}-${round}`)).split(' ')[0]!)
+    for (let round = 0; !isDone; round++) replies.add((await client.last(`AUTH ada ${i}-${round}`)).split(' ')[0]!)
   })
   await expect.poll(() => [...replies].sort(), { timeout: 60_000 }).toEqual(['-TRYAGAIN', '-WRONGPASS'])
   expect(await admin.last('SET a 1')).toBe('+OK')
   for (const name of ['ada', 'bob']) await loggedIn(node, name, 'right')
   expect(await admin.last('ACL SETUSER bob >next')).toBe('+OK')
-  isOver = true
+  isDone = true
   await Promise.all(guessing)
 })
 

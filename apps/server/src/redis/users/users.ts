@@ -5,8 +5,8 @@ import { RequestError } from '../../keyspace/request-error.js'
 import type { Logger } from '../../log.js'
 import type { Router } from '../../routing/router.js'
 import { type Edit, sharedSecretProblem, UserCatalog } from '../../routing/user-catalog.js'
+import { noAclChecks } from '../acl-checks.js'
 import type { Commands } from '../command.js'
-import { noUses } from '../uses.js'
 import { AccessLog } from './access-log.js'
 import { PasswordHasher } from './password-hasher.js'
 import { defaultUser, digestOf, newUser, type RuleContext, saltOf, withRules } from './rules.js'
@@ -34,10 +34,10 @@ const newSalt = () => randomBytes(16).toString('base64url')
 /** For names that no user has, so that their logins take as long as others. */
 const unusedSalt = newSalt()
 /** Takes the same time wherever the two differ. Both are digests, or hashes. */
-const isSame = (a: string, b: string) => timingSafeEqual(Buffer.from(a), Buffer.from(b))
+const isEqualConstantTime = (a: string, b: string) => timingSafeEqual(Buffer.from(a), Buffer.from(b))
 
 /** Rules need the hash of a password that has not been computed yet. */
-class HashMissing extends Error {
+class HashMissingError extends Error {
   readonly salt: string
   readonly digest: string
 
@@ -63,7 +63,7 @@ export class Users {
   readonly #passwordDigest: string | undefined
   readonly #unlocksDefault: boolean
   /** By hash: the digest of its password, since a login with it has succeeded. */
-  readonly #remembered = new Map<string, string>()
+  readonly #verifiedDigests = new Map<string, string>()
   #adopted = '[]'
 
   constructor(router: Router, commands: Commands, options: UsersOptions) {
@@ -141,40 +141,42 @@ export class Users {
     for (const [name, stored] of next)
       if (!this.#byName.has(name)) this.#byName.set(name, new User(stored, this.commands))
     const hashes = new Set(users.flatMap(({ passwords }) => passwords))
-    for (const hash of this.#remembered.keys()) if (!hashes.has(hash)) this.#remembered.delete(hash)
+    for (const hash of this.#verifiedDigests.keys()) if (!hashes.has(hash)) this.#verifiedDigests.delete(hash)
     for (const listener of this.listeners) listener(locked)
   }
 
   // Logins
 
   /** Whether it takes no scrypt to tell that this user may log in with this password. */
-  admitsAtOnce(user: User, password: Uint8Array): boolean {
+  admitsWithoutHashing(user: User, password: Uint8Array): boolean {
     const { isOn, passwords } = user.stored
     if (!isOn) return false
     if (this.takesAnyPassword(user)) return true
     const digest = digestOf(password)
-    if (user === this.default) return isSame(digest, this.#passwordDigest!)
-    return passwords.some((hash) => this.#remembered.has(hash) && isSame(this.#remembered.get(hash)!, digest))
+    if (user === this.default) return isEqualConstantTime(digest, this.#passwordDigest!)
+    return passwords.some(
+      (hash) => this.#verifiedDigests.has(hash) && isEqualConstantTime(this.#verifiedDigests.get(hash)!, digest),
+    )
   }
 
   /**
-   * For a name other than `default`, after `admitsAtOnce`. `undefined`: it is refused. `host`: of the client.
+   * For a name other than `default`, after `admitsWithoutHashing`. `undefined`: it is refused. `host`: of the client.
    * @throws RequestError if too many logins wait
    */
   async logIn(name: string, password: Uint8Array, host: string): Promise<User | undefined> {
     const user = this.named(name)
     const digest = digestOf(password)
-    const lane = `${host} ${user?.name ?? ''}`
+    const queueKey = `${host} ${user?.name ?? ''}`
     const salts = new Set(user?.stored.passwords.map(saltOf))
     for (const salt of salts.size === 0 ? [unusedSalt] : salts) {
-      if (hasher.isFull(lane, salt, digest)) {
+      if (hasher.isFull(queueKey, salt, digest)) {
         await this.runtime.sleep(busyDelayMs)
         throw new RequestError('CASKADE_OVERLOADED', 'too many logins wait for their check: try again')
       }
-      const hash = await hasher.hash(lane, salt, digest)
+      const hash = await hasher.hash(queueKey, salt, digest)
       // As the user is now.
-      if (user?.stored.isOn !== true || !user.stored.passwords.some((each) => isSame(each, hash))) continue
-      this.#remembered.set(hash, digest)
+      if (user?.stored.isOn !== true || !user.stored.passwords.some((each) => isEqualConstantTime(each, hash))) continue
+      this.#verifiedDigests.set(hash, digest)
       return user
     }
     return undefined
@@ -185,7 +187,7 @@ export class Users {
   /** A change may wait for hashes and for other changes. `by` must still have the right when it is made. */
   #change(by: User, command: string, edit: Edit): Promise<void> {
     return this.#catalog.change((users) => {
-      if (by.denial(this.commands.named(command)!, noUses) === undefined) return edit(users)
+      if (by.denial(this.commands.named(command)!, noAclChecks) === undefined) return edit(users)
       throw new RequestError('CASKADE_FORBIDDEN', `the user ${by.name} may no longer change users`)
     })
   }
@@ -199,7 +201,7 @@ export class Users {
       newSalt: newSalt(),
       hashOf(salt, digest) {
         if (hashes.has(salt + digest)) return hashes.get(salt + digest)!
-        throw new HashMissing(salt, digest)
+        throw new HashMissingError(salt, digest)
       },
     }
     const created = name === 'default' ? defaultUser : newUser(name, randomBytes(6).toString('base64url'))
@@ -212,7 +214,7 @@ export class Users {
         await this.#change(by, 'acl|setuser', edit)
         return this.log.userChanged(by.name, 'set', name)
       } catch (error) {
-        if (!(error instanceof HashMissing)) throw error
+        if (!(error instanceof HashMissingError)) throw error
         hashes.set(error.salt + error.digest, await hasher.hash('changes', error.salt, error.digest))
       }
     }

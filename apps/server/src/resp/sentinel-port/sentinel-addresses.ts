@@ -7,7 +7,7 @@ export interface SentinelAddresses {
   tls?: string
 }
 
-interface Greeting {
+interface AddressRequest {
   readonly about: typeof topic
   readonly from: number
   readonly addresses: SentinelAddresses
@@ -26,13 +26,13 @@ export class SentinelAddressExchange {
   readonly #partitions: Partitions
   readonly #own: SentinelAddresses
   readonly #known = new Map<number, SentinelAddresses>()
-  readonly #askedAtMs = new Map<number, number>()
+  readonly #requestedAtMs = new Map<number, number>()
   readonly stop: Cancel
 
   constructor(partitions: Partitions, runtime: Runtime, own: SentinelAddresses) {
     this.#partitions = partitions
     this.#own = own
-    partitions.topics.set(topic, ({ from, addresses }: Greeting) => {
+    partitions.topics.set(topic, ({ from, addresses }: AddressRequest) => {
       this.#known.set(from, addresses)
       return own
     })
@@ -46,18 +46,18 @@ export class SentinelAddressExchange {
 
   #refresh(nowMs: number): void {
     for (const node of this.#partitions.livingOthers) {
-      if (nowMs - (this.#askedAtMs.get(node) ?? -Infinity) < refreshMs) continue
-      this.#askedAtMs.set(node, nowMs)
-      void this.#ask(node)
+      if (nowMs - (this.#requestedAtMs.get(node) ?? -Infinity) < refreshMs) continue
+      this.#requestedAtMs.set(node, nowMs)
+      void this.#request(node)
     }
   }
 
-  async #ask(node: number): Promise<void> {
+  async #request(node: number): Promise<void> {
     const partitions = this.#partitions
     const before = this.#known.get(node)
-    const greeting: Greeting = { about: topic, from: partitions.node.member, addresses: this.#own }
-    const answer = await partitions.askNode<SentinelAddresses>(node, greeting)
-    if (answer !== undefined) this.#known.set(node, answer)
+    const request: AddressRequest = { about: topic, from: partitions.node.member, addresses: this.#own }
+    const response = await partitions.askNode<SentinelAddresses>(node, request)
+    if (response !== undefined) this.#known.set(node, response)
     // A dead node stays listed, and so does one whose own greeting has arrived meanwhile.
     else if (partitions.livingOthers.includes(node) && this.#known.get(node) === before) this.#known.delete(node)
   }

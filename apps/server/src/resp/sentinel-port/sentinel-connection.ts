@@ -47,7 +47,7 @@ export class SentinelConnection implements SentinelListener {
     return this.#socket.writable && this.#session.subscriptions > 0
   }
 
-  hear(channel: string, text: string): void {
+  notify(channel: string, text: string): void {
     // Deferred, because a command may be writing its reply to `out`.
     queueMicrotask(() => this.#send(() => this.#session.writeEvent(channel, text, out)))
   }
@@ -84,7 +84,7 @@ export class SentinelConnection implements SentinelListener {
 
   #runCommands(): 'continue' | 'read' | 'close' {
     const [parser, received, session] = [this.#parser, this.#received, this.#session]
-    const view = this.#sentinel.look(this.isTls)
+    const view = this.#sentinel.refresh(this.isTls)
     // Predis gives up after a null reply, and redis-rb after an error. Every client skips a Sentinel that hangs up.
     if (view.master === undefined && session.subscriptions === 0) return 'close'
     for (let i = 0; i < commandsPerTurn; i++) {

@@ -6,7 +6,7 @@ import { createTestCluster } from '../../test-cluster/index.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { rawExchange, testNode } from '../../testing/test-node.js'
 
-const askAddress = 'SENTINEL GET-MASTER-ADDR-BY-NAME mymaster'
+const getMasterAddress = 'SENTINEL GET-MASTER-ADDR-BY-NAME mymaster'
 const portOf = (node: Node): number => node.sentinelPorts.plain!
 const sentinelClient = (node: Node) => redisClient({ resp: { port: portOf(node) } })
 
@@ -21,7 +21,7 @@ test('the port is off by default, and its other settings need it', async () => {
 test('it answers as a Sentinel without the password of the node, in both protocols', async () => {
   const { node } = await testNode({ sentinelPort: 0, password: 'secret' })
   const { all, last } = await sentinelClient(node)
-  expect(await all(askAddress, 'ROLE', 'SENTINEL SENTINELS mymaster')).toEqual([
+  expect(await all(getMasterAddress, 'ROLE', 'SENTINEL SENTINELS mymaster')).toEqual([
     `*2 127.0.0.1 ${node.resp.port}`,
     '*2 sentinel *1 mymaster',
     '*0',
@@ -76,8 +76,9 @@ test('each password opens only its own port', async () => {
     const { all, last } = await sentinelClient(node)
     for (const reply of await all('AUTH secret', 'AUTH other word', 'HELLO 3 AUTH default secret'))
       expect(reply).toMatch(/^-WRONGPASS /)
-    for (const reply of await all(askAddress, 'HELLO 3', 'INFO', 'PSUBSCRIBE *')) expect(reply).toMatch(/^-NOAUTH /)
-    expect(await last(login, askAddress)).toBe(`*2 127.0.0.1 ${node.resp.port}`)
+    for (const reply of await all(getMasterAddress, 'HELLO 3', 'INFO', 'PSUBSCRIBE *'))
+      expect(reply).toMatch(/^-NOAUTH /)
+    expect(await last(login, getMasterAddress)).toBe(`*2 127.0.0.1 ${node.resp.port}`)
   }
   expect(await (await redisClient(node)).last('AUTH word')).toMatch(/^-WRONGPASS /)
 })
@@ -109,13 +110,13 @@ test('nodes name the Sentinel ports of those that have one', async () => {
   const cluster = await createTestCluster({ nodes: 3, partitions: 1, config: (node) => configs[node - 1]! })
   onTestFinished(() => cluster.close())
   const [one, two] = [await sentinelClient(cluster.node(1).server), await sentinelClient(cluster.node(2).server)]
-  const ask = 'SENTINEL SENTINELS mymaster'
-  await expect.poll(() => one.last(ask)).toMatch(/^\*1 .* ip two.test port 26379 /)
+  const listSentinels = 'SENTINEL SENTINELS mymaster'
+  await expect.poll(() => one.last(listSentinels)).toMatch(/^\*1 .* ip two.test port 26379 /)
   expect(await one.last('SENTINEL MASTERS')).toMatch(/num-other-sentinels 1$/)
   await cluster.kill(1)
-  await expect.poll(() => two.last(ask)).toMatch(/^\*1 .* s_down,sentinel$/)
+  await expect.poll(() => two.last(listSentinels)).toMatch(/^\*1 .* s_down,sentinel$/)
   await cluster.restart(1)
-  await expect.poll(() => two.last(ask)).toContain(`ip 127.0.0.1 port ${portOf(cluster.node(1).server)} `)
+  await expect.poll(() => two.last(listSentinels)).toContain(`ip 127.0.0.1 port ${portOf(cluster.node(1).server)} `)
 })
 
 test('any pattern hears of a switch, and the node that is cut off hangs up until it is back', async () => {
@@ -123,12 +124,12 @@ test('any pattern hears of a switch, and the node that is cut off hangs up until
   onTestFinished(() => cluster.close())
   const old = cluster.leaderOf('any')
   const other = await sentinelClient(cluster.nodes.find((node) => node !== old)!.server)
-  await expect.poll(() => other.last(askAddress)).toBe(`*2 127.0.0.1 ${old.port}`)
+  await expect.poll(() => other.last(getMasterAddress)).toBe(`*2 127.0.0.1 ${old.port}`)
   await other.all('PSUBSCRIBE +sw*')
   cluster.partition(old)
   expect((await other.read(1))[0]).toContain(`*4 pmessage +sw* +switch-master mymaster 127.0.0.1 ${old.port} `)
-  const askOld = () => rawExchange(portOf(old.server), `${askAddress}\r\nQUIT\r\n`)
-  await expect.poll(askOld).toBe('')
+  const queryOld = () => rawExchange(portOf(old.server), `${getMasterAddress}\r\nQUIT\r\n`)
+  await expect.poll(queryOld).toBe('')
   cluster.heal()
-  await expect.poll(askOld).toMatch(/^\*2/)
+  await expect.poll(queryOld).toMatch(/^\*2/)
 })

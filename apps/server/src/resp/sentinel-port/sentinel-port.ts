@@ -97,9 +97,9 @@ export class SentinelPort {
     socket.allowHalfOpen = true
     socket.setKeepAlive(true, defaultLimits.keepAliveMs)
     const checkLogin = (user: string, password: Uint8Array): boolean => {
-      const isRight = timingSafeEqual(digest(password), digest(sentinelPassword!)) && user === 'default'
-      if (!isRight) this.#log('warn', { event: 'login-refused', client }, 'a login at the Sentinel port was refused')
-      return isRight
+      const isValid = timingSafeEqual(digest(password), digest(sentinelPassword!)) && user === 'default'
+      if (!isValid) this.#log('warn', { event: 'login-refused', client }, 'a login at the Sentinel port was refused')
+      return isValid
     }
     const connection = new SentinelConnection(socket, this.#sentinel, runtime, {
       id: this.#nextId++,

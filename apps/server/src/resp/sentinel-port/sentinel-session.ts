@@ -7,8 +7,8 @@ import { redisVersion } from '../../redis/redis-version.js'
 import type { ReplyWriter } from '../../redis/reply-writer.js'
 import { downChannel } from '../../redis/sentinel/sentinel.js'
 import {
+  addressForClient,
   otherSentinels,
-  reachedAt,
   type SentinelClient,
   type SentinelView,
   sentinelSubcommands,
@@ -95,7 +95,7 @@ export class SentinelSession {
     const subcommand = sentinelSubcommands.find(({ name }) => name === args.text(1).toLowerCase())
     if (subcommand === undefined) out.error(`ERR unknown subcommand '${args.shown(1, 128)}'. Try SENTINEL HELP.`)
     else if (subcommand.arity !== args.count) out.error(wrongArity(`sentinel|${subcommand.name}`))
-    else subcommand.answer(args, out, view, this.#context)
+    else subcommand.handle(args, out, view, this.#context)
   }
 
   /** A port without a password accepts any login, because some clients send the master's to Sentinels too. */
@@ -143,7 +143,7 @@ export class SentinelSession {
       out.error(
         'ERR unknown subcommand or wrong number of arguments: the Sentinel port has CLIENT ID, GETNAME, SETNAME and SETINFO',
       )
-    else if (this.#name === '') out.none()
+    else if (this.#name === '') out.null()
     else out.bulkText(this.#name)
   }
 
@@ -158,7 +158,7 @@ export class SentinelSession {
   }
 
   #info(args: CommandArguments, out: ReplyWriter, view: SentinelView): void {
-    const master = view.master && reachedAt(this.#context.localAddress, view.master.addresses.resp)
+    const master = view.master && addressForClient(this.#context.localAddress, view.master.addresses.resp)
     const sentinels = otherSentinels(view, this.#context).length + 1
     const masters = master
       ? [`master0:name=${view.name},status=ok,address=${master.host}:${master.port},slaves=0,sentinels=${sentinels}`]
@@ -172,9 +172,9 @@ export class SentinelSession {
       ],
       Sentinel: [`sentinel_masters:${masters.length}`, ...masters],
     }
-    const asked = args.texts(1).map((name) => name.toLowerCase())
-    const wantsAll = asked.length === 0 || asked.some((name) => ['all', 'default', 'everything'].includes(name))
-    const shown = Object.entries(sections).filter(([title]) => wantsAll || asked.includes(title.toLowerCase()))
+    const requested = args.texts(1).map((name) => name.toLowerCase())
+    const wantsAll = requested.length === 0 || requested.some((name) => ['all', 'default', 'everything'].includes(name))
+    const shown = Object.entries(sections).filter(([title]) => wantsAll || requested.includes(title.toLowerCase()))
     out.verbatim(shown.map(([title, lines]) => [`# ${title}`, ...lines, ''].join('\r\n')).join('\r\n'))
   }
 
@@ -210,7 +210,7 @@ export class SentinelSession {
   #confirm(command: string, name: string | undefined, out: ReplyWriter): void {
     out.push(3)
     out.bulkText(command)
-    if (name === undefined) out.none()
+    if (name === undefined) out.null()
     else out.bulkText(name)
     out.integer(this.subscriptions)
   }

@@ -10,7 +10,7 @@ const collectedBytesMax = 16 << 20
 /** Roughly what a change takes besides key and value. */
 const changeBytes = 200
 /** A waiting client hears so often that nothing has happened. */
-const lookEveryMs = 250
+const checkEveryMs = 250
 
 /**
  * Collects the changes of the partitions that this node leads, for one connection. It ends when one could be missed: see
@@ -34,12 +34,12 @@ export class ChangeCollector {
   constructor(session: Session, prefix: Uint8Array) {
     this.#session = session
     this.prefix = prefix
-    this.#cancelTimer = every(session.node.router.runtime, lookEveryMs, () => this.#look())
+    this.#cancelTimer = every(session.node.router.runtime, checkEveryMs, () => this.#check())
     this.#latest = session.node.store.catalog?.latest ?? 0
     this.#terms = this.#sumOfTerms()
     const { topology, strong } = session.node.partitions?.node ?? {}
-    for (const [partition, rows] of topology?.rows.entries() ?? [])
-      if (rows.at(-1)!.leader === strong!.self)
+    for (const [partition, configs] of topology?.rows.entries() ?? [])
+      if (configs.at(-1)!.leader === strong!.self)
         this.#versions.set(partition, strong!.status(partition)?.appliedTime ?? 0)
     this.#collect(prefix).catch((error: Error) => this.#end(error.message))
   }
@@ -50,7 +50,7 @@ export class ChangeCollector {
       await new Promise<void>((resolve) => {
         this.#wake = resolve
       })
-    this.#session.gather(0)
+    this.#session.setPendingBytes(0)
     return this.#collected.splice(0)
   }
 
@@ -60,8 +60,8 @@ export class ChangeCollector {
     let beginsBatch = true
     for await (const change of store.changes(store.stats().sequence, { live: true, signal: this.#stop.signal })) {
       // A node that gives a partition away deletes its records, which is no change.
-      if (session.closed || partitions?.node.topology?.epoch !== this.#epoch) this.#look()
-      if (session.gatheredBytes > collectedBytesMax) this.#end('the changes are read too slowly')
+      if (session.closed || partitions?.node.topology?.epoch !== this.#epoch) this.#check()
+      if (session.pendingBytes > collectedBytesMax) this.#end('the changes are read too slowly')
       if (this.endReason !== undefined) return
       const version = this.#versionOf(change, beginsBatch)
       beginsBatch = change.batchEnd
@@ -76,7 +76,7 @@ export class ChangeCollector {
     const isHead = change.type === 'put' && isOfCollection(change.tag)
     this.#collected.push(isHead ? { ...change, value: new Uint8Array() } : change)
     const bytes = changeBytes + key.length + (change.type === 'put' ? change.value.length : 0)
-    this.#session.gather(this.#session.gatheredBytes + bytes)
+    this.#session.setPendingBytes(this.#session.pendingBytes + bytes)
     this.#wakeSoon()
   }
 
@@ -102,10 +102,10 @@ export class ChangeCollector {
   #sumOfTerms(): number {
     const { topology } = this.#session.node.partitions?.node ?? {}
     this.#epoch = topology?.epoch
-    return topology?.rows.reduce((sum, rows) => sum + rows.at(-1)!.term, 1) ?? 0
+    return topology?.rows.reduce((sum, configs) => sum + configs.at(-1)!.term, 1) ?? 0
   }
 
-  #look(): void {
+  #check(): void {
     if (this.#session.closed) this.#end('the connection is closed')
     else if (this.#sumOfTerms() !== this.#terms) this.#end('a partition has got another leader or other owners')
     this.#wakeSoon()

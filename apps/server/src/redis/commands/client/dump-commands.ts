@@ -24,10 +24,10 @@ import { wholeNumber } from './record-arguments.js'
 
 /* The commands of `@caskade/backup`: docs/server/client-commands.md#backups */
 
-type Run = (session: Session, args: CommandArguments) => Promise<Reply>
+type Handler = (session: Session, args: CommandArguments) => Promise<Reply>
 
-const answering =
-  (name: string, run: Run): Run =>
+const withFailureReply =
+  (name: string, run: Handler): Handler =>
   (session, args) =>
     run(session, args).catch((error: unknown) => failureReply(session.node, name, error))
 
@@ -64,7 +64,7 @@ function partitionsIn(digits: Buffer, count: number): Set<number> {
 }
 
 /** CASKADE.DUMP after [FRACTION | PARTITIONS digits | BUCKET prefix partition | KEYS prefix | SIBLINGS keys] */
-export const dump = answering('caskade.dump', async ({ node }, args) => {
+export const dump = withFailureReply('caskade.dump', async ({ node }, args) => {
   const after = copyOf(args, 1)
   if (after.length > keyBytesMax) throw new RangeError('no page ends at this key')
   const { router } = node
@@ -90,7 +90,7 @@ export function mayLoad({ node, user, authenticated }: Session, args: CommandArg
 }
 
 /** CASKADE.LOAD key value tag expires-at [key value tag expires-at ...] */
-export const load = answering('caskade.load', async ({ node }, args) => {
+export const load = withFailureReply('caskade.load', async ({ node }, args) => {
   if (args.count % 4 !== 1) throw new RangeError('CASKADE.LOAD takes key, value, tag and expires-at for each record')
   const puts: Operation[] = []
   // The connection uses the bytes of the arguments again.
@@ -106,7 +106,7 @@ export const load = answering('caskade.load', async ({ node }, args) => {
 })
 
 /** CASKADE.BACKUP SETTINGS | BUCKET prefix json | REPORT restorable-at proven-at [json] */
-export const backup = answering('caskade.backup', async ({ node, user, link }, args) => {
+export const backup = withFailureReply('caskade.backup', async ({ node, user, link }, args) => {
   const is = (word: string, count: number) => args.is(1, word) && args.count === count
   if (is('settings', 2)) {
     const { catalog } = node.router.env
@@ -118,7 +118,7 @@ export const backup = answering('caskade.backup', async ({ node, user, link }, a
     node.users.log.action(user.name, 'caskade.backup bucket', link.address)
     await putBucket(node.router, checkPrefix(copyOf(args, 2)), copyOf(args, 3).toString())
   } else if (is('report', 4) || is('report', 5)) {
-    const health = args.count === 4 ? {} : parsed(copyOf(args, 4).toString())
+    const health = args.count === 4 ? {} : tryParseJson(copyOf(args, 4).toString())
     if (typeof health !== 'object') throw new RangeError('the last argument of REPORT is a JSON object')
     await node.backups.target.report({ ...health, restorableAt: timeAt(args, 2), provenAt: timeAt(args, 3) })
   } else
@@ -126,7 +126,7 @@ export const backup = answering('caskade.backup', async ({ node, user, link }, a
   return ok
 })
 
-function parsed(json: string): unknown {
+function tryParseJson(json: string): unknown {
   try {
     return JSON.parse(json)
   } catch {
@@ -139,7 +139,7 @@ async function putBucket({ partitions }: Router, prefix: string, json: string): 
     throw new RangeError(
       'buckets need a node that can be part of a cluster: start it with --store lsm and a free --peer-port',
     )
-  const settings = parsed(json)
+  const settings = tryParseJson(json)
   const { Check } = await import('typebox/value')
   if (!Check(BucketSettings, settings)) throw new RangeError('these are not the settings of a bucket')
   await partitions.bucketChanges.put(prefix, restorableSettings(settings, partitions.node.settings.replicas))

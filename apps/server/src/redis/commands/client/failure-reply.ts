@@ -1,10 +1,10 @@
 import { RequestError } from '../../../keyspace/request-error.js'
 import type { Reply } from '../../command.js'
-import { type EventLog, latin1Of, storeFailure } from '../../error-replies.js'
+import { type EventLog, failureMessage, latin1Of } from '../../error-replies.js'
 
 /** Errors of buckets keep their codes, except those after which the client tries again. */
 export function failureReply(node: EventLog, command: string, error: unknown): Reply {
-  const forRedis = storeFailure(node, command, error)
+  const forRedis = failureMessage(node, command, error)
   const isFinal = error instanceof RequestError && !forRedis.startsWith('TRYAGAIN')
   return (out) => out.error(isFinal ? `ERR ${error.code} ${latin1Of(error.message)}` : forRedis)
 }

@@ -9,9 +9,9 @@ import type { Session } from '../../sessions/session.js'
 export function hello({ node, link, isTls }: Session, args: CommandArguments, out: ReplyWriter): void {
   const { topology, strong } = node.partitions?.node ?? {}
   const { epoch = 0, members = [], rows = [] } = (strong && topology) ?? {}
-  const ownersOf = ({ leader, owners }: (typeof rows)[number][number]) => [...new Set([leader, ...owners])]
+  const replicasOf = ({ leader, owners }: (typeof rows)[number][number]) => [...new Set([leader, ...owners])]
   const { host } = addressFrom(link.localAddress)!
-  const answer = {
+  const reply = {
     valueBytesMax: node.valueBytesMax,
     commandBytesMax: node.limits.queryBytesMax,
     epoch,
@@ -23,7 +23,7 @@ export function hello({ node, link, isTls }: Session, args: CommandArguments, ou
         zone,
         address: clientAddresses && portsFor(asSeenAt(host, clientAddresses), isTls)?.resp,
       })),
-    owners: args.is(1, String(epoch)) ? undefined : rows.map((latest) => ownersOf(latest.at(-1)!)),
+    owners: args.is(1, String(epoch)) ? undefined : rows.map((configs) => replicasOf(configs.at(-1)!)),
   }
-  out.bulkBytes(Buffer.from(JSON.stringify(answer)))
+  out.bulkBytes(Buffer.from(JSON.stringify(reply)))
 }

@@ -6,16 +6,16 @@ import { failureReply } from './failure-reply.js'
 import { wholeNumber } from './record-arguments.js'
 
 /** A request that waits looks so often whether its connection is still there. */
-const lookEveryMs = 1000
+const checkEveryMs = 1000
 
 /** As `router.history.read`, but it stops waiting when the connection or the server closes. */
 export async function readHistory(session: Session, { waitMs = 0, ...request }: HistoryRequest): Promise<HistoryPage> {
   const deadlineMs = session.node.monotonic() + waitMs
-  for (let restMs = waitMs; ; ) {
-    const page = await session.node.router.history.read({ ...request, waitMs: Math.min(restMs, lookEveryMs) })
-    restMs = Math.ceil(deadlineMs - session.node.monotonic())
-    const isOver = restMs <= 0 || session.closed || session.link.isClosing === true
-    if (page.changes.length > 0 || !page.isNewest || request.since === undefined || isOver) return page
+  for (let remainingMs = waitMs; ; ) {
+    const page = await session.node.router.history.read({ ...request, waitMs: Math.min(remainingMs, checkEveryMs) })
+    remainingMs = Math.ceil(deadlineMs - session.node.monotonic())
+    const isDone = remainingMs <= 0 || session.closed || session.link.isClosing === true
+    if (page.changes.length > 0 || !page.isNewest || request.since === undefined || isDone) return page
     if (page.end.time <= page.latest) request.since = cursorOf(page.id, page.end)
   }
 }
@@ -25,9 +25,9 @@ const optional = (args: CommandArguments, at: number, name: string, max = Number
 
 /** CASKADE.HISTORY STATUS | ON keep-ms bytes-max | OFF | READ since prefix database limit wait-ms */
 export const history = (session: Session, args: CommandArguments): Promise<Reply> =>
-  answer(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.history', error))
+  runHistory(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.history', error))
 
-async function answer(session: Session, args: CommandArguments): Promise<Reply> {
+async function runHistory(session: Session, args: CommandArguments): Promise<Reply> {
   const { history } = session.node.router
   const is = (word: string, count: number) => args.is(1, word) && args.count === count
   if (is('read', 7)) {

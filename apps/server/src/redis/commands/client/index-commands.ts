@@ -15,9 +15,9 @@ const utf8At = (args: CommandArguments, index: number) => args.view(index).toStr
 
 /** CASKADE.INDEX CREATE name prefix path [path …] | DROP name | LIST | CHECK name [cursor] */
 export const index = (session: Session, args: CommandArguments): Promise<Reply> =>
-  answer(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.index', error))
+  runIndex(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.index', error))
 
-async function answer({ node, database }: Session, args: CommandArguments): Promise<Reply> {
+async function runIndex({ node, database }: Session, args: CommandArguments): Promise<Reply> {
   checkDatabase(database)
   const { indexes } = node.router
   if (args.is(1, 'list') && args.count === 2) {

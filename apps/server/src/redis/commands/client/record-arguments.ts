@@ -9,7 +9,7 @@ import { readInteger } from '../../integer-text.js'
 export const field = { key: 0, action: 1, value: 2, ttl: 3, condition: 4 } as const
 export const argumentsPerOperation = 5
 /** The arguments after all keys or operations. CASKADE.READ has the first two. */
-export const tail = { level: 0, since: 1, lane: 2, serial: 3, again: 4 } as const
+export const tail = { level: 0, since: 1, lane: 2, serial: 3, isRetry: 4 } as const
 export const readTail = 2
 export const writeTail = 5
 /** More than 100,000 years. */
@@ -36,7 +36,7 @@ export class WriteArguments implements OperationReader {
   #args!: CommandArguments
 
   /** From now on it reads these. */
-  of(args: CommandArguments): this {
+  reset(args: CommandArguments): this {
     const count = args.count - 1 - writeTail
     if (count % argumentsPerOperation !== 0) throw new RangeError(`an operation has ${argumentsPerOperation} arguments`)
     this.#args = args

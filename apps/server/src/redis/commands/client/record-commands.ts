@@ -56,7 +56,7 @@ export function writeRecord(out: ReplyWriter, record: BucketEntry): void {
 export function write(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
   const { store, now } = context
   checkDatabase(databaseOf(store))
-  operations.of(args)
+  operations.reset(args)
   const run = () => (failedConditions(store, operations) ? conditionFailed : applyWrites(store, operations, now, true))
   if (args.length(args.count - writeTail + tail.lane) > 0) out.integer(runOnce(context, args, run))
   else out.integer(operations.keyCount === 1 ? run() : store.atomic(run))

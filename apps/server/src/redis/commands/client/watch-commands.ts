@@ -1,10 +1,10 @@
 import { needsStrong } from '../../../keyspace/bucket-table.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
+import { type AclCheck, keysUnder } from '../../acl-checks.js'
 import type { Reply } from '../../command.js'
 import { latin1Of } from '../../error-replies.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import type { Session } from '../../sessions/session.js'
-import { keysUnder, type Use } from '../../uses.js'
 import { ChangeCollector } from './change-collector.js'
 import { checkDatabase } from './record-arguments.js'
 import { writeRecord } from './record-commands.js'
@@ -27,7 +27,7 @@ export function watch(session: Session, args: CommandArguments, out: ReplyWriter
   }
 }
 
-export function watchedKeys(_: CommandArguments, session: Session): Use[] {
+export function watchedKeys(_: CommandArguments, session: Session): AclCheck[] {
   const collector = collectors.get(session)
   return collector === undefined ? [] : [keysUnder(collector.prefix)]
 }
@@ -36,12 +36,12 @@ export function watchedKeys(_: CommandArguments, session: Session): Use[] {
 export async function changes(session: Session): Promise<Reply> {
   const collector = collectors.get(session)
   if (collector === undefined) throw new RangeError('send CASKADE.WATCH first')
-  const taken = await collector.take()
+  const collected = await collector.take()
   const { endReason } = collector
-  if (taken.length === 0 && endReason !== undefined) return (out) => out.error(`ERR CASKADE_TOO_OLD ${endReason}`)
+  if (collected.length === 0 && endReason !== undefined) return (out) => out.error(`ERR CASKADE_TOO_OLD ${endReason}`)
   return (out) => {
-    out.array(taken.length)
-    for (const change of taken) {
+    out.array(collected.length)
+    for (const change of collected) {
       out.array(change.type === 'deleteRange' ? 4 : 3)
       out.simple(change.type)
       out.bulkBytes(change.type === 'deleteRange' ? change.range.gte! : change.key)

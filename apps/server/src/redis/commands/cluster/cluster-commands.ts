@@ -1,11 +1,11 @@
 import { partitionOfSlot } from '@caskade/cluster'
 import { slotCount, slotOfKey } from '@caskade/engine'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
+import { readsAllKeys } from '../../acl-checks.js'
 import type { KeylessContext } from '../../command-context.js'
 import { helpReply, integerArgument } from '../../command-replies.js'
 import type { ReplyWriter } from '../../reply-writer.js'
-import type { RunSliced } from '../../sessions/session.js'
-import { readsAllKeys } from '../../uses.js'
+import type { AsyncHandler } from '../../sessions/session.js'
 import type { CommandSpec, SessionCommandSpec } from '../command-spec.js'
 import { countKeys } from '../keyspace/key-count.js'
 import { findKeys, findKeysNow, type KeySearch } from '../keyspace/key-search.js'
@@ -27,7 +27,7 @@ function searchOf(
   return { partitions, matches: (key) => slotOfKey(key, 0, key.length) === slot, slot, limit }
 }
 
-const searchSliced: RunSliced = (session, args, out) => {
+const searchAsync: AsyncHandler = (session, args, out) => {
   const search = searchOf(session, args, out)
   if (search === undefined) return undefined
   if (search.limit === undefined) return countKeys(session, search.partitions, search.slot)
@@ -47,7 +47,7 @@ function searchNow(session: KeylessContext, args: CommandArguments, out: ReplyWr
 const tips = 'nondeterministic_output'
 const since = '3.0.0'
 
-const showing = (name: string, summary: string, write: WriteSlotMap): SessionCommandSpec => ({
+const slotMapSubcommand = (name: string, summary: string, write: WriteSlotMap): SessionCommandSpec => ({
   name,
   arity: 2,
   flags: 'stale',
@@ -58,22 +58,26 @@ const showing = (name: string, summary: string, write: WriteSlotMap): SessionCom
   run: (session, _, out) => write(out, session.node.slotMap(session.isTls), session),
 })
 
-const searching = {
+const searchSpec = {
   flags: 'stale',
-  usesStore: true,
-  runAnywhere: searchNow,
-  runSliced: searchSliced,
+  isWholeKeyspace: true,
+  runWithoutSession: searchNow,
+  runAsync: searchAsync,
   since,
   complexity: 'O(N) where N is the number of keys of a node.',
   differs: 'works on any node, but scans all keys on the leader, like `KEYS`',
 }
 
 const subcommands: readonly SessionCommandSpec[] = [
-  showing('info', 'Show the state of the cluster', writeInfo),
-  { ...showing('myid', 'Show the id of this node', writeMyId), tips: undefined },
-  showing('nodes', 'List the nodes with their slots, as text', writeNodes),
-  { ...showing('slots', 'List the runs of slots with their nodes', writeSlots), flags: 'loading stale' },
-  { ...showing('shards', 'List the nodes with their slots', writeShards), flags: 'loading stale', since: '7.0.0' },
+  slotMapSubcommand('info', 'Show the state of the cluster', writeInfo),
+  { ...slotMapSubcommand('myid', 'Show the id of this node', writeMyId), tips: undefined },
+  slotMapSubcommand('nodes', 'List the nodes with their slots, as text', writeNodes),
+  { ...slotMapSubcommand('slots', 'List the runs of slots with their nodes', writeSlots), flags: 'loading stale' },
+  {
+    ...slotMapSubcommand('shards', 'List the nodes with their slots', writeShards),
+    flags: 'loading stale',
+    since: '7.0.0',
+  },
   {
     name: 'keyslot',
     arity: 3,
@@ -83,8 +87,8 @@ const subcommands: readonly SessionCommandSpec[] = [
     summary: 'Compute the slot of a key',
     run: (_, args, out) => out.integer(slotOfKey(args.bytes, args.start(2), args.end(2))),
   },
-  { ...searching, name: 'countkeysinslot', arity: 3, summary: 'Count the keys of a slot' },
-  { ...searching, name: 'getkeysinslot', arity: 4, summary: 'List keys of a slot', tips, uses: readsAllKeys },
+  { ...searchSpec, name: 'countkeysinslot', arity: 3, summary: 'Count the keys of a slot' },
+  { ...searchSpec, name: 'getkeysinslot', arity: 4, summary: 'List keys of a slot', tips, aclChecks: readsAllKeys },
 ]
 
 const parameters: Record<string, string> = {
@@ -97,7 +101,7 @@ const help = subcommands.flatMap(({ name, summary }) => [
   `    ${summary}.`,
 ])
 
-const accepted = (name: string, flags: string): CommandSpec => ({
+const noOpCommand = (name: string, flags: string): CommandSpec => ({
   name,
   arity: 1,
   flags,
@@ -130,7 +134,7 @@ export const clusterCommands: readonly CommandSpec[] = [
       },
     ],
   },
-  accepted('readonly', 'loading stale fast'),
-  accepted('readwrite', 'loading stale fast'),
-  accepted('asking', 'fast'),
+  noOpCommand('readonly', 'loading stale fast'),
+  noOpCommand('readwrite', 'loading stale fast'),
+  noOpCommand('asking', 'fast'),
 ]

@@ -19,18 +19,18 @@ export const writeMyId: WriteSlotMap = (out, { self }) => out.bulkText(idOf(self
 
 export const writeSlots: WriteSlotMap = (out, { nodes }, session) => {
   const runs = nodes.flatMap((node) => {
-    const shown = { ...endpointOf(node, session), id: idOf(node) }
-    return node.slots.map(([first, last]) => ({ first, last, shown }))
+    const endpoint = { ...endpointOf(node, session), id: idOf(node) }
+    return node.slots.map(([first, last]) => ({ first, last, shown: endpoint }))
   })
   out.array(runs.length)
-  for (const { first, last, shown } of runs.sort((a, b) => a.first - b.first)) {
+  for (const { first, last, shown: endpoint } of runs.sort((a, b) => a.first - b.first)) {
     out.array(3)
     out.integer(first)
     out.integer(last)
     out.array(4)
-    out.bulkText(shown.host)
-    out.integer(shown.port)
-    out.bulkText(shown.id)
+    out.bulkText(endpoint.host)
+    out.integer(endpoint.port)
+    out.bulkText(endpoint.id)
     out.map(0)
   }
 }

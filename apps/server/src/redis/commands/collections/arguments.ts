@@ -16,14 +16,14 @@ export function integerAt(
   return value
 }
 
-export function integerFrom(least: number, args: CommandArguments, index: number, message: string): number {
+export function integerAtLeast(min: number, args: CommandArguments, index: number, message: string): number {
   const value = integerAt(args, index, message)
-  if (value < least) throw new RangeError(message)
+  if (value < min) throw new RangeError(message)
   return value
 }
 
 export const countAt = (args: CommandArguments, index: number): number =>
-  integerFrom(0, args, index, 'value is out of range, must be positive')
+  integerAtLeast(0, args, index, 'value is out of range, must be positive')
 
 /** A count whose sign has a meaning, so it must have a negative. */
 export function signedCountAt(args: CommandArguments, index: number): number {
@@ -98,7 +98,7 @@ export function ranksOf(first: number, last: number, size: number): Ranks {
   return { rank, count: Math.max(0, Math.min(size - 1, last < 0 ? size + last : last) - rank + 1) }
 }
 
-export interface PopOfKeys<Side> {
+export interface MultiPop<Side> {
   /** The arguments that are keys. */
   readonly keys: number[]
   readonly side: Side
@@ -106,17 +106,17 @@ export interface PopOfKeys<Side> {
 }
 
 /** Of LMPOP and ZMPOP, from the number of keys on. */
-export function popOfKeysAt<Side extends string>(
+export function multiPopAt<Side extends string>(
   args: CommandArguments,
   index: number,
   ...sides: Side[]
-): PopOfKeys<Side> {
-  const keyCount = integerFrom(1, args, index, 'numkeys should be greater than 0')
+): MultiPop<Side> {
+  const keyCount = integerAtLeast(1, args, index, 'numkeys should be greater than 0')
   const sideAt = index + keyCount + 1
   if (sideAt >= args.count) throw syntaxError()
   const side = choiceAt(args, sideAt, ...sides)
   const hasCount = sideAt + 2 < args.count && args.is(sideAt + 1, 'count')
-  const count = hasCount ? integerFrom(1, args, sideAt + 2, 'count should be greater than 0') : 1
+  const count = hasCount ? integerAtLeast(1, args, sideAt + 2, 'count should be greater than 0') : 1
   if (args.count > sideAt + (hasCount ? 3 : 1)) throw syntaxError()
   return { keys: indexesFrom(index + 1, keyCount), side, count }
 }
@@ -132,7 +132,7 @@ export function limitFrom(args: CommandArguments, index: number): number {
   let limit = 0
   for (let i = index; i < args.count; i += 2) {
     if (!args.is(i, 'limit') || i + 1 === args.count) throw syntaxError()
-    limit = integerFrom(0, args, i + 1, "LIMIT can't be negative")
+    limit = integerAtLeast(0, args, i + 1, "LIMIT can't be negative")
   }
   return limit || Number.POSITIVE_INFINITY
 }

@@ -5,53 +5,53 @@ import { ReplyError } from '../../record-type.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import type { CommandSpec } from '../command-spec.js'
 import { integerAt } from './arguments.js'
-import type { Call } from './call.js'
+import type { CollectionCall } from './collection-call.js'
 import { anyResult, type CollectionSpec, keyCommand } from './specs.js'
-import { anyIdOf, idAt, saveStream, writeEntries, writeEntry, writeId } from './stream-parts.js'
+import { anyIdOf, idAt, saveStream, writeEntries, writeEntry, writeId } from './stream-codec.js'
 
 /* XGROUP and XINFO. Their key is argument 2. */
 
-const wrongForm = (args: CommandArguments) =>
+const subcommandSyntaxError = (args: CommandArguments) =>
   new RangeError(
     `unknown subcommand or wrong number of arguments for '${args.shown(1, 128)}'. Try ${args.text(0).toUpperCase()} HELP.`,
   )
 
-function streamOf(call: Call, mayBeNew = false): Stream {
+function streamOf(call: CollectionCall, mkStream = false): Stream {
   const stream = new Stream(call.open(2, 'stream'))
-  if (stream.collection.exists || mayBeNew) return stream
+  if (stream.collection.exists || mkStream) return stream
   throw new RangeError(
     'The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.',
   )
 }
 
-function groupOf({ args }: Call, stream: Stream): StreamGroup {
+function groupOf({ args }: CollectionCall, stream: Stream): StreamGroup {
   const group = StreamGroup.find(stream, args.view(3))
   if (group === undefined)
     throw new ReplyError(`NOGROUP No such consumer group '${args.shown(3)}' for key name '${args.shown(2)}'`)
   return group
 }
 
-function saveGroup(call: Call, group: StreamGroup): void {
+function saveGroup(call: CollectionCall, group: StreamGroup): void {
   group.store()
   saveStream(call, group.stream, `xgroup-${call.args.text(1).toLowerCase()}`)
 }
 
 /** Of CREATE and SETID. */
-function groupOptions(args: CommandArguments): { mayBeNew: boolean; read: number | undefined } {
-  let [mayBeNew, read] = [false, -1]
+function groupOptions(args: CommandArguments): { mkStream: boolean; read: number | undefined } {
+  let [mkStream, read] = [false, -1]
   for (let i = 5; i < args.count; i++) {
-    if (args.is(1, 'create') && args.is(i, 'mkstream')) mayBeNew = true
+    if (args.is(1, 'create') && args.is(i, 'mkstream')) mkStream = true
     else if (args.is(i, 'entriesread') && i + 1 < args.count) read = integerAt(args, ++i)
-    else throw wrongForm(args)
+    else throw subcommandSyntaxError(args)
     if (read < -1) throw new RangeError('value for ENTRIESREAD must be positive or -1')
   }
-  return { mayBeNew, read: read < 0 ? undefined : read }
+  return { mkStream, read: read < 0 ? undefined : read }
 }
 
-function create(call: Call): void {
+function create(call: CollectionCall): void {
   const { args, out } = call
-  const { mayBeNew, read } = groupOptions(args)
-  const stream = streamOf(call, mayBeNew)
+  const { mkStream, read } = groupOptions(args)
+  const stream = streamOf(call, mkStream)
   const lastId = args.is(4, '$') ? stream.lastId : idAt(args, 4)
   if (StreamGroup.find(stream, args.view(3)) !== undefined)
     throw new ReplyError('BUSYGROUP Consumer Group name already exists')
@@ -59,7 +59,7 @@ function create(call: Call): void {
   out.ok()
 }
 
-function setid(call: Call): void {
+function setid(call: CollectionCall): void {
   const { args, out } = call
   const { read } = groupOptions(args)
   const group = groupOf(call, streamOf(call))
@@ -67,21 +67,21 @@ function setid(call: Call): void {
   out.ok()
 }
 
-function destroy(call: Call): void {
+function destroy(call: CollectionCall): void {
   const group = StreamGroup.find(streamOf(call), call.args.view(3))
   group?.destroy()
   if (group !== undefined) saveStream(call, group.stream, 'xgroup-destroy')
   call.out.integer(Number(group !== undefined))
 }
 
-function createConsumer(call: Call): void {
+function createConsumer(call: CollectionCall): void {
   const [group, name] = [groupOf(call, streamOf(call)), call.args.view(4)]
   const isNew = group.consumer(name) === undefined && group.see(name, call.context.clock())
   if (isNew) saveGroup(call, group)
   call.out.integer(Number(isNew))
 }
 
-function deleteConsumer(call: Call): void {
+function deleteConsumer(call: CollectionCall): void {
   const group = groupOf(call, streamOf(call))
   const consumer = group.consumer(call.args.view(4))
   if (consumer !== undefined) {
@@ -94,15 +94,15 @@ function deleteConsumer(call: Call): void {
 // XINFO
 
 /** A function writes the value itself. */
-type Fact = number | string | Buffer | undefined | (() => void)
+type InfoValue = number | string | Buffer | undefined | (() => void)
 
-function writeFacts(out: ReplyWriter, facts: Record<string, Fact>): void {
-  out.map(Object.keys(facts).length)
-  for (const [name, value] of Object.entries(facts)) {
+function writeInfoMap(out: ReplyWriter, fields: Record<string, InfoValue>): void {
+  out.map(Object.keys(fields).length)
+  for (const [name, value] of Object.entries(fields)) {
     out.bulkText(name)
     if (typeof value === 'function') value()
     else if (typeof value === 'number') out.integer(value)
-    else if (value === undefined) out.none()
+    else if (value === undefined) out.null()
     else out.bulkBytes(Buffer.from(value))
   }
 }
@@ -110,13 +110,13 @@ function writeFacts(out: ReplyWriter, facts: Record<string, Fact>): void {
 function writeList<Item>(
   out: ReplyWriter,
   items: readonly Item[],
-  factsOf: (item: Item) => Record<string, Fact>,
+  fieldsOf: (item: Item) => Record<string, InfoValue>,
 ): void {
   out.array(items.length)
-  for (const item of items) writeFacts(out, factsOf(item))
+  for (const item of items) writeInfoMap(out, fieldsOf(item))
 }
 
-function shownStream(call: Call): Stream {
+function existingStream(call: CollectionCall): Stream {
   const stream = new Stream(call.read(2, 'stream'))
   if (!stream.collection.exists) throw new RangeError('no such key')
   return stream
@@ -128,8 +128,8 @@ const progressOf = ({ lastId, read, lag }: StreamGroup) => ({
   lag,
 })
 
-function groups(call: Call): void {
-  writeList(call.out, StreamGroup.all(shownStream(call)), (group) => ({
+function groups(call: CollectionCall): void {
+  writeList(call.out, StreamGroup.all(existingStream(call)), (group) => ({
     name: group.name,
     consumers: group.consumers().length,
     pending: group.pendingCount,
@@ -137,9 +137,9 @@ function groups(call: Call): void {
   }))
 }
 
-function consumers(call: Call): void {
+function consumers(call: CollectionCall): void {
   const now = call.context.clock()
-  const all = groupOf(call, shownStream(call)).consumers()
+  const all = groupOf(call, existingStream(call)).consumers()
   writeList(call.out, all, ({ name, pending, seenMs, activeMs }) => ({
     name,
     pending,
@@ -159,7 +159,7 @@ function writePending(out: ReplyWriter, entries: readonly PendingEntry[], hasCon
   }
 }
 
-const allFactsOf = (out: ReplyWriter, limit: number) => (group: StreamGroup) => ({
+const fullGroupInfo = (out: ReplyWriter, limit: number) => (group: StreamGroup) => ({
   name: group.name,
   ...progressOf(group),
   'pel-count': group.pendingCount,
@@ -174,12 +174,12 @@ const allFactsOf = (out: ReplyWriter, limit: number) => (group: StreamGroup) => 
     })),
 })
 
-function describe(call: Call): void {
+function describe(call: CollectionCall): void {
   const { args, out } = call
-  const stream = shownStream(call)
+  const stream = existingStream(call)
   const isFull = args.count > 3
   if (isFull && !(args.is(3, 'full') && (args.count === 4 || (args.count === 6 && args.is(4, 'count')))))
-    throw wrongForm(args)
+    throw subcommandSyntaxError(args)
   const given = args.count === 6 ? integerAt(args, 5) : -1
   const limit = given < 0 ? 10 : given || Number.POSITIVE_INFINITY
   const pages = [...stream.collection.trees[0]!.pageNumbers()].length
@@ -188,7 +188,7 @@ function describe(call: Call): void {
     const entry = stream.get(stream.idAtEnd(isLast))
     return entry && (() => writeEntry(out, entry))
   }
-  writeFacts(out, {
+  writeInfoMap(out, {
     length: stream.size,
     'radix-tree-keys': pages,
     'radix-tree-nodes': pages + 1,
@@ -199,7 +199,7 @@ function describe(call: Call): void {
     ...(isFull
       ? {
           entries: () => writeEntries(out, stream, stream.ranks(0n, streamIdMax, limit)),
-          groups: () => writeList(out, all, allFactsOf(out, limit)),
+          groups: () => writeList(out, all, fullGroupInfo(out, limit)),
         }
       : { groups: all.length, 'first-entry': entryAtEnd(false), 'last-entry': entryAtEnd(true) }),
   })
@@ -207,15 +207,15 @@ function describe(call: Call): void {
 
 const since = '5.0.0'
 
-/** `forms`: for HELP, the arguments of each subcommand. */
-function family(
+/** `usages`: for HELP, the arguments of each subcommand. */
+function containerCommand(
   name: string,
   summary: string,
   subcommands: readonly CollectionSpec[],
-  forms: readonly string[],
+  usages: readonly string[],
 ): CommandSpec {
   const lines = subcommands.flatMap((each, i) => [
-    `${each.name.toUpperCase()} <key> ${forms[i]}`.trim(),
+    `${each.name.toUpperCase()} <key> ${usages[i]}`.trim(),
     `    ${each.summary}.`,
   ])
   return {
@@ -239,28 +239,28 @@ function family(
   }
 }
 
-const adds = { flags: 'write denyoom', keyFlags: ['RW insert'], since }
-const deletes = { flags: 'write', keyFlags: ['RW delete'], since }
-const shows = { flags: 'readonly', keyFlags: ['RO access'], since }
+const addSpec = { flags: 'write denyoom', keyFlags: ['RW insert'], since }
+const deleteSpec = { flags: 'write', keyFlags: ['RW delete'], since }
+const infoSpec = { flags: 'readonly', keyFlags: ['RO access'], since }
 
 export const groupCommands: readonly CommandSpec[] = [
-  family(
+  containerCommand(
     'xgroup',
     'Change the consumer groups of a stream',
     [
-      { ...adds, name: 'create', arity: -5, summary: 'Add a group', call: create },
+      { ...addSpec, name: 'create', arity: -5, summary: 'Add a group', call: create },
       {
-        ...deletes,
+        ...deleteSpec,
         name: 'setid',
         arity: -5,
         keyFlags: ['RW update'],
         summary: 'Set the last id that a group has delivered',
         call: setid,
       },
-      { ...deletes, name: 'destroy', arity: 4, summary: 'Delete a group', call: destroy },
-      { ...adds, name: 'createconsumer', arity: 5, since: '6.2.0', summary: 'Add a consumer', call: createConsumer },
+      { ...deleteSpec, name: 'destroy', arity: 4, summary: 'Delete a group', call: destroy },
+      { ...addSpec, name: 'createconsumer', arity: 5, since: '6.2.0', summary: 'Add a consumer', call: createConsumer },
       {
-        ...deletes,
+        ...deleteSpec,
         name: 'delconsumer',
         arity: 5,
         summary: 'Delete a consumer and its pending entries',
@@ -275,21 +275,21 @@ export const groupCommands: readonly CommandSpec[] = [
       '<group> <consumer>',
     ],
   ),
-  family(
+  containerCommand(
     'xinfo',
     'Describe a stream',
     [
       {
-        ...shows,
+        ...infoSpec,
         name: 'stream',
         arity: -3,
         summary: 'Describe a stream',
         differs: '`radix-tree-keys` and `radix-tree-nodes` count pages',
         call: describe,
       },
-      { ...shows, name: 'groups', arity: 3, summary: 'Describe its groups', call: groups },
+      { ...infoSpec, name: 'groups', arity: 3, summary: 'Describe its groups', call: groups },
       {
-        ...shows,
+        ...infoSpec,
         name: 'consumers',
         arity: 4,
         tips: anyResult,

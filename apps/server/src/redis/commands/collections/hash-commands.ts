@@ -3,15 +3,15 @@ import { keyName } from '../../../keyspace/keys.js'
 import { fitsInteger64, readInteger, readInteger64 } from '../../integer-text.js'
 import { addLongDouble, isInfinity, readLongDouble, writeLongDouble } from '../long-double.js'
 import { integerAt } from './arguments.js'
-import type { Call } from './call.js'
-import { randomMembers, scanMembers, type WriteValue, writeAllMembers } from './samples.js'
+import type { CollectionCall } from './collection-call.js'
+import { randomMembers, scanMembers, type WriteValue, writeAllMembers } from './member-reads.js'
 import { anyOrder, anyResult, type CollectionSpec } from './specs.js'
 
-const fieldsOf = (call: Call) => new Fields(call.read(1, 'hash'))
+const fieldsOf = (call: CollectionCall) => new Fields(call.read(1, 'hash'))
 const writeValue: WriteValue = (out, value) => out.bulkBytes(value)
 
 /** Returns how many fields are new. */
-function setFields(call: Call): number {
+function setFields(call: CollectionCall): number {
   const { args } = call
   if (args.count % 2 === 1)
     throw new RangeError(`wrong number of arguments for '${args.text(0).toLowerCase()}' command`)
@@ -20,15 +20,15 @@ function setFields(call: Call): number {
   let added = 0
   call.loadMembers(fields, 2, 2)
   for (let i = 2; i < args.count; i += 2) {
-    const isKnown = call.find(fields, i)
-    fields.putFound(isKnown, args.bytes, args.start(i + 1), args.end(i + 1))
-    if (!isKnown) added++
+    const exists = call.find(fields, i)
+    fields.putFound(exists, args.bytes, args.start(i + 1), args.end(i + 1))
+    if (!exists) added++
   }
   call.save(hash, 'hset')
   return added
 }
 
-function hsetnx(call: Call): void {
+function hsetnx(call: CollectionCall): void {
   const { args, out } = call
   const hash = call.open(1, 'hash')
   const fields = new Fields(hash)
@@ -38,7 +38,7 @@ function hsetnx(call: Call): void {
   out.integer(1)
 }
 
-function hdel(call: Call): void {
+function hdel(call: CollectionCall): void {
   const { args, out } = call
   const hash = call.open(1, 'hash')
   const fields = new Fields(hash)
@@ -50,29 +50,29 @@ function hdel(call: Call): void {
 }
 
 /** The values of all fields that the arguments name. */
-function writeValues(call: Call, fields: Fields): void {
+function writeValues(call: CollectionCall, fields: Fields): void {
   const { args, out } = call
   const { cursor } = fields.tree
   call.loadMembers(fields, 2)
   for (let i = 2; i < args.count; i++) {
     if (call.find(fields, i)) out.bulkIn(cursor, cursor.keyEnd, cursor.end)
-    else out.none()
+    else out.null()
   }
 }
 
-function hstrlen(call: Call): void {
+function hstrlen(call: CollectionCall): void {
   const fields = fieldsOf(call)
   const { cursor } = fields.tree
   call.out.integer(call.find(fields, 2) ? cursor.end - cursor.keyEnd : 0)
 }
 
-function hmget(call: Call): void {
+function hmget(call: CollectionCall): void {
   const fields = fieldsOf(call)
   call.out.array(call.args.count - 2)
   writeValues(call, fields)
 }
 
-const all = (hasNames: boolean, hasValues: boolean) => (call: Call) => {
+const getAllCommand = (hasNames: boolean, hasValues: boolean) => (call: CollectionCall) => {
   const { out } = call
   const fields = fieldsOf(call)
   if (hasNames && hasValues) out.map(fields.size)
@@ -85,24 +85,24 @@ const digits = new Uint8Array(32)
 
 /** Gives the field the value that `change` makes of its old one, and returns that. */
 function changeField<Value>(
-  call: Call,
+  call: CollectionCall,
   event: string,
   change: (old: Uint8Array, start: number, end: number) => Value,
 ): Value {
   const hash = call.open(1, 'hash')
   const fields = new Fields(hash)
   const { cursor } = fields.tree
-  const isKnown = call.find(fields, 2)
-  const value = isKnown ? change(cursor.bytes, cursor.keyEnd, cursor.end) : change(zero, 0, 1)
+  const exists = call.find(fields, 2)
+  const value = exists ? change(cursor.bytes, cursor.keyEnd, cursor.end) : change(zero, 0, 1)
   const text = `${value}`
   const bytes = text.length <= digits.length ? digits : new Uint8Array(text.length)
   for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i)
-  fields.putFound(isKnown, bytes, 0, text.length)
+  fields.putFound(exists, bytes, 0, text.length)
   call.save(hash, event)
   return value
 }
 
-function hincrby(call: Call): void {
+function hincrby(call: CollectionCall): void {
   const { args, out } = call
   const by = integerAt(args, 3)
   const value = changeField(call, 'hincrby', (bytes, start, end) => {
@@ -116,7 +116,7 @@ function hincrby(call: Call): void {
   out.integer(value)
 }
 
-function hincrbyfloat(call: Call): void {
+function hincrbyfloat(call: CollectionCall): void {
   const text = call.args.text(3)
   const by = readLongDouble(text)
   if (by === undefined)
@@ -133,14 +133,14 @@ function hincrbyfloat(call: Call): void {
 }
 
 const since = '2.0.0'
-const adds = { flags: 'write denyoom fast', since }
-const gets = { flags: 'readonly fast', keyFlags: ['RO access'], since }
-const looks = { ...gets, keyFlags: ['RO'] }
-const lists = { ...gets, arity: 2, flags: 'readonly', tips: anyOrder }
+const addSpec = { flags: 'write denyoom fast', since }
+const getSpec = { flags: 'readonly fast', keyFlags: ['RO access'], since }
+const metadataSpec = { ...getSpec, keyFlags: ['RO'] }
+const listSpec = { ...getSpec, arity: 2, flags: 'readonly', tips: anyOrder }
 
 export const hashCommands: readonly CollectionSpec[] = [
   {
-    ...adds,
+    ...addSpec,
     name: 'hset',
     arity: -4,
     keyFlags: ['RW update'],
@@ -148,7 +148,7 @@ export const hashCommands: readonly CollectionSpec[] = [
     call: (call) => call.out.integer(setFields(call)),
   },
   {
-    ...adds,
+    ...addSpec,
     name: 'hmset',
     arity: -4,
     keyFlags: ['RW update'],
@@ -159,7 +159,7 @@ export const hashCommands: readonly CollectionSpec[] = [
     },
   },
   {
-    ...adds,
+    ...addSpec,
     name: 'hsetnx',
     arity: 4,
     keyFlags: ['RW insert'],
@@ -167,7 +167,7 @@ export const hashCommands: readonly CollectionSpec[] = [
     call: hsetnx,
   },
   {
-    ...adds,
+    ...addSpec,
     name: 'hincrby',
     arity: 4,
     keyFlags: ['RW access update'],
@@ -175,7 +175,7 @@ export const hashCommands: readonly CollectionSpec[] = [
     call: hincrby,
   },
   {
-    ...adds,
+    ...addSpec,
     name: 'hincrbyfloat',
     arity: 4,
     keyFlags: ['RW access update'],
@@ -193,40 +193,40 @@ export const hashCommands: readonly CollectionSpec[] = [
     call: hdel,
   },
   {
-    ...gets,
+    ...getSpec,
     name: 'hget',
     arity: 3,
     summary: 'Get the value of a field',
     call: (call) => writeValues(call, fieldsOf(call)),
   },
-  { ...gets, name: 'hmget', arity: -3, summary: 'Get the values of fields', call: hmget },
+  { ...getSpec, name: 'hmget', arity: -3, summary: 'Get the values of fields', call: hmget },
   {
-    ...looks,
+    ...metadataSpec,
     name: 'hlen',
     arity: 2,
     summary: 'Count the fields',
     call: (call) => call.out.integer(fieldsOf(call).size),
   },
   {
-    ...looks,
+    ...metadataSpec,
     name: 'hexists',
     arity: 3,
     summary: 'Tell whether a field exists',
     call: (call) => call.out.integer(Number(call.find(fieldsOf(call), 2))),
   },
   {
-    ...looks,
+    ...metadataSpec,
     name: 'hstrlen',
     arity: 3,
     since: '3.2.0',
     summary: 'Get the length of the value of a field',
     call: hstrlen,
   },
-  { ...lists, name: 'hgetall', summary: 'Get all fields and values', call: all(true, true) },
-  { ...lists, name: 'hkeys', summary: 'Get all fields', call: all(true, false) },
-  { ...lists, name: 'hvals', summary: 'Get all values', call: all(false, true) },
+  { ...listSpec, name: 'hgetall', summary: 'Get all fields and values', call: getAllCommand(true, true) },
+  { ...listSpec, name: 'hkeys', summary: 'Get all fields', call: getAllCommand(true, false) },
+  { ...listSpec, name: 'hvals', summary: 'Get all values', call: getAllCommand(false, true) },
   {
-    ...lists,
+    ...listSpec,
     name: 'hrandfield',
     arity: -2,
     tips: anyResult,
@@ -235,7 +235,7 @@ export const hashCommands: readonly CollectionSpec[] = [
     call: (call) => randomMembers(call, () => fieldsOf(call), { word: 'withvalues', write: writeValue }),
   },
   {
-    ...lists,
+    ...listSpec,
     name: 'hscan',
     arity: -3,
     tips: anyResult,

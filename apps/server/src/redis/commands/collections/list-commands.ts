@@ -5,14 +5,14 @@ import {
   countAt,
   indexesFrom,
   integerAt,
-  integerFrom,
-  popOfKeysAt,
+  integerAtLeast,
+  multiPopAt,
   ranksOf,
   signedCountAt,
   syntaxError,
   timeoutAt,
 } from './arguments.js'
-import type { Call } from './call.js'
+import type { CollectionCall } from './collection-call.js'
 import { type CollectionSpec, noFixedKeys } from './specs.js'
 
 type Side = 'left' | 'right'
@@ -28,19 +28,19 @@ function put({ cursor }: Tree, rank: number, replaces: boolean, args: CommandArg
   cursor.put(replaces, noPage, 0, 0, args.bytes, args.start(index), args.end(index))
 }
 
-/** So many from this rank on. `isBack`: the last one first. */
-function writeElements({ out }: Call, tree: Tree, rank: number, count: number, isBack = false): void {
+/** So many from this rank on. `isReverse`: the last one first. */
+function writeElements({ out }: CollectionCall, tree: Tree, rank: number, count: number, isReverse = false): void {
   const { cursor } = tree
   // After `show`, a pop needs no second search.
   if (count === 1) return void out.bulkIn(tree.show(rank), cursor.keyEnd, cursor.end)
-  if (count > 0) cursor.seekRank(isBack ? rank + count : rank)
+  if (count > 0) cursor.seekRank(isReverse ? rank + count : rank)
   for (let i = 0; i < count; i++) {
-    cursor.advance(isBack)
+    cursor.advance(isReverse)
     out.bulkIn(cursor, cursor.keyEnd, cursor.end)
   }
 }
 
-const pushing = (side: Side, onlyExisting: boolean) => (call: Call) => {
+const pushCommand = (side: Side, onlyExisting: boolean) => (call: CollectionCall) => {
   const { args, out } = call
   const list = call.open(1, 'list')
   if (list.exists || !onlyExisting) {
@@ -51,7 +51,7 @@ const pushing = (side: Side, onlyExisting: boolean) => (call: Call) => {
 }
 
 /** Writes the elements that it removes. The list must have so many. */
-function pop(call: Call, list: Collection, side: Side, count: number): void {
+function pop(call: CollectionCall, list: Collection, side: Side, count: number): void {
   const tree = treeOf(list)
   const rank = side === 'left' ? 0 : tree.count - count
   writeElements(call, tree, rank, count, side === 'right')
@@ -59,19 +59,19 @@ function pop(call: Call, list: Collection, side: Side, count: number): void {
   if (count > 0) call.save(list, eventsAt(side).pop)
 }
 
-const popping = (side: Side) => (call: Call) => {
+const popCommand = (side: Side) => (call: CollectionCall) => {
   const { args, out } = call
   if (args.count > 3) throw new RangeError(`wrong number of arguments for '${side[0]}pop' command`)
-  const wanted = args.count === 3 ? countAt(args, 2) : undefined
+  const requested = args.count === 3 ? countAt(args, 2) : undefined
   const list = call.open(1, 'list')
-  if (!list.exists) return wanted === undefined ? out.none() : out.noneArray()
-  const count = Math.min(wanted ?? 1, list.size)
-  if (wanted !== undefined) out.array(count)
+  if (!list.exists) return requested === undefined ? out.null() : out.nullArray()
+  const count = Math.min(requested ?? 1, list.size)
+  if (requested !== undefined) out.array(count)
   pop(call, list, side, count)
 }
 
-/** From the first of the keys that exists. `wanted`: the elements come as an array. */
-function popFirst(call: Call, keys: readonly number[], side: Side, wanted?: number): void {
+/** From the first of the keys that exists. `requested`: the elements come as an array. */
+function popFirst(call: CollectionCall, keys: readonly number[], side: Side, requested?: number): void {
   const { out } = call
   for (const index of keys) {
     const list = call.open(index, 'list')
@@ -79,32 +79,32 @@ function popFirst(call: Call, keys: readonly number[], side: Side, wanted?: numb
       call.closeLast()
       continue
     }
-    const count = Math.min(wanted ?? 1, list.size)
+    const count = Math.min(requested ?? 1, list.size)
     out.array(2)
     out.bulkBytes(list.key)
-    if (wanted !== undefined) out.array(count)
+    if (requested !== undefined) out.array(count)
     return void pop(call, list, side, count)
   }
-  out.noneArray()
+  out.nullArray()
 }
 
-const poppingFirst = (side: Side) => (call: Call) => {
+const blockingPopCommand = (side: Side) => (call: CollectionCall) => {
   timeoutAt(call.args, call.args.count - 1)
   popFirst(call, indexesFrom(1, call.args.count - 2), side)
 }
 
 /** `keyCountAt` 2: a timeout comes before. */
-const poppingMany = (keyCountAt: number) => (call: Call) => {
-  const { keys, side, count } = popOfKeysAt(call.args, keyCountAt, 'left', 'right')
+const multiPopCommand = (keyCountAt: number) => (call: CollectionCall) => {
+  const { keys, side, count } = multiPopAt(call.args, keyCountAt, 'left', 'right')
   if (keyCountAt === 2) timeoutAt(call.args, 1)
   popFirst(call, keys, side, count)
 }
 
-function move(call: Call, fromSide: Side, toSide: Side, hasTimeout: boolean): void {
+function move(call: CollectionCall, fromSide: Side, toSide: Side, hasTimeout: boolean): void {
   const { args, out } = call
   if (hasTimeout) timeoutAt(args, args.count - 1)
   const source = call.open(1, 'list')
-  if (!source.exists) return void out.none()
+  if (!source.exists) return void out.null()
   const target = args.equal(1, 2) ? source : call.open(2, 'list')
   const rank = fromSide === 'left' ? 0 : source.size - 1
   const { value } = treeOf(source).at(rank)
@@ -118,7 +118,7 @@ function move(call: Call, fromSide: Side, toSide: Side, hasTimeout: boolean): vo
   call.save(source, popped)
 }
 
-function lrange(call: Call): void {
+function lrange(call: CollectionCall): void {
   const [first, last] = [integerAt(call.args, 2), integerAt(call.args, 3)]
   const tree = treeOf(call.read(1, 'list'))
   const { rank, count } = ranksOf(first, last, tree.count)
@@ -132,14 +132,14 @@ function rankIn({ size }: Collection, args: CommandArguments): number | undefine
   return index >= size || index < -size ? undefined : index < 0 ? size + index : index
 }
 
-function lindex(call: Call): void {
+function lindex(call: CollectionCall): void {
   const list = call.read(1, 'list')
   const rank = list.exists ? rankIn(list, call.args) : undefined
-  if (rank === undefined) call.out.none()
+  if (rank === undefined) call.out.null()
   else writeElements(call, treeOf(list), rank, 1)
 }
 
-function lset(call: Call): void {
+function lset(call: CollectionCall): void {
   const list = call.open(1, 'list')
   if (!list.exists) throw new RangeError('no such key')
   const rank = rankIn(list, call.args)
@@ -149,7 +149,7 @@ function lset(call: Call): void {
   call.out.ok()
 }
 
-function ltrim(call: Call): void {
+function ltrim(call: CollectionCall): void {
   const [first, last] = [integerAt(call.args, 2), integerAt(call.args, 3)]
   const list = call.open(1, 'list')
   const { rank, count } = ranksOf(first, last, list.size)
@@ -159,30 +159,30 @@ function ltrim(call: Call): void {
   call.out.ok()
 }
 
-/** The ranks of up to `count` elements that equal an argument, among the first `lookedMax` from that side. */
+/** The ranks of up to `count` elements that equal an argument, among the first `scannedMax` from that side. */
 function find(
   tree: Tree,
   side: Side,
   args: CommandArguments,
   index: number,
   count: number,
-  lookedMax = tree.count,
+  scannedMax = tree.count,
 ): number[] {
   const { cursor, count: size } = tree
-  const isBack = side === 'right'
+  const isReverse = side === 'right'
   const start = args.start(index)
   const end = args.end(index)
   const ranks: number[] = []
-  cursor.seekRank(isBack ? size : 0)
-  for (let looked = 0; looked < size && looked < lookedMax && ranks.length < count; looked++) {
-    cursor.advance(isBack)
+  cursor.seekRank(isReverse ? size : 0)
+  for (let scanned = 0; scanned < size && scanned < scannedMax && ranks.length < count; scanned++) {
+    cursor.advance(isReverse)
     if (sameSlices(cursor.bytes, cursor.keyEnd, cursor.end, args.bytes, start, end))
-      ranks.push(isBack ? size - 1 - looked : looked)
+      ranks.push(isReverse ? size - 1 - scanned : scanned)
   }
   return ranks
 }
 
-function linsert(call: Call): void {
+function linsert(call: CollectionCall): void {
   const { args, out } = call
   const isAfter = choiceAt(args, 2, 'before', 'after') === 'after'
   const list = call.open(1, 'list')
@@ -193,7 +193,7 @@ function linsert(call: Call): void {
   out.integer(list.size)
 }
 
-function lrem(call: Call): void {
+function lrem(call: CollectionCall): void {
   const count = integerAt(call.args, 2)
   const list = call.open(1, 'list')
   const ranks = find(treeOf(list), count < 0 ? 'right' : 'left', call.args, 3, Math.abs(count) || list.size)
@@ -211,119 +211,126 @@ function lrem(call: Call): void {
 const rankIsZero =
   "RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list"
 
-function lpos(call: Call): void {
+function lpos(call: CollectionCall): void {
   const { args, out } = call
-  let [match, lookedMax] = [1, 0]
+  let [match, scannedMax] = [1, 0]
   let count: number | undefined
   for (let i = 3; i < args.count; i += 2) {
     if (i + 1 === args.count) throw syntaxError()
     const option = choiceAt(args, i, 'rank', 'count', 'maxlen')
     if (option === 'rank') match = signedCountAt(args, i + 1)
-    else if (option === 'count') count = integerFrom(0, args, i + 1, "COUNT can't be negative")
-    else lookedMax = integerFrom(0, args, i + 1, "MAXLEN can't be negative")
+    else if (option === 'count') count = integerAtLeast(0, args, i + 1, "COUNT can't be negative")
+    else scannedMax = integerAtLeast(0, args, i + 1, "MAXLEN can't be negative")
     if (match === 0) throw new RangeError(rankIsZero)
   }
   const tree = treeOf(call.read(1, 'list'))
   const skipped = Math.abs(match) - 1
-  const wanted = skipped + (count === 0 ? tree.count : (count ?? 1))
-  const ranks = find(tree, match < 0 ? 'right' : 'left', args, 2, wanted, lookedMax || tree.count).slice(skipped)
+  const requested = skipped + (count === 0 ? tree.count : (count ?? 1))
+  const ranks = find(tree, match < 0 ? 'right' : 'left', args, 2, requested, scannedMax || tree.count).slice(skipped)
   if (count !== undefined) out.array(ranks.length)
-  else if (ranks.length === 0) out.none()
+  else if (ranks.length === 0) out.null()
   for (const rank of ranks) out.integer(rank)
 }
 
 const since = '1.0.0'
-const pushes = { arity: -3, flags: 'write denyoom fast', keyFlags: ['RW insert'], since }
-const pops = { arity: -2, flags: 'write fast', keyFlags: ['RW access delete'], since }
-const moves = {
+const pushSpec = { arity: -3, flags: 'write denyoom fast', keyFlags: ['RW insert'], since }
+const popSpec = { arity: -2, flags: 'write fast', keyFlags: ['RW access delete'], since }
+const moveSpec = {
   flags: 'write denyoom',
   keys: [1, 2, 1],
   keyFlags: ['RW access delete', 'RW insert'],
   since: '6.2.0',
 } as const
-const reads = { flags: 'readonly', keyFlags: ['RO access'], since }
-const searches = 'O(N) where N is the length of the list.'
-const timeoutIsLast = { type: 'list', timeoutMs: (args: CommandArguments) => timeoutAt(args, args.count - 1) } as const
-const waitsToPop = {
-  ...pops,
+const readSpec = { flags: 'readonly', keyFlags: ['RO access'], since }
+const linearComplexity = 'O(N) where N is the length of the list.'
+const lastArgumentTimeout = {
+  type: 'list',
+  timeoutMs: (args: CommandArguments) => timeoutAt(args, args.count - 1),
+} as const
+const blockingPopSpec = {
+  ...popSpec,
   arity: -3,
   flags: 'write blocking',
   keys: [1, -2, 1],
   since: '2.0.0',
-  waits: timeoutIsLast,
+  blocking: lastArgumentTimeout,
 } as const
-const waitsToMove = { ...moves, flags: 'write denyoom blocking', waits: { ...timeoutIsLast, keyCount: 1 } }
-const popsMany = { ...pops, keys: noFixedKeys, since: '7.0.0' }
+const blockingMoveSpec = {
+  ...moveSpec,
+  flags: 'write denyoom blocking',
+  blocking: { ...lastArgumentTimeout, keyCount: 1 },
+}
+const multiPopSpec = { ...popSpec, keys: noFixedKeys, since: '7.0.0' }
 
 export const listCommands: readonly CollectionSpec[] = [
-  { ...pushes, name: 'lpush', summary: 'Add elements at the left', call: pushing('left', false) },
-  { ...pushes, name: 'rpush', summary: 'Add elements at the right', call: pushing('right', false) },
+  { ...pushSpec, name: 'lpush', summary: 'Add elements at the left', call: pushCommand('left', false) },
+  { ...pushSpec, name: 'rpush', summary: 'Add elements at the right', call: pushCommand('right', false) },
   {
-    ...pushes,
+    ...pushSpec,
     name: 'lpushx',
     since: '2.2.0',
     summary: 'Add elements at the left of a list that exists',
-    call: pushing('left', true),
+    call: pushCommand('left', true),
   },
   {
-    ...pushes,
+    ...pushSpec,
     name: 'rpushx',
     since: '2.2.0',
     summary: 'Add elements at the right of a list that exists',
-    call: pushing('right', true),
+    call: pushCommand('right', true),
   },
-  { ...pops, name: 'lpop', summary: 'Take elements from the left', call: popping('left') },
-  { ...pops, name: 'rpop', summary: 'Take elements from the right', call: popping('right') },
+  { ...popSpec, name: 'lpop', summary: 'Take elements from the left', call: popCommand('left') },
+  { ...popSpec, name: 'rpop', summary: 'Take elements from the right', call: popCommand('right') },
   {
-    ...waitsToPop,
+    ...blockingPopSpec,
     name: 'blpop',
     summary: 'Take an element from the left, or wait for one',
-    call: poppingFirst('left'),
+    call: blockingPopCommand('left'),
   },
   {
-    ...waitsToPop,
+    ...blockingPopSpec,
     name: 'brpop',
     summary: 'Take an element from the right, or wait for one',
-    call: poppingFirst('right'),
+    call: blockingPopCommand('right'),
   },
   {
-    ...popsMany,
+    ...multiPopSpec,
     name: 'lmpop',
     arity: -4,
     flags: 'write movablekeys',
     keyCountAt: 1,
     summary: 'Take elements from the first list that has some',
-    call: poppingMany(1),
+    call: multiPopCommand(1),
   },
   {
-    ...popsMany,
+    ...multiPopSpec,
     name: 'blmpop',
     arity: -5,
     flags: 'write blocking movablekeys',
     keyCountAt: 2,
-    waits: {
+    blocking: {
       type: 'list',
       timeoutMs(args) {
-        popOfKeysAt(args, 2, 'left', 'right')
+        multiPopAt(args, 2, 'left', 'right')
         return timeoutAt(args, 1)
       },
     },
     summary: 'Take elements from the first list that has some, or wait for them',
-    call: poppingMany(2),
+    call: multiPopCommand(2),
   },
   {
-    ...moves,
+    ...moveSpec,
     name: 'lmove',
     arity: 5,
     summary: 'Move an element to another list',
     call: (call) => move(call, sideAt(call.args, 3), sideAt(call.args, 4), false),
   },
   {
-    ...waitsToMove,
+    ...blockingMoveSpec,
     name: 'blmove',
     arity: 6,
-    waits: {
-      ...waitsToMove.waits,
+    blocking: {
+      ...blockingMoveSpec.blocking,
       timeoutMs(args) {
         sideAt(args, 3)
         sideAt(args, 4)
@@ -334,7 +341,7 @@ export const listCommands: readonly CollectionSpec[] = [
     call: (call) => move(call, sideAt(call.args, 3), sideAt(call.args, 4), true),
   },
   {
-    ...moves,
+    ...moveSpec,
     name: 'rpoplpush',
     arity: 3,
     since: '1.2.0',
@@ -342,7 +349,7 @@ export const listCommands: readonly CollectionSpec[] = [
     call: (call) => move(call, 'right', 'left', false),
   },
   {
-    ...waitsToMove,
+    ...blockingMoveSpec,
     name: 'brpoplpush',
     arity: 4,
     since: '2.2.0',
@@ -358,14 +365,14 @@ export const listCommands: readonly CollectionSpec[] = [
     summary: 'Count the elements',
     call: (call) => call.out.integer(call.read(1, 'list').size),
   },
-  { ...reads, name: 'lrange', arity: 4, summary: 'Get the elements between two indexes', call: lrange },
-  { ...reads, name: 'lindex', arity: 3, summary: 'Get an element by its index', call: lindex },
+  { ...readSpec, name: 'lrange', arity: 4, summary: 'Get the elements between two indexes', call: lrange },
+  { ...readSpec, name: 'lindex', arity: 3, summary: 'Get an element by its index', call: lindex },
   {
-    ...reads,
+    ...readSpec,
     name: 'lpos',
     arity: -3,
     since: '6.0.6',
-    complexity: searches,
+    complexity: linearComplexity,
     summary: 'Find the indexes of a value',
     call: lpos,
   },
@@ -384,7 +391,7 @@ export const listCommands: readonly CollectionSpec[] = [
     flags: 'write denyoom',
     keyFlags: ['RW insert'],
     since: '2.2.0',
-    complexity: searches,
+    complexity: linearComplexity,
     summary: 'Add an element before or after a value',
     call: linsert,
   },
@@ -394,7 +401,7 @@ export const listCommands: readonly CollectionSpec[] = [
     flags: 'write',
     keyFlags: ['RW delete'],
     since,
-    complexity: searches,
+    complexity: linearComplexity,
     summary: 'Delete elements by their value',
     call: lrem,
   },

@@ -1,22 +1,22 @@
 import { type PendingEntry, Stream, type StreamEntry, StreamGroup, type StreamId, streamIdMax } from '@caskade/engine'
 import { ReplyError } from '../../record-type.js'
 import { indexesFrom, integerAt, syntaxError } from './arguments.js'
-import type { Call } from './call.js'
+import type { CollectionCall } from './collection-call.js'
 import { anyResult, type CollectionSpec } from './specs.js'
-import { boundAt, idAt, isDueToBeSeen, readId, saveStream, writeEntry, writeId } from './stream-parts.js'
+import { boundAt, idAt, isSeenTimeStale, readId, saveStream, writeEntry, writeId } from './stream-codec.js'
 
 /* The entries of a stream that a group has delivered, and that are not acknowledged yet. */
 
-const findGroup = (call: Call) => StreamGroup.find(new Stream(call.read(1, 'stream')), call.args.view(2))
+const findGroup = (call: CollectionCall) => StreamGroup.find(new Stream(call.read(1, 'stream')), call.args.view(2))
 
-function groupOf(call: Call): StreamGroup {
+function groupOf(call: CollectionCall): StreamGroup {
   const group = findGroup(call)
   if (group === undefined)
     throw new ReplyError(`NOGROUP No such key '${call.args.shown(1)}' or consumer group '${call.args.shown(2)}'`)
   return group
 }
 
-function xack(call: Call): void {
+function xack(call: CollectionCall): void {
   const { args, out } = call
   const group = findGroup(call)
   if (group === undefined) return void out.integer(0)
@@ -29,16 +29,16 @@ function xack(call: Call): void {
   out.integer(count)
 }
 
-function pendingSummary(call: Call): void {
+function pendingSummary(call: CollectionCall): void {
   const { out } = call
   const group = groupOf(call)
   const [first] = group.pendingRange(0n, streamIdMax, 1)
   out.array(4)
   out.integer(group.pendingCount)
   if (first === undefined) {
-    out.none()
-    out.none()
-    out.noneArray()
+    out.null()
+    out.null()
+    out.nullArray()
     return
   }
   writeId(out, first.id)
@@ -53,9 +53,9 @@ function pendingSummary(call: Call): void {
 }
 
 /** So many are read at a time, while some may not be idle for long enough. */
-const searchedAtOnce = 1000
+const pendingBatchSize = 1000
 
-function xpending(call: Call): void {
+function xpending(call: CollectionCall): void {
   const { args, out, context } = call
   if (args.count === 3) return void pendingSummary(call)
   if (args.count < 6 || args.count > 9) throw syntaxError()
@@ -69,10 +69,10 @@ function xpending(call: Call): void {
   const [group, now] = [groupOf(call), context.clock()]
   const found: PendingEntry[] = []
   while (found.length < limit) {
-    const part = group.pendingRange(first, last, Math.min(limit - found.length, searchedAtOnce), consumer)
-    if (part.length === 0) break
-    found.push(...part.filter(({ deliveredMs }) => idleMs === 0 || now - deliveredMs >= idleMs))
-    first = part.at(-1)!.id + 1n
+    const batch = group.pendingRange(first, last, Math.min(limit - found.length, pendingBatchSize), consumer)
+    if (batch.length === 0) break
+    found.push(...batch.filter(({ deliveredMs }) => idleMs === 0 || now - deliveredMs >= idleMs))
+    first = batch.at(-1)!.id + 1n
   }
   out.array(found.length)
   for (const { id, consumer, deliveredMs, deliveries } of found) {
@@ -88,22 +88,22 @@ function xpending(call: Call): void {
 class Claim {
   readonly claimed: StreamEntry[] = []
   readonly deleted: StreamId[] = []
-  onlyIds = false
-  takesDeleted = false
+  justId = false
+  keepsDeleted = false
   deliveries: number | undefined
   deliveredMs: number
   readonly now: number
-  readonly #call: Call
+  readonly #call: CollectionCall
   #isNewConsumer = false
 
-  constructor(call: Call) {
+  constructor(call: CollectionCall) {
     this.#call = call
     this.deliveredMs = this.now = call.context.clock()
   }
 
   /** If it has been idle for so long. One that the stream has lost is not pending any more. */
-  take(group: StreamGroup, { id, deliveredMs, deliveries }: Omit<PendingEntry, 'consumer'>, idleMs: number): void {
-    const entry = group.stream.get(id) ?? (this.takesDeleted ? { id, fields: [] } : undefined)
+  tryClaim(group: StreamGroup, { id, deliveredMs, deliveries }: Omit<PendingEntry, 'consumer'>, idleMs: number): void {
+    const entry = group.stream.get(id) ?? (this.keepsDeleted ? { id, fields: [] } : undefined)
     if (entry === undefined) {
       if (group.acknowledge(id)) this.deleted.push(id)
     } else if (idleMs <= 0 || this.now - deliveredMs >= idleMs) {
@@ -113,7 +113,7 @@ class Claim {
         id,
         consumer,
         deliveredMs: this.deliveredMs,
-        deliveries: this.deliveries ?? deliveries + Number(!this.onlyIds),
+        deliveries: this.deliveries ?? deliveries + Number(!this.justId),
       })
     }
   }
@@ -121,7 +121,7 @@ class Claim {
   /** Saves the group, and writes the entries that were claimed. */
   end(group: StreamGroup, hasChanged = false): void {
     const { args, out } = this.#call
-    const isOnlySeen = this.claimed.length === 0 && isDueToBeSeen(group.consumer(args.view(3)), this.now)
+    const isOnlySeen = this.claimed.length === 0 && isSeenTimeStale(group.consumer(args.view(3)), this.now)
     if (isOnlySeen) this.#isNewConsumer = group.see(args.view(3), this.now)
     if (hasChanged || isOnlySeen || this.claimed.length + this.deleted.length > 0) {
       group.store()
@@ -129,13 +129,13 @@ class Claim {
     }
     out.array(this.claimed.length)
     for (const entry of this.claimed) {
-      if (this.onlyIds) writeId(out, entry.id)
+      if (this.justId) writeId(out, entry.id)
       else writeEntry(out, entry)
     }
   }
 }
 
-function xclaim(call: Call): void {
+function xclaim(call: CollectionCall): void {
   const { args } = call
   const group = groupOf(call)
   const idleMs = integerAt(args, 4, 'Invalid min-idle-time argument for XCLAIM')
@@ -147,8 +147,8 @@ function xclaim(call: Call): void {
     const has = (word: string) => i + 1 < args.count && args.is(i, word)
     const number = () => integerAt(args, ++i, `Invalid ${args.text(i - 1).toUpperCase()} option argument for XCLAIM`)
     if (args.is(i, 'force')) isForced = true
-    else if (args.is(i, 'justid')) claim.onlyIds = true
-    else if (args.is(i, 'deleted')) claim.takesDeleted = true
+    else if (args.is(i, 'justid')) claim.justId = true
+    else if (args.is(i, 'deleted')) claim.keepsDeleted = true
     else if (has('idle')) claim.deliveredMs = claim.now - number()
     else if (has('time')) claim.deliveredMs = number()
     else if (has('retrycount')) claim.deliveries = number()
@@ -161,16 +161,16 @@ function xclaim(call: Call): void {
   if (isAdvanced) group.lastId = lastId
   for (const id of ids) {
     const pending = group.pending(id)
-    if (pending !== undefined) claim.take(group, pending, idleMs)
-    else if (isForced) claim.take(group, { id, deliveredMs: 0, deliveries: 1 }, 0)
+    if (pending !== undefined) claim.tryClaim(group, pending, idleMs)
+    else if (isForced) claim.tryClaim(group, { id, deliveredMs: 0, deliveries: 1 }, 0)
   }
   claim.end(group, isAdvanced)
 }
 
 /** XAUTOCLAIM looks at so many entries for each that it is to claim. */
-const attempts = 10
+const attemptsFactor = 10
 
-function xautoclaim(call: Call): void {
+function xautoclaim(call: CollectionCall): void {
   const { args, out } = call
   const idleMs = integerAt(args, 4, 'Invalid min-idle-time argument for XAUTOCLAIM')
   const first = boundAt(args, 5, 'start')
@@ -178,24 +178,27 @@ function xautoclaim(call: Call): void {
   let limit = 100
   for (let i = 6; i < args.count; i++) {
     if (args.is(i, 'count') && i + 1 < args.count) limit = integerAt(args, ++i, 'COUNT must be > 0')
-    else if (args.is(i, 'justid')) claim.onlyIds = true
+    else if (args.is(i, 'justid')) claim.justId = true
     else throw syntaxError()
     if (limit < 1 || limit >= 2 ** 59) throw new RangeError('COUNT must be > 0')
   }
   const group = groupOf(call)
-  const candidates = group.pendingRange(first, streamIdMax, attempts * limit + 1)
-  let looked = 0
-  while (looked < Math.min(candidates.length, attempts * limit) && claim.claimed.length + claim.deleted.length < limit)
-    claim.take(group, candidates[looked++]!, idleMs)
+  const candidates = group.pendingRange(first, streamIdMax, attemptsFactor * limit + 1)
+  let scanned = 0
+  while (
+    scanned < Math.min(candidates.length, attemptsFactor * limit) &&
+    claim.claimed.length + claim.deleted.length < limit
+  )
+    claim.tryClaim(group, candidates[scanned++]!, idleMs)
   out.array(3)
-  writeId(out, candidates[looked]?.id ?? 0n)
+  writeId(out, candidates[scanned]?.id ?? 0n)
   claim.end(group)
   out.array(claim.deleted.length)
   for (const id of claim.deleted) writeId(out, id)
 }
 
 const since = '5.0.0'
-const claims = { arity: -6, flags: 'write fast', tips: anyResult, since }
+const claimSpec = { arity: -6, flags: 'write fast', tips: anyResult, since }
 
 export const pendingCommands: readonly CollectionSpec[] = [
   {
@@ -218,7 +221,7 @@ export const pendingCommands: readonly CollectionSpec[] = [
     call: xpending,
   },
   {
-    ...claims,
+    ...claimSpec,
     name: 'xclaim',
     keyFlags: ['RW update'],
     summary: 'Give pending entries to another consumer',
@@ -228,7 +231,7 @@ export const pendingCommands: readonly CollectionSpec[] = [
     call: xclaim,
   },
   {
-    ...claims,
+    ...claimSpec,
     name: 'xautoclaim',
     keyFlags: ['RW delete'],
     since: '6.2.0',

@@ -8,16 +8,16 @@ import {
   type SetOperation,
   union,
 } from '@caskade/engine/internal'
-import { countAt, integerFrom, limitFrom, syntaxError } from './arguments.js'
-import type { Call } from './call.js'
-import { randomMembers, scanMembers, writeAllMembers } from './samples.js'
+import { countAt, integerAtLeast, limitFrom, syntaxError } from './arguments.js'
+import type { CollectionCall } from './collection-call.js'
+import { randomMembers, scanMembers, writeAllMembers } from './member-reads.js'
 import { anyOrder, anyResult, type CollectionSpec, noFixedKeys } from './specs.js'
 
 const membersOf = ({ trees }: Collection) => new Members(trees[0]!)
-const read = (call: Call, index = 1) => membersOf(call.read(index, 'set'))
+const read = (call: CollectionCall, index = 1) => membersOf(call.read(index, 'set'))
 
 /** Of the member in an argument. Returns whether it has changed the set. */
-type Change = (call: Call, members: Members, index: number) => boolean
+type Change = (call: CollectionCall, members: Members, index: number) => boolean
 
 const add: Change = (call, members, index) => {
   const isNew = !call.find(members, index)
@@ -28,7 +28,7 @@ const add: Change = (call, members, index) => {
 const remove: Change = ({ args }, members, index) => members.deleteFrom(args.bytes, args.start(index), args.end(index))
 
 /** SADD and SREM. */
-const changing = (event: string, change: Change) => (call: Call) => {
+const changeCommand = (event: string, change: Change) => (call: CollectionCall) => {
   const set = call.open(1, 'set')
   const members = membersOf(set)
   let changed = 0
@@ -38,7 +38,7 @@ const changing = (event: string, change: Change) => (call: Call) => {
   call.out.integer(changed)
 }
 
-function smove(call: Call): void {
+function smove(call: CollectionCall): void {
   const { args, out } = call
   const source = call.open(1, 'set')
   if (!source.exists) return void out.integer(0)
@@ -50,18 +50,18 @@ function smove(call: Call): void {
   out.integer(1)
 }
 
-function spop(call: Call): void {
+function spop(call: CollectionCall): void {
   const { args, out } = call
   if (args.count > 3) throw syntaxError()
-  const wanted = args.count === 3 ? countAt(args, 2) : undefined
+  const requested = args.count === 3 ? countAt(args, 2) : undefined
   const set = call.open(1, 'set')
   const { size } = set
   const tree = set.trees[0]!
   const { cursor } = tree
-  const count = Math.min(wanted ?? 1, size)
-  call.expect(count)
-  if (wanted !== undefined) out.set(count)
-  else if (count === 0) out.none()
+  const count = Math.min(requested ?? 1, size)
+  call.expectMembers(count)
+  if (requested !== undefined) out.set(count)
+  else if (count === 0) out.null()
   if (count === size) {
     writeAllMembers(out, membersOf(set), true, false)
     tree.deleteAt(0, size)
@@ -74,7 +74,7 @@ function spop(call: Call): void {
   if (count > 0) call.save(set, 'spop')
 }
 
-function smismember(call: Call): void {
+function smismember(call: CollectionCall): void {
   const { args, out } = call
   const members = read(call)
   call.loadMembers(members, 2)
@@ -82,16 +82,16 @@ function smismember(call: Call): void {
   for (let i = 2; i < args.count; i++) out.integer(Number(call.find(members, i)))
 }
 
-function smembers(call: Call): void {
+function smembers(call: CollectionCall): void {
   const members = read(call)
   call.out.set(members.size)
   writeAllMembers(call.out, members, true, false)
 }
 
-const setsFrom = (call: Call, first: number, count = call.args.count - first): MemberSource[] =>
+const setsFrom = (call: CollectionCall, first: number, count = call.args.count - first): MemberSource[] =>
   call.readAll(first, count, (index) => call.read(index, 'set')).map(({ trees }) => ({ tree: trees[0]!, weight: 1 }))
 
-const answering = (operation: SetOperation) => (call: Call) => {
+const setOperationCommand = (operation: SetOperation) => (call: CollectionCall) => {
   const { out } = call
   const start = out.length
   let count = 0
@@ -103,7 +103,7 @@ const answering = (operation: SetOperation) => (call: Call) => {
   out.setFrom(start, count)
 }
 
-const storing = (operation: SetOperation) => (call: Call) => {
+const setOperationStoreCommand = (operation: SetOperation) => (call: CollectionCall) => {
   const sets = setsFrom(call, 2)
   const size = call.replace(1, 'set', call.args.text(0).toLowerCase(), ({ trees: [tree] }) =>
     operation(sets, aggregates.sum, (member) => {
@@ -114,9 +114,9 @@ const storing = (operation: SetOperation) => (call: Call) => {
   call.out.integer(size)
 }
 
-function sintercard(call: Call): void {
+function sintercard(call: CollectionCall): void {
   const { args, out } = call
-  const keyCount = integerFrom(1, args, 1, 'numkeys should be greater than 0')
+  const keyCount = integerAtLeast(1, args, 1, 'numkeys should be greater than 0')
   if (keyCount > args.count - 2) throw new RangeError("Number of keys can't be greater than number of args")
   const limit = limitFrom(args, 2 + keyCount)
   let count = 0
@@ -126,10 +126,10 @@ function sintercard(call: Call): void {
 
 const since = '1.0.0'
 const everyKey = [1, -1, 1] as const
-const reads = { flags: 'readonly', keyFlags: ['RO access'], since }
-const looks = { flags: 'readonly fast', keyFlags: ['RO'], since }
-const combines = { ...reads, arity: -2, keys: everyKey, tips: anyOrder }
-const stores = { arity: -3, flags: 'write denyoom', keys: everyKey, keyFlags: ['OW update', 'RO access'], since }
+const readSpec = { flags: 'readonly', keyFlags: ['RO access'], since }
+const metadataSpec = { flags: 'readonly fast', keyFlags: ['RO'], since }
+const setOperationSpec = { ...readSpec, arity: -2, keys: everyKey, tips: anyOrder }
+const storeSpec = { arity: -3, flags: 'write denyoom', keys: everyKey, keyFlags: ['OW update', 'RO access'], since }
 
 export const setCommands: readonly CollectionSpec[] = [
   {
@@ -139,7 +139,7 @@ export const setCommands: readonly CollectionSpec[] = [
     keyFlags: ['RW insert'],
     since,
     summary: 'Add members',
-    call: changing('sadd', add),
+    call: changeCommand('sadd', add),
   },
   {
     name: 'srem',
@@ -148,7 +148,7 @@ export const setCommands: readonly CollectionSpec[] = [
     keyFlags: ['RW delete'],
     since,
     summary: 'Delete members',
-    call: changing('srem', remove),
+    call: changeCommand('srem', remove),
   },
   {
     name: 'smove',
@@ -171,21 +171,21 @@ export const setCommands: readonly CollectionSpec[] = [
     call: spop,
   },
   {
-    ...looks,
+    ...metadataSpec,
     name: 'scard',
     arity: 2,
     summary: 'Count the members',
     call: (call) => call.out.integer(read(call).size),
   },
   {
-    ...looks,
+    ...metadataSpec,
     name: 'sismember',
     arity: 3,
     summary: 'Tell whether a value is a member',
     call: (call) => call.out.integer(Number(call.find(read(call), 2))),
   },
   {
-    ...looks,
+    ...metadataSpec,
     name: 'smismember',
     arity: -3,
     keyFlags: ['RO access'],
@@ -193,9 +193,9 @@ export const setCommands: readonly CollectionSpec[] = [
     summary: 'Tell for each value whether it is a member',
     call: smismember,
   },
-  { ...reads, name: 'smembers', arity: 2, tips: anyOrder, summary: 'Get all members', call: smembers },
+  { ...readSpec, name: 'smembers', arity: 2, tips: anyOrder, summary: 'Get all members', call: smembers },
   {
-    ...reads,
+    ...readSpec,
     name: 'srandmember',
     arity: -2,
     tips: anyResult,
@@ -203,7 +203,7 @@ export const setCommands: readonly CollectionSpec[] = [
     call: (call) => randomMembers(call, () => read(call)),
   },
   {
-    ...reads,
+    ...readSpec,
     name: 'sscan',
     arity: -3,
     tips: anyResult,
@@ -211,20 +211,40 @@ export const setCommands: readonly CollectionSpec[] = [
     summary: 'Iterate over the members',
     call: (call) => scanMembers(call, () => read(call)),
   },
-  { ...combines, name: 'sinter', summary: 'Get the members that all sets have', call: answering(intersection) },
-  { ...combines, name: 'sunion', summary: 'Get the members that any set has', call: answering(union) },
-  { ...combines, name: 'sdiff', summary: 'Get the members that only the first set has', call: answering(difference) },
   {
-    ...stores,
+    ...setOperationSpec,
+    name: 'sinter',
+    summary: 'Get the members that all sets have',
+    call: setOperationCommand(intersection),
+  },
+  {
+    ...setOperationSpec,
+    name: 'sunion',
+    summary: 'Get the members that any set has',
+    call: setOperationCommand(union),
+  },
+  {
+    ...setOperationSpec,
+    name: 'sdiff',
+    summary: 'Get the members that only the first set has',
+    call: setOperationCommand(difference),
+  },
+  {
+    ...storeSpec,
     name: 'sinterstore',
     keyFlags: ['RW update', 'RO access'],
     summary: 'Store the result of SINTER',
-    call: storing(intersection),
+    call: setOperationStoreCommand(intersection),
   },
-  { ...stores, name: 'sunionstore', summary: 'Store the result of SUNION', call: storing(union) },
-  { ...stores, name: 'sdiffstore', summary: 'Store the result of SDIFF', call: storing(difference) },
+  { ...storeSpec, name: 'sunionstore', summary: 'Store the result of SUNION', call: setOperationStoreCommand(union) },
   {
-    ...reads,
+    ...storeSpec,
+    name: 'sdiffstore',
+    summary: 'Store the result of SDIFF',
+    call: setOperationStoreCommand(difference),
+  },
+  {
+    ...readSpec,
     name: 'sintercard',
     arity: -3,
     flags: 'readonly movablekeys',

@@ -1,14 +1,14 @@
 import { type CollectionType, collectionTypeOf, Fields, Members, noPage, SortedMembers } from '@caskade/engine'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { keyProblem } from '../../../keyspace/keys.js'
+import { noAclChecks, readsAllKeys } from '../../acl-checks.js'
 import { lookup } from '../../command-replies.js'
-import { noUses, readsAllKeys } from '../../uses.js'
 import { integerAt, readDouble, syntaxError } from './arguments.js'
-import type { Call } from './call.js'
+import type { CollectionCall } from './collection-call.js'
 import type { CollectionSpec } from './specs.js'
 
 interface SortOptions {
-  isBack: boolean
+  isReverse: boolean
   isAlpha: boolean
   offset: number
   limit: number
@@ -19,10 +19,10 @@ interface SortOptions {
 }
 
 function sortOptions(args: CommandArguments): SortOptions {
-  const options: SortOptions = { isBack: false, isAlpha: false, offset: 0, limit: -1, gets: [] }
+  const options: SortOptions = { isReverse: false, isAlpha: false, offset: 0, limit: -1, gets: [] }
   for (let i = 2; i < args.count; i++) {
     const has = (word: string, values = 1) => i + values < args.count && args.is(i, word)
-    if (has('asc', 0) || has('desc', 0)) options.isBack = args.is(i, 'desc')
+    if (has('asc', 0) || has('desc', 0)) options.isReverse = args.is(i, 'desc')
     else if (has('alpha', 0)) options.isAlpha = true
     else if (has('limit', 2))
       Object.assign(options, { offset: Math.max(0, integerAt(args, ++i)), limit: integerAt(args, ++i) })
@@ -44,7 +44,7 @@ function validOptions(args: CommandArguments): SortOptions | undefined {
 }
 
 /** The string or the field that a pattern such as `weight_*` or `user_*->name` names for this element. */
-function valueFor(call: Call, pattern: string, element: Buffer): Buffer | undefined {
+function valueFor(call: CollectionCall, pattern: string, element: Buffer): Buffer | undefined {
   if (pattern === '#') return element
   const [, before, after, field] = /^(.*?)\*(.*?)(?:->(.+))?$/s.exec(pattern) ?? []
   if (before === undefined) return undefined
@@ -55,24 +55,30 @@ function valueFor(call: Call, pattern: string, element: Buffer): Buffer | undefi
   if (record === undefined || collectionTypeOf(record.tag) !== (field === undefined ? undefined : 'hash'))
     return undefined
   if (field === undefined) return Buffer.from(record.bytes.subarray(record.valueStart, record.valueEnd))
-  const value = new Fields(call.of(key, 'hash', record)).get(Buffer.from(field, 'latin1'))
+  const value = new Fields(call.openRecord(key, 'hash', record)).get(Buffer.from(field, 'latin1'))
   call.closeLast()
   return value
 }
 
-function elementsOf(call: Call): { type: CollectionType; elements: Buffer[] } {
+function elementsOf(call: CollectionCall): { type: CollectionType; elements: Buffer[] } {
   const record = lookup(call.context, call.args, 1)
   const found = record && collectionTypeOf(record.tag)
   const type = found === 'set' || found === 'zset' ? found : 'list'
-  const collection = call.of(call.args.view(1), type, record)
+  const collection = call.openRecord(call.args.view(1), type, record)
   const tree = collection.trees[0]!
-  call.expect(tree.count)
+  call.expectMembers(tree.count)
   if (type === 'list') return { type, elements: Array.from(tree.fromRank(0), ({ value }) => value) }
   if (type === 'set') return { type, elements: Array.from(new Members(tree).entries(), ({ key }) => key) }
   return { type, elements: Array.from(new SortedMembers(collection).range(0, tree.count), ({ member }) => member) }
 }
 
-function sorted(call: Call, elements: readonly Buffer[], by: string, isAlpha: boolean, sign: number): Buffer[] {
+function sorted(
+  call: CollectionCall,
+  elements: readonly Buffer[],
+  by: string,
+  isAlpha: boolean,
+  sign: number,
+): Buffer[] {
   const weighted = elements.map((element) => {
     const value = valueFor(call, by, element)
     const score = isAlpha || !value?.length ? 0 : readDouble(value.toString('latin1').trimStart())
@@ -89,16 +95,16 @@ function sorted(call: Call, elements: readonly Buffer[], by: string, isAlpha: bo
   return weighted.sort((a, b) => sign * order(a, b)).map(({ element }) => element)
 }
 
-function sort(call: Call): void {
+function sort(call: CollectionCall): void {
   const { args, out } = call
-  const { isBack, isAlpha, offset, limit, storeAt, by, gets } = sortOptions(args)
+  const { isReverse, isAlpha, offset, limit, storeAt, by, gets } = sortOptions(args)
   const { type, elements } = elementsOf(call)
   const keepsOrder = by?.includes('*') === false
   // A set has no order to keep.
   const all =
     !keepsOrder || type === 'set'
-      ? sorted(call, elements, keepsOrder ? '#' : (by ?? '#'), isAlpha || keepsOrder, isBack ? -1 : 1)
-      : isBack
+      ? sorted(call, elements, keepsOrder ? '#' : (by ?? '#'), isAlpha || keepsOrder, isReverse ? -1 : 1)
+      : isReverse
         ? elements.reverse()
         : elements
   const chosen = all.slice(offset, limit < 0 ? undefined : offset + limit)
@@ -113,7 +119,7 @@ function sort(call: Call): void {
   }
   out.array(values.length)
   for (const value of values) {
-    if (value === undefined) out.none()
+    if (value === undefined) out.null()
     else out.bulkBytes(value)
   }
 }
@@ -123,20 +129,20 @@ function usesOtherKeys(args: CommandArguments): boolean {
   return [by, ...gets].some((pattern) => pattern.includes('*'))
 }
 
-const sorts = {
+const sortSpec = {
   arity: -2,
   categories: '@set @sortedset @list @dangerous',
   complexity: 'O(N log N) where N is the size of the collection.',
   differs: '`ALPHA` compares bytes, regardless of locale',
   findKeys: (args: CommandArguments) => [1, validOptions(args)?.storeAt ?? []].flat(),
   usesOtherKeys,
-  uses: (args: CommandArguments) => (usesOtherKeys(args) ? readsAllKeys() : noUses),
+  aclChecks: (args: CommandArguments) => (usesOtherKeys(args) ? readsAllKeys() : noAclChecks),
   call: sort,
 }
 
 export const sortCommands: readonly CollectionSpec[] = [
   {
-    ...sorts,
+    ...sortSpec,
     name: 'sort',
     flags: 'write denyoom movablekeys',
     keyFlags: ['RO access', 'OW update'],
@@ -144,7 +150,7 @@ export const sortCommands: readonly CollectionSpec[] = [
     summary: 'Sort the members of a list, a set or a sorted set',
   },
   {
-    ...sorts,
+    ...sortSpec,
     name: 'sort_ro',
     flags: 'readonly movablekeys',
     keyFlags: ['RO access'],

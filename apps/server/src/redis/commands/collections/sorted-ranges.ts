@@ -57,18 +57,18 @@ function lexBound(args: CommandArguments, index: number, isMax: boolean): Bound 
   }
 }
 
-/** From the arguments `index` and `index + 1`. `isBack`: they begin at the high end. */
-export function rangeAt(args: CommandArguments, index: number, kind: RangeKind, isBack = false): Range {
+/** From the arguments `index` and `index + 1`. `isReverse`: they begin at the high end. */
+export function rangeAt(args: CommandArguments, index: number, kind: RangeKind, isReverse = false): Range {
   if (kind === 'rank') {
     const [first, last] = [integerAt(args, index), integerAt(args, index + 1)]
     return ({ size }) => {
       const { rank, count } = ranksOf(first, last, size)
-      return { rank: isBack ? size - rank - count : rank, count }
+      return { rank: isReverse ? size - rank - count : rank, count }
     }
   }
   const bound = kind === 'score' ? scoreBound : lexBound
-  const min = bound(args, index + Number(isBack), false)
-  const max = bound(args, index + Number(!isBack), true)
+  const min = bound(args, index + Number(isReverse), false)
+  const max = bound(args, index + Number(!isReverse), true)
   return (members) => {
     const end = max(members)
     // This search comes last, since the first member is mostly read next.
@@ -80,19 +80,19 @@ export function rangeAt(args: CommandArguments, index: number, kind: RangeKind, 
 /** What the name of a command says. What it leaves open, options can say. */
 export interface RangeForm {
   readonly kind?: RangeKind
-  readonly isBack?: boolean
+  readonly isReverse?: boolean
   readonly stores?: boolean
 }
 
 export interface Selection {
   readonly hasScores: boolean
-  readonly isBack: boolean
+  readonly isReverse: boolean
   readonly range: Range
 }
 
 /** Of ZRANGE and its variants, whose bounds begin at `index`. */
 export function selectionAt(args: CommandArguments, index: number, form: RangeForm): Selection {
-  let { kind, isBack } = form
+  let { kind, isReverse } = form
   let hasScores = false
   let offset = 0
   let limit = -1
@@ -101,7 +101,7 @@ export function selectionAt(args: CommandArguments, index: number, form: RangeFo
     else if (args.is(i, 'limit') && i + 2 < args.count) {
       offset = integerAt(args, ++i)
       limit = integerAt(args, ++i)
-    } else if (isBack === undefined && args.is(i, 'rev')) isBack = true
+    } else if (isReverse === undefined && args.is(i, 'rev')) isReverse = true
     else if (kind === undefined && args.is(i, 'bylex')) kind = 'lex'
     else if (kind === undefined && args.is(i, 'byscore')) kind = 'score'
     else throw syntaxError()
@@ -111,15 +111,15 @@ export function selectionAt(args: CommandArguments, index: number, form: RangeFo
     throw new RangeError('syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX')
   if (kind === 'lex' && hasScores)
     throw new RangeError('syntax error, WITHSCORES not supported in combination with BYLEX')
-  const range = rangeAt(args, index, kind, isBack)
+  const range = rangeAt(args, index, kind, isReverse)
   const skipped = kind === 'rank' ? 0 : offset < 0 ? Number.POSITIVE_INFINITY : offset
   return {
     hasScores,
-    isBack: isBack === true,
+    isReverse: isReverse === true,
     range(members) {
       const all = range(members)
       const count = Math.max(0, Math.min(all.count - skipped, limit < 0 ? all.count : limit))
-      const rank = isBack ? all.rank + all.count - skipped - count : all.rank + skipped
+      const rank = isReverse ? all.rank + all.count - skipped - count : all.rank + skipped
       return { rank, count }
     },
   }
@@ -131,21 +131,21 @@ export function beginMembers(out: ReplyWriter, count: number, hasScores: boolean
   return hasScores && out.protocol === 3
 }
 
-/** `isBack`: the highest first. */
+/** `isReverse`: the highest first. */
 export function writeMembers(
   out: ReplyWriter,
   { byScore }: SortedMembers,
   { rank, count }: Ranks,
-  isBack: boolean,
+  isReverse: boolean,
   hasScores: boolean,
   isPaired: boolean,
 ): void {
   const { cursor } = byScore
-  if (count > 1) cursor.seekRank(isBack ? rank + count : rank)
+  if (count > 1) cursor.seekRank(isReverse ? rank + count : rank)
   for (let i = 0; i < count; i++) {
     // After `show`, a pop needs no second search.
     if (count === 1) byScore.show(rank)
-    else cursor.advance(isBack)
+    else cursor.advance(isReverse)
     if (isPaired) out.array(2)
     out.bulkIn(cursor, cursor.keyStart + scoreBytes, cursor.keyEnd)
     if (hasScores) out.double(scoreAt(cursor.view, cursor.keyStart))

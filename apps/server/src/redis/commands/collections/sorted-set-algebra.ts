@@ -12,27 +12,27 @@ import {
 } from '@caskade/engine/internal'
 import { lookup } from '../../command-replies.js'
 import { choiceAt, doubleAt, integerAt, limitFrom, syntaxError } from './arguments.js'
-import type { Call } from './call.js'
+import type { CollectionCall } from './collection-call.js'
 import { beginMembers } from './sorted-ranges.js'
 import { type CollectionSpec, noFixedKeys } from './specs.js'
 
 /* Unions, intersections and differences of sorted sets. The members of a plain set have the score 1. */
 
-function sourcesOf(call: Call, keyCountAt: number): MemberSource[] {
+function sourcesOf(call: CollectionCall, keyCountAt: number): MemberSource[] {
   const { args, context } = call
   const count = integerAt(args, keyCountAt)
   if (count < 1) throw new RangeError(`at least 1 input key is needed for '${args.text(0).toLowerCase()}' command`)
   if (count > args.count - keyCountAt - 1) throw syntaxError()
   const sets = call.readAll(keyCountAt + 1, count, (index) => {
     const record = lookup(context, args, index)
-    return call.of(args.view(index), record?.tag === valueTag.set ? 'set' : 'zset', record)
+    return call.openRecord(args.view(index), record?.tag === valueTag.set ? 'set' : 'zset', record)
   })
   return sets.map(({ trees }) => ({ tree: trees.at(-1)!, weight: 1 }))
 }
 
-const combining = (operation: SetOperation, stores: boolean) => (call: Call) => {
+const setOperationCommand = (operation: SetOperation, isStore: boolean) => (call: CollectionCall) => {
   const { args, out } = call
-  const keyCountAt = stores ? 2 : 1
+  const keyCountAt = isStore ? 2 : 1
   const sources = sourcesOf(call, keyCountAt)
   const isWeighted = operation !== difference
   let aggregate = aggregates.sum
@@ -42,7 +42,7 @@ const combining = (operation: SetOperation, stores: boolean) => (call: Call) => 
       for (const source of sources) source.weight = doubleAt(args, ++i, 'weight value is not a float')
     else if (isWeighted && args.is(i, 'aggregate') && i + 1 < args.count)
       aggregate = aggregates[choiceAt(args, ++i, 'sum', 'min', 'max')]
-    else if (!stores && args.is(i, 'withscores')) hasScores = true
+    else if (!isStore && args.is(i, 'withscores')) hasScores = true
     else throw syntaxError()
   }
   const result = new ScoredList(call)
@@ -50,7 +50,7 @@ const combining = (operation: SetOperation, stores: boolean) => (call: Call) => 
     result.add(member, hashBytes, score)
     return false
   })
-  if (stores) return storeMembers(call, args.text(0).toLowerCase(), result)
+  if (isStore) return storeMembers(call, args.text(0).toLowerCase(), result)
   const order = result.byScore()
   const isPaired = beginMembers(out, order.length, hasScores)
   for (const index of order) {
@@ -61,10 +61,10 @@ const combining = (operation: SetOperation, stores: boolean) => (call: Call) => 
 }
 
 /** Makes them the content of the first key, and answers their number. */
-export const storeMembers = (call: Call, event: string, members: ScoredList): void =>
+export const storeMembers = (call: CollectionCall, event: string, members: ScoredList): void =>
   call.out.integer(call.replace(1, 'zset', event, (set) => members.fill(set)))
 
-function zintercard(call: Call): void {
+function zintercard(call: CollectionCall): void {
   const sources = sourcesOf(call, 1)
   const limit = limitFrom(call.args, 2 + sources.length)
   let count = 0
@@ -72,7 +72,7 @@ function zintercard(call: Call): void {
   call.out.integer(count)
 }
 
-const answers = {
+const readSpec = {
   arity: -3,
   flags: 'readonly movablekeys',
   keys: noFixedKeys,
@@ -80,7 +80,7 @@ const answers = {
   keyFlags: ['RO access'],
   since: '6.2.0',
 }
-const stores = {
+const storeSpec = {
   arity: -4,
   flags: 'write denyoom movablekeys',
   keyCountAt: 2,
@@ -89,33 +89,43 @@ const stores = {
 }
 
 export const sortedSetAlgebra: readonly CollectionSpec[] = [
-  { ...answers, name: 'zunion', summary: 'Get the members that any sorted set has', call: combining(union, false) },
   {
-    ...answers,
+    ...readSpec,
+    name: 'zunion',
+    summary: 'Get the members that any sorted set has',
+    call: setOperationCommand(union, false),
+  },
+  {
+    ...readSpec,
     name: 'zinter',
     summary: 'Get the members that all sorted sets have',
-    call: combining(intersection, false),
+    call: setOperationCommand(intersection, false),
   },
   {
-    ...answers,
+    ...readSpec,
     name: 'zdiff',
     summary: 'Get the members that only the first sorted set has',
-    call: combining(difference, false),
+    call: setOperationCommand(difference, false),
   },
   {
-    ...answers,
+    ...readSpec,
     name: 'zintercard',
     since: '7.0.0',
     summary: 'Count the members that all sorted sets have',
     call: zintercard,
   },
-  { ...stores, name: 'zunionstore', summary: 'Store the result of ZUNION', call: combining(union, true) },
-  { ...stores, name: 'zinterstore', summary: 'Store the result of ZINTER', call: combining(intersection, true) },
+  { ...storeSpec, name: 'zunionstore', summary: 'Store the result of ZUNION', call: setOperationCommand(union, true) },
   {
-    ...stores,
+    ...storeSpec,
+    name: 'zinterstore',
+    summary: 'Store the result of ZINTER',
+    call: setOperationCommand(intersection, true),
+  },
+  {
+    ...storeSpec,
     name: 'zdiffstore',
     since: '6.2.0',
     summary: 'Store the result of ZDIFF',
-    call: combining(difference, true),
+    call: setOperationCommand(difference, true),
   },
 ]

@@ -3,16 +3,16 @@ import { ScoredList, scoreAt, scoreBytes } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { doubleText } from '../../double-text.js'
 import { wrongArity } from '../../error-replies.js'
-import { countAt, doubleAt, indexesFrom, popOfKeysAt, syntaxError, timeoutAt } from './arguments.js'
-import type { Call } from './call.js'
-import { randomMembers, scanMembers } from './samples.js'
+import { countAt, doubleAt, indexesFrom, multiPopAt, syntaxError, timeoutAt } from './arguments.js'
+import type { CollectionCall } from './collection-call.js'
+import { randomMembers, scanMembers } from './member-reads.js'
 import { beginMembers, type RangeForm, type RangeKind, rangeAt, selectionAt, writeMembers } from './sorted-ranges.js'
 import { storeMembers } from './sorted-set-algebra.js'
 import { anyResult, type CollectionSpec, noFixedKeys } from './specs.js'
 
 type Side = 'min' | 'max'
 
-const read = (call: Call, index = 1) => new SortedMembers(call.read(index, 'zset'))
+const read = (call: CollectionCall, index = 1) => new SortedMembers(call.read(index, 'zset'))
 const scoreIn = (members: SortedMembers, args: CommandArguments, index: number) =>
   members.score(args.bytes, args.start(index), args.end(index))
 const addOptions = ['nx', 'xx', 'gt', 'lt', 'ch', 'incr'] as const
@@ -36,7 +36,7 @@ function readAddOptions(args: CommandArguments, options: AddOptions): number {
   return first
 }
 
-function add(call: Call, options: AddOptions): void {
+function add(call: CollectionCall, options: AddOptions): void {
   const { args, out } = call
   const first = readAddOptions(args, options)
   const { nx, xx, gt, lt, ch, incr } = options
@@ -67,9 +67,10 @@ function add(call: Call, options: AddOptions): void {
   else out.integer(ch ? added + updated : added)
 }
 
-const writeScore = ({ out }: Call, score: number | undefined) => (score === undefined ? out.none() : out.double(score))
+const writeScore = ({ out }: CollectionCall, score: number | undefined) =>
+  score === undefined ? out.null() : out.double(score)
 
-function zmscore(call: Call): void {
+function zmscore(call: CollectionCall): void {
   const { args, out } = call
   const members = read(call)
   call.loadMembers(members.byName, 2)
@@ -77,21 +78,21 @@ function zmscore(call: Call): void {
   for (let i = 2; i < args.count; i++) writeScore(call, scoreIn(members, args, i))
 }
 
-const ranking = (isBack: boolean) => (call: Call) => {
+const rankCommand = (isReverse: boolean) => (call: CollectionCall) => {
   const { args, out } = call
   if (args.count > 4) return out.error(wrongArity(args.text(0).toLowerCase()))
   const hasScore = args.count === 4
   if (hasScore && !args.is(3, 'withscore')) throw syntaxError()
   const [members, member] = [read(call), args.view(2)]
   const score = members.score(member)
-  if (score === undefined) return hasScore ? out.noneArray() : out.none()
+  if (score === undefined) return hasScore ? out.nullArray() : out.null()
   const rank = members.rankOf(score, member)
   if (hasScore) out.array(2)
-  out.integer(isBack ? members.size - 1 - rank : rank)
+  out.integer(isReverse ? members.size - 1 - rank : rank)
   if (hasScore) out.double(score)
 }
 
-function zrem(call: Call): void {
+function zrem(call: CollectionCall): void {
   const { args, out } = call
   const set = call.open(1, 'zset')
   const members = new SortedMembers(set)
@@ -102,7 +103,7 @@ function zrem(call: Call): void {
   out.integer(removed)
 }
 
-const removing = (kind: RangeKind) => (call: Call) => {
+const removeRangeCommand = (kind: RangeKind) => (call: CollectionCall) => {
   const range = rangeAt(call.args, 2, kind)
   const set = call.open(1, 'zset')
   const members = new SortedMembers(set)
@@ -112,16 +113,17 @@ const removing = (kind: RangeKind) => (call: Call) => {
   call.out.integer(count)
 }
 
-const counting = (kind: RangeKind) => (call: Call) => call.out.integer(rangeAt(call.args, 2, kind)(read(call)).count)
+const countCommand = (kind: RangeKind) => (call: CollectionCall) =>
+  call.out.integer(rangeAt(call.args, 2, kind)(read(call)).count)
 
-const ranging = (form: RangeForm) => (call: Call) => {
-  const { range, isBack, hasScores } = selectionAt(call.args, 2, form)
+const rangeCommand = (form: RangeForm) => (call: CollectionCall) => {
+  const { range, isReverse, hasScores } = selectionAt(call.args, 2, form)
   const members = read(call)
   const ranks = range(members)
-  writeMembers(call.out, members, ranks, isBack, hasScores, beginMembers(call.out, ranks.count, hasScores))
+  writeMembers(call.out, members, ranks, isReverse, hasScores, beginMembers(call.out, ranks.count, hasScores))
 }
 
-function zrangestore(call: Call): void {
+function zrangestore(call: CollectionCall): void {
   const { range } = selectionAt(call.args, 3, { stores: true })
   const members = read(call, 2)
   const { rank, count } = range(members)
@@ -136,7 +138,7 @@ function zrangestore(call: Call): void {
 }
 
 /** Writes the members that it removes, with their scores. The set must have so many. */
-function pop(call: Call, set: Collection, side: Side, count: number, isPaired: boolean): void {
+function pop(call: CollectionCall, set: Collection, side: Side, count: number, isPaired: boolean): void {
   const members = new SortedMembers(set)
   const rank = side === 'min' ? 0 : set.size - count
   writeMembers(call.out, members, { rank, count }, side === 'max', true, isPaired)
@@ -144,18 +146,18 @@ function pop(call: Call, set: Collection, side: Side, count: number, isPaired: b
   if (count > 0) call.save(set, side === 'min' ? 'zpopmin' : 'zpopmax')
 }
 
-const popping = (side: Side) => (call: Call) => {
+const popCommand = (side: Side) => (call: CollectionCall) => {
   const { args, out } = call
   if (args.count > 3) throw syntaxError()
-  const wanted = args.count === 3 ? countAt(args, 2) : undefined
+  const requested = args.count === 3 ? countAt(args, 2) : undefined
   const set = call.open(1, 'zset')
-  const count = Math.min(wanted ?? 1, set.size)
-  if (wanted === undefined) out.array(2 * count)
-  pop(call, set, side, count, wanted !== undefined && beginMembers(out, count, true))
+  const count = Math.min(requested ?? 1, set.size)
+  if (requested === undefined) out.array(2 * count)
+  pop(call, set, side, count, requested !== undefined && beginMembers(out, count, true))
 }
 
-/** From the first of the keys that exists. `wanted`: the members come as an array. */
-function popFirst(call: Call, keys: readonly number[], side: Side, wanted?: number): void {
+/** From the first of the keys that exists. `requested`: the members come as an array. */
+function popFirst(call: CollectionCall, keys: readonly number[], side: Side, requested?: number): void {
   const { out } = call
   for (const index of keys) {
     const set = call.open(index, 'zset')
@@ -163,45 +165,45 @@ function popFirst(call: Call, keys: readonly number[], side: Side, wanted?: numb
       call.closeLast()
       continue
     }
-    const count = Math.min(wanted ?? 1, set.size)
-    out.array(wanted === undefined ? 3 : 2)
+    const count = Math.min(requested ?? 1, set.size)
+    out.array(requested === undefined ? 3 : 2)
     out.bulkBytes(set.key)
-    if (wanted !== undefined) out.array(count)
-    return void pop(call, set, side, count, wanted !== undefined)
+    if (requested !== undefined) out.array(count)
+    return void pop(call, set, side, count, requested !== undefined)
   }
-  out.noneArray()
+  out.nullArray()
 }
 
-const poppingFirst = (side: Side) => (call: Call) => {
+const blockingPopCommand = (side: Side) => (call: CollectionCall) => {
   timeoutAt(call.args, call.args.count - 1)
   popFirst(call, indexesFrom(1, call.args.count - 2), side)
 }
 
 /** `keyCountAt` 2: a timeout comes before. */
-const poppingMany = (keyCountAt: number) => (call: Call) => {
-  const { keys, side, count } = popOfKeysAt(call.args, keyCountAt, 'min', 'max')
+const multiPopCommand = (keyCountAt: number) => (call: CollectionCall) => {
+  const { keys, side, count } = multiPopAt(call.args, keyCountAt, 'min', 'max')
   if (keyCountAt === 2) timeoutAt(call.args, 1)
   popFirst(call, keys, side, count)
 }
 
 const since = '1.2.0'
-const adds = { flags: 'write denyoom fast', since }
-const gets = { arity: 3, flags: 'readonly fast', keyFlags: ['RO access'], since: '2.0.0' }
-const ranges = { ...gets, arity: -4, flags: 'readonly', since }
-const removes = { arity: 4, flags: 'write', keyFlags: ['RW delete'], since }
-const pops = { arity: -2, flags: 'write fast', keyFlags: ['RW access delete'], since: '5.0.0' }
-const waitsToPop = {
-  ...pops,
+const addSpec = { flags: 'write denyoom fast', since }
+const getSpec = { arity: 3, flags: 'readonly fast', keyFlags: ['RO access'], since: '2.0.0' }
+const rangeSpec = { ...getSpec, arity: -4, flags: 'readonly', since }
+const removeSpec = { arity: 4, flags: 'write', keyFlags: ['RW delete'], since }
+const popSpec = { arity: -2, flags: 'write fast', keyFlags: ['RW access delete'], since: '5.0.0' }
+const blockingPopSpec = {
+  ...popSpec,
   arity: -3,
   flags: 'write blocking fast',
   keys: [1, -2, 1],
-  waits: { type: 'zset', timeoutMs: (args: CommandArguments) => timeoutAt(args, args.count - 1) },
+  blocking: { type: 'zset', timeoutMs: (args: CommandArguments) => timeoutAt(args, args.count - 1) },
 } as const
-const popsMany = { ...pops, keys: noFixedKeys, since: '7.0.0' }
+const multiPopSpec = { ...popSpec, keys: noFixedKeys, since: '7.0.0' }
 
 export const sortedSetCommands: readonly CollectionSpec[] = [
   {
-    ...adds,
+    ...addSpec,
     name: 'zadd',
     arity: -4,
     keyFlags: ['RW update'],
@@ -209,7 +211,7 @@ export const sortedSetCommands: readonly CollectionSpec[] = [
     call: (call) => add(call, {}),
   },
   {
-    ...adds,
+    ...addSpec,
     name: 'zincrby',
     arity: 4,
     keyFlags: ['RW access update'],
@@ -217,7 +219,7 @@ export const sortedSetCommands: readonly CollectionSpec[] = [
     call: (call) => add(call, { incr: true }),
   },
   {
-    ...gets,
+    ...getSpec,
     name: 'zcard',
     arity: 2,
     keyFlags: ['RO'],
@@ -226,58 +228,64 @@ export const sortedSetCommands: readonly CollectionSpec[] = [
     call: (call) => call.out.integer(read(call).size),
   },
   {
-    ...gets,
+    ...getSpec,
     name: 'zscore',
     since,
     summary: 'Get the score of a member',
     call: (call) => writeScore(call, scoreIn(read(call), call.args, 2)),
   },
-  { ...gets, name: 'zmscore', arity: -3, since: '6.2.0', summary: 'Get the scores of members', call: zmscore },
-  { ...gets, name: 'zrank', arity: -3, summary: 'Count the members before one', call: ranking(false) },
-  { ...gets, name: 'zrevrank', arity: -3, summary: 'Count the members after one', call: ranking(true) },
-  { ...gets, name: 'zcount', arity: 4, summary: 'Count the members between two scores', call: counting('score') },
+  { ...getSpec, name: 'zmscore', arity: -3, since: '6.2.0', summary: 'Get the scores of members', call: zmscore },
+  { ...getSpec, name: 'zrank', arity: -3, summary: 'Count the members before one', call: rankCommand(false) },
+  { ...getSpec, name: 'zrevrank', arity: -3, summary: 'Count the members after one', call: rankCommand(true) },
   {
-    ...gets,
+    ...getSpec,
+    name: 'zcount',
+    arity: 4,
+    summary: 'Count the members between two scores',
+    call: countCommand('score'),
+  },
+  {
+    ...getSpec,
     name: 'zlexcount',
     arity: 4,
     since: '2.8.9',
     summary: 'Count the members between two values',
-    call: counting('lex'),
+    call: countCommand('lex'),
   },
-  { ...ranges, name: 'zrange', summary: 'Get members by rank, score or value', call: ranging({}) },
+  { ...rangeSpec, name: 'zrange', summary: 'Get members by rank, score or value', call: rangeCommand({}) },
   {
-    ...ranges,
+    ...rangeSpec,
     name: 'zrevrange',
     summary: 'Get members by rank, the highest first',
-    call: ranging({ kind: 'rank', isBack: true }),
+    call: rangeCommand({ kind: 'rank', isReverse: true }),
   },
   {
-    ...ranges,
+    ...rangeSpec,
     name: 'zrangebyscore',
     since: '1.0.5',
     summary: 'Get the members between two scores',
-    call: ranging({ kind: 'score', isBack: false }),
+    call: rangeCommand({ kind: 'score', isReverse: false }),
   },
   {
-    ...ranges,
+    ...rangeSpec,
     name: 'zrevrangebyscore',
     since: '2.2.0',
     summary: 'Get the members between two scores, the highest first',
-    call: ranging({ kind: 'score', isBack: true }),
+    call: rangeCommand({ kind: 'score', isReverse: true }),
   },
   {
-    ...ranges,
+    ...rangeSpec,
     name: 'zrangebylex',
     since: '2.8.9',
     summary: 'Get the members between two values',
-    call: ranging({ kind: 'lex', isBack: false }),
+    call: rangeCommand({ kind: 'lex', isReverse: false }),
   },
   {
-    ...ranges,
+    ...rangeSpec,
     name: 'zrevrangebylex',
     since: '2.8.9',
     summary: 'Get the members between two values, the highest first',
-    call: ranging({ kind: 'lex', isBack: true }),
+    call: rangeCommand({ kind: 'lex', isReverse: true }),
   },
   {
     name: 'zrangestore',
@@ -291,7 +299,7 @@ export const sortedSetCommands: readonly CollectionSpec[] = [
     call: zrangestore,
   },
   {
-    ...ranges,
+    ...rangeSpec,
     name: 'zrandmember',
     arity: -2,
     tips: anyResult,
@@ -304,7 +312,7 @@ export const sortedSetCommands: readonly CollectionSpec[] = [
       }),
   },
   {
-    ...ranges,
+    ...rangeSpec,
     name: 'zscan',
     arity: -3,
     tips: anyResult,
@@ -317,49 +325,64 @@ export const sortedSetCommands: readonly CollectionSpec[] = [
         (out, value) => out.bulkText(doubleText(scoreOf(value))),
       ),
   },
-  { ...removes, name: 'zrem', arity: -3, flags: 'write fast', summary: 'Delete members', call: zrem },
+  { ...removeSpec, name: 'zrem', arity: -3, flags: 'write fast', summary: 'Delete members', call: zrem },
   {
-    ...removes,
+    ...removeSpec,
     name: 'zremrangebyrank',
     since: '2.0.0',
     summary: 'Delete the members between two ranks',
-    call: removing('rank'),
+    call: removeRangeCommand('rank'),
   },
-  { ...removes, name: 'zremrangebyscore', summary: 'Delete the members between two scores', call: removing('score') },
   {
-    ...removes,
+    ...removeSpec,
+    name: 'zremrangebyscore',
+    summary: 'Delete the members between two scores',
+    call: removeRangeCommand('score'),
+  },
+  {
+    ...removeSpec,
     name: 'zremrangebylex',
     since: '2.8.9',
     summary: 'Delete the members between two values',
-    call: removing('lex'),
+    call: removeRangeCommand('lex'),
   },
-  { ...pops, name: 'zpopmin', summary: 'Take the lowest members', call: popping('min') },
-  { ...pops, name: 'zpopmax', summary: 'Take the highest members', call: popping('max') },
-  { ...waitsToPop, name: 'bzpopmin', summary: 'Take the lowest member, or wait for one', call: poppingFirst('min') },
-  { ...waitsToPop, name: 'bzpopmax', summary: 'Take the highest member, or wait for one', call: poppingFirst('max') },
+  { ...popSpec, name: 'zpopmin', summary: 'Take the lowest members', call: popCommand('min') },
+  { ...popSpec, name: 'zpopmax', summary: 'Take the highest members', call: popCommand('max') },
   {
-    ...popsMany,
+    ...blockingPopSpec,
+    name: 'bzpopmin',
+    summary: 'Take the lowest member, or wait for one',
+    call: blockingPopCommand('min'),
+  },
+  {
+    ...blockingPopSpec,
+    name: 'bzpopmax',
+    summary: 'Take the highest member, or wait for one',
+    call: blockingPopCommand('max'),
+  },
+  {
+    ...multiPopSpec,
     name: 'zmpop',
     arity: -4,
     flags: 'write movablekeys',
     keyCountAt: 1,
     summary: 'Take members from the first sorted set that has some',
-    call: poppingMany(1),
+    call: multiPopCommand(1),
   },
   {
-    ...popsMany,
+    ...multiPopSpec,
     name: 'bzmpop',
     arity: -5,
     flags: 'write blocking movablekeys',
     keyCountAt: 2,
-    waits: {
+    blocking: {
       type: 'zset',
       timeoutMs(args) {
-        popOfKeysAt(args, 2, 'min', 'max')
+        multiPopAt(args, 2, 'min', 'max')
         return timeoutAt(args, 1)
       },
     },
     summary: 'Take members from the first sorted set that has some, or wait for them',
-    call: poppingMany(2),
+    call: multiPopCommand(2),
   },
 ]

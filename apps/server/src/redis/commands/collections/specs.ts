@@ -1,5 +1,5 @@
 import type { KeyCommandSpec } from '../../command.js'
-import { Call } from './call.js'
+import { CollectionCall } from './collection-call.js'
 
 /** What differs between commands over collections. Without `keys`, the first argument is the only key. */
 export interface CollectionSpec extends Partial<KeyCommandSpec> {
@@ -9,7 +9,7 @@ export interface CollectionSpec extends Partial<KeyCommandSpec> {
   readonly keyFlags: readonly string[]
   readonly since: string
   readonly summary: string
-  readonly call: (call: Call) => void
+  readonly call: (call: CollectionCall) => void
 }
 
 export const noFixedKeys = [0, 0, 0] as const
@@ -22,15 +22,15 @@ export function keyCommand({ call, ...spec }: CollectionSpec): KeyCommandSpec {
   return {
     keys: [1, 1, 1],
     complexity: 'O(log N) for each member that it uses, where N is the size of the collection.',
-    namesEvents: true,
+    emitsOwnEvents: true,
     usesPages: true,
     // Even one that replaces a collection reads its head, to remove the pages.
     overwrites: () => false,
     runOnKeys(context, args, out) {
-      const running = new Call(context, args, out)
-      if (joinsGroup && running.mayJoinGroup) running.runInGroup(call)
-      else if (writes) running.runAtomically(call)
-      else running.run(call)
+      const invocation = new CollectionCall(context, args, out)
+      if (joinsGroup && invocation.mayJoinGroup) invocation.runInGroup(call)
+      else if (writes) invocation.runAtomically(call)
+      else invocation.run(call)
     },
     ...spec,
   }
@@ -39,5 +39,5 @@ export function keyCommand({ call, ...spec }: CollectionSpec): KeyCommandSpec {
 /** For commands that check their arguments and keys before they change anything. Those with one or two keys join write groups. */
 export function groupedCommand(spec: CollectionSpec): KeyCommandSpec {
   const [, lastKey] = spec.keys ?? [1, 1]
-  return keyCommand({ joinsGroup: lastKey > 0 && spec.waits === undefined, ...spec })
+  return keyCommand({ joinsGroup: lastKey > 0 && spec.blocking === undefined, ...spec })
 }

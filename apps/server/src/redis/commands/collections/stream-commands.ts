@@ -2,24 +2,24 @@ import { copyBytes, encodeStreamId, Stream, type StreamId, viewOf } from '@caska
 import { compareSlices } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { indexesFrom, integerAt, syntaxError } from './arguments.js'
-import type { Call } from './call.js'
+import type { CollectionCall } from './collection-call.js'
 import { anyResult, type CollectionSpec } from './specs.js'
-import { boundAt, idAt, idOf, saveStream, writeEntries, writeIdAt } from './stream-parts.js'
+import { boundAt, idAt, idOf, saveStream, writeEntries, writeIdAt } from './stream-codec.js'
 
 /** With `~` and without LIMIT, one command removes at most so many entries. */
-const roughLimit = 10_000
+const approximateLimit = 10_000
 
 interface AddOptions {
   /** The length to which it is trimmed, or the lowest id that stays. */
   bound: number | StreamId | undefined
-  isRough: boolean
+  isApproximate: boolean
   limit: number | undefined
   onlyExisting: boolean
   /** Where the options end. */
   end: number
 }
 
-function notNegativeAt(args: CommandArguments, index: number, name: string): number {
+function nonNegativeAt(args: CommandArguments, index: number, name: string): number {
   const value = integerAt(args, index)
   if (value < 0) throw new RangeError(`The ${name} argument must be >= 0.`)
   return value
@@ -27,20 +27,20 @@ function notNegativeAt(args: CommandArguments, index: number, name: string): num
 
 /** Of XADD, where they end at the id, and of XTRIM. */
 function addOptions(args: CommandArguments, isAdding: boolean): AddOptions {
-  const options: AddOptions = { bound: undefined, isRough: false, limit: undefined, onlyExisting: false, end: 2 }
+  const options: AddOptions = { bound: undefined, isApproximate: false, limit: undefined, onlyExisting: false, end: 2 }
   for (let i = 2; i < args.count; options.end = ++i) {
     const hasMore = i + 1 < args.count
     const isByLength = args.is(i, 'maxlen')
     if (hasMore && (isByLength || args.is(i, 'minid'))) {
       if (options.bound !== undefined)
         throw new RangeError('syntax error, MAXLEN and MINID options at the same time are not compatible')
-      if (i + 2 < args.count && (args.is(i + 1, '~') || args.is(i + 1, '='))) options.isRough = args.is(++i, '~')
-      options.bound = isByLength ? notNegativeAt(args, ++i, 'MAXLEN') : idAt(args, ++i)
-    } else if (hasMore && args.is(i, 'limit')) options.limit = notNegativeAt(args, ++i, 'LIMIT')
+      if (i + 2 < args.count && (args.is(i + 1, '~') || args.is(i + 1, '='))) options.isApproximate = args.is(++i, '~')
+      options.bound = isByLength ? nonNegativeAt(args, ++i, 'MAXLEN') : idAt(args, ++i)
+    } else if (hasMore && args.is(i, 'limit')) options.limit = nonNegativeAt(args, ++i, 'LIMIT')
     else if (!isAdding) throw syntaxError()
     else if (args.is(i, 'nomkstream')) options.onlyExisting = true
     else {
-      wishedId(args, i)
+      requestedId(args, i)
       break
     }
   }
@@ -48,13 +48,13 @@ function addOptions(args: CommandArguments, isAdding: boolean): AddOptions {
     throw new RangeError('syntax error, LIMIT cannot be used without specifying a trimming strategy')
   if (!isAdding && options.bound === undefined)
     throw new RangeError('syntax error, XTRIM must be called with a trimming strategy')
-  if (options.limit !== undefined && !options.isRough)
+  if (options.limit !== undefined && !options.isApproximate)
     throw new RangeError('syntax error, LIMIT cannot be used without the special ~ option')
   return options
 }
 
 /** The lowest id that the argument of XADD allows. `undefined`: the clock chooses it. */
-const wishedId = (args: CommandArguments, index: number): StreamId | undefined =>
+const requestedId = (args: CommandArguments, index: number): StreamId | undefined =>
   args.is(index, '*') ? undefined : idOf(args.text(index).replace(/-\*$/, '-0'))
 
 const idBytes = 16
@@ -63,18 +63,18 @@ const newId = new Uint8Array(idBytes)
 const newIdView = viewOf(newId)
 
 /** Puts the lowest id that is allowed into `newId`. Returns how many of its first bytes the argument has fixed. */
-function beginNewId({ args, context }: Call, index: number): number {
-  const wished = wishedId(args, index)
-  if (wished === undefined) {
+function beginNewId({ args, context }: CollectionCall, index: number): number {
+  const requested = requestedId(args, index)
+  if (requested === undefined) {
     const ms = Math.floor(context.clock())
     newIdView.setUint32(0, ms / 2 ** 32)
     newIdView.setUint32(4, ms)
     newIdView.setFloat64(8, 0)
     return 0
   }
-  newId.set(encodeStreamId(wished))
+  newId.set(encodeStreamId(requested))
   if (args.bytes[args.end(index) - 1] === 0x2a) return idBytes / 2
-  if (wished === 0n) throw new RangeError('The ID specified in XADD must be greater than 0-0')
+  if (requested === 0n) throw new RangeError('The ID specified in XADD must be greater than 0-0')
   return idBytes
 }
 
@@ -90,27 +90,30 @@ function raiseNewId(last: Uint8Array, fixedBytes: number): void {
   for (; at < idBytes; at++) newId[at]!++
 }
 
-function trim(stream: Stream, { bound, isRough, limit = isRough ? roughLimit : 0 }: AddOptions): number {
+function trim(
+  stream: Stream,
+  { bound, isApproximate, limit = isApproximate ? approximateLimit : 0 }: AddOptions,
+): number {
   if (bound === undefined) return 0
   const count = Math.min(typeof bound === 'number' ? stream.size - bound : stream.rankOf(bound), limit || stream.size)
-  return count > 0 ? stream.trim(count, isRough) : 0
+  return count > 0 ? stream.trim(count, isApproximate) : 0
 }
 
-function xadd(call: Call): void {
+function xadd(call: CollectionCall): void {
   const { args, out } = call
   const options = addOptions(args, true)
   const fieldCount = args.count - options.end - 1
   if (fieldCount < 2 || fieldCount % 2 === 1) throw new RangeError("wrong number of arguments for 'xadd' command")
   const fixedBytes = beginNewId(call, options.end)
   const stream = new Stream(call.open(1, 'stream'))
-  if (options.onlyExisting && !stream.collection.exists) return void out.none()
+  if (options.onlyExisting && !stream.collection.exists) return void out.null()
   raiseNewId(stream.collection.attributeBytes, fixedBytes)
   stream.addFrom(newId, args.bytes, args.offsets, options.end + 1, args.count)
   saveStream(call, stream, 'xadd', trim(stream, options) > 0 ? 'xtrim' : undefined)
   writeIdAt(out, newId, newIdView, 0)
 }
 
-function xtrim(call: Call): void {
+function xtrim(call: CollectionCall): void {
   const options = addOptions(call.args, false)
   const stream = new Stream(call.open(1, 'stream'))
   const removed = trim(stream, options)
@@ -118,7 +121,7 @@ function xtrim(call: Call): void {
   call.out.integer(removed)
 }
 
-function xdel(call: Call): void {
+function xdel(call: CollectionCall): void {
   const { args, out } = call
   const stream = new Stream(call.open(1, 'stream'))
   const ids = stream.collection.exists ? indexesFrom(2, args.count - 2).map((index) => idAt(args, index)) : []
@@ -127,20 +130,20 @@ function xdel(call: Call): void {
   out.integer(removed)
 }
 
-const ranging = (isBack: boolean) => (call: Call) => {
+const rangeCommand = (isReverse: boolean) => (call: CollectionCall) => {
   const { args, out } = call
-  const [first, last] = [boundAt(args, isBack ? 3 : 2, 'start'), boundAt(args, isBack ? 2 : 3, 'end')]
+  const [first, last] = [boundAt(args, isReverse ? 3 : 2, 'start'), boundAt(args, isReverse ? 2 : 3, 'end')]
   let limit = Number.POSITIVE_INFINITY
   for (let i = 4; i < args.count; i += 2) {
     if (!args.is(i, 'count') || i + 1 === args.count) throw syntaxError()
     limit = integerAt(args, i + 1)
   }
   const stream = new Stream(call.read(1, 'stream'))
-  if (limit <= 0 && stream.collection.exists) out.noneArray()
-  else writeEntries(out, stream, stream.ranks(first, last, limit, isBack), isBack)
+  if (limit <= 0 && stream.collection.exists) out.nullArray()
+  else writeEntries(out, stream, stream.ranks(first, last, limit, isReverse), isReverse)
 }
 
-function xsetid(call: Call): void {
+function xsetid(call: CollectionCall): void {
   const { args, out } = call
   const id = idAt(args, 2)
   const tooSmall = (what: string, than: string) =>
@@ -167,8 +170,8 @@ function xsetid(call: Call): void {
 }
 
 const since = '5.0.0'
-const ranges = { arity: -4, flags: 'readonly', keyFlags: ['RO access'], since }
-const byPages = '`~` removes whole pages of about 1 KiB (Redis: nodes of 100 entries)'
+const rangeSpec = { arity: -4, flags: 'readonly', keyFlags: ['RO access'], since }
+const trimDifference = '`~` removes whole pages of about 1 KiB (Redis: nodes of 100 entries)'
 
 export const streamCommands: readonly CollectionSpec[] = [
   {
@@ -179,7 +182,7 @@ export const streamCommands: readonly CollectionSpec[] = [
     tips: anyResult,
     since,
     summary: 'Add an entry',
-    differs: byPages,
+    differs: trimDifference,
     call: xadd,
   },
   {
@@ -190,7 +193,7 @@ export const streamCommands: readonly CollectionSpec[] = [
     tips: anyResult,
     since,
     summary: 'Delete the oldest entries',
-    differs: byPages,
+    differs: trimDifference,
     call: xtrim,
   },
   {
@@ -212,13 +215,18 @@ export const streamCommands: readonly CollectionSpec[] = [
     call: (call) => call.out.integer(call.read(1, 'stream').size),
   },
   {
-    ...ranges,
+    ...rangeSpec,
     name: 'xrange',
     summary: 'Get the entries between two ids',
     differs: 'also reads [change streams](../guides/change-streams.md#with-a-redis-client)',
-    call: ranging(false),
+    call: rangeCommand(false),
   },
-  { ...ranges, name: 'xrevrange', summary: 'Get the entries between two ids, the newest first', call: ranging(true) },
+  {
+    ...rangeSpec,
+    name: 'xrevrange',
+    summary: 'Get the entries between two ids, the newest first',
+    call: rangeCommand(true),
+  },
   {
     name: 'xsetid',
     arity: -3,

@@ -2,9 +2,9 @@ import { Stream, type StreamEntry, StreamGroup, type StreamId, streamIdMax } fro
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { ReplyError } from '../../record-type.js'
 import { indexesFrom, integerAt, syntaxError } from './arguments.js'
-import type { Call } from './call.js'
+import type { CollectionCall } from './collection-call.js'
 import { type CollectionSpec, noFixedKeys } from './specs.js'
-import { idAt, isDueToBeSeen, saveStream, writeEntries, writeEntry, writeId } from './stream-parts.js'
+import { idAt, isSeenTimeStale, saveStream, writeEntries, writeEntry, writeId } from './stream-codec.js'
 
 /* XREAD and XREADGROUP */
 
@@ -15,15 +15,15 @@ interface ReadOptions {
   isRetry?: boolean
   /** The argument with its name. That of the consumer follows. */
   groupAt?: number
-  acknowledges: boolean
+  noAck: boolean
   /** The arguments that are keys. Their ids follow them. */
   keys: number[]
 }
 
 function readOptions(args: CommandArguments): ReadOptions {
   const isGroup = args.is(0, 'xreadgroup')
-  const options: ReadOptions = { limit: Number.POSITIVE_INFINITY, acknowledges: false, keys: [] }
-  const onlyOfGroups = (option: string) => {
+  const options: ReadOptions = { limit: Number.POSITIVE_INFINITY, noAck: false, keys: [] }
+  const requireGroup = (option: string) => {
     if (!isGroup)
       throw new RangeError(`The ${option} option is only supported by XREADGROUP. You called XREAD instead.`)
   }
@@ -43,12 +43,12 @@ function readOptions(args: CommandArguments): ReadOptions {
         )
       options.keys = indexesFrom(i + 1, left / 2)
     } else if (left > 1 && args.is(i, 'group')) {
-      onlyOfGroups('GROUP')
+      requireGroup('GROUP')
       options.groupAt = i + 1
       i += 2
     } else if (args.is(i, 'noack')) {
-      onlyOfGroups('NOACK')
-      options.acknowledges = true
+      requireGroup('NOACK')
+      options.noAck = true
     } else throw syntaxError()
   }
   if (options.keys.length === 0) throw syntaxError()
@@ -66,10 +66,10 @@ function streamKeys(args: CommandArguments): number[] {
 }
 
 /** A stream that has entries for the client, and what writes them. */
-type Found = [key: Uint8Array, write: () => void]
+type StreamReply = [key: Uint8Array, write: () => void]
 
-function writeFound({ out }: Call, streams: readonly Found[]): void {
-  if (streams.length === 0) out.noneArray()
+function writeStreams({ out }: CollectionCall, streams: readonly StreamReply[]): void {
+  if (streams.length === 0) out.nullArray()
   else if (out.protocol === 3) out.map(streams.length)
   else out.array(streams.length)
   for (const [key, write] of streams) {
@@ -80,24 +80,26 @@ function writeFound({ out }: Call, streams: readonly Found[]): void {
 }
 
 /** An id alone: the entry was deleted after it was delivered. */
-function writeDelivered({ out }: Call, entries: readonly (StreamEntry | StreamId)[]): void {
+function writeDelivered({ out }: CollectionCall, entries: readonly (StreamEntry | StreamId)[]): void {
   out.array(entries.length)
   for (const entry of entries) {
     if (typeof entry === 'object') writeEntry(out, entry)
     else {
       out.array(2)
       writeId(out, entry)
-      out.noneArray()
+      out.nullArray()
     }
   }
 }
 
-const after = (stream: Stream, id: StreamId, limit: number) => [...stream.range(id + 1n, streamIdMax, limit).entries]
+const entriesAfter = (stream: Stream, id: StreamId, limit: number) => [
+  ...stream.range(id + 1n, streamIdMax, limit).entries,
+]
 
-function xread(call: Call): void {
+function xread(call: CollectionCall): void {
   const { args } = call
   const { keys, limit } = readOptions(args)
-  const found = keys.flatMap((index): Found[] => {
+  const found = keys.flatMap((index): StreamReply[] => {
     const stream = new Stream(call.read(index, 'stream'))
     const at = index + keys.length
     if (args.is(at, '>'))
@@ -109,16 +111,16 @@ function xread(call: Call): void {
     call.closeLast()
     return []
   })
-  writeFound(call, found)
+  writeStreams(call, found)
 }
 
-function xreadgroup(call: Call): void {
+function xreadgroup(call: CollectionCall): void {
   const { args, context } = call
-  const { keys, limit, groupAt, acknowledges, timeoutMs, isRetry } = readOptions(args)
+  const { keys, limit, groupAt, noAck, timeoutMs, isRetry } = readOptions(args)
   const consumer = args.view(groupAt! + 1)
   const deliveredMs = context.clock()
   // An error for a later key takes back what was done with the earlier ones.
-  const found = keys.flatMap((index): Found[] => {
+  const found = keys.flatMap((index): StreamReply[] => {
     const stream = new Stream(call.read(index, 'stream'))
     const group = StreamGroup.find(stream, args.view(groupAt!))
     const at = index + keys.length
@@ -131,21 +133,21 @@ function xreadgroup(call: Call): void {
         'The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.',
       )
     const seenId = args.is(at, '>') ? undefined : idAt(args, at)
-    const fresh = seenId === undefined ? after(stream, group.lastId, limit) : []
+    const fresh = seenId === undefined ? entriesAfter(stream, group.lastId, limit) : []
     if (seenId === undefined && fresh.length === 0) {
       const known = group.consumer(consumer)
       const wasDeleted = isRetry === true && known === undefined
-      if (!wasDeleted && isDueToBeSeen(known, deliveredMs, timeoutMs !== undefined))
+      if (!wasDeleted && isSeenTimeStale(known, deliveredMs, timeoutMs !== undefined))
         saveStream(call, stream, group.see(consumer, deliveredMs) ? 'xgroup-createconsumer' : undefined)
       call.closeLast()
       return []
     }
-    const isNew = group.see(consumer, deliveredMs, fresh.length > 0 && !acknowledges)
+    const isNew = group.see(consumer, deliveredMs, fresh.length > 0 && !noAck)
     for (const { id } of fresh) {
       group.advance(id)
-      if (!acknowledges) group.deliver({ id, consumer, deliveredMs, deliveries: 1 })
+      if (!noAck) group.deliver({ id, consumer, deliveredMs, deliveries: 1 })
     }
-    const again = (seenId === undefined ? [] : group.pendingRange(seenId + 1n, streamIdMax, limit, consumer)).map(
+    const redelivered = (seenId === undefined ? [] : group.pendingRange(seenId + 1n, streamIdMax, limit, consumer)).map(
       ({ id, deliveries }) => {
         const entry = stream.get(id)
         if (entry !== undefined) group.deliver({ id, consumer, deliveredMs, deliveries: deliveries + 1 })
@@ -155,22 +157,22 @@ function xreadgroup(call: Call): void {
     group.store()
     saveStream(call, stream, isNew ? 'xgroup-createconsumer' : undefined)
     call.closeLast()
-    return [[args.view(index), () => writeDelivered(call, [...fresh, ...again])]]
+    return [[args.view(index), () => writeDelivered(call, [...fresh, ...redelivered])]]
   })
-  writeFound(call, found)
+  writeStreams(call, found)
 }
 
-const reads = {
+const readSpec = {
   keys: noFixedKeys,
   findKeys: streamKeys,
   keyFlags: ['RO access'],
   since: '5.0.0',
-  waits: { type: 'stream', timeoutMs: (args: CommandArguments) => readOptions(args).timeoutMs },
+  blocking: { type: 'stream', timeoutMs: (args: CommandArguments) => readOptions(args).timeoutMs },
 } as const
 
 export const streamReads: readonly CollectionSpec[] = [
   {
-    ...reads,
+    ...readSpec,
     name: 'xread',
     arity: -4,
     flags: 'readonly blocking movablekeys',
@@ -179,7 +181,7 @@ export const streamReads: readonly CollectionSpec[] = [
     call: xread,
   },
   {
-    ...reads,
+    ...readSpec,
     name: 'xreadgroup',
     arity: -7,
     flags: 'write blocking movablekeys',

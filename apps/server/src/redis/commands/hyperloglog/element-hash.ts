@@ -11,7 +11,7 @@ export class ElementHash {
   #high = 0
   #low = 0
 
-  of(bytes: Uint8Array, start: number, end: number): this {
+  compute(bytes: Uint8Array, start: number, end: number): this {
     this.#setProduct(0, end - start)
     this.#low ^= seed
     let at = start

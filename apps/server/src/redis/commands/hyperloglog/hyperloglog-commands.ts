@@ -1,9 +1,9 @@
 import { type BorrowedRecord, valueTag } from '@caskade/engine'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
+import { limitReply } from '../../caskade-limits.js'
 import type { KeyCommandSpec } from '../../command.js'
 import type { CommandContext } from '../../command-context.js'
 import { lookup } from '../../command-replies.js'
-import { limitReply } from '../../own-limits.js'
 import { asString } from '../../record-type.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import { ElementHash } from './element-hash.js'
@@ -52,7 +52,7 @@ function putTarget(
 function addToDense(value: Uint8Array, args: CommandArguments): Uint8Array | undefined {
   let changed: Uint8Array | undefined
   for (let i = 2; i < args.count; i++) {
-    const { index, rank } = hash.of(args.bytes, args.start(i), args.end(i))
+    const { index, rank } = hash.compute(args.bytes, args.start(i), args.end(i))
     if (rank <= denseRank(changed ?? value, index)) continue
     changed ??= Buffer.from(value)
     setDenseRank(changed, index, rank)
@@ -65,7 +65,7 @@ function addToSparse(value: Uint8Array, args: CommandArguments): Uint8Array | un
   mergeValue(registers.fill(0), value)
   let hasChanged = value === emptyValue
   for (let i = 2; i < args.count; i++) {
-    const { index, rank } = hash.of(args.bytes, args.start(i), args.end(i))
+    const { index, rank } = hash.compute(args.bytes, args.start(i), args.end(i))
     if (rank <= registers[index]!) continue
     registers[index] = rank
     hasChanged = true
@@ -82,7 +82,7 @@ function pfadd(context: CommandContext, args: CommandArguments, out: ReplyWriter
 }
 
 /** Sets `registers` to the union of all keys. Returns whether all are sparse. */
-function unite(context: CommandContext, args: CommandArguments): boolean {
+function mergeKeys(context: CommandContext, args: CommandArguments): boolean {
   // Otherwise a short command could unpack one value a million times.
   const merged = new Set<string>()
   let areSparse = true
@@ -98,14 +98,14 @@ function unite(context: CommandContext, args: CommandArguments): boolean {
 }
 
 function pfcount(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
-  unite(context, args)
+  mergeKeys(context, args)
   const count = estimate(registers)
   if (count >= 2 ** 63) throw damaged()
   out.integer(Number.isSafeInteger(count) ? count : BigInt(count))
 }
 
 function pfmerge(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
-  const areSparse = unite(context, args)
+  const areSparse = mergeKeys(context, args)
   const record = borrowTarget(context, args)
   const value = encodeValue(registers, valueIn(record), areSparse)
   // Also without a change: in Redis it always causes an event, and ends a WATCH.
@@ -113,7 +113,7 @@ function pfmerge(context: CommandContext, args: CommandArguments, out: ReplyWrit
 }
 
 const shared = { arity: -2, since: '2.8.9' }
-const overKeys = { ...shared, keys: [1, -1, 1], complexity: 'O(N) where N is the number of keys.' } as const
+const multiKeySpec = { ...shared, keys: [1, -1, 1], complexity: 'O(N) where N is the number of keys.' } as const
 
 export const hyperloglogCommands: readonly KeyCommandSpec[] = [
   {
@@ -129,7 +129,7 @@ export const hyperloglogCommands: readonly KeyCommandSpec[] = [
     runOnKeys: pfadd,
   },
   {
-    ...overKeys,
+    ...multiKeySpec,
     name: 'pfcount',
     flags: 'readonly',
     keyFlags: ['RO access'],
@@ -138,7 +138,7 @@ export const hyperloglogCommands: readonly KeyCommandSpec[] = [
     runOnKeys: pfcount,
   },
   {
-    ...overKeys,
+    ...multiKeySpec,
     name: 'pfmerge',
     flags: 'write denyoom',
     keyFlags: ['RW access insert', 'RO access'],

@@ -112,12 +112,12 @@ describe.skipIf(!hasRedis).each([1, 3])('HyperLogLogs at %i nodes', (nodes) => {
     expect((await listener.read(3)).map((message) => message.split(':')[1])).toEqual(['a pfadd', 'a pfadd', 'a del'])
   })
 
-  const uses = ['PFADD bad 1', 'PFCOUNT bad', 'PFCOUNT a bad', 'PFMERGE a bad', 'PFMERGE bad a']
+  const aclChecks = ['PFADD bad 1', 'PFCOUNT bad', 'PFCOUNT a bad', 'PFMERGE a bad', 'PFMERGE bad a']
 
   test('other values get WRONGTYPE', async () => {
-    await same('SADD bad 1', ...uses)
+    await same('SADD bad 1', ...aclChecks)
     for (const value of ['', '12', 'HYLL\x01', ...['HYLL\0', 'HYLL\x02', 'HYLX\x01'].map((start) => start.padEnd(18))])
-      await same(['SET', 'bad', value], ...uses, 'MGET a bad')
+      await same(['SET', 'bad', value], ...aclChecks, 'MGET a bad')
   })
 
   test.each([
@@ -129,7 +129,7 @@ describe.skipIf(!hasRedis).each([1, 3])('HyperLogLogs at %i nodes', (nodes) => {
     ['impossible ranks', withRanks(() => 52)],
   ])('a damaged value gets an error, and nothing is written: %s', async (_, value) => {
     await same(['SET', 'bad', value])
-    for (const use of uses)
+    for (const use of aclChecks)
       expect(await ours.call(...use.split(' '))).toBe('-INVALIDOBJ Corrupted HLL object detected\r\n')
     await same('MGET a bad')
   })

@@ -5,7 +5,8 @@ import { places } from '../../../testing/test-node.js'
 import { CommandTable } from '../command-table.js'
 
 const commands = new CommandTable().numbered.filter(
-  ({ runOnKeys, script, records }) => runOnKeys !== undefined && script === undefined && records === undefined,
+  ({ runOnKeys, script, recordSpec: records }) =>
+    runOnKeys !== undefined && script === undefined && records === undefined,
 )
 
 test.each(places)(

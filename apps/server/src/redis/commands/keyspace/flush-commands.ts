@@ -1,15 +1,15 @@
 import { atOnce, paging } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { keysOf } from '../../../keyspace/keys.js'
+import { writesAllKeys } from '../../acl-checks.js'
 import type { Reply } from '../../command.js'
 import { syntaxError } from '../../command-replies.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import { type RespNode, type Session, writeState } from '../../sessions/session.js'
-import { writesAllKeys } from '../../uses.js'
 import type { CommandSpec } from '../command-spec.js'
 
 /** A database. `undefined`: all of them. */
-type Flushed = number | undefined
+type FlushTarget = number | undefined
 
 function areValid(args: CommandArguments, out: ReplyWriter): boolean {
   if (args.count === 1 || (args.count === 2 && (args.is(1, 'sync') || args.is(1, 'async')))) return true
@@ -18,23 +18,23 @@ function areValid(args: CommandArguments, out: ReplyWriter): boolean {
 }
 
 /** Inside MULTI. */
-function flushNow({ store, notifications }: RespNode, database: Flushed): void {
+function flushNow({ store, notifications }: RespNode, database: FlushTarget): void {
   notifications.flushed(database)
   const range = database === undefined ? { keysOnly: true } : keysOf(database)
   for (const { key } of atOnce(paging(store, range)).entries) store.deleteSync(key)
 }
 
-async function flush(session: Session, database: Flushed): Promise<Reply> {
+async function flush(session: Session, database: FlushTarget): Promise<Reply> {
   const { node } = session
-  node.counted.clear()
-  if (node.partitions !== undefined) session.writeStates.fill(writeState.answered)
+  node.dbsizeCache.clear()
+  if (node.partitions !== undefined) session.writeStates.fill(writeState.acknowledged)
   await node.router.clear(database)
   // The reply must also wait until the deletions of later turns are durable.
   session.wrote = true
   return (out) => out.ok()
 }
 
-const flushing = (name: string, summary: string, flushedBy: (session: Session) => Flushed): CommandSpec => ({
+const flushCommand = (name: string, summary: string, targetOf: (session: Session) => FlushTarget): CommandSpec => ({
   name,
   arity: -1,
   flags: 'write',
@@ -45,16 +45,16 @@ const flushing = (name: string, summary: string, flushedBy: (session: Session) =
   summary,
   run: (session, args, out) => {
     if (!areValid(args, out)) return
-    flushNow(session.node, flushedBy(session))
+    flushNow(session.node, targetOf(session))
     out.ok()
   },
-  usesStore: true,
-  uses: writesAllKeys,
+  isWholeKeyspace: true,
+  aclChecks: writesAllKeys,
   isAudited: true,
-  runSliced: (session, args, out) => (areValid(args, out) ? flush(session, flushedBy(session)) : undefined),
+  runAsync: (session, args, out) => (areValid(args, out) ? flush(session, targetOf(session)) : undefined),
 })
 
 export const flushCommands: readonly CommandSpec[] = [
-  flushing('flushall', 'Remove the keys of all databases', () => undefined),
-  flushing('flushdb', 'Remove the keys of the selected database', ({ database }) => database),
+  flushCommand('flushall', 'Remove the keys of all databases', () => undefined),
+  flushCommand('flushdb', 'Remove the keys of the selected database', ({ database }) => database),
 ]

@@ -7,7 +7,7 @@ import { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { encodeDump, encodeLength, encodeString } from '../../../rdb/rdb-writer.js'
 import { RandomCollectionCommands } from '../../../testing/random-collection-commands.js'
 import { RandomCommands, type Words } from '../../../testing/random-commands.js'
-import { collectionRules } from '../../collections/collection-rules.js'
+import { collectionDeps } from '../../collections/collection-deps.js'
 import { type Command, keyIndexes } from '../../command.js'
 import type { CommandContext } from '../../command-context.js'
 import { lockedKeys, mayUseOtherKeys } from '../../command-request.js'
@@ -99,7 +99,7 @@ class Subject {
   run({ command, args }: Call, store: CommandStore, clock: () => number): string {
     const random = () => this.#random.below(2 ** 30) / 2 ** 30
     const newId = () => Buffer.from(Array.from({ length: 8 }, () => this.#random.below(256)))
-    const collections = { ...collectionRules(random, undefined as never, 0), newId, admit() {}, noteGarbage() {} }
+    const collections = { ...collectionDeps(random, undefined as never, 0), newId, admit() {}, reportGarbage() {} }
     const context = { store, clock, now: clock(), valueBytesMax: 1 << 17, counters: this.counters, collections }
     this.#out.clear()
     try {
@@ -188,7 +188,7 @@ describe('a command over keys in a strong partition', () => {
     const store = new MemoryStore({ clock })
     const records = await open(clock)
     const partition = new SinglePartition(records, clock)
-    const [direct, led] = [new Subject(), new Subject()]
+    const [direct, atLeader] = [new Subject(), new Subject()]
     const calls = new RandomCalls(2)
     const { random } = new RandomCommands(new SeededRandom(3))
     const ran = new Set<string>()
@@ -203,7 +203,7 @@ describe('a command over keys in a strong partition', () => {
       partition.run((view) => {
         const seen = versions(view)
         expect(
-          led.run(call, view, () => view.nowMs),
+          atLeader.run(call, view, () => view.nowMs),
           shown(call),
         ).toBe(expected)
         // WATCH and conditions compare versions.
@@ -218,7 +218,7 @@ describe('a command over keys in a strong partition', () => {
     }
     partition.endTurn()
     expect([...ran].sort()).toEqual(names)
-    expect(led.counters).toEqual(direct.counters)
+    expect(atLeader.counters).toEqual(direct.counters)
     const text = (bytes: Uint8Array) => Buffer.from(bytes).toString('latin1')
     const content = (from: Store) =>
       Array.from(from.scan(), ({ key, value, expiresAt, tag }) => [text(key), text(value), expiresAt, tag])

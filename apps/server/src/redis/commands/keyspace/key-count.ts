@@ -9,7 +9,7 @@ import type { ReplyWriter } from '../../reply-writer.js'
 import type { Session } from '../../sessions/session.js'
 
 /** A count looks whether its clients still wait after so many keys. */
-const keysPerLook = 1024
+const keysPerCheck = 1024
 
 /** Inside MULTI or a script. */
 export function countNow({ node, database }: KeylessContext, _: CommandArguments, out: ReplyWriter): void {
@@ -27,7 +27,7 @@ export async function countKeys(
 }
 
 export const dbsize = (session: Session): Promise<Reply> =>
-  sharedCount(session, (watcher) => countAlone(session, watcher))
+  sharedCount(session, (watcher) => countStandalone(session, watcher))
 
 export function dbsizeInCluster(session: Session): Promise<Reply> {
   const { node, database } = session
@@ -39,33 +39,33 @@ export function dbsizeInCluster(session: Session): Promise<Reply> {
 /** Clients that ask during a count share the next one, because the running one may lack their writes. */
 async function sharedCount(session: Session, begin: (watcher: RangeWatcher) => Promise<number>): Promise<Reply> {
   const { node, database } = session
-  const { counting } = node
-  if (counting.has(database)) await counting.get(database)!.keys.catch(() => {})
-  if (counting.has(database)) counting.get(database)!.askers.push(session)
+  const { runningCounts } = node
+  if (runningCounts.has(database)) await runningCounts.get(database)!.keys.catch(() => {})
+  if (runningCounts.has(database)) runningCounts.get(database)!.requesters.push(session)
   else if (session.closed) return () => {}
   else {
-    const askers = [session]
-    const isWanted = () => askers.some(({ closed }) => !closed)
-    counting.set(database, { askers, keys: begin({ isWanted }).finally(() => counting.delete(database)) })
+    const requesters = [session]
+    const isWanted = () => requesters.some(({ closed }) => !closed)
+    runningCounts.set(database, { requesters, keys: begin({ isWanted }).finally(() => runningCounts.delete(database)) })
   }
-  const keys = await counting.get(database)!.keys
+  const keys = await runningCounts.get(database)!.keys
   return (out) => out.integer(keys)
 }
 
 /** A count is reused until the next write to the store. */
-async function countAlone({ node, database }: Session, watcher: RangeWatcher): Promise<number> {
+async function countStandalone({ node, database }: Session, watcher: RangeWatcher): Promise<number> {
   const { sequence } = node.store.stats()
-  const counted = node.counted.get(database)
-  if (counted?.sequence === sequence) return counted.keys
+  const cached = node.dbsizeCache.get(database)
+  if (cached?.sequence === sequence) return cached.keys
   let expiring = false
   const keys = await asClientTask(node.router.env.tasks, 'count', (round) =>
     node.router.visit({ purpose: 'counted', database }, ({ expiresAt }) => {
       if (expiresAt !== 0) expiring = true
-      if (++round.done % keysPerLook === 0) reportTo(watcher, keysPerLook)
+      if (++round.done % keysPerCheck === 0) reportTo(watcher, keysPerCheck)
       return true
     }),
   )
   // With keys that expire, the count may be wrong at any later time.
-  if (!expiring) node.counted.set(database, { sequence, keys })
+  if (!expiring) node.dbsizeCache.set(database, { sequence, keys })
   return keys
 }

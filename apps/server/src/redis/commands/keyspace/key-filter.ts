@@ -14,14 +14,14 @@ export function narrowedBy(
   type?: string,
 ): { prefix?: Uint8Array; filter?: PageFilter } {
   if (pattern === undefined && type === undefined) return {}
-  const ofDatabase = databasePrefixes[database]!
+  const databasePrefix = databasePrefixes[database]!
   const start = literalStart(pattern ?? anyKey).start.subarray(0, prefixBytesMax)
   let tags = 0
   for (let tag = 0; tag < 16; tag++) if (type === undefined || type === typeOfTag(tag)) tags |= 1 << tag
   return {
     // Hidden keys begin with a zero byte.
-    ...(start[0] && { prefix: Buffer.concat([ofDatabase, start]) }),
-    filter: { pattern: Buffer.from(pattern ?? anyKey), skippedBytes: ofDatabase.length, tags },
+    ...(start[0] && { prefix: Buffer.concat([databasePrefix, start]) }),
+    filter: { pattern: Buffer.from(pattern ?? anyKey), skippedBytes: databasePrefix.length, tags },
   }
 }
 

@@ -38,11 +38,11 @@ export async function findKeys(session: Session, search: KeySearch, limit = Numb
   try {
     await searchKeys(session, search, (key) => {
       found.bulkBytes(key)
-      if (found.bytes.length !== session.gatheredBytes) session.gather(found.bytes.length)
+      if (found.bytes.length !== session.pendingBytes) session.setPendingBytes(found.bytes.length)
       return ++count < limit
     })
   } finally {
-    session.gather(0)
+    session.setPendingBytes(0)
   }
   return (out) => {
     out.array(count)
@@ -70,9 +70,9 @@ export function findKeysNow(
 /** For a command that lists the store of this node: it takes turns with other clients, except inside MULTI or a script. */
 export const inSteps = (
   steps: (session: Session, args: CommandArguments) => Steps<Reply>,
-): Pick<SessionCommandSpec, 'run' | 'runSliced'> => ({
+): Pick<SessionCommandSpec, 'run' | 'runAsync'> => ({
   run: (session, args, out) => atOnce(steps(session, args))(out),
-  runSliced(session, args, out) {
+  runAsync(session, args, out) {
     const reply = inTurns(session.node.router.runtime, steps(session, args))
     return reply instanceof Promise ? reply : void reply(out)
   },

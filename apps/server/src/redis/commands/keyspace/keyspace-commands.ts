@@ -5,24 +5,24 @@ import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { databaseOf, inDatabase } from '../../../keyspace/key-view.js'
 import { keysOf, plainKey } from '../../../keyspace/keys.js'
 import type { EntryPage } from '../../../routing/buckets/bucket-listing.js'
+import { type AclCheck, keysMatching, readsAllKeys } from '../../acl-checks.js'
+import { limitReply } from '../../caskade-limits.js'
 import type { KeyCommandSpec, Reply } from '../../command.js'
 import type { CommandContext, KeylessContext } from '../../command-context.js'
 import { helpReply, integerArgument, lookup, syntaxError } from '../../command-replies.js'
 import { Glob, literalStart } from '../../glob.js'
 import { readInteger } from '../../integer-text.js'
-import { limitReply } from '../../own-limits.js'
 import { typeOfTag } from '../../record-type.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import type { Session } from '../../sessions/session.js'
-import { keysMatching, readsAllKeys, type Use } from '../../uses.js'
-import { Call } from '../collections/call.js'
+import { CollectionCall } from '../collections/collection-call.js'
 import type { CommandSpec } from '../command-spec.js'
 import { databaseArgument, namedDatabase } from './database-argument.js'
 import { countNow, dbsize, dbsizeInCluster } from './key-count.js'
 import { narrowedBy } from './key-filter.js'
 import { findKeys, findKeysNow, inSteps } from './key-search.js'
 import { randomKey } from './random-key.js'
-import { nextCursor, placeHere, placeInCluster, tellOnlyLeader } from './scan-places.js'
+import { localPosition, nextCursor, positionInCluster, sendCursorToLeader } from './scan-positions.js'
 
 const sameKey = 'ERR source and destination objects are the same'
 const unknownCursor = 'ERR invalid cursor: it is too old, or its node has stopped. Start again from 0'
@@ -62,7 +62,7 @@ function del(context: CommandContext, args: CommandArguments, out: ReplyWriter):
       const record = store.borrow(args.bytes, args.start(i), args.end(i))
       if (record === undefined) continue
       if (collectionTypeOf(record.tag) !== undefined)
-        new Call(context, args, out).runAtomically((call) => deleteCollection(call, i, record))
+        new CollectionCall(context, args, out).runAtomically((call) => deleteCollection(call, i, record))
       else store.deleteFrom(args.bytes, args.start(i), args.end(i))
       removed++
     }
@@ -71,13 +71,13 @@ function del(context: CommandContext, args: CommandArguments, out: ReplyWriter):
   out.integer(args.count === 2 ? remove() : store.atomic(remove))
 }
 
-function deleteCollection(call: Call, index: number, head: BorrowedRecord): void {
+function deleteCollection(call: CollectionCall, index: number, head: BorrowedRecord): void {
   call.dropPages(call.args.view(index), head)
   call.heads.deleteSync(call.args.view(index))
 }
 
 /** Writes a record under another key, or in another database, with its expiry. `isMoved`: it goes from its own key. */
-function transfer(source: Call, entry: Entry, target: CommandStore, key: Uint8Array, isMoved: boolean): void {
+function transfer(source: CollectionCall, entry: Entry, target: CommandStore, key: Uint8Array, isMoved: boolean): void {
   const { context, args, out, heads } = source
   const { value, expiresAt, tag } = entry
   const type = collectionTypeOf(tag)
@@ -85,8 +85,8 @@ function transfer(source: Call, entry: Entry, target: CommandStore, key: Uint8Ar
     if (type === undefined) target.putSync(key, value, { expiresAt, tag, writtenAt: context.now })
     else {
       const collection = source.open(1, type)
-      const hasGivenPages = collection.writeTo(new Call(context, args, out, target), key, isMoved)
-      if (isMoved && !hasGivenPages && !collection.deletePages()) context.collections.noteGarbage()
+      const hasMovedPages = collection.writeTo(new CollectionCall(context, args, out, target), key, isMoved)
+      if (isMoved && !hasMovedPages && !collection.deletePages()) context.collections.reportGarbage()
     }
     if (isMoved) heads.deleteSync(entry.key)
   })
@@ -119,7 +119,7 @@ function keysNow(session: KeylessContext, args: CommandArguments, out: ReplyWrit
   for (const key of keys) out.bulkBytes(key)
 }
 
-function keysSliced(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
+function keysAsync(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const glob = globArgument(args, 1, out)
   if (glob === undefined) return undefined
   return findKeys(session, {
@@ -165,7 +165,7 @@ function scanOptions(args: CommandArguments, out: ReplyWriter): ScanOptions | un
 }
 
 /** The last MATCH counts. */
-function scannedKeys(args: CommandArguments): Use[] {
+function scanAclChecks(args: CommandArguments): AclCheck[] {
   let pattern: Uint8Array = new Uint8Array()
   for (let i = 2; i + 1 < args.count; i += 2) if (args.is(i, 'match')) pattern = args.view(i + 1)
   return [keysMatching(pattern)]
@@ -212,11 +212,11 @@ function scan(session: KeylessContext, args: CommandArguments, out: ReplyWriter)
   const { node, database } = session
   const start = scanStart(args, out)
   if (start === undefined) return
-  const place = placeHere(session, start.cursor)
-  if (place === undefined) return void out.error(unknownCursor)
+  const position = localPosition(session, start.cursor)
+  if (position === undefined) return void out.error(unknownCursor)
   const { store, monotonic } = node
   const { count } = start
-  const { after } = place
+  const { after } = position
   const entries: Entry[] = []
   let work = 0
   let last: Uint8Array | undefined
@@ -231,7 +231,7 @@ function scan(session: KeylessContext, args: CommandArguments, out: ReplyWriter)
     else entries.push(step)
     if (last !== undefined) break
   }
-  scanReply(session, start, entries, nextCursor(session, place, last), out)
+  scanReply(session, start, entries, nextCursor(session, position, last), out)
 }
 
 /** The same for the cluster. */
@@ -243,38 +243,38 @@ function scanInCluster(session: Session, args: CommandArguments, out: ReplyWrite
 async function scanPartitions(session: Session, start: ScanOptions & { cursor: string }): Promise<Reply> {
   const { node, database } = session
   const narrowed = narrowedBy(database, start.pattern, start.type)
-  const place = await placeInCluster(session, start.cursor)
-  if (place === undefined) return (out) => out.error(unknownCursor)
+  const position = await positionInCluster(session, start.cursor)
+  if (position === undefined) return (out) => out.error(unknownCursor)
   const limit = Math.min(start.count, scannedMax)
   const { entries, last } = await node.router.list({
     database,
-    after: place.after,
+    after: position.after,
     limit,
-    partitions: place.partitions,
+    partitions: position.partitions,
     ...narrowed,
   })
-  const cursor = nextCursor(session, place, last)
-  await tellOnlyLeader(node, cursor)
+  const cursor = nextCursor(session, position, last)
+  await sendCursorToLeader(node, cursor)
   return (out) => scanReply(session, start, entries, cursor, out)
 }
 
 function* randomkey({ node, database }: KeylessContext): Steps<Reply> {
   const key = yield* randomKey(node.store, database, node.random)
-  return (out) => (key === undefined ? out.none() : out.bulkBytes(plainKey(database, key)))
+  return (out) => (key === undefined ? out.null() : out.bulkBytes(plainKey(database, key)))
 }
 
 /** One of the keys that follow a random one of this node, which may have only some of the partitions. */
 async function randomkeyInCluster({ node, database }: Session): Promise<Reply> {
   const { store, random, router } = node
-  const own = await inTurns(router.runtime, randomKey(store, database, random))
-  for (const start of own === undefined ? [new Uint8Array()] : [own, new Uint8Array()])
+  const localKey = await inTurns(router.runtime, randomKey(store, database, random))
+  for (const start of localKey === undefined ? [new Uint8Array()] : [localKey, new Uint8Array()])
     for (let after: Uint8Array | undefined = start; after !== undefined; ) {
       const { entries, last }: EntryPage = await router.list({ after, database, limit: randomChoices })
       const chosen = entries[Math.floor(random() * entries.length)]
       if (chosen !== undefined) return (out) => out.bulkBytes(plainKey(database, chosen.key))
       after = last
     }
-  return (out) => out.none()
+  return (out) => out.null()
 }
 
 /** RENAME and RENAMENX. The record keeps its expiry and tag. */
@@ -287,9 +287,10 @@ const rename =
       out.error('ERR no such key')
       return
     }
-    const taken = onlyNew && store.borrow(args.bytes, args.start(2), args.end(2)) !== undefined
-    if (!taken && !args.equal(1, 2)) transfer(new Call(context, args, out), entry, store, args.view(2), true)
-    if (onlyNew) out.integer(taken ? 0 : 1)
+    const targetExists = onlyNew && store.borrow(args.bytes, args.start(2), args.end(2)) !== undefined
+    if (!targetExists && !args.equal(1, 2))
+      transfer(new CollectionCall(context, args, out), entry, store, args.view(2), true)
+    if (onlyNew) out.integer(targetExists ? 0 : 1)
     else out.ok()
   }
 
@@ -319,12 +320,12 @@ function copy(context: CommandContext, args: CommandArguments, out: ReplyWriter)
     return
   }
   const entry = store.getEntry(args.view(1))
-  const taken = !replace && target.borrow(args.bytes, args.start(2), args.end(2)) !== undefined
-  if (entry === undefined || taken) {
+  const targetExists = !replace && target.borrow(args.bytes, args.start(2), args.end(2)) !== undefined
+  if (entry === undefined || targetExists) {
     out.integer(0)
     return
   }
-  transfer(new Call(context, args, out), entry, target, args.view(2), false)
+  transfer(new CollectionCall(context, args, out), entry, target, args.view(2), false)
   out.integer(1)
 }
 
@@ -339,7 +340,7 @@ function move(context: CommandContext, args: CommandArguments, out: ReplyWriter)
   const target = inDatabase(store, database)
   const entry = store.getEntry(args.view(1))
   const moves = entry !== undefined && target.borrow(args.bytes, args.start(1), args.end(1)) === undefined
-  if (moves) transfer(new Call(context, args, out), entry, target, entry.key, true)
+  if (moves) transfer(new CollectionCall(context, args, out), entry, target, entry.key, true)
   out.integer(moves ? 1 : 0)
 }
 
@@ -351,7 +352,7 @@ const object =
   (context: CommandContext, args: CommandArguments, out: ReplyWriter): void => {
     const record = context.store.borrow(args.bytes, args.start(2), args.end(2))
     if (record === undefined) {
-      out.none()
+      out.null()
       return
     }
     const { bytes, valueStart, valueEnd } = record
@@ -381,11 +382,14 @@ function memoryUsage(context: CommandContext, args: CommandArguments, out: Reply
     leaves = Math.max(sampledLeaves, samples || Number.POSITIVE_INFINITY)
   }
   const record = context.store.borrow(args.bytes, args.start(2), args.end(2))
-  if (record === undefined) return void out.none()
+  if (record === undefined) return void out.null()
   const bytes = args.length(2) + record.valueEnd - record.valueStart + recordOverheadBytes
   const type = collectionTypeOf(record.tag)
   if (type === undefined) out.integer(bytes)
-  else new Call(context, args, out).run((call) => out.integer(bytes + call.open(2, type).estimatePageBytes(leaves)))
+  else
+    new CollectionCall(context, args, out).run((call) =>
+      out.integer(bytes + call.open(2, type).estimatePageBytes(leaves)),
+    )
 }
 
 const objectHelp = [
@@ -409,7 +413,7 @@ const everyKey = [1, -1, 1] as const
 const allShards = 'request_policy:all_shards'
 const sumOfShards = 'request_policy:multi_shard response_policy:agg_sum'
 
-const objectOf = (name: string, since: string, summary: string, describe: Describe): KeyCommandSpec => ({
+const objectSubcommand = (name: string, since: string, summary: string, describe: Describe): KeyCommandSpec => ({
   name,
   arity: 3,
   flags: 'readonly',
@@ -497,11 +501,11 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(N) where N is the number of keys; other clients are served meanwhile.',
     summary: 'Find all keys that match a pattern',
-    uses: (args) => [keysMatching(args.view(1))],
+    aclChecks: (args) => [keysMatching(args.view(1))],
     differs: coveredByPattern,
-    runAnywhere: keysNow,
-    usesStore: true,
-    runSliced: keysSliced,
+    runWithoutSession: keysNow,
+    isWholeKeyspace: true,
+    runAsync: keysAsync,
   },
   {
     name: 'scan',
@@ -511,10 +515,10 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     since: '2.8.0',
     complexity: 'O(COUNT) per call, O(N) for the whole iteration, where N is the number of keys.',
     summary: 'Iterate over the keys',
-    uses: scannedKeys,
+    aclChecks: scanAclChecks,
     differs: coveredByPattern,
-    runAnywhere: scan,
-    usesStore: true,
+    runWithoutSession: scan,
+    isWholeKeyspace: true,
     runInCluster: scanInCluster,
   },
   {
@@ -527,9 +531,9 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       'O(N) where N is the number of keys, O(1) when nothing was written since; other clients are served meanwhile.',
     summary: 'Count the keys of the selected database',
     differs: 'counts all keys, O(N), unless nothing was written since the last count',
-    runAnywhere: countNow,
-    usesStore: true,
-    runSliced: dbsize,
+    runWithoutSession: countNow,
+    isWholeKeyspace: true,
+    runAsync: dbsize,
     runInCluster: dbsizeInCluster,
   },
   {
@@ -541,10 +545,10 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     complexity: 'O(log N) where N is the number of keys.',
     summary: 'Get a random key',
     differs: 'is not uniform: in a large database, keys with rare prefixes are returned more often',
-    uses: readsAllKeys,
-    runAnywhere: (context, _, out) => atOnce(randomkey(context))(out),
-    runSliced: inSteps(randomkey).runSliced,
-    usesStore: true,
+    aclChecks: readsAllKeys,
+    runWithoutSession: (context, _, out) => atOnce(randomkey(context))(out),
+    runAsync: inSteps(randomkey).runAsync,
+    isWholeKeyspace: true,
     runInCluster: randomkeyInCluster,
   },
   {
@@ -609,19 +613,26 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       '`ENCODING` and `REFCOUNT` return what Redis would for a newly written value. `IDLETIME` is 0, because access ' +
       'times are not stored',
     subcommands: [
-      objectOf('encoding', '2.2.3', 'How Redis would store the value', ({ length, integer, encoding }, out) => {
+      objectSubcommand('encoding', '2.2.3', 'How Redis would store the value', ({ length, integer, encoding }, out) => {
         out.bulkText(encoding ?? (Number.isNaN(integer) ? (length <= embeddedBytesMax ? 'embstr' : 'raw') : 'int'))
       }),
-      objectOf('freq', '4.0.0', 'Access frequency: not kept here', (_, out) => {
+      objectSubcommand('freq', '4.0.0', 'Access frequency: not kept here', (_, out) => {
         out.error(
           'ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when ' +
             'switching between policies at runtime LRU and LFU data will take some time to adjust.',
         )
       }),
-      objectOf('idletime', '2.2.3', 'Seconds since the last access: not kept here, 0', (_, out) => out.integer(0)),
-      objectOf('refcount', '2.2.3', 'References to the value, as Redis would count them', ({ integer }, out) => {
-        out.integer(integer >= 0 && integer < sharedIntegers ? sharedReferences : 1)
-      }),
+      objectSubcommand('idletime', '2.2.3', 'Seconds since the last access: not kept here, 0', (_, out) =>
+        out.integer(0),
+      ),
+      objectSubcommand(
+        'refcount',
+        '2.2.3',
+        'References to the value, as Redis would count them',
+        ({ integer }, out) => {
+          out.integer(integer >= 0 && integer < sharedIntegers ? sharedReferences : 1)
+        },
+      ),
       {
         name: 'help',
         arity: 2,

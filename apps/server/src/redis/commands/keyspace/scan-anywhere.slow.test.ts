@@ -87,28 +87,28 @@ test.each([
 
 test('a scan misses no key if the node of its cursor is dead or has started again', async () => {
   const cursor = await firstCursor(await connect(cluster.node(3)))
-  const ofPart = await firstCursor(await connect({ port: cluster.node(3).server.clusterClientPort }))
+  const clusterClientCursor = await firstCursor(await connect({ port: cluster.node(3).server.clusterClientPort }))
   await cluster.kill(3)
   const other = await connect(cluster.node(1))
   expect(await rest([scanAt(other)], cursor)).toEqual(names)
-  expect(await scanAt(other)(ofPart)).toMatch(/^-ERR invalid cursor: /)
+  expect(await scanAt(other)(clusterClientCursor)).toMatch(/^-ERR invalid cursor: /)
   await cluster.restart(3)
   await cluster.ready()
   expect(await rest([scanAt(await connect(cluster.node(3)))], cursor)).toEqual(names)
 })
 
 test('a scan that loses each of its cursors ends with an error', async () => {
-  const alone = await createTestCluster({ nodes: 1, config })
-  onTestFinished(() => alone.close())
-  await (await connect(alone)).call('MSET', ...pairs)
+  const standalone = await createTestCluster({ nodes: 1, config })
+  onTestFinished(() => standalone.close())
+  await (await connect(standalone)).call('MSET', ...pairs)
   let cursor = '0'
   for (let start = 0; start < 8; start++) {
-    const [next, ...page] = stringsIn(await scanAt(await connect(alone))(cursor))
+    const [next, ...page] = stringsIn(await scanAt(await connect(standalone))(cursor))
     expect(page).toEqual(names.slice(0, 4))
     cursor = next!
-    await alone.restart()
+    await standalone.restart()
   }
-  expect(await scanAt(await connect(alone))(cursor)).toMatch(/^-ERR invalid cursor: /)
+  expect(await scanAt(await connect(standalone))(cursor)).toMatch(/^-ERR invalid cursor: /)
 })
 
 test('with one partition, plain commands, scripts and EXEC share their cursors', async () => {

@@ -11,17 +11,17 @@ import type { RespNode } from '../../sessions/session.js'
 import type { CommandSpec } from '../command-spec.js'
 
 /** Asks a node for its subscriptions with these names, or with names that match the pattern, or for all. */
-export interface ChannelQuestion {
+export interface ChannelRequest {
   readonly kind: SubscriptionKind
   readonly names?: readonly string[]
   readonly pattern?: string
 }
 
 type Counts = [name: string, subscribers: number][]
-type WriteCounts = (out: ReplyWriter, counts: Map<string, number>, question: ChannelQuestion) => void
+type WriteCounts = (out: ReplyWriter, counts: Map<string, number>, request: ChannelRequest) => void
 
 /** Throws a RangeError if the pattern is too long. */
-function countSubscribers({ subscribers }: Channels, { kind, names, pattern }: ChannelQuestion): Counts {
+function countSubscribers({ subscribers }: Channels, { kind, names, pattern }: ChannelRequest): Counts {
   const glob = pattern === undefined ? undefined : Glob.compile(Buffer.from(pattern, 'latin1'))
   if (glob !== undefined && !(glob instanceof Glob)) throw new LimitError(glob.reason)
   return [...new Set(names ?? subscribers[kind].keys())]
@@ -37,48 +37,48 @@ const canBeSent = (names: readonly string[]) =>
 const namesTooLong = `in a cluster, the names that PUBSUB sends between two nodes have at most ${relayedBytesMax} bytes`
 
 /** For another node. `null`: the answer would be too long. */
-export function answerAboutChannels(channels: Channels, question: ChannelQuestion): Counts | null {
-  const counts = countSubscribers(channels, question)
+export function handleChannelRequest(channels: Channels, request: ChannelRequest): Counts | null {
+  const counts = countSubscribers(channels, request)
   return canBeSent(counts.map(([name]) => name)) ? counts : null
 }
 
-async function countInCluster(node: RespNode, question: ChannelQuestion, write: WriteCounts): Promise<Reply> {
-  if (!canBeSent(question.names ?? [])) throw new RangeError(namesTooLong)
+async function countInCluster(node: RespNode, request: ChannelRequest, write: WriteCounts): Promise<Reply> {
+  if (!canBeSent(request.names ?? [])) throw new RangeError(namesTooLong)
   const partitions = node.partitions!
   if (partitions.isStartingMember) throw becomingMember()
-  const counts = new Map(countSubscribers(node.pubsub.channels, question))
+  const counts = new Map(countSubscribers(node.pubsub.channels, request))
   const others = partitions.livingOthers
-  const asked = { about: 'channels', ...question }
-  const answers = await Promise.all(
-    others.map((other) => partitions.askNode<Counts | null>(other, asked, partitions.requestTimeoutMs)),
+  const message = { about: 'channels', ...request }
+  const responses = await Promise.all(
+    others.map((other) => partitions.askNode<Counts | null>(other, message, partitions.requestTimeoutMs)),
   )
-  if (answers.includes(null)) throw new RangeError(namesTooLong)
-  const silent = others.find((other, i) => answers[i] === undefined && partitions.livingOthers.includes(other))
+  if (responses.includes(null)) throw new RangeError(namesTooLong)
+  const silent = others.find((other, i) => responses[i] === undefined && partitions.livingOthers.includes(other))
   if (silent !== undefined)
     return (out) => out.error(`TRYAGAIN Node ${silent} did not report its subscriptions in time.`)
-  for (const answer of answers)
-    for (const [name, count] of answer ?? []) counts.set(name, (counts.get(name) ?? 0) + count)
-  return (out) => write(out, counts, question)
+  for (const response of responses)
+    for (const [name, count] of response ?? []) counts.set(name, (counts.get(name) ?? 0) + count)
+  return (out) => write(out, counts, request)
 }
 
 /** A subcommand. Inside MULTI and in a script it cannot wait for other nodes, and is about this one. */
-const asking = (
+const countingSubcommand = (
   description: Pick<CommandSpec, 'name' | 'arity' | 'since' | 'summary'>,
-  questionOf: (args: CommandArguments) => ChannelQuestion,
+  requestOf: (args: CommandArguments) => ChannelRequest,
   write: WriteCounts,
 ): CommandSpec => ({
   ...description,
   flags: 'pubsub loading stale',
   complexity: 'O(N) where N is the number of channels or patterns.',
   run: ({ node }, args, out) => {
-    const question = questionOf(args)
-    write(out, new Map(countSubscribers(node.pubsub.channels, question)), question)
+    const request = requestOf(args)
+    write(out, new Map(countSubscribers(node.pubsub.channels, request)), request)
   },
-  runInCluster: ({ node }, args) => countInCluster(node, questionOf(args), write),
+  runInCluster: ({ node }, args) => countInCluster(node, requestOf(args), write),
 })
 
 const subcommandsOf = (kind: SubscriptionKind, prefix: string, since: string, what: string): CommandSpec[] => [
-  asking(
+  countingSubcommand(
     { name: `${prefix}channels`, arity: -2, since, summary: `List the ${what} that have subscribers` },
     (args) => {
       if (args.count <= 3) return { kind, ...(args.count === 3 && { pattern: args.text(2) }) }
@@ -89,7 +89,7 @@ const subcommandsOf = (kind: SubscriptionKind, prefix: string, since: string, wh
       for (const name of counts.keys()) out.bulkText(name)
     },
   ),
-  asking(
+  countingSubcommand(
     { name: `${prefix}numsub`, arity: -2, since, summary: `Count the subscribers of ${what}` },
     (args) => ({ kind, names: args.texts(2) }),
     (out, counts, { names = [] }) => {
@@ -126,7 +126,7 @@ export const channelCommands: readonly CommandSpec[] = [
     subcommands: [
       ...subcommandsOf('channel', '', '2.8.0', 'channels'),
       ...subcommandsOf('shard', 'shard', '7.0.0', 'shard channels'),
-      asking(
+      countingSubcommand(
         { name: 'numpat', arity: 2, since: '2.8.0', summary: 'Count the patterns that have subscribers' },
         () => ({ kind: 'pattern' }),
         (out, counts) => out.integer(counts.size),

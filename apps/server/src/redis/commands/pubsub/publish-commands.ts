@@ -1,10 +1,10 @@
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { becomingMember } from '../../../routing/partition-error.js'
 import { type Message, messageBytes } from '../../../routing/published-message-format.js'
+import { channelsIn } from '../../acl-checks.js'
+import { limitReply } from '../../caskade-limits.js'
 import type { KeylessContext, KeylessNode } from '../../command-context.js'
-import { limitReply } from '../../own-limits.js'
 import type { ReplyWriter } from '../../reply-writer.js'
-import { channelsIn } from '../../uses.js'
 import type { CommandSpec } from '../command-spec.js'
 
 /** It bounds the time of matching a pattern. */
@@ -30,12 +30,12 @@ export function messageRefusal(
 }
 
 /** At a node alone, inside MULTI and in a script. It cannot wait for other nodes, and counts the receivers at this one. */
-function publish({ node, executing }: KeylessContext, args: CommandArguments, out: ReplyWriter): void {
+function publish({ node, inExecOrScript }: KeylessContext, args: CommandArguments, out: ReplyWriter): void {
   const { pubsub, effects } = node
   // An EXEC that a leader has committed was checked before.
-  const problem = executing && !out.canBeUndone ? undefined : messageRefusal(node, args, 'ERR')
+  const problem = inExecOrScript && !out.canRollBack ? undefined : messageRefusal(node, args, 'ERR')
   if (problem !== undefined) limitReply(out, problem)
-  else if (!executing) out.integer(pubsub.publish(messageOf(args)))
+  else if (!inExecOrScript) out.integer(pubsub.publish(messageOf(args)))
   else {
     const message = messageOf(args.own())
     out.integer(pubsub.channels.receivers(message))
@@ -47,9 +47,9 @@ const shared = {
   arity: 3,
   flags: 'pubsub loading stale fast',
   publishes: true,
-  uses: (args: CommandArguments) => channelsIn(args, 'channel', 1),
+  aclChecks: (args: CommandArguments) => channelsIn(args, 'channel', 1),
   differs: 'counts the receivers on [all nodes](publish-subscribe.md)',
-  runAnywhere: publish,
+  runWithoutSession: publish,
 }
 
 export const publishCommands: readonly CommandSpec[] = [

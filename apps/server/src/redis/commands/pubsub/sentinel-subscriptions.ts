@@ -27,7 +27,7 @@ const subscriptionsOf = ({ subscriber, libraryName }: Session): Subscription[] =
 export const listensToSentinel = (session: Session): boolean => subscriptionsOf(session).length > 0
 
 /** Call it after each new subscription at the Redis port. */
-export function noteSubscription(session: Session, kind: SubscriptionKind, name: string): void {
+export function onSubscribed(session: Session, kind: SubscriptionKind, name: string): void {
   const added = subscriptionsOf(session).find((each) => each.kind === kind && each.name === name)
   if (added !== undefined)
     session.node.sentinel.listen(session.subscriber!, listenerOf(session), added.channel === downChannel)
@@ -41,7 +41,7 @@ function listenerOf(session: Session): SentinelListener {
     get isListening() {
       return listensToSentinel(session)
     },
-    hear(channel, text) {
+    notify(channel, text) {
       const message = { isSharded: false, channel: Buffer.from(channel), payload: Buffer.from(text) }
       for (const each of subscriptionsOf(session))
         if (each.channel === channel)

@@ -1,29 +1,29 @@
 import { LimitError } from '@caskade/engine'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
+import { channelsIn } from '../../acl-checks.js'
 import { Glob } from '../../glob.js'
 import type { SubscriptionKind } from '../../pubsub/channels.js'
 import { Subscriber, subscriptionBytes } from '../../pubsub/subscriber.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import type { Session } from '../../sessions/session.js'
-import { channelsIn } from '../../uses.js'
 import type { CommandSpec } from '../command-spec.js'
-import { noteSubscription } from './sentinel-subscriptions.js'
+import { onSubscribed } from './sentinel-subscriptions.js'
 
 function confirm(out: ReplyWriter, args: CommandArguments, name: string | undefined, count: number): void {
   out.push(3)
   out.bulkText(args.text(0).toLowerCase())
-  if (name === undefined) out.none()
+  if (name === undefined) out.null()
   else out.bulkText(name)
   out.integer(count)
 }
 
 function subscriptionProblem(
-  { node, executing }: Session,
+  { node, inExecOrScript }: Session,
   subscriber: Subscriber,
   kind: SubscriptionKind,
   names: string[],
 ): string | undefined {
-  if (kind === 'shard' && executing) return "SSUBSCRIBE isn't allowed for a DENY BLOCKING client"
+  if (kind === 'shard' && inExecOrScript) return "SSUBSCRIBE isn't allowed for a DENY BLOCKING client"
   const bytesMax = node.limits.subscriptionsBytesMax
   let bytes = subscriber.namesBytes
   for (const name of names) {
@@ -44,7 +44,7 @@ function subscribe(kind: SubscriptionKind, session: Session, args: CommandArgume
   if (problem !== undefined) throw new LimitError(problem)
   for (const name of names) {
     subscriber.add(kind, name)
-    noteSubscription(session, kind, name)
+    onSubscribed(session, kind, name)
     confirm(out, args, name, subscriber.count(kind))
   }
   if (node.clientBytes > node.limits.clientsBytesMax) node.evict()
@@ -64,14 +64,14 @@ function commandsOf(kind: SubscriptionKind, letter: string, since: string, what:
     flags: 'pubsub noscript loading stale',
     since,
     complexity: 'O(N) where N is the number of names.',
-    confirms: true,
+    isSubscriptionCommand: true,
   }
   return [
     {
       ...shared,
       name: `${letter}subscribe`,
       arity: -2,
-      uses: (args) => channelsIn(args, kind === 'pattern' ? 'pattern' : 'channel'),
+      aclChecks: (args) => channelsIn(args, kind === 'pattern' ? 'pattern' : 'channel'),
       summary: `Receive the messages of ${what}`,
       run: (session, args, out) => subscribe(kind, session, args, out),
     },

@@ -4,7 +4,7 @@ import type { ReplyWriter } from '../../reply-writer.js'
 /** One entry of COMMAND and COMMAND INFO. */
 export function writeCommandInfo(out: ReplyWriter, command: Command | undefined): void {
   if (command === undefined) {
-    out.none()
+    out.null()
     return
   }
   out.array(10)

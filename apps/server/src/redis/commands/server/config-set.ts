@@ -1,15 +1,15 @@
 import { areSameSettings } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
+import { type AclCheck, writesAllKeys } from '../../acl-checks.js'
 import type { Reply } from '../../command.js'
 import { syntaxError } from '../../command-replies.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import type { ConfigChange } from '../../sessions/config-parameters.js'
 import type { RespNode, Session } from '../../sessions/session.js'
-import { type Use, writesAllKeys } from '../../uses.js'
 import type { SessionCommandSpec } from '../command-spec.js'
 
 /** A text is the error. */
-function prepared({ config }: RespNode, args: CommandArguments): ConfigChange | string {
+function prepareChange({ config }: RespNode, args: CommandArguments): ConfigChange | string {
   if (args.count % 2 === 1) return syntaxError
   const pairs: [string, string][] = []
   for (let i = 2; i < args.count; i += 2) pairs.push([args.text(i), args.text(i + 1)])
@@ -19,7 +19,7 @@ function prepared({ config }: RespNode, args: CommandArguments): ConfigChange | 
 
 /** An EXEC cannot wait for the disk or for other nodes. */
 function setInMulti({ node }: Session, args: CommandArguments, out: ReplyWriter): void {
-  const change = prepared(node, args)
+  const change = prepareChange(node, args)
   const { settings } = node.router.eviction
   if (typeof change === 'string') out.error(change)
   else if (!areSameSettings(settings, { ...settings, ...change.eviction }))
@@ -31,22 +31,22 @@ function setInMulti({ node }: Session, args: CommandArguments, out: ReplyWriter)
 }
 
 function set({ node }: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
-  const change = prepared(node, args)
+  const change = prepareChange(node, args)
   if (typeof change === 'string') return void out.error(change)
   const { notifications, router } = node
   const apply = () => {
     const { setting } = notifications
     change.apply()
     // Leaders make the keyspace notifications, so the reply waits until all nodes know which are wanted.
-    return notifications.setting === setting ? undefined : notifications.spread()
+    return notifications.setting === setting ? undefined : notifications.broadcast()
   }
   const pending = change.eviction === undefined ? apply() : router.eviction.set(change.eviction).then(apply)
   return pending === undefined ? void out.ok() : pending.then(() => (later) => later.ok())
 }
 
 /** Eviction may delete any key. Each of its two settings may be the one that switches it on. */
-function uses(args: CommandArguments, { node }: Session): Use[] {
-  const change = prepared(node, args)
+function aclChecks(args: CommandArguments, { node }: Session): AclCheck[] {
+  const change = prepareChange(node, args)
   if (typeof change === 'string' || change.eviction === undefined) return []
   const { maxmemory = 0, policy = 'noeviction' } = change.eviction
   return maxmemory > 0 || policy !== 'noeviction' ? writesAllKeys() : []
@@ -58,9 +58,9 @@ function isSecret(index: number, args: CommandArguments): boolean {
   return index > 2 && mayBeValue && /pass|auth|secret|user|key(?!space)/i.test(args.shown(index - 1, 64))
 }
 
-export const configSet: Pick<SessionCommandSpec, 'run' | 'runSliced' | 'sessionUses' | 'isSecret'> = {
+export const configSet: Pick<SessionCommandSpec, 'run' | 'runAsync' | 'sessionAclChecks' | 'isSecret'> = {
   run: setInMulti,
-  runSliced: set,
-  sessionUses: uses,
+  runAsync: set,
+  sessionAclChecks: aclChecks,
   isSecret,
 }

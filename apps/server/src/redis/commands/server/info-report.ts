@@ -22,12 +22,12 @@ function humanBytes(bytes: number): string {
 
 const seconds = (microseconds: number) => (microseconds / 1e6).toFixed(6)
 
-/** `part`: of the cluster's keys, the fraction that this node has. */
-function keyspaceLine(size: DatabaseSize, part: number, nowMs: number): string {
-  const keys = Math.round(size.keys / part)
+/** `fraction`: of the cluster's keys, the fraction that this node has. */
+function keyspaceLine(size: DatabaseSize, fraction: number, nowMs: number): string {
+  const keys = Math.round(size.keys / fraction)
   const { keys: expiring = 0, expirySum = 0 } = size.expiring ?? {}
   if (expiring === 0) return `keys=${keys},expires=0,avg_ttl=0`
-  const expires = Math.min(keys, Math.max(1, Math.round(expiring / part)))
+  const expires = Math.min(keys, Math.max(1, Math.round(expiring / fraction)))
   return `keys=${keys},expires=${expires},avg_ttl=${Math.max(0, Math.round(expirySum / expiring - nowMs))}`
 }
 
@@ -152,10 +152,10 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
     ),
   cluster: (_node, isClusterClient) => ({ cluster_enabled: Number(isClusterClient) }),
   keyspace: ({ router, clock }, _isClusterClient, sizes) => {
-    const part = router.route.partHere
+    const fraction = router.route.partHere
     const fields: Fields = {}
     for (const [database, size] of sizes.entries())
-      if (size.keys >= 1 && part > 0) fields[`db${database}`] = keyspaceLine(size, part, clock())
+      if (size.keys >= 1 && fraction > 0) fields[`db${database}`] = keyspaceLine(size, fraction, clock())
     return fields
   },
   caskade: (node) => ({ ...node.info() }),
@@ -186,14 +186,14 @@ function* keyspaceSizes(node: RespNode, isNamed: boolean): Steps<readonly Databa
   return yield* withExpiries(node.store, sizes)
 }
 
-/** `asked`: names of sections, in any case. Empty: the default sections. */
-export function* infoReport({ node, isClusterClient }: Session, asked: readonly string[]): Steps<string> {
-  const names = asked.map((name) => name.toLowerCase())
+/** `requested`: names of sections, in any case. Empty: the default sections. */
+export function* infoReport({ node, isClusterClient }: Session, requested: readonly string[]): Steps<string> {
+  const names = requested.map((name) => name.toLowerCase())
   const all = names.includes('all') || names.includes('everything')
-  const usual = names.length === 0 || names.includes('default')
+  const isDefault = names.length === 0 || names.includes('default')
   const parts: string[] = []
   for (const [name, read] of Object.entries(sections)) {
-    if (!(all || names.includes(name) || (usual && !onlyOnRequest.includes(name)))) continue
+    if (!(all || names.includes(name) || (isDefault && !onlyOnRequest.includes(name)))) continue
     const title = titles[name] ?? name[0]!.toUpperCase() + name.slice(1)
     const sizes = name === 'keyspace' ? yield* keyspaceSizes(node, names.includes(name)) : []
     const lines = Object.entries(read(node, isClusterClient, sizes)).map(([field, value]) =>

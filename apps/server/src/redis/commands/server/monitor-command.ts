@@ -1,5 +1,5 @@
+import { readsAllKeys } from '../../acl-checks.js'
 import { Subscriber } from '../../pubsub/subscriber.js'
-import { readsAllKeys } from '../../uses.js'
 import type { CommandSpec } from '../command-spec.js'
 
 export const monitorCommand: CommandSpec = {
@@ -13,10 +13,10 @@ export const monitorCommand: CommandSpec = {
     'shows commands from the Redis clients of this node, and needs read access to all keys. In a cluster it omits ' +
     'commands called by scripts. Each line holds at most 1 MiB of arguments. Slow readers are disconnected, like ' +
     'slow [subscribers](publish-subscribe.md)',
-  uses: readsAllKeys,
+  aclChecks: readsAllKeys,
   isAudited: true,
   run(session, _, out) {
-    if (session.executing) return out.error("ERR MONITOR isn't allowed for DENY BLOCKING client")
+    if (session.inExecOrScript) return out.error("ERR MONITOR isn't allowed for DENY BLOCKING client")
     session.subscriber ??= new Subscriber(session)
     session.node.monitors.add(session.subscriber)
     out.ok()

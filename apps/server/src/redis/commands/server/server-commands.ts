@@ -21,9 +21,9 @@ function time({ node }: Session, _: CommandArguments, out: ReplyWriter): void {
 }
 
 function* info(session: Session, args: CommandArguments): Steps<Reply> {
-  const asked: string[] = []
-  for (let i = 1; i < args.count; i++) asked.push(args.text(i))
-  const report = yield* infoReport(session, asked)
+  const requested: string[] = []
+  for (let i = 1; i < args.count; i++) requested.push(args.text(i))
+  const report = yield* infoReport(session, requested)
   return (out) => out.verbatim(report)
 }
 
@@ -95,17 +95,17 @@ function commandGetkeys(session: Session, args: CommandArguments, out: ReplyWrit
     out.error('ERR Invalid command specified')
     return
   }
-  const asked = args.own()
-  asked.offsets = asked.offsets.subarray(4)
-  asked.count -= 2
+  const commandArgs = args.own()
+  commandArgs.offsets = commandArgs.offsets.subarray(4)
+  commandArgs.count -= 2
   if (command.keys === undefined) {
     out.error('ERR The command has no key arguments')
-  } else if (!hasArity(command, asked.count)) {
+  } else if (!hasArity(command, commandArgs.count)) {
     out.error('ERR Invalid number of arguments specified for command')
   } else {
-    const keys = keyIndexes(command, asked)
+    const keys = keyIndexes(command, commandArgs)
     out.array(keys.length)
-    for (const index of keys) out.bulkBytes(asked.view(index))
+    for (const index of keys) out.bulkBytes(commandArgs.view(index))
   }
 }
 
@@ -184,24 +184,24 @@ function latencyLatest({ node }: Session, _: CommandArguments, out: ReplyWriter)
 
 function latencyReset({ node }: Session, args: CommandArguments, out: ReplyWriter): void {
   const { events } = node.latency
-  const asked: string[] = []
-  for (let i = 2; i < args.count; i++) asked.push(args.text(i).toLowerCase())
-  const names = [...events.keys()].filter((name) => asked.length === 0 || asked.includes(name))
+  const requested: string[] = []
+  for (let i = 2; i < args.count; i++) requested.push(args.text(i).toLowerCase())
+  const names = [...events.keys()].filter((name) => requested.length === 0 || requested.includes(name))
   for (const name of names) events.delete(name)
   out.integer(names.length)
 }
 
 function latencyHistogram(session: Session, args: CommandArguments, out: ReplyWriter): void {
   const { commands, statistics } = session.node
-  const asked = new Set<Command>()
-  if (args.count === 2) for (const command of commands.numbered) asked.add(command)
+  const requested = new Set<Command>()
+  if (args.count === 2) for (const command of commands.numbered) requested.add(command)
   for (let i = 2; i < args.count; i++) {
     const command = namedCommand(session, args.text(i))
     if (command === undefined) continue
-    asked.add(command)
-    for (const child of command.children?.all ?? []) asked.add(child)
+    requested.add(command)
+    for (const child of command.children?.all ?? []) requested.add(child)
   }
-  const found = [...asked].filter(({ number }) => statistics.calls[number]! > 0)
+  const found = [...requested].filter(({ number }) => statistics.calls[number]! > 0)
   out.map(found.length)
   for (const { fullName, number } of found) {
     out.bulkText(fullName)
@@ -253,7 +253,7 @@ const slowlogHelp = [
   '    Reset the slowlog.',
 ]
 
-const readable = 'loading stale'
+const readFlags = 'loading stale'
 const admin = 'admin loading stale'
 const adminNoScript = 'admin noscript loading stale'
 const anyOrder = 'nondeterministic_output_order'
@@ -262,7 +262,7 @@ const allNodes = 'request_policy:all_nodes'
 const help = (parent: string, since: string, lines: readonly string[]): CommandSpec => ({
   name: 'help',
   arity: 2,
-  flags: readable,
+  flags: readFlags,
   since,
   complexity: 'O(1)',
   summary: 'Show the subcommands',
@@ -273,7 +273,7 @@ const commandSubcommands: readonly CommandSpec[] = [
   {
     name: 'count',
     arity: 2,
-    flags: readable,
+    flags: readFlags,
     since: '2.8.13',
     complexity: 'O(1)',
     summary: 'Count the commands',
@@ -282,7 +282,7 @@ const commandSubcommands: readonly CommandSpec[] = [
   {
     name: 'info',
     arity: -2,
-    flags: readable,
+    flags: readFlags,
     tips: anyOrder,
     since: '2.8.13',
     complexity: 'O(N) where N is the number of commands.',
@@ -293,7 +293,7 @@ const commandSubcommands: readonly CommandSpec[] = [
   {
     name: 'docs',
     arity: -2,
-    flags: readable,
+    flags: readFlags,
     tips: anyOrder,
     since: '7.0.0',
     complexity: 'O(N) where N is the number of commands.',
@@ -304,7 +304,7 @@ const commandSubcommands: readonly CommandSpec[] = [
   {
     name: 'list',
     arity: -2,
-    flags: readable,
+    flags: readFlags,
     tips: anyOrder,
     since: '7.0.0',
     complexity: 'O(N) where N is the number of commands.',
@@ -316,7 +316,7 @@ const commandSubcommands: readonly CommandSpec[] = [
     // They are the arguments of any command, also of AUTH.
     isSecret: (index) => index >= 3,
     arity: -3,
-    flags: readable,
+    flags: readFlags,
     since: '2.8.13',
     complexity: 'O(N) where N is the number of arguments.',
     summary: 'Find the keys in a command',
@@ -497,7 +497,7 @@ export const serverCommands: readonly CommandSpec[] = [
   {
     name: 'command',
     arity: -1,
-    flags: readable,
+    flags: readFlags,
     categories: '@connection',
     tips: anyOrder,
     since: '2.8.13',
@@ -517,7 +517,7 @@ export const serverCommands: readonly CommandSpec[] = [
   {
     name: 'info',
     arity: -1,
-    flags: readable,
+    flags: readFlags,
     categories: '@dangerous',
     tips: 'nondeterministic_output request_policy:all_shards response_policy:special',
     since: '1.0.0',

@@ -10,7 +10,7 @@ import { places } from '../../../testing/test-node.js'
 import { loggedIn, withOwnSecret } from '../../../testing/user-clients.js'
 
 type Client = Awaited<ReturnType<typeof redisClient>>
-const patiently = { timeout: 30_000 }
+const pollOptions = { timeout: 30_000 }
 
 /** Resolves when the node has one more blocked client. `reply` is that to the command. */
 async function block(admin: Client, client: Client, command: string) {
@@ -18,7 +18,7 @@ async function block(admin: Client, client: Client, command: string) {
   const before = await count()
   const reply = client.last(command)
   reply.catch(() => {})
-  await expect.poll(count, patiently).toBe(before + 1)
+  await expect.poll(count, pollOptions).toBe(before + 1)
   return { reply }
 }
 
@@ -61,7 +61,7 @@ describe.each(places)('$where', ({ testNode }) => {
     const before = await calls()
     // In a cluster, the key must be known as empty. Otherwise the leader runs the command, and counts it.
     await expect
-      .poll(async () => [await admin.last('BRPOP b 0.001'), (await calls()) - before], patiently)
+      .poll(async () => [await admin.last('BRPOP b 0.001'), (await calls()) - before], pollOptions)
       .toEqual(['*-1', 1])
   })
 
@@ -108,7 +108,7 @@ describe.each(places)('$where', ({ testNode }) => {
     await admin.last('ACL SETUSER ada resetkeys')
     // The connection is closed without a reply.
     expect(await reply).toBeUndefined()
-    await expect.poll(() => admin.last('INFO clients'), patiently).toContain('blocked_clients:0')
+    await expect.poll(() => admin.last('INFO clients'), pollOptions).toContain('blocked_clients:0')
     expect(await admin.all('RPUSH a 1', 'LLEN a')).toEqual([':1', ':1'])
   })
 })
@@ -152,7 +152,7 @@ test('while leaders are killed, each element goes to one waiting client, and non
     const { server } = cluster.nodes.find((node) => node !== leader)!
     const producer = await redisClient(server)
     const jobs = Array.from({ length: 300 }, (_, i) => `${i}`)
-    const taken: string[] = []
+    const received: string[] = []
     let killed: Promise<void> | undefined
     const consumers = Array.from({ length: 8 }, async () => {
       const client = await redisClient(server)
@@ -160,12 +160,12 @@ test('while leaders are killed, each element goes to one waiting client, and non
         reply = await client.last('BLPOP jobs 0')
         expect(reply).toMatch(/^\*2 jobs /)
         if (reply.endsWith('end')) return
-        if (taken.push(reply.split(' ')[2]!) === 100) killed = cluster.kill(leader)
+        if (received.push(reply.split(' ')[2]!) === 100) killed = cluster.kill(leader)
       }
     })
     await producer.last(`RPUSH jobs ${jobs.join(' ')}${' end'.repeat(8)}`)
     await Promise.all(consumers)
-    expect(taken.sort()).toEqual(jobs.sort())
+    expect(received.sort()).toEqual(jobs.sort())
     await killed
     await cluster.restart(leader)
     await cluster.ready()

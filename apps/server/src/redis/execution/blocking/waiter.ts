@@ -10,7 +10,7 @@ const timerMsMax = 2 ** 31 - 1
 /** For how long the command waits if there is nothing. `undefined`: it does not, or its arguments are wrong. */
 export function blockingMs(command: Command, args: CommandArguments): number | undefined {
   try {
-    const ms = command.waits?.timeoutMs(args)
+    const ms = command.blocking?.timeoutMs(args)
     return ms === undefined || keyIndexes(command, args).length === 0 ? undefined : ms
   } catch {
     // The command itself reports what is wrong.
@@ -19,10 +19,10 @@ export function blockingMs(command: Command, args: CommandArguments): number | u
 }
 
 /** Whether the reply from `start` on is null, in either protocol. */
-export const isNothing = (bytes: Uint8Array, start = 0): boolean =>
+export const isNullReply = (bytes: Uint8Array, start = 0): boolean =>
   bytes[start] === 0x5f || ((bytes[start] === 0x2a || bytes[start] === 0x24) && bytes[start + 1] === 0x2d)
 
-const wordsOf = (args: CommandArguments, from = 0) =>
+const argumentList = (args: CommandArguments, from = 0) =>
   Array.from({ length: args.count - from }, (_, i) => args.view(from + i))
 
 /** A connection whose blocking command has found nothing yet. */
@@ -37,7 +37,7 @@ export class Waiter {
   result: { readonly reply: Uint8Array | undefined } | undefined
   readonly #runtime: Runtime
   readonly #deadlineMs: number
-  #marked: CommandArguments | undefined
+  #retryArgs: CommandArguments | undefined
   #isWoken = false
   #endSleep: (() => void) | undefined
 
@@ -49,18 +49,18 @@ export class Waiter {
     this.args = args
     this.#runtime = session.node.router.runtime
     this.#deadlineMs = this.#runtime.nowMs() + timeoutMs
-    for (const at of keyIndexes(command, args).slice(0, command.waits!.keyCount)) {
+    for (const at of keyIndexes(command, args).slice(0, command.blocking!.keyCount)) {
       const key = keyName(storedKey(this.database, args.view(at)))
       if (!this.keys.has(key)) this.keys.set(key, at)
     }
   }
 
-  get isOfStreams(): boolean {
-    return this.command.waits!.type === 'stream'
+  get readsStreams(): boolean {
+    return this.command.blocking!.type === 'stream'
   }
 
   /** Nothing may be taken for it any more. */
-  get isOver(): boolean {
+  get isDone(): boolean {
     const { closed, link } = this.session
     return this.result !== undefined || closed || link.isClosing === true || this.#runtime.nowMs() >= this.#deadlineMs
   }
@@ -68,10 +68,10 @@ export class Waiter {
   /** The command with only this one of its keys. One that moves an element, or reads streams, stays whole. */
   argumentsFor(at: number): CommandArguments {
     const { command, args } = this
-    const { keyCountAt, waits } = command
-    if (this.keys.size === 1 || this.isOfStreams || waits!.keyCount !== undefined) return args
-    const rest = wordsOf(args, keyIndexes(command, args).at(-1)! + 1)
-    const start = keyCountAt === undefined ? [args.view(0)] : [...wordsOf(args).slice(0, keyCountAt), '1']
+    const { keyCountAt, blocking } = command
+    if (this.keys.size === 1 || this.readsStreams || blocking!.keyCount !== undefined) return args
+    const rest = argumentList(args, keyIndexes(command, args).at(-1)! + 1)
+    const start = keyCountAt === undefined ? [args.view(0)] : [...argumentList(args).slice(0, keyCountAt), '1']
     return argumentsOf([...start, args.view(at), ...rest])
   }
 
@@ -79,14 +79,14 @@ export class Waiter {
    * The same for a later try. XREADGROUP must not bring back a consumer that was deleted meanwhile. A second BLOCK tells it so,
    * which leaders of the release before accept too.
    */
-  argumentsAgain(at: number): CommandArguments {
+  retryArguments(at: number): CommandArguments {
     if (this.command.name !== 'xreadgroup') return this.argumentsFor(at)
-    this.#marked ??= argumentsOf(['xreadgroup', 'block', '0', ...wordsOf(this.args, 1)])
-    return this.#marked
+    this.#retryArgs ??= argumentsOf(['xreadgroup', 'block', '0', ...argumentList(this.args, 1)])
+    return this.#retryArgs
   }
 
   /** For each stream whose id is `$`: the command that asks for its last entry. */
-  get lastEntryQuestions(): { at: number; args: CommandArguments }[] {
+  get lastEntryRequests(): { at: number; args: CommandArguments }[] {
     if (this.command.name !== 'xread') return []
     const streams = keyIndexes(this.command, this.args)
     return streams
@@ -97,18 +97,18 @@ export class Waiter {
       }))
   }
 
-  /** `reply`: to one of `lastEntryQuestions`. After an error the `$` stays, and the command itself tells the error. */
-  fixId(at: number, reply: Uint8Array): void {
+  /** `reply`: to one of `lastEntryRequests`. After an error the `$` stays, and the command itself tells the error. */
+  resolveId(at: number, reply: Uint8Array): void {
     const start = keyName(reply, 0, Math.min(reply.length, 80))
     if (start.startsWith('-')) return
     const id = /\r\n(\d+-\d+)\r\n/.exec(start)?.[1] ?? '0-0'
-    this.args = argumentsOf(wordsOf(this.args).map((word, i) => (i === at ? id : word)))
+    this.args = argumentsOf(argumentList(this.args).map((argument, i) => (i === at ? id : argument)))
   }
 
   /** What the client gets for the reply of a later try. `undefined`: it goes on waiting. */
-  answerTo(reply: Uint8Array): Uint8Array | undefined {
-    if (isNothing(reply)) return undefined
-    if (this.command.name === 'xreadgroup' || this.command.waits!.keyCount !== undefined) return reply
+  replyFor(reply: Uint8Array): Uint8Array | undefined {
+    if (isNullReply(reply)) return undefined
+    if (this.command.name === 'xreadgroup' || this.command.blocking!.keyCount !== undefined) return reply
     // A key that has got another type is as one without elements. The target of a move is not waited for.
     return keyName(reply, 0, Math.min(reply.length, 10)) === '-WRONGTYPE' ? undefined : reply
   }
@@ -125,7 +125,7 @@ export class Waiter {
 
   /** Ends at once if it was woken since the last sleep. */
   async sleep(msMax: number): Promise<void> {
-    if (!this.#isWoken && !this.isOver) {
+    if (!this.#isWoken && !this.isDone) {
       const ms = Math.min(msMax, Math.ceil(this.#deadlineMs - this.#runtime.nowMs()), timerMsMax)
       let cancel!: () => void
       await new Promise<void>((resolve) => {

@@ -6,13 +6,13 @@ import { type Command, keyIndexes, type Reply } from '../../command.js'
 import { runOnKeys } from '../../host/body-run.js'
 import { ReplyWriter } from '../../reply-writer.js'
 import type { BlockedClients, RespNode, Session } from '../../sessions/session.js'
-import { LeaderTries } from './leader-tries.js'
+import { LeaderPoller } from './leader-poller.js'
 import { Waiter } from './waiter.js'
 
 /** A waiter tries again after so long without news: its leader may be another one, or FLUSHALL may have run. */
-const lookAgainMs = 1000
+const retryMs = 1000
 /** The same for one that has others before it. */
-const lookAgainLaterMs = 5000
+const queuedRetryMs = 5000
 /** Estimated memory of a waiter for each of its keys, besides the arguments. */
 const keyBytes = 300
 
@@ -23,16 +23,16 @@ export class Waiters implements BlockedClients {
   /** Those that have found nothing at their first try. */
   readonly blocked = new Set<Waiter>()
   /** So many wait for the store of a node alone. */
-  countAlone = 0
+  standaloneCount = 0
   /** Keys that commands of a node alone have written, and that somebody waits for. */
-  readonly #written = new Set<string>()
+  readonly #readyKeys = new Set<string>()
   /** By stored key, as latin1. The oldest first. */
   readonly #byKey = new Map<string, Set<Waiter>>()
   readonly #node: () => RespNode
   readonly #keyWaits: KeyWaits
   #out: ReplyWriter | undefined
   /** A try that finds nothing is no news for other waiters. */
-  #isTrying = false
+  #isAttempting = false
 
   constructor(node: () => RespNode, keyWaits: KeyWaits) {
     this.#node = node
@@ -43,14 +43,14 @@ export class Waiters implements BlockedClients {
   /** At a node alone the command has just found nothing. In a cluster it has not run yet. */
   async wait(session: Session, command: Command, args: CommandArguments, timeoutMs: number): Promise<Reply> {
     // Counted before it takes the memory, because that may close the connection.
-    session.gather(waiterBytes(args, keyIndexes(command, args).length))
-    if (session.closed) return (out) => out.noneArray()
+    session.setPendingBytes(waiterBytes(args, keyIndexes(command, args).length))
+    if (session.closed) return (out) => out.nullArray()
     const waiter = new Waiter(session, command, args, timeoutMs)
     const isLocal = this.#keyWaits.isLocal
     this.#add(waiter)
     try {
-      if (isLocal) await this.#waitAlone(waiter)
-      if (!isLocal || !waiter.isOver) await this.#waitInCluster(waiter, !isLocal)
+      if (isLocal) await this.#waitStandalone(waiter)
+      if (!isLocal || !waiter.isDone) await this.#waitInCluster(waiter, !isLocal)
     } finally {
       this.#remove(waiter)
     }
@@ -58,7 +58,7 @@ export class Waiters implements BlockedClients {
     return (out) => {
       // Not before: it makes the reply wait until the pop is durable.
       session.wrote ||= command.isWrite
-      if (reply === undefined) return out.noneArray()
+      if (reply === undefined) return out.nullArray()
       if (reply[0] !== 0x2d) return out.raw(reply)
       out.error(keyName(reply, 1, reply.length - 2))
     }
@@ -67,9 +67,9 @@ export class Waiters implements BlockedClients {
   #add(waiter: Waiter): void {
     const { session, command, args, keys } = waiter
     session.waiter = waiter
-    session.reading = { command, args }
+    session.runningRead = { command, args }
     for (const key of keys.keys()) this.#byKey.set(key, (this.#byKey.get(key) ?? new Set()).add(waiter))
-    session.gather(waiterBytes(args, keys.size))
+    session.setPendingBytes(waiterBytes(args, keys.size))
   }
 
   #remove(waiter: Waiter): void {
@@ -77,54 +77,54 @@ export class Waiters implements BlockedClients {
     if (session.waiter !== waiter) return
     this.blocked.delete(waiter)
     session.waiter = undefined
-    session.reading = undefined
-    if (!session.closed) session.gather(0)
+    session.runningRead = undefined
+    if (!session.closed) session.setPendingBytes(0)
     for (const key of keys.keys()) {
       const others = this.#byKey.get(key)!
       others.delete(waiter)
       if (others.size === 0) this.#byKey.delete(key)
       // There may be more elements.
-      else if (!waiter.isOfStreams && !this.#keyWaits.isLocal) this.#wake(key)
+      else if (!waiter.readsStreams && !this.#keyWaits.isLocal) this.#wake(key)
     }
   }
 
   // A node alone
 
-  async #waitAlone(waiter: Waiter): Promise<void> {
-    this.countAlone++
+  async #waitStandalone(waiter: Waiter): Promise<void> {
+    this.standaloneCount++
     this.blocked.add(waiter)
     try {
-      for (const { at, args } of waiter.lastEntryQuestions)
-        waiter.fixId(at, this.#run(waiter, this.#node().commands.named('xrevrange')!, args))
-      while (!waiter.isOver && this.#keyWaits.isLocal) {
-        await waiter.sleep(lookAgainMs)
+      for (const { at, args } of waiter.lastEntryRequests)
+        waiter.resolveId(at, this.#run(waiter, this.#node().commands.named('xrevrange')!, args))
+      while (!waiter.isDone && this.#keyWaits.isLocal) {
+        await waiter.sleep(retryMs)
         if (waiter.command.name !== 'xreadgroup' || !this.#keyWaits.isLocal) continue
         for (const key of waiter.keys.keys()) this.#serve(waiter, key)
       }
     } finally {
-      this.countAlone--
+      this.standaloneCount--
     }
   }
 
-  /** Call it for each command that writes, while `countAlone` is not 0. */
-  noteWrite(command: Command, args: CommandArguments, database: number): void {
-    if (this.#isTrying || !this.#keyWaits.isLocal) return
+  /** Call it for each command that writes, while `standaloneCount` is not 0. */
+  signalKeysAsReady(command: Command, args: CommandArguments, database: number): void {
+    if (this.#isAttempting || !this.#keyWaits.isLocal) return
     const target = command.targetDatabase?.(args)
     for (const at of keyIndexes(command, args))
       for (const each of target === undefined ? [database] : [database, target]) {
         const key = each === 0 ? args.text(at) : keyName(storedKey(each, args.view(at)))
-        if (this.#byKey.has(key)) this.#written.add(key)
+        if (this.#byKey.has(key)) this.#readyKeys.add(key)
       }
   }
 
-  get hasNews(): boolean {
-    return this.countAlone !== 0 && this.#written.size > 0
+  get hasReadyKeys(): boolean {
+    return this.standaloneCount !== 0 && this.#readyKeys.size > 0
   }
 
   /** Call it between two commands, so that no other client comes first. Serving may write further keys. */
-  serveNews(): void {
-    for (const key of this.#written) {
-      this.#written.delete(key)
+  serveReadyKeys(): void {
+    for (const key of this.#readyKeys) {
+      this.#readyKeys.delete(key)
       if (!this.#keyWaits.isLocal) continue
       for (const waiter of this.#byKey.get(key) ?? []) if (!this.#serve(waiter, key)) break
     }
@@ -132,7 +132,7 @@ export class Waiters implements BlockedClients {
 
   /** False: the key has nothing for later waiters either. */
   #serve(waiter: Waiter, key: string): boolean {
-    if (waiter.isOver) return true
+    if (waiter.isDone) return true
     const { command } = waiter
     const bytes = Buffer.from(key, 'latin1')
     let reply: Uint8Array | undefined
@@ -140,16 +140,16 @@ export class Waiters implements BlockedClients {
     if (
       tag === undefined ||
       command.name === 'xreadgroup' ||
-      (tag >= 0 && collectionTypeOf(tag) === command.waits!.type)
+      (tag >= 0 && collectionTypeOf(tag) === command.blocking!.type)
     )
-      reply = waiter.answerTo(this.#run(waiter, command, waiter.argumentsAgain(waiter.keys.get(key)!)))
+      reply = waiter.replyFor(this.#run(waiter, command, waiter.retryArguments(waiter.keys.get(key)!)))
     if (reply !== undefined) {
       waiter.end(reply)
       this.#remove(waiter)
       // It has moved an element to another key.
-      if (command.waits!.keyCount !== undefined) this.noteWrite(command, waiter.args, waiter.database)
+      if (command.blocking!.keyCount !== undefined) this.signalKeysAsReady(command, waiter.args, waiter.database)
     }
-    return tag !== -1 || waiter.isOfStreams
+    return tag !== -1 || waiter.readsStreams
   }
 
   /** -1: there is no record. `undefined`: the store has failed, which the command will tell. */
@@ -166,11 +166,11 @@ export class Waiters implements BlockedClients {
     this.#out ??= new ReplyWriter(node.limits.outputBytesMax)
     this.#out.protocol = session.protocol
     node.now = node.clock()
-    this.#isTrying = true
+    this.#isAttempting = true
     try {
       runOnKeys(node, command, node, database, args, this.#out)
     } finally {
-      this.#isTrying = false
+      this.#isAttempting = false
     }
     return this.#out.cut(0)
   }
@@ -178,25 +178,25 @@ export class Waiters implements BlockedClients {
   // A cluster
 
   async #waitInCluster(waiter: Waiter, isFirst: boolean): Promise<void> {
-    const tries = new LeaderTries(waiter, this.#keyWaits)
+    const poller = new LeaderPoller(waiter, this.#keyWaits)
     const keys = [...waiter.keys.keys()]
-    if (isFirst) await tries.first()
+    if (isFirst) await poller.firstAttempt()
     else waiter.wake()
     this.blocked.add(waiter)
-    while (!waiter.isOver) {
-      const isNext = waiter.isOfStreams || keys.some((key) => this.#byKey.get(key)!.values().next().value === waiter)
-      await waiter.sleep(isNext ? lookAgainMs : lookAgainLaterMs)
-      if (!waiter.isOver) await tries.again()
+    while (!waiter.isDone) {
+      const isNext = waiter.readsStreams || keys.some((key) => this.#byKey.get(key)!.values().next().value === waiter)
+      await waiter.sleep(isNext ? retryMs : queuedRetryMs)
+      if (!waiter.isDone) await poller.retry()
     }
     // Leaders count the runs of a command.
-    if (!tries.hasRunCommand) this.#node().statistics.add(waiter.command.number, 0)
+    if (!poller.hasRunCommand) this.#node().statistics.add(waiter.command.number, 0)
   }
 
   /** All that read a stream, and the oldest waiter for each other type. That one wakes the next when it leaves. */
   #wake(key: string): void {
     const woken = new Set<string>()
     for (const waiter of this.#byKey.get(key) ?? []) {
-      const { type } = waiter.command.waits!
+      const { type } = waiter.command.blocking!
       if (type === 'stream' || !woken.has(type)) waiter.wake()
       woken.add(type)
     }

@@ -71,7 +71,7 @@ test('a cursor goes from large scripts to small ones and to SCAN, and back', asy
   const send = await filled(follower())
   const scan = "return redis.call('scan', ARGV[1], 'count', 500)"
   const large = (cursor: string) => script(`${beLarge} ${scan}`, cursor)
-  const ways = [
+  const variants = [
     large,
     (cursor: string) => script(scan, cursor),
     large,
@@ -79,7 +79,7 @@ test('a cursor goes from large scripts to small ones and to SCAN, and back', asy
   ]
   const found: unknown[] = []
   for (let [cursor, step] = ['0', 0]; cursor !== '0' || step === 0; step++) {
-    const [reply] = await send(ways[step % ways.length]!(cursor))
+    const [reply] = await send(variants[step % variants.length]!(cursor))
     expect(reply).toMatch(/^\*2/)
     const [next, ...page] = stringsIn(reply!)
     found.push(...page)

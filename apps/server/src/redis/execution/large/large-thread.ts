@@ -6,8 +6,8 @@ import type { ThreadData, ThreadJob, ThreadMessage } from './thread-messages.js'
 const idleMs = 60_000
 
 export interface ThreadListener {
-  heard(message: ThreadMessage): void
-  failed(error: Error): void
+  onMessage(message: ThreadMessage): void
+  onError(error: Error): void
 }
 
 /** The thread for large commands. It starts when it is needed. */
@@ -29,11 +29,11 @@ export class LargeThread {
 
   #start(): ThreadData & { readonly worker: Worker } {
     const { port1, port2 } = new MessageChannel()
-    const workerData: ThreadData = { port: port2, answered: new Int32Array(new SharedArrayBuffer(4)) }
+    const workerData: ThreadData = { port: port2, responseFlag: new Int32Array(new SharedArrayBuffer(4)) }
     const options = { execArgv: [], workerData, transferList: [port2] }
     const worker = new Worker(new URL('./large-worker.js', import.meta.url), options)
     const isCurrent = (): boolean => this.#running?.worker === worker
-    worker.on('message', (message: ThreadMessage) => isCurrent() && this.#listener?.heard(message))
+    worker.on('message', (message: ThreadMessage) => isCurrent() && this.#listener?.onMessage(message))
     worker.on('error', (error: Error) => isCurrent() && this.fail(error))
     worker.unref()
     return { ...workerData, port: port1, worker }
@@ -43,20 +43,20 @@ export class LargeThread {
   fail(error: Error): void {
     const listener = this.#listener
     this.stop()
-    listener?.failed(error)
+    listener?.onError(error)
   }
 
   /** To the latest message. */
-  answer(answer: unknown): void {
+  respond(response: unknown): void {
     if (this.#running === undefined) return
-    const { port, answered } = this.#running
-    port.postMessage(answer)
-    Atomics.store(answered, 0, 1)
-    Atomics.notify(answered, 0)
+    const { port, responseFlag } = this.#running
+    port.postMessage(response)
+    Atomics.store(responseFlag, 0, 1)
+    Atomics.notify(responseFlag, 0)
   }
 
   /** Its job is done. */
-  rest(): void {
+  markIdle(): void {
     this.#listener = undefined
     this.#cancelIdle = realRuntime.after(idleMs, () => this.stop())
   }

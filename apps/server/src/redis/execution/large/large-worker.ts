@@ -10,28 +10,28 @@ const movedBytesMin = 256 << 10
 /** A record costs up to so much more here than on a node alone, with code that is not compiled yet. */
 const extraMsPerRecord = 0.2
 
-const { port, answered } = workerData as ThreadData
+const { port, responseFlag } = workerData as ThreadData
 let clock = new WorkClock()
 
-function ask(message: ThreadMessage): unknown {
+function callNode(message: ThreadMessage): unknown {
   const startMs = realRuntime.nowMs()
   parentPort!.postMessage(message)
-  while (Atomics.exchange(answered, 0, 0) === 0) Atomics.wait(answered, 0, 0)
+  while (Atomics.exchange(responseFlag, 0, 0) === 0) Atomics.wait(responseFlag, 0, 0)
   clock.waited(realRuntime.nowMs() - startMs)
   return receiveMessageOnPort(port)!.message
 }
 
-function fetchRecords(wants: Wants): Supply {
-  const supply = ask(wants) as Supply
-  clock.allow(extraMsPerRecord * supply.count)
-  return supply
+function fetchRecords(request: Wants): Supply {
+  const records = callNode(request) as Supply
+  clock.allow(extraMsPerRecord * records.count)
+  return records
 }
 
 const calls = new Proxy({} as NodeCalls, {
   get:
     (_, name: keyof NodeCalls) =>
     (...args: unknown[]) =>
-      ask({ kind: 'call', name, args }),
+      callNode({ kind: 'call', name, args }),
 })
 
 parentPort!.on('message', (job: ThreadJob) => {
@@ -43,5 +43,5 @@ parentPort!.on('message', (job: ThreadJob) => {
   node.cursors.share()
   const all = result.kind === 'done' ? [result.reply, ...result.staged.map(({ writes }) => writes)] : []
   const moved = all.filter(({ length }) => length >= movedBytesMin).map(({ buffer }) => buffer as ArrayBuffer)
-  parentPort!.postMessage({ ...result, ...node.aftermath } satisfies ThreadMessage, moved)
+  parentPort!.postMessage({ ...result, ...node.deferred } satisfies ThreadMessage, moved)
 })

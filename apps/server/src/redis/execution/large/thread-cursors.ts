@@ -9,16 +9,16 @@ const sharedMax = 256
 export class ThreadCursors implements Pick<ScanCursors, 'remember' | 'find' | 'restartsLeft'> {
   readonly #own: ScanCursors
   readonly #calls: NodeCalls
-  readonly #latest: [cursor: string, place: string][] = []
+  readonly #latest: [cursor: string, position: string][] = []
 
   constructor(bytesMax: number, calls: NodeCalls) {
     this.#own = new ScanCursors(bytesMax, realRuntime.random)
     this.#calls = calls
   }
 
-  remember(place: string, restartsLeft?: number): string {
-    const cursor = this.#own.remember(place, restartsLeft)
-    if (this.#latest.push([cursor, place]) > sharedMax) this.#latest.shift()
+  remember(position: string, restartsLeft?: number): string {
+    const cursor = this.#own.remember(position, restartsLeft)
+    if (this.#latest.push([cursor, position]) > sharedMax) this.#latest.shift()
     return cursor
   }
 

@@ -9,10 +9,10 @@ import type { Denial } from '../../users/user.js'
 
 /* Between the event loop and the thread for large commands. */
 
-/** The thread waits for an answer until `answered` is not 0, and takes it from `port`. */
+/** The thread waits for an answer until `responseFlag` is not 0, and takes it from `port`. */
 export interface ThreadData {
   readonly port: MessagePort
-  readonly answered: Int32Array
+  readonly responseFlag: Int32Array
 }
 
 /** With the settings of the node. */
@@ -38,25 +38,25 @@ export interface NodeCalls {
   run(command: Uint8Array): Uint8Array
   /** The place of a cursor of SCAN. */
   findCursor(cursor: string): string | undefined
-  keepCursors(places: readonly (readonly [cursor: string, place: string])[]): void
+  keepCursors(positions: readonly (readonly [cursor: string, position: string])[]): void
   log: EventLog['onEvent']
 }
 
 /** The same on the event loop. The thread waits for a promise. */
-export type NodeAnswers = {
+export type NodeCallHandlers = {
   [Name in keyof NodeCalls]: (
     ...args: Parameters<NodeCalls[Name]>
   ) => ReturnType<NodeCalls[Name]> | Promise<ReturnType<NodeCalls[Name]>>
 }
 
 /** What the node does when the command is committed. */
-export interface Aftermath {
+export interface DeferredEffects {
   readonly messages: readonly Message[]
   readonly leavesGarbage: boolean
 }
 
 export type ThreadMessage =
-  | (LargeNews & Partial<Aftermath>)
+  | (LargeNews & Partial<DeferredEffects>)
   | { readonly kind: 'call'; readonly name: keyof NodeCalls; readonly args: unknown[] }
 
 /** A message takes all the memory along that its bytes are a part of. */

@@ -12,7 +12,8 @@ import { type Message, relayedBytesMax } from '../../../routing/published-messag
 import { ReplyLanes } from '../../../routing/reply-lanes.js'
 import type { Request } from '../../../routing/request.js'
 import { refusalOf } from '../../../routing/request-refusal.js'
-import { type CollectionRules, collectionsWith } from '../../collections/collection-rules.js'
+import { noAclChecks } from '../../acl-checks.js'
+import { type CollectionDeps, localCollectionDeps } from '../../collections/collection-deps.js'
 import type { Command } from '../../command.js'
 import { LeaderContext } from '../../command-context.js'
 import { keyRefusal } from '../../command-request.js'
@@ -27,10 +28,9 @@ import { LatencyEvents } from '../../statistics/latency-events.js'
 import { RespCounters } from '../../statistics/resp-counters.js'
 import { defaultUser } from '../../users/rules.js'
 import { type Denial, denialReply, User } from '../../users/user.js'
-import { noUses } from '../../uses.js'
 import { commandRunner, type LeaderHost } from '../leader-commands.js'
 import { ThreadCursors } from './thread-cursors.js'
-import { type Aftermath, compact, type NodeCalls, type ThreadJob } from './thread-messages.js'
+import { compact, type DeferredEffects, type NodeCalls, type ThreadJob } from './thread-messages.js'
 
 const cacheBytes = 32 << 20
 
@@ -38,15 +38,15 @@ const commands = new CommandTable()
 
 function scriptCaller(node: LeaderHost, calls: NodeCalls): ScriptCaller {
   const denialOf = (command: Command, args: CommandArguments): Denial | undefined =>
-    caller.user.isRestricted && command.needsRight
-      ? caller.user.denial(command, command.uses?.(args) ?? noUses, args)
+    caller.user.isRestricted && command.needsPermission
+      ? caller.user.denial(command, command.aclChecks?.(args) ?? noAclChecks, args)
       : undefined
   const caller: ScriptCaller = {
     node,
     user: node.users.unrestricted,
     database: 0,
-    executing: true,
-    hasRights: (command, args) => denialOf(command, args) === undefined,
+    inExecOrScript: true,
+    hasPermission: (command, args) => denialOf(command, args) === undefined,
     refusal(command, args) {
       const denial = denialOf(command, args)
       if (denial === undefined) return keyRefusal(caller, command, args)
@@ -55,7 +55,7 @@ function scriptCaller(node: LeaderHost, calls: NodeCalls): ScriptCaller {
       return denialReply(caller.user, denial)
     },
     run(command, args, out) {
-      if (command.runAnywhere !== undefined) runKeyless(node, command, caller, args, out)
+      if (command.runWithoutSession !== undefined) runKeyless(node, command, caller, args, out)
       // Commands about the node, such as INFO, run on the event loop.
       else out.raw(calls.run(encodeRedisCommand(out.protocol, caller.database, args)))
     },
@@ -66,14 +66,14 @@ function scriptCaller(node: LeaderHost, calls: NodeCalls): ScriptCaller {
 /** Runs one job in the thread for large commands. */
 export class ThreadNode {
   /** Of the latest run. */
-  aftermath: Aftermath = { messages: [], leavesGarbage: false }
+  deferred: DeferredEffects = { messages: [], leavesGarbage: false }
   readonly newId: () => Buffer
   readonly cursors: ThreadCursors
   readonly #job: ThreadJob
   readonly #calls: NodeCalls
   readonly #monotonic: () => number
   readonly #buckets: BucketTable | undefined
-  readonly #collections: ReturnType<typeof collectionsWith>
+  readonly #collections: ReturnType<typeof localCollectionDeps>
 
   constructor(job: ThreadJob, calls: NodeCalls, monotonic: () => number) {
     this.#job = job
@@ -81,7 +81,7 @@ export class ThreadNode {
     this.cursors = new ThreadCursors(job.limits.cursorBytesMax, calls)
     this.#monotonic = monotonic
     this.#buckets = job.topology.prefixes && new BucketTable(job.topology)
-    this.#collections = collectionsWith(realRuntime.random, cacheBytes)
+    this.#collections = localCollectionDeps(realRuntime.random, cacheBytes)
     this.newId = this.#collections.newId
   }
 
@@ -94,11 +94,11 @@ export class ThreadNode {
     const run = (bytes: Uint8Array): Uint8Array => {
       const view = inBuckets(store, this.#buckets)
       // As in an EXEC, a script has all its time in one attempt.
-      const reply = node.scripts.time.together(() => {
-        node.scripts.time.admitExec()
+      const reply = node.scripts.scheduler.runExec(() => {
+        node.scripts.scheduler.admitExec()
         return commandRunner(node).run(view, bytes, partition)
       })
-      if (this.aftermath.messages.length > 0) store.afterCommit(() => {})
+      if (this.deferred.messages.length > 0) store.afterCommit(() => {})
       return reply
     }
     return command[0] === commandKind.inLane
@@ -109,17 +109,23 @@ export class ThreadNode {
   #newNode(running: PartitionStore): LeaderHost {
     const { limits, valueBytesMax, pageBytes, partitionCount, topology, nowMs, eventClasses, sources } = this.#job
     const calls = this.#calls
-    const aftermath = { messages: [] as Message[], leavesGarbage: false }
-    this.aftermath = aftermath
-    const noteGarbage = (): void => {
-      aftermath.leavesGarbage = true
+    const deferred = { messages: [] as Message[], leavesGarbage: false }
+    this.deferred = deferred
+    const reportGarbage = (): void => {
+      deferred.leavesGarbage = true
     }
-    const collections: CollectionRules = { ...this.#collections, pageBytes, work: undefined, admit() {}, noteGarbage }
+    const collections: CollectionDeps = {
+      ...this.#collections,
+      pageBytes,
+      budget: undefined,
+      admit() {},
+      reportGarbage,
+    }
     const scripts = new Scripts(() => node, new StoreClock(() => nowMs))
     for (const source of sources) scripts.cache.add(scriptOf(source), true)
     const forCommands = { valueBytesMax, counters: new RespCounters(), scripts, collections, partitionCount }
     const unrestricted = new User(defaultUser, commands)
-    const own = ({ isSharded, channel, payload }: Message): Message => ({
+    const compactMessage = ({ isSharded, channel, payload }: Message): Message => ({
       isSharded,
       channel: compact(channel),
       payload: compact(payload),
@@ -132,13 +138,13 @@ export class ThreadNode {
       notifications: new KeyEventPublisher(() => node, eventClasses),
       clock: () => nowMs,
       monotonic: this.#monotonic,
-      mark: this.#monotonic(),
+      lastMonotonicMs: this.#monotonic(),
       random: realRuntime.random,
       onEvent: calls.log,
       effects: new Effects(),
       statistics: new CommandStatistics(commands.numbered.length),
       latency: new LatencyEvents(),
-      counted: new Map(),
+      dbsizeCache: new Map(),
       databaseUses: 0,
       newScriptCaller: () => scriptCaller(node, calls),
       partitions: { count: partitionCount, of: this.partitionOf, node: { topology }, running, isStartingMember: false },
@@ -154,8 +160,10 @@ export class ThreadNode {
         get isFull(): boolean {
           return calls.hasTooManyMessages()
         },
-        channels: { receivers: (message: Message) => calls.receivers(own({ ...message, payload: new Uint8Array() })) },
-        publish: (message: Message) => aftermath.messages.push(own(message)),
+        channels: {
+          receivers: (message: Message) => calls.receivers(compactMessage({ ...message, payload: new Uint8Array() })),
+        },
+        publish: (message: Message) => deferred.messages.push(compactMessage(message)),
       },
       users: {
         unrestricted,

@@ -2,16 +2,16 @@ import type { LargeJob, LargeNews, LargeRun, LargeRunner, Supply } from '@caskad
 import { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { commandKind, readRedisCommand } from '../../../keyspace/passed-command-format.js'
 import { findCommand } from '../../command.js'
-import { findCursor, tellOnlyLeader } from '../../commands/keyspace/scan-places.js'
+import { findCursor, sendCursorToLeader } from '../../commands/keyspace/scan-positions.js'
 import { addRunTime } from '../../host/body-run.js'
 import { ReplyWriter } from '../../reply-writer.js'
-import { killedMessage } from '../../scripts/script-time.js'
+import { killedMessage } from '../../scripts/script-scheduler.js'
 import { ScriptSession } from '../../sessions/script-session.js'
 import type { RespNode } from '../../sessions/session.js'
-import { originOf } from '../../sessions/session-rights.js'
-import { passedKeys, passedRequest } from '../passed-request.js'
+import { originOf } from '../../sessions/session-acl.js'
+import { forwardedKeys, forwardedRequest } from '../forwarded-request.js'
 import { LargeThread, type ThreadListener } from './large-thread.js'
-import { type Aftermath, compact, type NodeAnswers, type ThreadMessage } from './thread-messages.js'
+import { compact, type DeferredEffects, type NodeCallHandlers, type ThreadMessage } from './thread-messages.js'
 
 const killed: LargeNews = { kind: 'done', reply: Buffer.from(`-ERR ${killedMessage}\r\n`), staged: [], parts: [] }
 
@@ -25,11 +25,11 @@ export class ThreadRunner implements LargeRunner {
   }
 
   keysOf(command: Uint8Array): Uint8Array[] | undefined {
-    return passedKeys(this.#node, command)
+    return forwardedKeys(this.#node, command)
   }
 
-  begin(job: LargeJob, tell: (news: LargeNews) => void): LargeRun {
-    return new ThreadRun(this.#node, this.#thread, job, tell)
+  begin(job: LargeJob, notify: (update: LargeNews) => void): LargeRun {
+    return new ThreadRun(this.#node, this.#thread, job, notify)
   }
 
   close(): void {
@@ -40,20 +40,20 @@ export class ThreadRunner implements LargeRunner {
 class ThreadRun implements LargeRun, ThreadListener {
   readonly #node: RespNode
   readonly #thread: LargeThread
-  readonly #tell: (news: LargeNews) => void
+  readonly #notify: (update: LargeNews) => void
   readonly #addRunTime: () => void
   /** It has told what it wants, and must not tell more before `supply`. */
-  #waits = false
-  #last: (LargeNews & Partial<Aftermath>) | undefined
+  #isAwaitingRecords = false
+  #result: (LargeNews & Partial<DeferredEffects>) | undefined
 
-  constructor(node: RespNode, thread: LargeThread, job: LargeJob, tell: (news: LargeNews) => void) {
+  constructor(node: RespNode, thread: LargeThread, job: LargeJob, notify: (update: LargeNews) => void) {
     this.#node = node
     this.#thread = thread
-    this.#tell = tell
+    this.#notify = notify
     const { limits, valueBytesMax, collections, notifications, scripts, partitions } = node
     const { prefixes, buckets, protocol } = partitions!.node.topology!
     const single =
-      job.command[0] === commandKind.transaction ? undefined : passedRequest(node, job.command)!.commands[0]
+      job.command[0] === commandKind.transaction ? undefined : forwardedRequest(node, job.command)!.commands[0]
     const source = single?.command.script?.bySha ? scripts.cache.named(single.args)?.source : undefined
     const startedMs = node.monotonic()
     this.#addRunTime = () => single && addRunTime(node, single.command, startedMs)
@@ -70,28 +70,28 @@ class ThreadRun implements LargeRun, ThreadListener {
     thread.begin({ ...job, command: compact(job.command), ...settings }, this)
   }
 
-  heard(message: ThreadMessage): void {
-    if (message.kind === 'call') void this.#answer(message.name, message.args)
+  onMessage(message: ThreadMessage): void {
+    if (message.kind === 'call') void this.#handleCall(message.name, message.args)
     else if ('keys' in message) {
-      this.#waits = true
-      this.#tell(message)
+      this.#isAwaitingRecords = true
+      this.#notify(message)
     } else {
-      this.#thread.rest()
+      this.#thread.markIdle()
       this.#finish(message)
     }
   }
 
   /** If this run ends meanwhile, the thread belongs to the next one. */
-  async #answer(name: keyof NodeAnswers, args: unknown[]): Promise<void> {
+  async #handleCall(name: keyof NodeCallHandlers, args: unknown[]): Promise<void> {
     try {
-      const answer: unknown = await Reflect.apply(callsOf(this.#node)[name], undefined, args)
-      if (this.#last === undefined) this.#thread.answer(answer)
+      const response: unknown = await Reflect.apply(callHandlers(this.#node)[name], undefined, args)
+      if (this.#result === undefined) this.#thread.respond(response)
     } catch (error) {
-      if (this.#last === undefined) this.#thread.fail(error as Error)
+      if (this.#result === undefined) this.#thread.fail(error as Error)
     }
   }
 
-  failed({ message, stack }: Error): void {
+  onError({ message, stack }: Error): void {
     this.#node.onEvent('warn', 'a large command failed', { reason: message, stack })
     this.#finish({ kind: 'too long' })
   }
@@ -103,24 +103,25 @@ class ThreadRun implements LargeRun, ThreadListener {
 
   #finish(last: LargeNews): void {
     this.#node.scripts.killLarge = undefined
-    this.#last = last
-    if (!this.#waits) this.#tell(last)
+    this.#result = last
+    if (!this.#isAwaitingRecords) this.#notify(last)
   }
 
   supply({ count, lists, last }: Supply): void {
-    this.#waits = false
-    if (this.#last === undefined) this.#thread.answer({ count, lists: lists.map(compact), last: last && compact(last) })
-    else this.#tell(this.#last)
+    this.#isAwaitingRecords = false
+    if (this.#result === undefined)
+      this.#thread.respond({ count, lists: lists.map(compact), last: last && compact(last) })
+    else this.#notify(this.#result)
   }
 
   committed(): void {
     this.#node.counters.largeCommands++
     this.#addRunTime()
-    for (const message of this.#last!.messages ?? []) this.#node.pubsub.publish(message)
+    for (const message of this.#result!.messages ?? []) this.#node.pubsub.publish(message)
   }
 
   end(): void {
-    const last = this.#last
+    const last = this.#result
     if (last === undefined) this.#stop({ kind: 'too long' })
     else if (last.kind === 'done' && (last.leavesGarbage || last.staged.length > 0)) {
       this.#node.router.garbage.wake()
@@ -129,7 +130,7 @@ class ThreadRun implements LargeRun, ThreadListener {
   }
 }
 
-const callsOf = (node: RespNode): NodeAnswers => ({
+const callHandlers = (node: RespNode): NodeCallHandlers => ({
   user: (name) => node.users.named(name)?.stored,
   refused(user, denial, fullName) {
     const origin = originOf(new ScriptSession(node))
@@ -142,14 +143,14 @@ const callsOf = (node: RespNode): NodeAnswers => ({
     const out = new ReplyWriter(node.limits.outputBytesMax)
     out.protocol = command[0] === commandKind.redis3 ? 3 : 2
     session.database = readRedisCommand(command, args)
-    node.mark = node.monotonic()
+    node.lastMonotonicMs = node.monotonic()
     session.run(findCommand(node, args)!, args, out)
     return compact(out.cut(0))
   },
   findCursor: (cursor) => findCursor(node, cursor),
-  async keepCursors(places) {
-    for (const [cursor, place] of places) node.cursors.keep(cursor, place)
-    await Promise.all(places.map(([cursor]) => tellOnlyLeader(node, cursor)))
+  async keepCursors(positions) {
+    for (const [cursor, position] of positions) node.cursors.store(cursor, position)
+    await Promise.all(positions.map(([cursor]) => sendCursorToLeader(node, cursor)))
   },
   log: (...event) => void node.onEvent(...event),
 })

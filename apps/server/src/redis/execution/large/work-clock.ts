@@ -5,7 +5,7 @@ const readEveryMs = 20
 const msPerTick = 10
 
 /** `undefined`: the system does not tell it. */
-function threadProcessorMs(): number | undefined {
+function threadCpuMs(): number | undefined {
   try {
     const [user, system] = readFileSync('/proc/thread-self/stat', 'latin1').split(') ').at(-1)!.split(' ').slice(11)
     return msPerTick * (Number(user) + Number(system)) || undefined
@@ -26,7 +26,7 @@ export class WorkClock {
     const awakeMs = realRuntime.nowMs() - this.#waitedMs
     if (awakeMs - this.#readAtMs > readEveryMs) {
       this.#readAtMs = awakeMs
-      this.#workedMs = threadProcessorMs() ?? awakeMs
+      this.#workedMs = threadCpuMs() ?? awakeMs
     }
     this.#latestMs = Math.max(this.#latestMs, this.#workedMs + awakeMs - this.#readAtMs - this.#freeMs)
     return this.#latestMs

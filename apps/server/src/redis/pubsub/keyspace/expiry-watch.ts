@@ -44,7 +44,7 @@ export class ExpiryWatch {
         run: (round: Round) => this.#scan(round),
         everyMs: () => (this.#scannedAt === undefined ? retryMs : groupMs),
       },
-      { name: 'expiry-events', run: (round: Round) => this.#tellDue(round), everyMs: () => groupMs },
+      { name: 'expiry-events', run: (round: Round) => this.#notifyDue(round), everyMs: () => groupMs },
     ].map((task) => node.router.env.tasks.add({ ...task, onError }))
     for (const task of this.#tasks) task.wake()
   }
@@ -94,18 +94,18 @@ export class ExpiryWatch {
     if (clock() > completeUntil) onEvent('warn', 'expired keys may be missed', { reason: 'too many expire together' })
   }
 
-  async #tellDue(round: Round): Promise<void> {
+  async #notifyDue(round: Round): Promise<void> {
     const due = this.#schedule.due(this.#node.clock())
     Object.assign(round, { pace: 'full', total: due.length })
     for (; round.done < due.length; await round.pause()) {
       const keys = due.slice(round.done, round.done + keysInARowMax)
-      await Promise.all(keys.map((key) => this.#tell(key)))
+      await Promise.all(keys.map((key) => this.#notify(key)))
       round.done += keys.length
     }
   }
 
   /** A key that stays in the schedule is looked at again. */
-  async #tell(key: string): Promise<void> {
+  async #notify(key: string): Promise<void> {
     const time = this.#schedule.get(key)
     const leader = this.#leaderOf(key)
     if (time === undefined || time > this.#node.clock() || leader === 'none') return

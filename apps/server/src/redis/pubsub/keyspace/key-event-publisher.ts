@@ -5,7 +5,7 @@ import { plainKey } from '../../../keyspace/keys.js'
 import type { KeylessNode } from '../../command-context.js'
 import { latin1 } from '../channels.js'
 import type { ExpiryWatch } from './expiry-watch.js'
-import { type Cause, type KeyEvent, keyEvents } from './key-events.js'
+import { type EventCause, type KeyEvent, keyEvents } from './key-events.js'
 
 /** Estimated memory of a write and its events, besides the key. */
 const useBytes = 100
@@ -37,7 +37,7 @@ export class KeyEventPublisher {
   }
 
   /** Calls `run`, and publishes the events of what it does with the store: in a cluster, when that is committed. */
-  readonly observe = <T>(store: CommandStore, run: (store: CommandStore) => T, cause?: Cause): T => {
+  readonly observe = <T>(store: CommandStore, run: (store: CommandStore) => T, cause?: EventCause): T => {
     if (!this.isOn) return run(store)
     const isRead = cause?.command.isWrite === false
     if (isRead && !this.wants('m')) return run(store)
@@ -46,7 +46,7 @@ export class KeyEventPublisher {
     return this.#node().effects.atomic(isRead ? record : () => store.atomic(record))
   }
 
-  #record<T>(store: CommandStore, run: (store: CommandStore) => T, cause: Cause | undefined): T {
+  #record<T>(store: CommandStore, run: (store: CommandStore) => T, cause: EventCause | undefined): T {
     const { effects, clock } = this.#node()
     const now = clock()
     const uses: KeyUse[] = []

@@ -5,15 +5,15 @@ import type { Command } from '../../command.js'
 /** `letter`: its class in `notify-keyspace-events`. `key`: as stored, latin1. */
 export type KeyEvent = readonly [letter: string, name: string, key: string]
 
-export interface Cause {
+export interface EventCause {
   readonly command: Command
   readonly args: CommandArguments
 }
 
 /** The events that Redis has for what a command did. Without a command, puts count as SET and deletions as DEL. */
-export function keyEvents(uses: readonly KeyUse[], cause: Cause | undefined): KeyEvent[] {
+export function keyEvents(uses: readonly KeyUse[], cause: EventCause | undefined): KeyEvent[] {
   const event = cause?.command.event
-  const isRead = cause?.command.isWrite === false || cause?.command.tellsMiss === true
+  const isRead = cause?.command.isWrite === false || cause?.command.notifiesMiss === true
   if (event === 'restore') return restoreEvents(uses)
   const events: KeyEvent[] = []
   for (const [i, use] of uses.entries()) {
@@ -21,7 +21,7 @@ export function keyEvents(uses: readonly KeyUse[], cause: Cause | undefined): Ke
     if (kind === 'create') events.push(['n', 'new', key])
     if (kind === 'miss') {
       if (isRead) events.push(['m', 'keymiss', key])
-    } else if (cause?.command.namesEvents === true) {
+    } else if (cause?.command.emitsOwnEvents === true) {
       if (use.event !== undefined) events.push([...use.event, key])
     } else if (event === 'rename' || event === 'move') {
       // The put of the new key comes just before the deletion of the old one.
@@ -42,7 +42,7 @@ function restoreEvents(uses: readonly KeyUse[]): KeyEvent[] {
   return [...created, ['g', 'restore', last.key]]
 }
 
-function putEvents(cause: Cause | undefined, { key, expiresAt }: KeyUse): KeyEvent[] {
+function putEvents(cause: EventCause | undefined, { key, expiresAt }: KeyUse): KeyEvent[] {
   const event = cause?.command.event
   if (event === 'expire') return [['g', expiresAt === 0 ? 'persist' : event, key]]
   if (event !== undefined) return [[event === 'copy_to' ? 'g' : '$', event, key]]

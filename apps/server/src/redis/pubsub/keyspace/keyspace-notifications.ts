@@ -45,10 +45,10 @@ export class KeyspaceNotifications extends KeyEventPublisher {
   }
 
   /** Tells the other nodes what CONFIG SET has set. Call it again and again, for nodes that start later. */
-  async spread(): Promise<void> {
+  async broadcast(): Promise<void> {
     const { partitions } = this.#node()
-    const question = { about: 'notifications', ...this.setting }
-    if (question.setAt !== 0) await partitions?.askOthers(question, partitions.requestTimeoutMs)
+    const request = { about: 'notifications', ...this.setting }
+    if (request.setAt !== 0) await partitions?.askOthers(request, partitions.requestTimeoutMs)
   }
 
   stopExpiries(): void {

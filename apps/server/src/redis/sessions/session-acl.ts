@@ -1,13 +1,13 @@
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { noAclChecks, readsAllKeys } from '../acl-checks.js'
 import type { Origin } from '../users/access-log.js'
 import { type Denial, denialReply, type User } from '../users/user.js'
-import { noUses, readsAllKeys } from '../uses.js'
 import { clientLine } from './client-line.js'
 import type { ServerCommand, Session } from './session.js'
 
 /* The rights of Redis connections and scripts. */
 
-const subscribing = { channel: 'subscribe', pattern: 'psubscribe', shard: 'ssubscribe' } as const
+const subscribeCommandNames = { channel: 'subscribe', pattern: 'psubscribe', shard: 'ssubscribe' } as const
 
 export const originOf = (session: Session): Origin => ({
   context: session.id === 0 ? 'lua' : session.transaction === undefined ? 'toplevel' : 'multi',
@@ -22,8 +22,12 @@ export function denialOf(
   command: ServerCommand,
   args: CommandArguments,
 ): Denial | undefined {
-  if (!command.needsRight) return undefined
-  return user.denial(command, command.uses?.(args) ?? command.sessionUses?.(args, session) ?? noUses, args)
+  if (!command.needsPermission) return undefined
+  return user.denial(
+    command,
+    command.aclChecks?.(args) ?? command.sessionAclChecks?.(args, session) ?? noAclChecks,
+    args,
+  )
 }
 
 /** Rights may have changed since the commands were queued. */
@@ -36,7 +40,7 @@ function queuedDenial(session: Session): Denial | undefined {
 }
 
 /** The error if the user of the connection may not run the command now. */
-export function refusedToUser(
+export function aclRefusal(
   session: Session,
   command: ServerCommand,
   args: CommandArguments,
@@ -52,15 +56,16 @@ export function refusedToUser(
 }
 
 /** Whether the connection gets, or waits for, something that its user may not see. */
-function exceedsRights(session: Session): boolean {
-  const { user, reading, subscriber, node } = session
+function exceedsPermissions(session: Session): boolean {
+  const { user, runningRead, subscriber, node } = session
   if (!user.isRestricted) return false
   if (session.isMonitor && user.denial(node.commands.named('monitor')!, readsAllKeys()) !== undefined) return true
-  if (reading !== undefined && denialOf(user, session, reading.command, reading.args) !== undefined) return true
+  if (runningRead !== undefined && denialOf(user, session, runningRead.command, runningRead.args) !== undefined)
+    return true
   return Object.entries(subscriber?.names ?? {}).some(([kind, names]) => {
-    const command = node.commands.named(subscribing[kind as keyof typeof subscribing])!
-    const useKind = kind === 'pattern' ? 'pattern' : 'channel'
-    return [...names].some((name) => user.denial(command, [{ kind: useKind, name: Buffer.from(name, 'latin1') }]))
+    const command = node.commands.named(subscribeCommandNames[kind as keyof typeof subscribeCommandNames])!
+    const checkKind = kind === 'pattern' ? 'pattern' : 'channel'
+    return [...names].some((name) => user.denial(command, [{ kind: checkKind, name: Buffer.from(name, 'latin1') }]))
   })
 }
 
@@ -70,6 +75,6 @@ export function closeForbidden(sessions: Iterable<Session>, locked: ReadonlySet<
     const isLocked = session.authenticated && locked.has(session.user)
     // The one that makes the change gets its reply. It can switch its own user on again.
     if (isLocked && session.changesUsers) session.closeAfterReply ||= session.user.isDeleted
-    else if (isLocked || exceedsRights(session)) session.link.kill()
+    else if (isLocked || exceedsPermissions(session)) session.link.kill()
   }
 }

@@ -21,7 +21,7 @@ const names: ReadonlySet<string> = new Set(
 const moduleCommand = /^(?:json|_?ft|search|ts|timeseries|bf|cf|cms|topk|tdigest)\.[\w.]+$/
 
 /** Whether a rule may have this name, to no effect. Other unknown names are errors: `-flushal` must not pass for a guard. */
-export function isAbsentCommand(name: string): boolean {
+export function isUnsupportedCommand(name: string): boolean {
   const parent = /^([^@|]+)\|[\w-]+$/.exec(name)?.[1] ?? name
   return names.has(name) || names.has(parent) || moduleCommand.test(parent)
 }

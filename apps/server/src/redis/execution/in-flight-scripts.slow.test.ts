@@ -7,7 +7,7 @@ import { createTestCluster } from '../../test-cluster/index.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { simulateRespClock } from '../../testing/simulated-resp-clock.js'
 import { postponed } from '../command.js'
-import { ScriptTime } from '../scripts/script-time.js'
+import { ScriptScheduler } from '../scripts/script-scheduler.js'
 
 async function threeNodes() {
   const cluster = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs: 60_000 } })
@@ -52,9 +52,9 @@ test.each([
 
 test('long pipelines of scripts get no error while the leader has no time for scripts', async () => {
   const cluster = await threeNodes()
-  const { run } = ScriptTime.prototype
+  const { run } = ScriptScheduler.prototype
   let calls = 0
-  const spy = vi.spyOn(ScriptTime.prototype, 'run').mockImplementation(function (this: ScriptTime, ...args) {
+  const spy = vi.spyOn(ScriptScheduler.prototype, 'run').mockImplementation(function (this: ScriptScheduler, ...args) {
     if (++calls % 1500 < 20) throw postponed
     run.apply(this, args)
   })

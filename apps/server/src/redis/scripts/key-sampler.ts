@@ -10,8 +10,8 @@ const firstRuns = 16
 const thenEvery = 251
 
 /** Looks at the names of the keys in some runs of scripts, and notes the prefixes of those that span partitions. */
-export class KeySample {
-  /** Whether `see` wants the commands of the running script. */
+export class KeySampler {
+  /** Whether `observe` wants the commands of the running script. */
   isOn = false
   readonly #notes: PartitionNotes
   /** Of the first declared key. A script without one is a transaction, whichever key it uses. */
@@ -35,7 +35,7 @@ export class KeySample {
   }
 
   /** The command has the right number of arguments. */
-  see(command: Command, args: CommandArguments): void {
+  observe(command: Command, args: CommandArguments): void {
     for (const index of keyIndexes(command, args)) this.#compare(args, index)
   }
 

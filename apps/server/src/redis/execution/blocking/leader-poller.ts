@@ -11,7 +11,7 @@ import type { Partitions } from '../../../routing/partitions.js'
 import { runOnce } from '../../../routing/run-once.js'
 import type { Command } from '../../command.js'
 import { lockedKeys } from '../../command-request.js'
-import { isNothing, type Waiter } from './waiter.js'
+import { isNullReply, type Waiter } from './waiter.js'
 
 /** After a leader was not there. */
 const pauseMs = 50
@@ -25,7 +25,7 @@ const isUnavailable = (error: unknown): boolean => error instanceof RequestError
  * Runs the command of a waiter at the leaders of its keys, in the form that never waits: docs/server/blocking.md#how-it-works.
  * An attempt that finds nothing has checked each key at its leader after subscribing to it, or has woken the waiter again.
  */
-export class LeaderTries {
+export class LeaderPoller {
   /** False while the keys have only been read. */
   hasRunCommand = false
   readonly #waiter: Waiter
@@ -42,34 +42,34 @@ export class LeaderTries {
   }
 
   /** Any error is the answer. It runs also if the time is over already. */
-  async first(): Promise<void> {
+  async firstAttempt(): Promise<void> {
     const waiter = this.#waiter
     this.#isFirst = true
-    for (const { at, args } of waiter.lastEntryQuestions) {
+    for (const { at, args } of waiter.lastEntryRequests) {
       let reply: Uint8Array | undefined
       do reply = await this.#run(waiter.session.node.commands.named('xrevrange')!, args)
-      while (reply === undefined && !waiter.isOver)
+      while (reply === undefined && !waiter.isDone)
       if (reply === undefined) return
-      waiter.fixId(at, reply)
+      waiter.resolveId(at, reply)
     }
-    await (waiter.isOfStreams ? this.#tryStreams() : this.#tryPops())
+    await (waiter.readsStreams ? this.#tryStreams() : this.#tryPops())
   }
 
-  again(): Promise<void> {
+  retry(): Promise<void> {
     this.#isFirst = false
     this.#keyWaits.subscribe(this.#keys)
-    return this.#waiter.isOfStreams ? this.#tryStreams() : this.#tryPops()
+    return this.#waiter.readsStreams ? this.#tryStreams() : this.#tryPops()
   }
 
   get #mayRun(): boolean {
-    return this.#isFirst ? !this.#waiter.session.closed : !this.#waiter.isOver
+    return this.#isFirst ? !this.#waiter.session.closed : !this.#waiter.isDone
   }
 
   /** A stream exists also without new entries, so only the command itself can tell whether it has some. */
   async #tryStreams(): Promise<void> {
     const isSubscribed = () => this.#keys.every((key) => this.#keyWaits.isSubscribed(key))
     const wasSubscribed = isSubscribed()
-    if ((await this.#take(this.#keys[0]!)) || !this.#isFirst) return
+    if ((await this.#attempt(this.#keys[0]!)) || !this.#isFirst) return
     if (wasSubscribed && isSubscribed()) this.#keyWaits.subscribe(this.#keys)
     else this.#waiter.wake()
   }
@@ -94,7 +94,7 @@ export class LeaderTries {
   /** A move to another partition writes a lock to the journal even if there is no element. */
   get #takesLocks(): boolean {
     const { command, args, database } = this.#waiter
-    if (command.waits!.keyCount === undefined) return false
+    if (command.blocking!.keyCount === undefined) return false
     const keys = lockedKeys([{ command, args, database }])
     return new Set(keys.map(({ key }) => this.#partitions.of(key, 0, key.length))).size > 1
   }
@@ -108,7 +108,7 @@ export class LeaderTries {
     // In the order of the keys, so that a pop waits only for the partitions of its own and earlier keys.
     for (const [i, key] of keys.entries()) {
       const read = await reads[i]!.read
-      if ('versions' in read && read.versions[reads[i]!.place] === 0) this.#keyWaits.expect(key, false)
+      if ('versions' in read && read.versions[reads[i]!.index] === 0) this.#keyWaits.expect(key, false)
       else if ('error' in read && isUnavailable(read.error)) unavailable = read.error
       // The command itself reports a wrong type, or a failure of the store.
       else if (await this.#pop(key)) return true
@@ -120,7 +120,7 @@ export class LeaderTries {
   }
 
   /** Sends one linearizable read to each partition. For each key: that read, and the place of the key in it. */
-  #read(keys: readonly string[]): { read: Promise<KeysRead>; place: number }[] {
+  #read(keys: readonly string[]): { read: Promise<KeysRead>; index: number }[] {
     const partitions = this.#partitions
     const stored = keys.map((key) => Buffer.from(key, 'latin1'))
     const reads = new Array(keys.length)
@@ -129,32 +129,32 @@ export class LeaderTries {
         .ask(partition, encodeStoredVersionsRequest(indexes.map((i) => stored[i]!)), false)
         .then(({ reply }) => ({ versions: decodeVersions(reply) }))
         .catch((error: unknown) => ({ error }))
-      for (const [place, i] of indexes.entries()) reads[i] = { read, place }
+      for (const [index, i] of indexes.entries()) reads[i] = { read, index }
     }
     return reads
   }
 
-  /** As `#take`, and updates the prediction for the key. */
+  /** As `#attempt`, and updates the prediction for the key. */
   async #pop(key: string): Promise<boolean> {
     // A client that had to wait probably gets the only element. If others remain, the pop causes a notification.
     if (!this.#isFirst) this.#keyWaits.expect(key, false)
-    const isOver = await this.#take(key)
-    if (this.#isFirst) this.#keyWaits.expect(key, isOver)
-    return isOver
+    const isDone = await this.#attempt(key)
+    if (this.#isFirst) this.#keyWaits.expect(key, isDone)
+    return isDone
   }
 
   /** Runs the command for this key. True: the attempt is over. */
-  async #take(key: string): Promise<boolean> {
+  async #attempt(key: string): Promise<boolean> {
     if (!this.#mayRun) return true
     const waiter = this.#waiter
     const at = waiter.keys.get(key)!
     this.hasRunCommand = true
-    const reply = await this.#run(waiter.command, this.#isFirst ? waiter.argumentsFor(at) : waiter.argumentsAgain(at))
-    if (reply === undefined || isNothing(reply)) return false
-    const answer = this.#isFirst ? reply : waiter.answerTo(reply)
+    const reply = await this.#run(waiter.command, this.#isFirst ? waiter.argumentsFor(at) : waiter.retryArguments(at))
+    if (reply === undefined || isNullReply(reply)) return false
+    const clientReply = this.#isFirst ? reply : waiter.replyFor(reply)
     // What was taken is the answer, also if CLIENT UNBLOCK or the end of the time has come meanwhile.
-    if (answer !== undefined) waiter.result = { reply: answer }
-    return answer !== undefined
+    if (clientReply !== undefined) waiter.result = { reply: clientReply }
+    return clientReply !== undefined
   }
 
   /** `undefined`: it has not run, and never will. */
@@ -166,7 +166,7 @@ export class LeaderTries {
     try {
       if (!command.isWrite)
         return Uint8Array.from((await partitions.transact({ keys, command: bytes, writes: false })).reply)
-      session.noteWritten(keys)
+      session.trackWrites(keys)
       return await runOnce(partitions, keys, bytes, () => session.closed)
     } catch (error) {
       if (!isUnavailable(error)) throw error

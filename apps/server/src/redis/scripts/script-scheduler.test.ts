@@ -1,16 +1,16 @@
 import { describe, expect, test, vi } from 'vitest'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { postponed } from '../command.js'
-import { ScriptTime } from './script-time.js'
+import { ScriptScheduler } from './script-scheduler.js'
 
 /** Runs turns of 5 ms, in which each command tries to run until it has ended. A command is the times that its scripts need. */
 function simulate(commands: number[][]) {
   let now = 0
   let attempts = 0
   let endTurn = () => {}
-  const time = new ScriptTime({
+  const scheduler = new ScriptScheduler({
     monotonic: () => now,
-    processorMs: () => now,
+    cpuMs: () => now,
     afterTurn: (callback) => (endTurn = callback),
     firstAttemptMs: () => 50,
     limitMs: () => 200,
@@ -20,9 +20,9 @@ function simulate(commands: number[][]) {
     args.bytes = Buffer.of(command)
     args.add(0, 1)
     try {
-      time.run(commands[command]!, args, () => {
+      scheduler.run(commands[command]!, args, () => {
         attempts++
-        for (const end = now + neededMs; now++ < end; ) time.check()
+        for (const end = now + neededMs; now++ < end; ) scheduler.check()
       })
       return true
     } catch (error) {
@@ -38,7 +38,7 @@ function simulate(commands: number[][]) {
     for (const [command, scripts] of commands.entries()) {
       const run = () => scripts.map((neededMs) => succeeds(command, neededMs))
       try {
-        if (!ended.has(command)) ended.set(command, scripts.length === 1 ? run() : time.together(run))
+        if (!ended.has(command)) ended.set(command, scripts.length === 1 ? run() : scheduler.runExec(run))
       } catch (error) {
         if (error !== postponed) throw error
       }
@@ -74,9 +74,9 @@ test('in a burst of short scripts none is stopped', () => {
 test('the time in which the process does not run is given back to a script, but not for ever', () => {
   let now = 0
   let ranMs = 0
-  const time = new ScriptTime({
+  const scheduler = new ScriptScheduler({
     monotonic: () => now,
-    processorMs: () => ranMs,
+    cpuMs: () => ranMs,
     afterTurn: () => {},
     firstAttemptMs: () => 50,
     limitMs: () => 200,
@@ -84,32 +84,32 @@ test('the time in which the process does not run is given back to a script, but 
   const step = (waitedMs: number) => {
     now += waitedMs + 1
     ranMs++
-    time.check()
+    scheduler.check()
   }
-  time.together(() => time.run({}, new CommandArguments(), () => [0, 500, 0, 0].forEach(step)))
+  scheduler.runExec(() => scheduler.run({}, new CommandArguments(), () => [0, 500, 0, 0].forEach(step)))
   expect(ranMs).toBe(4)
 
   const start = now
   const starved = () => {
     for (;;) step(99)
   }
-  expect(() => time.runOnce(starved)).toThrow('did not end within')
+  expect(() => scheduler.runOnce(starved)).toThrow('did not end within')
   expect(now - start).toBeLessThan(1000)
 })
 
 test('the scripts that are compiled in one turn share the time limit', () => {
   let now = 0
   let endTurn = () => {}
-  const time = new ScriptTime({
+  const scheduler = new ScriptScheduler({
     monotonic: () => now,
-    processorMs: () => now,
+    cpuMs: () => now,
     afterTurn: (callback) => (endTurn = callback),
     firstAttemptMs: () => 50,
     limitMs: () => 200,
   })
   const compile = () =>
-    time.runOnce(() => {
-      for (const end = now + 150; now++ < end; ) time.check()
+    scheduler.runOnce(() => {
+      for (const end = now + 150; now++ < end; ) scheduler.check()
     })
   compile()
   for (let i = 0; i < 20; i++) expect(compile).toThrow(RangeError)
@@ -120,28 +120,28 @@ test('the scripts that are compiled in one turn share the time limit', () => {
 
 describe.each([30, 60, 10_000])('a stall of %i ms', (stallMs) => {
   function machine() {
-    const clocks = { now: 0, processorMs: 0 }
-    const time = new ScriptTime({
+    const clocks = { now: 0, cpuMs: 0 }
+    const scheduler = new ScriptScheduler({
       monotonic: () => clocks.now,
-      processorMs: () => clocks.processorMs,
+      cpuMs: () => clocks.cpuMs,
       afterTurn: () => {},
       firstAttemptMs: () => 50,
       limitMs: () => 200,
     })
-    const pass = (ms: number, processorMs = ms) => {
+    const pass = (ms: number, cpuMs = ms) => {
       clocks.now += ms
-      clocks.processorMs += processorMs
+      clocks.cpuMs += cpuMs
     }
     const work = () => {
       pass(5)
-      time.check()
+      scheduler.check()
     }
-    const run = (attempt: () => void) => time.run({}, new CommandArguments(), attempt)
+    const run = (attempt: () => void) => scheduler.run({}, new CommandArguments(), attempt)
     const exec = (count: number, attempt: (i: number) => void) =>
-      time.together(() => {
+      scheduler.runExec(() => {
         for (let i = 0; i < count; i++) run(() => attempt(i))
       })
-    return { clocks, time, pass, work, run, exec }
+    return { clocks, scheduler, pass, work, run, exec }
   }
 
   test('makes later scripts wait for the next turn, and stops none', () => {
@@ -155,9 +155,9 @@ describe.each([30, 60, 10_000])('a stall of %i ms', (stallMs) => {
   })
 
   test('leaves time for compiling', () => {
-    const { time, pass, work } = machine()
-    time.runOnce(() => pass(stallMs, 0))
-    expect(() => time.runOnce(work)).not.toThrow()
+    const { scheduler, pass, work } = machine()
+    scheduler.runOnce(() => pass(stallMs, 0))
+    expect(() => scheduler.runOnce(work)).not.toThrow()
   })
 
   test('in each short script of an EXEC does not end it', () => {
@@ -177,9 +177,9 @@ describe.each([30, 60, 10_000])('a stall of %i ms', (stallMs) => {
   })
 
   test('in each step of an endless script leaves room for a short one', () => {
-    const { time, pass, run } = machine()
+    const { scheduler, pass, run } = machine()
     const starved = () => {
-      for (; ; time.check()) pass(stallMs, 1)
+      for (; ; scheduler.check()) pass(stallMs, 1)
     }
     expect(() => run(starved)).toThrow()
     expect(() => run(() => pass(0.1))).not.toThrow()

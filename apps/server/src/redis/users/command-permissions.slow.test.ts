@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { bucketClient } from '../../testing/bucket-client.js'
 import { shortestForm } from '../../testing/command-forms.js'
 import { redisClient } from '../../testing/redis-client.js'
-import { testNode as nodeAlone, places } from '../../testing/test-node.js'
+import { places, testNode as standaloneNode } from '../../testing/test-node.js'
 import { loggedIn, withOwnSecret } from '../../testing/user-clients.js'
 import type { Command } from '../command.js'
 import { CommandTable } from '../commands/command-table.js'
@@ -11,9 +11,9 @@ const commands = new CommandTable().numbered.filter(({ children, name }) => !chi
 const withKeys = commands.filter(({ keys }) => keys !== undefined)
 const inScripts = ({ flagNames }: Command) => !flagNames.includes('noscript')
 const asScript = (words: string[]) => `EVAL return(redis.call(unpack(ARGV))) 0 ${words.join(' ')}`
-const noKeyRight = /^-NOPERM No permissions to access a key/
+const noKeyPermission = /^-NOPERM No permissions to access a key/
 
-const formOf = (command: Command) => shortestForm(command, (place) => `own:${place}`)
+const formOf = (command: Command) => shortestForm(command, (position) => `own:${position}`)
 
 /** Commands for many keys: one that a reader and writer of `own:*` may run, and those that go beyond. */
 const ranges: Record<string, [within: string | undefined, ...beyond: string[]]> = {
@@ -42,8 +42,8 @@ const ranges: Record<string, [within: string | undefined, ...beyond: string[]]> 
 
 test('every command that reads or writes without naming its keys is tested, or shows no key', () => {
   const unnamed = commands.filter(
-    ({ keys, usesStore, aclCategories }) =>
-      !keys && (usesStore || aclCategories.includes('@read') || aclCategories.includes('@write')),
+    ({ keys, isWholeKeyspace, aclCategories }) =>
+      !keys && (isWholeKeyspace || aclCategories.includes('@read') || aclCategories.includes('@write')),
   )
   expect(unnamed.map(({ fullName }) => fullName).filter((name) => !(name in ranges))).toEqual([
     'dbsize',
@@ -54,7 +54,7 @@ test('every command that reads or writes without naming its keys is tested, or s
     'caskade.changes',
     'caskade.history|status',
   ])
-  expect(commands.filter(({ needsRight }) => !needsRight).map(({ name }) => name)).toEqual([
+  expect(commands.filter(({ needsPermission }) => !needsPermission).map(({ name }) => name)).toEqual([
     'quit',
     'reset',
     'auth',
@@ -75,7 +75,7 @@ describe.each(places)('$where', ({ testNode }) => {
 
   test('each command is refused without its right: alone, at the cluster port, in MULTI and in a script', async () => {
     const { admin, ada, atClusterPort } = await start('~* &*')
-    for (const command of commands.filter(({ needsRight }) => needsRight)) {
+    for (const command of commands.filter(({ needsPermission }) => needsPermission)) {
       const { fullName } = command
       const { words } = formOf(command)
       const refusal = `-NOPERM User ada has no permissions to run the '${fullName}' command`
@@ -100,10 +100,10 @@ describe.each(places)('$where', ({ testNode }) => {
       for (const at of keys) {
         const words = allowed.map((word, i) => (i === at ? 'other' : word))
         const line = words.join(' ')
-        for (const client of [ada, atClusterPort]) expect(await client.last(line), line).toMatch(noKeyRight)
-        expect((await ada.all('MULTI', line, 'EXEC'))[1], line).toMatch(noKeyRight)
+        for (const client of [ada, atClusterPort]) expect(await client.last(line), line).toMatch(noKeyPermission)
+        expect((await ada.all('MULTI', line, 'EXEC'))[1], line).toMatch(noKeyPermission)
         if (!inScripts(command)) continue
-        expect(await ada.last(asScript(words)), line).toMatch(noKeyRight)
+        expect(await ada.last(asScript(words)), line).toMatch(noKeyPermission)
         expect(await ada.last('MULTI', asScript(words), 'EXEC'), line).toMatch(/^\*1 -NOPERM/)
       }
     }
@@ -121,7 +121,7 @@ describe.each(places)('$where', ({ testNode }) => {
       `EVALSHA ${sha} 3 own:a own:{a} own:{b}`,
     ]) {
       expect(await admin.last(`${start} GET own:a`)).toBe('2')
-      expect(await ada.last(`${start} GET {own:a}other`)).toMatch(noKeyRight)
+      expect(await ada.last(`${start} GET {own:a}other`)).toMatch(noKeyPermission)
       expect(await ada.last(`${start} DEL own:a`)).toContain("run the 'del' command")
       expect(await ada.last(`${start} GET own:a`)).toBe('2')
     }
@@ -144,7 +144,7 @@ describe.each(places)('$where', ({ testNode }) => {
     for (const [within, ...beyond] of Object.values(ranges)) {
       // A page of the history begins with random bytes, of which the first may be a minus.
       if (within !== undefined) expect(await ada.last(within), within).not.toMatch(/^-[A-Z]{3}|other|secret/)
-      for (const line of beyond) expect(await ada.last(line), line).toMatch(noKeyRight)
+      for (const line of beyond) expect(await ada.last(line), line).toMatch(noKeyPermission)
     }
     await admin.last('SET p secret')
     for (const from of ['a 9 forward', 'z 9 reverse'])
@@ -152,9 +152,9 @@ describe.each(places)('$where', ({ testNode }) => {
     await admin.last('DEL p')
     await admin.last('ACL SETUSER ada resetkeys %W~*')
     for (const line of ['KEYS own:*', 'CASKADE.DUMP ', 'CASKADE.QUERY own'])
-      expect(await ada.last(line)).toMatch(noKeyRight)
+      expect(await ada.last(line)).toMatch(noKeyPermission)
     await admin.last('ACL SETUSER ada resetkeys %R~*')
-    for (const line of ['FLUSHALL', 'CASKADE.CLEAR own: own;']) expect(await ada.last(line)).toMatch(noKeyRight)
+    for (const line of ['FLUSHALL', 'CASKADE.CLEAR own: own;']) expect(await ada.last(line)).toMatch(noKeyPermission)
     expect(await ada.last('KEYS *')).toBe('*2 other:a own:a')
   })
 
@@ -168,7 +168,7 @@ describe.each(places)('$where', ({ testNode }) => {
 })
 
 test.each(['bitcask', 'multi-master'])('the pages of a scan name no key outside of its range: %s', async (kind) => {
-  const { node } = await nodeAlone(
+  const { node } = await standaloneNode(
     kind === 'bitcask' ? { store: 'bitcask' } : { ...withOwnSecret, peerPort: 0, partitions: 4 },
   )
   if (kind !== 'bitcask') expect((await bucketClient({ server: node }).create('o')).status).toBe(200)

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { redisClient } from '../../testing/redis-client.js'
-import { Call } from './collections/call.js'
+import { CollectionCall } from './collections/collection-call.js'
 
 const MiB = 1 << 20
 
@@ -69,9 +69,9 @@ test('a list whose read takes too long for a leader is deleted only with a whole
   const redis = await redisClient(cluster.node(1).server)
   for (let i = 0; i < 10; i++) await redis.all(`RPUSH list${` ${'x'.repeat(600)}`.repeat(500)}`)
   // Each page takes a tenth of a millisecond.
-  const [{ onPage }, now] = [Call.prototype, performance.now.bind(performance)]
+  const [{ onPage }, now] = [CollectionCall.prototype, performance.now.bind(performance)]
   let pages = 0
-  const slow = vi.spyOn(Call.prototype, 'onPage').mockImplementation(function (this: Call) {
+  const slow = vi.spyOn(CollectionCall.prototype, 'onPage').mockImplementation(function (this: CollectionCall) {
     const clock = vi.spyOn(performance, 'now').mockReturnValue(now() + ++pages / 10)
     try {
       onPage.call(this)

@@ -3,7 +3,7 @@ import type { RdbInput } from './rdb-input.js'
 
 /* Passes over what Caskade has no type for. */
 
-function skipModuleParts(input: RdbInput): void {
+function skipModuleFields(input: RdbInput): void {
   for (let kind = input.length(); kind !== 0; kind = input.length()) {
     if (kind <= 2) input.number()
     else if (kind <= 4) input.bytes(kind === 3 ? 4 : 8)
@@ -16,7 +16,7 @@ function skipModuleParts(input: RdbInput): void {
 export function skipModuleData(input: RdbInput): string {
   const id = Buffer.alloc(8)
   id.writeBigUInt64BE(input.number())
-  skipModuleParts(input)
+  skipModuleFields(input)
   return id.toString('base64url').slice(0, 9)
 }
 
@@ -24,7 +24,7 @@ export function skipModuleData(input: RdbInput): string {
 export function skipKeyMetadata(input: RdbInput): void {
   for (let left = input.length(); left > 0; left--) {
     input.skip(4)
-    skipModuleParts(input)
+    skipModuleFields(input)
   }
 }
 

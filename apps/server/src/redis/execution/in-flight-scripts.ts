@@ -11,9 +11,9 @@ import { severalPartitions } from '../../routing/request.js'
  * the next one for the reply, and sends the script again if it has not run.
  */
 
-interface OpenScript {
+interface InFlightScript {
   readonly asker: Asker
-  readonly place: number
+  readonly slot: number
   readonly partition: number
   readonly command: Uint8Array
   readonly deadlineMs: number
@@ -27,12 +27,12 @@ interface OpenScript {
 const noBytes = new Uint8Array()
 
 /** The scripts that may write, of the commands that a connection has submitted together. */
-export class OpenScripts implements Asker {
+export class InFlightScripts implements Asker {
   readonly client: number
   readonly #partitions: Partitions
-  readonly #scripts: OpenScript[] = []
+  readonly #scripts: InFlightScript[] = []
   /** By partition, the answers that have not come. Scripts of one partition may be held back until those of another are over. */
-  readonly #missing = new Map<number, number>()
+  readonly #pendingCounts = new Map<number, number>()
   /** Partitions in which an answer has left a script open. */
   readonly #unsettled = new Set<number>()
   /** Partitions in which a script was uncertain, since the scripts were last sent. */
@@ -44,13 +44,13 @@ export class OpenScripts implements Asker {
   }
 
   /** As `Partitions.submit`. */
-  submit(asker: Asker, place: number, partition: number, command: Uint8Array): void {
+  submit(asker: Asker, slot: number, partition: number, command: Uint8Array): void {
     const partitions = this.#partitions
     const token = partitions.lanes.take(partition)
     const deadlineMs = this.#partitions.runtime.nowMs() + partitions.timeoutMs
-    const script: OpenScript = {
+    const script: InFlightScript = {
       asker,
-      place,
+      slot,
       partition,
       command,
       deadlineMs,
@@ -58,13 +58,14 @@ export class OpenScripts implements Asker {
       state: 'sent',
       isOvertaken: false,
     }
-    this.#missing.set(partition, (this.#missing.get(partition) ?? 0) + 1)
+    this.#pendingCounts.set(partition, (this.#pendingCounts.get(partition) ?? 0) + 1)
     partitions.submit(this, this.#scripts.push(script) - 1, partition, encodeLaneCommand(token, command), true)
   }
 
   /** Another command follows the scripts, at this site. */
-  overtake(site: number): void {
-    for (const script of this.#scripts) script.isOvertaken ||= site === severalPartitions || script.partition === site
+  overtake(destination: number): void {
+    for (const script of this.#scripts)
+      script.isOvertaken ||= destination === severalPartitions || script.partition === destination
   }
 
   answered(index: number, outcome: CommandOutcome, reply: Uint8Array, version: number): void {
@@ -78,18 +79,18 @@ export class OpenScripts implements Asker {
     else if (reply[0] === laneState.notRun) script.state = 'unavailable'
     else this.#end(script, 'ok', reply.subarray(1), version)
     const { partition } = script
-    const missing = this.#missing.get(partition)! - 1
-    this.#missing.set(partition, missing)
+    const pendingCount = this.#pendingCounts.get(partition)! - 1
+    this.#pendingCounts.set(partition, pendingCount)
     if (script.state !== 'over') this.#unsettled.add(partition)
-    if (missing === 0 && this.#unsettled.has(partition)) queueMicrotask(() => this.#goOn(partition))
+    if (pendingCount === 0 && this.#unsettled.has(partition)) queueMicrotask(() => this.#resume(partition))
   }
 
   /** First it asks about the uncertain scripts of the partition. Then it sends those again that have not run, in their order. */
-  #goOn(partition: number): void {
-    if (this.#missing.get(partition)! > 0) return
+  #resume(partition: number): void {
+    if (this.#pendingCounts.get(partition)! > 0) return
     const scripts = this.#scripts.filter((script) => script.partition === partition)
     const nowMs = this.#partitions.runtime.nowMs()
-    const hasTime = ({ deadlineMs }: OpenScript) => deadlineMs > nowMs && !this.#partitions.isClosed
+    const hasTime = ({ deadlineMs }: InFlightScript) => deadlineMs > nowMs && !this.#partitions.isClosed
     for (const script of scripts) if (script.state === 'uncertain' && !hasTime(script)) this.#end(script, 'uncertain')
     let next = scripts.filter(({ state }) => state === 'uncertain')
     for (const script of next) script.state = 'asked'
@@ -105,7 +106,7 @@ export class OpenScripts implements Asker {
         script.state = 'sent'
       }
     }
-    this.#missing.set(partition, next.length)
+    this.#pendingCounts.set(partition, next.length)
     for (const script of next) {
       const { token, state, command, deadlineMs } = script
       const bytes = encodeLaneCommand(token, state === 'sent' ? command : noBytes)
@@ -120,9 +121,9 @@ export class OpenScripts implements Asker {
     }
   }
 
-  #end(script: OpenScript, outcome: CommandOutcome, reply: Uint8Array = noBytes, version = 0): void {
+  #end(script: InFlightScript, outcome: CommandOutcome, reply: Uint8Array = noBytes, version = 0): void {
     script.state = 'over'
     this.#partitions.lanes.release(script.partition, script.token)
-    script.asker.answered(script.place, outcome, reply, version)
+    script.asker.answered(script.slot, outcome, reply, version)
   }
 }

@@ -12,7 +12,7 @@ import { entryParts, readEntry } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import type { Ranks } from './arguments.js'
-import type { Call } from './call.js'
+import type { CollectionCall } from './collection-call.js'
 
 /* Ids and entries in the arguments and replies of commands over streams. */
 
@@ -65,13 +65,18 @@ export function writeIdAt(out: ReplyWriter, bytes: Uint8Array, view: DataView, a
   else out.bulkNumbers(ms, sequence)
 }
 
-/** `isBack`: the highest first. */
-export function writeEntries(out: ReplyWriter, { collection }: Stream, { rank, count }: Ranks, isBack = false): void {
+/** `isReverse`: the highest first. */
+export function writeEntries(
+  out: ReplyWriter,
+  { collection }: Stream,
+  { rank, count }: Ranks,
+  isReverse = false,
+): void {
   const { cursor } = collection.trees[0]!
   out.array(count)
-  if (count > 0) cursor.seekRank(isBack ? rank + count : rank)
+  if (count > 0) cursor.seekRank(isReverse ? rank + count : rank)
   for (let i = 0; i < count; i++) {
-    cursor.advance(isBack)
+    cursor.advance(isReverse)
     const { bytes, view, keyStart, keyEnd, end } = cursor
     let pairs = 0
     for (let at = keyEnd; at < end; pairs++) at = readEntry(bytes, at)
@@ -86,7 +91,7 @@ export function writeEntries(out: ReplyWriter, { collection }: Stream, { rank, c
   }
 }
 
-export function saveStream(call: Call, stream: Stream, event?: string, secondEvent?: string): void {
+export function saveStream(call: CollectionCall, stream: Stream, event?: string, secondEvent?: string): void {
   stream.store()
   call.save(stream.collection, event, secondEvent)
 }
@@ -95,6 +100,6 @@ export function saveStream(call: Call, stream: Stream, event?: string, secondEve
  * Whether a consumer that finds nothing is written as seen: once in each period. Each write wakes all that wait for the stream.
  * They share their periods, so they write together, and do not keep each other awake.
  */
-export function isDueToBeSeen(consumer: Consumer | undefined, nowMs: number, waits = false): boolean {
-  return consumer === undefined || consumer.seenMs < nowMs - (nowMs % (waits ? 5000 : 100))
+export function isSeenTimeStale(consumer: Consumer | undefined, nowMs: number, isBlocking = false): boolean {
+  return consumer === undefined || consumer.seenMs < nowMs - (nowMs % (isBlocking ? 5000 : 100))
 }

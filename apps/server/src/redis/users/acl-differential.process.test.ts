@@ -13,7 +13,7 @@ test.skipIf(!hasReference)('each command with keys needs the same rights as in R
   const [ours, theirs] = await Promise.all([redisClient((await testNode()).node), redisClient({ resp: redis })])
   const lines = new CommandTable().numbered
     .filter(({ keys, group }) => keys !== undefined && group !== 'caskade')
-    .map((command) => shortestForm(command, (place) => `k${place}`).words.join(' '))
+    .map((command) => shortestForm(command, (position) => `k${position}`).words.join(' '))
     .concat('eval return 2 k1 k2', 'set k1 v get', 'set k1 get')
   for (const rules of users) {
     const commands = [`ACL SETUSER ada reset +@all ${rules}`, ...lines.map((line) => `ACL DRYRUN ada ${line}`)]

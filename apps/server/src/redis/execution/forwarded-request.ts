@@ -10,16 +10,16 @@ import {
 import { findCommand, type QueuedCommand } from '../command.js'
 import { lockedKeys } from '../command-request.js'
 import type { CommandHost } from '../host/command-host.js'
-import { isPassed } from '../host/leader-listing.js'
+import { isForwarded } from '../host/leader-listing.js'
 
-export interface PassedRequest {
+export interface ForwardedRequest {
   readonly commands: readonly QueuedCommand[]
   readonly watched: readonly string[]
 }
 
 /** A Redis command or an EXEC, as its leader gets it. `undefined`: it is something else, or only a leader can run it. */
-export function passedRequest(node: CommandHost, bytes: Uint8Array): PassedRequest | undefined {
-  if (bytes[0] === commandKind.inLane) return passedRequest(node, decodeLaneCommand(bytes).command)
+export function forwardedRequest(node: CommandHost, bytes: Uint8Array): ForwardedRequest | undefined {
+  if (bytes[0] === commandKind.inLane) return forwardedRequest(node, decodeLaneCommand(bytes).command)
   const isExec = bytes[0] === commandKind.transaction
   if (!isExec && bytes[0] !== commandKind.redis2 && bytes[0] !== commandKind.redis3) return undefined
   const { watched, commands: encoded } = isExec ? decodeTransaction(bytes) : { watched: [], commands: [bytes] }
@@ -29,14 +29,14 @@ export function passedRequest(node: CommandHost, bytes: Uint8Array): PassedReque
     const database = readRedisCommand(each, args) & ~hasUserFlag
     const command = findCommand(node, args)
     // The commands of the client tell the versions of their writes.
-    if (command === undefined || !isPassed(node, command) || command.records !== undefined) return undefined
+    if (command === undefined || !isForwarded(node, command) || command.recordSpec !== undefined) return undefined
     commands.push({ command, args, database })
   }
   return { commands, watched: watched.map(({ key }) => keyName(key)) }
 }
 
 /** See `LargeRunner`. */
-export function passedKeys(node: CommandHost, bytes: Uint8Array): Uint8Array[] | undefined {
-  const request = passedRequest(node, bytes)
+export function forwardedKeys(node: CommandHost, bytes: Uint8Array): Uint8Array[] | undefined {
+  const request = forwardedRequest(node, bytes)
   return request && lockedKeys(request.commands, request.watched).map(({ key }) => key)
 }

@@ -3,7 +3,7 @@ import { LimitError } from '@caskade/engine'
 import { Glob } from '../../glob.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import { integerAt, signedCountAt, syntaxError } from './arguments.js'
-import type { Call } from './call.js'
+import type { CollectionCall } from './collection-call.js'
 
 /* Whole reads, scans and random members, which are alike for hashes, sets and sorted sets. */
 
@@ -45,12 +45,16 @@ function distinctMembers(members: Members, count: number, random: () => number):
 }
 
 /** HRANDFIELD, SRANDMEMBER and ZRANDMEMBER. `values`: the option that asks for them. */
-export function randomMembers(call: Call, open: () => Members, values?: { word: string; write: WriteValue }): void {
+export function randomMembers(
+  call: CollectionCall,
+  open: () => Members,
+  values?: { word: string; write: WriteValue },
+): void {
   const { args, out } = call
   const { random } = call
   if (args.count === 2) {
     const members = open()
-    if (members.size === 0) out.none()
+    if (members.size === 0) out.null()
     else out.bulkBytes(members.random(random).key)
     return
   }
@@ -60,10 +64,10 @@ export function randomMembers(call: Call, open: () => Members, values?: { word: 
   const writeValue = args.count === 4 ? values!.write : undefined
   if (writeValue !== undefined && Math.abs(count) >= 2 ** 62) throw new RangeError('value is out of range')
   const members = open()
-  call.expect(Math.min(count, members.size))
+  call.expectMembers(Math.min(count, members.size))
   const distinct = count >= 0 || members.size === 0 ? distinctMembers(members, Math.max(0, count), random) : undefined
   const length = distinct?.length ?? -count
-  out.expect(length * '$0\r\n\r\n'.length)
+  out.checkFits(length * '$0\r\n\r\n'.length)
   out.array(writeValue !== undefined && out.protocol === 2 ? 2 * length : length)
   for (let i = 0; i < length; i++) {
     const { key, value } = distinct?.[i] ?? members.random(random)
@@ -75,7 +79,7 @@ export function randomMembers(call: Call, open: () => Members, values?: { word: 
 }
 
 /** HSCAN, SSCAN and ZSCAN. */
-export function scanMembers(call: Call, open: () => Members, writeValue?: WriteValue): void {
+export function scanMembers(call: CollectionCall, open: () => Members, writeValue?: WriteValue): void {
   const { args, out } = call
   const cursor = args.text(2) || '0'
   if (!/^[+-]?\d{1,20}$/.test(cursor) || BigInt(cursor) >= 2n ** 64n) throw new RangeError('invalid cursor')
@@ -90,7 +94,7 @@ export function scanMembers(call: Call, open: () => Members, writeValue?: WriteV
     } else count = i + 1 < args.count && args.is(i, 'count') ? integerAt(args, i + 1) : 0
     if (count < 1) throw syntaxError()
   }
-  call.expect(Math.min(count, members.size))
+  call.expectMembers(Math.min(count, members.size))
   const scanned = members.scan(Number(BigInt.asUintN(32, BigInt(cursor))), count)
   const found = scanned.entries.filter(({ key }) => glob?.matches(key) !== false)
   out.array(2)

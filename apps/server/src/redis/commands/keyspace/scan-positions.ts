@@ -8,7 +8,7 @@ import type { RespNode, Session } from '../../sessions/session.js'
  */
 
 /** Where a scan goes on. */
-export interface ScanPlace {
+export interface ScanPosition {
   /** A key of the store. Empty at the start. */
   readonly after: Uint8Array
   /** For a cluster client: those that its first node led. */
@@ -17,17 +17,17 @@ export interface ScanPlace {
 }
 
 /** With `place`, the other node keeps the cursor. Without, it tells the place. */
-export interface CursorQuestion {
+export interface CursorRequest {
   readonly about: 'scan-cursor'
   readonly cursor: string
   readonly place?: string
 }
 
-export const answerAboutCursor = (cursors: ScanCursors, { cursor, place }: CursorQuestion): string | undefined =>
-  place === undefined ? cursors.find(cursor) : void cursors.keep(cursor, place)
+export const handleCursorRequest = (cursors: ScanCursors, { cursor, place }: CursorRequest): string | undefined =>
+  place === undefined ? cursors.find(cursor) : void cursors.store(cursor, place)
 
 /** A place as JSON. The key is latin1. */
-type Fields = [database: number, after: string, restartsLeft: number, partitionBits: string | null]
+type PositionJson = [database: number, after: string, restartsLeft: number, partitionBits: string | null]
 
 function bitsOf(partitions: ReadonlySet<number>): string {
   const bits = Buffer.alloc((Math.max(0, ...partitions) >> 3) + 1)
@@ -41,12 +41,16 @@ function partitionsIn(base64: string): Set<number> {
 }
 
 /** `last`: the key after which the scan goes on, if it has not ended. */
-export function nextCursor({ node, database }: KeylessContext, from: ScanPlace, last: Uint8Array | undefined): string {
+export function nextCursor(
+  { node, database }: KeylessContext,
+  from: ScanPosition,
+  last: Uint8Array | undefined,
+): string {
   if (last === undefined) return '0'
   const { partitions } = from
   // If this cursor is lost, so is the list of its partitions.
   const restartsLeft = partitions === undefined ? from.restartsLeft : 0
-  const fields: Fields = [
+  const fields: PositionJson = [
     database,
     Buffer.from(last).toString('latin1'),
     restartsLeft,
@@ -56,11 +60,11 @@ export function nextCursor({ node, database }: KeylessContext, from: ScanPlace, 
 }
 
 /** `undefined`: the scan can neither go on nor begin again. */
-function placeOf(session: KeylessContext, cursor: string, known: string | undefined): ScanPlace | undefined {
+function positionOf(session: KeylessContext, cursor: string, known: string | undefined): ScanPosition | undefined {
   const start = { after: new Uint8Array(), partitions: undefined }
   if (cursor === '0') return { ...start, restartsLeft: restartsMax }
   if (known !== undefined) {
-    const [database, after, restartsLeft, bits] = JSON.parse(known) as Fields
+    const [database, after, restartsLeft, bits] = JSON.parse(known) as PositionJson
     const partitions = bits === null ? undefined : partitionsIn(bits)
     if (database === session.database) return { after: Buffer.from(after, 'latin1'), partitions, restartsLeft }
   }
@@ -69,38 +73,38 @@ function placeOf(session: KeylessContext, cursor: string, known: string | undefi
 }
 
 /** For a node alone, and for a leader in the middle of a script or an EXEC. */
-export const placeHere = (session: KeylessContext, cursor: string): ScanPlace | undefined =>
-  placeOf(session, cursor, session.node.cursors.find(cursor))
+export const localPosition = (session: KeylessContext, cursor: string): ScanPosition | undefined =>
+  positionOf(session, cursor, session.node.cursors.find(cursor))
 
-export async function placeInCluster(session: Session, cursor: string): Promise<ScanPlace | undefined> {
+export async function positionInCluster(session: Session, cursor: string): Promise<ScanPosition | undefined> {
   const { node } = session
-  if (cursor === '0') return { ...placeHere(session, cursor)!, partitions: session.listedPartitions() }
-  return placeOf(session, cursor, await findCursor(node, cursor))
+  if (cursor === '0') return { ...localPosition(session, cursor)!, partitions: session.listedPartitions() }
+  return positionOf(session, cursor, await findCursor(node, cursor))
 }
 
 /** Its place as JSON, if any node knows it. */
 export const findCursor = async (node: RespNode, cursor: string): Promise<string | undefined> =>
-  node.cursors.find(cursor) ?? askForPlace(node, cursor)
+  node.cursors.find(cursor) ?? requestPosition(node, cursor)
 
 /** The first node that knows the cursor ends the wait, so a silent one delays only its own scans. */
-function askForPlace(node: RespNode, cursor: string): Promise<string | undefined> {
+function requestPosition(node: RespNode, cursor: string): Promise<string | undefined> {
   const partitions = node.partitions!
-  const question: CursorQuestion = { about: 'scan-cursor', cursor }
+  const request: CursorRequest = { about: 'scan-cursor', cursor }
   return new Promise((resolve, reject) => {
-    const asked = partitions.livingOthers.map(async (other) => {
-      const place = await partitions.askNode<string>(other, question, partitions.requestTimeoutMs)
-      if (place !== undefined) resolve(place)
+    const requests = partitions.livingOthers.map(async (other) => {
+      const position = await partitions.askNode<string>(other, request, partitions.requestTimeoutMs)
+      if (position !== undefined) resolve(position)
     })
-    Promise.all(asked).then(() => resolve(undefined), reject)
+    Promise.all(requests).then(() => resolve(undefined), reject)
   })
 }
 
 /** With one partition, the next SCAN may be in a script or an EXEC, where the leader cannot ask for its cursor. */
-export async function tellOnlyLeader({ partitions, cursors }: RespNode, cursor: string): Promise<void> {
+export async function sendCursorToLeader({ partitions, cursors }: RespNode, cursor: string): Promise<void> {
   if (partitions?.count !== 1) return
   const leader = partitions.node.topology!.rows[0]!.at(-1)!.leader
   const place = cursors.find(cursor)
   if (place === undefined || leader === partitions.node.member) return
-  const question: CursorQuestion = { about: 'scan-cursor', cursor, place }
-  await partitions.askNode(leader, question, partitions.requestTimeoutMs)
+  const request: CursorRequest = { about: 'scan-cursor', cursor, place }
+  await partitions.askNode(leader, request, partitions.requestTimeoutMs)
 }

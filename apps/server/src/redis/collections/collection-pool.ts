@@ -10,7 +10,7 @@ import {
 import type { PageCache } from '@caskade/engine/internal'
 
 /** So many closed ones of each type are kept for later commands. */
-const sparesMax = 64
+const pooledMax = 64
 const sharedKeyBytesMax = 128
 
 /** A collection that a command has opened. The object serves other keys after it is closed. */
@@ -19,7 +19,7 @@ export class OpenCollection extends Collection {
   /** Whether the store has its head. In a group, `exists` tells what commands see. */
   isStored = false
   /** A command of the group has changed it. */
-  isChanged = false
+  isDirty = false
   /** Memory for keys, by their length. */
   readonly #keys: Buffer[] = []
 
@@ -36,7 +36,7 @@ export class OpenCollection extends Collection {
     const key = length <= sharedKeyBytesMax ? this.#keys[length]! : Buffer.allocUnsafe(length)
     copyBytes(source, start, end, key, 0)
     this.isStored = record !== undefined
-    this.isChanged = false
+    this.isDirty = false
     this.open(place, key, record)
   }
 
@@ -50,28 +50,28 @@ export class OpenCollection extends Collection {
 }
 
 /** Lends collections to commands, and owns the cache of their pages. */
-export class OpenCollections {
+export class CollectionPool {
   readonly cache: PageCache
   /** By tag. */
-  #spares: OpenCollection[][] = []
-  #lent = 0
+  #pooled: OpenCollection[][] = []
+  #inUse = 0
 
   constructor(cache: PageCache) {
     this.cache = cache
   }
 
   /** A closed one. `close` must follow. */
-  take(place: CollectionPlace, type: CollectionType): OpenCollection {
-    const collection = this.#spares[valueTag[type]]?.pop() ?? new OpenCollection(place, noPage, type, undefined)
-    this.#lent++
+  acquire(place: CollectionPlace, type: CollectionType): OpenCollection {
+    const collection = this.#pooled[valueTag[type]]?.pop() ?? new OpenCollection(place, noPage, type, undefined)
+    this.#inUse++
     return collection
   }
 
   close(collection: OpenCollection): void {
     collection.close()
-    this.#spares[collection.tag] ??= []
-    const spares = this.#spares[collection.tag]!
-    if (spares.length < sparesMax) spares.push(collection)
-    if (--this.#lent === 0 && this.cache.shrink()) this.#spares = []
+    this.#pooled[collection.tag] ??= []
+    const pooled = this.#pooled[collection.tag]!
+    if (pooled.length < pooledMax) pooled.push(collection)
+    if (--this.#inUse === 0 && this.cache.shrink()) this.#pooled = []
   }
 }

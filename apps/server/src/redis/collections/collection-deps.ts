@@ -3,46 +3,46 @@ import { defaultPageBytes } from '@caskade/engine'
 import { PageCache } from '@caskade/engine/internal'
 import { admitCollections } from '../../routing/collection-gate.js'
 import type { Router } from '../../routing/router.js'
-import { LeaderWork } from './leader-work.js'
-import { OpenCollections } from './open-collections.js'
+import { CollectionPool } from './collection-pool.js'
+import { LeaderBudget } from './leader-budget.js'
 import { WriteGroup } from './write-group.js'
 
 /** What commands over collections need of their node. */
-export interface CollectionRules {
+export interface CollectionDeps {
   readonly pageBytes: number
   readonly random: () => number
   readonly cache: PageCache
-  readonly open: OpenCollections
+  readonly pool: CollectionPool
   readonly group: WriteGroup
   /** Absent in the thread for large commands. */
-  readonly work: LeaderWork | undefined
+  readonly budget: LeaderBudget | undefined
   newId(): Buffer
   /** A collection is about to be created. It throws if none may be written. */
   admit(): void
   /** A command has left pages behind that no head reaches any more. */
-  noteGarbage(): void
+  reportGarbage(): void
 }
 
-export const collectionRules = (random: () => number, router: Router, cacheBytes = 64 << 20): CollectionRules => ({
-  ...collectionsWith(random, cacheBytes),
-  work: new LeaderWork(router),
+export const collectionDeps = (random: () => number, router: Router, cacheBytes = 64 << 20): CollectionDeps => ({
+  ...localCollectionDeps(random, cacheBytes),
+  budget: new LeaderBudget(router),
   admit: () => admitCollections(router),
-  noteGarbage: () => router.garbage.wake(),
+  reportGarbage: () => router.garbage.wake(),
 })
 
 /** The rules that need no node. */
-export function collectionsWith(
+export function localCollectionDeps(
   random: () => number,
   cacheBytes: number,
-): Omit<CollectionRules, 'work' | 'admit' | 'noteGarbage'> {
+): Omit<CollectionDeps, 'budget' | 'admit' | 'reportGarbage'> {
   const cache = new PageCache(cacheBytes)
-  const open = new OpenCollections(cache)
+  const pool = new CollectionPool(cache)
   return {
     pageBytes: Number(process.env.CASKADE_TEST_PAGE_BYTES ?? defaultPageBytes),
     random,
     cache,
-    open,
-    group: new WriteGroup(open),
+    pool,
+    group: new WriteGroup(pool),
     newId: () => randomFillSync(Buffer.allocUnsafe(8)),
   }
 }

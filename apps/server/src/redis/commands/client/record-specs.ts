@@ -6,7 +6,7 @@ import { applyWrites } from '../../../keyspace/operations.js'
 import { RequestError } from '../../../keyspace/request-error.js'
 import { entryOf, type ReadOptions } from '../../../routing/buckets/multi-master.js'
 import type { QuorumRequest } from '../../../routing/buckets/quorum-run.js'
-import { type Command, keyIndexes, type QuorumNode, type RecordOptions, type Reply } from '../../command.js'
+import { type Command, keyIndexes, type QuorumNode, type RecordCommandSpec, type Reply } from '../../command.js'
 import { failureReply } from './failure-reply.js'
 import {
   argumentsPerOperation,
@@ -20,8 +20,8 @@ import {
 import { writeRecord } from './record-commands.js'
 
 const levels: readonly Level[] = ['one', 'quorum', 'all', 'eventual']
-const contextMark = 0x40
-const loaded = new WriteArguments()
+const contextPrefix = 0x40
+const scratchOperations = new WriteArguments()
 
 /** A command for one key of a multi-master bucket. */
 interface BucketCommand {
@@ -29,11 +29,11 @@ interface BucketCommand {
   readonly command: Command
   readonly args: CommandArguments
   readonly bucket: MultiMasterBucket
-  answer(reply: Reply): void
+  respond(reply: Reply): void
   failed(error: unknown): void
 }
 
-export const readOptions: RecordOptions = {
+export const readSpec: RecordCommandSpec = {
   writes: () => false,
   isBlind: () => false,
   versionNeeded(args) {
@@ -42,11 +42,11 @@ export const readOptions: RecordOptions = {
     const since = args.is(level, 'session') ? Number(args.text(args.count - readTail + tail.since)) : Number.NaN
     return since >= 0 ? since : undefined
   },
-  tellsVersion: (args) => args.length(args.count - readTail + tail.since) > 0,
-  atQuorum: forOneKey(read),
+  repliesWithVersion: (args) => args.length(args.count - readTail + tail.since) > 0,
+  quorumRequest: forOneKey(read),
 }
 
-export const writeOptions: RecordOptions = {
+export const writeSpec: RecordCommandSpec = {
   writes(args) {
     const end = args.count - writeTail
     // With a lane, it writes the record of the lane.
@@ -59,25 +59,25 @@ export const writeOptions: RecordOptions = {
   versionNeeded: () => undefined,
   load(loader, args) {
     try {
-      return loadOperations(loader, loaded.of(args))
+      return loadOperations(loader, scratchOperations.reset(args))
     } catch {
       // The command itself reports what is wrong with its arguments.
       return undefined
     }
   },
-  tellsVersion: (args) => args.length(args.count - writeTail + tail.since) > 0,
-  atQuorum: forOneKey(write),
+  repliesWithVersion: (args) => args.length(args.count - writeTail + tail.since) > 0,
+  quorumRequest: forOneKey(write),
 }
 
-function forOneKey(request: (command: BucketCommand) => QuorumRequest): RecordOptions['atQuorum'] {
-  return (node, command, args, answer) => {
-    const failed = (error: unknown) => answer(failureReply(node, command.name, error))
+function forOneKey(request: (command: BucketCommand) => QuorumRequest): RecordCommandSpec['quorumRequest'] {
+  return (node, command, args, respond) => {
+    const failed = (error: unknown) => respond(failureReply(node, command.name, error))
     const bucket = keyIndexes(command, args)
       .map((index) => node.router.multiMasterOf(args.view(index)))
       .find((each) => each !== undefined)!
     try {
       if (args.count !== -command.arity) throw wrongKind('a batch or a transaction', bucket)
-      return request({ node, command, args, bucket, answer, failed })
+      return request({ node, command, args, bucket, respond, failed })
     } catch (error) {
       failed(error)
       return undefined
@@ -96,7 +96,7 @@ function quorumAt(args: CommandArguments, index: number, bucket: MultiMasterBuck
   return level === undefined ? { r: wholeNumber(args, index, 'a number of owners', bucket.replication.n) } : { level }
 }
 
-function read({ node, command, args, bucket, answer, failed }: BucketCommand): QuorumRequest {
+function read({ node, command, args, bucket, respond, failed }: BucketCommand): QuorumRequest {
   return {
     access: 'read',
     read: quorumAt(args, 2 + tail.level, bucket),
@@ -110,7 +110,7 @@ function read({ node, command, args, bucket, answer, failed }: BucketCommand): Q
     },
     succeeded([fetched]) {
       const entry = entryOf(fetched!.key, fetched!.result!)
-      answer((out) => {
+      respond((out) => {
         out.array(1)
         if (entry === undefined) out.array(0)
         else writeRecord(out, entry)
@@ -121,14 +121,14 @@ function read({ node, command, args, bucket, answer, failed }: BucketCommand): Q
 }
 
 /** Without a context, it replaces all that a read finds, as in a strong bucket. */
-function write({ node, args, bucket, answer, failed }: BucketCommand): QuorumRequest {
+function write({ node, args, bucket, respond, failed }: BucketCommand): QuorumRequest {
   const tailAt = 1 + argumentsPerOperation
-  if (args.is(tailAt + tail.again, '1'))
+  if (args.is(tailAt + tail.isRetry, '1'))
     throw new RequestError('CASKADE_UNCERTAIN', 'the write may have been made, and a multi-master bucket cannot tell')
-  const operations = new WriteArguments().of(args)
+  const operations = new WriteArguments().reset(args)
   const type = operations.typeOf(0)
   const condition = args.view(1 + field.condition)
-  const context = condition[0] === contextMark ? condition.subarray(1) : undefined
+  const context = condition[0] === contextPrefix ? condition.subarray(1) : undefined
   if (type === 'check' || (condition.length > 0 && context === undefined)) throw wrongKind('a condition', bucket)
   const quorum = quorumAt(args, tailAt + tail.level, bucket)
   const keepsExpiry = operations.expiryOf(0, 0) === undefined
@@ -143,7 +143,7 @@ function write({ node, args, bucket, answer, failed }: BucketCommand): QuorumReq
     succeeded([fetched]) {
       // A deleted key has the version 0, which would mean that there was nothing to delete.
       const version = fetched!.isWritten ? fetched!.result!.version || 1 : 0
-      answer((out) => out.integer(version))
+      respond((out) => out.integer(version))
     },
     failed,
   }

@@ -11,15 +11,15 @@ const untimedPages = 1024
 /** Requests with more, besides those for their arguments, share the time of a turn. */
 const manyPages = 4096
 const pagesPerArgument = 4
-const pagesPerLook = 64
+const pagesPerCheck = 64
 /** For work that cannot be stopped, such as sorting. */
 const membersMax = 50_000
 
 /** Ends a request at its leader. No client sees it: the request runs again as a large command. */
-export class HandedOver extends LimitError {}
+export class OffloadError extends LimitError {}
 
 /** Watches how long a request holds up its leader: docs/cluster/transactions.md#large-commands. Its methods may throw. */
-export class LeaderWork {
+export class LeaderBudget {
   /** Whether only a leader can run the request. */
   needsLeader: (() => boolean) | undefined
   readonly #router: Router
@@ -27,7 +27,7 @@ export class LeaderWork {
   #store: CommandStore | undefined
   #pages = 0
   #earlierPages = 0
-  #looksAtPages = 0
+  #pagesAtLastCheck = 0
   #startMs = 0
   /** When the first request with many pages began in this turn. */
   #turnStartMs = 0
@@ -42,7 +42,7 @@ export class LeaderWork {
   begin(store: CommandStore): void {
     this.#store = store
     this.needsLeader = undefined
-    this.#pages = this.#earlierPages = this.#looksAtPages = 0
+    this.#pages = this.#earlierPages = this.#pagesAtLastCheck = 0
   }
 
   /** The next of the `count` commands of an EXEC begins. */
@@ -51,7 +51,7 @@ export class LeaderWork {
     this.add(1, count)
   }
 
-  get mayHandOver(): boolean {
+  get mayOffload(): boolean {
     return (
       protocolOf(this.#router.partitions?.node.topology ?? {}) >= gates.largeCommands.protocol &&
       this.needsLeader?.() !== true
@@ -59,28 +59,28 @@ export class LeaderWork {
   }
 
   /** Throw the result. */
-  handOver(): HandedOver {
+  offload(): OffloadError {
     handOver(storeBelow(this.#store!))
-    return new HandedOver('the command is too large for its leader')
+    return new OffloadError('the command is too large for its leader')
   }
 
   /** It is about to work on so many members. */
-  expect(members: number): void {
-    if (members > membersMax && this.mayHandOver) throw this.handOver()
+  expectMembers(members: number): void {
+    if (members > membersMax && this.mayOffload) throw this.offload()
   }
 
   /** It has done the work of so many pages, in a command with so many arguments. */
   add(pages: number, argumentCount: number): void {
     this.#pages += pages
-    if (this.#pages > this.#pagesMax) throw this.handOver()
-    if (this.#pages >= this.#looksAtPages + pagesPerLook) this.#look(argumentCount)
+    if (this.#pages > this.#pagesMax) throw this.offload()
+    if (this.#pages >= this.#pagesAtLastCheck + pagesPerCheck) this.#checkTime(argumentCount)
   }
 
-  #look(argumentCount: number): void {
+  #checkTime(argumentCount: number): void {
     const { runtime } = this.#router
     const nowMs = runtime.nowMs()
-    if (this.#looksAtPages === 0) this.#startMs = nowMs
-    this.#looksAtPages = this.#pages
+    if (this.#pagesAtLastCheck === 0) this.#startMs = nowMs
+    this.#pagesAtLastCheck = this.#pages
     if (this.#pages <= untimedPages) return
     const hasMany = this.#pages > manyPages + pagesPerArgument * argumentCount
     if (hasMany && this.#turnStartMs === 0) {
@@ -88,7 +88,7 @@ export class LeaderWork {
       runtime.soon(() => (this.#turnStartMs = 0))
     }
     if (nowMs - (hasMany ? this.#turnStartMs : this.#startMs) <= leaderMsMax) return
-    if (this.mayHandOver) throw this.handOver()
+    if (this.mayOffload) throw this.offload()
     if (this.#pages - this.#earlierPages > manyPages && nowMs - this.#startMs > leaderMsMax)
       throw new LimitError(
         `The command has changed nothing: it did not end within ${leaderMsMax} ms. Work in smaller parts, with HSCAN, SSCAN, ZSCAN, ranges or LIMIT`,

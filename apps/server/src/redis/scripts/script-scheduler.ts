@@ -3,31 +3,31 @@ import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { ScriptLimitError } from '../../lua/lua.js'
 import { postponed } from '../command.js'
 
-export interface ScriptTimeOptions {
+export interface ScriptSchedulerOptions {
   readonly monotonic: () => number
   /** The processor time of the process. */
-  readonly processorMs: () => number
+  readonly cpuMs: () => number
   /** Calls back when the event loop has served others. */
   readonly afterTurn: (callback: () => void) => void
   readonly firstAttemptMs: () => number
   readonly limitMs: () => number
   /** A script has reached the limit. Returns what to throw if it can have more time elsewhere. */
-  readonly handOver?: () => Error | undefined
+  readonly offload?: () => Error | undefined
 }
 
 /** A command whose script has not ended in the time that it had. */
-interface Unfinished {
-  readonly hadMs: number
+interface UnfinishedScript {
+  readonly previousMs: number
   /** When the command last tried to run. */
   seenAt: number
   isKilled: boolean
 }
 
 /** An EXEC with scripts. */
-interface Exec {
+interface ExecBudget {
   readonly startedAt: number
   /** At its start. */
-  readonly processorMs: number
+  readonly cpuMs: number
   /** How much of the time limit it had used at `chargedAt`. */
   chargedMs: number
   chargedAt: number
@@ -47,7 +47,7 @@ const execShareMin = 1 / 4
 /** So often an attempt gets back the time in which the process has waited for a processor. */
 const extensionsMax = 2
 export const killedMessage = 'Script killed by user with SCRIPT KILL...'
-const timeIsOver = Symbol('the time of the attempt is over')
+const attemptTimeout = Symbol('the time of the attempt is over')
 
 /**
  * Decides when scripts run, and for how long. A node does nothing else while a script runs. So a long script is stopped, its
@@ -56,10 +56,10 @@ const timeIsOver = Symbol('the time of the attempt is over')
  * The process may stall at any moment, so the clock alone only makes scripts wait. A script is stopped only in `check`, which
  * one that does little work never calls.
  */
-export class ScriptTime {
-  readonly #options: ScriptTimeOptions
+export class ScriptScheduler {
+  readonly #options: ScriptSchedulerOptions
   /** By a hash of the command. */
-  readonly #unfinished = new Map<string, Unfinished>()
+  readonly #unfinished = new Map<string, UnfinishedScript>()
   #turnMs = 0
   #usedReserveMs = 0
   /** In this turn a script was stopped, or has had the processor for half of the turn. */
@@ -78,11 +78,11 @@ export class ScriptTime {
   #extensions = 0
   /** When the processor time was read, and what it was. */
   #readAt = Number.NEGATIVE_INFINITY
-  #processorMs = 0
+  #cpuMs = 0
   #isInExec = false
-  #exec: Exec | undefined
+  #exec: ExecBudget | undefined
 
-  constructor(options: ScriptTimeOptions) {
+  constructor(options: ScriptSchedulerOptions) {
     this.#options = options
   }
 
@@ -92,20 +92,20 @@ export class ScriptTime {
     this.#hasWorked = true
     if (now <= this.#deadline) return
     this.#deadline += this.#waitedMs(now)
-    if (now > this.#deadline || ++this.#extensions > extensionsMax) throw timeIsOver
+    if (now > this.#deadline || ++this.#extensions > extensionsMax) throw attemptTimeout
   }
 
   /** For how long the process has not run since the last call. */
   #waitedMs(now: number): number {
-    const processorMs = this.#options.processorMs()
-    const waitedMs = Math.max(0, now - this.#readAt - (processorMs - this.#processorMs))
+    const cpuMs = this.#options.cpuMs()
+    const waitedMs = Math.max(0, now - this.#readAt - (cpuMs - this.#cpuMs))
     this.#readAt = now
-    this.#processorMs = processorMs
+    this.#cpuMs = cpuMs
     this.#stalledMs += waitedMs
     return waitedMs
   }
 
-  /** The time, with `#processorMs` nearly as new. A system call for each short script would cost too much. */
+  /** The time, with `#cpuMs` nearly as new. A system call for each short script would cost too much. */
   #readClocks(): number {
     const now = this.#options.monotonic()
     if (now - this.#readAt > shortMs) this.#waitedMs(now)
@@ -132,14 +132,14 @@ export class ScriptTime {
       throw postponed
     }
     const { monotonic, firstAttemptMs, limitMs } = this.#options
-    const hadMs = this.#unfinished.size === 0 ? 0 : this.#resume(hashOf(args))
-    const allowedMs = Math.min(hadMs === 0 ? firstAttemptMs() : growth * hadMs, limitMs())
+    const previousMs = this.#unfinished.size === 0 ? 0 : this.#resume(hashOf(args))
+    const allowedMs = Math.min(previousMs === 0 ? firstAttemptMs() : growth * previousMs, limitMs())
     if (this.#endsWithin(allowedMs, attempt)) {
       if (this.#ranMs < shortMs) this.#long.delete(script)
       return
     }
     this.#long.add(script)
-    this.#unfinished.set(hashOf(args), { hadMs: allowedMs, seenAt: monotonic(), isKilled: false })
+    this.#unfinished.set(hashOf(args), { previousMs: allowedMs, seenAt: monotonic(), isKilled: false })
     throw postponed
   }
 
@@ -166,14 +166,14 @@ export class ScriptTime {
     this.#forgetAbandoned(now)
     const unfinished = this.#unfinished.get(hash)
     if (unfinished === undefined) return 0
-    const { hadMs, isKilled } = unfinished
-    const wasLast = hadMs >= this.#options.limitMs()
+    const { previousMs, isKilled } = unfinished
+    const wasLast = previousMs >= this.#options.limitMs()
     unfinished.seenAt = now
     if (!isKilled && !wasLast && now < this.#pauseEndsAt) throw postponed
     this.#unfinished.delete(hash)
     if (isKilled) throw new RangeError(killedMessage)
     if (wasLast) throw this.#tooLong()
-    return hadMs
+    return previousMs
   }
 
   /** Forgets commands that no longer try to run: their clients have gone, or another node leads now. */
@@ -192,7 +192,7 @@ export class ScriptTime {
       attempt()
       return true
     } catch (error) {
-      if (error !== timeIsOver) throw error
+      if (error !== attemptTimeout) throw error
       this.#hasLongScript = true
       return false
     } finally {
@@ -222,7 +222,7 @@ export class ScriptTime {
 
   #tooLong(): Error {
     return (
-      this.#options.handOver?.() ??
+      this.#options.offload?.() ??
       new ScriptLimitError(`it did not end within ${this.#options.limitMs()} ms. Split its work`)
     )
   }
@@ -236,7 +236,7 @@ export class ScriptTime {
   }
 
   /** Runs the commands of an EXEC. Its scripts have one attempt, and the time of one script together. */
-  together<T>(run: () => T): T {
+  runExec<T>(run: () => T): T {
     this.#isInExec = true
     try {
       return run()
@@ -246,19 +246,19 @@ export class ScriptTime {
     }
   }
 
-  /** Inside `together`: throws `postponed` now, or no script of this EXEC will. */
+  /** Inside `runExec`: throws `postponed` now, or no script of this EXEC will. */
   admitExec(): void {
     if (this.#exec !== undefined) return
     const now = this.#readClocks()
     if (this.#turnMs >= turnMsMax || now < this.#pauseEndsAt) throw postponed
-    this.#exec = { startedAt: now, processorMs: this.#processorMs, chargedMs: 0, chargedAt: now }
+    this.#exec = { startedAt: now, cpuMs: this.#cpuMs, chargedMs: 0, chargedAt: now }
   }
 
   #runInExec(attempt: () => void): void {
     this.admitExec()
     const exec = this.#exec!
     const limitMs = this.#options.limitMs()
-    const ranMs = Math.min(this.#readClocks() - exec.startedAt, this.#processorMs - exec.processorMs)
+    const ranMs = Math.min(this.#readClocks() - exec.startedAt, this.#cpuMs - exec.cpuMs)
     if (exec.chargedMs > limitMs && ranMs > execShareMin * limitMs) throw this.#tooLong()
     const hasEnded = this.#endsWithin(limitMs - ranMs, attempt)
     const now = this.#options.monotonic()

@@ -14,8 +14,8 @@ import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { loadedKeysMax } from '../../../keyspace/key-loading.js'
 import { databaseOf, hiddenIn, noteEvent } from '../../../keyspace/key-view.js'
 import { storedKey } from '../../../keyspace/keys.js'
-import type { CollectionRules } from '../../collections/collection-rules.js'
-import type { OpenCollection } from '../../collections/open-collections.js'
+import type { CollectionDeps } from '../../collections/collection-deps.js'
+import type { OpenCollection } from '../../collections/collection-pool.js'
 import type { CommandContext } from '../../command-context.js'
 import { WrongTypeError } from '../../record-type.js'
 import type { ReplyWriter } from '../../reply-writer.js'
@@ -24,16 +24,16 @@ import { indexesFrom } from './arguments.js'
 const eventClasses: Record<CollectionType, string> = { hash: 'h', list: 'l', set: 's', zset: 'z', stream: 't' }
 
 /** How many commands run outside of a group, and their collections. RESTORE runs others within itself. */
-let running = 0
+let nestingDepth = 0
 const opened: OpenCollection[] = []
 
 /** One run of a command over collections. It can open them only inside one of the `run` methods. */
-export class Call implements CollectionPlace {
+export class CollectionCall implements CollectionPlace {
   readonly context: CommandContext
   readonly args: CommandArguments
   readonly out: ReplyWriter
   readonly heads: CommandStore
-  readonly rules: CollectionRules
+  readonly deps: CollectionDeps
   #hidden: CommandStore | undefined
   #isInGroup = false
 
@@ -43,33 +43,33 @@ export class Call implements CollectionPlace {
     this.args = args
     this.out = out
     this.heads = heads
-    this.rules = context.collections
+    this.deps = context.collections
   }
 
-  runAtomically(body: (call: Call) => void): void {
+  runAtomically(body: (call: CollectionCall) => void): void {
     this.heads.atomic(() => this.run(body))
   }
 
   /** For a command that only reads. */
-  run(body: (call: Call) => void): void {
+  run(body: (call: CollectionCall) => void): void {
     const { length } = opened
-    running++
+    nestingDepth++
     try {
       withShortLivedPages(body, this)
     } finally {
-      running--
+      nestingDepth--
       if (length === 0) this.cache.endCommand()
-      while (opened.length > length) this.rules.open.close(opened.pop()!)
+      while (opened.length > length) this.deps.pool.close(opened.pop()!)
     }
   }
 
   get mayJoinGroup(): boolean {
-    return this.rules.group.isOpen && running === 0
+    return this.deps.group.isOpen && nestingDepth === 0
   }
 
   /** Its changes stay in the write group. */
-  runInGroup(body: (call: Call) => void): void {
-    const { cache, group } = this.rules
+  runInGroup(body: (call: CollectionCall) => void): void {
+    const { cache, group } = this.deps
     const { changes } = cache
     this.#isInGroup = true
     try {
@@ -90,11 +90,11 @@ export class Call implements CollectionPlace {
   }
 
   get pageBytes(): number {
-    return this.rules.pageBytes
+    return this.deps.pageBytes
   }
 
   get cache(): PageCache {
-    return this.rules.cache
+    return this.deps.cache
   }
 
   get batches(): Batches | undefined {
@@ -107,21 +107,21 @@ export class Call implements CollectionPlace {
   }
 
   newId(): Buffer {
-    return this.rules.newId()
+    return this.deps.newId()
   }
 
   onPage(count = 1): void {
-    if (this.context.partition !== undefined) this.rules.work?.add(count, this.args.count)
+    if (this.context.partition !== undefined) this.deps.budget?.add(count, this.args.count)
   }
 
   /** Call it before work on so many members that uses no pages. */
-  expect(members: number): void {
-    if (this.context.partition !== undefined) this.rules.work?.expect(members)
+  expectMembers(members: number): void {
+    if (this.context.partition !== undefined) this.deps.budget?.expectMembers(members)
   }
 
   /** A command that waits for a page must choose the same members when it runs again. */
   get random(): () => number {
-    const { cache, random } = this.rules
+    const { cache, random } = this.deps
     return cache.loads.mayWait ? cache.loads.repeatable(this.args.texts(0).join(), random) : random
   }
 
@@ -146,21 +146,21 @@ export class Call implements CollectionPlace {
     const { bytes } = this.args
     const start = this.args.start(index)
     const end = this.args.end(index)
-    const known = this.#isInGroup ? this.rules.group.find(databaseOf(this.heads), bytes, start, end) : undefined
-    if (known === undefined) {
+    const cached = this.#isInGroup ? this.deps.group.find(databaseOf(this.heads), bytes, start, end) : undefined
+    if (cached === undefined) {
       const record = this.heads.borrow(bytes, start, end)
       const isOther = record !== undefined && collectionTypeOf(record.tag) !== type
       return isOther ? undefined : this.#take(bytes, start, end, type, record)
     }
-    const hasExpired = known.expiresAt !== 0 && known.expiresAt <= this.context.clock()
-    const isUnused = !known.isChanged && known.type === type
-    if (known.exists ? hasExpired : !isUnused) return this.#take(bytes, start, end, type, undefined)
-    known.place = this
-    return known.type === type ? known : undefined
+    const hasExpired = cached.expiresAt !== 0 && cached.expiresAt <= this.context.clock()
+    const isUnused = !cached.isDirty && cached.type === type
+    if (cached.exists ? hasExpired : !isUnused) return this.#take(bytes, start, end, type, undefined)
+    cached.place = this
+    return cached.type === type ? cached : undefined
   }
 
   /** Not in a group. `record`: the one that the key has. */
-  of(key: Uint8Array, type: CollectionType, record: BorrowedRecord | undefined): Collection {
+  openRecord(key: Uint8Array, type: CollectionType, record: BorrowedRecord | undefined): Collection {
     if (record !== undefined && collectionTypeOf(record.tag) !== type) wrongType()
     return this.#take(key, 0, key.length, type, record)
   }
@@ -172,13 +172,13 @@ export class Call implements CollectionPlace {
     type: CollectionType,
     record: BorrowedRecord | undefined,
   ): Collection {
-    const { open, group } = this.rules
-    this.expect(this.args.count >> 1)
-    const collection = open.take(this, type)
+    const { pool, group } = this.deps
+    this.expectMembers(this.args.count >> 1)
+    const collection = pool.acquire(this, type)
     try {
       collection.openKey(this, key, start, end, record)
     } catch (error) {
-      open.close(collection)
+      pool.close(collection)
       throw error
     }
     collection.database = databaseOf(this.heads)
@@ -189,10 +189,10 @@ export class Call implements CollectionPlace {
 
   /** For a command that opens very many, one after another. */
   closeLast(): void {
-    this.rules.open.close(opened.pop()!)
+    this.deps.pool.close(opened.pop()!)
   }
 
-  /** Of a command over very many keys. Those that are missing or repeated share their collection. `open` reads one. */
+  /** Of a command over very many keys. Those that are missing or repeated share their collection. `pool` reads one. */
   readAll(first: number, count: number, open: (index: number) => Collection): Collection[] {
     const byKey = new Map<string | undefined, Collection>()
     return indexesFrom(first, count).map((index) => {
@@ -231,35 +231,35 @@ export class Call implements CollectionPlace {
   /** Writes the changes, which have these keyspace events. */
   save(collection: Collection, event?: string, secondEvent?: string): void {
     const { exists, key, type } = collection
-    const stays = collection.size > 0 || type === 'stream'
+    const remains = collection.size > 0 || type === 'stream'
     this.cache.changes++
-    if (!exists && stays) this.rules.admit()
-    if (collection.leaveRemovedPages()) this.rules.noteGarbage()
+    if (!exists && remains) this.deps.admit()
+    if (collection.leaveRemovedPages()) this.deps.reportGarbage()
     // Each owner applies the deletions in one turn.
-    this.expect(3 * collection.removedPages)
+    this.expectMembers(3 * collection.removedPages)
     if (this.#isInGroup) {
-      const member = collection as OpenCollection
-      member.isChanged ||= exists || stays
-      member.exists = stays
+      const grouped = collection as OpenCollection
+      grouped.isDirty ||= exists || remains
+      grouped.exists = remains
       return
     }
     collection.save()
     if (event !== undefined) noteEvent(this.heads, eventClasses[type], event, key)
     if (secondEvent !== undefined) noteEvent(this.heads, eventClasses[type], secondEvent, key)
-    if (exists && !stays) noteEvent(this.heads, 'g', 'del', key)
+    if (exists && !remains) noteEvent(this.heads, 'g', 'del', key)
   }
 
   /** Makes what `fill` adds the whole content of a key, which may have any type. Returns the size. Not in a group. */
   replace(index: number, type: CollectionType, event: string, fill: (collection: Collection) => void): number {
     const key = this.args.view(index)
-    const collection = this.of(key, type, undefined)
+    const collection = this.openRecord(key, type, undefined)
     fill(collection)
     const old = this.heads.borrow(key, 0, key.length)
     if (old !== undefined) this.dropPages(key, old)
     collection.exists = old !== undefined
     if (collection.size === 0) this.save(collection)
     else {
-      this.rules.admit()
+      this.deps.admit()
       this.save(collection, event)
     }
     return collection.size
@@ -269,12 +269,12 @@ export class Call implements CollectionPlace {
   dropPages(key: Uint8Array, record: BorrowedRecord): void {
     const type = collectionTypeOf(record.tag)
     try {
-      if (type === undefined || this.of(key, type, record).deletePages()) return
+      if (type === undefined || this.openRecord(key, type, record).deletePages()) return
     } catch (error) {
       // It must be possible to delete a damaged collection.
       if (!(error instanceof DamagedCollection)) throw error
     }
-    this.rules.noteGarbage()
+    this.deps.reportGarbage()
   }
 }
 

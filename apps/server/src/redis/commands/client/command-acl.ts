@@ -1,0 +1,56 @@
+import type { CommandArguments } from '../../../keyspace/command-arguments.js'
+import {
+  type AclCheck,
+  actsAs,
+  historyChangeChecks,
+  keyPermission,
+  needsCommand,
+  noAclChecks,
+  valueChecks,
+} from '../../acl-checks.js'
+import { readInteger } from '../../integer-text.js'
+import type { Session } from '../../sessions/session.js'
+import { argumentsPerOperation, field, writeTail } from './record-arguments.js'
+
+/* The rights that depend on the arguments of our commands: docs/operations/users.md#our-own-commands */
+
+/** The range in the first two arguments. */
+const rangeIn = (args: CommandArguments, permission: number): AclCheck => ({
+  kind: 'range',
+  name: args.view(1),
+  lt: args.length(2) > 0 ? args.view(2) : undefined,
+  permission,
+})
+
+export const scanAclChecks = (args: CommandArguments): AclCheck[] => [
+  rangeIn(args, keyPermission.read),
+  ...valueChecks(!args.is(6, 'keys')),
+]
+
+export function clearAclChecks(args: CommandArguments): AclCheck[] {
+  const range = rangeIn(args, keyPermission.write)
+  // Our client begins at a zero byte, the lowest key.
+  const isAll = args.length(2) === 0 && args.view(1).every((byte) => byte === 0)
+  return isAll ? [range, actsAs('flushdb')] : [range]
+}
+
+const [setCheck, delCheck, existsCheck] = [actsAs('set'), actsAs('del'), actsAs('exists')]
+
+export function writeAclChecks(args: CommandArguments): AclCheck[] {
+  const aclChecks: AclCheck[] = []
+  for (let at = 1 + field.action; at < args.count - writeTail; at += argumentsPerOperation) {
+    const check = args.is(at, 'delete') ? delCheck : args.is(at, 'check') ? existsCheck : setCheck
+    if (!aclChecks.includes(check)) aclChecks.push(check)
+  }
+  return aclChecks
+}
+
+export function historyOnAclChecks(args: CommandArguments, { node }: Session): readonly AclCheck[] {
+  if (args.count !== 4) return noAclChecks
+  const numberAt = (at: number) =>
+    args.length(at) === 0 ? undefined : readInteger(args.bytes, args.start(at), args.end(at))
+  return historyChangeChecks(node.router.env.catalog, { keepMs: numberAt(2), bytesMax: numberAt(3) })
+}
+
+export const backupAclChecks = (args: CommandArguments): readonly AclCheck[] =>
+  args.is(1, 'bucket') ? [needsCommand('config|set')] : noAclChecks
