@@ -24,7 +24,11 @@ const keepCurrent = (batches: string): string =>
   `(${batches}.kept ??= []).push([${batches}.current, ${batches}.current]);`
 const keepAll = (batches: string): string => `${batches}.kept = [[0, ${batches}.current]];`
 const onLead = (condition: string): Change =>
-  before('journal/leading.js', 'this.#view.batches.forgetAll();', `if (${condition}) ${keepAll('this.#view.batches')}`)
+  before(
+    'journal/leading.js',
+    'this.#view.batches.invalidateAll();',
+    `if (${condition}) ${keepAll('this.#view.batches')}`,
+  )
 
 export const cacheBugs = {
   undoneAtLeader: {
@@ -41,7 +45,7 @@ export const cacheBugs = {
   fullDisk: {
     title: 'the cache keeps the pages of a write that a full disk has refused',
     ...before('journal/strong-node.js', 'view.clear();', keepCurrent('view.batches')),
-    also: [usesKept, before('journal/strong-node.js', 'view.batches.takeBack();', keepCurrent('view.batches'))],
+    also: [usesKept, before('journal/strong-node.js', 'view.batches.rollBack();', keepCurrent('view.batches'))],
   },
   term: { title: 'a leader keeps the pages of its earlier term', ...onLead('true'), also: [usesKept] },
   snapshot: {
@@ -57,7 +61,7 @@ export const cacheBugs = {
   restore: {
     title: 'a node keeps its pages after a restore',
     file: 'keyspace/operations.js',
-    text: 'store.batches?.forgetAll();',
+    text: 'store.batches?.invalidateAll();',
     instead: `if (store.batches) ${keepAll('store.batches')}`,
     also: [usesKept],
   },

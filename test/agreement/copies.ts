@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url'
 import { isDeepStrictEqual } from 'node:util'
 import { connect } from '@caskade/client'
 import { type Catalog, isOfCollection, valueTag } from '@caskade/engine'
-import { type CopiedPart, type CopyWay, copyRules, definitionsIn } from '@caskade/engine/internal'
+import { type CopiedPart, type CopyMethod, copyRules, indexDefinitionsIn } from '@caskade/engine/internal'
 import { type Node, type NodeConfig, startNode } from '@caskade/server'
 import { caskadePath } from '@caskade/server/processes'
 import { recordsOfServer } from '../stored-records.js'
@@ -64,7 +64,7 @@ async function partsOf(node: Node): Promise<Parts> {
   const some = (list: unknown[]) => (list.length === 0 ? undefined : list)
   return {
     id: catalog?.id,
-    indexes: some(definitionsIn(catalog)),
+    indexes: some(indexDefinitionsIn(catalog)),
     history: catalog?.history && [catalog.history.keepMs, catalog.history.bytesMax],
     users: some(users.filter((line) => !line.startsWith('user default '))),
     eviction: catalog?.eviction,
@@ -73,7 +73,7 @@ async function partsOf(node: Node): Promise<Parts> {
 }
 
 /** What a way keeps of the records. A file has no pages, and that of Redis has one type of strings. */
-function comparable(way: CopyWay, contents: Contents, isRdb: boolean): ReadonlyMap<string, object> {
+function comparable(way: CopyMethod, contents: Contents, isRdb: boolean): ReadonlyMap<string, object> {
   if (way === 'targetToServer') return new Map([...contents].map(([key, record]) => [key, { ...record, version: 0 }]))
   if (way !== 'export') return contents
   const typeOf = (tag: number) => (tag === valueTag.raw || (isRdb && !isOfCollection(tag)) ? valueTag.text : tag)
@@ -87,7 +87,7 @@ function comparable(way: CopyWay, contents: Contents, isRdb: boolean): ReadonlyM
 
 /** Copies a database that gets no more writes, and compares each copy with the records and with `copyRules`. */
 export class Copies {
-  readonly ways = new Set<CopyWay>()
+  readonly ways = new Set<CopyMethod>()
   readonly #directory: string
   readonly #contents: Contents
   #paths = 0
@@ -126,7 +126,7 @@ export class Copies {
     await this.#convert('toBitcask', member, data)
   }
 
-  async #backUp(way: CopyWay, original: Parts, source: string[]): Promise<void> {
+  async #backUp(way: CopyMethod, original: Parts, source: string[]): Promise<void> {
     const copy = this.#newPath()
     const { out, err } = await caskade('backup', ...source, '-o', 'json')
     await caskade('restore', JSON.parse(out).path, '--data-dir', copy)
@@ -172,7 +172,7 @@ export class Copies {
     }
   }
 
-  async #compare(way: CopyWay, original: Parts, copy: Node, warnings = '', isRdb = false): Promise<void> {
+  async #compare(way: CopyMethod, original: Parts, copy: Node, warnings = '', isRdb = false): Promise<void> {
     const parts = await partsOf(copy)
     for (const part of Object.keys(parts) as CopiedPart[]) {
       const fate = copyRules[way][part]

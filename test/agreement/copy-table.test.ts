@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
-import { type CopyWay, copyRules } from '@caskade/engine/internal'
+import { type CopyMethod, copyRules } from '@caskade/engine/internal'
 import { expect, test } from 'vitest'
 
-const rowNames: Record<CopyWay, string> = {
+const rowNames: Record<CopyMethod, string> = {
   inPlace: 'key rewrite',
   checkpoint: 'checkpoint()',
   stoppedMember: 'stopped member',
@@ -20,7 +20,7 @@ test('the docs say what each copy keeps as copy.ts does', () => {
   const [head, , ...rows] = table.split('\n').map((line) => line.slice(2, -2).split(' | '))
   expect(rows.map((cells) => Object.fromEntries(cells.map((cell, i) => [head![i], cell])))).toEqual(
     Object.entries(copyRules).map(([way, fates]) => ({
-      copy: expect.stringContaining(rowNames[way as CopyWay]),
+      copy: expect.stringContaining(rowNames[way as CopyMethod]),
       ...fates,
     })),
   )

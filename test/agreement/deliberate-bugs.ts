@@ -78,8 +78,8 @@ export const agreementBugs: Record<string, readonly AgreementBug[]> = {
     {
       title: 'a write is acknowledged before its sync',
       file: 'log/log-store.js',
-      text: "=== 'sync' ? this.reachDisk()",
-      instead: "=== 'sync' ? void this.reachDisk()?.catch(() => {})",
+      text: "=== 'sync' ? this.syncToDisk()",
+      instead: "=== 'sync' ? void this.syncToDisk()?.catch(() => {})",
       ground: 'embedded',
       round: 'power cut',
       disagreement: /differ from the acknowledged writes|which is lost/,
@@ -122,8 +122,8 @@ export const agreementBugs: Record<string, readonly AgreementBug[]> = {
     {
       title: 'the cursor of another past goes on',
       file: 'database/history/history-feed.js',
-      text: 'untagged(this.#catalog.history, given)',
-      instead: 'untagged(this.#catalog.history, given) ?? { position: given, isCertain: true }',
+      text: 'untagged(this.#catalog.history, requested)',
+      instead: 'untagged(this.#catalog.history, requested) ?? { position: requested, isCertain: true }',
       ground: 'embedded',
       round: 'going back',
       disagreement: /the change stream differs/,

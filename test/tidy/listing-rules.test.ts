@@ -42,7 +42,7 @@ const scanning: Record<string, readonly string[]> = {
     'cluster/strong/journal/locks',
   ],
   'a limited part of the history': ['engine/database/history/stored-history', 'engine/database/history/stored-times'],
-  'one record, once in the life of a directory: with the first feature': ['engine/database/kept-catalog'],
+  'one record, once in the life of a directory: with the first feature': ['engine/database/manifest-catalog'],
 }
 
 const matching = (files: typeof product, pattern: RegExp) =>

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer'
 import { createHash, randomBytes } from 'node:crypto'
 import { slotCount, slotOfKey, wallMsOf } from '@caskade/engine'
-import { definitionsIn } from '@caskade/engine/internal'
+import { indexDefinitionsIn } from '@caskade/engine/internal'
 import type { BackupEvent, BackupOptions, Timing } from './backup-options.js'
 import { type BucketProgress, listSegments, placeOfKey } from './base-listing.js'
 import { endOfMs } from './coverage-policy.js'
@@ -47,7 +47,7 @@ const noteEveryMs = (parts: number): number => Math.min(60_000, 1000 + 20 * part
 
 export function settingsHashOf({ catalog, buckets }: Settings): string {
   return createHash('sha256')
-    .update(JSON.stringify([buckets, ...definitionsIn(catalog)]))
+    .update(JSON.stringify([buckets, ...indexDefinitionsIn(catalog)]))
     .digest('hex')
     .slice(0, 8)
 }

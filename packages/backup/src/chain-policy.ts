@@ -1,5 +1,5 @@
 import type { TimeSpan } from '@caskade/engine'
-import { joinedSpans } from '@caskade/engine/internal'
+import { mergeSpans } from '@caskade/engine/internal'
 import type { Contents, Piece } from './object-name-format.js'
 
 /* Which pieces belong together. Those of a database that went back or was cloned form a tree, and a chain is one branch. */
@@ -66,7 +66,7 @@ function chainUpTo(last: Stretch, numbers: ReadonlyMap<string, number>, unsure: 
     pieces: lists.flat(),
     timeline: last.pieces[0]!.timeline,
     takeover: own.find((number) => number !== 0) ?? 0,
-    unsure: joinedSpans(unsure.filter(({ timeline }) => (numbers.get(timeline) ?? 0) >= first)),
+    unsure: mergeSpans(unsure.filter(({ timeline }) => (numbers.get(timeline) ?? 0) >= first)),
   }
 }
 

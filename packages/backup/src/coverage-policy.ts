@@ -1,5 +1,5 @@
 import { hybridTimeOf, type TimeSpan, wallMsOf } from '@caskade/engine'
-import { joinedSpans } from '@caskade/engine/internal'
+import { mergeSpans } from '@caskade/engine/internal'
 import { type Chain, chainsOf, timelineIn } from './chain-policy.js'
 import { BackupError } from './errors.js'
 import { type Base, type Contents, pieceName } from './object-name-format.js'
@@ -42,12 +42,12 @@ export const wholeBases = (contents: Contents): UsableBase[] => usableBases(cont
 
 /** A restore to `time` has all writes that were acknowledged up to the result. */
 export const sureUpTo = (unsure: readonly TimeSpan[], time: number): number =>
-  joinedSpans(unsure).find(({ from, to }) => from < time && time <= to)?.from ?? time
+  mergeSpans(unsure).find(({ from, to }) => from < time && time <= to)?.from ?? time
 
 /** The whole milliseconds of the span that are not unsure. */
 export function sureParts(span: TimeSpan, unsure: readonly TimeSpan[]): TimeSpan[] {
   let parts = [span]
-  for (const hole of joinedSpans(unsure))
+  for (const hole of mergeSpans(unsure))
     parts = parts
       .flatMap(({ from, to }) => [
         { from, to: Math.min(to, hole.from) },
@@ -58,7 +58,7 @@ export function sureParts(span: TimeSpan, unsure: readonly TimeSpan[]): TimeSpan
 }
 
 export const restorableSpans = (contents: Contents): TimeSpan[] =>
-  joinedSpans(wholeBases(contents).flatMap((each) => sureParts(each, each.chain.unsure)))
+  mergeSpans(wholeBases(contents).flatMap((each) => sureParts(each, each.chain.unsure)))
 
 const refusal = (message: string) => new BackupError('CASKADE_NO_SUCH_MOMENT', message)
 
@@ -114,7 +114,7 @@ function nearestText(contents: Contents, time: number): string {
 
 /** The first changes after this time that no piece has. */
 export function gapAfter({ pieces }: Contents, time: number): string {
-  const from = joinedSpans(pieces).find((span) => span.from <= time && time <= span.to)?.to ?? time
+  const from = mergeSpans(pieces).find((span) => span.from <= time && time <= span.to)?.to ?? time
   const next = pieces.find((piece) => piece.from > from)
   if (next === undefined) return `the changes after ${momentText(from)}`
   const parent = pieces.find(({ to }) => to === from)?.timeline

@@ -1,5 +1,5 @@
 import type { Catalog, StoreIndexes } from '@caskade/engine'
-import { type CopyWay, copyCatalog, stuckIndex } from '@caskade/engine/internal'
+import { type CopyMethod, copyCatalog, waitForIndexBuilds } from '@caskade/engine/internal'
 import { BackupError } from './errors.js'
 import type { Batch } from './load-commands.js'
 import type { MomentPlace } from './moment-reader.js'
@@ -23,7 +23,7 @@ export interface RestorePlan extends MomentPlace {
 
 /** A directory or a running database, which was empty. */
 export interface Destination extends AsyncDisposable {
-  readonly way: CopyWay
+  readonly way: CopyMethod
   /** For the changes that a restore sorts. */
   workDirectoryOf(plan: RestorePlan): string
   /** Only of a server: by partition, its leader. */
@@ -51,7 +51,7 @@ export async function restoreCatalog(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   await copyCatalog(way, catalog, { catalog: { indexes } })
-  const stuck = catalog?.indexes?.length ? await stuckIndex(indexes, () => pause(100, signal)) : undefined
+  const stuck = catalog?.indexes?.length ? await waitForIndexBuilds(indexes, () => pause(100, signal)) : undefined
   if (stuck !== undefined)
     throw new BackupError(
       'CASKADE_BAD_DESTINATION',

@@ -10,7 +10,7 @@ import {
   type Store,
   type TimeSpan,
 } from '@caskade/engine'
-import { joinedSpans, recordIs } from '@caskade/engine/internal'
+import { mergeSpans, recordIs } from '@caskade/engine/internal'
 import { checkAmount, jobsOf } from './backup-options.js'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
 import { proveBuckets } from './bucket-proof.js'
@@ -160,7 +160,7 @@ async function readAll(repository: Repository, contents: Contents, options: Veri
       objects.set(name, sha256)
   }
   if (contents.bases.length === 0) problems.push('there is no object in bases/: no base is complete')
-  const chains = joinedSpans(contents.pieces)
+  const chains = mergeSpans(contents.pieces)
   const gapBefore = new Map(chains.slice(1).map(({ from }, i) => [from, gapAfter(contents, chains[i]!.to)]))
   let [done, records] = [0, 0]
   const read = async ([name, sha256]: [string, string | undefined]) => ({

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer'
 import { historyOf, type Store, type StoreHistory, type StoreIndexes } from '@caskade/engine'
-import { inTurns, realRuntime, recordIs, visiting, withoutUsers } from '@caskade/engine/internal'
+import { inTurns, realRuntime, recordIs, visitRecords, withoutUsers } from '@caskade/engine/internal'
 import { type BackupRecord, bytesOfRecord, encodeRecords, recordOf } from './backup-record-format.js'
 import { codeOf } from './errors.js'
 import { listedFraction } from './listed-fraction.js'
@@ -132,7 +132,7 @@ function storeSource(store: Store): Source {
       const records: BackupRecord[] = []
       let bytes = 0
       let last: Uint8Array | undefined
-      const steps = visiting(store, after.length === 0 ? {} : { after }, (entry) => {
+      const steps = visitRecords(store, after.length === 0 ? {} : { after }, (entry) => {
         if (!recordIs('copied', entry)) return true
         records.push(recordOf(entry))
         bytes += bytesOfRecord(records.at(-1)!)

@@ -1,5 +1,5 @@
 import { hybridTimeOf, type TimeSpan, wallMsOf } from '@caskade/engine'
-import { isAheadOfClock, joinedSpans } from '@caskade/engine/internal'
+import { isAheadOfClock, mergeSpans } from '@caskade/engine/internal'
 import type { Chain } from './chain-policy.js'
 import { endOfMs, momentText } from './coverage-policy.js'
 import { type Contents, unsureName } from './object-name-format.js'
@@ -20,7 +20,7 @@ export class UnsureWriter {
 
   constructor(repository: Repository, timeline: string, contents: Contents, chain: Chain | undefined, agreed: number) {
     this.#repository = repository
-    this.#written = joinedSpans(contents.unsure.filter((span) => span.timeline === timeline))
+    this.#written = mergeSpans(contents.unsure.filter((span) => span.timeline === timeline))
     this.spans = chain?.unsure ?? this.#written
     this.#timeline = timeline
     this.#agreed = agreed
@@ -36,8 +36,8 @@ export class UnsureWriter {
   async add(span: TimeSpan): Promise<void> {
     if (span.to <= span.from || this.#written.some(({ from, to }) => from <= span.from && span.to <= to)) return
     await this.#repository.write(unsureName(span, this.#timeline), new Uint8Array())
-    this.#written = joinedSpans([...this.#written, span])
-    this.spans = joinedSpans([...this.spans, span])
+    this.#written = mergeSpans([...this.#written, span])
+    this.spans = mergeSpans([...this.spans, span])
   }
 
   /** Why the moment of this time is not offered. `undefined`: it is. */

@@ -2,13 +2,13 @@ import type { EvictionPolicy, EvictionSettings, OpenOptions, Store } from '@cask
 import {
   Evictor,
   envOf,
-  evictedStore,
   evictionPolicies,
   evicts,
   policyWarning,
   RecentReads,
   ranksByUse,
   readMemorySize,
+  storeEvictionTarget,
 } from '@caskade/engine/internal'
 
 /** They make a directory a cache, for as long as it is open. */
@@ -56,7 +56,7 @@ export function startEviction(
   const onError = ({ message: reason }: Error) =>
     onEvent?.({ level: 'warn', name: 'keys-not-evicted', details: { reason } })
   const rules = { onError, endsWithProcess: true }
-  const evictor = new Evictor(env.tasks, settings, evictedStore(env, { reads, onGarbage }), rules)
+  const evictor = new Evictor(env.tasks, settings, storeEvictionTarget(env, { reads, onGarbage }), rules)
   let finished: Promise<void> | undefined
   return () => (finished ??= evictor.finish().catch(onError))
 }

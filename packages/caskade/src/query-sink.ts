@@ -1,5 +1,5 @@
 import { type BorrowedRecord, copyBytes, textOf, valueTag, versionOf } from '@caskade/engine'
-import type { StepSink } from '@caskade/engine/internal'
+import type { QueryStepSink } from '@caskade/engine/internal'
 import type { Entry, Key } from './database.js'
 import type { Encodings, RecordDecoder } from './record-codec.js'
 
@@ -14,7 +14,7 @@ const nameEnds = new Uint16Array(names.length)
  * Makes results of the records that a step of a query lends. Small JSON values are parsed together as one array, and their keys
  * decoded as one text. No value can reach into the next: only valid JSON has entries in an index.
  */
-export class QuerySink<K extends Key> implements StepSink {
+export class QuerySink<K extends Key> implements QueryStepSink {
   readonly #decoder: RecordDecoder<K>
   readonly #options: Encodings
   readonly #isText: boolean

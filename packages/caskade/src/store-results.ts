@@ -7,7 +7,7 @@ import {
   type Store,
   scanSteps,
 } from '@caskade/engine'
-import { inTurns, paging, realRuntime, recordIs, tagIs } from '@caskade/engine/internal'
+import { inTurns, listPage, realRuntime, recordIs, tagIs } from '@caskade/engine/internal'
 import type { EmbeddedResults } from './database.js'
 
 const pause: unique symbol = Symbol('pause')
@@ -34,7 +34,7 @@ export async function* pagesUnder(store: Store, prefix: Uint8Array): AsyncGenera
   do {
     const page = await inTurns(
       realRuntime,
-      paging(store, { prefix, after, database: 0, limit: 2000, bytesMax: pageBytes }),
+      listPage(store, { prefix, after, database: 0, limit: 2000, bytesMax: pageBytes }),
     )
     yield page.entries.filter(isListed)
     after = page.last

@@ -122,8 +122,8 @@ export function checkDeletedRange(range: KeyRange): void {
   checkRange(range)
 }
 
-export function checkClear(given: readonly unknown[]): void {
-  if (given.length > 0) throw new TypeError('clear() removes every record, and takes no range: use deleteRange()')
+export function checkClear(args: readonly unknown[]): void {
+  if (args.length > 0) throw new TypeError('clear() removes every record, and takes no range: use deleteRange()')
 }
 
 export function checkRange(range: KeyRange): void {
@@ -148,10 +148,10 @@ export function checkScan(options: ScanOptions): void {
   checkLimit('a scan', limit)
 }
 
-function checkLimit(of: string, limit: number | undefined): void {
+function checkLimit(subject: string, limit: number | undefined): void {
   if (limit === undefined) return
-  if (typeof limit !== 'number') throw new TypeError(`limit of ${of} is a number, not ${kindOf(limit)}`)
-  if (!(limit >= 0)) throw new RangeError(`limit of ${of} is 0 or more records, not ${limit}`)
+  if (typeof limit !== 'number') throw new TypeError(`limit of ${subject} is a number, not ${kindOf(limit)}`)
+  if (!(limit >= 0)) throw new RangeError(`limit of ${subject} is 0 or more records, not ${limit}`)
 }
 
 export function checkChanges(since: number, options: ChangesOptions): void {

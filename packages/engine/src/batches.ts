@@ -1,15 +1,15 @@
 /** After so many batches that were taken back, no earlier batch counts any more. */
-const undoneMax = 4096
+const rolledBackMax = 4096
 
 /**
  * Numbers the atomic batches of a store, or the commands of a leader. The versions of a batch that is taken back are given again,
- * to other bytes. So a cache notes `current` beside each version, and trusts the version only while that batch `stands`.
+ * to other bytes. So a cache notes `current` beside each version, and trusts the version only while that batch `isValid`.
  */
 export class Batches {
   current = 1
-  #first = 1
-  #lastUndone = 0
-  readonly #undone = new Set<number>()
+  #firstValid = 1
+  #lastRolledBack = 0
+  readonly #rolledBack = new Set<number>()
 
   /** Not for a batch within another one. */
   begin(): void {
@@ -17,18 +17,18 @@ export class Batches {
   }
 
   /** Some or all writes of the current batch are taken back. What it does from now on has a new number. */
-  takeBack(): void {
-    this.#lastUndone = this.current++
-    if (this.#undone.add(this.#lastUndone).size > undoneMax) this.forgetAll()
+  rollBack(): void {
+    this.#lastRolledBack = this.current++
+    if (this.#rolledBack.add(this.#lastRolledBack).size > rolledBackMax) this.invalidateAll()
   }
 
   /** Any record may have been replaced by another one with the same version. */
-  forgetAll(): void {
-    this.#first = ++this.current
-    this.#undone.clear()
+  invalidateAll(): void {
+    this.#firstValid = ++this.current
+    this.#rolledBack.clear()
   }
 
-  stands(batch: number): boolean {
-    return batch >= this.#first && (batch > this.#lastUndone || !this.#undone.has(batch))
+  isValid(batch: number): boolean {
+    return batch >= this.#firstValid && (batch > this.#lastRolledBack || !this.#rolledBack.has(batch))
   }
 }

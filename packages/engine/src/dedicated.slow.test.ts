@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { dedicateProcess } from './dedicated-process.js'
-import { beginGivingWay, giveWay } from './jobs/give-way.js'
+import { enableCpuYield, yieldCpu } from './jobs/cpu-yield.js'
 import { RecordSums } from './lsm/memtable/record-sums.js'
 
 // These tests change the process into that of a server.
@@ -17,11 +17,11 @@ test('a background thread pauses often only while other threads use its pauses',
   function pauses(eachMs: number) {
     pauseMs = eachMs
     wait.mockClear()
-    for (let i = 0; i < 4000; i++, nowMs += 0.25) giveWay()
+    for (let i = 0; i < 4000; i++, nowMs += 0.25) yieldCpu()
     return wait.mock.calls.length
   }
   expect(pauses(1)).toBe(0)
-  beginGivingWay()
+  enableCpuYield()
   expect(pauses(0.06)).toBeLessThan(200)
   expect(pauses(1)).toBeGreaterThan(1900)
 })

@@ -1,11 +1,11 @@
 import type { StoreClock } from './store.js'
 
 /** Keeps a time for the next process. */
-export interface TimeKeeper {
+export interface ClockPersistence {
   /** The latest that an earlier process has kept; 0: none. */
-  readonly foundMs: number
+  readonly recoveredMs: number
   /** Never throws: a read must not fail for it. */
-  keep(timeMs: number): void
+  persist(timeMs: number): void
 }
 
 /**
@@ -19,16 +19,16 @@ export interface TimeKeeper {
 export class ExpiryClock implements StoreClock {
   latestMs: number
   readonly #clock: () => number
-  readonly #keeper: TimeKeeper | undefined
-  #keptMs: number
+  readonly #persistence: ClockPersistence | undefined
+  #persistedMs: number
   /** Of the records that were met, and expire after the time that is kept. */
   #soonestExpiry = Infinity
   #latestExpiry = 0
 
-  constructor(clock: () => number, keeper?: TimeKeeper) {
+  constructor(clock: () => number, persistence?: ClockPersistence) {
     this.#clock = clock
-    this.#keeper = keeper
-    this.latestMs = this.#keptMs = keeper?.foundMs ?? 0
+    this.#persistence = persistence
+    this.latestMs = this.#persistedMs = persistence?.recoveredMs ?? 0
   }
 
   readonly now = (): number => {
@@ -43,38 +43,38 @@ export class ExpiryClock implements StoreClock {
   }
 
   forgetTime(): void {
-    this.latestMs = this.#keptMs
+    this.latestMs = this.#persistedMs
   }
 
   hasExpired(expiresAt: number, nowMs?: number): boolean {
-    if (expiresAt <= this.#keptMs && nowMs === undefined) return true
-    this.meet(expiresAt)
+    if (expiresAt <= this.#persistedMs && nowMs === undefined) return true
+    this.observeExpiry(expiresAt)
     if (expiresAt > (nowMs ?? this.now())) return false
     // Before anybody learns of it.
-    if (expiresAt > this.#keptMs) this.#keep()
+    if (expiresAt > this.#persistedMs) this.#persist()
     return true
   }
 
   /** A record with this expiry is written or read. */
-  meet(expiresAt: number): void {
-    if (expiresAt <= this.#keptMs) return
+  observeExpiry(expiresAt: number): void {
+    if (expiresAt <= this.#persistedMs) return
     if (expiresAt < this.#soonestExpiry) this.#soonestExpiry = expiresAt
     if (expiresAt > this.#latestExpiry) this.#latestExpiry = expiresAt
   }
 
   /** Keeps the present time, also for records that nobody has read since they expired. */
-  keepNow(): void {
-    if (this.#soonestExpiry < Infinity && this.now() >= this.#soonestExpiry) this.#keep()
+  persistNow(): void {
+    if (this.#soonestExpiry < Infinity && this.now() >= this.#soonestExpiry) this.#persist()
   }
 
-  #keep(): void {
-    this.#keptMs = Math.min(this.latestMs, this.#latestExpiry)
+  #persist(): void {
+    this.#persistedMs = Math.min(this.latestMs, this.#latestExpiry)
     // Which of the others expires next is not known.
-    this.#soonestExpiry = this.#latestExpiry > this.#keptMs ? this.#keptMs + 1 : Infinity
-    this.#keeper?.keep(this.#keptMs)
+    this.#soonestExpiry = this.#latestExpiry > this.#persistedMs ? this.#persistedMs + 1 : Infinity
+    this.#persistence?.persist(this.#persistedMs)
   }
 
-  get keptMs(): number {
-    return this.#keptMs
+  get persistedMs(): number {
+    return this.#persistedMs
   }
 }

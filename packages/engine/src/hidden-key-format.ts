@@ -10,8 +10,8 @@ import { databaseKeys } from './database-key-format.js'
 /** What a hidden record is for. Spaces 1 to 15 are the databases of Redis clients. */
 export const hiddenSpace = { page: 16, owner: 17, index: 32, history: 40 } as const
 
-const common = databaseKeys.gte
-const spaceAt = common.length
+const commonPrefix = databaseKeys.gte
+const spaceAt = commonPrefix.length
 const firstSpace = 16
 const lastSpace = 254
 
@@ -19,7 +19,7 @@ export const hiddenPrefixBytes: number = spaceAt + 1
 export const slotMarkBytes = 4
 
 /** What the keys of a space begin with. */
-export const hiddenPrefix = (space: number): Uint8Array => Uint8Array.of(...common, space)
+export const hiddenPrefix = (space: number): Uint8Array => Uint8Array.of(...commonPrefix, space)
 
 /** Spaces 32 to 47: the records that are derived from the writes of users. Their tag is `valueTag.derived`. */
 export const derivedKeys: { readonly gte: Uint8Array; readonly lt: Uint8Array } = {
@@ -30,7 +30,7 @@ export const derivedKeys: { readonly gte: Uint8Array; readonly lt: Uint8Array } 
 /** The space of a key, hidden or of a database. 0: it is in none. */
 export function spaceOf(bytes: Uint8Array, start: number, end: number): number {
   if (bytes[start] !== 0 || end - start <= spaceAt) return 0
-  for (let i = 1; i < spaceAt; i++) if (bytes[start + i] !== common[i]) return 0
+  for (let i = 1; i < spaceAt; i++) if (bytes[start + i] !== commonPrefix[i]) return 0
   const space = bytes[start + spaceAt]!
   return space <= lastSpace ? space : 0
 }
@@ -56,7 +56,7 @@ export const transactionKeyPrefix: Uint8Array = Buffer.from('\0caskade\0{')
 export function isTransactionKey(bytes: Uint8Array, start = 0, end: number = bytes.length): boolean {
   const braceAt = spaceAt - 2
   if (bytes[start] !== 0 || end - start <= braceAt || bytes[start + braceAt] !== openBrace) return false
-  for (let i = 1; i < braceAt; i++) if (bytes[start + i] !== common[i]) return false
+  for (let i = 1; i < braceAt; i++) if (bytes[start + i] !== commonPrefix[i]) return false
   return true
 }
 
@@ -71,18 +71,18 @@ export function slotMark(slot: number): number {
 }
 
 function findMarks(): Uint16Array {
-  const found = new Uint16Array(slotCount)
+  const markBySlot = new Uint16Array(slotCount)
   const pair = new Uint8Array(2)
   for (let mark = 0xffff; mark >= 0; mark--) {
     pair[0] = mark >> 8
     pair[1] = mark
-    if (pair[0] !== closeBrace && pair[1] !== closeBrace) found[crc16(pair, 0, 2) & (slotCount - 1)] = mark
+    if (pair[0] !== closeBrace && pair[1] !== closeBrace) markBySlot[crc16(pair, 0, 2) & (slotCount - 1)] = mark
   }
-  return found
+  return markBySlot
 }
 
 /** Where the bytes after the slot mark of a hidden key begin. */
-export function behindSlotMark(bytes: Uint8Array, start: number, end: number): number {
+export function afterSlotMark(bytes: Uint8Array, start: number, end: number): number {
   let at = start + hiddenPrefixBytes
   while (at < end && bytes[at] !== openBrace) at++
   return Math.min(at + slotMarkBytes, end)

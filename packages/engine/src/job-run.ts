@@ -6,7 +6,7 @@ import { CaskadeError } from './errors.js'
 import { openNodeStorage } from './io/node-storage.js'
 import type { Storage } from './io/storage.js'
 import { packError } from './jobs/job-error.js'
-import type { JobAnswer, PostedJob } from './jobs/worker-pool.js'
+import type { JobResponse, PostedJob } from './jobs/worker-pool.js'
 import type { KeyRing } from './key-ring.js'
 import { runAllocate, runCreate, type SegmentJob } from './log/segment-jobs.js'
 import { runSample } from './lsm/garbage/sample-run.js'
@@ -55,7 +55,7 @@ export function runJob(storage: Storage, job: StoreJob, stopping?: Int32Array): 
 }
 
 /** Runs a job that was posted to a thread of the pool. */
-export function answerJob({ job, mmap, keys, stopping }: PostedJob): JobAnswer {
+export function runPostedJob({ job, mmap, keys, stopping }: PostedJob): JobResponse {
   try {
     if (Atomics.load(stopping, 0) !== 0) throw new CaskadeError('CASKADE_ABORTED', 'the store is closing')
     const storage = withEncryption(openNodeStorage({ mmap }), keys as KeyRing | undefined)

@@ -23,8 +23,8 @@ describe('JsonScanner', () => {
     const mutated = fc
       .tuple(fc.json({ maxDepth: 3 }), fc.nat(), fc.constantFrom(...'{}[],:"\\0123-+.eEtfnu \n\u0001'))
       .map(([text, at, insert]) => {
-        const place = at % (text.length + 1)
-        return text.slice(0, place) + insert + text.slice(place + (at % 2))
+        const position = at % (text.length + 1)
+        return text.slice(0, position) + insert + text.slice(position + (at % 2))
       })
       .filter((text) => !/\p{Surrogate}/u.test(text))
     const parses = (text: string) => {

@@ -73,7 +73,7 @@ export class JsonScanner {
     throw new JsonSyntaxError(`expected ${expected}, found ${found}`, this.#at)
   }
 
-  #space(): void {
+  #skipWhitespace(): void {
     const { bytes } = this
     let at = this.#at
     for (; at < this.#end; at++) {
@@ -85,11 +85,11 @@ export class JsonScanner {
 
   /** The next byte that is not white space, or -1 at the end. It is not consumed. */
   peek(): number {
-    this.#space()
+    this.#skipWhitespace()
     return this.#at < this.#end ? this.bytes[this.#at]! : -1
   }
 
-  #take(byte: number, expected: string): void {
+  #expect(byte: number, expected: string): void {
     if (this.peek() !== byte) this.fail(expected)
     this.#at++
   }
@@ -101,7 +101,7 @@ export class JsonScanner {
 
   /** Calls `member` with the name of each member of an object. It must consume the value. `expected`: see `string`. */
   object(member: (name: string) => void, expected?: readonly string[]): void {
-    this.#take(objectOpen, 'an object')
+    this.#expect(objectOpen, 'an object')
     if (this.peek() === objectClose) {
       this.#at++
       return
@@ -109,11 +109,11 @@ export class JsonScanner {
     for (;;) {
       if (this.peek() !== quote) this.fail('a member name')
       const name = this.string(expected)
-      this.#take(colon, '":"')
+      this.#expect(colon, '":"')
       member(name)
       if (this.peek() === comma) this.#at++
       else {
-        this.#take(objectClose, '"," or "}"')
+        this.#expect(objectClose, '"," or "}"')
         return
       }
     }
@@ -121,7 +121,7 @@ export class JsonScanner {
 
   /** Calls `element` for each element of an array. It must consume the element. */
   array(element: () => void): void {
-    this.#take(arrayOpen, 'an array')
+    this.#expect(arrayOpen, 'an array')
     if (this.peek() === arrayClose) {
       this.#at++
       return
@@ -130,7 +130,7 @@ export class JsonScanner {
       element()
       if (this.peek() === comma) this.#at++
       else {
-        this.#take(arrayClose, '"," or "]"')
+        this.#expect(arrayClose, '"," or "]"')
         return
       }
     }
@@ -205,7 +205,7 @@ export class JsonScanner {
   #skipName(): void {
     if (this.peek() !== quote) this.fail('a member name')
     this.#skipString()
-    this.#take(colon, '":"')
+    this.#expect(colon, '":"')
   }
 
   #skipScalar(byte: number): void {

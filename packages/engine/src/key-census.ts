@@ -1,5 +1,5 @@
 import { databaseCount, databaseOfKey } from './database-key-format.js'
-import { type Steps, visiting } from './listing.js'
+import { type Steps, visitRecords } from './listing.js'
 import { tagIs } from './spaces.js'
 import type { Store } from './store.js'
 
@@ -36,7 +36,7 @@ export const keyCensus = (store: CountedStore, scope: CensusScope): Steps<KeyCou
 export function* scanCensus(store: CountedStore, scope: CensusScope): Steps<KeyCount[]> {
   const census = emptyCensus()
   let seen = 0
-  yield* visiting(store, { keysOnly: true, limit: scannedRecordsMax }, ({ key, tag, expiresAt }) => {
+  yield* visitRecords(store, { keysOnly: true, limit: scannedRecordsMax }, ({ key, tag, expiresAt }) => {
     seen++
     const count = census[databaseOfKey(key)]
     if (count !== undefined && tagIs.counted(tag) && (scope === 'all' || expiresAt !== 0)) addKeys(count, 1, expiresAt)

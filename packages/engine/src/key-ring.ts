@@ -30,8 +30,8 @@ export function keyRingOf(options: EncryptionOptions | undefined): KeyRing | und
   const { keys, ...others } = isOptionsObject(options) ? options : { keys: undefined }
   if (!Array.isArray(keys) || keys.length === 0 || Object.keys(others).length > 0)
     throw new TypeError('the option encryption is { keys: [key, …] }, with at least one key and nothing else')
-  return Array.from(keys, (given: unknown, i) => {
-    const key = bytesOf(given)
+  return Array.from(keys, (input: unknown, i) => {
+    const key = bytesOf(input)
     if (key === undefined)
       throw new TypeError(
         `encryption key ${i + 1} is not ${keyBytes} bytes or ${2 * keyBytes} hexadecimal digits: make one with "caskade key new"`,

@@ -2,7 +2,7 @@ import { compareBytes, prefixSuccessor } from './bytes/bytes.js'
 import { databaseKeys, databaseOfKey, databasePrefixes } from './database-key-format.js'
 import type { Runtime } from './runtime.js'
 import { scanRange } from './scan-range.js'
-import { keysWithout, type Purpose, tagIs } from './spaces.js'
+import { keysExcludedFrom, type RecordPurpose, tagIs } from './spaces.js'
 import type { Entry, ReadOptions, Scan, ScanOptions, Store } from './store.js'
 
 /*
@@ -11,7 +11,7 @@ import type { Entry, ReadOptions, Scan, ScanOptions, Store } from './store.js'
  * the same code runs with `inTurns` beside other requests, and with `atOnce` inside a transaction.
  */
 
-export interface ListedStore {
+export interface ListableStore {
   readonly capabilities: Pick<Store['capabilities'], 'ordered'>
   scan(options: ScanOptions & ReadOptions): Iterable<Entry> & Pick<Scan, 'prepareStep' | 'passedKey'>
 }
@@ -19,7 +19,7 @@ export interface ListedStore {
 /** `limit` counts the records that are listed, not those that are passed. */
 export interface ListRange extends ScanOptions, ReadOptions {
   /** Absent: records of all kinds. */
-  readonly purpose?: Purpose | undefined
+  readonly purpose?: RecordPurpose | undefined
   /** Absent: of all databases, or of none. Keys and bounds are as the store has them. */
   readonly database?: number | undefined
 }
@@ -40,7 +40,7 @@ export type Steps<T> = Generator<Pause, T, undefined>
 
 const workPerPause = 64
 /** The work of one `Scan.prepareStep`. */
-export const preparingWork = 512
+export const prepareStepWork = 512
 /** So many bytes take as long as a small record. */
 const bytesPerWork = 512
 /** A turn ends after this work, or earlier after this time: a disk or a caller may be slow. */
@@ -48,7 +48,7 @@ const workPerTurn = 8192
 const turnMs = 5
 
 /** See `Store.prepareScan`. */
-export function* sorting(store: Pick<Store, 'prepareScan'>): Steps<void> {
+export function* sortSteps(store: Pick<Store, 'prepareScan'>): Steps<void> {
   while (!store.prepareScan()) yield new Pause(undefined, workPerTurn)
 }
 
@@ -57,26 +57,26 @@ export const isListedIn = ({ purpose, database }: ListRange, { key, tag }: Pick<
   (purpose === undefined || tagIs[purpose](tag)) && (database === undefined || databaseOfKey(key) === database)
 
 /** The records as they are at the first step, and pauses. */
-export function* listing(store: ListedStore, range: ListRange): Generator<Entry | Pause, undefined, undefined> {
-  const scans = scannedParts(store, range).map((part) => store.scan(part))
+export function* listing(store: ListableStore, range: ListRange): Generator<Entry | Pause, undefined, undefined> {
+  const scans = scanRangesOf(store, range).map((part) => store.scan(part))
   const iterators = scans.map((scan) => scan[Symbol.iterator]())
   let left = range.limit ?? Number.POSITIVE_INFINITY
-  let passed: Uint8Array | undefined
+  let lastKey: Uint8Array | undefined
   let work = 0
   try {
     for (const [index, scan] of scans.entries())
       while (left > 0) {
         while (scan.prepareStep?.() === false) {
-          passed = scan.passedKey?.() ?? passed
-          yield new Pause(passed, preparingWork)
+          lastKey = scan.passedKey?.() ?? lastKey
+          yield new Pause(lastKey, prepareStepWork)
         }
         const { done, value: entry } = iterators[index]!.next()
         if (done) break
         if (work >= workPerPause) {
-          yield new Pause(passed, work)
+          yield new Pause(lastKey, work)
           work = 0
         }
-        passed = entry.key
+        lastKey = entry.key
         work += 1 + Math.floor((entry.key.length + entry.value.length) / bytesPerWork)
         if (!isListedIn(range, entry)) continue
         left--
@@ -95,7 +95,7 @@ const workPerScanMin = 16_384
  * meanwhile, so it continues with a new scan from time to time. It may therefore list records that were written after its start.
  */
 export function* renewedListing(
-  store: ListedStore & Pick<Store, 'logged'>,
+  store: ListableStore & Pick<Store, 'logged'>,
   range: Pick<ListRange, 'purpose' | 'sortsAhead'>,
 ): Generator<Entry | Pause, undefined, undefined> {
   const firstSequence = store.capabilities.ordered ? store.logged!.sequence : -1
@@ -120,7 +120,7 @@ export function* renewedListing(
 }
 
 /** In an ordered store they leave out other databases and hidden spaces. */
-function scannedParts({ capabilities }: ListedStore, { purpose, database, ...options }: ListRange): ScanOptions[] {
+function scanRangesOf({ capabilities }: ListableStore, { purpose, database, ...options }: ListRange): ScanOptions[] {
   if (purpose === undefined && database === undefined) return [options]
   if (!capabilities.ordered) return [{ ...options, limit: undefined }]
   const { lower, upper } = scanRange(options)
@@ -133,13 +133,13 @@ function scannedParts({ capabilities }: ListedStore, { purpose, database, ...opt
       : [{ gte, lt, reverse, keysOnly, snapshot, onDamage, sortsAhead }]
   }
   if (database) return within(databasePrefixes[database], prefixSuccessor(databasePrefixes[database]!))
-  const gap = database === 0 ? databaseKeys : keysWithout(purpose!)
+  const gap = database === 0 ? databaseKeys : keysExcludedFrom(purpose!)
   const parts = [...within(undefined, gap.gte), ...within(gap.lt, undefined)]
   return reverse ? parts.reverse() : parts
 }
 
 /** Calls `visit` for each record, until it returns false. */
-export function* visiting(store: ListedStore, range: ListRange, visit: (entry: Entry) => unknown): Steps<void> {
+export function* visitRecords(store: ListableStore, range: ListRange, visit: (entry: Entry) => unknown): Steps<void> {
   for (const step of listing(store, range))
     if (step instanceof Pause) yield step
     else if (visit(step) === false) return
@@ -158,7 +158,7 @@ export interface ListPage {
   readonly last: Uint8Array | undefined
 }
 
-export function* paging(store: ListedStore, options: ListRange & PageLimits): Steps<ListPage> {
+export function* listPage(store: ListableStore, options: ListRange & PageLimits): Steps<ListPage> {
   const { bytesMax = Number.POSITIVE_INFINITY, workMax = Number.POSITIVE_INFINITY, ...range } = options
   const entries: Entry[] = []
   let [bytes, work] = [0, 0]
@@ -175,8 +175,8 @@ export function* paging(store: ListedStore, options: ListRange & PageLimits): St
 }
 
 /** The first record of a range, without its value. */
-export function* firstIn(store: ListedStore, range: ListRange): Steps<Entry | undefined> {
-  return (yield* paging(store, { ...range, limit: 1, keysOnly: true })).entries[0]
+export function* firstIn(store: ListableStore, range: ListRange): Steps<Entry | undefined> {
+  return (yield* listPage(store, { ...range, limit: 1, keysOnly: true })).entries[0]
 }
 
 /** `undefined`: the steps were given up, because they take more than this work. */
@@ -202,15 +202,15 @@ export function atOnce<T>(steps: Steps<T>): T {
   }
 }
 
-type Turns = Pick<Runtime, 'nowMs' | 'nextTurn'>
+type TurnScheduler = Pick<Runtime, 'nowMs' | 'nextTurn'>
 
 /** Begins at once. The result is a promise only if the work takes more than one turn of the event loop. */
-export function inTurns<T>(runtime: Turns, steps: Steps<T>): T | Promise<T> {
+export function inTurns<T>(runtime: TurnScheduler, steps: Steps<T>): T | Promise<T> {
   const first = runTurn(runtime, steps)
   return first.done ? first.value : inLaterTurns(runtime, steps)
 }
 
-async function inLaterTurns<T>(runtime: Turns, steps: Steps<T>): Promise<T> {
+async function inLaterTurns<T>(runtime: TurnScheduler, steps: Steps<T>): Promise<T> {
   for (;;) {
     await runtime.nextTurn().catch((error: unknown) => steps.throw(error))
     const { done, value } = runTurn(runtime, steps)
@@ -218,7 +218,7 @@ async function inLaterTurns<T>(runtime: Turns, steps: Steps<T>): Promise<T> {
   }
 }
 
-function runTurn<T>(runtime: Turns, steps: Steps<T>): IteratorResult<Pause, T> {
+function runTurn<T>(runtime: TurnScheduler, steps: Steps<T>): IteratorResult<Pause, T> {
   const endMs = runtime.nowMs() + turnMs
   for (let work = 0; ; ) {
     const step = steps.next()

@@ -4,29 +4,29 @@ import { segmentBytesMax } from './log/segment-format.js'
 import type { RecordLogOptions } from './record-log.js'
 import type { OpenOptions } from './store.js'
 
-interface Rule {
+interface OptionRule {
   expected: string
   error: typeof TypeError | typeof RangeError
   allows(value: unknown): boolean
 }
 
-const oneOf = (...names: string[]): Rule => ({
+const oneOf = (...names: string[]): OptionRule => ({
   expected: names.map((name) => `'${name}'`).join(' or '),
   error: TypeError,
   allows: (value) => names.includes(value as string),
 })
-const wholeNumber = (unit: string, min: number, max: number): Rule => ({
+const wholeNumber = (unit: string, min: number, max: number): OptionRule => ({
   expected: `a whole number of ${unit} from ${min} to ${max}`,
   error: RangeError,
   allows: (value) => Number.isSafeInteger(value) && (value as number) >= min && (value as number) <= max,
 })
-const ofType = (type: 'boolean' | 'function'): Rule => ({
+const ofType = (type: 'boolean' | 'function'): OptionRule => ({
   expected: `a ${type}`,
   error: TypeError,
   allows: (value) => typeof value === type,
 })
 
-const rules: Record<keyof OpenOptions, Rule> = {
+const rules: Record<keyof OpenOptions, OptionRule> = {
   store: oneOf('lsm', 'bitcask'),
   durability: oneOf('os', 'interval', 'sync'),
   // With a longer delay, Node's timers fire at once.
@@ -72,7 +72,7 @@ const rules: Record<keyof OpenOptions, Rule> = {
   onEvent: ofType('function'),
 }
 
-const recordLogRules: Record<keyof RecordLogOptions, Rule> = {
+const recordLogRules: Record<keyof RecordLogOptions, OptionRule> = {
   mmap: rules.mmap,
   segmentBytes: rules.memtableBytes,
   onEvent: rules.onEvent,
@@ -97,14 +97,14 @@ export function checkRecordLogOptions(directory: string, options: RecordLogOptio
   check('openRecordLog', recordLogRules, directory, options)
 }
 
-function check(caller: string, rules: Record<string, Rule>, directory: string, options: object): void {
+function check(caller: string, rules: Record<string, OptionRule>, directory: string, options: object): void {
   if (typeof directory !== 'string' || directory === '' || directory.includes('\0'))
-    throw new TypeError(`the directory of a store is a path, not ${shown(directory)}`)
+    throw new TypeError(`the directory of a store is a path, not ${describeValue(directory)}`)
   checkOptionsObject(caller, options)
   for (const [name, value] of Object.entries(options)) {
     const rule = Object.hasOwn(rules, name) ? rules[name] : undefined
     if (rule === undefined)
-      throw new TypeError(`${caller} has no option ${shown(name)}; it has ${Object.keys(rules).join(', ')}`)
+      throw new TypeError(`${caller} has no option ${describeValue(name)}; it has ${Object.keys(rules).join(', ')}`)
     checkValue(name, rule, value)
   }
 }
@@ -115,13 +115,13 @@ export function checkKnownOptions(caller: string, options: OpenOptions): void {
   for (const [name, rule] of Object.entries(rules)) checkValue(name, rule, options[name as keyof OpenOptions])
 }
 
-function checkValue(name: string, rule: Rule, value: unknown): void {
+function checkValue(name: string, rule: OptionRule, value: unknown): void {
   if (value === undefined || rule.allows(value)) return
   const error = rule.error === RangeError && typeof value !== 'number' ? TypeError : rule.error
-  throw new error(`the option ${name} is ${rule.expected}, not ${shown(value)}`)
+  throw new error(`the option ${name} is ${rule.expected}, not ${describeValue(value)}`)
 }
 
-function shown(value: unknown): string {
+function describeValue(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value.length > 40 ? `${value.slice(0, 40)}…` : value)
   if (typeof value === 'number' || typeof value === 'boolean' || value === null || value === undefined)
     return String(value)

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { join, resolve } from 'node:path'
 import { BitcaskStore, bitcaskDefaults } from './bitcask/bitcask-store.js'
-import { KeptCatalog } from './database/kept-catalog.js'
+import { ManifestCatalog } from './database/manifest-catalog.js'
 import { isProcessDedicated } from './dedicated-process.js'
 import { withEncryption } from './encryption/encrypted-storage.js'
 import { checkKeys } from './encryption/key-check.js'
@@ -10,7 +10,7 @@ import { isCopyOnWrite } from './io/copy-on-write.js'
 import { memoryLimitBytes, sizeForMemory } from './io/memory-limit.js'
 import { openNodeStorage } from './io/node-storage.js'
 import type { Storage } from './io/storage.js'
-import { answerJob } from './job-run.js'
+import { runPostedJob } from './job-run.js'
 import { WorkerPool } from './jobs/worker-pool.js'
 import { type KeyRing, keyRingOf } from './key-ring.js'
 import { waitForLock } from './lock-wait.js'
@@ -30,7 +30,7 @@ import type { OpenOptions, Store, StoreKind } from './store.js'
 import type { FeatureHost } from './store-features.js'
 
 /** The threads of this process, shared by all stores. */
-const pool = new WorkerPool(new URL('./job-worker.js', import.meta.url), answerJob)
+const pool = new WorkerPool(new URL('./job-worker.js', import.meta.url), runPostedJob)
 
 const newSalt = () => randomBytes(4).readUInt32LE()
 
@@ -93,7 +93,7 @@ function openStoreNow(pool: WorkerPool, directory: string, options: OpenOptions)
   const storage = storageFor(directory, mmap, keys)
   const refusal = options.isMember === true ? undefined : memberRefusal(storage, directory)
   const memtableBytes = options.memtableBytes ?? sizeForMemory(lsmDefaults.memtableBytes)
-  const whole = {
+  const resolvedOptions = {
     ...lsmDefaults,
     memtableBytes,
     policy: policyFor(memtableBytes),
@@ -106,13 +106,13 @@ function openStoreNow(pool: WorkerPool, directory: string, options: OpenOptions)
       bloomBitsPerKey: options.bloomBitsPerKey ?? lsmDefaults.tables.bloomBitsPerKey,
       compression: options.compression ?? lsmDefaults.tables.compression,
     },
-    addFeatures: (host: FeatureHost) => new KeptCatalog(host, options.runtime),
+    addFeatures: (host: FeatureHost) => new ManifestCatalog(host, options.runtime),
     clock: options.clock ?? systemClock,
     isServer: isServer(options),
     salt: newSalt,
     onEvent: options.onEvent ?? (() => {}),
   }
-  return LsmStore.open(storage, directory, whole, runners)
+  return LsmStore.open(storage, directory, resolvedOptions, runners)
 }
 
 function openBitcask(
@@ -121,7 +121,7 @@ function openBitcask(
   mmap: 'auto' | 'off',
   runners: StoreRunners,
 ): Promise<Store> {
-  const whole = {
+  const resolvedOptions = {
     ...bitcaskDefaults,
     dataFileBytes: sizeForMemory(bitcaskDefaults.dataFileBytes),
     ...Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)),
@@ -130,7 +130,7 @@ function openBitcask(
     salt: newSalt,
     onEvent: options.onEvent ?? (() => {}),
   }
-  return BitcaskStore.open(openNodeStorage({ mmap }), directory, whole, runners)
+  return BitcaskStore.open(openNodeStorage({ mmap }), directory, resolvedOptions, runners)
 }
 
 /**
@@ -147,13 +147,13 @@ function openRecordLogNow(directory: string, options: RecordLogOptions): Promise
   // All of its files are segments, and it must know whether they are mapped.
   const mmap = isCopyOnWrite(directory) ? 'off' : mappingFor(options.mmap)
   const { segmentBytes = sizeForMemory(64 << 20), onEvent = () => {}, onDamage } = options
-  const whole = { segmentBytes, onEvent, onDamage, salt: newSalt, later: inNextTurn }
+  const resolvedOptions = { segmentBytes, onEvent, onDamage, salt: newSalt, later: inNextTurn }
   const keys = keyRingOf(options.encryption)
   const runners = { allocator: pool.runner('writers', mmap, keys), remover: pool.runner('writers', mmap, keys) }
   const storage = storageFor(directory, mmap, keys)
   const refusal = options.isMember === true ? undefined : memberRefusal(storage, directory)
   if (refusal !== undefined) throw refusal
-  return StoredRecordLog.open(storage, directory, whole, runners)
+  return StoredRecordLog.open(storage, directory, resolvedOptions, runners)
 }
 
 /** The backend of the store in a directory; `undefined` if there is no store. Takes no lock. */

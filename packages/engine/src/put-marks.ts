@@ -17,8 +17,8 @@ export class PutMarks {
 
   /** From 1 up. `hash`: see `markedHash`. */
   markOf(hash: number): number {
-    const known = this.#newer.get(hash)
-    if (known !== undefined) return known
+    const existing = this.#newer.get(hash)
+    if (existing !== undefined) return existing
     const mark = this.#older.get(hash) ?? ++this.#count
     if (this.#newer.size >= keysMin) {
       this.#older = this.#newer

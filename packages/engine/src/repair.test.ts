@@ -12,8 +12,8 @@ test.each(['auto', 'off'] as const)('a bitcask store that lost its manifest is r
     const store = await openStore(directory, options)
     for (let i = 0; i < 100; i++) store.putSync(Buffer.from(`key ${i}`), Buffer.from(`value ${i}`))
     await store.close()
-    const sound = { damage: [], lost: [], recordsSalvaged: 0, manifestRebuilt: false }
-    expect(await repairStore(directory, { mmap })).toEqual(sound)
+    const noDamage = { damage: [], lost: [], recordsSalvaged: 0, manifestRebuilt: false }
+    expect(await repairStore(directory, { mmap })).toEqual(noDamage)
     for (const name of await readdir(directory)) if (/^(CURRENT|MANIFEST)/.test(name)) await rm(join(directory, name))
     await expect(openStore(directory, options)).rejects.toMatchObject({ code: 'CASKADE_CORRUPTION' })
     expect(await repairStore(directory, { mmap })).toMatchObject({ lost: [], manifestRebuilt: true })
@@ -52,14 +52,14 @@ test.each(['auto', 'off'] as const)(
     try {
       const path = join(directory, 'log')
       const log = await openRecordLog(path, { mmap })
-      const place = log.append(Buffer.from('record'), 0, 6)
+      const position = log.append(Buffer.from('record'), 0, 6)
       log.commit()
       await log.close()
       await expect(openStore(path)).rejects.toMatchObject(refusal)
       await expect(repairStore(path)).rejects.toMatchObject(refusal)
       expect(storeKind(path)).toBeUndefined()
       const again = await openRecordLog(path, { mmap })
-      const { bytes, start, end } = again.read(place)
+      const { bytes, start, end } = again.read(position)
       expect(Buffer.from(bytes.subarray(start, end)).toString()).toBe('record')
       await again.close()
       const store = await openStore(join(directory, 'store'))

@@ -40,7 +40,7 @@ export async function repairStore(
   checkKnownOptions('repairStore', options)
   const disk = forSalvage(openNodeStorage({ mmap: mappingFor(options.mmap) }))
   const salt = () => randomBytes(4).readUInt32LE()
-  const path = existing(disk, resolve(directory))
+  const path = requireDirectory(disk, resolve(directory))
   const keys = keyRingOf(options.encryption)
   checkKeys(disk, path, keys, true)
   const storage = withEncryption(disk, keys)
@@ -72,7 +72,7 @@ export async function destroyStore(directory: string): Promise<void> {
   const storage = openNodeStorage({ mmap: 'off' })
   const refusal = memberRefusal(storage, resolve(directory))
   if (refusal !== undefined) throw refusal
-  await destroyDirectory(storage, existing(storage, resolve(directory)))
+  await destroyDirectory(storage, requireDirectory(storage, resolve(directory)))
 }
 
 export async function destroyDirectory(storage: Storage, directory: string): Promise<void> {
@@ -98,7 +98,7 @@ export async function destroyDirectory(storage: Storage, directory: string): Pro
 }
 
 /** Throws if there is no such directory. Without this check, taking the lock would create it. */
-function existing(storage: Storage, directory: string): string {
+function requireDirectory(storage: Storage, directory: string): string {
   try {
     storage.list(directory)
     return directory

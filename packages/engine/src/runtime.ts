@@ -71,9 +71,9 @@ export function sleepUnless(runtime: Runtime, ms: number, signal: AbortSignal | 
 export async function until(
   runtime: Runtime,
   { timeoutMs, everyMs }: { readonly timeoutMs: number; readonly everyMs: number },
-  holds: () => boolean | Promise<boolean>,
+  predicate: () => boolean | Promise<boolean>,
 ): Promise<boolean> {
-  for (const deadlineMs = runtime.nowMs() + timeoutMs; !(await holds()); await runtime.sleep(everyMs))
+  for (const deadlineMs = runtime.nowMs() + timeoutMs; !(await predicate()); await runtime.sleep(everyMs))
     if (runtime.nowMs() >= deadlineMs) return false
   return true
 }

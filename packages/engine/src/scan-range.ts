@@ -67,7 +67,7 @@ export const isWithinDerived = ({ lower, upper }: KeyInterval): boolean =>
   compareBytes(upper, derivedKeys.lt) <= 0
 
 /** The space that has all keys of the interval. 0: there is none. */
-export function spaceAround({ lower, upper }: KeyInterval): number {
+export function spaceContaining({ lower, upper }: KeyInterval): number {
   const space = lower === undefined ? 0 : spaceOf(lower, 0, lower.length)
   return space !== 0 && upper !== undefined && compareBytes(upper, hiddenPrefix(space + 1)) <= 0 ? space : 0
 }

@@ -8,12 +8,12 @@ import { valueTag } from './value-tag.js'
  * - `derived`: a database makes it from its other records, so such a copy makes it again.
  * - `inHistory`: its changes are in the history.
  */
-export type Purpose = 'listed' | 'counted' | 'copied' | 'derived' | 'inHistory'
+export type RecordPurpose = 'listed' | 'counted' | 'copied' | 'derived' | 'inHistory'
 
 /** `head`: of a collection. `page`: also an owner record. `derived`: history and indexes. `note`: a lock, an outcome or a token. */
 export type RecordKind = 'value' | 'head' | 'page' | 'derived' | 'note'
 
-interface KindRules extends Readonly<Record<Purpose, boolean>> {
+interface KindRules extends Readonly<Record<RecordPurpose, boolean>> {
   /** The kind has the tags from this one up to that of the next kind. */
   readonly tag: number
 }
@@ -33,27 +33,30 @@ const kindsByTag = Array.from({ length: 16 }, (_, tag) => kinds.findLast((kind) 
 /** For the code that writes a kind, or that looks for its own records. Others ask for a purpose. */
 export const kindOf = (tag: number): RecordKind => kindsByTag[tag] ?? 'value'
 
-function testOf(purpose: Purpose): (tag: number) => boolean {
+function tagPredicate(purpose: RecordPurpose): (tag: number) => boolean {
   const tags = kindsByTag.reduce((bits, kind, tag) => bits | (Number(recordKinds[kind][purpose]) << tag), 0)
   return (tag) => ((tags >> tag) & 1) === 1
 }
 
 /** Such as `tagIs.listed(tag)`. */
-export const tagIs: Readonly<Record<Purpose, (tag: number) => boolean>> = {
-  listed: testOf('listed'),
-  counted: testOf('counted'),
-  copied: testOf('copied'),
-  derived: testOf('derived'),
-  inHistory: testOf('inHistory'),
+export const tagIs: Readonly<Record<RecordPurpose, (tag: number) => boolean>> = {
+  listed: tagPredicate('listed'),
+  counted: tagPredicate('counted'),
+  copied: tagPredicate('copied'),
+  derived: tagPredicate('derived'),
+  inHistory: tagPredicate('inHistory'),
 }
 
 /** As `tagIs`, for a directory of any program. One that uses the engine itself may give its values the tags 13 and 14. */
-export function recordIs(purpose: Purpose, { key, tag }: { readonly key: Uint8Array; readonly tag: number }): boolean {
+export function recordIs(
+  purpose: RecordPurpose,
+  { key, tag }: { readonly key: Uint8Array; readonly tag: number },
+): boolean {
   const kind = kindOf(tag)
   // By the key, so that it also works for a deletion, which has no tag.
   if (isPageKey(key)) return recordKinds.page[purpose]
-  const isOfProgram = kind === 'page' || (kind === 'derived' && !isDerivedKey(key))
-  return recordKinds[isOfProgram ? 'value' : kind][purpose]
+  const isUserRecord = kind === 'page' || (kind === 'derived' && !isDerivedKey(key))
+  return recordKinds[isUserRecord ? 'value' : kind][purpose]
 }
 
 /** Whether a record with this tag is a head, a page or an owner record. */
@@ -71,7 +74,7 @@ export const pageKeys: KeySpan = { gte: hiddenPrefix(hiddenSpace.page), lt: hidd
 export const isPageKey = (key: Uint8Array): boolean => hiddenSpaceOf(key, 0, key.length) >> 1 === hiddenSpace.page >> 1
 
 /** Keys among which no record serves the purpose, so that a listing can jump over them. */
-export function keysWithout(purpose: Purpose): KeySpan {
+export function keysExcludedFrom(purpose: RecordPurpose): KeySpan {
   const { page, derived } = recordKinds
   return { gte: (page[purpose] ? derivedKeys : pageKeys).gte, lt: derived[purpose] ? derivedKeys.gte : derivedKeys.lt }
 }

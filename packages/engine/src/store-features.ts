@@ -43,7 +43,7 @@ export interface FeatureHost {
   readonly store: Store
   readonly plain: PlainWrites
   /** From the manifest. */
-  readonly found: CatalogState | undefined
+  readonly initialState: CatalogState | undefined
   readonly isReadOnly: boolean
   /** Absent: there are no files, and nothing can be lost. */
   readonly witnesses?: Witnesses
@@ -53,9 +53,9 @@ export interface FeatureHost {
    * Appends the state to the manifest, or throws with nothing changed. Resolves when it is on disk. `isUrgent`: it is there
    * before the call returns.
    */
-  note(state: CatalogState, isUrgent: boolean): Promise<void>
+  persist(state: CatalogState, isUrgent: boolean): Promise<void>
   /** From now on all writes go through the hook, and scans leave out derived records. `undefined`: no longer. */
-  use(hook: CommitHook | undefined): void
+  setCommitHook(hook: CommitHook | undefined): void
   isDiskFull(): boolean
   everySecond?(run: () => void): () => void
   onEvent?(event: StoreEvent): void
@@ -72,9 +72,9 @@ export interface StoreFeatures extends StoreCatalog {
   /** Call it before records from `first` to `last` change without a commit. Without these: any records. */
   rebuildIndexes(first?: Uint8Array, last?: Uint8Array): void
   /** For writes that go past the history. Readers get a reset, but not before the returned function is called. */
-  resetSoon(): () => void
+  beginReset(): () => void
   /** The next open takes it that writes were lost, unless the store is closed with all of them on disk. */
-  distrust(): void
+  discardWitness(): void
   /** Ends readers and background work. */
   stop(): void
   /** After the last write. `isOnDisk`: no write can be lost any more. */

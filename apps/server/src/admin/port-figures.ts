@@ -1,4 +1,4 @@
-import type { PageCacheFigures } from '@caskade/engine/internal'
+import type { PageCacheStats } from '@caskade/engine/internal'
 import type { LatencyHistogram } from '../redis/statistics/reply-statistics.js'
 import type { RespCounters } from '../redis/statistics/resp-counters.js'
 import type { HttpCounters } from './metrics/http-counters.js'
@@ -26,7 +26,7 @@ export interface RespFigures {
   readonly counters: Readonly<RespCounters>
   readonly connections: number
   readonly clientBytes: number
-  readonly collectionCache: PageCacheFigures
+  readonly collectionCache: PageCacheStats
   readonly errorsByCode: ReadonlyMap<string, number>
   commandStats(): Iterable<CommandFigures>
   bucketsByKind(): number[][]

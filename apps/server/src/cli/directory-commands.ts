@@ -18,7 +18,7 @@ import {
   type VerifyReport,
   versionMin,
 } from '@caskade/engine'
-import { copyCatalog, leftOutBy, realRuntime, recordIs, stuckIndex } from '@caskade/engine/internal'
+import { copyCatalog, omissionMessages, realRuntime, recordIs, waitForIndexBuilds } from '@caskade/engine/internal'
 import { replacedLines } from '../admin/scrub/replaced-records.js'
 import { bucketFileErrors, bucketFileOf } from '../backup/bucket-file.js'
 import { encryptionFrom } from '../config/encryption-config.js'
@@ -152,10 +152,10 @@ export const convert: Command = async ({ config, args, out, err }) => {
   const catalog = source.bareCatalog!.value
   const records = await copyRecords(source, target)
   await copyCatalog(way, catalog, target)
-  const stuck = target.catalog && (await stuckIndex(target.catalog.indexes, () => realRuntime.sleep(20)))
+  const stuck = target.catalog && (await waitForIndexBuilds(target.catalog.indexes, () => realRuntime.sleep(20)))
   if (stuck) throw new CliError(exitCode.failed, `the index ${stuck.name} cannot be built: ${stuck.problem!.message}`)
   await target.sync()
-  warn(err, leftOutBy(way, { ...catalog, buckets: existsSync(bucketFileOf(from)) ? 'unknown' : [] }))
+  warn(err, omissionMessages(way, { ...catalog, buckets: existsSync(bucketFileOf(from)) ? 'unknown' : [] }))
   if (storeExists(stateDirectoryOf(from))) {
     const { examineMember } = await import('../backup/stopped-member.js')
     const { missingKeys, caveats } = await examineMember(join(from, 'cluster'), isEncrypted ? keys : undefined)

@@ -13,7 +13,7 @@ import {
   type VerifyOptions,
   verifyBackup,
 } from '@caskade/backup'
-import { leftOutBy } from '@caskade/engine/internal'
+import { omissionMessages } from '@caskade/engine/internal'
 import { encryptionFrom } from '../config/encryption-config.js'
 import { keyLinesOf, readSecretFile } from '../config/secret-file.js'
 import { countOf } from '../number-text.js'
@@ -211,7 +211,7 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
   const buckets = result.omittedBuckets.map((prefix) => ({ prefix }))
   warn(
     err,
-    leftOutBy(client ? 'targetToServer' : 'targetToDirectory', {
+    omissionMessages(client ? 'targetToServer' : 'targetToDirectory', {
       history: true,
       users: 'unknown',
       eviction: result.omitsEviction,

@@ -13,13 +13,13 @@ import {
   type CensusScope,
   type KeyCount,
   keyCensus,
-  type ListedStore,
+  type ListableStore,
   type ListRange,
-  paging,
+  listPage,
   type Steps,
-  sorting,
+  sortSteps,
   tagIs,
-  visiting,
+  visitRecords,
 } from '@caskade/engine/internal'
 
 export interface DatabaseSize {
@@ -31,7 +31,7 @@ export interface DatabaseSize {
 /** Clients and monitors ask for sizes regularly. That must not make the writer sort all that it writes. */
 function* countWithoutSortingAhead(store: Store, range: ListRange): Steps<Required<DatabaseSize>> {
   const size = { keys: 0, expiring: { keys: 0, expirySum: 0 } }
-  yield* visiting(store, { ...range, keysOnly: true, sortsAhead: false }, ({ expiresAt }) => {
+  yield* visitRecords(store, { ...range, keysOnly: true, sortsAhead: false }, ({ expiresAt }) => {
     size.keys++
     if (expiresAt !== 0) addKeys(size.expiring, 1, expiresAt)
   })
@@ -98,9 +98,9 @@ export function* mayHaveDatabases(store: Store): Steps<boolean> {
   return false
 }
 
-export function* countIn(store: ListedStore, range: ListRange): Steps<number> {
+export function* countIn(store: ListableStore, range: ListRange): Steps<number> {
   let count = 0
-  yield* visiting(store, { ...range, keysOnly: true }, () => count++)
+  yield* visitRecords(store, { ...range, keysOnly: true }, () => count++)
   return count
 }
 
@@ -111,7 +111,7 @@ function* countedSizes(store: Store, keysEstimate: number, limit: number): Steps
   const counts = sizes.map(({ keys }) => keys)
   if (!counts.includes(limit)) return sizes
   counts.push((yield* countWithoutSortingAhead(store, { ...pageKeys, limit })).keys)
-  yield* sorting(store)
+  yield* sortSteps(store)
   // The large databases share the keys that were not counted with the pages of collections, by their bytes.
   const bytes = [...databasePrefixes.map((prefix) => ({ prefix })), pageKeys].map((range, index) => {
     if (counts[index]! < limit) return 0
@@ -125,7 +125,7 @@ function* countedSizes(store: Store, keysEstimate: number, limit: number): Steps
 
 /** The first keys in the order of their hashes are a random sample. */
 function* sampledSizes(store: Store, keysEstimate: number, limit: number): Steps<DatabaseSize[]> {
-  const { entries } = yield* paging(store, { keysOnly: true, limit })
+  const { entries } = yield* listPage(store, { keysOnly: true, limit })
   const weight = entries.length < limit ? 1 : keysEstimate / limit
   const found = entries.filter(({ tag }) => tagIs.counted(tag)).map(({ key }) => databaseOfKey(key))
   return databasePrefixes.map((_, database) => ({ keys: weight * found.filter((each) => each === database).length }))

@@ -211,7 +211,7 @@ export function applyWrites(store: CommandStore, reader: OperationReader, now: n
       const value = reader.valueBytes(i)
       const tag = reader.tagOf(i)
       // A restore writes pages apart from their heads.
-      if (kindOf(tag) === 'page') store.batches?.forgetAll()
+      if (kindOf(tag) === 'page') store.batches?.invalidateAll()
       version = store.putFrom(key, start, end, value, reader.valueStart(i), reader.valueEnd(i), expiresAt, tag, now)
     } else if (type === 'delete' && (!looksFirst || store.borrow(key, start, end) !== undefined))
       version = store.deleteFrom(key, start, end)

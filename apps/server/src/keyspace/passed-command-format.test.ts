@@ -72,7 +72,7 @@ test('the replies to a transaction, as the page of the format describes them', (
 })
 
 test('the read of a page of members, as the page of the format describes it', () => {
-  const cursor = { tag: 11, isBack: true, anchor: Buffer.from('m'), skip: 2 }
+  const cursor = { tag: 11, isReverse: true, anchor: Buffer.from('m'), skip: 2 }
   const read = { key: Buffer.from('a'), cursor, limit: 50 }
   const cursorText = Buffer.from('010b01' + '02000000' + '0100' + '6d', 'hex').toString('base64url')
   expect(hex(encodeMemberPageRead(read))).toBe(`18${'3200'}${'0e00'}${hex(Buffer.from(cursorText))}61`)

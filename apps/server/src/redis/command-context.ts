@@ -1,5 +1,5 @@
 import type { CommandStore, PartitionStore } from '@caskade/cluster'
-import type { ListedStore } from '@caskade/engine/internal'
+import type { ListableStore } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import type { Effects } from '../keyspace/effects.js'
 import type { Partitions } from '../routing/partitions.js'
@@ -78,7 +78,7 @@ export interface KeylessContext {
 }
 
 export interface KeylessNode {
-  readonly store: ListedStore
+  readonly store: ListableStore
   readonly cursors: Pick<ScanCursors, 'remember' | 'find' | 'restartsLeft'>
   readonly effects: Effects
   readonly pubsub: {

@@ -4,7 +4,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { createServer as createTlsServer } from 'node:tls'
 import { addressText, type ClientAddresses } from '@caskade/cluster'
 import { keyBytesMax, type Store, valueBytesMax as storeValueBytesMax } from '@caskade/engine'
-import { type Cancel, every, type PageCacheFigures } from '@caskade/engine/internal'
+import { type Cancel, every, type PageCacheStats } from '@caskade/engine/internal'
 import type { CommandFigures } from '../admin/port-figures.js'
 import { Backups } from '../backup/backups.js'
 import { invalidClasses, readEventClasses } from '../config/event-classes.js'
@@ -228,8 +228,8 @@ export class RespServer {
       .set('notifications', (setting: NotificationSetting) => notifications.adopt(setting))
   }
 
-  get collectionCache(): PageCacheFigures {
-    return this.#node.collections.cache.figures
+  get collectionCache(): PageCacheStats {
+    return this.#node.collections.cache.stats
   }
 
   get counters(): Readonly<RespCounters> {

@@ -9,7 +9,15 @@ import {
   slotOfKey,
   valueTag,
 } from '@caskade/engine'
-import { firstIn, inTurns, type ListRange, paging, type Runtime, type Steps, visiting } from '@caskade/engine/internal'
+import {
+  firstIn,
+  inTurns,
+  type ListRange,
+  listPage,
+  type Runtime,
+  type Steps,
+  visitRecords,
+} from '@caskade/engine/internal'
 import { loadKeys, loadOperations } from '../keyspace/key-loading.js'
 import type { KeyRange } from '../keyspace/keys.js'
 import {
@@ -116,11 +124,11 @@ export class AloneRoute implements Route {
 
   async list(range: ListedRange): Promise<EntryPage> {
     const { limit, bytesMax = pageBytesMax } = range
-    return inTurns(this.#runtime, paging(this.#store, { ...listRangeOf(range), limit, bytesMax }))
+    return inTurns(this.#runtime, listPage(this.#store, { ...listRangeOf(range), limit, bytesMax }))
   }
 
   async visit(range: ListedRange, visit: (entry: Entry) => boolean): Promise<void> {
-    return inTurns(this.#runtime, visiting(this.#store, listRangeOf(range), visit))
+    return inTurns(this.#runtime, visitRecords(this.#store, listRangeOf(range), visit))
   }
 
   async count({ slot, ...keys }: CountedKeys, watcher: RangeWatcher): Promise<number> {

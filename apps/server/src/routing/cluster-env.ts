@@ -7,8 +7,8 @@ import type {
   GarbageStep,
   Page,
   PageRange,
-  Round,
   Runtime,
+  TaskRound,
   Tasks,
 } from '@caskade/engine/internal'
 import { encodeGarbageStep } from '../keyspace/garbage-step.js'
@@ -127,7 +127,7 @@ export class ClusterEnv implements DatabaseEnv {
   }
 
   /** By entries of the journals, so that all owners of a partition keep the same records. */
-  async remove(range: { readonly gte: Uint8Array; readonly lt: Uint8Array }, round?: Round): Promise<void> {
+  async remove(range: { readonly gte: Uint8Array; readonly lt: Uint8Array }, round?: TaskRound): Promise<void> {
     for await (const _ of this.jobs.run({ action: { name: 'unindex' }, ranges: [range] })) await round?.pause(0)
   }
 

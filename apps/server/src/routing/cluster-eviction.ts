@@ -6,14 +6,14 @@ import {
   type Census,
   type DatabaseEnv,
   deleteVictims,
-  type EvictedDatabase,
+  type EvictionTarget,
   evictorName,
-  type Round,
-  unnoticed,
+  type TaskRound,
   type Victim,
-  type WalkedPart,
-  type WalkOrder,
+  type WalkRequest,
+  type WalkScope,
   walk,
+  withoutReadTracking,
 } from '@caskade/engine/internal'
 import { decodeEvictionStep, encodeEvictionStep } from '../keyspace/eviction-step.js'
 import { loadKeys } from '../keyspace/key-loading.js'
@@ -22,7 +22,7 @@ import { RequestError } from '../keyspace/request-error.js'
 import type { Partitions } from './partitions.js'
 import { WriteSteps } from './write-steps.js'
 
-export interface EvictingNode extends Pick<WalkedPart, 'reads' | 'onGarbage'> {
+export interface EvictingNode extends Pick<WalkScope, 'reads' | 'onGarbage'> {
   readonly settings: EvictionSettings
   /** Of the whole database, at the last count. */
   bytes: number | undefined
@@ -40,7 +40,7 @@ interface WalkQuestion {
   readonly about: 'eviction-walk'
   readonly asker: number
   readonly id: string
-  readonly order: WalkOrder
+  readonly order: WalkRequest
   readonly partitions: readonly number[]
 }
 
@@ -56,7 +56,7 @@ const silenceMsMax = 5000
 const unavailable = (message: string) => new RequestError('CASKADE_UNAVAILABLE', message)
 
 /** Eviction at one member. One of them runs the evictor, which has each leader walk its own keys. */
-export class ClusterEviction implements EvictedDatabase {
+export class ClusterEviction implements EvictionTarget {
   readonly #env: DatabaseEnv
   readonly #partitions: Partitions
   readonly #node: EvictingNode
@@ -110,7 +110,7 @@ export class ClusterEviction implements EvictedDatabase {
     return this.#writtenBytes
   }
 
-  async walk(order: WalkOrder, round: Round): Promise<(Census | Error)[]> {
+  async walk(order: WalkRequest, round: TaskRound): Promise<(Census | Error)[]> {
     const { node, runtime } = this.#partitions
     const { rows } = node.topology!
     const id = runtime.uniqueName()
@@ -152,14 +152,14 @@ export class ClusterEviction implements EvictedDatabase {
     const answer: WalkAnswer = {}
     const stopping = new AbortController()
     this.#walks.set(question.asker, { id: question.id, answer, stopping })
-    const run = async (round: Round) => void Object.assign(answer, await this.#walkHere(question, round))
+    const run = async (round: TaskRound) => void Object.assign(answer, await this.#walkHere(question, round))
     this.#env.tasks
       .runOnce(evictorName, 'shared', run, stopping.signal)
       .catch(({ message }: Error) => (answer.error = message))
     return answer
   }
 
-  async #walkHere({ order, partitions: asked }: WalkQuestion, round: Round): Promise<WalkAnswer> {
+  async #walkHere({ order, partitions: asked }: WalkQuestion, round: TaskRound): Promise<WalkAnswer> {
     const partitions = this.#partitions
     // The walk must not submit commands while the node handles a message.
     await round.pause(0)
@@ -189,7 +189,7 @@ export class ClusterEviction implements EvictedDatabase {
         ),
       )
     }
-    const part: WalkedPart = {
+    const part: WalkScope = {
       reads: this.#node.reads,
       onGarbage: this.#node.onGarbage,
       timeOf: sharedVersionOf,
@@ -216,7 +216,7 @@ export class ClusterEviction implements EvictedDatabase {
     const deleted: Uint8Array[] = []
     const run = () => deleteVictims(store, victims, sharedVersionOf, (key) => deleted.push(Buffer.from(key)))
     try {
-      unnoticed(this.#env.store, () => store.atomic(run))
+      withoutReadTracking(this.#env.store, () => store.atomic(run))
     } catch (error) {
       if (error instanceof CaskadeError) return encodeFailure(error)
       throw error

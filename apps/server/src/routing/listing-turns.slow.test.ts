@@ -1,5 +1,5 @@
 import type { Scan, Store } from '@caskade/engine'
-import { preparingWork } from '@caskade/engine/internal'
+import { prepareStepWork } from '@caskade/engine/internal'
 import { rounds } from '@caskade/engine/testing'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { redisClient } from '../testing/redis-client.js'
@@ -26,7 +26,7 @@ function countWork(store: Store): { all: number; mostInTurn: number } {
     const [next, prepareStep] = [steps.next.bind(steps), steps.prepareStep.bind(steps)]
     steps.prepareStep = () => {
       const isReady = prepareStep()
-      if (!isReady) add(preparingWork)
+      if (!isReady) add(prepareStepWork)
       return isReady
     }
     steps.next = () => {

@@ -2,17 +2,17 @@ import { protocolOf } from '@caskade/cluster'
 import { gates } from '@caskade/cluster/internal'
 import { type Catalog, type EvictionSettings, hybridTimeOf } from '@caskade/engine'
 import {
-  type AddedTask,
   areSameSettings,
   type DatabaseEnv,
   Evictor,
-  evictedStore,
   evictorName,
   evicts,
   noEviction,
   policyWarning,
   RecentReads,
   ranksByUse,
+  storeEvictionTarget,
+  type TaskHandle,
 } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'
 import { ClusterEviction, type EvictingNode } from './cluster-eviction.js'
@@ -49,7 +49,7 @@ export class NodeEviction implements EvictingNode {
   readonly #cluster: ClusterEviction | undefined
   #evictors: Evictor[] = []
   /** While flags wait to be stored. */
-  #storingFlags: AddedTask | undefined
+  #storingFlags: TaskHandle | undefined
 
   constructor(env: DatabaseEnv, partitions: Partitions | undefined, hooks: EvictionHooks) {
     const { store } = env
@@ -156,7 +156,7 @@ export class NodeEviction implements EvictingNode {
     }
     const rules = { onError: this.#hooks.onError, onCounted: (bytes: number) => (this.bytes = bytes) }
     // The times of a directory and of a cluster cannot be compared, so each has its own evictor.
-    const alone = evictedStore(this.#env, { reads, onGarbage, onEvicted, admit })
+    const alone = storeEvictionTarget(this.#env, { reads, onGarbage, onEvicted, admit })
     const cluster = this.#cluster
     this.#evictors = [new Evictor(tasks, settings, alone, { ...rules, isWanted: () => !this.#isShared })]
     if (cluster === undefined) return

@@ -22,7 +22,7 @@ import type { Copying } from '@caskade/cluster/changes'
 import type { CompilePattern, LargeRunner } from '@caskade/cluster/internal'
 import { gates } from '@caskade/cluster/internal'
 import { type Catalog, databasePrefixes, type Entry, slotOfKey } from '@caskade/engine'
-import { isListedIn, type Purpose, type Runtime, realRuntime } from '@caskade/engine/internal'
+import { isListedIn, type RecordPurpose, type Runtime, realRuntime } from '@caskade/engine/internal'
 import { BucketTable } from '../keyspace/bucket-table.js'
 import { runMemberPageRead, runMembersRead } from '../keyspace/collection-read.js'
 import { Effects } from '../keyspace/effects.js'
@@ -53,7 +53,7 @@ export interface ListedRange extends Partial<PageRange> {
   /** Absent: all databases. */
   readonly database?: number | undefined
   /** Absent: `listed`. */
-  readonly purpose?: Purpose
+  readonly purpose?: RecordPurpose
 }
 
 /** What the Redis commands do for the requests of all ports and for other nodes. They are built above the router. */

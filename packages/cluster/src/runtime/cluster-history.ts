@@ -19,11 +19,11 @@ import {
   wallMsOf,
 } from '@caskade/engine'
 import {
-  type AddedTask,
-  begunAt,
   type CatalogEdit,
+  emptyHistoryAt,
   newTimelineId,
-  type Round,
+  type TaskHandle,
+  type TaskRound,
   type Tasks,
   Trimmer,
   until,
@@ -65,7 +65,7 @@ export class ClusterHistory implements StoreHistory {
   /** The latest time that this node has seen closed. */
   #closed = 0
   #polledAtMs = 0
-  #added: AddedTask[] | undefined
+  #added: TaskHandle[] | undefined
   /** The revision of the catalog at the last look, and since when it is that. */
   #seen = { revision: 0, atMs: 0 }
 
@@ -147,7 +147,7 @@ export class ClusterHistory implements StoreHistory {
       return {
         ...catalog,
         history: this.#times.areKept
-          ? begunAt(history, since, newTimelineId(this.#node.runtime))
+          ? emptyHistoryAt(history, since, newTimelineId(this.#node.runtime))
           : { ...history, since },
       }
     })
@@ -212,7 +212,7 @@ export class ClusterHistory implements StoreHistory {
     const trimmer = this.#trimmer()
     const hasHistory = () => this.catalog?.history !== undefined
     const tasks = [
-      { name: trimmer.name, run: (round: Round) => this.#keep(trimmer, round) },
+      { name: trimmer.name, run: (round: TaskRound) => this.#keep(trimmer, round) },
       { name: 'timelines', isWanted: hasHistory, run: () => this.#times.join() },
       { name: 'clock-leads', run: () => this.#times.noteClockLead() },
     ]
@@ -220,7 +220,7 @@ export class ClusterHistory implements StoreHistory {
     this.#added = tasks.map((task) => this.#tasks.add({ ...task, everyMs: () => 1000, onError }))
   }
 
-  async #keep(trimmer: Trimmer, round: Round): Promise<void> {
+  async #keep(trimmer: Trimmer, round: TaskRound): Promise<void> {
     const { revision, value: catalog } = this.sharedCatalog
     if (catalog === undefined) return
     const isNew = revision !== this.#seen.revision
@@ -253,8 +253,8 @@ export class ClusterHistory implements StoreHistory {
         return isUrgent ? closed.catch(clockMs) : closed
       },
       // A majority has stored a topology before any node has it.
-      stored: async () => {},
-      leftUpTo: ({ historyEnd }) => (unchangedMs() < lateMs ? historyEnd : undefined),
+      whenDurable: async () => {},
+      leftoversUpTo: ({ historyEnd }) => (unchangedMs() < lateMs ? historyEnd : undefined),
     })
   }
 

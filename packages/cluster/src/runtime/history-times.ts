@@ -1,11 +1,11 @@
 import { CaskadeError, type CatalogHistory, hybridTimeOf, type Store } from '@caskade/engine'
 import {
-  aheadSince,
+  aheadSpanStart,
   ClockJumps,
-  hasAhead,
+  coversAheadSpan,
   isAheadOfClock,
   newTimelineId,
-  withAhead,
+  withAheadSpan,
   withTimeline,
 } from '@caskade/engine/internal'
 import { gates, protocolOf } from '../port/protocol.js'
@@ -87,12 +87,12 @@ export class HistoryTimes {
     const history = this.#history
     const time = history && this.#node.strong?.times.latest
     const { wallMs, monotonicMs } = this.#node.now
-    this.#jumps.see(hybridTimeOf(wallMs))
-    if (time && isAheadOfClock(time, wallMs) && !hasAhead(history, { from: hybridTimeOf(wallMs), to: time })) {
+    this.#jumps.observe(hybridTimeOf(wallMs))
+    if (time && isAheadOfClock(time, wallMs) && !coversAheadSpan(history, { from: hybridTimeOf(wallMs), to: time })) {
       const reports = await this.#gather()
       await this.#change((found) => {
         const span = missingAhead(found, time, reports, (now) => this.#aheadSince(found, now))
-        return span === undefined ? found : withAhead(found, span)
+        return span === undefined ? found : withAheadSpan(found, span)
       })
     }
     if (time !== 0) this.#lookedAtMs = monotonicMs
@@ -102,7 +102,7 @@ export class HistoryTimes {
   #aheadSince(history: CatalogHistory, now: number): number {
     const { wallMs, monotonicMs } = this.#node.now
     if (this.#lookedAtMs === undefined || isAheadOfClock(this.#jumps.latest, wallMs))
-      return aheadSince(this.#records, history, now, this.#jumps)
+      return aheadSpanStart(this.#records, history, now, this.#jumps)
     return now - Math.ceil(monotonicMs - this.#lookedAtMs) * 4096
   }
 

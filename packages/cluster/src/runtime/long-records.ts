@@ -7,7 +7,7 @@ import {
   type KeyRange,
   type Store,
 } from '@caskade/engine'
-import { envOf, type Round, type Steps, tagIs, visiting } from '@caskade/engine/internal'
+import { envOf, type Steps, type TaskRound, tagIs, visitRecords } from '@caskade/engine/internal'
 import { clusterRecordBytesMax, passedBytesMax } from '../strong/commands/command-format.js'
 
 const shownKeyBytesMax = 200
@@ -88,7 +88,7 @@ export class LongRecords {
     return this.#search
   }
 
-  async #searchAll(round: Round): Promise<void> {
+  async #searchAll(round: TaskRound): Promise<void> {
     const { sequence, keysEstimate } = this.#store.stats()
     this.#cleanSequence = undefined
     round.total = keysEstimate
@@ -100,9 +100,9 @@ export class LongRecords {
     }
   }
 
-  *#steps(round: Round): Steps<void> {
+  *#steps(round: TaskRound): Steps<void> {
     for (const range of searched)
-      yield* visiting(this.#store, range, ({ key, value, tag }) => {
+      yield* visitRecords(this.#store, range, ({ key, value, tag }) => {
         round.done++
         if (isLong(key.length + value.length, tag)) this.#found ??= key
         return this.#found === undefined

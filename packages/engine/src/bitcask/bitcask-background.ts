@@ -90,7 +90,7 @@ export class BitcaskBackground extends BackgroundWork {
     this.#finalizeNext()
     const now = this.#options.clock()
     this.wakeAt(this.#nextExpiry(now), now)
-    const { admitted } = this
+    const { allowedCompactions: admitted } = this
     if (admitted === 'none' || this.#merging !== undefined || this.#manual > 0) return
     const chosen =
       admitted === 'all'
@@ -435,7 +435,7 @@ export class BitcaskBackground extends BackgroundWork {
           const source = storage.open(dataPath(directory, number, true))
           file = new DataFile({ number, index, merged: true, salt }, source, window, { end })
           // The merge job has verified its frames.
-          file.trust()
+          file.markVerified()
         } catch (error) {
           this.#files.free(index)
           throw error

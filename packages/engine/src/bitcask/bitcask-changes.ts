@@ -15,7 +15,11 @@ export function bitcaskChanges(storage: Storage, state: ManifestState, files: Fi
     largestSequence: file.summary.largestSequence,
     open: () => {
       file.retain()
-      return { segment: segmentOf(storage, file), end: () => wholeEnd(log, file), release: () => files.release(file) }
+      return {
+        segment: segmentOf(storage, file),
+        end: () => committedEnd(log, file),
+        release: () => files.release(file),
+      }
     },
   })
   return new LogChanges(log, state.leap, function* () {
@@ -32,7 +36,7 @@ export function bitcaskChanges(storage: Storage, state: ManifestState, files: Fi
 }
 
 /** The end of the file without the records of an open batch. */
-function wholeEnd({ active }: KeydirLog, file: DataFile): number {
+function committedEnd({ active }: KeydirLog, file: DataFile): number {
   return active.data === file && active.openFrameStart !== 0 ? active.openFrameStart : file.end
 }
 

@@ -30,11 +30,11 @@ import {
   closedError,
   LogStore,
   type LogStoreOptions,
-  leapFacts,
   openLocked,
   type StoreRunners,
+  sequenceJumpInputs,
 } from '../log/log-store.js'
-import { FoundRecord, kindDelete, kindPut, newBorrowed } from '../log/record.js'
+import { kindDelete, kindPut, newBorrowed, RecordView } from '../log/record.js'
 import { framesStart } from '../log/segment-format.js'
 import { ReadWindow } from '../log/segment-reader.js'
 import { readRecord, recordKeyEquals } from '../log/segment-record.js'
@@ -45,8 +45,8 @@ import type { KeydirEntry } from '../manifest/manifest-state.js'
 import { OpenSnapshots } from '../open-snapshots.js'
 import { reads } from '../plain-reads.js'
 import { inNextTurn } from '../real-timers.js'
+import { scanFromIterator } from '../scan-iterator.js'
 import { keysWithin, scanRange } from '../scan-range.js'
-import { sliceIterator } from '../slice-iterator.js'
 import type {
   AbortOptions,
   BatchOperation,
@@ -139,8 +139,8 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   readonly #stagedHashes = new Uint32Array(stagedKeys)
   readonly #stagedFiles = new Int16Array(stagedKeys)
   readonly #stagedOffsets = new Uint32Array(stagedKeys)
-  readonly #found = new FoundRecord()
-  readonly #written = new FoundRecord()
+  readonly #found = new RecordView()
+  readonly #written = new RecordView()
   readonly #borrowed = newBorrowed()
   /** The sequence at the last `reclaim`. */
   #reclaimedAt = 0
@@ -225,7 +225,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
         ...contents,
         secret: () => [salt(), salt()],
         readOnly,
-        leap: leapFacts(options),
+        leap: sequenceJumpInputs(options),
         onEvent,
       })
       const store = new BitcaskStore(
@@ -259,7 +259,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
     if (!this.#find(source, start, end)) return undefined
     this.onRead?.(source, start, end)
-    return this.#found.lend(this.#borrowed)
+    return this.#found.fillBorrowed(this.#borrowed)
   }
 
   /** Whether the key has a record that has not expired. If so, `#found` has it. */
@@ -387,17 +387,17 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
 
   scan(options: ScanOptions & ReadOptions = {}): Scan {
     const { keysOnly = false } = options
-    return sliceIterator(this.#scan(options, (record) => record.own(keysOnly)))
+    return scanFromIterator(this.#scan(options, (record) => record.copyEntry(keysOnly)))
   }
 
   borrowRange(options: ScanOptions & ReadOptions = {}): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep'> {
     const { keysOnly = false } = options
     const borrowed = newBorrowed()
-    const scan = this.#scan(options, (record) => record.lendEntry(borrowed, keysOnly))
+    const scan = this.#scan(options, (record) => record.fillBorrowedEntry(borrowed, keysOnly))
     return { [Symbol.iterator]: () => scan, prepareStep: () => scan.prepareStep() }
   }
 
-  #scan<T extends object>(options: ScanOptions & ReadOptions, take: (record: FoundRecord) => T): KeydirScan<T> {
+  #scan<T extends object>(options: ScanOptions & ReadOptions, take: (record: RecordView) => T): KeydirScan<T> {
     checkScan(options)
     if (this.isClosed) throw closedError()
     const view =
@@ -456,7 +456,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     if (tag !== 0) checkTag(tag)
     if (stamp !== 0) checkStamp(stamp)
     this.admitPut()
-    if (expiresAt !== 0) this.clock.meet(expiresAt)
+    if (expiresAt !== 0) this.clock.observeExpiry(expiresAt)
     this.marks?.notePut(keySource, keyStart, keyEnd)
     const record = this.#written
     record.keyBytes = keySource
@@ -491,7 +491,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     try {
       return this.log.write(slot, hash, record)
     } catch (error) {
-      return this.deleteAgain(error, () => this.log.write(slot, hash, record))
+      return this.retryDelete(error, () => this.log.write(slot, hash, record))
     }
   }
 
@@ -509,7 +509,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     try {
       this.#dropAll()
     } catch (error) {
-      this.deleteAgain(error, () => this.#dropAll())
+      this.retryDelete(error, () => this.#dropAll())
     }
     await this.live.drain()
     this.restoreReserve()
@@ -526,7 +526,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
       gone.flatMap(({ path, number }) => [path, hintPath(this.directory, number)]),
     )
     // There is no record of this write. Readers of `changes` find that its sequence is missing, and get an error.
-    this.log.takeSequence()
+    this.log.allocateSequence()
     this.background.cleared()
     this.#keydir.clear()
     this.log.drop(sealed)

@@ -4,7 +4,7 @@ import { readWhole } from '../io/read-whole.js'
 import type { Storage } from '../io/storage.js'
 import { writeWhole } from '../io/write-whole.js'
 import { verifyFile, verifySegment } from '../log/segment-jobs.js'
-import { cutBehind } from '../log/segment-reader.js'
+import { truncateAfter } from '../log/segment-reader.js'
 import type { VerifyReport } from '../store.js'
 import type { FinalizeJob, VerifyDataJob } from './bitcask-jobs.js'
 import { buildHint } from './hint-builder.js'
@@ -24,7 +24,7 @@ export function runFinalize(storage: Storage, { data, hint, secret }: FinalizeJo
     segment.close()
   }
   writeHint(storage, hint, built)
-  cutBehind(storage, data.path, data.end)
+  truncateAfter(storage, data.path, data.end)
 }
 
 export function writeHint(storage: Storage, path: string, bytes: Uint8Array): void {

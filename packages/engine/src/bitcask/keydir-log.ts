@@ -1,6 +1,6 @@
 import { hashKey } from '../bytes/key-hash.js'
 import { slotOfKey } from '../bytes/key-slot.js'
-import { FoundRecord, kindPut, type RecordFields } from '../log/record.js'
+import { kindPut, type RecordFields, RecordView } from '../log/record.js'
 import type { SegmentChainHost } from '../log/segment-chain.js'
 import { align8, frameHeaderBytes } from '../log/segment-format.js'
 import { SegmentLog } from '../log/segment-log.js'
@@ -68,7 +68,7 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
     this.#apply(slot, hash, record)
     this.bytesWritten += bytes
     this.sequence = record.sequence
-    if (this.onWrite !== undefined) this.tell()
+    if (this.onWrite !== undefined) this.notifyWrite()
     return record.sequence
   }
 
@@ -115,7 +115,7 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
     }
   }
 
-  protected override takeBack(kept: number): void {
+  protected override rollBack(kept: number): void {
     const { active } = this
     const { summary } = active.data
     const taken = this.#undo.splice(kept)
@@ -129,7 +129,7 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
       this.#sequenceBefore + (this.#ingestSequence === 0 ? this.#undo.length : Math.min(this.#undo.length, 1))
     if (summary.records === 0) summary.smallestSequence = summary.largestSequence = 0
     const first = taken.at(-1)
-    if (first !== undefined) active.cutFrame(first.offset, kept)
+    if (first !== undefined) active.truncateFrame(first.offset, kept)
   }
 
   #restore(slot: number, hash: number, offset: number, oldFile: number, oldOffset: number): void {
@@ -148,8 +148,8 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
     else keydir.remove()
   }
 
-  protected override writeAgain(from: ActiveFile, offset: number): void {
-    const record = new FoundRecord()
+  protected override rewriteRecord(from: ActiveFile, offset: number): void {
+    const record = new RecordView()
     readRecord(from, offset, record)
     const { keyBytes, keyStart, keyEnd } = record
     this.#apply(slotOfKey(keyBytes, keyStart, keyEnd), hashKey(keyBytes, keyStart, keyEnd), record)

@@ -2,7 +2,7 @@ import { compareBytes, compareSlices } from '../bytes/bytes.js'
 import { ownedCopy } from '../bytes/copy-bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { slotCount, slotOfKey } from '../bytes/key-slot.js'
-import { FoundRecord } from '../log/record.js'
+import { RecordView } from '../log/record.js'
 import { readRecord } from '../log/segment-record.js'
 import type { KeyInterval } from '../scan-range.js'
 import type { StoreClock } from '../store.js'
@@ -25,7 +25,7 @@ export interface KeydirScanOptions<T extends object> {
   reverse: boolean
   limit: number
   /** Makes what the scan yields of a record, which is valid until the next step. */
-  take: (record: FoundRecord) => T
+  take: (record: RecordView) => T
   /** Records that expire at or before this time of `clock` are not seen. */
   now: number
   clock: Pick<StoreClock, 'hasExpired'>
@@ -47,7 +47,7 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
   readonly #keydir: Keydir
   readonly #view: ReadView
   readonly #options: KeydirScanOptions<T>
-  readonly #record = new FoundRecord()
+  readonly #record = new RecordView()
   readonly #firstSlot: number
   readonly #lastSlot: number
   #left: number

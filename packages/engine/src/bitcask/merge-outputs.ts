@@ -1,7 +1,7 @@
 import { CorruptionError } from '../errors.js'
 import type { SegmentFile, Storage } from '../io/storage.js'
 import { allocationBytesMin } from '../log/allocation-policy.js'
-import type { FoundRecord } from '../log/record.js'
+import type { RecordView } from '../log/record.js'
 import {
   align8,
   frameHeaderBytes,
@@ -52,7 +52,7 @@ export class MergeOutputs {
     this.#plan = plan
   }
 
-  add(record: FoundRecord, pinnedBy: readonly number[] | undefined): void {
+  add(record: RecordView, pinnedBy: readonly number[] | undefined): void {
     const { keyStart, keyEnd, valueStart, valueEnd, expiresAt, stamp } = record
     const bytes = recordBytes(keyEnd - keyStart, valueEnd - valueStart, timeFlags(expiresAt, stamp))
     if (this.#file !== undefined && !this.#file.hasRoom(align8(frameHeaderBytes + bytes))) this.#finishFile()
@@ -109,7 +109,7 @@ class OutputFile extends SegmentWriter {
   }
 
   /** `bytes`: length of the record. Returns its offset. */
-  add(record: FoundRecord, bytes: number, pinnedBy: readonly number[] | undefined): number {
+  add(record: RecordView, bytes: number, pinnedBy: readonly number[] | undefined): number {
     if (this.openFrameStart !== 0 && this.end - this.openFrameStart + bytes > frameBytesWanted) this.commitFrame()
     if (this.openFrameStart === 0) this.openFrame()
     if (pinnedBy !== undefined) {

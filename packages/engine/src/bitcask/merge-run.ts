@@ -6,7 +6,7 @@ import { CorruptionError } from '../errors.js'
 import { readWhole } from '../io/read-whole.js'
 import type { Storage } from '../io/storage.js'
 import { checkReadable } from '../io/unreadable.js'
-import { FoundRecord, kindDelete, kindPut } from '../log/record.js'
+import { kindDelete, kindPut, RecordView } from '../log/record.js'
 import { walkFrames } from '../log/segment-frames.js'
 import { readRecord, type SegmentBytes } from '../log/segment-record.js'
 import type { MergeInput, MergeJob, MergeResult, MovedRecords } from './bitcask-jobs.js'
@@ -77,7 +77,7 @@ interface Tombstone {
 
 class MergePlan {
   readonly #job: MergeJob
-  readonly #record = new FoundRecord()
+  readonly #record = new RecordView()
   readonly #hash: KeyedHash
   /** Of each input, the tombstones that may have to be copied, by offset. Of each key only the newest. */
   readonly #tombstones: Map<number, Tombstone>[]

@@ -4,11 +4,11 @@ import { readWhole } from '../io/read-whole.js'
 import type { ReadFile, SegmentFile, Storage } from '../io/storage.js'
 import { openSynced, replayLog } from '../log/replay.js'
 import { walkFrames } from '../log/segment-frames.js'
-import { cutBehind, type ReadWindow } from '../log/segment-reader.js'
+import { type ReadWindow, truncateAfter } from '../log/segment-reader.js'
 import { dataPath, hintPath, keydirPath } from '../manifest/file-names.js'
-import { type LeapFacts, noteLeap } from '../manifest/leap-policy.js'
 import { ManifestLog } from '../manifest/manifest-log.js'
-import type { BitcaskFacts, ManifestState, SegmentEntry } from '../manifest/manifest-state.js'
+import type { BitcaskMetadata, ManifestState, SegmentEntry } from '../manifest/manifest-state.js'
+import { recordSequenceJump, type SequenceJumpInputs } from '../manifest/sequence-jump-policy.js'
 import { beginManifest, readDirectory, segmentsWithoutEnd } from '../manifest/store-directory.js'
 import type { StoreEvent } from '../store.js'
 import { DataFile } from './data-file.js'
@@ -38,7 +38,7 @@ export interface RecoveryTarget {
   secret: () => readonly [number, number]
   readOnly: boolean
   /** Absent: the sequence goes on without a gap. */
-  leap: Pick<LeapFacts, 'nowMs' | 'random'> | undefined
+  leap: Pick<SequenceJumpInputs, 'nowMs' | 'random'> | undefined
   onEvent: (event: StoreEvent) => void
 }
 
@@ -65,7 +65,7 @@ export async function recover(storage: Storage, directory: string, target: Recov
     const { sequence, unhinted, source } = recovery.fromSnapshot() ?? (await recovery.fromHints())
     const { leap } = target
     const hasCrashed = segmentsWithoutEnd(storage, directory, state).length > 0
-    const sequenceFloor = leap ? noteLeap(state, { ...leap, sequence, isNew, hasCrashed }).to : 0
+    const sequenceFloor = leap ? recordSequenceJump(state, { ...leap, sequence, isNew, hasCrashed }).to : 0
     const listed = [...state.segments.values()]
     const isUnchanged =
       listed.length === [...files].length &&
@@ -97,7 +97,7 @@ class Recovery {
   readonly #directory: string
   readonly #target: RecoveryTarget
   readonly #state: ManifestState
-  readonly #facts: BitcaskFacts
+  readonly #facts: BitcaskMetadata
   /** Hints of the files that were replayed. */
   readonly #builtHints = new Map<DataFile, Uint8Array>()
   /** Replayed files that are being synced. */
@@ -105,7 +105,13 @@ class Recovery {
   /** Mapped hint files: they are read in place, and closed at the end. */
   readonly #openHints: ReadFile[] = []
 
-  constructor(storage: Storage, directory: string, target: RecoveryTarget, state: ManifestState, facts: BitcaskFacts) {
+  constructor(
+    storage: Storage,
+    directory: string,
+    target: RecoveryTarget,
+    state: ManifestState,
+    facts: BitcaskMetadata,
+  ) {
     this.#storage = storage
     this.#directory = directory
     this.#target = target
@@ -210,7 +216,7 @@ class Recovery {
     for (const { segment, walk, index: builder } of replayed) {
       const { number, salt, path } = segment
       // Cut it before it is mapped for reads: reading a page that was cut off after mapping kills the process.
-      if (!readOnly) cutBehind(this.#storage, path, walk.end)
+      if (!readOnly) truncateAfter(this.#storage, path, walk.end)
       const file = this.#enter({ number, salt }, salt, this.#storage.open(path), walk.end)
       this.#builtHints.set(file, builder.finish(ownerOf(file)))
     }

@@ -24,9 +24,9 @@ export function sharedLength(
   bStart: number,
   bEnd: number,
 ): number {
-  const most = Math.min(aEnd - aStart, bEnd - bStart)
+  const lengthMax = Math.min(aEnd - aStart, bEnd - bStart)
   let length = 0
-  while (length < most && a[aStart + length] === b[bStart + length]) length++
+  while (length < lengthMax && a[aStart + length] === b[bStart + length]) length++
   return length
 }
 

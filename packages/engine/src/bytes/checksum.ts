@@ -12,14 +12,14 @@ const tables = makeTables()
 const nativeBytesMin = 768
 
 function makeTables(): Int32Array {
-  const made = new Int32Array(16 * 256)
+  const result = new Int32Array(16 * 256)
   for (let byte = 0; byte < 256; byte++) {
     let crc = byte
     for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ 0xedb88320 : crc >>> 1
-    made[byte] = crc
+    result[byte] = crc
   }
-  for (let i = 256; i < made.length; i++) made[i] = (made[i - 256]! >>> 8) ^ made[made[i - 256]! & 255]!
-  return made
+  for (let i = 256; i < result.length; i++) result[i] = (result[i - 256]! >>> 8) ^ result[result[i - 256]! & 255]!
+  return result
 }
 
 /** `seed`: the CRC of the bytes before this slice, or 0. The result is unsigned. */

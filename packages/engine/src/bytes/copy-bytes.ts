@@ -50,7 +50,7 @@ export function copyWide(
 /** Longer slices are copied faster by Node. */
 const wordwiseBytesMax = 512
 /** A copier keeps its last source alive, but no longer one than this. */
-const keptSourceBytesMax = 1 << 20
+const retainedSourceBytesMax = 1 << 20
 
 /**
  * As `copyBytes`, for many slices of the same source, one after another: from the second one on, it needs no object for a
@@ -68,7 +68,7 @@ export class SliceCopier {
       this.#view ??= new DataView(source.buffer, source.byteOffset, source.length)
       copyWords(this.#view, start, end, view, at)
     } else {
-      if (length >= nativeBytesMin && length < source.length && source.length <= keptSourceBytesMax) {
+      if (length >= nativeBytesMin && length < source.length && source.length <= retainedSourceBytesMax) {
         this.#source = source
         this.#view = undefined
       }
@@ -98,7 +98,7 @@ function copyWords(source: DataView, start: number, end: number, target: DataVie
 const wideCopyBytesMax = 384
 
 /** As `copyBytes`, and as `copyWide` where that is faster. `sourceView` is over all of `source`, if the caller has one. */
-export function copyViewed(
+export function copyWithViews(
   source: Uint8Array,
   sourceView: DataView | undefined,
   start: number,
@@ -116,11 +116,11 @@ export function copyViewed(
  * Memory for copies that callers own. Several share one allocation, so a small copy may keep these 8 KiB alive, as one
  * of Node's own pool does.
  */
-const sharedBytes = 8192
+const slabBytes = 8192
 /** Copies begin at multiples of this, so that a caller can make a Float64Array of one. */
 const alignment = 8
 /** What `Buffer.from(memory, start, length)` calls in the end; its checks take twice as long as the rest. */
-export const BufferOver = (Buffer as unknown as { [Symbol.species]: new (...args: unknown[]) => Buffer })[
+export const FastBuffer = (Buffer as unknown as { [Symbol.species]: new (...args: unknown[]) => Buffer })[
   Symbol.species
 ]
 
@@ -129,11 +129,11 @@ export class OwnedMemory {
   view: DataView = new DataView(noBytes.buffer)
   #memory: ArrayBufferLike = noBytes.buffer
   #next = 0
-  readonly #sharedBytes: number
+  readonly #slabBytes: number
 
   /** `bytes`: of each allocation. */
-  constructor(bytes = sharedBytes) {
-    this.#sharedBytes = bytes
+  constructor(bytes = slabBytes) {
+    this.#slabBytes = bytes
   }
 
   /** Returns where in `bytes` to write the copy. Up to `wideBytes` after its end may be overwritten too. */
@@ -144,7 +144,7 @@ export class OwnedMemory {
       this.#next = next
       return at
     }
-    this.bytes = Buffer.allocUnsafeSlow(this.#sharedBytes)
+    this.bytes = Buffer.allocUnsafeSlow(this.#slabBytes)
     this.#memory = this.bytes.buffer
     this.view = new DataView(this.#memory)
     this.#next = (length + alignment - 1) & -alignment
@@ -152,13 +152,13 @@ export class OwnedMemory {
   }
 
   take(at: number, length: number): Uint8Array {
-    return new BufferOver(this.#memory, at, length)
+    return new FastBuffer(this.#memory, at, length)
   }
 
   /** A long copy has memory of its own. */
   copy(source: Uint8Array, start: number, end: number): Uint8Array {
     const length = end - start
-    if (length > this.#sharedBytes / 2) {
+    if (length > this.#slabBytes / 2) {
       const copy = Buffer.allocUnsafeSlow(length)
       copyBytes(source, start, end, copy, 0)
       return copy
@@ -170,7 +170,7 @@ export class OwnedMemory {
 }
 
 /** The longest copy for which `reserve` may be called. */
-export const ownedTogetherMax = sharedBytes / 2
+export const ownedTogetherMax = slabBytes / 2
 
 export const ownedMemory = new OwnedMemory()
 
@@ -189,5 +189,5 @@ export function keptCopy(source: Uint8Array, start: number, end: number): Uint8A
 
 /** As `keptCopy`, but a Buffer. */
 export function keptBuffer(source: Uint8Array, start: number, end: number): Uint8Array {
-  return new BufferOver(source.subarray(start, end))
+  return new FastBuffer(source.subarray(start, end))
 }

@@ -58,18 +58,18 @@ export function buildLayers({ bytes, starts, ends }: SortedKeys): BuiltLayers {
   const groups: number[] = []
   const links: number[] = []
 
-  /** Of the keys from `from` up to `to`, after their first `known` bytes. */
-  function sharedPrefix(from: number, to: number, known: number): Uint8Array {
+  /** Of the keys from `from` up to `to`, after their first `skippedBytes` bytes. */
+  function sharedPrefix(from: number, to: number, skippedBytes: number): Uint8Array {
     if (from === to) return bytes.subarray(0, 0)
-    const first = starts[from]! + known
+    const first = starts[from]! + skippedBytes
     const end = Math.min(first + prefixBytesMax, ends[from]!)
-    const length = sharedLength(bytes, first, end, bytes, starts[to - 1]! + known, ends[to - 1]!)
+    const length = sharedLength(bytes, first, end, bytes, starts[to - 1]! + skippedBytes, ends[to - 1]!)
     return bytes.subarray(first, first + length)
   }
 
-  function addLayer(from: number, to: number, known: number, depth: number): number {
-    const prefix = sharedPrefix(from, to, known)
-    const shared = known + prefix.length
+  function addLayer(from: number, to: number, skippedBytes: number, depth: number): number {
+    const prefix = sharedPrefix(from, to, skippedBytes)
+    const shared = skippedBytes + prefix.length
     const firstWord = words.length
     for (let key = from, previous = -1; key < to; key++) {
       const word = wordOf(bytes, starts[key]! + shared, ends[key]!)
@@ -201,18 +201,19 @@ export class KeyLayers {
       const firstWord = heads[head + firstWordAt]!
       const wordCount = heads[head + wordCountAt]!
       const firstGroup = heads[head + firstGroupAt]!
-      const passed =
+      const groupStart =
         head === 0 && group >= 0
           ? group
           : (lastBelow(this.#groups, firstGroup, (wordCount >> groupShift) + 1, word) - firstGroup) << groupShift
-      let place = lastBelow(words, firstWord + passed, Math.min(1 << groupShift, wordCount - passed), word)
-      place += +(words[place]! < word)
+      let position = lastBelow(words, firstWord + groupStart, Math.min(1 << groupShift, wordCount - groupStart), word)
+      position += +(words[position]! < word)
       // If each key has its own word, that saves a cache miss.
-      if (words[place] !== word) return wordCount === keyCount ? firstKey + place - firstWord : links[2 * place]!
-      head = links[2 * place + 1]!
+      if (words[position] !== word)
+        return wordCount === keyCount ? firstKey + position - firstWord : links[2 * position]!
+      head = links[2 * position + 1]!
       if (head !== 0) continue
-      this.tied = links[2 * place + 2]! - links[2 * place]!
-      return links[2 * place]!
+      this.tied = links[2 * position + 2]! - links[2 * position]!
+      return links[2 * position]!
     }
   }
 }

@@ -5,14 +5,14 @@ export const slotCount = 16_384
 const tables = makeTables()
 
 function makeTables(): Uint16Array {
-  const made = new Uint16Array(4 * 256)
+  const result = new Uint16Array(4 * 256)
   for (let byte = 0; byte < 256; byte++) {
     let crc = byte << 8
     for (let bit = 0; bit < 8; bit++) crc = crc & 0x8000 ? (crc << 1) ^ 0x1021 : crc << 1
-    made[byte] = crc
+    result[byte] = crc
   }
-  for (let i = 256; i < made.length; i++) made[i] = (made[i - 256]! << 8) ^ made[made[i - 256]! >>> 8]!
-  return made
+  for (let i = 256; i < result.length; i++) result[i] = (result[i - 256]! << 8) ^ result[result[i - 256]! >>> 8]!
+  return result
 }
 
 export function crc16(bytes: Uint8Array, start: number, end: number): number {

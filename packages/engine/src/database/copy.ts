@@ -6,7 +6,7 @@ import type { IndexStatus, StoreIndexes } from '../store-indexes.js'
 /* What a copy of a database has besides its records: docs/operations/backup.md#which-copy-keeps-what. For the records, see spaces.ts. */
 
 /** `renewed`: the copy has the same settings, and makes the rest itself. `left out`: the command says so. */
-export type Fate = 'kept' | 'renewed' | 'left out'
+export type CopyTreatment = 'kept' | 'renewed' | 'left out'
 export type CopiedPart = 'id' | 'indexes' | 'history' | 'users' | 'eviction' | 'buckets'
 
 /** Each field shares the fate of its part. */
@@ -35,22 +35,22 @@ export const copyRules = {
   targetToDirectory: { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'left out', eviction: 'left out', buckets: 'left out' },
   targetToServer:    { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'left out', eviction: 'left out', buckets: 'kept' },
   export:            { id: 'renewed', indexes: 'left out', history: 'left out', users: 'left out', eviction: 'left out', buckets: 'left out' },
-} as const satisfies Record<string, Record<CopiedPart, Fate>>
+} as const satisfies Record<string, Record<CopiedPart, CopyTreatment>>
 
-export type CopyWay = keyof typeof copyRules
+export type CopyMethod = keyof typeof copyRules
 
 const fieldsOf = (
   catalog: Catalog | undefined,
-  isWanted: (part: CopiedPart | undefined) => boolean,
+  isIncluded: (part: CopiedPart | undefined) => boolean,
 ): Partial<Catalog> =>
-  Object.fromEntries(Object.entries(catalog ?? {}).filter(([field]) => isWanted(partOfField[field as keyof Catalog])))
+  Object.fromEntries(Object.entries(catalog ?? {}).filter(([field]) => isIncluded(partOfField[field as keyof Catalog])))
 
 /** For a backup target. No restore from it has users, so it need not have the hashes of their passwords. */
 export const withoutUsers = (catalog: Catalog | undefined): Catalog | undefined =>
   catalog && { id: catalog.id, ...fieldsOf(catalog, (part) => part !== 'users') }
 
 /** The entries of an index follow from the records. */
-export const definitionsIn = (
+export const indexDefinitionsIn = (
   catalog: Catalog | undefined,
 ): { name: string; prefix: string; paths: readonly string[] }[] =>
   (catalog?.indexes ?? []).map(({ name, prefix, paths }) => ({ name, prefix, paths }))
@@ -61,20 +61,23 @@ export interface CopyTarget extends Partial<Pick<Store, 'bareCatalog'>> {
 }
 
 /** For a copy that is made record by record, after its records. The indexes are then built in the background. */
-export async function copyCatalog(way: CopyWay, from: Catalog | undefined, to: CopyTarget): Promise<void> {
-  const rules: Record<CopiedPart, Fate> = copyRules[way]
+export async function copyCatalog(method: CopyMethod, from: Catalog | undefined, to: CopyTarget): Promise<void> {
+  const rules: Record<CopiedPart, CopyTreatment> = copyRules[method]
   const kept = fieldsOf(from, (part) => part !== undefined && rules[part] === 'kept')
   // A catalog raises the format of a directory, and a counter alone is no reason for that.
   if (Object.values(kept).some((value) => Object.keys(value ?? {}).length > 0))
     await to.bareCatalog!.change((own) => ({ ...own, ...kept }))
   if (rules.indexes === 'renewed')
-    for (const { name, ...definition } of definitionsIn(from)) await to.catalog!.indexes.create(name, definition)
+    for (const { name, ...definition } of indexDefinitionsIn(from)) await to.catalog!.indexes.create(name, definition)
   if (rules.history === 'renewed' && from?.history !== undefined)
     await to.catalog!.history!.set({ keepMs: from.history.keepMs, bytesMax: from.history.bytesMax })
 }
 
 /** Resolves when all indexes are ready, or to one that cannot be built. */
-export async function stuckIndex(indexes: StoreIndexes, pause: () => Promise<void>): Promise<IndexStatus | undefined> {
+export async function waitForIndexBuilds(
+  indexes: StoreIndexes,
+  pause: () => Promise<void>,
+): Promise<IndexStatus | undefined> {
   for (; ; await pause()) {
     const building = (await indexes.list()).filter(({ isReady }) => !isReady)
     const stuck = building.find(({ problem }) => problem !== undefined && problem.code !== 'CASKADE_UNAVAILABLE')
@@ -83,7 +86,7 @@ export async function stuckIndex(indexes: StoreIndexes, pause: () => Promise<voi
 }
 
 /** What the original has. `unknown`: whoever copies cannot see it. */
-export interface PresentParts {
+export interface SourceContents {
   readonly indexes?: readonly { readonly name: string }[] | 'unknown' | undefined
   readonly history?: unknown
   readonly eviction?: unknown
@@ -92,11 +95,11 @@ export interface PresentParts {
 }
 
 /** A sentence for each thing that the copy lacks. */
-export function leftOutBy(
-  way: CopyWay,
-  { indexes = [], history, users = [], eviction, buckets = [] }: PresentParts,
+export function omissionMessages(
+  method: CopyMethod,
+  { indexes = [], history, users = [], eviction, buckets = [] }: SourceContents,
 ): string[] {
-  const sentences: Record<CopiedPart, string[]> = {
+  const subjects: Record<CopiedPart, string[]> = {
     id: [],
     indexes: indexes === 'unknown' ? ['any indexes are'] : indexes.map(({ name }) => `the index ${name} is`),
     history: history ? ['the history and its settings are'] : [],
@@ -106,10 +109,10 @@ export function leftOutBy(
       buckets === 'unknown'
         ? ['any buckets are']
         : buckets.map(({ prefix }) =>
-            way === 'export' ? `the settings of the bucket ${prefix} are` : `the bucket ${prefix} is`,
+            method === 'export' ? `the settings of the bucket ${prefix} are` : `the bucket ${prefix} is`,
           ),
   }
-  return Object.entries(copyRules[way]).flatMap(([part, fate]) =>
-    fate === 'left out' ? sentences[part as CopiedPart].map((subject) => `${subject} left out`) : [],
+  return Object.entries(copyRules[method]).flatMap(([part, treatment]) =>
+    treatment === 'left out' ? subjects[part as CopiedPart].map((subject) => `${subject} left out`) : [],
   )
 }

@@ -1,7 +1,7 @@
 import type { Catalog, CatalogIndex } from '../catalog.js'
 import type { Runtime } from '../runtime.js'
 import type { Entry, Store } from '../store.js'
-import type { Round, Tasks } from './tasks.js'
+import type { TaskRound, Tasks } from './tasks.js'
 
 /** A page with values ends with the record that reaches so many bytes. */
 export const pageBytesMax = 1 << 20
@@ -106,7 +106,7 @@ export interface DatabaseEnv {
   /** Calls `runGarbageStep`. */
   collect(step: GarbageStep): Promise<number>
   /** Deletes entries of indexes that are no longer kept up. */
-  remove(range: { readonly gte: Uint8Array; readonly lt: Uint8Array }, round?: Round): Promise<void>
+  remove(range: { readonly gte: Uint8Array; readonly lt: Uint8Array }, round?: TaskRound): Promise<void>
   /** Resolves when no crash can take back the work so far. */
   sync(): Promise<void>
 }
@@ -115,7 +115,7 @@ export interface DatabaseEnv {
 export async function* pagesOf(
   env: Pick<DatabaseEnv, 'list'>,
   range: PageRange,
-  round?: Pick<Round, 'pause'>,
+  round?: Pick<TaskRound, 'pause'>,
 ): AsyncGenerator<Page, undefined> {
   for (let { after } = range; ; await round?.pause()) {
     const page = await env.list({ ...range, after })

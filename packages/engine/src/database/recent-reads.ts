@@ -11,10 +11,10 @@ const setsMax = 1 << 20
 export class RecentReads {
   readonly #store: Store
   readonly #now: () => number
-  #numbers = new Float64Array()
+  #table = new Float64Array()
   #mask = 0
 
-  /** `now`: see `WalkedPart.timeOf`. */
+  /** `now`: see `WalkScope.timeOf`. */
   constructor(store: Store, now: () => number) {
     this.#store = store
     this.#now = now
@@ -23,46 +23,46 @@ export class RecentReads {
   /** Notes the reads of the store from now on. It keeps what it knows, unless the limit needs a larger table. */
   start(limit: number): void {
     const sets = Math.min(Math.max(2 ** Math.floor(Math.log2(limit / 256)), setsMin), setsMax)
-    if (sets * numbersPerSet > this.#numbers.length) {
-      this.#numbers = new Float64Array(sets * numbersPerSet)
+    if (sets * numbersPerSet > this.#table.length) {
+      this.#table = new Float64Array(sets * numbersPerSet)
       this.#mask = sets - 1
     }
-    this.#store.onRead = this.#note
+    this.#store.onRead = this.#recordRead
   }
 
   stop(): void {
     this.#store.onRead = undefined
-    this.#numbers = new Float64Array()
+    this.#table = new Float64Array()
   }
 
   /** 0: it is not known. */
   timeOf(hash: number): number {
-    const at = this.#placeOf(hash)
-    return this.#numbers[at] === hash ? this.#numbers[at + 1]! : 0
+    const at = this.#slotOf(hash)
+    return this.#table[at] === hash ? this.#table[at + 1]! : 0
   }
 
-  readonly #note = (source: Uint8Array, start: number, end: number): void => {
+  readonly #recordRead = (source: Uint8Array, start: number, end: number): void => {
     if (isHiddenKey(source, start, end)) return
     const hash = hashKey(source, start, end)
-    const at = this.#placeOf(hash)
-    this.#numbers[at] = hash
-    this.#numbers[at + 1] = this.#now()
+    const at = this.#slotOf(hash)
+    this.#table[at] = hash
+    this.#table[at + 1] = this.#now()
   }
 
-  #placeOf(hash: number): number {
-    const numbers = this.#numbers
+  #slotOf(hash: number): number {
+    const table = this.#table
     const first = (hash & this.#mask) * numbersPerSet
     let oldest = first
     for (let at = first; at < first + numbersPerSet; at += 2) {
-      if (numbers[at] === hash) return at
-      if (numbers[at + 1]! < numbers[oldest + 1]!) oldest = at
+      if (table[at] === hash) return at
+      if (table[at + 1]! < table[oldest + 1]!) oldest = at
     }
     return oldest
   }
 }
 
 /** For background work: its reads must not keep keys from being evicted. */
-export function unnoticed<T>(store: Pick<Store, 'onRead'>, read: () => T): T {
+export function withoutReadTracking<T>(store: Pick<Store, 'onRead'>, read: () => T): T {
   const { onRead } = store
   if (onRead === undefined) return read()
   store.onRead = undefined

@@ -2,8 +2,8 @@ import { ownedCopy } from '../bytes/copy-bytes.js'
 import type { Catalog } from '../catalog.js'
 import { entryOf } from '../entry.js'
 import { CaskadeError } from '../errors.js'
-import { inTurns, paging } from '../listing.js'
-import { queryStep, type StepRange } from '../query-step.js'
+import { inTurns, listPage } from '../listing.js'
+import { type QueryStepRange, queryStep } from '../query-step.js'
 import { type Runtime, realRuntime } from '../runtime.js'
 import type { Entry, Store } from '../store.js'
 import type { PlainWrites } from '../store-features.js'
@@ -104,10 +104,11 @@ export class StoreEnv implements DatabaseEnv {
   }: PageRange): Promise<Page> {
     this.admit()
     const { store } = this
-    const short = withRecords && lt && this.#listInOneStep({ gte, lt, after, reverse, limit, bytesMax: pageBytesMax })
-    if (short) return short
+    const singleStepPage =
+      withRecords && lt && this.#listInOneStep({ gte, lt, after, reverse, limit, bytesMax: pageBytesMax })
+    if (singleStepPage) return singleStepPage
     const content = withValues ? { bytesMax: pageBytesMax, sortsAhead: false } : { keysOnly: true }
-    const listed = inTurns(this.runtime, paging(store, { gte, lt, after, reverse, limit, ...content }))
+    const listed = inTurns(this.runtime, listPage(store, { gte, lt, after, reverse, limit, ...content }))
     if (withRecords !== true) return listed
     let isOfOneMoment = !(listed instanceof Promise)
     const page = listed instanceof Promise ? await listed : listed
@@ -130,7 +131,7 @@ export class StoreEnv implements DatabaseEnv {
     return { entries, last: page.last, isOfOneMoment }
   }
 
-  #listInOneStep(range: StepRange): Page | undefined {
+  #listInOneStep(range: QueryStepRange): Page | undefined {
     const entries: Entry[] = []
     const step = queryStep(this.store, range, {
       take(keys, entryStart, _, end, record) {

@@ -1,14 +1,14 @@
 import { expect, test, vi } from 'vitest'
 import { CaskadeError } from '../errors.js'
 import { SimulatedRuntime } from '../testing/simulated-runtime.js'
-import { type Pace, type Round, Tasks } from './tasks.js'
+import { type Pace, type TaskRound, Tasks } from './tasks.js'
 
 function scheduler() {
   const runtime = new SimulatedRuntime()
   const tasks = new Tasks(runtime)
   /** Works for ever, in steps of 5 ms. Its progress is the time that it has worked. */
   const endless = (name: string, pace: Pace, isWanted = () => true) => {
-    const run = async (round: Round) => {
+    const run = async (round: TaskRound) => {
       for (; ; await round.pause()) {
         runtime.work(5)
         round.done += 5
@@ -51,7 +51,7 @@ test('a task that ends with the process waits for a timer that does not hold it,
   const { runtime, tasks } = scheduler()
   tasks.share = () => 1
   let steps = 0
-  const run = async (round: Round) => {
+  const run = async (round: TaskRound) => {
     vi.spyOn(tasks.runtime, 'after').mockImplementation((_ms, task, holdsProcess) => {
       if (holdsProcess) task()
       return () => {}

@@ -10,7 +10,7 @@ import type { Cancel, Runtime } from '../runtime.js'
 export type Pace = 'full' | 'shared' | 'slow'
 
 /** One run of a task. */
-export interface Round {
+export interface TaskRound {
   pace: Pace
   /** Progress, in the task's own unit. `total` 0: it is not known. */
   done: number
@@ -32,14 +32,14 @@ export interface Task {
   readonly pace?: Pace
   /** Its pauses do not keep the process alive. */
   readonly endsWithProcess?: boolean
-  run(round: Round): Promise<void>
+  run(round: TaskRound): Promise<void>
   /** From the end of a round to the next. Absent: the task runs when it is woken, and again after a failure. */
   everyMs?(): number
   /** Not called again while the message stays the same. */
   onError?(error: Error): void
 }
 
-export interface AddedTask {
+export interface TaskHandle {
   /** A round begins so long after the call, or after the present round. It never begins within the call. */
   wake(afterMs?: number): void
   stop(): void
@@ -58,9 +58,9 @@ export interface TaskStatus {
   readonly lastError?: { readonly at: number; readonly code?: string | undefined; readonly message: string }
 }
 
-interface Figures extends Pick<TaskStatus, 'lastError'> {
+interface TaskStats extends Pick<TaskStatus, 'lastError'> {
   running: number
-  round: Pick<Round, 'done' | 'total'>
+  round: Pick<TaskRound, 'done' | 'total'>
   isFailing: boolean
   succeededAt: number
   failures: number
@@ -77,10 +77,10 @@ export class Tasks {
   /** The part of the time that the work may take now, up to 1. `undefined`: half, as it is not known whether clients wait. */
   share: () => number | undefined = () => undefined
   readonly runtime: Runtime
-  readonly #figures = new Map<string, Figures>()
-  readonly #stops = new Set<AbortController>()
+  readonly #stats = new Map<string, TaskStats>()
+  readonly #controllers = new Set<AbortController>()
   /** By name: these end the rests of slow rounds. */
-  readonly #rests = new Map<() => void, string>()
+  readonly #sleepers = new Map<() => void, string>()
   /** Until then, earlier steps have used up the share. */
   #freeAtMs = 0
   #isClosed = false
@@ -90,22 +90,22 @@ export class Tasks {
   }
 
   status(name: string): TaskStatus {
-    const { running, round, isFailing, ...rest } = this.#figuresOf(name)
+    const { running, round, isFailing, ...rest } = this.#statsOf(name)
     const state = isFailing ? 'failing' : running > 0 ? 'running' : 'idle'
     return { name, state, done: round.done, total: round.total, ...rest }
   }
 
-  add(task: Task): AddedTask {
+  add(task: Task): TaskHandle {
     const { runtime } = this
-    const stopping = this.#newStop()
-    const isWanted = () => !stopping.signal.aborted && task.isWanted?.() !== false
+    const controller = this.#newController()
+    const isWanted = () => !controller.signal.aborted && task.isWanted?.() !== false
     let cancel: Cancel | undefined
     let wokenMs: number | undefined
     let isBusy = false
     let reported: string | undefined
     const schedule = (ms: number | undefined) => {
       cancel?.()
-      if (ms === undefined || stopping.signal.aborted) return
+      if (ms === undefined || controller.signal.aborted) return
       if (ms > 0) cancel = runtime.after(ms, round)
       else {
         isBusy = true
@@ -116,11 +116,11 @@ export class Tasks {
       let failure: Error | undefined
       isBusy = true
       wokenMs = undefined
-      if (isWanted()) await this.#round(task, stopping.signal).catch((error: Error) => (failure = error))
+      if (isWanted()) await this.#round(task, controller.signal).catch((error: Error) => (failure = error))
       // Another node may have taken the work over, and then the error no longer holds.
       if (!isWanted() && (failure ?? reported) !== undefined) {
         failure = undefined
-        this.#figuresOf(task.name).isFailing = false
+        this.#statsOf(task.name).isFailing = false
       }
       if (failure !== undefined && failure.message !== reported) task.onError?.(failure)
       reported = failure?.message
@@ -128,58 +128,58 @@ export class Tasks {
       schedule(failure === undefined ? (wokenMs ?? task.everyMs?.()) : (task.everyMs?.() ?? retryMs))
       if (failure !== undefined) wokenMs = undefined
     }
-    stopping.signal.addEventListener('abort', () => cancel?.())
+    controller.signal.addEventListener('abort', () => cancel?.())
     schedule(task.everyMs?.())
     return {
       wake: (afterMs = 0) => {
         if ((wokenMs !== undefined && wokenMs <= afterMs) || !isWanted()) return
         wokenMs = afterMs
-        for (const [end, name] of this.#rests) if (name === task.name) end()
+        for (const [end, name] of this.#sleepers) if (name === task.name) end()
         if (!isBusy) schedule(afterMs)
       },
-      stop: () => this.#stop(stopping),
+      stop: () => this.#stop(controller),
     }
   }
 
   /** One round, which begins within the call. The caller gets its error, and it is not tried again. */
   async runOnce(name: string, pace: Pace, run: Task['run'], signal?: AbortSignal): Promise<void> {
-    const stopping = this.#newStop()
-    const stop = () => this.#stop(stopping)
+    const controller = this.#newController()
+    const stop = () => this.#stop(controller)
     signal?.addEventListener('abort', stop)
     try {
-      await this.#round({ name, pace, run }, stopping.signal)
+      await this.#round({ name, pace, run }, controller.signal)
     } finally {
       signal?.removeEventListener('abort', stop)
-      this.#stops.delete(stopping)
+      this.#controllers.delete(controller)
     }
   }
 
   /** Rounds end at their next pause. */
   close(): void {
     this.#isClosed = true
-    for (const stopping of this.#stops) this.#stop(stopping)
+    for (const controller of this.#controllers) this.#stop(controller)
   }
 
   async #round(task: Task, signal: AbortSignal): Promise<void> {
     const { runtime } = this
-    const figures = this.#figuresOf(task.name)
+    const stats = this.#statsOf(task.name)
     const mustEnd = () => signal.aborted || task.isWanted?.() === false
     let beganMs = runtime.nowMs()
     let burstWorkMs = 0
-    const round: Round = {
+    const round: TaskRound = {
       pace: task.pace ?? 'shared',
       done: 0,
       total: 0,
       signal,
       through: (steps) => inTurns({ nowMs: () => runtime.nowMs(), nextTurn: () => round.pause() }, steps),
       pause: async (workedMs = runtime.nowMs() - beganMs) => {
-        if (round.done > 0) figures.isFailing = false
+        if (round.done > 0) stats.isFailing = false
         const pauseMs = round.pace === 'full' ? 0 : this.#pauseAfter(workedMs)
         burstWorkMs = round.pace === 'slow' ? burstWorkMs + workedMs : 0
         if (burstWorkMs >= burstMs && !signal.aborted) {
-          await this.#rest(task.name, burstWorkMs / slowShare - burstWorkMs, signal)
+          await this.#sleep(task.name, burstWorkMs / slowShare - burstWorkMs, signal)
           burstWorkMs = 0
-        } else if (task.endsWithProcess === true) await this.#rest(task.name, pauseMs, signal)
+        } else if (task.endsWithProcess === true) await this.#sleep(task.name, pauseMs, signal)
         else if (pauseMs >= 1) await runtime.sleep(pauseMs)
         // Also after a timer: those of two tasks can take turns without a look at the sockets.
         await runtime.nextTurn()
@@ -187,18 +187,18 @@ export class Tasks {
         beganMs = runtime.nowMs()
       },
     }
-    figures.running++
-    figures.round = round
+    stats.running++
+    stats.round = round
     try {
       await task.run(round)
-      Object.assign(figures, { isFailing: false, succeededAt: runtime.wallMs() })
+      Object.assign(stats, { isFailing: false, succeededAt: runtime.wallMs() })
     } catch (error) {
       const { code, message } = error as CaskadeError
       const lastError = { at: runtime.wallMs(), code, message }
-      if (!mustEnd()) Object.assign(figures, { isFailing: true, failures: figures.failures + 1, lastError })
+      if (!mustEnd()) Object.assign(stats, { isFailing: true, failures: stats.failures + 1, lastError })
       throw error
     } finally {
-      figures.running--
+      stats.running--
     }
   }
 
@@ -209,41 +209,41 @@ export class Tasks {
     return workedMs > 0 ? this.#freeAtMs - nowMs : 0
   }
 
-  #rest(name: string, ms: number, signal: AbortSignal): Promise<void> {
+  #sleep(name: string, ms: number, signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const end = () => {
         cancel()
-        this.#rests.delete(end)
+        this.#sleepers.delete(end)
         signal.removeEventListener('abort', end)
         resolve()
       }
       const cancel = this.runtime.after(ms, end)
-      this.#rests.set(end, name)
+      this.#sleepers.set(end, name)
       signal.addEventListener('abort', end)
     })
   }
 
-  #newStop(): AbortController {
-    const stopping = new AbortController()
-    if (this.#isClosed) stopping.abort()
-    else this.#stops.add(stopping)
-    return stopping
+  #newController(): AbortController {
+    const controller = new AbortController()
+    if (this.#isClosed) controller.abort()
+    else this.#controllers.add(controller)
+    return controller
   }
 
-  #stop(stopping: AbortController): void {
-    this.#stops.delete(stopping)
-    stopping.abort()
+  #stop(controller: AbortController): void {
+    this.#controllers.delete(controller)
+    controller.abort()
   }
 
-  #figuresOf(name: string): Figures {
-    if (!this.#figures.has(name))
-      this.#figures.set(name, {
+  #statsOf(name: string): TaskStats {
+    if (!this.#stats.has(name))
+      this.#stats.set(name, {
         running: 0,
         round: { done: 0, total: 0 },
         isFailing: false,
         succeededAt: 0,
         failures: 0,
       })
-    return this.#figures.get(name)!
+    return this.#stats.get(name)!
   }
 }

@@ -113,12 +113,12 @@ export function openHeader(
 ): OpenedHeader | undefined {
   const copies = copiesOf(header)
   const isIntact = copies.length === 2 && copies[0]!.equals(copies[1]!)
-  const found = copies[0]?.readUInt32LE(8) ?? version
-  if (isIntact && found > version) throw new NewerFormatError(path, found, version)
+  const fileVersion = copies[0]?.readUInt32LE(8) ?? version
+  if (isIntact && fileVersion > version) throw new NewerFormatError(path, fileVersion, version)
   for (const copy of copies) {
-    const named = keys.find(({ id }) => id === keyIdOf(copy))
-    if (named === undefined) continue
-    const { fileKey, check } = derive(named.key, copy, name)
+    const matchingKey = keys.find(({ id }) => id === keyIdOf(copy))
+    if (matchingKey === undefined) continue
+    const { fileKey, check } = derive(matchingKey.key, copy, name)
     if (timingSafeEqual(check, copy.subarray(checkAt)))
       return { cipher: new PartCipher(newCipher, fileKey), capacity: copy.readUInt32LE(12), isIntact }
   }

@@ -6,14 +6,14 @@ import { encodeManifestHeader, encryptedManifestVersion } from '../manifest/mani
 import { headerBytes, keyIdsIn } from './encrypted-file-format.js'
 
 /** A file that can have keys or values. The others of a store have a name of a file, a time, a process id, or zeros. */
-export interface SecretFile {
+export interface EncryptableFile {
   readonly kind: 'table' | 'segment' | 'manifest'
   /** As it was when the file was written. */
   readonly name: string
 }
 
 /** A repair may add a number to a name, and a rewrite writes to a temporary one. */
-export function secretFileOf(path: string): SecretFile | undefined {
+export function encryptableFileOf(path: string): EncryptableFile | undefined {
   const name = basename(path).replace(/(?:\.\d+)?(?:\.tmp)?$/, '')
   const kind = parseFileName(name)?.kind
   return kind === 'table' || kind === 'segment' || kind === 'manifest' ? { kind, name } : undefined
@@ -29,7 +29,7 @@ export interface FileStart {
   readonly isPlain: boolean
 }
 
-export function readStart(file: ReadFile, { kind }: SecretFile): FileStart {
+export function readStart(file: ReadFile, { kind }: EncryptableFile): FileStart {
   const at = kind === 'manifest' ? manifestGate.length : 0
   const bytes = Buffer.alloc(at + headerBytes)
   file.read(bytes, 0, Math.min(bytes.length, file.size), 0)
@@ -41,8 +41,8 @@ export function readStart(file: ReadFile, { kind }: SecretFile): FileStart {
 }
 
 /** The header of a file. A plain file is refused: anybody could have written it. */
-export function readHeader(file: ReadFile, secret: SecretFile): Uint8Array {
-  const { header, isPlain } = readStart(file, secret)
+export function readHeader(file: ReadFile, encryptable: EncryptableFile): Uint8Array {
+  const { header, isPlain } = readStart(file, encryptable)
   if (isPlain) throw WrongKeyError.plain(file.path)
   return header
 }

@@ -4,10 +4,10 @@ import type { ReadFile } from '../io/storage.js'
 import { align8, frameHeaderBytes, framesStart } from '../log/segment-format.js'
 import { damagedByte, type OpenedHeader, partOverhead } from './encrypted-file-format.js'
 import {
+  advancePastPart,
   capacityIn,
-  firstPlace,
-  type PartPlace,
-  passPart,
+  firstPartPosition,
+  type PartPosition,
   plainHeaderAt,
   plainHeaderBytes,
   watermarks,
@@ -16,7 +16,7 @@ import {
 /** Of one read of the file, unless a part is longer. */
 const windowBytes = 64 << 10
 /** A read begins at a known part, at most about so far before the bytes that it wants. */
-const markBytes = 32 << 10
+const seekPointBytes = 32 << 10
 const zeros = new Uint8Array(windowBytes)
 
 /** What follows a place where there is no valid part. */
@@ -24,7 +24,7 @@ interface Gap {
   /** The bytes up to this offset read as damaged. */
   readonly end: number
   /** `undefined`: only zeros follow. */
-  readonly next: PartPlace | undefined
+  readonly next: PartPosition | undefined
 }
 
 /**
@@ -37,16 +37,16 @@ export class EncryptedSegmentReader implements ReadFile {
   readonly #file: ReadFile
   readonly #header: OpenedHeader | undefined
   /** Places where a part begins, ascending. */
-  readonly #marks = [firstPlace()]
+  readonly #seekPoints = [firstPartPosition()]
   /** By their place in the file. */
   readonly #gaps = new Map<number, Gap>()
   #window = new Uint8Array(0)
   #view = viewOf(this.#window)
   #windowAt = 0
   #windowEnd = 0
-  /** The content of the last part that was not wanted whole. `#keptAt` is its place in the file; 0: there is none. */
-  #kept = new Uint8Array(0)
-  #keptAt = 0
+  /** The content of the last part that was not wanted whole. `#cachedAt` is its place in the file; 0: there is none. */
+  #cachedPart = new Uint8Array(0)
+  #cachedAt = 0
 
   constructor(file: ReadFile, header: OpenedHeader | undefined) {
     this.#file = file
@@ -69,17 +69,20 @@ export class EncryptedSegmentReader implements ReadFile {
   readIntoZeros(target: Uint8Array, offset: number): void {
     const end = offset + target.length
     if (offset < framesStart) target.set(this.#firstPage().subarray(offset, end))
-    for (let place: PartPlace | undefined = this.#placeBefore(offset); place !== undefined && place.offset < end; ) {
-      const length = this.#lengthAt(place)
-      if (length > 0 && this.#readPart(place, length, target, offset)) {
+    for (
+      let position: PartPosition | undefined = this.#positionBefore(offset);
+      position !== undefined && position.offset < end;
+    ) {
+      const length = this.#lengthAt(position)
+      if (length > 0 && this.#readPart(position, length, target, offset)) {
         // The seal. What follows it is left over from a frame that was torn.
         if (length === frameHeaderBytes) return
-        passPart(place, length)
+        advancePastPart(position, length)
         continue
       }
-      const gap = this.#gapAt(place)
-      target.fill(damagedByte, Math.max(place.offset - offset, 0), Math.max(gap.end - offset, 0))
-      place = gap.next && { ...gap.next }
+      const gap = this.#gapAt(position)
+      target.fill(damagedByte, Math.max(position.offset - offset, 0), Math.max(gap.end - offset, 0))
+      position = gap.next && { ...gap.next }
     }
   }
 
@@ -97,15 +100,15 @@ export class EncryptedSegmentReader implements ReadFile {
   }
 
   /** The end of the parts that begin before `offset`, which is where a part at `offset` belongs. */
-  placeOf(offset: number): PartPlace {
-    for (let place = this.#placeBefore(offset); ; ) {
-      if (place.offset >= offset) return place
-      const length = this.#lengthAt(place)
-      if (length > 0 && this.#keep(place, length)) passPart(place, length)
+  positionOf(offset: number): PartPosition {
+    for (let position = this.#positionBefore(offset); ; ) {
+      if (position.offset >= offset) return position
+      const length = this.#lengthAt(position)
+      if (length > 0 && this.#cachePart(position, length)) advancePastPart(position, length)
       else {
-        const { next } = this.#gapAt(place)
-        if (next === undefined || next.offset >= offset) return place
-        place = { ...next }
+        const { next } = this.#gapAt(position)
+        if (next === undefined || next.offset >= offset) return position
+        position = { ...next }
       }
     }
   }
@@ -114,92 +117,92 @@ export class EncryptedSegmentReader implements ReadFile {
    * A part at or before `offset`. It passes parts without decrypting them while the next one begins where it should. That only
    * finds the way: the tag of a part covers its offset.
    */
-  #placeBefore(offset: number): PartPlace {
-    const marks = this.#marks
+  #positionBefore(offset: number): PartPosition {
+    const seekPoints = this.#seekPoints
     let low = 0
-    for (let high = marks.length - 1; low < high; ) {
+    for (let high = seekPoints.length - 1; low < high; ) {
       const middle = (low + high + 1) >>> 1
-      if (marks[middle]!.offset <= offset) low = middle
+      if (seekPoints[middle]!.offset <= offset) low = middle
       else high = middle - 1
     }
-    const place = { ...marks[low]! }
-    const next = { ...place }
-    for (let length = this.#lengthAt(place); length > frameHeaderBytes; ) {
-      passPart(next, length)
+    const position = { ...seekPoints[low]! }
+    const next = { ...position }
+    for (let length = this.#lengthAt(position); length > frameHeaderBytes; ) {
+      advancePastPart(next, length)
       length = next.offset <= offset ? this.#lengthAt(next) : 0
       if (length === 0) break
-      place.offset = next.offset
-      place.at = next.at
-      if (place.offset >= marks.at(-1)!.offset + markBytes) marks.push({ ...place })
+      position.offset = next.offset
+      position.at = next.at
+      if (position.offset >= seekPoints.at(-1)!.offset + seekPointBytes) seekPoints.push({ ...position })
     }
-    return place
+    return position
   }
 
   /** What the part at this place says of its length. 0: there is none. */
-  #lengthAt({ offset, at }: PartPlace): number {
+  #lengthAt({ offset, at }: PartPosition): number {
     if (at + partOverhead > this.#file.size) return 0
-    const position = this.#load(at, 8)
-    const length = this.#view.getUint32(position + 4, true)
+    const windowOffset = this.#load(at, 8)
+    const length = this.#view.getUint32(windowOffset + 4, true)
     const fits = offset + length <= this.size && at + length + partOverhead <= this.#file.size
-    return fits && length >= frameHeaderBytes && this.#view.getUint32(position, true) === offset ? length : 0
+    return fits && length >= frameHeaderBytes && this.#view.getUint32(windowOffset, true) === offset ? length : 0
   }
 
   /** Decrypts what `target`, which begins at `offset`, has of the part. False: its tag is wrong. */
-  #readPart(place: PartPlace, length: number, target: Uint8Array, offset: number): boolean {
-    const start = place.offset - offset
-    if (start >= 0 && start + length <= target.length && place.at !== this.#keptAt) {
-      if (this.#open(place, length, target, start)) return true
+  #readPart(position: PartPosition, length: number, target: Uint8Array, offset: number): boolean {
+    const start = position.offset - offset
+    if (start >= 0 && start + length <= target.length && position.at !== this.#cachedAt) {
+      if (this.#open(position, length, target, start)) return true
       target.fill(0, start, start + length)
       return false
     }
-    if (!this.#keep(place, length)) return false
-    const wanted = this.#kept.subarray(Math.max(-start, 0), Math.min(length, target.length - start))
-    target.set(wanted, Math.max(start, 0))
+    if (!this.#cachePart(position, length)) return false
+    const overlap = this.#cachedPart.subarray(Math.max(-start, 0), Math.min(length, target.length - start))
+    target.set(overlap, Math.max(start, 0))
     return true
   }
 
-  #keep(place: PartPlace, length: number): boolean {
-    if (place.at === this.#keptAt) return true
-    if (!suits(this.#kept, length)) this.#kept = new Uint8Array(Math.max(length, windowBytes))
-    this.#keptAt = this.#open(place, length, this.#kept, 0) ? place.at : 0
-    return this.#keptAt !== 0
+  #cachePart(position: PartPosition, length: number): boolean {
+    if (position.at === this.#cachedAt) return true
+    if (!isReusable(this.#cachedPart, length)) this.#cachedPart = new Uint8Array(Math.max(length, windowBytes))
+    this.#cachedAt = this.#open(position, length, this.#cachedPart, 0) ? position.at : 0
+    return this.#cachedAt !== 0
   }
 
-  #open({ offset, at }: PartPlace, length: number, target: Uint8Array, start: number): boolean {
-    const position = this.#load(at, length + partOverhead)
-    return this.#header?.cipher.open(offset, length, this.#window, position, target, start) === true
+  #open({ offset, at }: PartPosition, length: number, target: Uint8Array, start: number): boolean {
+    const windowOffset = this.#load(at, length + partOverhead)
+    return this.#header?.cipher.open(offset, length, this.#window, windowOffset, target, start) === true
   }
 
   /** Brings these bytes of the file into the window, and returns their position there. */
   #load(at: number, length: number): number {
     if (at >= this.#windowAt && at + length <= this.#windowEnd) return at - this.#windowAt
-    const wanted = Math.min(Math.max(length, windowBytes), this.#file.size - at)
-    if (!suits(this.#window, wanted)) {
-      this.#window = new Uint8Array(wanted)
+    const readBytes = Math.min(Math.max(length, windowBytes), this.#file.size - at)
+    if (!isReusable(this.#window, readBytes)) {
+      this.#window = new Uint8Array(readBytes)
       this.#view = viewOf(this.#window)
     }
     this.#windowEnd = 0
-    this.#file.read(this.#window, 0, wanted, at)
+    this.#file.read(this.#window, 0, readBytes, at)
     this.#windowAt = at
-    this.#windowEnd = at + wanted
+    this.#windowEnd = at + readBytes
     return 0
   }
 
-  #gapAt(place: PartPlace): Gap {
-    const gap = this.#gaps.get(place.at) ?? this.#search(place)
-    this.#gaps.set(place.at, gap)
-    if (gap.next !== undefined && gap.next.offset > this.#marks.at(-1)!.offset) this.#marks.push(gap.next)
+  #gapAt(position: PartPosition): Gap {
+    const gap = this.#gaps.get(position.at) ?? this.#search(position)
+    this.#gaps.set(position.at, gap)
+    if (gap.next !== undefined && gap.next.offset > this.#seekPoints.at(-1)!.offset) this.#seekPoints.push(gap.next)
     return gap
   }
 
   /** Tries each aligned place. A part lies further behind `from` than its frame does, by the overhead of the parts between. */
-  #search(from: PartPlace): Gap {
+  #search(from: PartPosition): Gap {
     const { size } = this.#file
     let usedEnd = from.at
     for (let at = from.at; at + 4 <= size; ) {
       const length = Math.min(windowBytes, size - at) & ~3
-      const position = this.#load(at, length)
-      const words = this.#window.slice(position, position + length)
+      const windowOffset = this.#load(at, length)
+      const words = this.#window.slice(windowOffset, windowOffset + length)
       const view = viewOf(words)
       for (let i = Buffer.compare(words, zeros.subarray(0, length)) === 0 ? length : 0; i < length; i += 4) {
         const offset = view.getUint32(i, true)
@@ -209,7 +212,7 @@ export class EncryptedSegmentReader implements ReadFile {
         if (offset <= from.offset || offset % 8 !== 0 || added <= 0 || added % partOverhead !== 0) continue
         const next = { offset, at: at + i }
         const partLength = this.#lengthAt(next)
-        if (partLength > 0 && this.#keep(next, partLength)) return { end: offset, next }
+        if (partLength > 0 && this.#cachePart(next, partLength)) return { end: offset, next }
       }
       at += length
     }
@@ -229,5 +232,5 @@ export class EncryptedSegmentReader implements ReadFile {
 }
 
 /** A buffer that has grown for a long part is given up after it. */
-const suits = (buffer: Uint8Array, length: number): boolean =>
+const isReusable = (buffer: Uint8Array, length: number): boolean =>
   buffer.length >= length && buffer.length <= Math.max(length, 16 * windowBytes)

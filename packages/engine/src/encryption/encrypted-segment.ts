@@ -3,10 +3,10 @@ import type { SegmentFile } from '../io/storage.js'
 import { framesStart, sealBytes } from '../log/segment-format.js'
 import { newHeader, type PartCipher, partOverhead, type Secrets } from './encrypted-file-format.js'
 import {
+  advancePastPart,
   capacityIn,
-  firstPlace,
-  type PartPlace,
-  passPart,
+  firstPartPosition,
+  type PartPosition,
   plainHeaderAt,
   plainHeaderBytes,
   sealPartBytes,
@@ -17,7 +17,7 @@ import {
 export interface ResumedSegment {
   readonly cipher: PartCipher
   readonly capacity: number
-  placeOf(offset: number): PartPlace
+  positionOf(offset: number): PartPosition
   close(): void
 }
 
@@ -34,7 +34,7 @@ export class EncryptedSegment implements SegmentFile {
   readonly #resumed: ResumedSegment | undefined
   #cipher: PartCipher | undefined
   #bytes: Uint8Array | undefined
-  #place = firstPlace()
+  #position = firstPartPosition()
   #isClosed = false
 
   /** Without `resumed` the file is blank. */
@@ -60,7 +60,7 @@ export class EncryptedSegment implements SegmentFile {
 
   /** As much more as the parts so far have added. If the next ones add more, `commit` allocates that. */
   allocate(end: number): void {
-    const { offset, at } = this.#place
+    const { offset, at } = this.#position
     this.#file.allocate(Math.min(end + at - offset + 2 * partOverhead, this.#file.capacity))
     this.allocated = Math.max(this.allocated, end)
   }
@@ -71,22 +71,22 @@ export class EncryptedSegment implements SegmentFile {
       return
     }
     const file = this.#file
-    if (start !== this.#place.offset) this.#moveTo(start)
-    const { at } = this.#place
+    if (start !== this.#position.offset) this.#moveTo(start)
+    const { at } = this.#position
     const storedEnd = at + end - start + partOverhead
     const needed = end - start < sealBytes ? storedEnd : storedEnd + 4 + sealPartBytes
     if (needed > file.allocated) this.#allocateStored(needed)
     this.#cipher!.seal(start, this.bytes, start, end - start, file.bytes, at)
     file.commit(at, storedEnd)
-    passPart(this.#place, end - start)
+    advancePastPart(this.#position, end - start)
   }
 
   /** The seal of a segment that an earlier process has written. */
   #moveTo(offset: number): void {
-    const place = this.#resumed?.placeOf(offset)
-    if (place?.offset !== offset)
+    const position = this.#resumed?.positionOf(offset)
+    if (position?.offset !== offset)
       throw new CaskadeError('CASKADE_IO', `cannot write to ${this.path} at ${offset}: its frames do not end there`)
-    this.#place = place
+    this.#position = position
   }
 
   #allocateStored(needed: number): void {
@@ -135,7 +135,7 @@ export class EncryptedSegment implements SegmentFile {
   }
 
   releasePages(): boolean {
-    return this.#file.releasePages(this.#place.at)
+    return this.#file.releasePages(this.#position.at)
   }
 
   close(): void {

@@ -5,7 +5,7 @@ import { forSalvage } from '../io/unreadable.js'
 import type { KeyRing } from '../key-ring.js'
 import { type OpenedHeader, openHeader, type Secrets } from './encrypted-file-format.js'
 import { decryptManifest, EncryptedManifestWriter } from './encrypted-manifest.js'
-import { readHeader, type SecretFile, secretFileOf } from './encrypted-names.js'
+import { type EncryptableFile, encryptableFileOf, readHeader } from './encrypted-names.js'
 import { decryptedSegment, EncryptedSegment, type ResumedSegment } from './encrypted-segment.js'
 import { EncryptedSegmentReader } from './encrypted-segment-reader.js'
 import { EncryptedTable, EncryptedTableWriter, tableBytesIn } from './encrypted-table.js'
@@ -41,7 +41,7 @@ export function withEncryption(disk: Storage, keys: KeyRing | undefined, newCiph
     append: (path, length) => files.append(path, length),
     open: (path, mapped) => files.open(path, mapped),
     createSegment: (path, capacity, allocated) => files.createSegment(path, capacity, allocated),
-    resumeSegment: (path, allocated, had) => files.resumeSegment(path, allocated, had),
+    resumeSegment: (path, allocated, alreadyAllocated) => files.resumeSegment(path, allocated, alreadyAllocated),
     openSegment: (path) => files.openSegment(path),
   }
 }
@@ -59,23 +59,23 @@ class EncryptedFiles {
   /** Of a segment or a manifest it is that of the file, which is larger than what was written. */
   size(path: string): number | undefined {
     const size = this.#disk.size(path)
-    return size !== undefined && secretFileOf(path)?.kind === 'table' ? tableBytesIn(size) : size
+    return size !== undefined && encryptableFileOf(path)?.kind === 'table' ? tableBytesIn(size) : size
   }
 
   create(path: string): AppendFile {
-    const secret = secretFileOf(path)
-    if (secret === undefined) return this.#disk.create(path)
-    if (secret.kind === 'segment') throw unsupported('create', path)
-    const Writer = secret.kind === 'table' ? EncryptedTableWriter : EncryptedManifestWriter
-    return new Writer(this.#disk.create(path), this.#secrets, secret.name)
+    const encryptable = encryptableFileOf(path)
+    if (encryptable === undefined) return this.#disk.create(path)
+    if (encryptable.kind === 'segment') throw unsupported('create', path)
+    const Writer = encryptable.kind === 'table' ? EncryptedTableWriter : EncryptedManifestWriter
+    return new Writer(this.#disk.create(path), this.#secrets, encryptable.name)
   }
 
   /** Only cuts a segment, behind the frames that begin before `length`. */
   append(path: string, length: number): AppendFile {
-    const secret = secretFileOf(path)
-    if (secret === undefined) return this.#disk.append(path, length)
-    if (secret.kind !== 'segment') throw unsupported('append to', path)
-    const { at } = using(this.#segmentReader(path, secret), (reader) => reader.placeOf(length))
+    const encryptable = encryptableFileOf(path)
+    if (encryptable === undefined) return this.#disk.append(path, length)
+    if (encryptable.kind !== 'segment') throw unsupported('append to', path)
+    const { at } = using(this.#segmentReader(path, encryptable), (reader) => reader.positionOf(length))
     const file = this.#disk.append(path, Math.min(Math.max(at, length), this.#disk.size(path)!))
     const append = () => {
       throw unsupported('append to', path)
@@ -91,11 +91,11 @@ class EncryptedFiles {
   }
 
   open(path: string, mapped?: boolean): ReadFile {
-    const secret = secretFileOf(path)
-    if (secret === undefined) return this.#disk.open(path, mapped)
-    if (secret.kind === 'segment') return this.#segmentReader(path, secret)
-    const [file, header] = this.#open(path, secret)
-    if (secret.kind === 'table') return new EncryptedTable(file, header)
+    const encryptable = encryptableFileOf(path)
+    if (encryptable === undefined) return this.#disk.open(path, mapped)
+    if (encryptable.kind === 'segment') return this.#segmentReader(path, encryptable)
+    const [file, header] = this.#open(path, encryptable)
+    if (encryptable.kind === 'table') return new EncryptedTable(file, header)
     try {
       return fileOf(path, decryptManifest(file, header))
     } finally {
@@ -104,39 +104,39 @@ class EncryptedFiles {
     }
   }
 
-  #open(path: string, secret: SecretFile): [ReadFile, OpenedHeader | undefined] {
+  #open(path: string, encryptable: EncryptableFile): [ReadFile, OpenedHeader | undefined] {
     const file = this.#disk.open(path, false)
     try {
-      return [file, openHeader(this.#secrets, readHeader(file, secret), secret.name, path)]
+      return [file, openHeader(this.#secrets, readHeader(file, encryptable), encryptable.name, path)]
     } catch (error) {
       file.close()
       throw error
     }
   }
 
-  #segmentReader(path: string, secret: SecretFile): EncryptedSegmentReader {
-    return new EncryptedSegmentReader(...this.#open(path, secret))
+  #segmentReader(path: string, encryptable: EncryptableFile): EncryptedSegmentReader {
+    return new EncryptedSegmentReader(...this.#open(path, encryptable))
   }
 
   createSegment(path: string, capacity: number, allocated?: number): SegmentFile {
-    const secret = secretFileOf(path)
-    if (secret === undefined) return this.#disk.createSegment(path, capacity, allocated)
-    if (secret.kind !== 'segment') throw unsupported('create', path)
+    const encryptable = encryptableFileOf(path)
+    if (encryptable === undefined) return this.#disk.createSegment(path, capacity, allocated)
+    if (encryptable.kind !== 'segment') throw unsupported('create', path)
     const file = this.#disk.createSegment(path, storedCapacityFor(capacity), allocated ?? capacity)
-    return new EncryptedSegment(file, this.#secrets, secret.name, allocated ?? capacity)
+    return new EncryptedSegment(file, this.#secrets, encryptable.name, allocated ?? capacity)
   }
 
-  resumeSegment(path: string, allocated: number, had?: number): SegmentFile {
-    const secret = secretFileOf(path)
-    if (secret === undefined) return this.#disk.resumeSegment(path, allocated, had)
-    if (secret.kind !== 'segment') throw unsupported('open', path)
-    // With `had`, it only gets space.
-    const resumed = had === undefined ? this.#resumed(path, secret) : undefined
+  resumeSegment(path: string, allocated: number, alreadyAllocated?: number): SegmentFile {
+    const encryptable = encryptableFileOf(path)
+    if (encryptable === undefined) return this.#disk.resumeSegment(path, allocated, alreadyAllocated)
+    if (encryptable.kind !== 'segment') throw unsupported('open', path)
+    // With `alreadyAllocated`, it only gets space.
+    const resumed = alreadyAllocated === undefined ? this.#resumed(path, encryptable) : undefined
     try {
       // Allocating beyond it may write zeros, so it must cover all frames.
-      const stored = resumed === undefined ? allocated : resumed.placeOf(allocated).at + sealPartBytes
-      const file = this.#disk.resumeSegment(path, Math.max(stored, allocated), had)
-      return new EncryptedSegment(file, this.#secrets, secret.name, allocated, resumed)
+      const stored = resumed === undefined ? allocated : resumed.positionOf(allocated).at + sealPartBytes
+      const file = this.#disk.resumeSegment(path, Math.max(stored, allocated), alreadyAllocated)
+      return new EncryptedSegment(file, this.#secrets, encryptable.name, allocated, resumed)
     } catch (error) {
       resumed?.close()
       throw error
@@ -144,20 +144,20 @@ class EncryptedFiles {
   }
 
   /** `undefined`: the segment is blank. */
-  #resumed(path: string, secret: SecretFile): ResumedSegment | undefined {
-    const [file, header] = this.#open(path, secret)
+  #resumed(path: string, encryptable: EncryptableFile): ResumedSegment | undefined {
+    const [file, header] = this.#open(path, encryptable)
     if (header === undefined) {
       file.close()
       return undefined
     }
     const reader = new EncryptedSegmentReader(file, header)
-    return { ...header, placeOf: (offset) => reader.placeOf(offset), close: () => reader.close() }
+    return { ...header, positionOf: (offset) => reader.positionOf(offset), close: () => reader.close() }
   }
 
   openSegment(path: string): SegmentFile {
-    const secret = secretFileOf(path)
-    if (secret === undefined) return this.#disk.openSegment(path)
-    const bytes = using(this.#segmentReader(path, secret), (reader) => {
+    const encryptable = encryptableFileOf(path)
+    if (encryptable === undefined) return this.#disk.openSegment(path)
+    const bytes = using(this.#segmentReader(path, encryptable), (reader) => {
       const plain = new Uint8Array(reader.size)
       reader.readIntoZeros(plain, 0)
       return plain
@@ -177,7 +177,7 @@ function using<F extends { close(): void }, T>(file: F, use: (file: F) => T): T 
 function fileOf(path: string, bytes: Uint8Array): ReadFile {
   const read: ReadFile['read'] = (target, start, length, offset) =>
     target.set(bytes.subarray(offset, offset + length), start)
-  const readLater: ReadFile['readLater'] = async (...given) => read(...given)
+  const readLater: ReadFile['readLater'] = async (...args) => read(...args)
   return { path, size: bytes.length, mapping: undefined, read, readLater, advise() {}, close() {} }
 }
 

@@ -58,14 +58,14 @@ export class EncryptedTableWriter implements AppendFile {
     if (this.#isEnded) throw new CaskadeError('CASKADE_IO', `cannot append to ${this.path}: it has ended`)
     for (let at = 0; at < bytes.length; ) {
       const filled = this.length % partBytes
-      const taken = Math.min(partBytes - filled, bytes.length - at)
-      if (taken === partBytes) this.#seal(this.length, bytes, at, partBytes)
+      const chunkBytes = Math.min(partBytes - filled, bytes.length - at)
+      if (chunkBytes === partBytes) this.#seal(this.length, bytes, at, partBytes)
       else {
-        this.#tail.set(bytes.subarray(at, at + taken), filled)
-        if (filled + taken === partBytes) this.#seal(this.length - filled, this.#tail, 0, partBytes)
+        this.#tail.set(bytes.subarray(at, at + chunkBytes), filled)
+        if (filled + chunkBytes === partBytes) this.#seal(this.length - filled, this.#tail, 0, partBytes)
       }
-      at += taken
-      this.length += taken
+      at += chunkBytes
+      this.length += chunkBytes
     }
     this.#write()
   }
@@ -183,15 +183,15 @@ export class EncryptedTable implements ReadFile {
     for (let part = Math.floor(from / partBytes), at = 0; part * partBytes < to; part++, at += storedPartBytes) {
       const offset = part * partBytes
       const length = Math.min(partBytes, this.size - offset)
-      const isWhole = offset >= from && offset + length <= to
-      const plain = isWhole ? target : plainScratch
-      const plainAt = isWhole ? start + offset - from : 0
+      const isFullPart = offset >= from && offset + length <= to
+      const plain = isFullPart ? target : plainScratch
+      const plainAt = isFullPart ? start + offset - from : 0
       if (this.#header?.cipher.open(offset, length, stored, at, plain, plainAt) !== true) {
         randomFillSync(plain, plainAt, length)
         this.#forged.add(part)
       } else if (this.#forged.size > 0) this.#forged.delete(part)
       if (part === 0 && this.#header?.isIntact !== true) plain.fill(0, plainAt, plainAt + Math.min(length, magicBytes))
-      if (!isWhole)
+      if (!isFullPart)
         target.set(plain.subarray(Math.max(from - offset, 0), to - offset), start + Math.max(offset - from, 0))
     }
   }

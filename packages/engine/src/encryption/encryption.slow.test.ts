@@ -96,14 +96,14 @@ test.each([true, false])('a key and a value are in no file after any storage cal
 
 describe('a changed byte', async () => {
   const intact = await makeIntact(encrypted, true)
-  const secretFiles = [...intact.files].filter(([name]) => name !== 'CURRENT')
+  const encryptableFiles = [...intact.files].filter(([name]) => name !== 'CURRENT')
   const isHeader = (name: string, at: number) => at < headerBytes + (name.startsWith('MANIFEST') ? 16 : 0)
 
   test('is an error in a table; elsewhere it never changes what is read', async () => {
     expect(await readAll(copyOf(intact))).toEqual(intact.model)
     const random = new SeededRandom(1)
     const refused = new Set<string>()
-    for (const [name, content] of secretFiles)
+    for (const [name, content] of encryptableFiles)
       for (let at = 0; at < usedBytes(content); at += 1 + random.below(rounds(4, 40) * (at < 400 ? 1 : 8))) {
         const disk = copyOf(intact)
         disk.contentOf(`/store/${name}`)[at]! ^= 1 << random.below(8)
@@ -118,7 +118,7 @@ describe('a changed byte', async () => {
 
   // Adding the polynomial of CRC-32 leaves every checksum as it is, and a change of the ciphertext changes the same plain bits.
   const polynomial = [0x41, 0x06, 0x71, 0xdb, 0x01]
-  const mend = (disk: PowerCutStorage, name: string, at: number) => {
+  const tamper = (disk: PowerCutStorage, name: string, at: number) => {
     for (const [i, bits] of polynomial.entries()) disk.contentOf(`/store/${name}`)[at + i]! ^= bits
   }
 
@@ -126,25 +126,25 @@ describe('a changed byte', async () => {
     const plain = await makeIntact(lsm, true)
     const segment = [...plain.files.keys()].findLast((name) => name.endsWith('.log'))!
     const fooled = copyOf(plain)
-    mend(fooled, segment, framesStart + 60)
+    tamper(fooled, segment, framesStart + 60)
     await using store = await lsm.open(fooled, options)
     expect((await store.verify()).errors).toEqual([])
     expect(contentOf(store)).not.toEqual(plain.model)
 
-    for (const [name] of secretFiles) {
+    for (const [name] of encryptableFiles) {
       const disk = copyOf(intact)
-      mend(disk, name, name.endsWith('.log') ? framesStart + 72 : 260)
+      tamper(disk, name, name.endsWith('.log') ? framesStart + 72 : 260)
       expect(await readAll(disk), name).toBe('CASKADE_CORRUPTION')
     }
   })
 
   test('a file under the name of another one, and a plain file, are refused', async () => {
     const plain = await makeIntact(lsm, true)
-    const [first, second] = secretFiles.filter(([name]) => name.endsWith('.log'))
+    const [first, second] = encryptableFiles.filter(([name]) => name.endsWith('.log'))
     const swapped = copyOf(intact)
     swapped.place(`/store/${first![0]}`, second![1])
     expect(await readAll(swapped)).toBe('CASKADE_CORRUPTION')
-    for (const [name] of secretFiles) {
+    for (const [name] of encryptableFiles) {
       const disk = copyOf(intact)
       disk.place(`/store/${name}`, plain.files.get(name)!)
       expect(await readAll(disk), name).toMatch(name.endsWith('.sst') ? /WRONG_KEY|CORRUPTION/ : /WRONG_KEY/)
@@ -153,14 +153,14 @@ describe('a changed byte', async () => {
   })
 
   test('a repair keeps all records if a copy of a header is damaged, and the other frames if one is', async () => {
-    for (const [name] of secretFiles.filter(([each]) => !each.startsWith('MANIFEST'))) {
+    for (const [name] of encryptableFiles.filter(([each]) => !each.startsWith('MANIFEST'))) {
       const disk = copyOf(intact)
       disk.contentOf(`/store/${name}`)[30]! ^= 1
       expect((await repair(encryptedOn(disk))).lost).toEqual([`/store/lost/${name}`])
       expect(await readAll(disk), name).toEqual(intact.model)
     }
     const disk = copyOf(intact)
-    const [segment] = secretFiles.findLast(([name]) => name.endsWith('.log'))!
+    const [segment] = encryptableFiles.findLast(([name]) => name.endsWith('.log'))!
     // The length of the first part, without which the second one has to be searched.
     disk.contentOf(`/store/${segment}`)[framesStart + 4]! ^= 8
     await repair(encryptedOn(disk))
@@ -193,7 +193,7 @@ test('where files cannot be linked, a checkpoint has copies of them', async () =
 test('a record log decrypts a frame once while its file is being read, and then forgets it', async () => {
   const disk = new PowerCutStorage({ mapped: true })
   const first = await openInlineRecordLog(encryptedOn(disk))
-  const places = Array.from({ length: 20 }, (_, i) => first.append(bytes(`record ${i}`.padEnd(100)), 0, 100))
+  const positions = Array.from({ length: 20 }, (_, i) => first.append(bytes(`record ${i}`.padEnd(100)), 0, 100))
   await first.close()
   let decrypted = 0
   const counting: NewAesGcm = (key) => {
@@ -202,13 +202,13 @@ test('a record log decrypts a frame once while its file is being read, and then 
   }
   const log = await openUnwrappedRecordLog(withEncryption(disk, ringOf(testKey), counting))
   const read = (i: number) => {
-    const { bytes: found, start, end } = log.read(places[i]!)
+    const { bytes: found, start, end } = log.read(positions[i]!)
     expect(text(found.subarray(start, end))).toBe(`record ${i}`.padEnd(100))
     return found
   }
   const memory = read(7)
   decrypted = 0
-  for (const i of places.keys()) expect(read(i) === memory).toBe(true)
+  for (const i of positions.keys()) expect(read(i) === memory).toBe(true)
   expect(decrypted).toBe(0)
   for (const _ of [1, 2]) disk.passSecond()
   expect(read(7) === memory).toBe(false)
@@ -298,19 +298,19 @@ describe.each([
   test('keeps the places of a record log, and its damage', async () => {
     const disk = new PowerCutStorage({ mapped: true })
     const log = await openInlineRecordLog(backend === lsm ? disk : encryptedOn(disk))
-    const places = Array.from({ length: 300 }, (_, i) => {
-      const place = log.append(bytes(`record ${i} `.repeat(10)), 0, 90)
+    const positions = Array.from({ length: 300 }, (_, i) => {
+      const position = log.append(bytes(`record ${i} `.repeat(10)), 0, 90)
       if (i % 3 === 2) log.commit()
-      return place
+      return position
     })
     await log.close()
     disk.contentOf(`/records/${disk.list('/records')[0]}`)[framesStart + 1000]! ^= 1
     await rewrite(disk, '/records')
     let damages = 0
     const reopened = await openInlineRecordLog(withNewKey(disk), { onDamage: () => damages++ })
-    expect(Array.from(reopened.records(), ({ place }) => place)).toEqual(places.toSpliced(6, 3))
+    expect(Array.from(reopened.records(), ({ place: position }) => position)).toEqual(positions.toSpliced(6, 3))
     expect(damages).toBe(1)
-    const { bytes: found, start, end } = reopened.read(places[200]!)
+    const { bytes: found, start, end } = reopened.read(positions[200]!)
     expect(text(found.subarray(start, end))).toBe('record 200 '.repeat(10).slice(0, 90))
   })
 })

@@ -4,42 +4,46 @@ import type { Storage } from '../io/storage.js'
 import { forSalvage } from '../io/unreadable.js'
 import type { KeyRing } from '../key-ring.js'
 import { checkKeyIsGiven } from './encrypted-file-format.js'
-import { type FileStart, readStart, type SecretFile, secretFileOf } from './encrypted-names.js'
+import { type EncryptableFile, encryptableFileOf, type FileStart, readStart } from './encrypted-names.js'
 import { withEncryption } from './encrypted-storage.js'
 
-export interface FoundFile extends SecretFile, FileStart {
+export interface ProbedFile extends EncryptableFile, FileStart {
   readonly path: string
   readonly bytes: number
 }
 
 /** The files of a directory that can have keys or values, manifests first. Those that vanish meanwhile are left out. */
-export function* secretFilesIn(disk: Storage, directory: string, kind?: SecretFile['kind']): Generator<FoundFile> {
+export function* encryptableFilesIn(
+  disk: Storage,
+  directory: string,
+  kind?: EncryptableFile['kind'],
+): Generator<ProbedFile> {
   const names = unlessMissing(() => disk.list(directory)) ?? []
   // Sorted, so the names of manifests are the last ones.
   for (const name of names.reverse()) {
-    const secret = secretFileOf(name)
-    if (secret === undefined || name.endsWith('.tmp') || (kind ?? secret.kind) !== secret.kind) continue
+    const encryptable = encryptableFileOf(name)
+    if (encryptable === undefined || name.endsWith('.tmp') || (kind ?? encryptable.kind) !== encryptable.kind) continue
     const path = join(directory, name)
     const file = unlessMissing(() => forSalvage(disk).open(path, false))
     if (file === undefined) continue
     let start: FileStart
     try {
-      start = readStart(file, secret)
+      start = readStart(file, encryptable)
     } finally {
       file.close()
     }
-    yield { ...secret, ...start, path, bytes: file.size }
+    yield { ...encryptable, ...start, path, bytes: file.size }
   }
 }
 
 /**
  * Throws a `WrongKeyError` unless these keys, or none, open the files of the directory. It takes no lock, and changes no
- * file. Without keys it looks only at manifests, unless it `distrusts` them.
+ * file. Without keys it looks only at manifests, unless it `checksAllFiles` them.
  */
-export function checkKeys(disk: Storage, directory: string, keys: KeyRing | undefined, distrusts = false): void {
-  const kind = keys === undefined && !distrusts ? 'manifest' : undefined
+export function checkKeys(disk: Storage, directory: string, keys: KeyRing | undefined, checksAllFiles = false): void {
+  const kind = keys === undefined && !checksAllFiles ? 'manifest' : undefined
   try {
-    for (const { path, header, isPlain } of secretFilesIn(disk, directory, kind)) {
+    for (const { path, header, isPlain } of encryptableFilesIn(disk, directory, kind)) {
       if (isPlain && keys !== undefined) throw WrongKeyError.plain(path)
       checkKeyIsGiven(keys, header, path)
     }
@@ -51,11 +55,11 @@ export function checkKeys(disk: Storage, directory: string, keys: KeyRing | unde
 
 /** For looking at one file, which may be plain although there are keys. Throws if it needs a key and there is none. */
 export function storageOfFile(disk: Storage, path: string, keys: KeyRing | undefined): Storage {
-  const secret = secretFileOf(path)
-  if (secret === undefined) return disk
+  const encryptable = encryptableFileOf(path)
+  if (encryptable === undefined) return disk
   const file = disk.open(path, false)
   try {
-    const { header, isPlain } = readStart(file, secret)
+    const { header, isPlain } = readStart(file, encryptable)
     checkKeyIsGiven(keys, header, path)
     return isPlain ? disk : withEncryption(disk, keys)
   } finally {

@@ -12,7 +12,7 @@ import { lostPath } from '../manifest/file-names.js'
 import { nextTurn } from '../real-timers.js'
 import { checkKeyIsGiven, keyIdsIn } from './encrypted-file-format.js'
 import { withEncryption } from './encrypted-storage.js'
-import { type FoundFile, secretFilesIn } from './key-check.js'
+import { encryptableFilesIn, type ProbedFile } from './key-check.js'
 
 /** A file that can have keys or values. */
 export interface FileKey {
@@ -23,9 +23,9 @@ export interface FileKey {
 }
 
 /** Those in `lost/` too. Left out are files that are blank: a segment that was only prepared, or a file that was just created. */
-function* filesOf(disk: Storage, directory: string): Generator<FoundFile> {
+function* filesOf(disk: Storage, directory: string): Generator<ProbedFile> {
   for (const each of [directory, lostPath(directory)])
-    for (const file of secretFilesIn(disk, each))
+    for (const file of encryptableFilesIn(disk, each))
       if (file.isPlain || keyIdsIn(file.header).length > 0 || bytesInUse(disk, file.path, 0) > 0) yield file
 }
 

@@ -21,16 +21,16 @@ export const storedCapacityFor = (capacity: number): number => 2 * capacity
 export const capacityIn = (storedCapacity: number): number => Math.floor(storedCapacity / 2)
 
 /** A place between two parts: in the plain segment, and in the file. */
-export interface PartPlace {
+export interface PartPosition {
   offset: number
   at: number
 }
 
-export const firstPlace = (): PartPlace => ({ offset: framesStart, at: framesStart })
+export const firstPartPosition = (): PartPosition => ({ offset: framesStart, at: framesStart })
 
 /** Moves a place behind the part that begins there. */
-export function passPart(place: PartPlace, length: number): void {
+export function advancePastPart(position: PartPosition, length: number): void {
   const aligned = (length + 7) & ~7
-  place.offset += aligned
-  place.at += aligned + partOverhead
+  position.offset += aligned
+  position.at += aligned + partOverhead
 }

@@ -23,21 +23,21 @@ export function* inspectFile(
   path: string,
   options: { mmap?: 'auto' | 'off'; encryption?: EncryptionOptions | undefined } = {},
 ): Generator<string> {
-  const whole = resolve(path)
-  const storage = storageOfFile(openNodeStorage(options), whole, keyRingOf(options.encryption))
+  const absolutePath = resolve(path)
+  const storage = storageOfFile(openNodeStorage(options), absolutePath, keyRingOf(options.encryption))
   // Repair may have added a number, as in `lost/000012.sst.1`.
-  const name = basename(whole).replace(/^(\d+\.(?:sst|log|data|hint|keydir))\.\d+$/, '$1')
+  const name = basename(absolutePath).replace(/^(\d+\.(?:sst|log|data|hint|keydir))\.\d+$/, '$1')
   const file = parseFileName(name)
   try {
     if (file?.kind === 'segment' || file?.kind === 'data')
-      yield* inspectSegment(storage, whole, file.number, file.kind === 'data')
-    else if (file?.kind === 'table') yield* inspectTable(storage, whole, file.number)
-    else if (file?.kind === 'hint') yield* inspectHint(readWhole(storage, whole), whole, file.number)
-    else if (file?.kind === 'keydir') yield* inspectKeydir(storage, whole, file.number)
-    else if (file?.kind === 'manifest') yield* inspectManifest(storage, whole)
+      yield* inspectSegment(storage, absolutePath, file.number, file.kind === 'data')
+    else if (file?.kind === 'table') yield* inspectTable(storage, absolutePath, file.number)
+    else if (file?.kind === 'hint') yield* inspectHint(readWhole(storage, absolutePath), absolutePath, file.number)
+    else if (file?.kind === 'keydir') yield* inspectKeydir(storage, absolutePath, file.number)
+    else if (file?.kind === 'manifest') yield* inspectManifest(storage, absolutePath)
     else if (name === currentName)
-      yield line(0, `names ${decodeCurrent(readWhole(storage, whole), whole)}, checksum ok`)
-    else if (name === clockName) yield* inspectClock(readWhole(storage, whole))
+      yield line(0, `names ${decodeCurrent(readWhole(storage, absolutePath), absolutePath)}, checksum ok`)
+    else if (name === clockName) yield* inspectClock(readWhole(storage, absolutePath))
     else
       throw new TypeError(
         `${path} does not have the name of a file of a store: NNNNNN.log, .sst, .data, .hint or .keydir, ` +

@@ -1,6 +1,6 @@
 import { viewOf } from '../bytes/bytes.js'
 import type { Storage } from '../io/storage.js'
-import { FoundRecord } from '../log/record.js'
+import { RecordView } from '../log/record.js'
 import { align8, frameHeaderBytes, framesStart, readSegmentHeader, readWatermark } from '../log/segment-format.js'
 import { walkFrames } from '../log/segment-frames.js'
 import { readRecord, recordEnd } from '../log/segment-record.js'
@@ -24,7 +24,7 @@ export function* inspectSegment(storage: Storage, path: string, number: number, 
     yield line(12, `salt ${hex(header.salt)}, header checksum ok`)
     const { generation, syncedEnd } = readWatermark(segment.view, file.bytes, header.salt)
     yield line(64, `watermark ${generation}: synced up to ${syncedEnd}`)
-    const record = new FoundRecord()
+    const record = new RecordView()
     let at = framesStart
     for (const { start, end } of salvageFrames(segment, header.salt)) {
       if (start !== at) yield line(at, `DAMAGED: ${start - at} bytes without a valid frame`)

@@ -57,7 +57,7 @@ const setTag = 0x11
 const lengthMax = 2 ** 31 - 1
 
 /** Knows the address of the array that it was given last: asking for it takes longer than a short message. */
-class Addresses {
+class AddressCache {
   readonly #ssl: OpenSsl
   #bytes: Uint8Array | undefined
   #address = 0
@@ -83,18 +83,18 @@ class DirectAesGcm implements AesGcm {
   readonly #ssl: OpenSsl
   /** 0: closed. */
   #context: number
-  readonly #nonce: Addresses
-  readonly #source: Addresses
-  readonly #target: Addresses
+  readonly #nonce: AddressCache
+  readonly #source: AddressCache
+  readonly #target: AddressCache
   /** OpenSSL writes counts here, which are known anyway. */
   readonly #count = new Uint8Array(8)
   readonly #countAddress: number
 
   constructor(ssl: OpenSsl, key: Uint8Array) {
     this.#ssl = ssl
-    this.#nonce = new Addresses(ssl)
-    this.#source = new Addresses(ssl)
-    this.#target = new Addresses(ssl)
+    this.#nonce = new AddressCache(ssl)
+    this.#source = new AddressCache(ssl)
+    this.#target = new AddressCache(ssl)
     this.#countAddress = ssl.addressOf(this.#count)
     this.#context = ssl.newContext()
     if (this.#context === 0 || ssl.init(this.#context, ssl.aes256Gcm, 0, this.#source.of(key, 0, 32), 0, 1) !== 1) {
@@ -149,15 +149,15 @@ function direct(): NewAesGcm | undefined {
   const ssl = installedMmap()?.openSsl()
   if (ssl === undefined) return undefined
   const [key, nonce, plain] = [randomBytes(32), randomBytes(nonceBytes), randomBytes(100)]
-  const [found, wanted, opened] = [Buffer.alloc(100 + tagBytes), Buffer.alloc(100 + tagBytes), Buffer.alloc(100)]
-  portable(key).seal(nonce, plain, 0, 100, wanted, 0)
+  const [actual, expected, opened] = [Buffer.alloc(100 + tagBytes), Buffer.alloc(100 + tagBytes), Buffer.alloc(100)]
+  portable(key).seal(nonce, plain, 0, 100, expected, 0)
   let cipher: AesGcm | undefined
   try {
     cipher = new DirectAesGcm(ssl, key)
-    cipher.seal(nonce, plain, 0, 100, found, 0)
-    const isSame = found.equals(wanted) && cipher.open(nonce, found, 0, 100, opened, 0) && opened.equals(plain)
-    found[0]! ^= 1
-    return isSame && !cipher.open(nonce, found, 0, 100, opened, 0) ? (each) => new DirectAesGcm(ssl, each) : undefined
+    cipher.seal(nonce, plain, 0, 100, actual, 0)
+    const isSame = actual.equals(expected) && cipher.open(nonce, actual, 0, 100, opened, 0) && opened.equals(plain)
+    actual[0]! ^= 1
+    return isSame && !cipher.open(nonce, actual, 0, 100, opened, 0) ? (each) => new DirectAesGcm(ssl, each) : undefined
   } catch {
     return undefined
   } finally {

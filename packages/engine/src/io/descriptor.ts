@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import { CaskadeError, CorruptionError } from '../errors.js'
 import { attempt, storageError } from './storage-error.js'
-import { unreadable } from './unreadable.js'
+import { unreadableMessage } from './unreadable.js'
 
 /** Node refuses counts above 2^31 - 1, and Linux moves at most 2^31 - 4096 bytes in a call. */
 const bytesPerCallMax = 2 ** 30
@@ -55,8 +55,8 @@ export class Descriptor {
     this.#check('read')
     try {
       for (let done = 0; done < length; ) {
-        const wanted = Math.min(length - done, bytesPerCallMax)
-        const count = fs.readSync(this.fd, target, start + done, wanted, position + done)
+        const callBytes = Math.min(length - done, bytesPerCallMax)
+        const count = fs.readSync(this.fd, target, start + done, callBytes, position + done)
         if (count === 0) throw endOfFile(this.path, position, length, position + done)
         done += count
       }
@@ -84,20 +84,20 @@ export class Descriptor {
 
   #readError(position: number, cause: unknown): CaskadeError {
     if ((cause as NodeJS.ErrnoException).code !== 'EIO') return storageError('read', this.path, cause)
-    return new CorruptionError(this.path, position, unreadable, { cause })
+    return new CorruptionError(this.path, position, unreadableMessage, { cause })
   }
 
   /** Reads the bytes only to see that the disk can. Throws as `read` does. */
   probe(position: number, length: number): void {
-    const piece = Buffer.allocUnsafe(Math.min(length, 64 << 10))
-    for (let done = 0; done < length; done += piece.length)
-      this.read(piece, 0, Math.min(piece.length, length - done), position + done)
+    const chunk = Buffer.allocUnsafe(Math.min(length, 64 << 10))
+    for (let done = 0; done < length; done += chunk.length)
+      this.read(chunk, 0, Math.min(chunk.length, length - done), position + done)
   }
 
   #readOnce(target: Uint8Array, start: number, length: number, position: number): Promise<number> {
     return new Promise((resolve, reject) => {
-      const wanted = Math.min(length, bytesPerCallMax)
-      fs.read(this.fd, target, start, wanted, position, (error, count) => (error ? reject(error) : resolve(count)))
+      const callBytes = Math.min(length, bytesPerCallMax)
+      fs.read(this.fd, target, start, callBytes, position, (error, count) => (error ? reject(error) : resolve(count)))
     })
   }
 

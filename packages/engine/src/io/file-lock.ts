@@ -11,7 +11,7 @@ import { attempt } from './storage-error.js'
  * Takes a flock(2) on an open file: `false` if another open file has it, `undefined` if this way of locking is missing
  * here.
  */
-export type LockTaker = (fd: number, mode: LockMode) => boolean | undefined
+export type LockMethod = (fd: number, mode: LockMode) => boolean | undefined
 
 /**
  * Locks a file by flock(2). The kernel releases the lock when the process dies, and not before: a stopped process keeps
@@ -25,12 +25,12 @@ export type LockTaker = (fd: number, mode: LockMode) => boolean | undefined
  *
  * The file contains the owner's pid, for messages only. A lock on a removed file excludes no one: see `lockDirectory`.
  */
-export function lockFile(path: string, mode: LockMode, takers: readonly LockTaker[]): StorageLock {
+export function lockFile(path: string, mode: LockMode, methods: readonly LockMethod[]): StorageLock {
   const { O_RDWR, O_RDONLY, O_CREAT } = fs.constants
   if (mode === 'shared' && !fs.existsSync(path)) return { release: () => {} }
   const file = new Descriptor('lock', path, mode === 'shared' ? O_RDONLY : O_RDWR | O_CREAT)
   try {
-    if (!take(file, mode, takers)) throw new LockedError(dirname(path), readHolder(file))
+    if (!tryLock(file, mode, methods)) throw new LockedError(dirname(path), readHolder(file))
     if (mode === 'exclusive') writeHolder(file, `${process.pid}\n`)
   } catch (error) {
     file.close()
@@ -51,10 +51,10 @@ export function lockFile(path: string, mode: LockMode, takers: readonly LockTake
  * Locks the directory of the lock file at `path`, and then the file. The lock on the directory holds when someone removes the
  * file. The lock on the file excludes releases up to 0.2.0 and other clients of a network file system.
  */
-export function lockDirectory(path: string, mode: LockMode, takers: readonly LockTaker[]): StorageLock {
-  const directory = takeDirectory(path, mode, takers)
+export function lockDirectory(path: string, mode: LockMode, methods: readonly LockMethod[]): StorageLock {
+  const directory = tryLockDirectory(path, mode, methods)
   try {
-    const file = lockFile(path, mode, takers)
+    const file = lockFile(path, mode, methods)
     return {
       release() {
         try {
@@ -71,12 +71,12 @@ export function lockDirectory(path: string, mode: LockMode, takers: readonly Loc
 }
 
 /** `undefined`: the directory cannot be locked. File systems report that with many different error codes. */
-function takeDirectory(path: string, mode: LockMode, takers: readonly LockTaker[]): Descriptor | undefined {
+function tryLockDirectory(path: string, mode: LockMode, methods: readonly LockMethod[]): Descriptor | undefined {
   let directory: Descriptor | undefined
   try {
     // With the dot, the directory may be a symbolic link.
     directory = new Descriptor('lock', `${dirname(path)}/.`, fs.constants.O_RDONLY)
-    if (take(directory, mode, takers)) return directory
+    if (tryLock(directory, mode, methods)) return directory
   } catch (error) {
     directory?.close()
     if (isPassing(error)) throw error
@@ -98,11 +98,11 @@ function holderAt(path: string): number | undefined {
   }
 }
 
-export function lockTakers(mmap: MmapModule | undefined): LockTaker[] {
-  return mmap ? [takeByCall(mmap)] : [takeByFlockCommand, takeByPerl]
+export function lockMethods(mmap: MmapModule | undefined): LockMethod[] {
+  return mmap ? [lockBySyscall(mmap)] : [lockByFlockCommand, lockByPerl]
 }
 
-function takeByCall(mmap: MmapModule): LockTaker {
+function lockBySyscall(mmap: MmapModule): LockMethod {
   return (fd, mode) => {
     try {
       mmap.flock(fd, mode)
@@ -122,7 +122,7 @@ const perlProgram =
  * The command gets our open file as its descriptor 3, and exits with 0 (locked), 1 (another open file has the lock) or
  * another code (it has failed).
  */
-function takeByCommand(command: string, commandArguments: (mode: LockMode) => string[]): LockTaker {
+function lockByCommand(command: string, commandArguments: (mode: LockMode) => string[]): LockMethod {
   return (fd, mode) => {
     const { error, status, stderr } = spawnSync(command, commandArguments(mode), {
       stdio: ['ignore', 'ignore', 'pipe', fd],
@@ -137,13 +137,13 @@ function takeByCommand(command: string, commandArguments: (mode: LockMode) => st
   }
 }
 
-export const takeByFlockCommand = takeByCommand('flock', (mode) => [mode === 'shared' ? '-s' : '-x', '-n', '3'])
-export const takeByPerl = takeByCommand('perl', (mode) => ['-e', perlProgram, mode])
+export const lockByFlockCommand = lockByCommand('flock', (mode) => [mode === 'shared' ? '-s' : '-x', '-n', '3'])
+export const lockByPerl = lockByCommand('perl', (mode) => ['-e', perlProgram, mode])
 
-function take(file: Descriptor, mode: LockMode, takers: readonly LockTaker[]): boolean {
-  for (const taker of takers) {
-    const taken = attempt('lock', file.path, () => taker(file.fd, mode))
-    if (taken !== undefined) return taken
+function tryLock(file: Descriptor, mode: LockMode, methods: readonly LockMethod[]): boolean {
+  for (const method of methods) {
+    const isLocked = attempt('lock', file.path, () => method(file.fd, mode))
+    if (isLocked !== undefined) return isLocked
   }
   throw new CaskadeError(
     'CASKADE_IO',
@@ -151,10 +151,10 @@ function take(file: Descriptor, mode: LockMode, takers: readonly LockTaker[]): b
   )
 }
 
-export function writeHolder(file: Descriptor, note: string): void {
+export function writeHolder(file: Descriptor, text: string): void {
   try {
     file.truncate(0)
-    const line = Buffer.from(note)
+    const line = Buffer.from(text)
     file.write(line, 0, line.length, 0)
   } catch {
     // A full disk. The lock is valid without the pid.

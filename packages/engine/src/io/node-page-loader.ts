@@ -21,7 +21,7 @@ export class NodePageLoader implements PageLoader {
   readonly #mmap: MmapModule
   readonly #target: MappedPages
   readonly #file: Descriptor
-  readonly #own: Mapping | undefined
+  readonly #hugeMapping: Mapping | undefined
   readonly #coldBytes: number
   #loadedTo = 0
   #evictedTo = 0
@@ -32,8 +32,8 @@ export class NodePageLoader implements PageLoader {
     this.#target = target
     this.#coldBytes = coldBytes
     this.#file = new Descriptor('open', path, fs.constants.O_RDONLY)
-    this.#own = coldBytes < stepBytes ? undefined : mapWhole(mmap, this.#file, target.length, 'read')
-    this.#own?.advise('huge-pages')
+    this.#hugeMapping = coldBytes < stepBytes ? undefined : mapWhole(mmap, this.#file, target.length, 'read')
+    this.#hugeMapping?.advise('huge-pages')
   }
 
   loadNext(): number {
@@ -52,21 +52,21 @@ export class NodePageLoader implements PageLoader {
 
   /** Returns what `Mapping.populate` does. */
   #readHuge(start: number, length: number): boolean | undefined {
-    const own = this.#own
-    if (own?.populate(0, 0) === undefined) return undefined
-    this.#evictSmallPages(own, Math.min(start + aheadBytes, this.#coldBytes))
-    const isRead = own.populate(start, length)
+    const hugeMapping = this.#hugeMapping
+    if (hugeMapping?.populate(0, 0) === undefined) return undefined
+    this.#evictSmallPages(hugeMapping, Math.min(start + aheadBytes, this.#coldBytes))
+    const isRead = hugeMapping.populate(start, length)
     // Otherwise `close` would unmap all pages in one long call.
-    own.advise('dont-need', start, length)
+    hugeMapping.advise('dont-need', start, length)
     // A page table that earlier faults have left in the target would prevent a huge entry.
     if (start + length <= this.#coldBytes) this.#mmap.releasePages(this.#target, start, length)
     return isRead
   }
 
   /** One small page in the cache, as a client's read leaves it, prevents the huge page around it. */
-  #evictSmallPages(own: Mapping, end: number): void {
+  #evictSmallPages(hugeMapping: Mapping, end: number): void {
     for (; this.#evictedTo + stepBytes <= end; this.#evictedTo += stepBytes) {
-      const { residentPages, pages } = own.resident(this.#evictedTo, stepBytes)
+      const { residentPages, pages } = hugeMapping.resident(this.#evictedTo, stepBytes)
       if (residentPages === 0 || residentPages === pages) continue
       this.#mmap.releasePages(this.#target, this.#evictedTo, stepBytes)
       this.#mmap.dropCached(this.#file.fd, this.#evictedTo, stepBytes)
@@ -80,7 +80,7 @@ export class NodePageLoader implements PageLoader {
 
   close(): void {
     try {
-      if (this.#own !== undefined) unmap(this.#own)
+      if (this.#hugeMapping !== undefined) unmap(this.#hugeMapping)
       this.#dropUnreadable()
     } finally {
       this.#file.close()

@@ -162,6 +162,6 @@ export class PreadFile implements ReadFile {
 /** See `Storage.salvaging`. */
 class SalvagedFile extends PreadFile {
   override read(target: Uint8Array, start: number, length: number, offset: number): void {
-    readPastErrors({ read: (...given) => super.read(...given) }, target, start, length, offset)
+    readPastErrors({ read: (...args) => super.read(...args) }, target, start, length, offset)
   }
 }

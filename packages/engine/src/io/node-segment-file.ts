@@ -12,7 +12,7 @@ import { readPastErrors } from './unreadable.js'
 import { isUnsupported } from './unsupported.js'
 
 /** Unmapping so many bytes takes half a millisecond. */
-const releasedBytes = 4 << 20
+const releaseStepBytes = 4 << 20
 
 /** The last close of a removed file frees its pages, which takes 0.1 ms for each MiB. From this size on, another thread does it. */
 const closedLaterBytesMin = 16 << 20
@@ -20,12 +20,12 @@ const closedLaterBytesMin = 16 << 20
 /** The size of a huge page. */
 const hugeBytes = 2 << 20
 /** What the next huge page will be is decided so many bytes before it: few records are longer. */
-const decidedBefore = 64 << 10
+const hugeDecisionLeadBytes = 64 << 10
 /** A server uses huge pages only while it fills one in this time. On a virtual machine, the fault of one takes up to 10 ms. */
 const hugeFillMsMax = 100
 
 /** `map` maps segments, if it is present. `fallocate` allocates disk space without writing zeros. */
-interface SegmentMeans {
+interface SegmentSyscalls {
   readonly map: MmapModule | undefined
   readonly fallocate: MmapModule | undefined
 }
@@ -34,7 +34,7 @@ export function createSegmentFile(
   path: string,
   capacity: number,
   allocated: number | undefined,
-  means: SegmentMeans,
+  syscalls: SegmentSyscalls,
 ): SegmentFile {
   if (!Number.isSafeInteger(capacity) || capacity < 1) {
     throw new RangeError(`capacity must be a positive integer of bytes, not ${capacity}`)
@@ -44,9 +44,9 @@ export function createSegmentFile(
   try {
     // The size first: space is allocated in whole memory pages, but not beyond the end of the file.
     if (canAllocateLater) file.truncate(capacity)
-    const space = new AllocatedSpace(file, means.fallocate)
+    const space = new AllocatedSpace(file, syscalls.fallocate)
     space.allocate(canAllocateLater ? Math.min(allocated ?? capacity, capacity) : capacity)
-    return new NodeSegmentFile(file, capacity, space, means.map, allocated === undefined)
+    return new NodeSegmentFile(file, capacity, space, syscalls.map, allocated === undefined)
   } catch (error) {
     file.close()
     // An incomplete segment would take space and block the next attempt.
@@ -58,25 +58,30 @@ export function createSegmentFile(
 export function resumeSegmentFile(
   path: string,
   allocated: number,
-  had: number | undefined,
-  means: SegmentMeans,
+  alreadyAllocated: number | undefined,
+  syscalls: SegmentSyscalls,
 ): SegmentFile {
   const file = new Descriptor('open', path, fs.constants.O_RDWR)
   try {
     const capacity = file.size()
-    const space = new AllocatedSpace(file, means.fallocate)
-    const isAllocated = space.resume(canAllocateLater ? Math.min(allocated, capacity) : capacity, had)
-    return new NodeSegmentFile(file, capacity, space, isAllocated ? means.map : undefined)
+    const space = new AllocatedSpace(file, syscalls.fallocate)
+    const isAllocated = space.resume(canAllocateLater ? Math.min(allocated, capacity) : capacity, alreadyAllocated)
+    return new NodeSegmentFile(file, capacity, space, isAllocated ? syscalls.map : undefined)
   } catch (error) {
     file.close()
     throw error
   }
 }
 
-export function openSegmentFile(path: string, means: SegmentMeans, loads: boolean, salvages = false): SegmentFile {
+export function openSegmentFile(
+  path: string,
+  syscalls: SegmentSyscalls,
+  loads: boolean,
+  salvages = false,
+): SegmentFile {
   const file = openToReadAndSync(path)
   try {
-    const segment = new NodeSegmentFile(file, file.size(), undefined, means.map)
+    const segment = new NodeSegmentFile(file, file.size(), undefined, syscalls.map)
     if (loads) segment.load(salvages)
     return segment
   } catch (error) {
@@ -123,8 +128,8 @@ class AllocatedSpace {
    * `false`: there is no fallocate, so the file may have holes up to `end`. Then it must be written by calls: they can
    * report a full disk.
    */
-  resume(end: number, had = 0): boolean {
-    this.end = had
+  resume(end: number, alreadyAllocated = 0): boolean {
+    this.end = alreadyAllocated
     const isAllocated = this.#fallocate(end)
     this.end = end
     return isAllocated
@@ -160,7 +165,7 @@ class NodeSegmentFile implements SegmentFile {
   /** Absent: opened for reading. */
   readonly #space: AllocatedSpace | undefined
   readonly #mmap: MmapModule | undefined
-  readonly #inOneGo: boolean
+  readonly #isBulkWrite: boolean
   #mapping: Mapping | undefined
   #bytes: Uint8Array | undefined
   #closed = false
@@ -176,13 +181,13 @@ class NodeSegmentFile implements SegmentFile {
     capacity: number,
     space: AllocatedSpace | undefined,
     mmap: MmapModule | undefined,
-    inOneGo = false,
+    isBulkWrite = false,
   ) {
     this.#file = file
     this.capacity = capacity
     this.#space = space
     this.#mmap = mmap
-    this.#inOneGo = inOneGo
+    this.#isBulkWrite = isBulkWrite
   }
 
   get path(): string {
@@ -205,7 +210,7 @@ class NodeSegmentFile implements SegmentFile {
     // It is written front to back. Read-ahead would only load zeros and delay the writer.
     if (mode === 'write') this.#mapping?.advise('random')
     // Later reads benefit too: the pages stay in the page cache as they are.
-    if (this.#inOneGo) this.#mapping?.advise('huge-pages')
+    if (this.#isBulkWrite) this.#mapping?.advise('huge-pages')
     this.#bytes = this.#mapping?.bytes ?? attempt('buffer', this.path, () => new Uint8Array(this.capacity))
     if (mode === 'write') return this.#bytes
     if (this.#mapping !== undefined) this.#probe(this.#mapping)
@@ -247,7 +252,7 @@ class NodeSegmentFile implements SegmentFile {
     this.#writable()
     if (this.#mapping === undefined) this.#file.write(this.bytes, start, end, start)
     else this.#file.checkWritable()
-    if (end > this.#nextHuge - decidedBefore) this.#beginHuge(end)
+    if (end > this.#nextHuge - hugeDecisionLeadBytes) this.#beginHuge(end)
   }
 
   /**
@@ -285,14 +290,14 @@ class NodeSegmentFile implements SegmentFile {
   }
 
   releasePages(end: number): boolean {
-    if (this.#mapping === undefined || end - this.#released <= releasedBytes) return false
+    if (this.#mapping === undefined || end - this.#released <= releaseStepBytes) return false
     try {
-      this.#mapping.advise('dont-need', this.#released, releasedBytes)
+      this.#mapping.advise('dont-need', this.#released, releaseStepBytes)
     } catch {
       // It fails if the process has locked its memory. Then `close` releases the pages.
       return false
     }
-    this.#released += releasedBytes
+    this.#released += releaseStepBytes
     return true
   }
 

@@ -18,7 +18,7 @@ import { promisify } from 'node:util'
 import { Worker } from 'node:worker_threads'
 import { afterAll, afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { storageSuite } from '../testing/storage-suite.js'
-import { type LockTaker, lockDirectory, lockFile, lockTakers, takeByFlockCommand, takeByPerl } from './file-lock.js'
+import { type LockMethod, lockByFlockCommand, lockByPerl, lockDirectory, lockFile, lockMethods } from './file-lock.js'
 import { installedMmap } from './load-mmap.js'
 import { nodeStorage, openNodeStorage } from './node-storage.js'
 import { trackLock } from './own-locks.js'
@@ -148,9 +148,9 @@ describe.each(bodies)('$name', ({ make }) => {
       return 1024 * Number(/^Rss: +(\d+) kB$/m.exec(maps.slice(maps.indexOf(path)))![1])
     }
     if (process.platform === 'linux' && storage.mapped) expect(residentBytes()).toBeGreaterThan(8 * 1024 * 1024)
-    let pieces = 0
-    while (segment.releasePages(capacity)) pieces++
-    expect(pieces).toBe(storage.mapped ? 2 : 0)
+    let chunks = 0
+    while (segment.releasePages(capacity)) chunks++
+    expect(chunks).toBe(storage.mapped ? 2 : 0)
     if (process.platform === 'linux' && storage.mapped) expect(residentBytes()).toBeLessThan(2 * 1024 * 1024)
     expect(segment.bytes.every((byte) => byte === 7)).toBe(true)
     segment.close()
@@ -286,10 +286,10 @@ test.each(['EOPNOTSUPP', 'ENOTSUP', 'ENOSYS', 'ENOTTY', 'EINVAL'])(
 )
 
 describe('lock', () => {
-  const takers: [string, LockTaker[]][] = [
-    ['flock(2)', lockTakers(installedMmap())],
-    ['flock command', [takeByFlockCommand]],
-    ['perl', [takeByPerl]],
+  const methods: [string, LockMethod[]][] = [
+    ['flock(2)', lockMethods(installedMmap())],
+    ['flock command', [lockByFlockCommand]],
+    ['perl', [lockByPerl]],
   ]
 
   async function holder(mmap: 'auto' | 'off') {
@@ -298,7 +298,7 @@ describe('lock', () => {
     return owner
   }
 
-  test.each(takers)(
+  test.each(methods)(
     '%s sees the lock of another process, running or stopped, and takes it when that dies',
     async (_, taker) => {
       const owner = await holder('auto')
@@ -315,18 +315,18 @@ describe('lock', () => {
     },
   )
 
-  test.each(takers)('in one process, a lock taken by %s excludes locks taken in any other way', (_, taker) => {
+  test.each(methods)('in one process, a lock taken by %s excludes locks taken in any other way', (_, taker) => {
     const lock = lockFile(path, 'exclusive', taker)
-    for (const [, other] of takers) {
+    for (const [, other] of methods) {
       expect(() => lockFile(path, 'exclusive', other)).toThrow(
         expect.objectContaining({ code: 'CASKADE_LOCKED', pid: process.pid }),
       )
     }
     lock.release()
-    for (const [, other] of takers) lockFile(path, 'exclusive', other).release()
+    for (const [, other] of methods) lockFile(path, 'exclusive', other).release()
   })
 
-  test.each(takers)('%s is refused after the lock file was removed or replaced', async (_, taker) => {
+  test.each(methods)('%s is refused after the lock file was removed or replaced', async (_, taker) => {
     const owner = await holder('auto')
     onTestFinished(() => void owner.kill('SIGKILL'))
     expect(() => lockDirectory(path, 'exclusive', taker)).toThrow(`process ${owner.pid}`)
@@ -341,7 +341,7 @@ describe('lock', () => {
     lockDirectory(path, 'exclusive', taker).release()
   })
 
-  test.each(takers)('with %s, a release that locks only the file and this one exclude each other', (_, taker) => {
+  test.each(methods)('with %s, a release that locks only the file and this one exclude each other', (_, taker) => {
     for (const [first, second] of [
       [lockFile, lockDirectory],
       [lockDirectory, lockFile],
@@ -353,9 +353,9 @@ describe('lock', () => {
   })
 
   test.each(['EBADF', 'ENOLCK', 'EOPNOTSUPP'])('the file is still locked where a directory gives %s', (code) => {
-    const onlyFiles: LockTaker = (fd, mode) => {
+    const onlyFiles: LockMethod = (fd, mode) => {
       if (fstatSync(fd).isDirectory()) throw Object.assign(new Error(code), { code })
-      return takeByPerl(fd, mode)
+      return lockByPerl(fd, mode)
     }
     const lock = lockDirectory(path, 'exclusive', [onlyFiles])
     expect(() => lockDirectory(path, 'exclusive', [onlyFiles])).toThrow('already open')
@@ -368,7 +368,7 @@ describe('lock', () => {
     )
     expect(reloaded.trackLock).not.toBe(trackLock)
     const lock = openNodeStorage().lock(path, 'shared')
-    expect(() => reloaded.trackLock(directory, () => lockDirectory(path, 'exclusive', [takeByPerl]))).toThrow(
+    expect(() => reloaded.trackLock(directory, () => lockDirectory(path, 'exclusive', [lockByPerl]))).toThrow(
       'globalThis',
     )
     lock.release()
@@ -390,9 +390,9 @@ describe('lock', () => {
   })
 
   test('the error names no owner if the file does not contain the pid of a living process', () => {
-    const lock = lockFile(path, 'exclusive', lockTakers(installedMmap()))
-    for (const note of ['', 'not a number', `${2 ** 22 + 1}\n`]) {
-      writeFileSync(path, note)
+    const lock = lockFile(path, 'exclusive', lockMethods(installedMmap()))
+    for (const text of ['', 'not a number', `${2 ** 22 + 1}\n`]) {
+      writeFileSync(path, text)
       expect(() => openNodeStorage().lock(path, 'exclusive')).toThrow(
         expect.objectContaining({ pid: undefined, message: expect.stringContaining('another process') }),
       )

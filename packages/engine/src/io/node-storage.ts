@@ -3,7 +3,7 @@ import { dirname } from 'node:path'
 // Not the global ones: with a test's fake timers, a timer that never ends would keep it from running all of them.
 import { clearInterval, setInterval } from 'node:timers'
 import { isCopyOnWrite } from './copy-on-write.js'
-import { lockDirectory, lockTakers } from './file-lock.js'
+import { lockDirectory, lockMethods } from './file-lock.js'
 import { installedMmap, type MmapModule } from './load-mmap.js'
 import { NodeAppendFile } from './node-append-file.js'
 import { NodePageLoader } from './node-page-loader.js'
@@ -12,7 +12,7 @@ import { createSegmentFile, openSegmentFile, resumeSegmentFile } from './node-se
 import { fileWitnesses, posixWitnesses } from './node-witness.js'
 import { trackLock } from './own-locks.js'
 import { checkSyncIsPermitted } from './permission-model.js'
-import { readerWithoutWait } from './read-now.js'
+import { nonBlockingReader } from './read-now.js'
 import type { DiskBytes, Storage } from './storage.js'
 import { attempt, storageError } from './storage-error.js'
 import { isUnsupported } from './unsupported.js'
@@ -31,11 +31,11 @@ export function openNodeStorage(options: { mmap?: 'auto' | 'off' } = {}): Storag
 
 /** `map`: maps files. `native`: locks and allocates. Tests pass them separately. */
 export function nodeStorage(map: MmapModule | undefined, native: MmapModule | undefined, salvages = false): Storage {
-  const readNow = readerWithoutWait(native)
-  const takers = lockTakers(native)
-  const means = { map, fallocate: native }
-  const meansToWrite = (path: string) =>
-    map !== undefined && isCopyOnWrite(path) ? { ...means, map: undefined } : means
+  const readNow = nonBlockingReader(native)
+  const methods = lockMethods(native)
+  const syscalls = { map, fallocate: native }
+  const syscallsForWrite = (path: string) =>
+    map !== undefined && isCopyOnWrite(path) ? { ...syscalls, map: undefined } : syscalls
   return {
     mapped: map !== undefined,
     salvaging: () => nodeStorage(undefined, native, true),
@@ -45,7 +45,7 @@ export function nodeStorage(map: MmapModule | undefined, native: MmapModule | un
     witnesses:
       process.platform === 'darwin' && native !== undefined
         ? posixWitnesses(native)
-        : fileWitnesses((path, bytes) => createSegmentFile(path, bytes, bytes, means)),
+        : fileWitnesses((path, bytes) => createSegmentFile(path, bytes, bytes, syscalls)),
     identify: (path) => attempt('examine', path, () => identify(path)),
     everySecond,
     list: (directory) => attempt('list', directory, () => fs.readdirSync(directory).sort()),
@@ -59,16 +59,17 @@ export function nodeStorage(map: MmapModule | undefined, native: MmapModule | un
     lock(path, mode) {
       if (mode === 'exclusive') checkSyncIsPermitted(dirname(path))
       return trackLock(dirname(path), () =>
-        isWindows() ? lockFileOnWindows(path, mode) : lockDirectory(path, mode, takers),
+        isWindows() ? lockFileOnWindows(path, mode) : lockDirectory(path, mode, methods),
       )
     },
     create: (path) => NodeAppendFile.create(path),
     append: (path, length) => NodeAppendFile.append(path, length),
     open: (path, mapped = true) => openReadFile(path, mapped ? map : undefined, readNow, salvages),
     pageLoader: (path, target, coldBytes) => map && new NodePageLoader(map, path, target, coldBytes),
-    createSegment: (path, capacity, allocated) => createSegmentFile(path, capacity, allocated, meansToWrite(path)),
-    resumeSegment: (path, allocated, had) => resumeSegmentFile(path, allocated, had, meansToWrite(path)),
-    openSegment: (path, loads = true) => openSegmentFile(path, means, loads, salvages),
+    createSegment: (path, capacity, allocated) => createSegmentFile(path, capacity, allocated, syscallsForWrite(path)),
+    resumeSegment: (path, allocated, alreadyAllocated) =>
+      resumeSegmentFile(path, allocated, alreadyAllocated, syscallsForWrite(path)),
+    openSegment: (path, loads = true) => openSegmentFile(path, syscalls, loads, salvages),
   }
 }
 
@@ -173,8 +174,8 @@ function syncDirectory(directory: string): void {
 
 /** Not `recursive: true`: where a parent exists but takes no directories (/proc), Node's own loop never ends. */
 function makeDirectories(path: string): boolean {
-  const isThere = () => fs.statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false
-  if (isThere()) return false
+  const exists = () => fs.statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false
+  if (exists()) return false
   checkSyncIsPermitted(path)
   const parent = dirname(path)
   if (parent !== path) makeDirectories(parent)
@@ -182,7 +183,7 @@ function makeDirectories(path: string): boolean {
     fs.mkdirSync(path, { mode: 0o700 })
   } catch (error) {
     // Another process may have created it meanwhile.
-    if (!isThere()) throw error
+    if (!exists()) throw error
   }
   syncDirectory(parent)
   return true

@@ -64,22 +64,22 @@ function witnessesIn(memory: WitnessMemory): Witnesses {
   return {
     create() {
       const [name, secret] = [randomBytes(16).toString('hex'), randomBytes(16)]
-      return unlessRefused(() => ({ id: `${name}-${secret.toString('hex')}`, ...memory.create(name, secret) }))
+      return ignoringErrors(() => ({ id: `${name}-${secret.toString('hex')}`, ...memory.create(name, secret) }))
     },
     read(id) {
       const [, name, secret] = idPattern.exec(id) ?? []
-      const bytes = name === undefined ? undefined : unlessRefused(() => memory.read(name))
+      const bytes = name === undefined ? undefined : ignoringErrors(() => memory.read(name))
       return bytes !== undefined && bytes.toString('hex', secretAt) === secret ? bytes.readDoubleLE(0) : undefined
     },
     remove(id) {
       const [, name] = idPattern.exec(id) ?? []
       // The witness of another user stays until the machine stops.
-      if (name !== undefined) unlessRefused(() => memory.remove(name))
+      if (name !== undefined) ignoringErrors(() => memory.remove(name))
     },
   }
 }
 
-function unlessRefused<T>(call: () => T): T | undefined {
+function ignoringErrors<T>(call: () => T): T | undefined {
   try {
     return call()
   } catch {

@@ -15,11 +15,11 @@ function ownLocks(): Map<StorageLock, string> {
  * Takes a lock and remembers it, only so that a `LockedError` can name this process where the lock file does not: for
  * readers, after the file was removed, and on Windows.
  */
-export function trackLock(directory: string, take: () => StorageLock): StorageLock {
+export function trackLock(directory: string, acquire: () => StorageLock): StorageLock {
   const locks = ownLocks()
   const path = realPathOf(directory)
   try {
-    const lock = take()
+    const lock = acquire()
     locks.set(lock, path)
     return {
       release() {

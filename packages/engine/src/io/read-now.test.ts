@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url'
 import * as mmap from '@caskade/mmap'
 import { expect, onTestFinished, test } from 'vitest'
 import { Descriptor } from './descriptor.js'
-import { readerWithoutWait } from './read-now.js'
+import { nonBlockingReader } from './read-now.js'
 
 const path = fileURLToPath(import.meta.url)
 const unsupported = {
@@ -19,7 +19,7 @@ test.each([undefined, unsupported])(
     const file = new Descriptor('open', path, fs.constants.O_RDONLY)
     onTestFinished(() => file.close())
     let [nowMs, readMs] = [0, 0.01]
-    const readNow = readerWithoutWait(native, () => (nowMs += readMs))
+    const readNow = nonBlockingReader(native, () => (nowMs += readMs))
     const target = Buffer.alloc(20)
     const done = (reads: number) => Array.from({ length: reads }, () => readNow(file, target, 3)).filter(Boolean).length
     expect(done(100)).toBe(100)

@@ -15,7 +15,7 @@ const refusedAfterWait = 64
  * Asks the kernel, if the system can read without waiting. Otherwise it goes by the time of the reads before: then one in 65
  * reads from the disk blocks the thread.
  */
-export function readerWithoutWait(
+export function nonBlockingReader(
   native: MmapModule | undefined,
   now: () => number = () => performance.now(),
 ): ReadNow {

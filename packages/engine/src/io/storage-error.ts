@@ -17,7 +17,7 @@ const adviceByCode: Record<string, string> = {
 }
 
 /** Failures that pass when space or descriptors are free again: background work is tried again after them. */
-const passingFailures: Record<string, ErrorCode> = {
+const transientFailures: Record<string, ErrorCode> = {
   ENOSPC: 'CASKADE_DISK_FULL',
   EDQUOT: 'CASKADE_DISK_FULL',
   EMFILE: 'CASKADE_EXHAUSTED',
@@ -30,7 +30,7 @@ export function storageError(operation: string, path: string, cause: unknown): C
   const { code = '', message = String(cause) } = cause as NodeJS.ErrnoException
   const advice = adviceByCode[code]
   return new CaskadeError(
-    passingFailures[code] ?? 'CASKADE_IO',
+    transientFailures[code] ?? 'CASKADE_IO',
     `cannot ${operation} ${path}: ${advice ? `${message.replace(/\.$/, '')}; ${advice}` : message}`,
     { cause },
   )

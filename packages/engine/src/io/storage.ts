@@ -69,10 +69,10 @@ export interface Storage {
    */
   createSegment(path: string, capacity: number, allocated?: number): SegmentFile
   /**
-   * Opens an existing segment for writing, with disk space for its first `allocated` bytes. The first `had` bytes
+   * Opens an existing segment for writing, with disk space for its first `allocated` bytes. The first `alreadyAllocated` bytes
    * (default 0) have theirs already. If the file is not mapped, `bytes` does not have its earlier content.
    */
-  resumeSegment(path: string, allocated: number, had?: number): SegmentFile
+  resumeSegment(path: string, allocated: number, alreadyAllocated?: number): SegmentFile
   /** Opens an existing segment for reading at its full size, for recovery. `loads` false: only to sync it. */
   openSegment(path: string, loads?: boolean): SegmentFile
 }

@@ -3,14 +3,14 @@ import type { ReadFile, Storage } from './storage.js'
 
 /* A sector that the disk cannot read is damage, as a wrong checksum is: docs/engine/durability.md#unreadable-sectors */
 
-export const unreadable = 'the disk cannot read it (EIO): look at the kernel log, then check the disk'
+export const unreadableMessage = 'the disk cannot read it (EIO): look at the kernel log, then check the disk'
 
 /** The page cache reads no less than this. */
 export const pageBytes = 4096
 
 /** Call it before a part of `file.mapping` is used. */
 export function checkReadable(file: ReadFile, offset: number, length: number): void {
-  if (file.isReadable?.(offset, length) === false) throw new CorruptionError(file.path, offset, unreadable)
+  if (file.isReadable?.(offset, length) === false) throw new CorruptionError(file.path, offset, unreadableMessage)
 }
 
 /** See `Storage.salvaging`. */

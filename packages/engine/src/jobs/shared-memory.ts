@@ -1,7 +1,7 @@
 /** Smaller buffers are flags. */
 const countedBytesMin = 4096
 
-const counterparts = new WeakMap<SharedArrayBuffer, Buffer>()
+const ballast = new WeakMap<SharedArrayBuffer, Buffer>()
 
 /**
  * Makes V8 count the shared buffers in a job or its result. It frees them only in a full collection, but begins none for their
@@ -11,7 +11,7 @@ const counterparts = new WeakMap<SharedArrayBuffer, Buffer>()
 export function countSharedMemory(data: unknown): void {
   try {
     for (const buffer of sharedBuffersIn(data))
-      if (!counterparts.has(buffer)) counterparts.set(buffer, Buffer.allocUnsafeSlow(buffer.byteLength))
+      if (!ballast.has(buffer)) ballast.set(buffer, Buffer.allocUnsafeSlow(buffer.byteLength))
   } catch {
     // No addresses are left. The job does not depend on this.
   }

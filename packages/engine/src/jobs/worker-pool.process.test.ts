@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
-import { answerJob } from '../job-run.js'
+import { runPostedJob } from '../job-run.js'
 import { resultOf } from './job-runner.js'
 import { WorkerPool } from './worker-pool.js'
 
@@ -41,7 +41,7 @@ test('a store can be closed while its threads start, run a job, or end', async (
 })
 
 test('a thread without work ends, and the next job starts another', async () => {
-  const pool = new WorkerPool(script, answerJob, 10)
+  const pool = new WorkerPool(script, runPostedJob, 10)
   const runner = pool.runner('background', 'auto')
   for (let round = 0; round < 2; round++) {
     const result = resultOf(runner, job)
@@ -68,47 +68,47 @@ test('in a server a thread without work stays, and does not keep the process ali
 })
 
 test('many stores share a few threads, and each gets its answers in order', async () => {
-  const pool = new WorkerPool(script, answerJob, 1000)
+  const pool = new WorkerPool(script, runPostedJob, 1000)
   const runners = Array.from({ length: 50 }, () => pool.runner('writers', 'auto'))
-  const answers = runners.map(async (runner) => {
+  const completions = runners.map(async (runner) => {
     const order: number[] = []
     await Promise.all([0, 1, 2].map((i) => resultOf(runner, job).then(() => order.push(i))))
     return order
   })
   expect(pool.size).toBeLessThanOrEqual(2)
-  for (const order of await Promise.all(answers)) expect(order).toEqual([0, 1, 2])
+  for (const order of await Promise.all(completions)) expect(order).toEqual([0, 1, 2])
   await Promise.all(runners.map((runner) => runner.stop()))
 })
 
 test('a small job needs no thread, and is answered without the event loop too', async () => {
-  const pool = new WorkerPool(script, answerJob)
+  const pool = new WorkerPool(script, runPostedJob)
   const runner = pool.runner('writers', 'auto')
   expect(await resultOf(runner, smallJob)).toEqual(nothing)
-  let answered = false
+  let completed = false
   runner.run(smallJob, () => {
-    answered = true
+    completed = true
   })
-  expect([runner.busy, answered]).toEqual([true, false])
+  expect([runner.busy, completed]).toEqual([true, false])
   runner.pump()
-  expect([runner.busy, answered, pool.size]).toEqual([false, true, 0])
+  expect([runner.busy, completed, pool.size]).toEqual([false, true, 0])
   await runner.stop()
 })
 
 test('a caller that blocks its thread gets the answer of its own job, and no other', async () => {
-  const pool = new WorkerPool(script, answerJob)
+  const pool = new WorkerPool(script, runPostedJob)
   const [mine, other] = [pool.runner('writers', 'auto'), pool.runner('writers', 'auto')]
-  const answered: string[] = []
-  other.run(job, () => answered.push('other'))
-  mine.run(job, () => answered.push('mine'))
+  const completed: string[] = []
+  other.run(job, () => completed.push('other'))
+  mine.run(job, () => completed.push('mine'))
   while (mine.busy) mine.wait(10_000)
-  expect(answered).toEqual(['mine'])
+  expect(completed).toEqual(['mine'])
   while (other.busy) await setTimeout(5)
-  expect(answered).toEqual(['mine', 'other'])
+  expect(completed).toEqual(['mine', 'other'])
   await Promise.all([mine.stop(), other.stop()])
 })
 
 test('stopping answers every job, running or queued, and leaves the threads to others', async () => {
-  const pool = new WorkerPool(script, answerJob)
+  const pool = new WorkerPool(script, runPostedJob)
   const [stopped, other] = [pool.runner('writers', 'auto'), pool.runner('writers', 'auto')]
   const results = Array.from({ length: 5 }, () => resultOf(stopped, job))
   const outcomes = Promise.allSettled(results)

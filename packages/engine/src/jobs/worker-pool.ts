@@ -7,14 +7,14 @@ import { type JobError, unpackError } from './job-error.js'
 import type { Job, JobCallback, JobRunner } from './job-runner.js'
 import { countSharedMemory } from './shared-memory.js'
 
-/** How a thread is started: jobs arrive at `port`, and each is answered there with a `JobAnswer`. */
+/** How a thread is started: jobs arrive at `port`, and each is answered there with a `JobResponse`. */
 export interface ThreadStart {
   port: MessagePort
   /** Number of jobs that all threads have answered. The main thread can wait for it without its event loop. */
   done: Int32Array
   /** Where a thread without a file of its own finds koffi. */
   url: string
-  lane: Lane
+  queue: JobQueue
   /** See `dedicatedMemoryBytes`. */
   dedicatedBytes: number | undefined
   /** A thread that never ends frees its memory after so long without a job. */
@@ -31,19 +31,19 @@ export interface PostedJob {
   stopping: Int32Array
 }
 
-export interface JobAnswer {
+export interface JobResponse {
   result?: unknown
   error?: JobError
 }
 
 /** Runs a job as a thread would, in the calling one. */
-export type RunInPlace = (posted: PostedJob) => JobAnswer
+export type RunInPlace = (posted: PostedJob) => JobResponse
 
 /**
  * `writers`: short jobs that writers may come to wait for. `background`: long ones. `healing`: the removal of damage, for
  * which a cluster may wait. `warmup`: jobs that do not keep the process alive. No lane waits for the jobs of another.
  */
-export type Lane = 'writers' | 'background' | 'healing' | 'warmup'
+export type JobQueue = 'writers' | 'background' | 'healing' | 'warmup'
 
 /**
  * An idle thread ends after this time, and its memory goes back to the system. Starting another takes some 50 ms, and
@@ -58,7 +58,7 @@ const inPlaceBytesMax = 64 << 10
 const exitWaitMsMax = 5000
 
 interface Thread {
-  readonly lane: Lane
+  readonly queue: JobQueue
   readonly worker: Worker
   readonly port: MessagePort
   /** Whose job it runs. */
@@ -74,9 +74,9 @@ export class WorkerPool {
   readonly #script: URL | string
   readonly runInPlace: RunInPlace
   readonly #idleMs: number
-  readonly #threadsMax: Record<Lane, number>
+  readonly #threadsMax: Record<JobQueue, number>
   readonly #threads: Thread[] = []
-  readonly #waiting: Record<Lane, PooledRunner[]> = { writers: [], background: [], healing: [], warmup: [] }
+  readonly #waiting: Record<JobQueue, PooledRunner[]> = { writers: [], background: [], healing: [], warmup: [] }
   readonly #done = new Int32Array(new SharedArrayBuffer(4))
 
   /** `script`: the program of a thread, its file or its text. */
@@ -96,8 +96,8 @@ export class WorkerPool {
   }
 
   /** A queue of its own: its jobs run one after the other, on any thread of the lane. */
-  runner(lane: Lane, mmap: 'auto' | 'off', keys?: unknown): JobRunner {
-    return new PooledRunner(this, lane, mmap, keys)
+  runner(queue: JobQueue, mmap: 'auto' | 'off', keys?: unknown): JobRunner {
+    return new PooledRunner(this, queue, mmap, keys)
   }
 
   /** Number of threads there are. */
@@ -105,55 +105,55 @@ export class WorkerPool {
     return this.#threads.length
   }
 
-  runsInPlace(lane: Lane, { bytes = Infinity }: Job): boolean {
-    return bytes <= inPlaceBytesMax && !this.#threads.some((thread) => thread.lane === lane)
+  runsInPlace(queue: JobQueue, { bytes = Infinity }: Job): boolean {
+    return bytes <= inPlaceBytesMax && !this.#threads.some((thread) => thread.queue === queue)
   }
 
   enqueue(runner: PooledRunner): void {
-    this.#waiting[runner.lane].push(runner)
-    this.#dispatch(runner.lane)
+    this.#waiting[runner.queue].push(runner)
+    this.#dispatch(runner.queue)
   }
 
   /** False: a thread has its job already, and keeps the process alive until it answers. */
   dequeue(runner: PooledRunner): boolean {
-    const waiting = this.#waiting[runner.lane]
+    const waiting = this.#waiting[runner.queue]
     const at = waiting.indexOf(runner)
     if (at >= 0) waiting.splice(at, 1)
     else this.#threads.find((thread) => thread.runner === runner)?.worker.ref()
     return at >= 0
   }
 
-  #dispatch(lane: Lane): void {
-    const waiting = this.#waiting[lane]
+  #dispatch(queue: JobQueue): void {
+    const waiting = this.#waiting[queue]
     while (waiting.length > 0) {
-      const own = this.#threads.filter((thread) => thread.lane === lane)
-      let thread = own.find(({ runner }) => runner === undefined)
-      if (thread === undefined && own.length >= this.#threadsMax[lane]) return
+      const queueThreads = this.#threads.filter((thread) => thread.queue === queue)
+      let thread = queueThreads.find(({ runner }) => runner === undefined)
+      if (thread === undefined && queueThreads.length >= this.#threadsMax[queue]) return
       const runner = waiting.shift()!
       try {
-        thread ??= this.#start(lane)
+        thread ??= this.#start(queue)
       } catch (error) {
         // Out of descriptors, threads or memory.
         const message = `cannot start a background thread: ${(error as Error).message}`
-        runner.answer({ error: { message, code: 'CASKADE_EXHAUSTED' } })
+        runner.complete({ error: { message, code: 'CASKADE_EXHAUSTED' } })
         continue
       }
       clearTimeout(thread.idle)
       thread.runner = runner
       // The thread, not its port: if the thread dies, the process must live on until it has noticed.
-      if (lane !== 'warmup') thread.worker.ref()
+      if (queue !== 'warmup') thread.worker.ref()
       thread.port.postMessage(runner.posted())
     }
   }
 
-  #start(lane: Lane): Thread {
+  #start(queue: JobQueue): Thread {
     const { port1, port2 } = new MessageChannel()
     // A program bundled as CommonJS has no `import.meta.url`.
     const workerData: ThreadStart = {
       port: port2,
       done: this.#done,
       url: import.meta.url ?? __filename,
-      lane,
+      queue,
       dedicatedBytes: dedicatedMemoryBytes(),
       idleMs: this.#idleMs,
     }
@@ -165,11 +165,11 @@ export class WorkerPool {
       resourceLimits: { maxYoungGenerationSizeMb: youngGenerationMbMax },
     })
     worker.unref()
-    const thread: Thread = { lane, worker, port: port1, runner: undefined, idle: undefined }
+    const thread: Thread = { queue, worker, port: port1, runner: undefined, idle: undefined }
     // A job catches its own errors. What arrives here has ended the thread: out of memory, say.
-    worker.on('error', (error) => this.#lost(thread, error))
-    worker.on('exit', () => this.#lost(thread, new Error('its thread exited')))
-    port1.on('message', (answer: JobAnswer) => this.#answered(thread, answer))
+    worker.on('error', (error) => this.#onThreadLost(thread, error))
+    worker.on('exit', () => this.#onThreadLost(thread, new Error('its thread exited')))
+    port1.on('message', (response: JobResponse) => this.#onResponse(thread, response))
     port1.unref()
     if (this.#threads.push(thread) === 1) process.on('exit', this.#beforeExit)
     return thread
@@ -180,20 +180,20 @@ export class WorkerPool {
     let busy = this.#threads.filter(({ runner }) => runner !== undefined)
     for (const { runner } of busy) runner!.cancel()
     for (let waitedMs = 0; waitedMs < exitWaitMsMax; waitedMs += 50) {
-      const { answered } = this
+      const { completedCount } = this
       busy = busy.filter(({ port }) => receiveMessageOnPort(port) === undefined)
       if (busy.length === 0) return
-      this.waitForAnswer(answered, 50)
+      this.waitForResponse(completedCount, 50)
     }
   }
 
-  #answered(thread: Thread, answer: JobAnswer): void {
+  #onResponse(thread: Thread, response: JobResponse): void {
     const { runner } = thread
     thread.runner = undefined
     thread.worker.unref()
     if (!isProcessDedicated()) thread.idle = setTimeout(() => this.#end(thread), this.#idleMs).unref()
-    this.#dispatch(thread.lane)
-    runner?.answer(answer)
+    this.#dispatch(thread.queue)
+    runner?.complete(response)
   }
 
   /**
@@ -211,43 +211,43 @@ export class WorkerPool {
     if (this.#threads.length === 0) process.off('exit', this.#beforeExit)
   }
 
-  #lost(thread: Thread, error: Error): void {
+  #onThreadLost(thread: Thread, error: Error): void {
     if (!this.#threads.includes(thread)) return
     const last = receiveMessageOnPort(thread.port)
     // Before the answer is handled, or the thread would be given the next job.
     this.#end(thread)
     if (last !== undefined) {
-      this.#answered(thread, last.message)
+      this.#onResponse(thread, last.message)
       return
     }
     const { runner } = thread
     thread.runner = undefined
     const { code } = error as NodeJS.ErrnoException
     const exhausted = code === 'ERR_WORKER_INIT_FAILED' || code === 'EMFILE' || code === 'ENFILE'
-    runner?.answer({
+    runner?.complete({
       error: {
         message: `background work failed: ${error.message}`,
         code: exhausted ? 'CASKADE_EXHAUSTED' : 'CASKADE_ABORTED',
       },
     })
-    this.#dispatch(thread.lane)
+    this.#dispatch(thread.queue)
   }
 
   /** Takes the answers that have arrived, without the event loop. */
   drain(): void {
     for (const thread of [...this.#threads]) {
       const received = receiveMessageOnPort(thread.port)
-      if (received !== undefined) this.#answered(thread, received.message)
+      if (received !== undefined) this.#onResponse(thread, received.message)
     }
   }
 
-  get answered(): number {
+  get completedCount(): number {
     return Atomics.load(this.#done, 0)
   }
 
-  /** Blocks the calling thread until any thread has answered since `answered` was read, or the time is over: `false`. */
-  waitForAnswer(answered: number, timeoutMs: number): boolean {
-    return Atomics.wait(this.#done, 0, answered, timeoutMs) !== 'timed-out'
+  /** Blocks the calling thread until any thread has answered since `completedCount` was read, or the time is over: `false`. */
+  waitForResponse(completedCount: number, timeoutMs: number): boolean {
+    return Atomics.wait(this.#done, 0, completedCount, timeoutMs) !== 'timed-out'
   }
 }
 
@@ -257,21 +257,21 @@ interface QueuedJob {
 }
 
 class PooledRunner implements JobRunner {
-  readonly lane: Lane
+  readonly queue: JobQueue
   readonly #pool: WorkerPool
   readonly #mmap: 'auto' | 'off'
   readonly #keys: unknown
   readonly #stopping = new Int32Array(new SharedArrayBuffer(4))
   /** The first one is running, or waits for a thread. */
   readonly #jobs: QueuedJob[] = []
-  #answer: JobAnswer | undefined
+  #response: JobResponse | undefined
   /** The first job is to be run in the calling thread. */
-  #isHere = false
+  #isInPlace = false
   #onStopped: (() => void) | undefined
 
-  constructor(pool: WorkerPool, lane: Lane, mmap: 'auto' | 'off', keys: unknown) {
+  constructor(pool: WorkerPool, queue: JobQueue, mmap: 'auto' | 'off', keys: unknown) {
     this.#pool = pool
-    this.lane = lane
+    this.queue = queue
     this.#mmap = mmap
     this.#keys = keys
   }
@@ -286,8 +286,8 @@ class PooledRunner implements JobRunner {
   }
 
   #begin(): void {
-    if (this.#stopping[0] !== 0) this.answer({ error: { message: 'the store is closed', code: 'CASKADE_ABORTED' } })
-    else if (this.#pool.runsInPlace(this.lane, this.#jobs[0]!.job)) this.runHere()
+    if (this.#stopping[0] !== 0) this.complete({ error: { message: 'the store is closed', code: 'CASKADE_ABORTED' } })
+    else if (this.#pool.runsInPlace(this.queue, this.#jobs[0]!.job)) this.scheduleInPlace()
     else this.#pool.enqueue(this)
   }
 
@@ -296,8 +296,8 @@ class PooledRunner implements JobRunner {
   }
 
   /** Runs the first job in the calling thread: when the event loop turns, or in `pump` or `wait` before that. */
-  runHere(): void {
-    this.#isHere = true
+  scheduleInPlace(): void {
+    this.#isInPlace = true
     inNextTurn(() => this.#deliver())
   }
 
@@ -305,28 +305,28 @@ class PooledRunner implements JobRunner {
    * Keeps the answer until the caller asks for it, or the event loop turns. A callback never runs inside another
    * store's call.
    */
-  answer(answer: JobAnswer): void {
-    this.#answer = answer
+  complete(response: JobResponse): void {
+    this.#response = response
     inNextTurn(() => this.#deliver())
   }
 
   #deliver(): void {
-    if (this.#isHere) {
-      this.#isHere = false
-      this.#answer = this.#pool.runInPlace(this.posted())
+    if (this.#isInPlace) {
+      this.#isInPlace = false
+      this.#response = this.#pool.runInPlace(this.posted())
     }
-    const answer = this.#answer
-    if (answer === undefined) return
-    this.#answer = undefined
+    const response = this.#response
+    if (response === undefined) return
+    this.#response = undefined
     const { job, callback } = this.#jobs.shift()!
-    if (isProcessDedicated()) countSharedMemory([job, answer.result])
+    if (isProcessDedicated()) countSharedMemory([job, response.result])
     if (this.#onStopped !== undefined) {
       callback(stoppedError(), undefined)
       this.#onStopped()
       return
     }
     if (this.busy) this.#begin()
-    const { error, result } = answer
+    const { error, result } = response
     callback(error && unpackError(error), result)
   }
 
@@ -339,12 +339,12 @@ class PooledRunner implements JobRunner {
   wait(timeoutMs: number): void {
     const deadline = performance.now() + timeoutMs
     // Under fake timers the deadline never comes.
-    for (let isOver = false; ; ) {
-      const { answered } = this.#pool
+    for (let hasTimedOut = false; ; ) {
+      const { completedCount } = this.#pool
       this.#pool.drain()
       const leftMs = deadline - performance.now()
-      if (this.#answer !== undefined || this.#isHere || leftMs <= 0 || isOver) break
-      isOver = !this.#pool.waitForAnswer(answered, leftMs)
+      if (this.#response !== undefined || this.#isInPlace || leftMs <= 0 || hasTimedOut) break
+      hasTimedOut = !this.#pool.waitForResponse(completedCount, leftMs)
     }
     this.#deliver()
   }
@@ -356,13 +356,13 @@ class PooledRunner implements JobRunner {
 
   async stop(): Promise<void> {
     this.cancel()
-    if (this.busy && !this.#isHere && this.#answer === undefined && !this.#pool.dequeue(this))
+    if (this.busy && !this.#isInPlace && this.#response === undefined && !this.#pool.dequeue(this))
       await new Promise<void>((resolve) => {
         this.#onStopped = resolve
       })
     this.#onStopped = undefined
-    this.#isHere = false
-    this.#answer = undefined
+    this.#isInPlace = false
+    this.#response = undefined
     for (const { callback } of this.#jobs.splice(0)) callback(stoppedError(), undefined)
   }
 }

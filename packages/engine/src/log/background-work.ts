@@ -41,7 +41,7 @@ export interface BackgroundWorkOptions extends StartOptions {
 }
 
 /** For each error that passes when there is free space or a free descriptor again: the event that reports it. */
-export const passingEvents: Partial<Record<string, string>> = {
+export const transientErrorEvents: Partial<Record<string, string>> = {
   CASKADE_DISK_FULL: 'disk-full',
   CASKADE_EXHAUSTED: 'out-of-descriptors',
 }
@@ -56,7 +56,7 @@ export abstract class BackgroundWork implements Background {
   protected failure: unknown
   #retry: NodeJS.Timeout | undefined
   /** Why nothing is started before `#retry` fires. */
-  #passing: unknown
+  #transientError: unknown
   #waiting: (() => void)[] = []
   #wakeTime = Infinity
   #cancelWake = () => {}
@@ -112,7 +112,7 @@ export abstract class BackgroundWork implements Background {
   }
 
   /** Which compactions or merges may start now. */
-  protected get admitted(): 'all' | 'owed' | 'none' {
+  protected get allowedCompactions(): 'all' | 'owed' | 'none' {
     const phase = this.#phase
     if (phase === 'running' || (phase === 'starting' && this.#options.isUnderLoad())) return 'all'
     return phase === 'closing' || this.#hasOwedFailed ? 'none' : 'owed'
@@ -145,7 +145,7 @@ export abstract class BackgroundWork implements Background {
 
   protected throwIfHalted(): void {
     if (this.failure !== undefined) throw this.failure
-    if (this.#retry !== undefined) throw this.#passing
+    if (this.#retry !== undefined) throw this.#transientError
   }
 
   /**
@@ -166,7 +166,7 @@ export abstract class BackgroundWork implements Background {
 
   protected onError(error: unknown): void {
     if (this.failure !== undefined) return
-    const event = error instanceof CaskadeError ? passingEvents[error.code] : undefined
+    const event = error instanceof CaskadeError ? transientErrorEvents[error.code] : undefined
     if (event === undefined) {
       this.failure = error
       this.#options.onFailure(error)
@@ -178,7 +178,7 @@ export abstract class BackgroundWork implements Background {
   /** Starts nothing before a pause. Whoever waits for progress meanwhile gets the error. */
   protected retryLater(error: unknown, event: string): void {
     if (this.failure !== undefined) return
-    this.#passing = error
+    this.#transientError = error
     const message = error instanceof Error ? error.message : String(error)
     this.#options.onEvent({ level: 'warn', name: event, details: { message } })
     this.#retry ??= setTimeout(() => {

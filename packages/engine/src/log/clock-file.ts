@@ -1,6 +1,6 @@
 import { viewOf } from '../bytes/bytes.js'
 import { CaskadeError } from '../errors.js'
-import type { TimeKeeper } from '../expiry-clock.js'
+import type { ClockPersistence } from '../expiry-clock.js'
 import { readWhole } from '../io/read-whole.js'
 import type { SegmentFile, Storage } from '../io/storage.js'
 import { writeWhole } from '../io/write-whole.js'
@@ -12,8 +12,8 @@ import { clockFileBytes, readSlot, slotBytes, writeSlot } from './clock-format.j
  * Keeps the time of a store in the file CLOCK. Like a record in the log, a time survives the death of the process at
  * once, and without a system call if files are mapped. No record depends on the file, so its failures are warnings.
  */
-export class ClockFile implements TimeKeeper {
-  readonly foundMs: number
+export class ClockFile implements ClockPersistence {
+  readonly recoveredMs: number
   readonly #storage: Storage
   readonly #directory: string
   readonly #onEvent: (event: StoreEvent) => void
@@ -21,7 +21,7 @@ export class ClockFile implements TimeKeeper {
   /** The one with the earlier time. */
   #slot: number
   /** A time that could not be written. */
-  #owedMs = 0
+  #unwrittenMs = 0
   #isUnsynced = false
   #isNameSynced = false
   #syncing: Promise<void> | undefined
@@ -35,14 +35,14 @@ export class ClockFile implements TimeKeeper {
     const path = clockPath(directory)
     const bytes = storage.identify(path) === undefined ? new Uint8Array() : readWhole(storage, path)
     const [first, second] = [readSlot(bytes, 0), readSlot(bytes, 1)]
-    this.foundMs = Math.max(first, second)
+    this.recoveredMs = Math.max(first, second)
     this.#slot = first > second ? 1 : 0
   }
 
-  keep(timeMs: number): void {
-    // After a failure only `settle` tries again, not each read.
-    if (this.#owedMs === 0) this.#write(timeMs)
-    else this.#owedMs = timeMs
+  persist(timeMs: number): void {
+    // After a failure only `flush` tries again, not each read.
+    if (this.#unwrittenMs === 0) this.#write(timeMs)
+    else this.#unwrittenMs = timeMs
   }
 
   #write(timeMs: number): void {
@@ -55,19 +55,19 @@ export class ClockFile implements TimeKeeper {
       file.commit(start, start + slotBytes)
       this.#slot ^= 1
       this.#isUnsynced = true
-      this.#owedMs = 0
+      this.#unwrittenMs = 0
     } catch (error) {
-      if (this.#owedMs === 0) this.#warn(error)
-      this.#owedMs = timeMs
+      if (this.#unwrittenMs === 0) this.#warn(error)
+      this.#unwrittenMs = timeMs
     }
   }
 
   #openFile(): { file: SegmentFile; view: DataView } {
     const storage = this.#storage
     const path = clockPath(this.#directory)
-    const isWhole = storage.size(path) === clockFileBytes
-    if (!isWhole) storage.remove(path)
-    const file = isWhole
+    const isIntact = storage.size(path) === clockFileBytes
+    if (!isIntact) storage.remove(path)
+    const file = isIntact
       ? storage.resumeSegment(path, clockFileBytes)
       : storage.createSegment(path, clockFileBytes, clockFileBytes)
     try {
@@ -79,8 +79,8 @@ export class ClockFile implements TimeKeeper {
   }
 
   /** Call it regularly. With `syncs`, what was kept begins its way to the disk. */
-  settle(syncs: boolean): void {
-    if (this.#owedMs !== 0) this.#write(this.#owedMs)
+  flush(syncs: boolean): void {
+    if (this.#unwrittenMs !== 0) this.#write(this.#unwrittenMs)
     if (!syncs || !this.#isUnsynced || this.#syncing !== undefined || this.#isStopped) return
     this.#isUnsynced = false
     this.#syncing = this.#sync()
@@ -108,7 +108,7 @@ export class ClockFile implements TimeKeeper {
 
   async close(): Promise<void> {
     await this.#syncing
-    this.settle(true)
+    this.flush(true)
     await this.#syncing
     this.stop()
     this.#open?.file.close()

@@ -26,9 +26,9 @@ export function readSlot(bytes: Uint8Array, slot: number): number {
   const start = slot * slotBytes
   if (bytes.length < start + slotBytes) return 0
   const view = viewOf(bytes)
-  const isWhole =
+  const isIntact =
     view.getBigUint64(start, true) === clockMagic &&
     view.getUint32(start + 8, true) === clockVersion &&
     view.getUint32(start + checksumAt, true) === crc32(bytes, view, start, start + checksumAt, 0)
-  return isWhole ? view.getFloat64(start + 12, true) : 0
+  return isIntact ? view.getFloat64(start + 12, true) : 0
 }

@@ -10,10 +10,10 @@ const reserveBytesMin = 64 << 10
 /** For a store that has written more than a little, whose manifest may be longer. */
 const reserveBytesMax = 1 << 20
 /** Of a small disk, the reserve takes no more than this part. */
-const reservePart = 1 / 8
+const reserveRatio = 1 / 8
 
 /** What `DiskSpace` asks its store. */
-export interface SpaceUser {
+export interface SpaceConsumer {
   /** What background work may come to need before it gives space back. */
   neededBytes(): number
   /** Further space that the compactions which are due would like to use. It slows writers, but does not refuse them. */
@@ -23,7 +23,7 @@ export interface SpaceUser {
   isFreeingSpace(): boolean
 }
 
-const withoutJobs: SpaceUser = {
+const withoutJobs: SpaceConsumer = {
   neededBytes: () => 0,
   debtBytes: () => 0,
   writtenBytes: () => 0,
@@ -47,7 +47,7 @@ export class DiskSpace {
   delayPerMiB = 0
   readonly #storage: Storage
   readonly #directory: string
-  readonly #user: SpaceUser
+  readonly #consumer: SpaceConsumer
   readonly #onEvent: (event: StoreEvent) => void
   #reserveBytes = 0
   /** `writtenBytes` when the present shortage began during a background job. */
@@ -57,11 +57,11 @@ export class DiskSpace {
     storage: Storage,
     directory: string,
     onEvent: (event: StoreEvent) => void,
-    user: SpaceUser = withoutJobs,
+    consumer: SpaceConsumer = withoutJobs,
   ) {
     this.#storage = storage
     this.#directory = directory
-    this.#user = user
+    this.#consumer = consumer
     this.#onEvent = onEvent
   }
 
@@ -72,21 +72,21 @@ export class DiskSpace {
     const wasRefused = this.refusal !== undefined
     // Once values are refused, more space is needed to take them again: otherwise this would change every few writes.
     // And there must be space for a new reserve file, before values can fill the disk again.
-    const least = this.#user.neededBytes()
+    const neededMin = this.#consumer.neededBytes()
     const factor = (this.hasMargin ? 2 : 1) * (wasRefused ? 1.25 : 1)
-    const needed = Math.ceil(least * factor) + (wasRefused ? this.#reserveMissing(disk) : 0)
-    this.isInMargin = this.hasMargin && free >= least
+    const needed = Math.ceil(neededMin * factor) + (wasRefused ? this.#reserveMissing(disk) : 0)
+    this.isInMargin = this.hasMargin && free >= neededMin
     if (free >= needed) this.#toleratedFrom = undefined
     const accepts = free >= needed || (!wasRefused && this.#toleratesShortage(disk, needed))
     this.refusal = accepts ? undefined : refusalOf(this.#directory, free, needed)
-    this.delayPerMiB = accepts ? spaceDelayPerMiB(disk, free - needed - this.#user.debtBytes()) : 0
+    this.delayPerMiB = accepts ? spaceDelayPerMiB(disk, free - needed - this.#consumer.debtBytes()) : 0
     if (wasRefused) this.reserve(true)
     return this.refusal !== undefined && !wasRefused
   }
 
   #toleratesShortage(disk: DiskBytes, neededBytes: number): boolean {
-    const written = this.#user.writtenBytes()
-    if (this.#user.isFreeingSpace()) this.#toleratedFrom ??= written
+    const written = this.#consumer.writtenBytes()
+    if (this.#consumer.isFreeingSpace()) this.#toleratedFrom ??= written
     return this.#toleratedFrom !== undefined && toleratesShortage(disk, neededBytes, written - this.#toleratedFrom)
   }
 
@@ -125,14 +125,14 @@ export class DiskSpace {
 }
 
 const reserveBytesOn = ({ total }: DiskBytes) =>
-  Math.min(reserveBytesMax, Math.max(Math.floor(total * reservePart), reserveBytesMin))
+  Math.min(reserveBytesMax, Math.max(Math.floor(total * reserveRatio), reserveBytesMin))
 
 /**
- * On a small disk, files are smaller than `wanted`: compactions and merges need space for new files before they can
+ * On a small disk, files are smaller than `wantedBytes`: compactions and merges need space for new files before they can
  * remove old ones.
  */
-export const fileBytesFor = ({ total }: DiskBytes, wanted: number) =>
-  Math.min(wanted, Math.max(Math.floor(total / 32), reserveBytesMin))
+export const fileBytesFor = ({ total }: DiskBytes, wantedBytes: number) =>
+  Math.min(wantedBytes, Math.max(Math.floor(total / 32), reserveBytesMin))
 
 /**
  * Removes the reserve file if `error` says that the disk is full. False: it says something else, or there is no

@@ -1,4 +1,4 @@
-import { giveWay } from '../jobs/give-way.js'
+import { yieldCpu } from '../jobs/cpu-yield.js'
 import type { Kernel } from '../kernel/kernel.js'
 import { align8, frameEnd, frameHeaderBytes, framesStart, recordHeaderBytes } from './segment-format.js'
 import type { SegmentBytes } from './segment-record.js'
@@ -16,7 +16,7 @@ export class FrameWindows {
   readonly #salt: number
   readonly #limit: number
   readonly #window: number
-  readonly #found: number
+  readonly #results: number
 
   /** Frames end at `limit` or before. */
   constructor(kernel: Kernel, segment: SegmentBytes, salt: number, limit: number) {
@@ -25,7 +25,7 @@ export class FrameWindows {
     this.#salt = salt
     this.#limit = Math.min(limit, segment.bytes.length)
     this.#window = kernel.code.allocate(windowBytes)
-    this.#found = kernel.code.allocate(8 * Math.ceil(windowBytes / recordHeaderBytes))
+    this.#results = kernel.code.allocate(8 * Math.ceil(windowBytes / recordHeaderBytes))
   }
 
   /** Whether the window from `start` on has frames, and all are valid. A seal or a long frame is in no window. */
@@ -35,26 +35,26 @@ export class FrameWindows {
 
   /** If `isValid`: the offset of each record and the hash of its key, until the next call. */
   records(start: number): Uint32Array | undefined {
-    const count = this.#check(start, this.#found)
-    return count < 0 ? undefined : new Uint32Array(this.#kernel.bytes.buffer, this.#found, 2 * count)
+    const count = this.#check(start, this.#results)
+    return count < 0 ? undefined : new Uint32Array(this.#kernel.bytes.buffer, this.#results, 2 * count)
   }
 
-  #check(start: number, found: number): number {
+  #check(start: number, results: number): number {
     const { bytes, view } = this.#segment
-    const most = Math.min(this.#limit, start + windowBytes) & ~7
+    const windowEnd = Math.min(this.#limit, start + windowBytes) & ~7
     let end = start
     let frames = 0
     // Nothing behind the last frame is copied: it may have no disk space, see `bytesInUse`.
-    for (; end + frameHeaderBytes <= most; frames++) {
+    for (; end + frameHeaderBytes <= windowEnd; frames++) {
       const payloadBytes = view.getUint32(end + 4, true)
-      if (payloadBytes === 0 || payloadBytes > most - end - frameHeaderBytes) break
+      if (payloadBytes === 0 || payloadBytes > windowEnd - end - frameHeaderBytes) break
       end = align8(end + frameHeaderBytes + payloadBytes)
     }
     this.end = end
     this.frames = frames
     if (frames === 0) return -1
     this.#kernel.bytes.set(bytes.subarray(start, end), this.#window)
-    return this.#kernel.code.checkFrames(this.#window, end - start, start, this.#salt, found)
+    return this.#kernel.code.checkFrames(this.#window, end - start, start, this.#salt, results)
   }
 }
 
@@ -63,7 +63,7 @@ export function areFramesValid(kernel: Kernel, segment: SegmentBytes, salt: numb
   const windows = new FrameWindows(kernel, segment, salt, limit)
   let position = framesStart
   while (position !== 0 && position < limit) {
-    giveWay()
+    yieldCpu()
     if (windows.isValid(position)) position = windows.end
     else if (windows.frames > 0) return false
     else position = align8(frameEnd(segment.view, segment.bytes, salt, position))

@@ -28,13 +28,13 @@ function controlled() {
 test('all writers that come while a sync runs share the next one', async () => {
   const { group, running, write, finish } = controlled()
   const done: number[] = []
-  const ask = () => {
+  const request = () => {
     const sequence = write()
-    void group.reach(sequence)?.then(() => done.push(sequence))
+    void group.syncTo(sequence)?.then(() => done.push(sequence))
   }
-  ask()
-  ask()
-  ask()
+  request()
+  request()
+  request()
   expect(running).toHaveLength(1)
   await finish()
   expect(done).toEqual([1])
@@ -43,7 +43,7 @@ test('all writers that come while a sync runs share the next one', async () => {
   await finish()
   expect(done).toEqual([1, 2, 3])
   expect(group.durableSequence).toBe(3)
-  expect(group.reach(3)).toBeUndefined()
+  expect(group.syncTo(3)).toBeUndefined()
   expect(running).toHaveLength(2)
 })
 
@@ -62,7 +62,7 @@ test('only one sync runs at a time, also if a writer comes just when one ends', 
   const writer = async (rounds: number) => {
     for (let i = 0; i < rounds; i++) {
       const sequence = ++written
-      await group.reach(sequence)
+      await group.syncTo(sequence)
       expect(group.durableSequence).toBeGreaterThanOrEqual(sequence)
     }
   }
@@ -74,15 +74,15 @@ test('only one sync runs at a time, also if a writer comes just when one ends', 
 
 test('after a failed sync, waiting and later writers get its error, and no other sync begins', async () => {
   const { group, running, write, finish, fail } = controlled()
-  void group.reach(write())
+  void group.syncTo(write())
   await finish()
-  const first = group.reach(write())
-  const second = group.reach(write())
+  const first = group.syncTo(write())
+  const second = group.syncTo(write())
   const results = Promise.allSettled([first, second])
   await fail()
   for (const result of await results) expect(result).toMatchObject({ status: 'rejected', reason: { message: 'EIO' } })
-  await expect(group.reach(write())).rejects.toThrow('EIO')
-  expect(group.reach(1)).toBeUndefined()
+  await expect(group.syncTo(write())).rejects.toThrow('EIO')
+  expect(group.syncTo(1)).toBeUndefined()
   expect(running).toHaveLength(2)
   await group.idle()
 })

@@ -27,7 +27,7 @@ export class GroupSync {
   }
 
   /** `undefined`: writes up to `sequence` are durable. After a failed sync every call rejects with its error. */
-  reach(sequence: number): Promise<void> | undefined {
+  syncTo(sequence: number): Promise<void> | undefined {
     if (sequence <= this.#durableSequence) return undefined
     if (this.#failed !== undefined) return this.#failed
     if (this.#next !== undefined) return this.#next
@@ -70,16 +70,16 @@ export async function syncSegments<S extends SegmentWriter>(
   segments: readonly S[],
   retain: (segment: S) => () => void,
 ): Promise<void> {
-  const unsynced = segments.filter(({ syncedEnd, wholeEnd }) => syncedEnd < wholeEnd)
+  const unsynced = segments.filter(({ syncedEnd, committedEnd }) => syncedEnd < committedEnd)
   const releases = unsynced.map(retain)
   try {
     // First the manifest: records that left the log are lost until it says on disk where they are now.
     await live.sync()
     for (const segment of unsynced) {
-      const { wholeEnd } = segment
-      if (segment.syncedEnd >= wholeEnd) continue
+      const { committedEnd } = segment
+      if (segment.syncedEnd >= committedEnd) continue
       await segment.file.syncLater()
-      if (segment.syncedEnd < wholeEnd) segment.markSynced(wholeEnd)
+      if (segment.syncedEnd < committedEnd) segment.markSynced(committedEnd)
     }
     // The sync of a removed file succeeds too.
     live.manifest.checkLog()

@@ -1,10 +1,10 @@
 import { checkChanges } from '../arguments.js'
 import { TooOldError } from '../errors.js'
-import { sequenceBefore } from '../manifest/leap-policy.js'
-import type { Leap } from '../manifest/manifest-state.js'
+import type { SequenceJump } from '../manifest/manifest-state.js'
+import { sequenceBefore } from '../manifest/sequence-jump-policy.js'
 import type { Change, Changes, ChangesOptions } from '../store.js'
 import { ChangeFeed } from './change-feed.js'
-import { type ChangeSegment, type FramePlace, segmentChanges } from './segment-changes.js'
+import { type ChangeSegment, type FramePosition, segmentChanges } from './segment-changes.js'
 import { framesStart } from './segment-format.js'
 
 /** What a reader of changes needs to know of the log. */
@@ -30,12 +30,12 @@ export class LogChanges {
   /** Where the last iteration stopped. An iteration that continues there starts without a search. */
   #stopped = { number: 0, offset: framesStart, sequence: 0 }
   readonly #feed: ChangeFeed
-  readonly #leap: Leap | undefined
+  readonly #sequenceJump: SequenceJump | undefined
 
   /** `newestFirst`: all complete parts. */
-  constructor(log: ChangeSource, leap: Leap | undefined, newestFirst: () => Iterable<LogPart>) {
+  constructor(log: ChangeSource, sequenceJump: SequenceJump | undefined, newestFirst: () => Iterable<LogPart>) {
     this.#log = log
-    this.#leap = leap
+    this.#sequenceJump = sequenceJump
     this.#newestFirst = newestFirst
     const onWrite = () => {
       log.onWrite = undefined
@@ -70,16 +70,16 @@ export class LogChanges {
       const part = this.#partAfter(sequence)
       if (part === undefined) return
       const { segment, end, release } = part.open()
-      const place = this.#placeIn(part, sequence)
+      const position = this.#positionIn(part, sequence)
       try {
-        for (const change of segmentChanges(segment, place, end, sequence)) {
+        for (const change of segmentChanges(segment, position, end, sequence)) {
           if (change.sequence > upTo) return
           sequence = change.sequence
           yield change
           if (--left === 0 || sequence === upTo) return
         }
       } finally {
-        this.#stopped = { number: part.number, offset: place.offset, sequence }
+        this.#stopped = { number: part.number, offset: position.offset, sequence }
         release()
       }
       if (sequence < part.largestSequence) sequence = part.largestSequence
@@ -93,13 +93,13 @@ export class LogChanges {
     for (const part of this.#newestFirst()) {
       // A gap: these writes were never in the log, or are no longer kept.
       if (part.largestSequence !== oldest) break
-      oldest = sequenceBefore(this.#leap, part.smallestSequence)
+      oldest = sequenceBefore(this.#sequenceJump, part.smallestSequence)
       if (sequence >= oldest) return part
     }
     throw new TooOldError(sequence, oldest)
   }
 
-  #placeIn(part: LogPart, sequence: number): FramePlace {
+  #positionIn(part: LogPart, sequence: number): FramePosition {
     const { number, offset, sequence: stoppedAt } = this.#stopped
     return { offset: number === part.number && stoppedAt <= sequence ? offset : framesStart }
   }

@@ -8,10 +8,10 @@ import { type Job, type JobRunner, resultOf } from '../jobs/job-runner.js'
 import { abortable, checkedSignal, LongOperations } from '../long-operations.js'
 import { writeCheckpoint } from '../manifest/checkpoint-run.js'
 import { clockPath, lockPath } from '../manifest/file-names.js'
-import { type LeapFacts, skippedBy } from '../manifest/leap-policy.js'
 import { LiveFiles } from '../manifest/live-files.js'
 import type { ManifestLog } from '../manifest/manifest-log.js'
 import type { SegmentEntry } from '../manifest/manifest-state.js'
+import { type SequenceJumpInputs, skippedSequences } from '../manifest/sequence-jump-policy.js'
 import { markedHash, PutMarks } from '../put-marks.js'
 import { clearInterval, setInterval } from '../real-timers.js'
 import type {
@@ -28,14 +28,14 @@ import type {
   WriteOptions,
 } from '../store.js'
 import type { StoreFeatures } from '../store-features.js'
-import { passingEvents, type StartOptions } from './background-work.js'
+import { type StartOptions, transientErrorEvents } from './background-work.js'
 import { type ClockFile, writeClockFile } from './clock-file.js'
-import { DiskSpace, releaseReserve, type SpaceUser } from './disk-space.js'
+import { DiskSpace, releaseReserve, type SpaceConsumer } from './disk-space.js'
 import { GroupSync, syncSegments } from './group-sync.js'
 import type { LogChanges } from './log-changes.js'
 import { verifyFile, verifySegment } from './segment-jobs.js'
 import type { SegmentLog } from './segment-log.js'
-import { SegmentSupply } from './segment-supply.js'
+import { SegmentPreallocator } from './segment-preallocator.js'
 import type { SegmentWriter } from './segment-writer.js'
 import type { WriteThrottle } from './write-throttle.js'
 
@@ -103,14 +103,14 @@ export abstract class LogStore<S extends SegmentWriter> {
   readonly directory: string
   readonly clock: ExpiryClock
   readonly #clockFile: ClockFile
-  #stopLooking: (() => void) | undefined
+  #stopTimer: (() => void) | undefined
   /** Absent until somebody asks for a mark. */
   protected marks: PutMarks | undefined
   protected readonly storage: Storage
   protected readonly live: LiveFiles
   protected readonly runners: StoreRunners
   protected readonly warmup: { stop(): Promise<void> } | undefined
-  protected readonly supply: SegmentSupply
+  protected readonly preallocator: SegmentPreallocator
   protected readonly operations = new LongOperations()
   readonly #space: DiskSpace
   declare readonly catalog?: StoreFeatures
@@ -121,7 +121,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   /** Why the store takes no writes. */
   protected readOnlyReason: CaskadeError | undefined
   protected isClosed = false
-  readonly #base: LogStoreOptions
+  readonly #options: LogStoreOptions
   readonly #lock: StorageLock
   #isClockBehind = false
   #groupSync: GroupSync | undefined
@@ -142,22 +142,22 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.clock = new ExpiryClock(options.clock, clockFile)
     this.storage = storage
     this.directory = directory
-    this.#base = options
+    this.#options = options
     this.#lock = lock
     this.runners = runners
     if (options.readOnly)
       this.readOnlyReason =
         options.refusal ??
         new CaskadeError('CASKADE_READ_ONLY', `${directory} was opened with readOnly: to write, open it without`)
-    const user: SpaceUser = {
+    const consumer: SpaceConsumer = {
       neededBytes: () => this.backgroundBytes(),
       debtBytes: () => this.debtBytes(),
       writtenBytes: () => this.log.bytesWritten,
       isFreeingSpace: () => runners.flusher.busy || runners.compactor.busy || runners.remover.busy,
     }
-    this.#space = new DiskSpace(storage, directory, options.onEvent, user)
+    this.#space = new DiskSpace(storage, directory, options.onEvent, consumer)
     this.live = new LiveFiles(manifest, runners.remover, (error) => this.fail(error))
-    this.supply = new SegmentSupply(storage, directory, segmentBytes, runners.allocator, {
+    this.preallocator = new SegmentPreallocator(storage, directory, segmentBytes, runners.allocator, {
       manifest,
       growth: options.segmentGrowth,
       stagger: options.staggersFlushes === true ? () => options.salt() / 2 ** 32 : undefined,
@@ -169,22 +169,22 @@ export abstract class LogStore<S extends SegmentWriter> {
 
   /** Call at the end of the constructor. Writes up to `durableSequence` are on disk. */
   protected begin(durableSequence: number): void {
-    const { durability, readOnly, syncIntervalMs } = this.#base
+    const { durability, readOnly, syncIntervalMs } = this.#options
     const groupSync = new GroupSync(() => this.#syncLog(), durableSequence)
     this.#groupSync = groupSync
-    this.#warnOfClock()
+    this.#warnIfClockBehind()
     if (readOnly) return
     this.#space.reserve(false)
-    this.#stopLooking = this.storage.everySecond(() => {
-      this.clock.keepNow()
-      this.#clockFile.settle(durability !== 'os')
-      this.#warnOfClock()
+    this.#stopTimer = this.storage.everySecond(() => {
+      this.clock.persistNow()
+      this.#clockFile.flush(durability !== 'os')
+      this.#warnIfClockBehind()
       this.restoreReserve()
       if (this.readOnlyReason === undefined) this.reclaim()
     })
     if (durability !== 'interval') return
     this.#syncTimer = setInterval(() => {
-      groupSync.reach(this.log.sequence)?.catch(() => {})
+      groupSync.syncTo(this.log.sequence)?.catch(() => {})
     }, syncIntervalMs)
     this.#syncTimer.unref()
   }
@@ -193,7 +193,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   protected abstract reclaim(): void
 
   /** Once for each time that the clock falls behind. */
-  #warnOfClock(): void {
+  #warnIfClockBehind(): void {
     const { behindMs, latestMs } = this.clock
     const wasBehind = this.#isClockBehind
     this.#isClockBehind = behindMs > clockBehindMsMax
@@ -201,7 +201,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     const message =
       'the clock is behind the time that this store has reached, so nothing expires until it is there. ' +
       `If that time was wrong, close the store and remove ${clockPath(this.directory)}`
-    this.#base.onEvent({ level: 'warn', name: 'clock-behind', details: { behindMs, timeMs: latestMs, message } })
+    this.#options.onEvent({ level: 'warn', name: 'clock-behind', details: { behindMs, timeMs: latestMs, message } })
   }
 
   get logged(): NonNullable<Store['logged']> {
@@ -217,7 +217,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   /** See `StoreStats`. */
   protected get writes(): number {
     const { sequence } = this.log
-    return sequence - skippedBy(this.live.manifest.state.leap, sequence)
+    return sequence - skippedSequences(this.live.manifest.state.leap, sequence)
   }
 
   // Writing
@@ -241,7 +241,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   /** Bytes that background work may need before it gives space back. */
   protected abstract backgroundBytes(): number
 
-  /** See `SpaceUser`. */
+  /** See `SpaceConsumer`. */
   protected debtBytes(): number {
     return 0
   }
@@ -278,7 +278,7 @@ export abstract class LogStore<S extends SegmentWriter> {
    * Repeats a deletion that failed with `error`, with the space of the reserve file. If there is none, waits for
    * background work, which may free some.
    */
-  protected deleteAgain<T>(error: unknown, apply: () => T): T {
+  protected retryDelete<T>(error: unknown, apply: () => T): T {
     let failure = error
     for (let waits = 0; waits < deletionWaitsMax; waits++) {
       if (!this.canRetry(failure) && !(isDiskFull(failure) && this.#waitForBackground())) break
@@ -315,13 +315,13 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.checkSpace()
     if (this.#space.refusal !== undefined) return
     this.#space.reserve(true)
-    this.supply.prepare(log.active.file, log.active.end)
+    this.preallocator.prepare(log.active.file, log.active.end)
   }
 
   protected checkSpace(): void {
     if (!this.#space.check()) return
     const { message } = this.#space.refusal!
-    this.#base.onEvent({ level: 'warn', name: 'values-refused', details: { message } })
+    this.#options.onEvent({ level: 'warn', name: 'values-refused', details: { message } })
     this.rotateForSpace()
   }
 
@@ -434,22 +434,22 @@ export abstract class LogStore<S extends SegmentWriter> {
   // Durability
 
   durable(): Promise<void> | undefined {
-    return this.#base.durability === 'sync' ? this.reachDisk() : undefined
+    return this.#options.durability === 'sync' ? this.syncToDisk() : undefined
   }
 
   async sync(): Promise<void> {
     if (this.isClosed) throw closedError()
-    await this.reachDisk()
+    await this.syncToDisk()
   }
 
   /** `undefined`: everything written so far is on disk. */
-  protected reachDisk(): Promise<void> | undefined {
+  protected syncToDisk(): Promise<void> | undefined {
     const groupSync = this.#groupSync!
     if (this.readOnlyReason !== undefined && groupSync.durableSequence < this.log.sequence)
       return Promise.reject(uncertainError(this.readOnlyReason))
     const { log } = this
     if (log.active.file.isSlowToSync && !log.inAtomic && groupSync.durableSequence < log.sequence) this.#tryToRotate()
-    return groupSync.reach(this.log.sequence)
+    return groupSync.syncTo(this.log.sequence)
   }
 
   async #syncLog(): Promise<number> {
@@ -474,9 +474,9 @@ export abstract class LogStore<S extends SegmentWriter> {
    */
   protected fail(error: unknown): void {
     this.live.halt()
-    this.catalog?.distrust()
+    this.catalog?.discardWitness()
     const reason = error instanceof Error ? error.message : String(error)
-    const { onEvent } = this.#base
+    const { onEvent } = this.#options
     if (error instanceof FilesLostError) this.#clockFile.stop()
     if (this.readOnlyReason !== undefined) return
     if (this.isClosed) {
@@ -496,7 +496,7 @@ export abstract class LogStore<S extends SegmentWriter> {
 
   /** A new segment that the manifest lists, with space for `capacityMin` bytes. Throws with nothing changed. */
   protected createSegment(capacityMin: number, make: (number: number, file: S['file'], salt: number) => S): S {
-    return this.supply.begin(capacityMin, this.log?.active.end, this.#base.salt, make)
+    return this.preallocator.begin(capacityMin, this.log?.active.end, this.#options.salt, make)
   }
 
   /** A segment was created and will not be used. If it stays listed, later segments would seem to follow a hole. */
@@ -531,7 +531,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   protected flushForCompaction(options: CompactOptions): Promise<void> {
     checkRange(options)
     this.admitMaintenance('compactRange')
-    if (options.gte === undefined && options.lt === undefined) this.supply.discardPrepared()
+    if (options.gte === undefined && options.lt === undefined) this.preallocator.discardPrepared()
     return this.flush(options)
   }
 
@@ -551,24 +551,24 @@ export abstract class LogStore<S extends SegmentWriter> {
 
   async checkpoint(directory: string, options?: AbortOptions): Promise<void> {
     if (this.isClosed) throw closedError()
-    if (!this.#base.readOnly) this.admitMaintenance('checkpoint')
+    if (!this.#options.readOnly) this.admitMaintenance('checkpoint')
     return this.operations.run(options, (signal) => this.#checkpoint(resolve(directory), signal))
   }
 
   /** Everything written so far is in files that no longer change: these get a second name. */
   async #checkpoint(target: string, signal: AbortSignal): Promise<void> {
     const { log, live } = this
-    if (!this.#base.readOnly) log.rotate()
+    if (!this.#options.readOnly) log.rotate()
     const { sealed } = log
     const { state } = live.manifest
     const segments = new Map<number, SegmentEntry>(state.segments)
     segments.delete(log.active.number)
     for (const { number, salt, end } of sealed) segments.set(number, { number, salt, end })
     const copied = { ...state, sequence: log.sequence, tables: new Map(state.tables), segments, kept: new Map() }
-    this.clock.keepNow()
-    const { keptMs } = this.clock
+    this.clock.persistNow()
+    const { persistedMs } = this.clock
     const addClock = () => {
-      if (keptMs > 0) writeClockFile(this.storage, target, keptMs)
+      if (persistedMs > 0) writeClockFile(this.storage, target, persistedMs)
     }
     const unpin = live.pin()
     const releases = sealed.map((segment) => this.retain(segment))
@@ -634,11 +634,11 @@ export abstract class LogStore<S extends SegmentWriter> {
 
   async #close(): Promise<void> {
     const { log, live, runners } = this
-    const { durability, readOnly, onEvent } = this.#base
+    const { durability, readOnly, onEvent } = this.#options
     this.background.beginClose()
     clearInterval(this.#syncTimer)
-    this.#stopLooking?.()
-    live.manifest.look()
+    this.#stopTimer?.()
+    live.manifest.checkFiles()
     this.feed.close()
     this.catalog?.stop()
     const warmupStopped = this.warmup?.stop()
@@ -646,7 +646,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     try {
       // What has left the log needs no replay. What cannot be flushed now is still in the log.
       if (this.readOnlyReason === undefined) await this.flush()
-      if (durability !== 'os') await this.#groupSync!.reach(log.sequence)
+      if (durability !== 'os') await this.#groupSync!.syncTo(log.sequence)
     } catch (error) {
       onEvent({ level: 'warn', name: 'closed-unflushed', details: { reason: String(error) } })
     }
@@ -660,8 +660,8 @@ export abstract class LogStore<S extends SegmentWriter> {
       runners.healer.stop(),
       warmupStopped,
     ])
-    this.supply.close()
-    this.clock.keepNow()
+    this.preallocator.close()
+    this.clock.persistNow()
     await this.#clockFile.close()
     await this.#groupSync!.idle()
     try {
@@ -681,7 +681,11 @@ export abstract class LogStore<S extends SegmentWriter> {
       await this.dropActive()
     } catch (error) {
       if (!isPassing(error)) throw error
-      this.#base.onEvent({ level: 'warn', name: passingEvents[error.code]!, details: { message: error.message } })
+      this.#options.onEvent({
+        level: 'warn',
+        name: transientErrorEvents[error.code]!,
+        details: { message: error.message },
+      })
     }
   }
 
@@ -721,7 +725,9 @@ export async function openLocked<T>(
 }
 
 /** What recovery needs to choose a leap of the sequence. Not by the option `clock`: a test may give two opens one time. */
-export const leapFacts = (options: LogStoreOptions): Pick<LeapFacts, 'nowMs' | 'random'> | undefined =>
+export const sequenceJumpInputs = (
+  options: LogStoreOptions,
+): Pick<SequenceJumpInputs, 'nowMs' | 'random'> | undefined =>
   options.uniqueVersions === true && !options.readOnly ? { nowMs: Date.now(), random: options.salt() } : undefined
 
 export const closedError = () => new CaskadeError('CASKADE_CLOSED', 'this store is closed: open it again')

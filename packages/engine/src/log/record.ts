@@ -26,7 +26,7 @@ export interface RecordFields {
   stamp: number
 }
 
-/** What a store lends: `FoundRecord` fills it. */
+/** What a store lends: `RecordView` fills it. */
 export function newBorrowed(): BorrowedEntry {
   return {
     keyBytes: noBytes,
@@ -44,7 +44,7 @@ export function newBorrowed(): BorrowedEntry {
 }
 
 /** The result of a lookup, reused for every call, and the base of all cursors. */
-export class FoundRecord implements RecordFields {
+export class RecordView implements RecordFields {
   keyBytes: Uint8Array = noBytes
   keyStart = 0
   keyEnd = 0
@@ -58,7 +58,7 @@ export class FoundRecord implements RecordFields {
   stamp = 0
 
   /** Fills `borrowed`, and returns it. */
-  lend(borrowed: BorrowedRecord): BorrowedRecord {
+  fillBorrowed(borrowed: BorrowedRecord): BorrowedRecord {
     borrowed.bytes = this.valueBytes
     borrowed.valueStart = this.valueStart
     borrowed.valueEnd = this.valueEnd
@@ -70,18 +70,18 @@ export class FoundRecord implements RecordFields {
     return borrowed
   }
 
-  /** As `lend`, with the key; with `keysOnly`, without the value. */
-  lendEntry(borrowed: BorrowedEntry, keysOnly: boolean): BorrowedEntry {
+  /** As `fillBorrowed`, with the key; with `keysOnly`, without the value. */
+  fillBorrowedEntry(borrowed: BorrowedEntry, keysOnly: boolean): BorrowedEntry {
     borrowed.keyBytes = this.keyBytes
     borrowed.keyStart = this.keyStart
     borrowed.keyEnd = this.keyEnd
-    this.lend(borrowed)
+    this.fillBorrowed(borrowed)
     if (keysOnly) borrowed.valueEnd = borrowed.valueStart
     return borrowed
   }
 
   /** Takes over an entry that a scan found. */
-  take(entry: Entry): void {
+  setFromEntry(entry: Entry): void {
     const { key, value, sequence, expiresAt, tag } = entry
     this.keyBytes = key
     this.keyStart = 0
@@ -97,7 +97,7 @@ export class FoundRecord implements RecordFields {
   }
 
   /** A copy of the record for the caller; with `keysOnly`, without the value. */
-  own(keysOnly: boolean): Entry {
+  copyEntry(keysOnly: boolean): Entry {
     const key = ownedCopy(this.keyBytes, this.keyStart, this.keyEnd)
     return entryOf(this, key, keysOnly ? noBytes : this.ownedValue())
   }

@@ -10,7 +10,7 @@ import { endOfSequence, type FrameWalk } from './segment-frames.js'
 import { nextFrame } from './segment-salvage.js'
 
 /** A segment that an earlier process wrote, open for reading. */
-export interface FoundSegment {
+export interface RecoveredSegment {
   number: number
   path: string
   file: SegmentFile
@@ -21,11 +21,11 @@ export interface FoundSegment {
   /** Records lie before it. */
   limit: number
   /** Writes after `sequenceMax` follow at `limit`. */
-  isCut: boolean
+  isTruncated: boolean
 }
 
 export interface ReplayedSegment<T> {
-  segment: FoundSegment
+  segment: RecoveredSegment
   walk: FrameWalk
   index: T
 }
@@ -45,11 +45,11 @@ export function replayLog<T>(
   numbers: readonly number[],
   listed: ReadonlyMap<number, SegmentEntry>,
   onEvent: (event: StoreEvent) => void,
-  build: (segment: FoundSegment) => { walk: FrameWalk; index: T },
+  build: (segment: RecoveredSegment) => { walk: FrameWalk; index: T },
   sequenceMax = Infinity,
 ): ReplayedSegment<T>[] {
   const replayed: ReplayedSegment<T>[] = []
-  let cutAfter: string | undefined
+  let truncatedAfter: string | undefined
   const warn = (name: string, details: StoreEvent['details']) => onEvent({ level: 'warn', name, details })
   try {
     for (const number of numbers) {
@@ -58,18 +58,22 @@ export function replayLog<T>(
       const segment = openSegment(storage, path, number, entry, sequenceMax)
       if (segment === undefined) {
         if (entry !== undefined) warn('tail-cut', { file: path, offset: 0, bytes: storage.size(path) })
-        cutAfter ??= path
+        truncatedAfter ??= path
         continue
       }
       const { walk, index } = replaySegment(segment, build)
-      const isDropped = cutAfter !== undefined && (walk.frames > 0 || segment.isCut)
+      const isDropped = truncatedAfter !== undefined && (walk.frames > 0 || segment.isTruncated)
       if (isDropped) {
         if (segment.syncedEnd > framesStart) {
           segment.file.close()
-          throw new CorruptionError(cutAfter!, 0, `its end is missing, but ${path} was written and synced after it`)
+          throw new CorruptionError(
+            truncatedAfter!,
+            0,
+            `its end is missing, but ${path} was written and synced after it`,
+          )
         }
-        warn('segment-dropped', { file: path, after: cutAfter })
-      } else if (segment.isCut && walk.end === segment.limit) {
+        warn('segment-dropped', { file: path, after: truncatedAfter })
+      } else if (segment.isTruncated && walk.end === segment.limit) {
         warn('tail-cut', { file: path, offset: walk.end, bytes: bytesInUse(storage, path, walk.end), sequenceMax })
       } else if (!walk.sealed && entry?.end === undefined) {
         const lost = bytesInUse(storage, path, walk.end)
@@ -78,9 +82,9 @@ export function replayLog<T>(
             file: path,
             offset: walk.end,
             bytes: lost,
-            ...framesBehind(segment, walk.end, walk.end + lost),
+            ...framesAfter(segment, walk.end, walk.end + lost),
           })
-        cutAfter ??= path
+        truncatedAfter ??= path
       }
       if (isDropped || walk.frames === 0) segment.file.close()
       else replayed.push({ segment, walk, index })
@@ -93,7 +97,7 @@ export function replayLog<T>(
 }
 
 /** A process that dies tears one frame at most. Whole frames behind the cut show damage, or a power cut. */
-function framesBehind({ file: { bytes }, salt }: FoundSegment, end: number, limit: number): { hasLaterFrames?: 1 } {
+function framesAfter({ file: { bytes }, salt }: RecoveredSegment, end: number, limit: number): { hasLaterFrames?: 1 } {
   return nextFrame({ bytes, view: viewOf(bytes) }, salt, end + 8, limit) < limit ? { hasLaterFrames: 1 } : {}
 }
 
@@ -104,7 +108,7 @@ function openSegment(
   number: number,
   entry: SegmentEntry | undefined,
   sequenceMax: number,
-): FoundSegment | undefined {
+): RecoveredSegment | undefined {
   const file = storage.openSegment(path)
   try {
     const view = viewOf(file.bytes)
@@ -121,18 +125,21 @@ function openSegment(
     const end = entry?.end ?? file.capacity
     const { bytes } = file
     const limit = sequenceMax === Infinity ? end : endOfSequence({ bytes, view }, header.salt, end, sequenceMax)
-    return { number, path, file, salt: header.salt, watermark, syncedEnd, limit, isCut: limit < end }
+    return { number, path, file, salt: header.salt, watermark, syncedEnd, limit, isTruncated: limit < end }
   } catch (error) {
     file.close()
     throw error
   }
 }
 
-function replaySegment<T>(segment: FoundSegment, build: (segment: FoundSegment) => { walk: FrameWalk; index: T }) {
+function replaySegment<T>(
+  segment: RecoveredSegment,
+  build: (segment: RecoveredSegment) => { walk: FrameWalk; index: T },
+) {
   try {
     const built = build(segment)
     const { end } = built.walk
-    const endMin = segment.isCut ? Math.min(segment.syncedEnd, segment.limit) : segment.syncedEnd
+    const endMin = segment.isTruncated ? Math.min(segment.syncedEnd, segment.limit) : segment.syncedEnd
     if (end < endMin)
       throw new CorruptionError(segment.path, end, `a record that was synced (up to ${segment.syncedEnd}) is damaged`)
     return built

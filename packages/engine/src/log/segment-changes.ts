@@ -2,7 +2,7 @@ import { keptCopy } from '../bytes/copy-bytes.js'
 import { entryOf } from '../entry.js'
 import { CorruptionError } from '../errors.js'
 import type { Change } from '../store.js'
-import { FoundRecord, kindDelete, kindDeleteRange } from './record.js'
+import { kindDelete, kindDeleteRange, RecordView } from './record.js'
 import { align8, frameEnd, frameHeaderBytes } from './segment-format.js'
 import { readRecord, recordEnd, recordSequence, type SegmentBytes } from './segment-record.js'
 
@@ -13,23 +13,23 @@ export interface ChangeSegment extends SegmentBytes {
 }
 
 /** A place between two frames of a segment. */
-export interface FramePlace {
+export interface FramePosition {
   offset: number
 }
 
 /**
- * Yields the writes after `since`, from the frame at `place` to `end()`, which may grow meanwhile. `place` moves
+ * Yields the writes after `since`, from the frame at `position` to `end()`, which may grow meanwhile. `position` moves
  * behind each frame that was yielded completely. The checksum of a frame is verified first.
  */
 export function* segmentChanges(
   segment: ChangeSegment,
-  place: FramePlace,
+  position: FramePosition,
   end: () => number,
   since: number,
 ): Generator<Change, undefined> {
   const { bytes, view, salt, path } = segment
-  while (place.offset < end()) {
-    const frame = place.offset
+  while (position.offset < end()) {
+    const frame = position.offset
     const records = frame + frameHeaderBytes
     const stop = records + view.getUint32(frame + 4, true)
     const count = view.getUint32(frame + 8, true)
@@ -43,12 +43,12 @@ export function* segmentChanges(
         offset = next
       }
     }
-    place.offset = align8(stop)
+    position.offset = align8(stop)
   }
 }
 
 function changeAt(segment: SegmentBytes, offset: number, batchEnd: boolean): Change {
-  const record = new FoundRecord()
+  const record = new RecordView()
   readRecord(segment, offset, record)
   const { keyBytes, keyStart, keyEnd, valueStart, valueEnd, kind, sequence } = record
   const key = keptCopy(keyBytes, keyStart, keyEnd)

@@ -3,7 +3,7 @@ import { viewOf } from '../bytes/bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { PowerCutStorage } from '../testing/power-cut-storage.js'
 import { RandomJobs } from '../testing/random-jobs.js'
-import { FoundRecord } from './record.js'
+import { RecordView } from './record.js'
 import { align8, frameEnd, frameHeaderBytes, framesStart, readSegmentHeader } from './segment-format.js'
 import { walkFrames } from './segment-frames.js'
 import { readRecord } from './segment-record.js'
@@ -15,7 +15,7 @@ test.each([1, 2, 3])('a walk through the kernel ends at the first frame that is 
   const bytes = disk.contentOf(job.segment)
   const view = viewOf(bytes)
   const { salt } = readSegmentHeader(view, bytes, job.segment, job.segmentNumber)!
-  const found = new FoundRecord()
+  const found = new RecordView()
   let rightHashes = 0
 
   function expectRightWalk(limit: number) {

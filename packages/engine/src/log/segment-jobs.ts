@@ -46,20 +46,20 @@ export function runAllocate(storage: Storage, { path, from, allocated }: Allocat
 }
 
 /** A sealed segment of the log: the salt in its header, and where its records end. */
-export interface SegmentPlace {
+export interface SegmentExtent {
   path: string
   salt: number
   end: number
 }
 
 /** Throws `CorruptionError`. */
-export function verifyHeader(storage: Storage, { path, salt, end }: SegmentPlace): void {
+export function verifyHeader(storage: Storage, { path, salt, end }: SegmentExtent): void {
   const { number } = parseFileName(basename(path))!
   openSynced(storage, path, { number, salt, end }).source.close()
 }
 
 /** Checks the header, and every frame up to the end that the manifest has of the segment. Throws `CorruptionError`. */
-export function verifySegment(storage: Storage, { path, salt, end }: SegmentPlace, onRecord: () => void): void {
+export function verifySegment(storage: Storage, { path, salt, end }: SegmentExtent, onRecord: () => void): void {
   verifyHeader(storage, { path, salt, end })
   const bytes = readWhole(storage, path, end)
   const walk = walkFrames({ bytes, view: viewOf(bytes) }, salt, path, end, onRecord)

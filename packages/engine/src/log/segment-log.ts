@@ -30,29 +30,29 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
   }
 
   /** Takes the records of the open frame but its first `kept` out of the index and the frame. */
-  protected abstract takeBack(kept: number): void
+  protected abstract rollBack(kept: number): void
 
   /** Writes a record of `from`, a frame that was taken back, to the active segment again. */
-  protected abstract writeAgain(from: S, offset: number): void
+  protected abstract rewriteRecord(from: S, offset: number): void
 
   get nextSequence(): number {
     return Math.max(this.sequence, this.sequenceFloor) + 1
   }
 
   /** For a write that does not go through the log. */
-  takeSequence(): number {
+  allocateSequence(): number {
     this.sequence = this.nextSequence
-    this.tell()
+    this.notifyWrite()
     return this.sequence
   }
 
-  protected tell(): void {
+  protected notifyWrite(): void {
     if (this.onWrite !== undefined && !this.inAtomic) this.onWrite()
   }
 
   /** Makes all writes of `apply`, or none if it throws. A call within another one is part of its frame. */
   atomic<T>(apply: () => T): T {
-    if (this.inAtomic) return this.#applyPart(apply)
+    if (this.inAtomic) return this.#applyNested(apply)
     if (this.active.number === 0) this.replaceBlank(0)
     const { sequence } = this
     this.inAtomic = true
@@ -64,31 +64,31 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
       this.active.commitFrame()
       return result
     } catch (error) {
-      this.takeBack(0)
+      this.rollBack(0)
       this.active.abortFrame()
-      this.#goBackTo(sequence)
+      this.#rollBackSequence(sequence)
       throw error
     } finally {
       this.inAtomic = false
       this.#frameFailure = undefined
-      this.tell()
+      this.notifyWrite()
     }
   }
 
-  #applyPart<T>(apply: () => T): T {
+  #applyNested<T>(apply: () => T): T {
     const { sequence } = this
     const records = this.active.openRecordCount
     try {
       return applySync(apply)
     } catch (error) {
-      this.takeBack(records)
-      this.#goBackTo(sequence)
+      this.rollBack(records)
+      this.#rollBackSequence(sequence)
       throw error
     }
   }
 
-  #goBackTo(sequence: number): void {
-    if (this.sequence !== sequence) this.batches.takeBack()
+  #rollBackSequence(sequence: number): void {
+    if (this.sequence !== sequence) this.batches.rollBack()
     this.sequence = sequence
   }
 
@@ -108,7 +108,7 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
     if (capacity > segmentBytesMax)
       throw new LimitError(`an atomic batch holds less than ${segmentBytesMax / 2} bytes: write it in several`)
     const next = this.host.create(capacity)
-    this.takeBack(0)
+    this.rollBack(0)
     old.abortFrame()
     try {
       // The seal overwrites only the frame's header: the records behind it can still be read.
@@ -123,7 +123,7 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
     this.activate(next)
     next.openFrame()
     try {
-      for (const offset of records) this.writeAgain(old, offset)
+      for (const offset of records) this.rewriteRecord(old, offset)
     } catch (error) {
       this.#frameFailure = error
       throw error

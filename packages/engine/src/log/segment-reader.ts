@@ -2,24 +2,24 @@ import { viewOf } from '../bytes/bytes.js'
 import { crc32 } from '../bytes/checksum.js'
 import { CorruptionError } from '../errors.js'
 import type { ReadFile, SegmentFile, Storage } from '../io/storage.js'
-import { unreadable } from '../io/unreadable.js'
-import { FrameSums } from './frame-sums.js'
+import { unreadableMessage } from '../io/unreadable.js'
+import { FrameChecksums } from './frame-checksums.js'
 import { frameEnd, frameHeaderBytes, framesStart, previousAt, recordHeaderBytes } from './segment-format.js'
 import { recordEnd, type SegmentBytes } from './segment-record.js'
 
 /** Bytes that the first read of a record gets, if the file is not mapped. Most records need no second read. */
 const windowBytesMin = 4096
 /** A larger window, made for a large record, is given up after it. */
-const windowBytesKept = 1 << 20
+const retainedWindowBytesMax = 1 << 20
 
 /** Bytes of a mapping that are released at a time. That takes half a millisecond. */
-const releasedBytes = 4 << 20
+const releaseStepBytes = 4 << 20
 
 /**
  * Cuts off the unused space after the records of a file. 64 bytes are left: `prefetch` may read that far beyond a
  * record, and a read beyond the end of a mapped file kills the process.
  */
-export function cutBehind(storage: Storage, path: string, end: number): void {
+export function truncateAfter(storage: Storage, path: string, end: number): void {
   const length = Math.ceil((end + 64) / 4096) * 4096
   if (length < storage.size(path)!) storage.append(path, length).close()
 }
@@ -30,7 +30,7 @@ export class ReadWindow implements SegmentBytes {
   view = viewOf(this.bytes)
 
   reserve(length: number): void {
-    if (length <= this.bytes.length && this.bytes.length <= Math.max(windowBytesKept, length)) return
+    if (length <= this.bytes.length && this.bytes.length <= Math.max(retainedWindowBytesMax, length)) return
     this.bytes = new Uint8Array(Math.max(length, windowBytesMin))
     this.view = viewOf(this.bytes)
   }
@@ -40,7 +40,7 @@ export class ReadWindow implements SegmentBytes {
  * A segment, or another file of that format, open for reading single records. If the
  * file is not mapped, the checksum of a frame is verified at each read; if it is, when one of its records is first read
  * (one bit for 32 bytes of file tells which were). Files that this process writes are not verified, unless
- * `distrust` was called. `loadVerified` verifies in all these cases.
+ * `enableVerification` was called. `loadVerified` verifies in all these cases.
  */
 export class SegmentReader implements SegmentBytes {
   readonly number: number
@@ -51,8 +51,8 @@ export class SegmentReader implements SegmentBytes {
   view: DataView
   /** The file is synced up to its end, and the manifest lists it with that end. */
   isFinalized = false
-  #extent: { readonly end: number; readonly wholeEnd?: number }
-  #sums: FrameSums
+  #extent: { readonly end: number; readonly committedEnd?: number }
+  #checksums: FrameChecksums
   #source: SegmentFile | ReadFile
   #retired: SegmentFile | ReadFile | undefined
   #resident: boolean
@@ -75,16 +75,16 @@ export class SegmentReader implements SegmentBytes {
   ) {
     this.number = number
     this.salt = salt
-    this.#sums = new FrameSums(salt)
+    this.#checksums = new FrameChecksums(salt)
     this.path = source.path
     this.#window = window
     this.#extent = extent
     this.#source = source
-    const whole = 'bytes' in source ? source.bytes : source.mapping
-    this.#resident = whole !== undefined
-    this.bytes = whole ?? window.bytes
-    this.view = whole === undefined ? window.view : viewOf(whole)
-    if (whole !== undefined && !('bytes' in source)) this.#verified = new Uint8Array((extent.end >>> 8) + 1)
+    const fileBytes = 'bytes' in source ? source.bytes : source.mapping
+    this.#resident = fileBytes !== undefined
+    this.bytes = fileBytes ?? window.bytes
+    this.view = fileBytes === undefined ? window.view : viewOf(fileBytes)
+    if (fileBytes !== undefined && !('bytes' in source)) this.#verified = new Uint8Array((extent.end >>> 8) + 1)
   }
 
   get end(): number {
@@ -97,7 +97,7 @@ export class SegmentReader implements SegmentBytes {
   }
 
   get memoryBytes(): number {
-    return (this.#verified?.byteLength ?? 0) + this.#sums.byteLength
+    return (this.#verified?.byteLength ?? 0) + this.#checksums.byteLength
   }
 
   /**
@@ -109,23 +109,23 @@ export class SegmentReader implements SegmentBytes {
     this.#extent = { end: this.end }
     this.#retired = this.#source
     this.#source = source
-    const whole = source.mapping
-    this.#resident = whole !== undefined
+    const fileBytes = source.mapping
+    this.#resident = fileBytes !== undefined
     // Without a mapping, the buffer of the written segment must not stay in memory.
-    this.bytes = whole ?? this.#window.bytes
+    this.bytes = fileBytes ?? this.#window.bytes
     this.view = viewOf(this.bytes)
-    if (whole !== undefined) return
+    if (fileBytes !== undefined) return
     this.#verified = undefined
-    this.#sums = new FrameSums(this.salt)
+    this.#checksums = new FrameChecksums(this.salt)
   }
 
   /** For a file that this process writes, of up to `capacity` bytes. Then do not `load` records of its open frame. */
-  distrust(capacity: number): void {
+  enableVerification(capacity: number): void {
     this.#verified = new Uint8Array((capacity >>> 8) + 1)
   }
 
   /** Every frame has just been verified: reads need not do it again. */
-  trust(): void {
+  markVerified(): void {
     this.#verified = undefined
   }
 
@@ -141,15 +141,15 @@ export class SegmentReader implements SegmentBytes {
   /** As `load`, but it also verifies a record that this process has written or verified before. See `RecordLog.read` for a part. */
   loadVerified(offset: number, from?: number, to = Infinity): number {
     // The open frame has no checksum yet.
-    if (offset >= (this.#extent.wholeEnd ?? Infinity)) return offset
+    if (offset >= (this.#extent.committedEnd ?? Infinity)) return offset
     if (!this.#resident || !this.#isTrusted(offset)) return this.load(offset)
     const frame = this.#frameOf(offset)
     const body = offset + recordHeaderBytes
-    const isSound =
+    const isIntact =
       from === undefined
-        ? this.#sums.holds(this, frame, offset, recordEnd(this.view, offset))
-        : this.#sums.holds(this, frame, body + from, body + to)
-    if (!isSound) throw this.#damaged(offset)
+        ? this.#checksums.isIntact(this, frame, offset, recordEnd(this.view, offset))
+        : this.#checksums.isIntact(this, frame, body + from, body + to)
+    if (!isIntact) throw this.#damaged(offset)
     return offset
   }
 
@@ -174,7 +174,7 @@ export class SegmentReader implements SegmentBytes {
 
   #checkReadable(start: number, length: number, record: number): void {
     if (start + length > Math.min(this.end, this.bytes.length)) throw this.#damaged(record)
-    if (!this.isReadable(start, length)) throw new CorruptionError(this.path, record, unreadable)
+    if (!this.isReadable(start, length)) throw new CorruptionError(this.path, record, unreadableMessage)
   }
 
   /** Reads bytes of the record, so that it is in the CPU's cache when it is loaded. */
@@ -197,14 +197,14 @@ export class SegmentReader implements SegmentBytes {
   #read(offset: number): number {
     const source = this.#source as ReadFile
     const window = this.#window
-    const alone = offset - frameHeaderBytes
+    const singleFrameStart = offset - frameHeaderBytes
     if (offset + recordHeaderBytes > this.end) throw this.#damaged(offset)
-    let length = Math.min(windowBytesMin, this.end - alone)
+    let length = Math.min(windowBytesMin, this.end - singleFrameStart)
     window.reserve(length)
-    source.read(window.bytes, 0, length, alone)
+    source.read(window.bytes, 0, length, singleFrameStart)
     const start = frameOf(window.view, frameHeaderBytes, offset)
-    if (start < framesStart || start > alone) throw this.#damaged(offset)
-    if (start < alone) {
+    if (start < framesStart || start > singleFrameStart) throw this.#damaged(offset)
+    if (start < singleFrameStart) {
       length = Math.min(windowBytesMin, this.end - start)
       source.read(window.bytes, 0, length, start)
     }
@@ -215,8 +215,8 @@ export class SegmentReader implements SegmentBytes {
       source.read(window.bytes, 0, frameLength, start)
     }
     const { bytes, view } = window
-    const sound = view.getUint32(0, true) === crc32(bytes, view, 4, frameLength, (this.salt ^ start) >>> 0)
-    if (!sound || !holdsRecord(view, frameHeaderBytes, frameLength, offset - start)) throw this.#damaged(offset)
+    const isIntact = view.getUint32(0, true) === crc32(bytes, view, 4, frameLength, (this.salt ^ start) >>> 0)
+    if (!isIntact || !holdsRecord(view, frameHeaderBytes, frameLength, offset - start)) throw this.#damaged(offset)
     this.bytes = bytes
     this.view = view
     return offset - start
@@ -251,8 +251,8 @@ export class SegmentReader implements SegmentBytes {
     const source = this.#source
     if (this.#references > 1 || this.#released >= this.end) return false
     if ('releasePages' in source) return source.releasePages(this.end)
-    source.advise(this.#released, releasedBytes, 'dont-need')
-    this.#released += releasedBytes
+    source.advise(this.#released, releaseStepBytes, 'dont-need')
+    this.#released += releaseStepBytes
     return true
   }
 

@@ -80,7 +80,7 @@ export class SegmentWriter implements SegmentBytes {
   }
 
   /** Whole frames lie before it. */
-  get wholeEnd(): number {
+  get committedEnd(): number {
     return this.#frameStart === 0 ? this.#end : this.#frameStart
   }
 
@@ -246,7 +246,7 @@ export class SegmentWriter implements SegmentBytes {
   }
 
   /** Drops the records of the open frame from `offset` on; `kept` are before it. */
-  cutFrame(offset: number, kept: number): void {
+  truncateFrame(offset: number, kept: number): void {
     this.#end = offset
     this.#frameRecords = kept
   }

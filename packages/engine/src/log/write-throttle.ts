@@ -55,15 +55,15 @@ export class WriteThrottle {
     const spaceOwedMs = this.#spaceOwedMs + spaceDelay * (bytes / (1 << 20))
     this.#spaceOwedMs = sharesPauses === true && spaceDelay > 0 ? Math.min(spaceOwedMs, spacePauseMsMax) : 0
     this.#owedMs = delay === 0 ? 0 : this.#owedMs + delay * (bytes / (1 << 20))
-    const late = bytesWritten - this.#dueAt
-    if (this.#owedMs >= owedPauseMsMax) wait(this.#take(Math.max(1, late / pauseBytes)))
+    const lateBytes = bytesWritten - this.#dueAt
+    if (this.#owedMs >= owedPauseMsMax) wait(this.#consumePause(Math.max(1, lateBytes / pauseBytes)))
     this.#dueAt = bytesWritten + (this.#owedMs >= owedPauseMsMax ? 1 : everyBytes)
   }
 
   /** The pause that is owed, to be awaited; `undefined`: none. */
   pause(): Promise<void> | undefined {
     if (this.#sharedPause !== undefined || this.#owedMs + this.#spaceOwedMs < owedPauseMsMin) return this.#sharedPause
-    const pause = sleep(this.#take(1, this.#spaceOwedMs))
+    const pause = sleep(this.#consumePause(1, this.#spaceOwedMs))
     this.#spaceOwedMs = 0
     if (this.#options.sharesPauses !== true) return pause
     this.#sharedPause = pause.then(() => {
@@ -72,7 +72,7 @@ export class WriteThrottle {
     return this.#sharedPause
   }
 
-  #take(pauses: number, pauseMsMin = 0): number {
+  #consumePause(pauses: number, pauseMsMin = 0): number {
     const pauseMs = Math.max(Math.min(this.#owedMs, pauseMsMax * pauses), pauseMsMin)
     this.#owedMs = Math.max(this.#owedMs - pauseMs, 0)
     this.pauses.count++

@@ -46,7 +46,7 @@ function memtablePart(memtable: Memtable): LogPart {
       if (retained) memtable.release()
       retained = false
     }
-    return { segment: { bytes, view, salt, path: file.path }, end: () => memtable.wholeEnd, release }
+    return { segment: { bytes, view, salt, path: file.path }, end: () => memtable.committedEnd, release }
   }
   return { number, smallestSequence, largestSequence, open }
 }

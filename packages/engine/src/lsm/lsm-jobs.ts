@@ -1,6 +1,6 @@
 import type { MappedPages } from '../io/storage.js'
 import type { Job } from '../jobs/job-runner.js'
-import type { SegmentPlace } from '../log/segment-jobs.js'
+import type { SegmentExtent } from '../log/segment-jobs.js'
 import type { TableExpiry, TableSummary } from '../manifest/manifest-state.js'
 import type { VerifyReport } from '../store.js'
 import type { LostRange } from '../store-healing.js'
@@ -63,7 +63,7 @@ export interface VerifyJob extends Job<VerifyReport> {
   type: 'verify'
   tables: OutputFile[]
   /** Flushed segments that are kept for `changes`; their records are in tables too, and counted there. */
-  kept: SegmentPlace[]
+  kept: SegmentExtent[]
 }
 
 /** Loads a table into the mapping of the store's thread. It answers whether reads may trust all blocks. */

@@ -1,6 +1,6 @@
 import { hashKey } from '../bytes/key-hash.js'
 import { CaskadeError } from '../errors.js'
-import { FoundRecord } from '../log/record.js'
+import { RecordView } from '../log/record.js'
 import type { RecordLoader } from '../store.js'
 import type { MemtableLog } from './memtable-log.js'
 import type { ResidencyPolicy } from './residency-policy.js'
@@ -15,7 +15,7 @@ const sampledBlocks = 32
 export class LsmLoader implements RecordLoader {
   readonly #log: MemtableLog
   readonly #tree: Tree
-  readonly #found = new FoundRecord()
+  readonly #found = new RecordView()
   readonly #place = newPlace()
   readonly #residency: ResidencyPolicy
   readonly loads = new BlockLoads()

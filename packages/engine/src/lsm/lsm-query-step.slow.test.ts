@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { recordKeyOf } from '../database/indexes/index-key-format.js'
 import { IndexRange } from '../database/indexes/index-query.js'
 import { indexesOf } from '../database/indexes/indexes.js'
-import { queryStep, type StepRange } from '../query-step.js'
+import { type QueryStepRange, queryStep } from '../query-step.js'
 import type { Store } from '../store.js'
 import type { IndexQuery } from '../store-indexes.js'
 import { openInline, storeDirectory } from '../testing/inline-store.js'
@@ -29,13 +29,13 @@ async function indexed(options: Partial<LsmOptions>, records = 0, storage = new 
   return { store, storage }
 }
 
-function rangeOf(store: Store, query: IndexQuery): StepRange {
+function rangeOf(store: Store, query: IndexQuery): QueryStepRange {
   const { gte, lt } = new IndexRange(store.catalog!.value!.indexes![0]!, query)
   return { gte, lt, after: undefined, reverse: query.reverse ?? false, limit: query.limit ?? 10, bytesMax: 1 << 20 }
 }
 
 /** Each row has the key of an entry, and the key and value of its record. */
-function step(store: Store, range: StepRange) {
+function step(store: Store, range: QueryStepRange) {
   const rows: string[][] = []
   const end = queryStep(store, range, {
     take: (keys, entryStart, keyStart, end, { bytes, valueStart, valueEnd }) =>
@@ -44,7 +44,7 @@ function step(store: Store, range: StepRange) {
   return end && { rows, last: end.last }
 }
 
-const scanned = (store: Store, { bytesMax: _, ...range }: StepRange) =>
+const scanned = (store: Store, { bytesMax: _, ...range }: QueryStepRange) =>
   Array.from(store.scan(range), ({ key }) => [
     text(key),
     text(recordKeyOf(key)),

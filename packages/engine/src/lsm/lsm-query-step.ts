@@ -1,9 +1,9 @@
 import { compareBytes, sameSlices, viewOf } from '../bytes/bytes.js'
 import { copyWide, ownedCopy, wideBytes } from '../bytes/copy-bytes.js'
 import { CorruptionError } from '../errors.js'
-import { behindSlotMark, hiddenSpace } from '../hidden-key-format.js'
+import { afterSlotMark, hiddenSpace } from '../hidden-key-format.js'
 import { keysPerPrefetch } from '../prefetch-keys.js'
-import type { StepEnd, StepRange, StepSink } from '../query-step.js'
+import type { QueryStepRange, QueryStepResult, QueryStepSink } from '../query-step.js'
 import { scanRange } from '../scan-range.js'
 import { keyBytesMax, type RecordLoader } from '../store.js'
 import type { LsmReads } from './lsm-reads.js'
@@ -40,7 +40,7 @@ export class LsmQueryStep {
     this.#loader = loader
   }
 
-  run(range: StepRange, sink: StepSink): StepEnd | undefined {
+  run(range: QueryStepRange, sink: QueryStepSink): QueryStepResult | undefined {
     const log = this.#log
     const { lower, upper } = scanRange(range)
     if (compareBytes(lower!, upper!) >= 0) return { last: undefined }
@@ -65,7 +65,7 @@ export class LsmQueryStep {
   }
 
   /** False: it has passed too many entries. */
-  #collect(merge: RangeMerge, limit: number, sink: StepSink): boolean {
+  #collect(merge: RangeMerge, limit: number, sink: QueryStepSink): boolean {
     const keys = this.#keys
     const { shared } = merge
     let passed = 0
@@ -93,7 +93,7 @@ export class LsmQueryStep {
     return true
   }
 
-  #join(limit: number, bytesMax: number, sink: StepSink): StepEnd | undefined {
+  #join(limit: number, bytesMax: number, sink: QueryStepSink): QueryStepResult | undefined {
     const keys = this.#keys
     const bounds = this.#bounds
     const mayWait = this.#loader.isNeeded
@@ -117,13 +117,13 @@ export class LsmQueryStep {
     const count = Math.min(keysPerPrefetch, this.#count - first)
     for (let i = 0; i < count; i++) {
       const end = this.#starts[first + i + 1]!
-      this.#bounds[2 * i] = behindSlotMark(this.#keys, this.#starts[first + i]!, end)
+      this.#bounds[2 * i] = afterSlotMark(this.#keys, this.#starts[first + i]!, end)
       this.#bounds[2 * i + 1] = end
     }
     this.#reads.prefetch(this.#keys, this.#bounds, count, false)
   }
 
-  #endAt(entry: number): StepEnd {
+  #endAt(entry: number): QueryStepResult {
     return { last: ownedCopy(this.#keys, this.#starts[entry]!, this.#starts[entry + 1]!) }
   }
 }

@@ -3,12 +3,12 @@ import { keptCopy } from '../bytes/copy-bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { CaskadeError, CorruptionError } from '../errors.js'
 import { hiddenSpace } from '../hidden-key-format.js'
-import { FoundRecord, kindPut, newBorrowed, type RecordFields } from '../log/record.js'
+import { kindPut, newBorrowed, type RecordFields, RecordView } from '../log/record.js'
 import { OpenSnapshots } from '../open-snapshots.js'
 import { reads } from '../plain-reads.js'
 import { prefetchAt } from '../prefetch-keys.js'
-import { isWithinDerived, type KeyInterval, keysWithin, scanRange, spaceAround, successor } from '../scan-range.js'
-import { sliceIterator } from '../slice-iterator.js'
+import { scanFromIterator } from '../scan-iterator.js'
+import { isWithinDerived, type KeyInterval, keysWithin, scanRange, spaceContaining, successor } from '../scan-range.js'
 import type {
   BorrowedEntry,
   BorrowedRecord,
@@ -59,7 +59,7 @@ export class LsmReads {
   readonly #onRelease: () => void
   readonly #snapshots: OpenSnapshots<() => void>
   #closed = false
-  readonly #found = new FoundRecord()
+  readonly #found = new RecordView()
   readonly #borrowed = newBorrowed()
   readonly #prefetched = new PrefetchedKeys()
   readonly #tablePrefetch = new TablePrefetch()
@@ -95,7 +95,7 @@ export class LsmReads {
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
-    return this.#find(source, start, end, Infinity)?.lend(this.#borrowed)
+    return this.#find(source, start, end, Infinity)?.fillBorrowed(this.#borrowed)
   }
 
   /** For estimates: without a snapshot, a compaction may have dropped the record that the key had at this sequence. */
@@ -212,7 +212,7 @@ export class LsmReads {
   }
 
   /** The record of a key, which is valid until the next read. `undefined`: there is none, or it is deleted or expired. */
-  #find(source: Uint8Array, start: number, end: number, sequenceMax: number): FoundRecord | undefined {
+  #find(source: Uint8Array, start: number, end: number, sequenceMax: number): RecordView | undefined {
     checkKeyLength(end - start)
     const hash = hashKey(source, start, end)
     const inMemory = this.#log.find(hash, source, start, end, sequenceMax, this.#found)
@@ -243,7 +243,7 @@ export class LsmReads {
     start: number,
     end: number,
     sequenceMax: number,
-  ): FoundRecord | undefined {
+  ): RecordView | undefined {
     const { version } = this.#tree
     const taken = reads.arePlain ? this.#tablePrefetch.take(version, hash, source, start, end, sequenceMax) : undefined
     if (taken !== undefined) return taken
@@ -263,12 +263,12 @@ export class LsmReads {
    */
   #findPastDamage(key: Uint8Array, sequenceMax: number): boolean {
     const scan = this.#openScan({ lower: key, upper: successor(key) }, { limit: 1 }, sequenceMax, (record) =>
-      record.own(false),
+      record.copyEntry(false),
     )
     const { value } = scan.next()
     scan.release()
     if (value === undefined) return false
-    this.#found.take(value)
+    this.#found.setFromEntry(value)
     return true
   }
 
@@ -295,7 +295,7 @@ export class LsmReads {
 
   scan(options: ScanOptions & ReadOptions): Scan {
     const { keysOnly = false } = options
-    return sliceIterator(this.#scan(options, (record) => record.own(keysOnly)))
+    return scanFromIterator(this.#scan(options, (record) => record.copyEntry(keysOnly)))
   }
 
   borrowRange(options: ScanOptions & ReadOptions): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep'> {
@@ -311,7 +311,7 @@ export class LsmReads {
     const range = scanRange(options)
     const now = this.#clock.now()
     const open = () => this.#openScan(range, options, sequenceMax, take, now)
-    const space = spaceAround(range)
+    const space = spaceContaining(range)
     const prepare = () => this.#closed || this.#log.sortSome(sequenceMax, space)
     const scan = new LazyScan(open, prepare, this.#sequences.add(sequenceMax))
     if (options.sortsAhead !== false && space !== hiddenSpace.index && this.#log.active.mayHaveSpace(space))

@@ -25,9 +25,9 @@ import {
   closedError,
   LogStore,
   type LogStoreOptions,
-  leapFacts,
   openLocked,
   type StoreRunners,
+  sequenceJumpInputs,
 } from '../log/log-store.js'
 import { kindDelete, kindPut } from '../log/record.js'
 import { WriteThrottle } from '../log/write-throttle.js'
@@ -35,7 +35,7 @@ import { abortable } from '../long-operations.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
 import type { CatalogState } from '../manifest/manifest-state.js'
 import { withPlainReads } from '../plain-reads.js'
-import { runQueryStep, type StepEnd, type StepRange, type StepSink } from '../query-step.js'
+import { type QueryStepRange, type QueryStepResult, type QueryStepSink, runQueryStep } from '../query-step.js'
 import { nextTurn } from '../real-timers.js'
 import { keysWithin, scanRange } from '../scan-range.js'
 import { tagIs } from '../spaces.js'
@@ -241,7 +241,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       background: this.background,
       skipped,
       flush: async (signal) => {
-        if (!this.log.active.isEmpty) await this.supply.prepareSmall(this.log.active.end)
+        if (!this.log.active.isEmpty) await this.preallocator.prepareSmall(this.log.active.end)
         await this.flush({ signal })
       },
     })
@@ -275,12 +275,12 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.catalog = options.addFeatures({
       store: this,
       plain: lsmPlainWrites(this, this.log),
-      found: manifest.state.catalog,
+      initialState: manifest.state.catalog,
       isReadOnly: options.readOnly,
       witnesses: storage.witnesses,
       admit: () => this.admitMaintenance('catalog.change'),
-      note: (catalog, isUrgent) => this.#noteCatalog(catalog, isUrgent),
-      use: (commits) => {
+      persist: (catalog, isUrgent) => this.#noteCatalog(catalog, isUrgent),
+      setCommitHook: (commits) => {
         this.#commits = commits
         this.#reads.hidesDerived = commits !== undefined
       },
@@ -341,7 +341,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     }
     const open = async (lock: StorageLock) => {
       const clockFile = new ClockFile(storage, directory, readOnly, onEvent)
-      const leap = leapFacts(options)
+      const leap = sequenceJumpInputs(options)
       const recovered = recover(storage, directory, {
         readOnly,
         durable: durability !== 'os',
@@ -439,7 +439,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     return this.#open.borrowRange(options)
   }
 
-  [runQueryStep](range: StepRange, sink: StepSink): StepEnd | undefined {
+  [runQueryStep](range: QueryStepRange, sink: QueryStepSink): QueryStepResult | undefined {
     const reads = this.#open
     this.#queryStep ??= new LsmQueryStep(this.log, this.#tree, reads, this.loader)
     return withPlainReads(true, () => this.#queryStep!.run(range, sink))
@@ -479,7 +479,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     // A deletion must work on a disk that is nearly full, also with its history record.
     if (tag !== 0 && tagIs.derived(tag) && isDerivedKey(keySource, keyStart, keyEnd)) this.admitWrite()
     else this.admitPut()
-    if (expiresAt !== 0) this.clock.meet(expiresAt)
+    if (expiresAt !== 0) this.clock.observeExpiry(expiresAt)
     this.marks?.notePut(keySource, keyStart, keyEnd)
     if (this.#commits !== undefined)
       return this.#commits.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, stamp)
@@ -510,7 +510,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     try {
       return put()
     } catch (error) {
-      return this.deleteAgain(error, put)
+      return this.retryDelete(error, put)
     }
   }
 
@@ -520,7 +520,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     try {
       return this.#delete(source, start, end)
     } catch (error) {
-      return this.deleteAgain(error, () => this.#delete(source, start, end))
+      return this.retryDelete(error, () => this.#delete(source, start, end))
     }
   }
 
@@ -544,7 +544,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     try {
       return writer.deleteRange(keys.lower, keys.upper)
     } catch (error) {
-      return this.deleteAgain(error, () => writer.deleteRange(keys.lower, keys.upper))
+      return this.retryDelete(error, () => writer.deleteRange(keys.lower, keys.upper))
     }
   }
 
@@ -636,7 +636,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
 
   /** `keysExpected`: the number of keys in the memtable before it. */
   #createMemtable(capacityMin: number, keysExpected: number, spare?: SpareCells): Memtable {
-    this.supply.capacityMax = this.#sizes.memtableBytes
+    this.preallocator.capacityMax = this.#sizes.memtableBytes
     return this.createSegment(capacityMin, (number, file, salt) =>
       Memtable.create(number, file, salt, keysExpected, spare),
     )
@@ -684,7 +684,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         await nextTurn()
         signal.throwIfAborted()
       }
-      tellReaders = this.catalog.resetSoon()
+      tellReaders = this.catalog.beginReset()
       await this.#flushBefore(signal)
       // Call it at least once: the caller's journal may have the ingest itself. Nothing may be written between the last
       // check and the installation.
@@ -712,7 +712,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       await this.background.flushed()
       signal.throwIfAborted()
     }
-    await this.reachDisk()
+    await this.syncToDisk()
     signal.throwIfAborted()
   }
 
@@ -747,7 +747,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     const sequence = this.log.nextSequence
     this.#tree.placeIngested(prepared, sequence, (table) => this.#levelOf(table))
     this.#tree.install(prepared)
-    this.log.takeSequence()
+    this.log.allocateSequence()
     this.marks?.clear()
     return sequence
   }

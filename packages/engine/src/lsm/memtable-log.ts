@@ -2,7 +2,7 @@ import { keptCopy } from '../bytes/copy-bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { CorruptionError } from '../errors.js'
 import { hiddenSpace } from '../hidden-key-format.js'
-import { FoundRecord, kindDeleteRange, kindPut, type RecordFields } from '../log/record.js'
+import { kindDeleteRange, kindPut, type RecordFields, RecordView } from '../log/record.js'
 import type { SegmentChainHost } from '../log/segment-chain.js'
 import { frameBytes, timeFlags } from '../log/segment-format.js'
 import { SegmentLog } from '../log/segment-log.js'
@@ -101,7 +101,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
     this.bytesWritten += bytes
     if (kind === kindPut) this.emptyRanges.exclude(keySource, keyStart, keyEnd)
     else this.lastDeletion = sequence
-    if (this.onWrite !== undefined) this.tell()
+    if (this.onWrite !== undefined) this.notifyWrite()
     return sequence
   }
 
@@ -153,9 +153,9 @@ export class MemtableLog extends SegmentLog<Memtable> {
     }
   }
 
-  override takeSequence(): number {
+  override allocateSequence(): number {
     this.emptyRanges.clear()
-    return super.takeSequence()
+    return super.allocateSequence()
   }
 
   /** Whether an atomic batch has written something, which may still be removed. */
@@ -174,17 +174,17 @@ export class MemtableLog extends SegmentLog<Memtable> {
     this.sequence = sequence
     this.lastDeletion = sequence
     this.bytesWritten += bytes
-    this.tell()
+    this.notifyWrite()
     return sequence
   }
 
-  protected override takeBack(kept: number): void {
-    this.active.takeBack(kept)
+  protected override rollBack(kept: number): void {
+    this.active.rollBack(kept)
     if (!this.#ranges.isEmpty) this.#ranges = this.#mergedRanges()
   }
 
-  protected override writeAgain(from: Memtable, offset: number): void {
-    const record = new FoundRecord()
+  protected override rewriteRecord(from: Memtable, offset: number): void {
+    const record = new RecordView()
     readRecord(from, offset, record)
     const { keyBytes, keyStart, keyEnd, valueBytes, valueStart, valueEnd } = record
     const { kind, expiresAt, tag, stamp, sequence } = record

@@ -1,5 +1,5 @@
 import type { RecordFields } from '../log/record.js'
-import { type KeyInterval, spaceAround } from '../scan-range.js'
+import { type KeyInterval, spaceContaining } from '../scan-range.js'
 import type { KeyRange } from '../store.js'
 import type { Memtable } from './memtable/memtable.js'
 import type { MemtableLog } from './memtable-log.js'
@@ -30,7 +30,7 @@ export class ReadView {
 
   /** Returns cursors that together have all its records in `interval` up to `sequenceMax`. They may have others too. */
   cursors(interval: KeyInterval, sequenceMax: number, guard: DamageGuard): RecordCursor[] {
-    const space = spaceAround(interval)
+    const space = spaceContaining(interval)
     const memtables = this.#memtables.filter((memtable) => memtable.mayHaveSpace(space))
     return [...memtables.flatMap((memtable) => memtable.cursors(sequenceMax, space)), ...this.#version.cursors(guard)]
   }

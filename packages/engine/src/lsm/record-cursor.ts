@@ -10,9 +10,9 @@ export interface RecordCursor extends RecordFields {
   /** Over `keyBytes`. */
   readonly keyView: DataView
   /** A copy of the record for the caller; with `keysOnly`, without the value. */
-  own(keysOnly: boolean): Entry
+  copyEntry(keysOnly: boolean): Entry
   /** Fills `borrowed` with the record, and returns it; with `keysOnly`, without the value. */
-  lendEntry(borrowed: BorrowedEntry, keysOnly: boolean): BorrowedEntry
+  fillBorrowedEntry(borrowed: BorrowedEntry, keysOnly: boolean): BorrowedEntry
   /** Whether the record before this one in the run is a newer version of the same key. */
   repeatsKey(): boolean
   first(): void

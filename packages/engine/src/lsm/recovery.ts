@@ -3,9 +3,9 @@ import type { Storage } from '../io/storage.js'
 import { replayLog } from '../log/replay.js'
 import { sealBytes } from '../log/segment-format.js'
 import { segmentPath } from '../manifest/file-names.js'
-import { type LeapFacts, noteLeap } from '../manifest/leap-policy.js'
 import { ManifestLog } from '../manifest/manifest-log.js'
 import type { ManifestState } from '../manifest/manifest-state.js'
+import { recordSequenceJump, type SequenceJumpInputs } from '../manifest/sequence-jump-policy.js'
 import { beginManifest, readDirectory, unlistedSegments } from '../manifest/store-directory.js'
 import type { StoreEvent } from '../store.js'
 import { Memtable } from './memtable/memtable.js'
@@ -33,7 +33,7 @@ export interface RecoveryOptions {
   /** See `OpenOptions`. */
   sequenceMax: number | undefined
   /** Absent: the sequence goes on without a gap. */
-  leap: Pick<LeapFacts, 'nowMs' | 'random'> | undefined
+  leap: Pick<SequenceJumpInputs, 'nowMs' | 'random'> | undefined
   onEvent: (event: StoreEvent) => void
 }
 
@@ -76,7 +76,9 @@ export function recover(storage: Storage, directory: string, options: RecoveryOp
   const sequence = Math.max(inTables, ...memtables.map(({ largestSequence }) => largestSequence))
   const wasIdle = [...state.segments.keys()].some((number) => number > (memtables.at(-1)?.number ?? 0))
   const { leap } = options
-  const sequenceFloor = leap ? noteLeap(state, { ...leap, sequence, isNew, hasCrashed: numbers.length > 0 }).to : 0
+  const sequenceFloor = leap
+    ? recordSequenceJump(state, { ...leap, sequence, isNew, hasCrashed: numbers.length > 0 }).to
+    : 0
   let manifest: ManifestLog | undefined
   try {
     for (const memtable of memtables) {

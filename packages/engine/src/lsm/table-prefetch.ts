@@ -1,6 +1,6 @@
 import { sameSlices } from '../bytes/bytes.js'
 import { GroupSearch } from '../bytes/key-layers.js'
-import { FoundRecord } from '../log/record.js'
+import { RecordView } from '../log/record.js'
 import { recordWithFingerprint } from './table/block-layout.js'
 import { newPlace, touchLines } from './table/block-memory.js'
 import { filterLine } from './table/bloom-filter.js'
@@ -34,7 +34,7 @@ class Lookup {
   readonly search = new GroupSearch()
   block = 0
   readonly place = newPlace()
-  readonly record = new FoundRecord()
+  readonly record = new RecordView()
   /** See `TableReader.findInBlock`. */
   size = -1
 }
@@ -175,7 +175,7 @@ export class TablePrefetch {
     start: number,
     end: number,
     sequenceMax: number,
-  ): FoundRecord | undefined {
+  ): RecordView | undefined {
     if (version !== this.#version) return undefined
     const number = this.#slots[hash & (slotCount - 1)]!
     if (number >= this.#count) return undefined

@@ -2,7 +2,7 @@ import { CaskadeError, CorruptionError } from '../errors.js'
 import type { Storage } from '../io/storage.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
 import type { LiveFiles } from '../manifest/live-files.js'
-import { type KeptSegmentEntry, type SegmentEntry, type TableMeta, tableEntry } from '../manifest/manifest-state.js'
+import { type RetainedSegmentEntry, type SegmentEntry, type TableMeta, tableEntry } from '../manifest/manifest-state.js'
 import { inNextTurn, nextTurn } from '../real-timers.js'
 import type { WrittenTable } from './lsm-jobs.js'
 import type { MappingBudget } from './mapping-budget.js'
@@ -19,7 +19,7 @@ export interface TreeChange {
   dropTables?: number[]
   addSegments?: SegmentEntry[]
   dropSegments?: number[]
-  addKept?: KeptSegmentEntry[]
+  addKept?: RetainedSegmentEntry[]
   dropKept?: number[]
 }
 
@@ -103,7 +103,7 @@ export class Tree {
   }
 
   /** Flushed segments that are kept for `changes`, oldest first. */
-  get keptSegments(): Iterable<KeptSegmentEntry> {
+  get keptSegments(): Iterable<RetainedSegmentEntry> {
     return this.#live.manifest.state.kept.values()
   }
 

@@ -13,7 +13,7 @@ import type { ManifestState } from './manifest-state.js'
 /** Links made before the event loop turns: one takes some 10 µs. */
 const linksPerTurn = 64
 
-const note =
+const unfinishedText =
   'A checkpoint is being written here. If no process is at it any more, it was never finished: remove this directory.\n'
 
 /**
@@ -41,10 +41,10 @@ export async function writeCheckpoint(
   const lock = storage.lock(lockPath(target), 'exclusive')
   let begun = false
   try {
-    if (storage.list(target).includes(unfinishedName)) removeRemains(storage, target)
+    if (storage.list(target).includes(unfinishedName)) removeLeftovers(storage, target)
     checkEmpty(storage, target)
     begun = true
-    writeWhole(storage, join(target, unfinishedName), new TextEncoder().encode(note))
+    writeWhole(storage, join(target, unfinishedName), new TextEncoder().encode(unfinishedText))
     storage.syncDirectory(target)
     const copies = await linkFiles(storage, source, target, state, signal)
     for (const job of copies) {
@@ -61,7 +61,7 @@ export async function writeCheckpoint(
     lock.release()
   } catch (error) {
     try {
-      if (begun) removeRemains(storage, target)
+      if (begun) removeLeftovers(storage, target)
       storage.remove(lockPath(target))
       if (isNew) storage.removeDirectory(target)
     } finally {
@@ -91,7 +91,7 @@ function checkEmpty(storage: Storage, target: string): void {
 }
 
 /** Removes the files of an unfinished checkpoint, and the mark that it is unfinished last. */
-function removeRemains(storage: Storage, target: string): void {
+function removeLeftovers(storage: Storage, target: string): void {
   storage.remove(join(target, currentName))
   storage.remove(clockPath(target))
   for (const name of storage.list(target)) {

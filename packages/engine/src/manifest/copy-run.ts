@@ -11,7 +11,7 @@ export interface CopyJob extends Job<void> {
   bytes: number
 }
 
-const pieceBytes = 1 << 20
+const chunkBytes = 1 << 20
 
 /** Copies the beginning of a file to a new one; it is durable, but for its name, when this returns. */
 export function runCopy(storage: Storage, { from, to, bytes }: CopyJob): void {
@@ -27,11 +27,11 @@ export function copyBytes(storage: Storage, from: string, targetStorage: Storage
   try {
     const target = targetStorage.create(to)
     try {
-      const piece = new Uint8Array(Math.min(pieceBytes, bytes))
-      for (let at = 0; at < bytes; at += piece.length) {
-        const length = Math.min(piece.length, bytes - at)
-        source.read(piece, 0, length, at)
-        target.append(piece.subarray(0, length))
+      const chunk = new Uint8Array(Math.min(chunkBytes, bytes))
+      for (let at = 0; at < bytes; at += chunk.length) {
+        const length = Math.min(chunk.length, bytes - at)
+        source.read(chunk, 0, length, at)
+        target.append(chunk.subarray(0, length))
       }
       target.sync()
     } finally {

@@ -1,7 +1,7 @@
 import { lockName } from './file-names.js'
 
 /** What file systems, file servers and desktops put into a new volume or directory, and what keeps one in git. */
-const namesOfNoContent = new Set([
+const ignoredNames = new Set([
   lockName,
   'lost+found',
   '.snapshot',
@@ -23,4 +23,4 @@ const namesOfNoContent = new Set([
 /** The first of the names in a directory that makes it not empty, for all that write a store into an empty one. */
 export const firstContentOf = (names: readonly string[]): string | undefined =>
   // On exFAT and SMB, macOS keeps the attributes of a file NAME in `._NAME`.
-  names.find((name) => !namesOfNoContent.has(name.replace(/^\._/, '')))
+  names.find((name) => !ignoredNames.has(name.replace(/^\._/, '')))

@@ -6,7 +6,7 @@ import { currentName } from './manifest-format.js'
 import type { ManifestState } from './manifest-state.js'
 
 /** So many finished files are looked for at a time: each takes some microseconds. */
-const filesPerLook = 64
+const filesPerCheck = 64
 
 /**
  * Notices that the files of an open store are no longer those in its directory. The kernel tells no writer about it:
@@ -27,16 +27,16 @@ export class FileWatch {
     this.#storage = storage
     this.#directory = directory
     this.#lock = lockPath(directory)
-    this.note(this.#lock)
+    this.track(this.#lock)
   }
 
   /** This process writes to the file from now on. */
-  note(path: string): void {
+  track(path: string): void {
     const identity = this.#identify(path)
     if (typeof identity === 'string') this.#written.set(path, identity)
   }
 
-  forget(path: string): void {
+  untrack(path: string): void {
     this.#written.delete(path)
   }
 
@@ -57,7 +57,7 @@ export class FileWatch {
   /** Goes on where the last call has stopped. */
   checkSomeFinished(state: ManifestState): void {
     this.#unchecked ??= this.#finishedPaths(state)
-    for (let i = 0; i < filesPerLook && this.#unchecked !== undefined; i++) {
+    for (let i = 0; i < filesPerCheck && this.#unchecked !== undefined; i++) {
       const path = this.#unchecked.next().value
       if (path === undefined) this.#unchecked = undefined
       else this.#check(path)
@@ -71,9 +71,10 @@ export class FileWatch {
   }
 
   #check(path: string): void {
-    const found = this.#identify(path)
-    if (found === undefined) throw new FilesLostError(path, 'removed or moved')
-    if (found !== null && found !== (this.#written.get(path) ?? found)) throw new FilesLostError(path, 'replaced')
+    const identity = this.#identify(path)
+    if (identity === undefined) throw new FilesLostError(path, 'removed or moved')
+    if (identity !== null && identity !== (this.#written.get(path) ?? identity))
+      throw new FilesLostError(path, 'replaced')
   }
 
   /** `null`: the system does not tell, for example without the permission. That proves no loss. */

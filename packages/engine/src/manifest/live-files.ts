@@ -68,7 +68,7 @@ export class LiveFiles {
 
   /** Verifies CURRENT and the manifest. If one is damaged, it writes both anew. Blocks. */
   checkManifest(): VerifyReport['errors'] {
-    const damage = this.manifest.damage()
+    const damage = this.manifest.findDamage()
     if (damage === undefined) return []
     const { file, offset, message } = damage
     if (this.#isHalted) return [{ file, offset, message }]

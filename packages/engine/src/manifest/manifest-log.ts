@@ -22,7 +22,7 @@ import { applyEdit, emptyState, type ManifestEdit, type ManifestState, snapshotE
  */
 const manifestBytesMin = 1 << 20
 
-export interface ManifestRead {
+export interface LoadedManifest {
   state: ManifestState
   path: string
   /** Bytes after the last whole edit: torn by a crash, or damaged. */
@@ -30,7 +30,7 @@ export interface ManifestRead {
 }
 
 /** The state that CURRENT points at; `undefined` in a directory that was never a store. */
-export function readManifest(storage: Storage, directory: string): ManifestRead | undefined {
+export function readManifest(storage: Storage, directory: string): LoadedManifest | undefined {
   const current = join(directory, currentName)
   if (storage.size(current) === undefined) {
     const files = storage.list(directory).filter((name) => /\.(sst|log|data)$/.test(name))
@@ -54,7 +54,7 @@ export class ManifestLog {
   readonly #directory: string
   readonly #watch: FileWatch
   #onLost: ((error: FilesLostError) => void) | undefined
-  #stopLooking: (() => void) | undefined
+  #stopTimer: (() => void) | undefined
   #file: AppendFile | undefined
   #path = ''
   /** Of a manifest that an earlier process has written. */
@@ -105,11 +105,11 @@ export class ManifestLog {
     // Open for reading only.
     if (this.#failure !== undefined) return
     this.#onLost = onLost
-    this.#stopLooking = this.#storage.everySecond(() => this.look())
+    this.#stopTimer = this.#storage.everySecond(() => this.checkFiles())
   }
 
   /** The same, now. Does not throw. */
-  look(): void {
+  checkFiles(): void {
     if (this.#failure !== undefined) return
     try {
       this.checkLog()
@@ -155,7 +155,7 @@ export class ManifestLog {
    * segment as a stray.
    */
   beginIfDue(): void {
-    this.#checkSound()
+    this.#throwIfFailed()
     // The directory may be another store's by now.
     this.#check(() => this.#watch.checkDirectory())
     if (this.#file === undefined || this.#torn || this.#file.length > this.#bytesMax) this.#begin()
@@ -164,21 +164,21 @@ export class ManifestLog {
   /** Throws (a full disk) with nothing changed; the next call then begins a new manifest. */
   append(edit: ManifestEdit): void {
     this.beginIfDue()
-    const whole = { ...edit, nextFile: this.state.nextFile }
+    const fullEdit = { ...edit, nextFile: this.state.nextFile }
     const file = this.#file!
     try {
-      file.append(encodeEdit(whole, file.length))
+      file.append(encodeEdit(fullEdit, file.length))
     } catch (error) {
       this.#torn = true
       throw error
     }
-    applyEdit(this.state, whole)
+    applyEdit(this.state, fullEdit)
     this.#appended++
-    for (const number of edit.dropSegments ?? []) this.#watch.forget(segmentPath(this.#directory, number))
+    for (const number of edit.dropSegments ?? []) this.#watch.untrack(segmentPath(this.#directory, number))
     for (const { number, end } of edit.addSegments ?? []) {
       const path = segmentPath(this.#directory, number)
-      if (end === undefined) this.#watch.note(path)
-      else this.#watch.forget(path)
+      if (end === undefined) this.#watch.track(path)
+      else this.#watch.untrack(path)
     }
   }
 
@@ -196,10 +196,10 @@ export class ManifestLog {
   }
 
   /** Reads CURRENT and the manifest as the next open would. Returns why that would not find the state in memory. */
-  damage(): CorruptionError | undefined {
+  findDamage(): CorruptionError | undefined {
     // Open for reading only.
     if (this.#path === '') return undefined
-    let read: ManifestRead | undefined
+    let read: LoadedManifest | undefined
     try {
       read = readManifest(this.#storage, this.#directory)
     } catch (error) {
@@ -211,14 +211,16 @@ export class ManifestLog {
     if (read?.path !== this.#path)
       return new CorruptionError(join(this.#directory, currentName), 0, 'it does not name the manifest in use')
     const { offset, bytes } = read.tail
-    const isWhole =
+    const isComplete =
       this.#file === undefined ? this.#storage.size(this.#path) === this.#resumedBytes : offset === this.#file.length
-    return isWhole && bytes === 0 ? undefined : new CorruptionError(this.#path, offset, 'its end is damaged or missing')
+    return isComplete && bytes === 0
+      ? undefined
+      : new CorruptionError(this.#path, offset, 'its end is damaged or missing')
   }
 
   /** Puts a new manifest with the state in memory in force, on disk. Blocks. If it throws, either one may be in force. */
   rewrite(): void {
-    this.#checkSound()
+    this.#throwIfFailed()
     this.checkLog()
     try {
       this.#begin()
@@ -231,7 +233,7 @@ export class ManifestLog {
 
   /** Blocks. An error means that the last edits may be lost: the caller must not go on writing. */
   sync(): void {
-    this.#checkSound()
+    this.#throwIfFailed()
     if (this.#synced === this.#appended) return
     try {
       this.#file?.sync()
@@ -242,19 +244,19 @@ export class ManifestLog {
     this.#synced = this.#appended
   }
 
-  #checkSound(): void {
+  #throwIfFailed(): void {
     if (this.#failure !== undefined) throw this.#failure
   }
 
   async syncLater(): Promise<void> {
-    this.#checkSound()
+    this.#throwIfFailed()
     const file = this.#file
     const appended = this.#appended
     if (this.#synced >= appended) return
     try {
       await file?.syncLater()
       // The kernel may have reported lost data to a `sync` in the meantime, and only there.
-      this.#checkSound()
+      this.#throwIfFailed()
       this.#synced = Math.max(this.#synced, appended)
     } catch (error) {
       // A manifest that has been replaced since: its successor was synced whole.
@@ -265,7 +267,7 @@ export class ManifestLog {
   }
 
   close(): void {
-    this.#stopLooking?.()
+    this.#stopTimer?.()
     this.#file?.close()
     this.#file = undefined
   }
@@ -278,7 +280,7 @@ export class ManifestLog {
     const path = join(this.#directory, name)
     storage.remove(path)
     const file = storage.create(path)
-    let mayBeInForce = false
+    let mayBeCurrent = false
     try {
       file.append(encodeManifestHeader(this.state.format))
       file.append(encodeEdit(snapshotEdit(this.state), file.length))
@@ -287,19 +289,19 @@ export class ManifestLog {
       storage.remove(temporary)
       writeWhole(storage, temporary, encodeCurrent(name))
       storage.syncDirectory(this.#directory)
-      mayBeInForce = true
+      mayBeCurrent = true
       storage.rename(temporary, join(this.#directory, currentName))
       storage.syncDirectory(this.#directory)
     } catch (error) {
       file.close()
       // On a full disk each edit tries again, and the files of all attempts would take the last space.
-      if (!mayBeInForce) removeQuietly(storage, path)
+      if (!mayBeCurrent) removeQuietly(storage, path)
       throw error
     }
     this.#file?.close()
     this.#file = file
-    this.#watch.forget(old)
-    this.#watch.note(path)
+    this.#watch.untrack(old)
+    this.#watch.track(path)
     this.#path = path
     this.#torn = false
     this.#bytesMax = Math.max(manifestBytesMin, 4 * file.length)

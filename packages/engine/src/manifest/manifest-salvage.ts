@@ -22,7 +22,7 @@ export interface RepairReport {
 export interface SalvagedManifest {
   state: ManifestState
   /** The manifest is complete and every listed file exists. Otherwise `state` is an older state, or empty. */
-  whole: boolean
+  isComplete: boolean
   /** Files that a readable edit dropped. */
   dropped: ReadonlySet<number>
   damage: { file: string; offset: number; message: string }[]
@@ -31,7 +31,7 @@ export interface SalvagedManifest {
 /** Finds out which files were live, as far as the manifest can be read. Refuses a manifest of a newer version. */
 export function salvageManifest(storage: Storage, directory: string): SalvagedManifest {
   const damage: SalvagedManifest['damage'] = []
-  const note = (file: string, error: unknown) => {
+  const recordDamage = (file: string, error: unknown) => {
     if (!(error instanceof CorruptionError)) throw error
     damage.push({ file, offset: error.offset, message: error.message })
   }
@@ -46,9 +46,9 @@ export function salvageManifest(storage: Storage, directory: string): SalvagedMa
     // A torn last edit counts as damage only if files are missing.
     const torn = read !== undefined && read.tail.bytes > 0 && missing.length > 0
     if (torn) damage.push({ file: read.path, offset: read.tail.offset, message: 'an edit does not match its checksum' })
-    return { state, whole: !torn, dropped: new Set(), damage }
+    return { state, isComplete: !torn, dropped: new Set(), damage }
   } catch (error) {
-    note(error instanceof CorruptionError ? error.file : directory, error)
+    recordDamage(error instanceof CorruptionError ? error.file : directory, error)
   }
   const newest = storage.list(directory).findLast((name) => parseFileName(name)?.kind === 'manifest')
   const state = emptyState()
@@ -65,13 +65,13 @@ export function salvageManifest(storage: Storage, directory: string): SalvagedMa
       }
     }
   } catch (error) {
-    note(directory, error)
+    recordDamage(directory, error)
   }
-  return { state, whole: false, dropped, damage }
+  return { state, isComplete: false, dropped, damage }
 }
 
 /** What the manifest that a repair writes takes over from the salvaged one, besides files. */
-export const repairedFacts = ({
+export const repairedStateFields = ({
   format,
   leap,
   catalog,

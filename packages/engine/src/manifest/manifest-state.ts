@@ -71,13 +71,13 @@ export interface SegmentEntry {
 }
 
 /** Present only in the manifest of a Bitcask store. */
-export interface BitcaskFacts {
+export interface BitcaskMetadata {
   /** Key of the hash that stands for keys in hint files. */
   secret: readonly [number, number]
 }
 
 /** Present only in the manifest of a record log. */
-export interface RecordLogFacts {
+export interface RecordLogMetadata {
   /**
    * Records may have been written that no sync covers. This is the id of the witness that has the end of the log; without
    * that witness nobody knows whether all are there. Absent: there are no such records.
@@ -93,7 +93,7 @@ export interface KeydirEntry {
 }
 
 /** A flushed segment that is kept for `changes`. It is complete and on disk. */
-export interface KeptSegmentEntry {
+export interface RetainedSegmentEntry {
   number: number
   salt: number
   end: number
@@ -103,8 +103,8 @@ export interface KeptSegmentEntry {
   largestSequence: number
 }
 
-/** After an open the sequence goes on above `to` instead of `from`: see `leap-policy.ts`. */
-export interface Leap {
+/** After an open the sequence goes on above `to` instead of `from`: see `sequence-jump-policy.ts`. */
+export interface SequenceJump {
   from: number
   to: number
   /** When the store was opened, by the clock of the machine. */
@@ -143,14 +143,14 @@ export interface ManifestEdit {
   addSegments?: SegmentEntry[]
   dropSegments?: number[]
   /** Of those dropped. */
-  addKept?: KeptSegmentEntry[]
+  addKept?: RetainedSegmentEntry[]
   dropKept?: number[]
-  bitcask?: BitcaskFacts
-  recordLog?: RecordLogFacts
+  bitcask?: BitcaskMetadata
+  recordLog?: RecordLogMetadata
   /** See `StoreHealing.wasRepaired`. */
   repaired?: boolean
   /** The latest one. */
-  leap?: Leap
+  leap?: SequenceJump
   /** A checkpoint or a repair has written the manifest, and there was no leap since: later writes may have existed. */
   mayBeBehind?: boolean
   catalog?: CatalogState
@@ -166,11 +166,11 @@ export interface ManifestState {
   tables: Map<number, TableMeta>
   segments: Map<number, SegmentEntry>
   /** Oldest first. */
-  kept: Map<number, KeptSegmentEntry>
-  bitcask?: BitcaskFacts
-  recordLog?: RecordLogFacts
+  kept: Map<number, RetainedSegmentEntry>
+  bitcask?: BitcaskMetadata
+  recordLog?: RecordLogMetadata
   repaired?: boolean
-  leap?: Leap
+  leap?: SequenceJump
   mayBeBehind?: boolean
   catalog?: CatalogState
   keydir?: KeydirEntry

@@ -4,7 +4,7 @@ import type { Storage } from '../io/storage.js'
 import { currentName } from './manifest-format.js'
 
 /** In the folder `cluster` of a member's data directory. */
-const memberParts = ['node', 'journal']
+const memberStoreNames = ['node', 'journal']
 
 /**
  * Why nobody but its node may write to this directory: the other copies would not get the writes. `undefined`: it does not
@@ -13,10 +13,11 @@ const memberParts = ['node', 'journal']
 export function memberRefusal(storage: Storage, directory: string): CaskadeError | undefined {
   const has = (...path: string[]): boolean => storage.identify(join(...path)) !== undefined
   // The note is written a moment after the node has become a member, and not by all releases.
-  const isOfMember = (folder: string): boolean =>
-    has(folder, 'MEMBER') || memberParts.every((part) => has(folder, part, currentName))
-  const isPart = memberParts.includes(basename(directory)) && basename(dirname(directory)) === 'cluster'
-  if (!isOfMember(join(directory, 'cluster')) && !(isPart && isOfMember(dirname(directory)))) return undefined
+  const isMemberFolder = (folder: string): boolean =>
+    has(folder, 'MEMBER') || memberStoreNames.every((storeName) => has(folder, storeName, currentName))
+  const isMemberStore = memberStoreNames.includes(basename(directory)) && basename(dirname(directory)) === 'cluster'
+  if (!isMemberFolder(join(directory, 'cluster')) && !(isMemberStore && isMemberFolder(dirname(directory))))
+    return undefined
   return new CaskadeError(
     'CASKADE_READ_ONLY',
     `${directory} belongs to a member of a cluster, and only that node may write there: start it and connect to ` +

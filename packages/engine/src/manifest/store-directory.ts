@@ -4,10 +4,10 @@ import type { Storage } from '../io/storage.js'
 import type { StoreKind } from '../store.js'
 import { refuseUnfinished } from './checkpoint-run.js'
 import { dataPath, hintPath, keydirPath, parseFileName, segmentPath, tablePath } from './file-names.js'
-import { ManifestLog, type ManifestRead, readManifest } from './manifest-log.js'
+import { type LoadedManifest, ManifestLog, readManifest } from './manifest-log.js'
 import { emptyState, type ManifestState } from './manifest-state.js'
 
-export interface DirectoryRead {
+export interface DirectoryState {
   state: ManifestState
   isNew: boolean
   /** Path of the manifest, if it ends with a whole edit. */
@@ -28,32 +28,37 @@ export function readDirectory(
   directory: string,
   kind: DirectoryKind,
   readOnly: boolean,
-): DirectoryRead {
+): DirectoryState {
   refuseUnfinished(storage, directory)
   const read = readManifest(storage, directory)
   if (read === undefined) {
     if (!readOnly) return { state: emptyState(), isNew: true, manifest: undefined }
     throw new CaskadeError('CASKADE_IO', `there is no store in ${directory}: to create one, open it without readOnly`)
   }
-  const found = kindOf(read.state)
-  if (found !== kind) throw wrongKind(directory, found, kind)
+  const actual = kindOf(read.state)
+  if (actual !== kind) throw wrongKind(directory, actual, kind)
   requireFiles(storage, directory, read)
   return { state: read.state, isNew: false, manifest: read.tail.bytes === 0 ? read.path : undefined }
 }
 
-function wrongKind(directory: string, found: DirectoryKind, wanted: DirectoryKind): CaskadeError {
-  const named = { lsm: 'an lsm store', bitcask: 'a bitcask store', 'record log': 'a record log' }
-  const open = found === 'record log' ? 'openRecordLog' : `store '${found}'`
+function wrongKind(directory: string, actual: DirectoryKind, expected: DirectoryKind): CaskadeError {
+  const descriptions = { lsm: 'an lsm store', bitcask: 'a bitcask store', 'record log': 'a record log' }
+  const open = actual === 'record log' ? 'openRecordLog' : `store '${actual}'`
   const convert =
-    found === 'record log' || wanted === 'record log' ? '' : `, or turn it into ${named[wanted]} with "caskade convert"`
-  return new CaskadeError('CASKADE_WRONG_STORE', `${directory} holds ${named[found]}: open it with ${open}${convert}`)
+    actual === 'record log' || expected === 'record log'
+      ? ''
+      : `, or turn it into ${descriptions[expected]} with "caskade convert"`
+  return new CaskadeError(
+    'CASKADE_WRONG_STORE',
+    `${directory} holds ${descriptions[actual]}: open it with ${open}${convert}`,
+  )
 }
 
 /**
  * Files are removed only after the manifest that drops them was synced. So if the last edit is torn and a file is
  * missing, that edit was on disk once: the manifest is damaged, not cut by a crash.
  */
-function requireFiles(storage: Storage, directory: string, { state, path, tail }: ManifestRead): void {
+function requireFiles(storage: Storage, directory: string, { state, path, tail }: LoadedManifest): void {
   const missing: string[] = []
   const check = (file: string, bytes: number, isExact: boolean) => {
     const size = storage.size(file)
@@ -99,13 +104,13 @@ export function beginManifest(
 ): ManifestLog {
   const numbers = storage.list(directory).map((name) => parseFileName(name)?.number ?? 0)
   state.nextFile = Math.max(state.nextFile, ...numbers.map((number) => number + 1))
-  const isClean = unchanged !== undefined && strays(storage, directory, state, unchanged).length === 0
+  const isClean = unchanged !== undefined && strayFiles(storage, directory, state, unchanged).length === 0
   // The next manifest does not list the keydir snapshot, because writes will not be in it.
   delete state.keydir
   if (isClean) return ManifestLog.resume(storage, directory, state, unchanged)
   const manifest = ManifestLog.begin(storage, directory, state)
   try {
-    for (const path of strays(storage, directory, state, manifest.path)) storage.remove(path)
+    for (const path of strayFiles(storage, directory, state, manifest.path)) storage.remove(path)
     return manifest
   } catch (error) {
     manifest.close()
@@ -113,7 +118,7 @@ export function beginManifest(
   }
 }
 
-function strays(storage: Storage, directory: string, state: ManifestState, manifestPath: string): string[] {
+function strayFiles(storage: Storage, directory: string, state: ManifestState, manifestPath: string): string[] {
   const live = new Set([manifestPath])
   if (state.keydir !== undefined) live.add(keydirPath(directory, state.keydir.number))
   for (const number of state.tables.keys()) live.add(tablePath(directory, number))

@@ -11,5 +11,7 @@ export function storeFiles(storage: Storage, directory: string) {
 }
 
 /** Paths of manifests besides the one in force. */
-export const otherManifests = (storage: Storage, directory: string, inForce: string): string[] =>
-  storeFiles(storage, directory).flatMap(({ kind, path }) => (kind === 'manifest' && path !== inForce ? [path] : []))
+export const otherManifests = (storage: Storage, directory: string, currentPath: string): string[] =>
+  storeFiles(storage, directory).flatMap(({ kind, path }) =>
+    kind === 'manifest' && path !== currentPath ? [path] : [],
+  )

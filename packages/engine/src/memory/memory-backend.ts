@@ -24,14 +24,14 @@ import { CaskadeError } from '../errors.js'
 import { ExpiryClock } from '../expiry-clock.js'
 import { derivedKeys } from '../hidden-key-format.js'
 import { ChangeFeed } from '../log/change-feed.js'
-import { FoundRecord, newBorrowed } from '../log/record.js'
+import { newBorrowed, RecordView } from '../log/record.js'
 import { checkedSignal } from '../long-operations.js'
 import { checkKnownOptions } from '../open-options.js'
 import { OpenSnapshots } from '../open-snapshots.js'
 import { markedHash, PutMarks } from '../put-marks.js'
 import { systemClock } from '../real-timers.js'
+import { scanFromIterator } from '../scan-iterator.js'
 import { isWithinDerived, type KeyInterval, keysWithin, scanRange } from '../scan-range.js'
-import { sliceIterator } from '../slice-iterator.js'
 import type {
   AbortOptions,
   BatchOperation,
@@ -57,9 +57,9 @@ import type {
   WriteOptions,
 } from '../store.js'
 import type { AddFeatures, CommitHook, StoreFeatures } from '../store-features.js'
-import { KeptChanges } from './kept-changes.js'
+import { RetainedChanges } from './retained-changes.js'
 
-interface Stored {
+interface StoredRecord {
   value: Uint8Array
   sequence: number
   expiresAt: number
@@ -67,7 +67,7 @@ interface Stored {
   stamp: number
 }
 
-type Records = Map<string, Stored>
+type Records = Map<string, StoredRecord>
 
 const toText = (bytes: Uint8Array, start = 0, end = bytes.length) =>
   Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1')
@@ -83,7 +83,7 @@ export class MemoryBackend implements Store {
   /** A snapshot reads the same map: the next write must copy it first. */
   #shared = false
   readonly #snapshots = new OpenSnapshots<Records>()
-  readonly #changes: KeptChanges
+  readonly #changes: RetainedChanges
   readonly #feed: ChangeFeed
   #sorted: string[] | undefined
   #sequence = 0
@@ -99,7 +99,7 @@ export class MemoryBackend implements Store {
 
   constructor(options: Pick<OpenOptions, 'clock' | 'changesBytes'>, addFeatures: AddFeatures) {
     checkKnownOptions('MemoryStore', options)
-    const changes = new KeptChanges(options.changesBytes ?? 1 << 20)
+    const changes = new RetainedChanges(options.changesBytes ?? 1 << 20)
     this.#changes = changes
     const sequence = () => this.#sequence
     this.#feed = new ChangeFeed({
@@ -122,11 +122,11 @@ export class MemoryBackend implements Store {
         // `#atomic` copies all records.
         single: (apply) => apply(),
       },
-      found: undefined,
+      initialState: undefined,
       isReadOnly: false,
       admit: () => this.#admitMaintenance('catalog.change'),
-      note: async () => {},
-      use: (commits) => {
+      persist: async () => {},
+      setCommitHook: (commits) => {
         this.#commits = commits
       },
       isDiskFull: () => false,
@@ -137,7 +137,7 @@ export class MemoryBackend implements Store {
     if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', 'this store is closed: open it again')
   }
 
-  #live(text: string, records = this.#records): Stored | undefined {
+  #live(text: string, records = this.#records): StoredRecord | undefined {
     this.#checkOpen()
     const stored = records.get(text)
     return stored === undefined || (stored.expiresAt !== 0 && this.clock.hasExpired(stored.expiresAt))
@@ -152,7 +152,7 @@ export class MemoryBackend implements Store {
   }
 
   /** The records, for changing them. */
-  #ownRecords(): Records {
+  #writableRecords(): Records {
     if (this.#shared) this.#records = new Map(this.#records)
     this.#shared = false
     return this.#records
@@ -229,7 +229,7 @@ export class MemoryBackend implements Store {
     const text = toText(keySource, keyStart, keyEnd)
     this.#live(text)
     this.#marks?.notePut(keySource, keyStart, keyEnd)
-    const records = this.#ownRecords()
+    const records = this.#writableRecords()
     if (!records.has(text)) this.#sorted = undefined
     // Not `slice`: that of a Buffer is a view.
     const value = new Uint8Array(valueSource.subarray(valueStart, valueEnd))
@@ -262,7 +262,7 @@ export class MemoryBackend implements Store {
   #delete(source: Uint8Array, start: number, end: number): number {
     const text = toText(source, start, end)
     this.#live(text)
-    if (this.#ownRecords().delete(text)) this.#sorted = undefined
+    if (this.#writableRecords().delete(text)) this.#sorted = undefined
     this.#sequence++
     this.#changed({ type: 'delete', key: toBytes(text), sequence: this.#sequence, batchEnd: false })
     return this.#sequence
@@ -288,7 +288,7 @@ export class MemoryBackend implements Store {
 
   #deleteRange(lower: Uint8Array, upper: Uint8Array | undefined): number {
     const interval = { lower, upper }
-    const records = this.#ownRecords()
+    const records = this.#writableRecords()
     for (const text of keysIn(records.keys(), interval)) records.delete(text)
     this.#sorted = undefined
     this.#sequence++
@@ -354,7 +354,7 @@ export class MemoryBackend implements Store {
       this.#shared = shared
       this.#sorted = undefined
       this.#sequence = sequence
-      this.#changes.takeBack(sequence)
+      this.#changes.rollBack(sequence)
       throw error
     } finally {
       this.#atomicDepth--
@@ -367,8 +367,8 @@ export class MemoryBackend implements Store {
       throw new TypeError(`${operation}() cannot be part of an atomic batch: call it before or after`)
   }
 
-  async clear(...given: []): Promise<void> {
-    checkClear(given)
+  async clear(...args: []): Promise<void> {
+    checkClear(args)
     this.#admitMaintenance('clear')
     this.deleteRangeSync({})
   }
@@ -409,7 +409,7 @@ export class MemoryBackend implements Store {
   scan(options: ScanOptions & ReadOptions = {}): Scan {
     checkScan(options)
     const entries = this.#entries(options, this.#recordsAt(options))
-    return sliceIterator(
+    return scanFromIterator(
       (function* (): Generator<Entry, undefined> {
         yield* entries
       })(),
@@ -417,7 +417,7 @@ export class MemoryBackend implements Store {
   }
 
   borrowRange(options: ScanOptions & ReadOptions = {}): Iterable<BorrowedEntry> {
-    return lent(this.scan(options))
+    return asBorrowed(this.scan(options))
   }
 
   #sortedKeys(records: Records): readonly string[] {
@@ -446,7 +446,7 @@ export class MemoryBackend implements Store {
     this.#admitMaintenance('ingest')
     const signal = checkedSignal(options)
     signal?.throwIfAborted()
-    const all: [text: string, stored: Stored][] = []
+    const all: [text: string, stored: StoredRecord][] = []
     const stampOf = this.#commits?.beginIngest() ?? checkedStamp
     for await (const record of records) {
       signal?.throwIfAborted()
@@ -467,13 +467,13 @@ export class MemoryBackend implements Store {
     }
     this.#checkOpen()
     if (all.length === 0) return this.#sequence
-    this.catalog.resetSoon()()
+    this.catalog.beginReset()()
     this.catalog.rebuildIndexes(toBytes(all[0]![0]), toBytes(all.at(-1)![0]))
     this.#sequence++
-    this.#changes.forgetUpTo(this.#sequence)
+    this.#changes.discardUpTo(this.#sequence)
     this.#marks?.clear()
-    const own = this.#ownRecords()
-    for (const [text, stored] of all) own.set(text, { ...stored, sequence: this.#sequence })
+    const writable = this.#writableRecords()
+    for (const [text, stored] of all) writable.set(text, { ...stored, sequence: this.#sequence })
     this.#sorted = undefined
     return this.#sequence
   }
@@ -536,11 +536,11 @@ function keysIn(keys: Iterable<string>, { lower, upper }: KeyInterval): string[]
   return [...keys].filter((text) => text >= lowerText && (upperText === undefined || text < upperText))
 }
 
-function* lent(entries: Iterable<Entry>): Generator<BorrowedEntry, undefined> {
-  const found = new FoundRecord()
+function* asBorrowed(entries: Iterable<Entry>): Generator<BorrowedEntry, undefined> {
+  const found = new RecordView()
   const borrowed = newBorrowed()
   for (const entry of entries) {
-    found.take(entry)
-    yield found.lendEntry(borrowed, false)
+    found.setFromEntry(entry)
+    yield found.fillBorrowedEntry(borrowed, false)
   }
 }

@@ -7,7 +7,7 @@ import type { RecordFile } from './record-file.js'
 /** The frames that were read of one file, at their offsets. The rest is never touched, and so takes no memory. */
 interface CachedFile extends SegmentBytes {
   /** One bit for 32 bytes: a record that begins there is cached. */
-  readonly marks: Uint8Array
+  readonly cachedBits: Uint8Array
   wasRead: boolean
 }
 
@@ -20,7 +20,7 @@ const filesMax = 4
 export class FrameCache {
   readonly #storage: Storage
   readonly #files = new Map<RecordFile, CachedFile>()
-  #stopLooking: (() => void) | undefined
+  #stopTimer: (() => void) | undefined
 
   constructor(storage: Storage) {
     this.#storage = storage
@@ -30,24 +30,24 @@ export class FrameCache {
   load(file: RecordFile, offset: number): SegmentBytes | undefined {
     const cached = this.#files.get(file) ?? this.#add(file)
     if (cached === undefined) return undefined
-    const { bytes, view, marks } = cached
+    const { bytes, view, cachedBits } = cached
     cached.wasRead = true
-    if ((marks[offset >>> 8]! & (1 << ((offset >>> 5) & 7))) !== 0) return cached
+    if ((cachedBits[offset >>> 8]! & (1 << ((offset >>> 5) & 7))) !== 0) return cached
     // The frame is at the beginning of the file's window.
     const start = offset - file.load(offset)
     const length = frameHeaderBytes + file.view.getUint32(4, true)
     bytes.set(file.bytes.subarray(0, length), start)
     for (let record = start + frameHeaderBytes; record < start + length; record = recordEnd(view, record))
-      marks[record >>> 8]! |= 1 << ((record >>> 5) & 7)
+      cachedBits[record >>> 8]! |= 1 << ((record >>> 5) & 7)
     return cached
   }
 
   #add(file: RecordFile): CachedFile | undefined {
     if (this.#files.size >= filesMax) return undefined
     const bytes = new Uint8Array(file.end)
-    const cached = { bytes, view: viewOf(bytes), marks: new Uint8Array((file.end >>> 8) + 1), wasRead: true }
+    const cached = { bytes, view: viewOf(bytes), cachedBits: new Uint8Array((file.end >>> 8) + 1), wasRead: true }
     this.#files.set(file, cached)
-    this.#stopLooking ??= this.#storage.everySecond(() => this.#dropIdle())
+    this.#stopTimer ??= this.#storage.everySecond(() => this.#dropIdle())
     return cached
   }
 
@@ -61,7 +61,7 @@ export class FrameCache {
 
   clear(): void {
     this.#files.clear()
-    this.#stopLooking?.()
-    this.#stopLooking = undefined
+    this.#stopTimer?.()
+    this.#stopTimer = undefined
   }
 }

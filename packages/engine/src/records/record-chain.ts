@@ -26,11 +26,11 @@ export class RecordChain extends SegmentChain<RecordSegment> {
       old.seal()
     } catch (error) {
       old.openFrame()
-      old.cutFrame(end, records.length)
+      old.truncateFrame(end, records.length)
       this.host.discard(next)
       throw error
     }
-    next.reader.startAt(old.reader.placeOf(openFrameStart))
+    next.reader.startAt(old.reader.positionOf(openFrameStart))
     for (const offset of records) {
       const start = offset + recordHeaderBytes
       next.add(old.bytes, start, start + old.view.getUint32(offset + valueLengthAt, true))

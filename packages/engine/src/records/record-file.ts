@@ -2,9 +2,9 @@ import { framesStart, sequenceHighAt, sequenceLowAt } from '../log/segment-forma
 import { SegmentReader } from '../log/segment-reader.js'
 
 /** Places are 4 bytes apart, and a segment has less than 2 GiB. */
-const placesPerSegment = 2 ** 29
+const positionsPerSegment = 2 ** 29
 
-export const firstPlace = (segment: number) => segment * placesPerSegment
+export const firstPosition = (segment: number) => segment * positionsPerSegment
 
 /** Numbers of segments are smaller. So places are safe integers. */
 export const segmentNumberEnd = 2 ** 24
@@ -18,30 +18,30 @@ export class RecordFile extends SegmentReader {
   /** Offsets of the records that were verified in this turn of the event loop. */
   readonly verifiedInTurn = new Set<number>()
   /** The place of offset 0. */
-  #base = firstPlace(this.number)
+  #base = firstPosition(this.number)
 
-  placeOf(offset: number): number {
+  positionOf(offset: number): number {
     return this.#base + offset / 4
   }
 
-  offsetOf(place: number): number {
-    return (place - this.#base) * 4
+  offsetOf(position: number): number {
+    return (position - this.#base) * 4
   }
 
   /** No record lies before it. */
   get start(): number {
-    return this.placeOf(framesStart)
+    return this.positionOf(framesStart)
   }
 
-  /** The first frame has moved here from `place`. */
-  startAt(place: number): void {
-    this.#base = place - framesStart / 4
+  /** The first frame has moved here from `position`. */
+  startAt(position: number): void {
+    this.#base = position - framesStart / 4
   }
 
   /** Finds out where the places begin. Each record has its own as sequence; `offset` is that of any record. */
   locate(offset: number): void {
-    const position = this.load(offset)
-    const high = this.view.getUint32(position + sequenceHighAt, true)
-    this.#base = high * 2 ** 32 + this.view.getUint32(position + sequenceLowAt, true) - offset / 4
+    const at = this.load(offset)
+    const high = this.view.getUint32(at + sequenceHighAt, true)
+    this.#base = high * 2 ** 32 + this.view.getUint32(at + sequenceLowAt, true) - offset / 4
   }
 }

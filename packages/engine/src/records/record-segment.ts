@@ -17,16 +17,16 @@ export class RecordSegment extends SegmentWriter {
     super(number, file, salt)
     this.writeHeader()
     this.reader = new RecordFile({ number, salt }, file, window, this)
-    this.reader.distrust(file.capacity)
+    this.reader.enableVerification(file.capacity)
   }
 
   /** Appends a record to the open frame, and returns its place. The caller has made sure of room. */
   add(source: Uint8Array, start: number, end: number): number {
     if (this.openFrameStart === 0) this.openFrame()
-    const place = this.reader.placeOf(this.end)
-    const offset = this.append(noBytes, 0, 0, source, start, end, kindPut, 0, 0, 0, place, this.openFrameStart)
+    const position = this.reader.positionOf(this.end)
+    const offset = this.append(noBytes, 0, 0, source, start, end, kindPut, 0, 0, 0, position, this.openFrameStart)
     this.#lastOffset = (end - start) % 4 === 0 ? offset : 0
-    return place
+    return position
   }
 
   /** See `RecordLog.extend`. */

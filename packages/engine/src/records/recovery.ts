@@ -6,7 +6,7 @@ import { forSalvage } from '../io/unreadable.js'
 import { openSynced, replayLog } from '../log/replay.js'
 import { frameHeaderBytes, framesStart, recordHeaderBytes } from '../log/segment-format.js'
 import { walkFrames } from '../log/segment-frames.js'
-import { cutBehind, type ReadWindow } from '../log/segment-reader.js'
+import { type ReadWindow, truncateAfter } from '../log/segment-reader.js'
 import { nextFrame, walkReadable } from '../log/segment-salvage.js'
 import { segmentPath } from '../manifest/file-names.js'
 import type { ManifestLog } from '../manifest/manifest-log.js'
@@ -14,7 +14,7 @@ import { beginManifest, readDirectory, segmentsWithoutEnd } from '../manifest/st
 import type { StoreEvent } from '../store.js'
 import { RecordFile } from './record-file.js'
 
-export interface Recovered {
+export interface RecoveredLog {
   manifest: ManifestLog
   /** Oldest first. All are synced, and listed with their ends. */
   files: RecordFile[]
@@ -31,11 +31,11 @@ export async function recover(
   window: ReadWindow,
   onEvent: (event: StoreEvent) => void,
   skipsDamage: boolean,
-): Promise<Recovered> {
+): Promise<RecoveredLog> {
   const { state, isNew, manifest: read } = readDirectory(storage, directory, 'record log', false)
   const { unsyncedIn } = state.recordLog ?? {}
   const files: RecordFile[] = []
-  const enter = (number: number, end: number) => {
+  const addFile = (number: number, end: number) => {
     const first = framesStart + frameHeaderBytes
     // It has only a seal, because its first record did not fit.
     if (end < first + recordHeaderBytes) return
@@ -53,10 +53,10 @@ export async function recover(
     }
   }
   try {
-    for (const { number, end } of state.segments.values()) if (end !== undefined) enter(number, end)
+    for (const { number, end } of state.segments.values()) if (end !== undefined) addFile(number, end)
     const numbers = segmentsWithoutEnd(storage, directory, state)
-    const replayed = replayLog(storage, directory, numbers, state.segments, onEvent, (found) => {
-      const { file, salt, path, limit, syncedEnd } = found
+    const replayed = replayLog(storage, directory, numbers, state.segments, onEvent, (recovered) => {
+      const { file, salt, path, limit, syncedEnd } = recovered
       const segment = { bytes: file.bytes, view: viewOf(file.bytes) }
       const walk = walkFrames(segment, salt, path, limit, () => {})
       const isDamaged = walk.end < syncedEnd && skipsDamage
@@ -71,17 +71,17 @@ export async function recover(
     for (const { segment, walk } of replayed) {
       state.segments.set(segment.number, { number: segment.number, salt: segment.salt })
       // Before it is mapped for reads: reading a page that was cut off after mapping kills the process.
-      cutBehind(storage, segment.path, walk.end)
-      enter(segment.number, walk.end)
+      truncateAfter(storage, segment.path, walk.end)
+      addFile(segment.number, walk.end)
     }
     state.segments = new Map(files.map(({ number, salt, end }) => [number, { number, salt, end }]))
     const last = files.at(-1)
-    const end = last?.placeOf(last.end) ?? 0
+    const end = last?.positionOf(last.end) ?? 0
     const lostUnsynced = unsyncedIn !== undefined && end < (storage.witnesses.read(unsyncedIn) ?? Infinity)
-    const isNoted = lostUnsynced || unsyncedIn === undefined
+    const isLossStateStored = lostUnsynced || unsyncedIn === undefined
     // A loss stays noted until a record is committed. Without one, everything that there is has just been synced.
     if (!lostUnsynced) state.recordLog = {}
-    const manifest = beginManifest(storage, directory, state, isNoted && isUnchanged ? read : undefined)
+    const manifest = beginManifest(storage, directory, state, isLossStateStored && isUnchanged ? read : undefined)
     // Later records will lie beyond the end that this witness has.
     if (unsyncedIn !== undefined) storage.witnesses.remove(unsyncedIn)
     const details = { segments: files.length, lostUnsynced: lostUnsynced ? 1 : 0 }

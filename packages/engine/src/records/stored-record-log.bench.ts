@@ -13,20 +13,20 @@ export const cases = {
     const log = await open()
     let appended = 0
     return () => {
-      const place = log.append(record, 0, record.length)
+      const position = log.append(record, 0, record.length)
       if (++appended % turnRecords !== 0) return
       log.commit()
-      if (appended % 1_000_000 === 0) log.dropBefore(place)
+      if (appended % 1_000_000 === 0) log.dropBefore(position)
     }
   },
   'record log read': async () => {
     const log = await open()
-    const places = Float64Array.from({ length: 50_000 }, () => log.append(record, 0, record.length))
+    const positions = Float64Array.from({ length: 50_000 }, () => log.append(record, 0, record.length))
     log.commit()
     let i = 0
     return () => {
-      i = (i + 7919) % places.length
-      return log.read(places[i]!).end
+      i = (i + 7919) % positions.length
+      return log.read(positions[i]!).end
     }
   },
 }

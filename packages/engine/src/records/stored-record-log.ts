@@ -20,19 +20,19 @@ import {
   valueLengthAt,
 } from '../log/segment-format.js'
 import { verifyHeader } from '../log/segment-jobs.js'
-import { cutBehind, ReadWindow } from '../log/segment-reader.js'
+import { SegmentPreallocator } from '../log/segment-preallocator.js'
+import { ReadWindow, truncateAfter } from '../log/segment-reader.js'
 import { recordEnd, type SegmentBytes } from '../log/segment-record.js'
 import { nextFrame } from '../log/segment-salvage.js'
-import { SegmentSupply } from '../log/segment-supply.js'
 import { LiveFiles } from '../manifest/live-files.js'
 import type { ManifestEdit } from '../manifest/manifest-state.js'
 import type { BorrowedBytes, PlacedRecord, RecordLog } from '../record-log.js'
 import type { StoreEvent, VerifyReport } from '../store.js'
 import { FrameCache } from './frame-cache.js'
 import { RecordChain } from './record-chain.js'
-import { firstPlace, type RecordFile, segmentNumberEnd } from './record-file.js'
+import { firstPosition, type RecordFile, segmentNumberEnd } from './record-file.js'
 import { RecordSegment } from './record-segment.js'
-import { type Recovered, recover } from './recovery.js'
+import { type RecoveredLog, recover } from './recovery.js'
 
 /** Records this close to the end of the log count as new. */
 const recentBytes = 1 << 20
@@ -73,7 +73,7 @@ export class StoredRecordLog implements RecordLog {
   readonly #window: ReadWindow
   readonly #frames: FrameCache
   readonly #live: LiveFiles
-  readonly #supply: SegmentSupply
+  readonly #preallocator: SegmentPreallocator
   readonly #space: DiskSpace
   readonly #groupSync: GroupSync
   readonly #chain: RecordChain
@@ -85,7 +85,7 @@ export class StoredRecordLog implements RecordLog {
   /** Why the log takes no records. */
   #refusal: CaskadeError | undefined
   /** Whether the manifest says that there may be unsynced records of this process. */
-  #isUnsyncedNoted = false
+  #isUnsyncedRecorded = false
   /** Has the end of the last commit. */
   #witness: Witness | undefined
   #prepareAt = 0
@@ -99,7 +99,7 @@ export class StoredRecordLog implements RecordLog {
     options: StoredRecordLogOptions,
     lock: StorageLock,
     window: ReadWindow,
-    { manifest, files, lostUnsynced }: Recovered,
+    { manifest, files, lostUnsynced }: RecoveredLog,
     { allocator, remover }: RecordLogRunners,
   ) {
     this.directory = directory
@@ -111,9 +111,9 @@ export class StoredRecordLog implements RecordLog {
     this.#window = window
     this.#frames = new FrameCache(storage)
     this.#files = files
-    this.#openedEnd = firstPlace(manifest.state.nextFile)
+    this.#openedEnd = firstPosition(manifest.state.nextFile)
     this.#live = new LiveFiles(manifest, remover, (error) => this.#fail(error))
-    this.#supply = new SegmentSupply(storage, directory, options.segmentBytes, allocator, {
+    this.#preallocator = new SegmentPreallocator(storage, directory, options.segmentBytes, allocator, {
       manifest,
       onFailure: (error) => this.#fail(error),
       onWarning: (error) => this.#warn('segment-not-prepared', error),
@@ -125,7 +125,7 @@ export class StoredRecordLog implements RecordLog {
       create: (capacityMin: number) => this.#create(capacityMin),
       discard: (segment: RecordSegment) => this.#discard(segment),
       // So that not much is unsynced at any time, and an open has little to replay.
-      onSealed: () => void this.#groupSync.reach(this.#committedEnd)?.catch(() => {}),
+      onSealed: () => void this.#groupSync.syncTo(this.#committedEnd)?.catch(() => {}),
     }
     this.#chain = new RecordChain(host, new RecordSegment(0, blankSegment(directory), 0, window), [])
   }
@@ -164,8 +164,8 @@ export class StoredRecordLog implements RecordLog {
 
   #create(capacityMin: number): RecordSegment {
     const { manifest } = this.#live
-    if (!this.#isUnsyncedNoted && !this.lostUnsynced) {
-      this.#noteUnsynced(0)
+    if (!this.#isUnsyncedRecorded && !this.lostUnsynced) {
+      this.#recordUnsynced(0)
       // Before there is a record that a power cut could take.
       this.#orFail(() => manifest.sync())
     }
@@ -176,7 +176,7 @@ export class StoredRecordLog implements RecordLog {
         `${this.directory} has had as many segments as it can have: use a new directory`,
       )
     }
-    const segment = this.#supply.begin(capacityMin, this.#chain.active.end, this.#options.salt, make)
+    const segment = this.#preallocator.begin(capacityMin, this.#chain.active.end, this.#options.salt, make)
     this.#space.reserve(false)
     this.#files.push(segment.reader)
     this.#prepareAt = prepareEveryBytes
@@ -192,14 +192,14 @@ export class StoredRecordLog implements RecordLog {
   }
 
   /** `end`: of the records that this process has committed. */
-  #noteUnsynced(end: number): void {
+  #recordUnsynced(end: number): void {
     this.#witness ??= this.#storage.witnesses.create()
     this.#witness?.set(end)
     this.#live.manifest.append({ recordLog: { unsyncedIn: this.#witness?.id ?? '' } })
-    this.#isUnsyncedNoted = true
+    this.#isUnsyncedRecorded = true
   }
 
-  #endWitness(): void {
+  #removeWitness(): void {
     const witness = this.#witness
     if (witness === undefined) return
     this.#witness = undefined
@@ -212,11 +212,11 @@ export class StoredRecordLog implements RecordLog {
     if (active.openFrameStart === 0) return
     if (this.#refusal !== undefined) throw this.#refusal
     active.commitFrame()
-    if (this.#isUnsyncedNoted) this.#witness?.set(this.#committedEnd)
-    else this.#endLoss()
+    if (this.#isUnsyncedRecorded) this.#witness?.set(this.#committedEnd)
+    else this.#clearLoss()
     if (active.end >= this.#prepareAt) {
       this.#prepareAt = active.end + prepareEveryBytes
-      this.#supply.prepare(active.file, active.end)
+      this.#preallocator.prepare(active.file, active.end)
     }
   }
 
@@ -224,9 +224,9 @@ export class StoredRecordLog implements RecordLog {
    * The first commit after a loss removes the note of it from the manifest. If the disk is full, the next one tries
    * again.
    */
-  #endLoss(): void {
+  #clearLoss(): void {
     try {
-      this.#noteUnsynced(this.#committedEnd)
+      this.#recordUnsynced(this.#committedEnd)
     } catch (error) {
       this.#warn('loss-still-noted', error)
     }
@@ -234,23 +234,23 @@ export class StoredRecordLog implements RecordLog {
 
   // Reading
 
-  #fileWith(place: number): RecordFile | undefined {
+  #fileWith(position: number): RecordFile | undefined {
     const files = this.#files
     let i = files.length - 1
-    while (i > 0 && place < files[i]!.start) i--
+    while (i > 0 && position < files[i]!.start) i--
     return files[i]
   }
 
-  read(place: number, from?: number, to?: number): BorrowedBytes {
-    const file = this.#fileWith(place)
-    const offset = file?.offsetOf(place) ?? 0
+  read(position: number, from?: number, to?: number): BorrowedBytes {
+    const file = this.#fileWith(position)
+    const offset = file?.offsetOf(position) ?? 0
     if (file === undefined || !(offset > framesStart && offset + recordHeaderBytes <= file.end))
-      throw this.#noRecord(place)
+      throw this.#noRecord(position)
     try {
       const isCached = !file.isResident && (from !== undefined || this.#storage.encryptedOn !== undefined)
       const cached = isCached ? this.#frames.load(file, offset) : undefined
-      if (cached !== undefined) return lend(cached, offset, this.#borrowed)
-      return lend(
+      if (cached !== undefined) return fillBorrowed(cached, offset, this.#borrowed)
+      return fillBorrowed(
         file,
         from === undefined ? file.loadVerified(offset) : this.#loadPart(file, offset, from, to),
         this.#borrowed,
@@ -261,9 +261,9 @@ export class StoredRecordLog implements RecordLog {
     }
   }
 
-  verifyPart(place: number, from: number, to: number): void {
+  verifyPart(position: number, from: number, to: number): void {
     // Of any other file, `read` has copied and verified the whole frame.
-    if (this.#fileWith(place)?.isResident === true) this.read(place, from, to)
+    if (this.#fileWith(position)?.isResident === true) this.read(position, from, to)
   }
 
   /** All parts of a new record are read at about the same time, so one check of the whole serves them until the turn ends. */
@@ -277,16 +277,16 @@ export class StoredRecordLog implements RecordLog {
     return offset
   }
 
-  #noRecord(place: number): Error {
+  #noRecord(position: number): Error {
     if (this.#closing !== undefined) return closedError()
-    return new RangeError(`there is no record at ${place}: it was dropped, or never written`)
+    return new RangeError(`there is no record at ${position}: it was dropped, or never written`)
   }
 
   *records(from = 0): Generator<PlacedRecord, undefined> {
     let file = this.#files[0]
     while (file !== undefined) {
       const { number, end } = file
-      if (file.placeOf(end) > from) yield* this.#recordsOf(file, from)
+      if (file.positionOf(end) > from) yield* this.#recordsOf(file, from)
       // There may be other files than before.
       file = this.#files.find((each) => each.number > number)
     }
@@ -298,23 +298,25 @@ export class StoredRecordLog implements RecordLog {
     file.retain()
     try {
       const segment =
-        file.isResident && file.isReadable(0, file.end) ? { bytes: file.bytes, view: file.view } : this.#whole(file)
+        file.isResident && file.isReadable(0, file.end)
+          ? { bytes: file.bytes, view: file.view }
+          : this.#readWholeFile(file)
       const { bytes, view } = segment
-      for (let frame = framesStart; frame < this.#wholeEnd(file); ) {
+      for (let frame = framesStart; frame < this.#committedOffset(file); ) {
         const end = frame + frameHeaderBytes + view.getUint32(frame + 4, true)
-        if (file.placeOf(end) > from) {
+        if (file.positionOf(end) > from) {
           if (frameEnd(view, bytes, salt, frame) !== end) {
             const error = new CorruptionError(path, frame, 'a frame does not match its checksum')
             const { onDamage } = this.#options
             if (onDamage === undefined) throw error
             onDamage(error)
-            frame = nextFrame(segment, salt, frame + 8, this.#wholeEnd(file))
+            frame = nextFrame(segment, salt, frame + 8, this.#committedOffset(file))
             continue
           }
           for (let offset = frame + frameHeaderBytes; offset < end; offset = recordEnd(view, offset)) {
-            record.place = file.placeOf(offset)
+            record.place = file.positionOf(offset)
             if (record.place < from) continue
-            lend(segment, offset, record)
+            fillBorrowed(segment, offset, record)
             yield record
           }
         }
@@ -330,7 +332,7 @@ export class StoredRecordLog implements RecordLog {
     const errors = this.#live.checkManifest()
     for (const file of this.#files)
       try {
-        if (this.#wholeEnd(file) > framesStart) verifyHeader(this.#storage, file)
+        if (this.#committedOffset(file) > framesStart) verifyHeader(this.#storage, file)
       } catch (error) {
         if (!(error instanceof CorruptionError)) throw error
         this.#options.onDamage?.(error)
@@ -339,25 +341,25 @@ export class StoredRecordLog implements RecordLog {
     return errors
   }
 
-  #whole({ path, end }: RecordFile): SegmentBytes {
+  #readWholeFile({ path, end }: RecordFile): SegmentBytes {
     const bytes = readWhole(forSalvage(this.#storage), path, end)
     return { bytes, view: viewOf(bytes) }
   }
 
   /** Committed records lie before it. */
-  #wholeEnd(file: RecordFile): number {
+  #committedOffset(file: RecordFile): number {
     const { active } = this.#chain
-    return file === active.reader ? active.wholeEnd : file.end
+    return file === active.reader ? active.committedEnd : file.end
   }
 
   get end(): number {
     const { active } = this.#chain
-    return active.number === 0 ? this.#openedEnd : active.reader.placeOf(active.end)
+    return active.number === 0 ? this.#openedEnd : active.reader.positionOf(active.end)
   }
 
   get #committedEnd(): number {
     const { active } = this.#chain
-    return active.number === 0 ? this.#openedEnd : active.reader.placeOf(active.wholeEnd)
+    return active.number === 0 ? this.#openedEnd : active.reader.positionOf(active.committedEnd)
   }
 
   get bytes(): number {
@@ -376,7 +378,7 @@ export class StoredRecordLog implements RecordLog {
   async sync(): Promise<void> {
     const end = this.#committedEnd
     if (this.#refusal !== undefined && this.syncedEnd < end) throw uncertainError(this.#refusal)
-    await this.#groupSync.reach(end)
+    await this.#groupSync.syncTo(end)
   }
 
   async #syncChain(): Promise<number> {
@@ -418,7 +420,7 @@ export class StoredRecordLog implements RecordLog {
   #fail(error: unknown): void {
     this.#live.halt()
     // The system may go on showing records that are on no disk.
-    this.#endWitness()
+    this.#removeWitness()
     if (this.#refusal !== undefined) return
     const reason = error instanceof Error ? error.message : String(error)
     this.#refusal = new CaskadeError(
@@ -458,20 +460,20 @@ export class StoredRecordLog implements RecordLog {
     this.#chain.rotate()
   }
 
-  dropBefore(place: number): void {
+  dropBefore(position: number): void {
     if (this.#refusal !== undefined) throw this.#refusal
-    const kept = this.#files.findIndex((_, i, files) => this.#startAfter(files[i + 1]) > place)
-    const gone = this.#files.slice(0, kept < 0 ? undefined : kept)
-    if (gone.length === 0) return
-    const dropped = gone.map((file) => ({ file, unpin: this.#live.pin() }))
+    const firstKept = this.#files.findIndex((_, i, files) => this.#startAfter(files[i + 1]) > position)
+    const obsolete = this.#files.slice(0, firstKept < 0 ? undefined : firstKept)
+    if (obsolete.length === 0) return
+    const dropped = obsolete.map((file) => ({ file, unpin: this.#live.pin() }))
     try {
-      this.#apply({ dropSegments: gone.map(({ number }) => number) }, gone)
+      this.#apply({ dropSegments: obsolete.map(({ number }) => number) }, obsolete)
     } catch (error) {
       for (const { unpin } of dropped) unpin()
       throw error
     }
-    this.#files.splice(0, gone.length)
-    this.#chain.drop(this.#chain.sealed.filter(({ reader }) => gone.includes(reader)))
+    this.#files.splice(0, obsolete.length)
+    this.#chain.drop(this.#chain.sealed.filter(({ reader }) => obsolete.includes(reader)))
     if (this.#dropped.push(...dropped) === dropped.length) this.#options.later(() => this.#closeDropped())
   }
 
@@ -528,7 +530,7 @@ export class StoredRecordLog implements RecordLog {
     }
     this.#refusal ??= closedError()
     await this.#allocator.stop()
-    this.#supply.close()
+    this.#preallocator.close()
     await this.#groupSync.idle()
     for (const { file, unpin } of this.#dropped.splice(0)) {
       file.release()
@@ -537,10 +539,10 @@ export class StoredRecordLog implements RecordLog {
     try {
       if (!hasFailed) await this.#live.drain()
     } finally {
-      this.#endWitness()
+      this.#removeWitness()
       this.#frames.clear()
       for (const file of this.#files.splice(0)) file.release()
-      if (isClean) this.#cut(active)
+      if (isClean) this.#truncate(active)
       await this.#live.close()
       this.#lock.release()
     }
@@ -554,16 +556,16 @@ export class StoredRecordLog implements RecordLog {
     const { active } = this.#chain
     if (active.number === 0) return false
     active.seal()
-    await this.#groupSync.reach(this.#committedEnd)
+    await this.#groupSync.syncTo(this.#committedEnd)
     const { number, salt, end } = active
-    this.#apply({ addSegments: [{ number, salt, end }], ...(this.#isUnsyncedNoted && { recordLog: {} }) })
+    this.#apply({ addSegments: [{ number, salt, end }], ...(this.#isUnsyncedRecorded && { recordLog: {} }) })
     return true
   }
 
   /** Gives back the space that was allocated ahead. */
-  #cut({ file, end }: RecordSegment): void {
+  #truncate({ file, end }: RecordSegment): void {
     try {
-      cutBehind(this.#storage, file.path, end)
+      truncateAfter(this.#storage, file.path, end)
     } catch (error) {
       this.#warn('segment-not-cut', error)
     }
@@ -574,10 +576,10 @@ export class StoredRecordLog implements RecordLog {
   }
 }
 
-/** The record at `position` of a segment. It has no key, and no times. */
-function lend<T extends BorrowedBytes>({ bytes, view }: SegmentBytes, position: number, borrowed: T): T {
+/** The record at `at` of a segment. It has no key, and no times. */
+function fillBorrowed<T extends BorrowedBytes>({ bytes, view }: SegmentBytes, at: number, borrowed: T): T {
   borrowed.bytes = bytes
-  borrowed.start = position + recordHeaderBytes
-  borrowed.end = borrowed.start + view.getUint32(position + valueLengthAt, true)
+  borrowed.start = at + recordHeaderBytes
+  borrowed.end = borrowed.start + view.getUint32(at + valueLengthAt, true)
   return borrowed
 }

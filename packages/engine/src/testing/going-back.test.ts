@@ -4,8 +4,8 @@ import { repairBitcask } from '../bitcask/repair/repair-run.js'
 import { versionMin } from '../bytes/hybrid-time.js'
 import { lsmDefaults } from '../lsm/lsm-store.js'
 import { repairDirectory } from '../lsm/repair/repair-run.js'
-import { chooseLeap } from '../manifest/leap-policy.js'
 import type { ManifestState } from '../manifest/manifest-state.js'
+import { chooseSequenceJump } from '../manifest/sequence-jump-policy.js'
 import type { Store, StoreEvent } from '../store.js'
 import { type BackendOptions, backends, lsm } from './backends.js'
 import { FaultStorage } from './fault-storage.js'
@@ -167,7 +167,7 @@ test('sequences stay below hybrid times, also with a clock that is far ahead and
   const state: Pick<ManifestState, 'leap'> = {}
   let sequence = 0
   for (let i = 0; i < 1_000_000; i++) {
-    state.leap = chooseLeap(state, {
+    state.leap = chooseSequenceJump(state, {
       sequence,
       isNew: false,
       hasCrashed: true,

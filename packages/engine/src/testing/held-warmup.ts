@@ -5,7 +5,7 @@ export function holdWarmup(): Disposable {
   const { enqueue } = WorkerPool.prototype
   const held: (() => void)[] = []
   WorkerPool.prototype.enqueue = function (runner) {
-    if (runner.lane === 'warmup') held.push(() => enqueue.call(this, runner))
+    if (runner.queue === 'warmup') held.push(() => enqueue.call(this, runner))
     else enqueue.call(this, runner)
   }
   return {

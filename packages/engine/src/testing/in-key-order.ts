@@ -1,12 +1,12 @@
 import { checkScan } from '../arguments.js'
 import { compareBytes } from '../bytes/bytes.js'
-import { sliceIterator } from '../slice-iterator.js'
+import { scanFromIterator } from '../scan-iterator.js'
 import type { Entry, ReadOptions, Scan, ScanOptions, Store } from '../store.js'
 
 /** Sorts the scans of an unordered store, so that the same tests run on ordered and unordered stores. */
 export function inKeyOrder<T extends Store>(store: T): T {
   if (store.capabilities.ordered) return store
-  const scan = (options: ScanOptions & ReadOptions = {}): Scan => sliceIterator(new SortedScan(store, options))
+  const scan = (options: ScanOptions & ReadOptions = {}): Scan => scanFromIterator(new SortedScan(store, options))
   return new Proxy(store, {
     get(target, name) {
       if (name === 'scan') return scan

@@ -1,4 +1,4 @@
-import { KeptCatalog } from '../database/kept-catalog.js'
+import { ManifestCatalog } from '../database/manifest-catalog.js'
 import type { Storage } from '../io/storage.js'
 import { type LsmOptions, LsmStore, lsmDefaults } from '../lsm/lsm-store.js'
 import type { OpenOptions, StoreEvent } from '../store.js'
@@ -26,7 +26,7 @@ export function openInline(
     onEvent: () => {},
     wakeLater: () => () => {},
     startDelayMs: 0,
-    addFeatures: (host) => new KeptCatalog(host, options.runtime),
+    addFeatures: (host) => new ManifestCatalog(host, options.runtime),
     ...options,
   }
   return LsmStore.open(storage, directory, whole, inlineRunners(storage, later))

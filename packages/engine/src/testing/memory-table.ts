@@ -83,7 +83,7 @@ export function owned(fields: RecordFields): ModelRecord {
 
 /** A copy of the record where the cursor is. */
 export function ownedAt(cursor: RecordCursor): ModelRecord {
-  const entry = cursor.own(false)
+  const entry = cursor.copyEntry(false)
   const { key, value, sequence, expiresAt, tag } = entry
   return {
     key: new Uint8Array(key),

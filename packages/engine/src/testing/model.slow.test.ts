@@ -4,7 +4,7 @@ import { setTimeout } from 'node:timers/promises'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { CaskadeError } from '../errors.js'
-import { answerJob } from '../job-run.js'
+import { runPostedJob } from '../job-run.js'
 import { WorkerPool } from '../jobs/worker-pool.js'
 import { openOn } from '../open.js'
 import { inKeyOrder } from './in-key-order.js'
@@ -95,7 +95,7 @@ test.each(scarce)(
 )
 
 test('random operations on four stores that share one thread have the same results as in the model', async () => {
-  const pool = new WorkerPool(new URL('../job-worker.js', import.meta.url), answerJob, 1000, {
+  const pool = new WorkerPool(new URL('../job-worker.js', import.meta.url), runPostedJob, 1000, {
     writers: 1,
     background: 1,
   })

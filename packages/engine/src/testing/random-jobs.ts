@@ -102,7 +102,7 @@ export class RandomJobs {
     while (records.length > 0) {
       memtable.openFrame()
       for (const [key, value] of records.splice(-random.pick([1, 1, 1, 16]))) this.#write(memtable, key, value)
-      if (random.chance(0.02)) memtable.takeBack(1)
+      if (random.chance(0.02)) memtable.rollBack(1)
       memtable.commitFrame()
     }
     memtable.seal()

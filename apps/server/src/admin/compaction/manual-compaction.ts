@@ -1,5 +1,5 @@
 import type { Store } from '@caskade/engine'
-import type { Round, Tasks } from '@caskade/engine/internal'
+import type { TaskRound, Tasks } from '@caskade/engine/internal'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../../routing/partitions.js'
 import { compactStores } from './compact-stores.js'
@@ -61,7 +61,7 @@ export class ManualCompaction {
     return { report: this.#report }
   }
 
-  async #run(round: Round): Promise<void> {
+  async #run(round: TaskRound): Promise<void> {
     const onProgress = (report: CompactionReport): void => {
       if (round.signal.aborted) return
       this.#report = report

@@ -1,5 +1,12 @@
 import { CaskadeError } from '@caskade/engine'
-import { type AddedTask, type DatabaseEnv, isListedIn, paging, type Round, unnoticed } from '@caskade/engine/internal'
+import {
+  type DatabaseEnv,
+  isListedIn,
+  listPage,
+  type TaskHandle,
+  type TaskRound,
+  withoutReadTracking,
+} from '@caskade/engine/internal'
 import { percentDecode, percentEncode } from '../../keyspace/percent-bytes.js'
 import { type KeySample, sampledKeyBytesMax } from '../../routing/traffic.js'
 import { highest, rankedKeysMax } from './hot-keys.js'
@@ -23,7 +30,7 @@ export class BigKeys {
   #isBusy = false
   /** Earlier steps have taken so much longer than they should, for example for one very long value. */
   #owedMs = 0
-  readonly #walking: AddedTask
+  readonly #walking: TaskHandle
 
   constructor(env: DatabaseEnv) {
     this.#env = env
@@ -54,13 +61,13 @@ export class BigKeys {
 
   #measure(key: Uint8Array): void {
     const { store } = this.#env
-    const record = unnoticed(store, () => store.borrow(key, 0, key.length))
+    const record = withoutReadTracking(store, () => store.borrow(key, 0, key.length))
     if (record !== undefined) this.#note(key, record.valueEnd - record.valueStart, record.tag)
   }
 
-  async #walk(round: Round): Promise<void> {
+  async #walk(round: TaskRound): Promise<void> {
     const range = { ...shown, after: this.#after, workMax }
-    const { entries, last } = await round.through(paging(this.#env.store, range))
+    const { entries, last } = await round.through(listPage(this.#env.store, range))
     for (const { key, value, tag } of entries) this.#note(key, value.length, tag)
     round.done = this.#walked = (this.#after === undefined ? 0 : this.#walked) + entries.length
     this.#after = last

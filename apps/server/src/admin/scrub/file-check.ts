@@ -1,6 +1,6 @@
 import type { CheckedBytes } from '@caskade/cluster'
 import type { Store } from '@caskade/engine'
-import type { Pace, Round, Tasks } from '@caskade/engine/internal'
+import type { Pace, TaskRound, Tasks } from '@caskade/engine/internal'
 
 export interface CheckedFiles {
   readonly bytes: number
@@ -55,7 +55,7 @@ export class FileCheck implements FileProgress {
       })
   }
 
-  async #run(files: CheckedFiles, round: Round): Promise<void> {
+  async #run(files: CheckedFiles, round: TaskRound): Promise<void> {
     round.total = files.bytes
     await round.pause()
     for await (const { bytes, damage, isHealed } of files.check()) {

@@ -1,5 +1,5 @@
 import type { ReplicaDifference } from '@caskade/cluster'
-import { type Round, sleepUnless } from '@caskade/engine/internal'
+import { sleepUnless, type TaskRound } from '@caskade/engine/internal'
 import { bucketDifferences } from './bucket-check.js'
 import { CopyCheck, type CopyCheckOptions } from './copy-check.js'
 import { CopyRepair, type Difference } from './copy-repair.js'
@@ -16,7 +16,7 @@ export interface ScrubRunOptions extends CopyCheckOptions {
   readonly after?: string | undefined
   readonly onCompared?: (upTo: string) => void
   readonly onDifference: (difference: Difference) => void
-  readonly round: Round
+  readonly round: TaskRound
 }
 
 /** The wait for healing ends after so long without progress. */

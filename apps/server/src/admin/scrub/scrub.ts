@@ -1,6 +1,6 @@
 import type { Topology } from '@caskade/cluster'
 import type { EncryptionOptions, Store } from '@caskade/engine'
-import { type AddedTask, type Cancel, every, type Tasks } from '@caskade/engine/internal'
+import { type Cancel, every, type TaskHandle, type Tasks } from '@caskade/engine/internal'
 import type { Logger } from '../../log.js'
 import type { Partitions } from '../../routing/partitions.js'
 import { type AskNode, ScrubAnswers, type ScrubQuestions, type ScrubTopic } from './scrub-answers.js'
@@ -34,7 +34,7 @@ export class Scrub {
   readonly #answers: ScrubAnswers
   readonly #schedule: ScrubSchedule
   readonly #cancelTimer: Cancel
-  readonly #background: AddedTask
+  readonly #background: TaskHandle
   #isClosed = false
   #requested: ScrubRun | undefined
   #keeping: Promise<void> = Promise.resolve()

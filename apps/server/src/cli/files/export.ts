@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs'
 import { open, rename, rm, truncate } from 'node:fs/promises'
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
-import { leftOutBy } from '@caskade/engine/internal'
+import { omissionMessages } from '@caskade/engine/internal'
 import { bytesText, countOf } from '../../number-text.js'
 import { type Command, type CommandContext, write } from '../command-context.js'
 import { CliError, type ExitCode, exitCode } from '../exit-code.js'
@@ -95,7 +95,7 @@ function report(
 
 /** An export of some keys is no copy of the database. */
 async function warnOfLeftOut({ config, err }: CommandContext, client: NodeClient): Promise<void> {
-  if (!config.has('prefix') && !config.has('limit')) warn(err, leftOutBy('export', await presentParts(client)))
+  if (!config.has('prefix') && !config.has('limit')) warn(err, omissionMessages('export', await presentParts(client)))
 }
 
 /** It always begins again. */

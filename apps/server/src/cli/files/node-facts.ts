@@ -1,5 +1,5 @@
 import type { EvictionSettings } from '@caskade/engine'
-import { evicts, type PresentParts } from '@caskade/engine/internal'
+import { evicts, type SourceContents } from '@caskade/engine/internal'
 import type { NodeClient } from '../node-client.js'
 
 /** What import and export need to know of a node. */
@@ -37,7 +37,7 @@ export async function siblingPrefixes(client: NodeClient): Promise<string[]> {
 }
 
 /** What the database has besides its records, as far as this user may see it. */
-export async function presentParts(client: NodeClient): Promise<PresentParts> {
+export async function presentParts(client: NodeClient): Promise<SourceContents> {
   /** An earlier release answers 404, and a store without the feature 409. */
   async function field<T>(route: string, name = route): Promise<T | 'unknown' | undefined> {
     return client

@@ -68,7 +68,7 @@ const expire =
       const before = versionOf(record)
       const version = store.putFrom(args.bytes, args.start(1), args.end(1), value, 0, value.length, time, tag, now)
       if (collectionTypeOf(tag) !== undefined)
-        context.collections.cache.keepPages(value, before, version, store.batches)
+        context.collections.cache.carryOverPages(value, before, version, store.batches)
     }
     out.integer(1)
   }

@@ -166,7 +166,7 @@ export class Scripts implements ScriptRunner {
       const start = node.monotonic()
       loaded ??= require(interpreterPath) as typeof import('./interpreter.js')
       this.#interpreter = new loaded.Interpreter(node, this, () => {
-        node.collections.cache.loads.noteWork()
+        node.collections.cache.loads.recordWork()
         this.scheduler.check()
       })
       this.scheduler.count(node.monotonic() - start)

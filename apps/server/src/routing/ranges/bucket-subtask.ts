@@ -1,6 +1,6 @@
 import { clientKeyOf, storedKey } from '@caskade/cluster'
 import { slotOfKey } from '@caskade/engine'
-import type { Round } from '@caskade/engine/internal'
+import type { TaskRound } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { keyName } from '../../keyspace/keys.js'
 import type { RequestError } from '../../keyspace/request-error.js'
@@ -24,9 +24,9 @@ export class BucketSubtask {
   readonly #host: SubtaskHost
   readonly #order: SubtaskOrder
   readonly #lease: Lease
-  readonly #round: Round
+  readonly #round: TaskRound
 
-  constructor(host: SubtaskHost, order: SubtaskOrder, lease: Lease, round: Round) {
+  constructor(host: SubtaskHost, order: SubtaskOrder, lease: Lease, round: TaskRound) {
     this.#host = host
     this.#order = order
     this.#lease = lease

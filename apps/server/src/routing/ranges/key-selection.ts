@@ -1,5 +1,5 @@
 import { compareBytes, databaseKeys, databasePrefixes, prefixSuccessor } from '@caskade/engine'
-import { keysWithout } from '@caskade/engine/internal'
+import { keysExcludedFrom } from '@caskade/engine/internal'
 import type { KeyRange } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
 
@@ -34,7 +34,7 @@ export const rangeUnder = (prefix: Uint8Array): KeyRange => ({ gte: prefix, lt: 
 
 /** Ascending. They leave out other databases, pages of collections, indexes and the history. */
 export function selectedRanges({ database, prefix = noKey, gte = noKey, lt }: KeySelection): KeyRange[] {
-  const gap = database === 0 ? databaseKeys : keysWithout('listed')
+  const gap = database === 0 ? databaseKeys : keysExcludedFrom('listed')
   const around = [
     { gte: noKey, lt: gap.gte },
     { gte: gap.lt, lt: undefined },

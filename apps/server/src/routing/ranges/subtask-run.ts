@@ -1,7 +1,7 @@
 import { type ListedPage, WriteCursor } from '@caskade/cluster'
 import { sortedByPartition } from '@caskade/cluster/internal'
 import { compareBytes, isOfCollection, slotOfKey } from '@caskade/engine'
-import { compareSlices, kindOf, type Round, tagIs } from '@caskade/engine/internal'
+import { compareSlices, kindOf, type TaskRound, tagIs } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { keyName } from '../../keyspace/keys.js'
 import type { FoundKey } from '../buckets/bucket-pages.js'
@@ -19,7 +19,7 @@ export interface SubtaskHost {
   readonly partitions: Partitions
   readonly limits: typeof subtaskLimits
   /** See `Collector.collect`. */
-  collect(ownerKeys: readonly Uint8Array[], round: Round): Promise<void>
+  collect(ownerKeys: readonly Uint8Array[], round: TaskRound): Promise<void>
   /** See `MultiMasterRoute.deleteListed`. */
   deleteListed(
     bucket: MultiMasterBucket,
@@ -52,7 +52,7 @@ export class SubtaskRun {
   readonly #host: SubtaskHost
   readonly #order: SubtaskOrder
   readonly #lease: Lease
-  readonly #round: Round
+  readonly #round: TaskRound
   readonly #beganMs: number
   readonly #steps: WriteSteps
   /** The partitions in which nothing has failed. */
@@ -64,7 +64,7 @@ export class SubtaskRun {
   #listed = 0
   #error: SubtaskResult['error']
 
-  constructor(host: SubtaskHost, order: SubtaskOrder, lease: Lease, round: Round) {
+  constructor(host: SubtaskHost, order: SubtaskOrder, lease: Lease, round: TaskRound) {
     const { runtime, node } = host.partitions
     this.#host = host
     this.#order = order

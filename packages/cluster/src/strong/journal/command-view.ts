@@ -303,7 +303,7 @@ export class CommandView implements PartitionStore {
 
   /** Forgets the writes and the effect. `isSealed`: they are in an entry. */
   clear(isSealed = false): void {
-    if (!isSealed && this.#writes.count > 0) this.batches.takeBack()
+    if (!isSealed && this.#writes.count > 0) this.batches.rollBack()
     this.effect = undefined
     this.#writes.clear()
     this.#derived?.takeBack()
@@ -577,7 +577,7 @@ export class CommandView implements PartitionStore {
     try {
       return apply()
     } catch (error) {
-      if (this.#writes.count > count) this.batches.takeBack()
+      if (this.#writes.count > count) this.batches.rollBack()
       this.#writes.cut(length, count)
       this.#derived?.takeBack(mark)
       this.#forgetOwn()

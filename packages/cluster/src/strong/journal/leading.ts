@@ -202,7 +202,7 @@ export class Leading {
     const writes = hasLost ? this.#view.resetOf(owner, time) : noWrites
     this.#data.append(owner, { term: leaderState.term, time, writes })
     // Since it has last led, its entries may have been replaced, and its records learned again.
-    this.#view.batches.forgetAll()
+    this.#view.batches.invalidateAll()
     leaderState.leads = true
     leaderState.first = owner.journal.last
   }

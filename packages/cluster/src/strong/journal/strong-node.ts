@@ -364,7 +364,7 @@ export class StrongNode {
     try {
       this.#leadingBlocks.add(running, this.#leading.seal(), id, deadlineMs)
     } catch (error) {
-      view.batches.takeBack()
+      view.batches.rollBack()
       this.refusals.refused(error)
       throw error
     }

@@ -1,12 +1,12 @@
 import { hybridTimeOf } from '@caskade/engine'
-import { begunAt, timelineAt, withAhead, withTimeline } from '@caskade/engine/internal'
+import { emptyHistoryAt, timelineAt, withAheadSpan, withTimeline } from '@caskade/engine/internal'
 import { SeededRandom } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { missingAhead, type TimeReport, timelineStep } from './history-time-policy.js'
 
 const startMs = Date.UTC(2030, 0)
 const members = [1, 2, 3]
-const first = begunAt({ keepMs: 1e9, bytesMax: 1e9, since: 0 }, hybridTimeOf(startMs), 'first')
+const first = emptyHistoryAt({ keepMs: 1e9, bytesMax: 1e9, since: 0 }, hybridTimeOf(startMs), 'first')
 const idle = { member: 1, found: [], startedMs: startMs, clockMs: startMs, isInTimeline: false, ownId: '', revision: 0 }
 
 /**
@@ -82,5 +82,5 @@ test('a time is ahead by the clocks of most nodes, and is noted once', () => {
   expect(missingAhead(first, at(200), clocks(0, 0, 200), sinceOf)).toBeUndefined()
   const span = missingAhead(first, at(60_000), clocks(0, 0, 60_000), sinceOf)
   expect(span).toEqual({ from: at(-1000), to: at(60_000) })
-  expect(missingAhead(withAhead(first, span!), at(60_000) + 7, clocks(5000, 5000, 5000), sinceOf)).toBeUndefined()
+  expect(missingAhead(withAheadSpan(first, span!), at(60_000) + 7, clocks(5000, 5000, 5000), sinceOf)).toBeUndefined()
 })

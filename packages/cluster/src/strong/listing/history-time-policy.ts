@@ -1,5 +1,5 @@
 import { type CatalogHistory, hybridTimeOf, type Timeline, type TimeSpan } from '@caskade/engine'
-import { hasAhead, isAheadOfClock } from '@caskade/engine/internal'
+import { coversAheadSpan, isAheadOfClock } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import { majorityOf } from '../../port/row.js'
 
@@ -75,7 +75,8 @@ export function missingAhead(
   sinceOf: (now: number) => number,
 ): TimeSpan | undefined {
   const clockMs = commonClockMs(reports)
-  if (!isAheadOfClock(time, clockMs) || hasAhead(history, { from: hybridTimeOf(clockMs), to: time })) return undefined
+  if (!isAheadOfClock(time, clockMs) || coversAheadSpan(history, { from: hybridTimeOf(clockMs), to: time }))
+    return undefined
   const from = sinceOf(hybridTimeOf(clockMs))
-  return { from, to: hasAhead(history, { from, to: from }) ? time + extendMs * 4096 : time }
+  return { from, to: coversAheadSpan(history, { from, to: from }) ? time + extendMs * 4096 : time }
 }

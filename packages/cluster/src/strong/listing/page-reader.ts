@@ -10,7 +10,7 @@ import {
   scanRange,
   wallMsOf,
 } from '@caskade/engine'
-import { kindOf, queryStep, type StepSink, spaceAround, tagIs } from '@caskade/engine/internal'
+import { kindOf, type QueryStepSink, queryStep, spaceContaining, tagIs } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { storeErrorCode } from '../../store/store-error.js'
@@ -92,7 +92,7 @@ export class PageReader {
   /** For the first question. Its records so far are in `#list`. */
   #open: OpenPage | undefined
   /** Chooses the records of the open page, and takes the entries of an index with their records. */
-  readonly #sink: Required<StepSink> = {
+  readonly #sink: Required<QueryStepSink> = {
     wants: ({ keyBytes, keyStart, keyEnd, expiresAt }) => {
       const partition = this.#store.partitionOf(keyBytes, keyStart, keyEnd)
       // The store knows only the time of this node. That of an earlier leader may have been later.
@@ -257,7 +257,7 @@ export class PageReader {
   }: PageRange): number | undefined {
     if (keysOnly || !gte || !lt || prefix.length > 0 || limit < 1 || limit * joinedCost > this.#perTurn)
       return undefined
-    if (spaceAround({ lower: gte, upper: lt }) !== hiddenSpace.index) return undefined
+    if (spaceContaining({ lower: gte, upper: lt }) !== hiddenSpace.index) return undefined
     const range = { gte, lt, after: after.length > 0 ? after : undefined, reverse, limit, bytesMax }
     const step = queryStep(this.#store.records, range, this.#sink)
     if (step !== undefined) return this.#finish(step.last, joinedCost * this.#list.count)

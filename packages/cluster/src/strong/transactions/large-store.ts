@@ -202,7 +202,7 @@ class LargeStore implements PartitionStore {
     try {
       return apply()
     } catch (error) {
-      if (this.#replaced.length > length) this.batches.takeBack()
+      if (this.#replaced.length > length) this.batches.rollBack()
       this.#sortedCount = Math.min(this.#sortedCount, length)
       for (const [name, record] of this.#replaced.splice(length).reverse()) {
         if (record === undefined) this.written.delete(name)

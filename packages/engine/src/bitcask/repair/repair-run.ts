@@ -1,7 +1,7 @@
 import { CorruptionError } from '../../errors.js'
 import { readWhole } from '../../io/read-whole.js'
 import type { Storage } from '../../io/storage.js'
-import { FoundRecord } from '../../log/record.js'
+import { RecordView } from '../../log/record.js'
 import { frameHeaderBytes, framesStart, recordHeaderBytes } from '../../log/segment-format.js'
 import { readRecord, recordEnd } from '../../log/segment-record.js'
 import { salvageFrames } from '../../log/segment-salvage.js'
@@ -9,7 +9,7 @@ import { refuseUnfinished } from '../../manifest/checkpoint-run.js'
 import { dataPath, hintPath, lockPath } from '../../manifest/file-names.js'
 import { moveToLost } from '../../manifest/lost-files.js'
 import { ManifestLog } from '../../manifest/manifest-log.js'
-import { type RepairReport, repairedFacts, salvageStore } from '../../manifest/manifest-salvage.js'
+import { type RepairReport, repairedStateFields, salvageStore } from '../../manifest/manifest-salvage.js'
 import { emptyState, type ManifestState, type SegmentEntry } from '../../manifest/manifest-state.js'
 import { otherManifests, storeFiles } from '../../manifest/store-files.js'
 import { nextTurn } from '../../real-timers.js'
@@ -67,7 +67,7 @@ class BitcaskRepair {
     this.#storage = storage
     this.#directory = directory
     this.#options = options
-    const { state, whole, dropped, damage } = salvageStore(storage, directory)
+    const { state, isComplete: whole, dropped, damage } = salvageStore(storage, directory)
     this.#state = state
     this.#whole = whole
     this.#dropped = dropped
@@ -90,7 +90,7 @@ class BitcaskRepair {
     this.#storage.syncDirectory(this.#directory)
     const manifest = ManifestLog.begin(this.#storage, this.#directory, {
       ...emptyState(),
-      ...repairedFacts(this.#state),
+      ...repairedStateFields(this.#state),
       nextFile: this.#state.nextFile,
       sequence: this.#newestSequence(checks),
       segments: new Map(segments.map((segment) => [segment.number, segment])),
@@ -190,7 +190,7 @@ class BitcaskRepair {
       return { number, salt: newSalt(), path, hint }
     })
     const target = new MergeOutputs(this.#storage, { outputs, outputBytes: dataFileBytes, secret })
-    const record = new FoundRecord()
+    const record = new RecordView()
     try {
       for (const frame of salvageFrames(segment, salt)) {
         for (let at = frame.start + frameHeaderBytes; at < frame.end; at = recordEnd(segment.view, at)) {

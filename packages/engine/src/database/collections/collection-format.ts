@@ -1,7 +1,7 @@
 // The global `Buffer` is a getter, which costs 20 ns for each use.
 import { Buffer } from 'node:buffer'
 import { u32At, writeU32 } from '../../bytes/bytes.js'
-import { BufferOver, copyBytes } from '../../bytes/copy-bytes.js'
+import { copyBytes, FastBuffer } from '../../bytes/copy-bytes.js'
 import { slotOfKey } from '../../bytes/key-slot.js'
 import { CaskadeError } from '../../errors.js'
 import {
@@ -89,22 +89,22 @@ function readVarint(bytes: Uint8Array, at: number): number {
 
 const poolBytes = 256 << 10
 let pool: ArrayBufferLike = noPage.buffer
-let pooled = poolBytes
+let poolOffset = poolBytes
 
 /** As `Buffer.allocUnsafe`, whose pool has room for only a few pages. */
-export function newPage(length: number): Buffer {
+export function allocatePooled(length: number): Buffer {
   if (length > poolBytes / 16) return Buffer.allocUnsafeSlow(length)
-  if (pooled + length > poolBytes) {
+  if (poolOffset + length > poolBytes) {
     pool = Buffer.allocUnsafeSlow(poolBytes).buffer
-    pooled = 0
+    poolOffset = 0
   }
-  pooled += length
-  return new BufferOver(pool, pooled - length, length)
+  poolOffset += length
+  return new FastBuffer(pool, poolOffset - length, length)
 }
 
 export function copyOf(bytes: Uint8Array, start: number, end: number): Buffer {
   if (start === end) return noPage
-  const copy = newPage(end - start)
+  const copy = allocatePooled(end - start)
   copyBytes(bytes, start, end, copy, 0)
   return copy
 }
@@ -112,11 +112,11 @@ export function copyOf(bytes: Uint8Array, start: number, end: number): Buffer {
 /** The memory of copies is used again after `run`, while the processor still has it. So none of them may outlive it. */
 export function withShortLivedPages<Argument>(run: (argument: Argument) => void, argument: Argument): void {
   const poolBefore = pool
-  const pooledBefore = pooled
+  const poolOffsetBefore = poolOffset
   try {
     run(argument)
   } finally {
-    pooled = pool === poolBefore ? pooledBefore : 0
+    poolOffset = pool === poolBefore ? poolOffsetBefore : 0
   }
 }
 
@@ -288,7 +288,7 @@ export function writePagesSlot(prefix: Uint8Array, key: Uint8Array): void {
 
 /** What the keys of its pages begin with. */
 export function pagesPrefix(key: Uint8Array, id: Uint8Array): Buffer {
-  const prefix = newPage(ownerKeyBytes)
+  const prefix = allocatePooled(ownerKeyBytes)
   writePagesSlot(prefix, key)
   prefix.set(id, idAt)
   return prefix
@@ -300,7 +300,7 @@ export const pageNumberBytesMax = 5
 export const writePageNumber = (prefix: Uint8Array, page: number): number => writeVarint(prefix, ownerKeyBytes, page)
 
 export function pageKey(prefix: Uint8Array, page: number): Buffer {
-  const key = newPage(ownerKeyBytes + varintBytes(page))
+  const key = allocatePooled(ownerKeyBytes + varintBytes(page))
   key.set(prefix)
   writePageNumber(key, page)
   return key

@@ -34,11 +34,11 @@ export function withMembers(
   // Reading a page may change the borrowed object.
   const { sequence, expiresAt, tag, stamp } = record
   const collection = storedCollection(records, key, record)!
-  const bytes = json({ type: collection.type, size: collection.size, members: fewMembers(collection) })
+  const bytes = json({ type: collection.type, size: collection.size, members: membersIfSmall(collection) })
   return { bytes, valueStart: 0, valueEnd: bytes.length, sequence, expiresAt, tag, stamp }
 }
 
-function fewMembers(collection: Collection): unknown[] | undefined {
+function membersIfSmall(collection: Collection): unknown[] | undefined {
   // Each takes at least a character, two quotes and a comma.
   if (4 * collection.size > membersBytesMax) return undefined
   const members: unknown[] = []

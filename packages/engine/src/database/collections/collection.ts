@@ -25,7 +25,7 @@ import { Tree } from './tree.js'
 export type { CollectionPlace, CollectionRecords } from './collection-place.js'
 
 /** For each type: whether its trees are counted. */
-const treesOf = {
+const countedTreesByType = {
   hash: [false],
   list: [true],
   set: [false],
@@ -33,9 +33,9 @@ const treesOf = {
   stream: [true, false],
 } as const
 
-export type CollectionType = keyof typeof treesOf
+export type CollectionType = keyof typeof countedTreesByType
 
-const types = Object.keys(treesOf) as CollectionType[]
+const types = Object.keys(countedTreesByType) as CollectionType[]
 
 /** `undefined`: a record with this tag is no head of a collection. */
 export const collectionTypeOf = (tag: number): CollectionType | undefined => types[tag - valueTag.hash]
@@ -48,7 +48,7 @@ const deletedPagesMax = 256
 const movedBytesPerPage = 512
 const movedBytesMax = 4 << 20
 
-const encoded = new Scratch()
+const scratch = new Scratch()
 
 /** The trees under one key. Changes stay in memory until `save`. docs/engine/collections.md */
 export class Collection {
@@ -72,8 +72,8 @@ export class Collection {
     this.type = type
     this.tag = valueTag[type]
     this.#pages = new Pages(place, () => this.#pages.place.storedKey(this.key))
-    this.#roots = treesOf[type].map((_, i) => emptyRoot(leafInHead(i)))
-    this.trees = this.#roots.map((root, i) => new Tree(root, this.#pages, treesOf[type][i]!))
+    this.#roots = countedTreesByType[type].map((_, i) => emptyRoot(leafInHead(i)))
+    this.trees = this.#roots.map((root, i) => new Tree(root, this.#pages, countedTreesByType[type][i]!))
     this.open(place, key, record)
   }
 
@@ -199,29 +199,32 @@ export class Collection {
   /** Writes the head, and each changed page once. A collection without members is deleted, unless it is a stream. */
   save(): void {
     const pages = this.#pages
-    const isGone = this.size === 0 && this.type !== 'stream'
+    const isDeleted = this.size === 0 && this.type !== 'stream'
     if (pages.nextPage !== 0) {
       // The head is written with each change, so it stays short.
-      for (let i = 0; i < this.trees.length; i++) if (this.trees[i]!.headBytes > 0) this.trees[i]!.cursor.leaveHead()
-      pages.write(!isGone)
+      for (let i = 0; i < this.trees.length; i++)
+        if (this.trees[i]!.headBytes > 0) this.trees[i]!.cursor.moveLeafOutOfHead()
+      pages.write(!isDeleted)
     }
-    if (!isGone) this.#writeHead()
+    if (!isDeleted) this.#writeHead()
     else {
       if (this.exists) pages.place.heads.deleteFrom(this.key, 0, this.key.length)
       pages.close()
     }
-    this.exists = !isGone
+    this.exists = !isDeleted
   }
 
   #writeHead(): void {
     const { key, trees, attributesLength } = this
     const pages = this.#pages
-    const bytes = encoded.withRoom(headBytesMax + attributesLength + trees[0]!.headBytes + (trees[1]?.headBytes ?? 0))
+    const bytes = scratch.withCapacity(
+      headBytesMax + attributesLength + trees[0]!.headBytes + (trees[1]?.headBytes ?? 0),
+    )
     let at = writeHeadStart(bytes, this.attributeBytes, attributesLength, pages.nextPage, pages.key, idAt)
     for (let i = 0; i < trees.length; i++) {
       const length = trees[i]!.headBytes
       const leaf = pages.find(leafInHead(i))
-      at = encoded.copyViewed(pages.memory, leaf, leaf + length, writeTree(bytes, at, this.#roots[i]!, length))
+      at = scratch.copyWithViews(pages.memory, leaf, leaf + length, writeTree(bytes, at, this.#roots[i]!, length))
     }
     const version = pages.place.heads.putFrom(key, 0, key.length, bytes, 0, at, this.expiresAt, this.tag, 0)
     if (pages.nextPage !== 0) pages.mark(version)
@@ -236,15 +239,16 @@ export class Collection {
     if (pages.removed.length <= this.#deletedPagesMax || pages.place.batches === undefined) return false
     // The next changes need not look again.
     this.#deletedPagesMax = 2 * pages.removed.length
-    const kept: number[] = []
-    let left = Math.min(movedBytesPerPage * pages.removed.length, movedBytesMax)
-    const isUnchanged = (number: number) => pages.find(number) === 0 || !pages.memory.isHeld(pages.find(number))
+    const keptPages: number[] = []
+    let bytesLeft = Math.min(movedBytesPerPage * pages.removed.length, movedBytesMax)
+    const isUnchanged = (number: number) => pages.find(number) === 0 || !pages.memory.isPinned(pages.find(number))
     for (const number of this.pageNumbers())
-      if (isUnchanged(number) && kept.push(number) * pages.pageBytes > left) return false
-    awaitSubtrees(pages, kept, 0, 0)
-    for (let i = 0; i < kept.length && left >= 0; i++) left -= pages.memory.lengthOf(pages.at(kept[i]!))
-    if (left >= 0) pages.moveOut(kept)
-    return left >= 0
+      if (isUnchanged(number) && keptPages.push(number) * pages.pageBytes > bytesLeft) return false
+    awaitSubtrees(pages, keptPages, 0, 0)
+    for (let i = 0; i < keptPages.length && bytesLeft >= 0; i++)
+      bytesLeft -= pages.memory.lengthOf(pages.at(keptPages[i]!))
+    if (bytesLeft >= 0) pages.moveToNewId(keptPages)
+    return bytesLeft >= 0
   }
 
   /**
@@ -260,29 +264,31 @@ export class Collection {
   }
 
   /**
-   * Writes it under another key, over any record there. Its own head stays. With `givesPages` and a key in the same slot, the pages
+   * Writes it under another key, over any record there. Its own head stays. With `transfersPages` and a key in the same slot, the pages
    * change their owner, and the result is true: then only delete the old head. Otherwise all pages are copied.
    */
-  writeTo(place: CollectionPlace, key: Uint8Array, givesPages: boolean): boolean {
+  writeTo(place: CollectionPlace, key: Uint8Array, transfersPages: boolean): boolean {
     const pages = this.#pages
     const other = new Collection(place, key, this.type, undefined)
     const prefix = this.pagesPrefix
-    const isGiven = givesPages && prefix?.equals(pagesPrefix(place.storedKey(key), prefix.subarray(idAt))) === true
+    const isTransferred =
+      transfersPages && prefix?.equals(pagesPrefix(place.storedKey(key), prefix.subarray(idAt))) === true
     try {
       other.expiresAt = this.expiresAt
       other.attributes = this.attributes
-      if (prefix !== undefined) other.#pages.begin(isGiven ? prefix.subarray(idAt) : place.newId(), pages.nextPage)
+      if (prefix !== undefined)
+        other.#pages.begin(isTransferred ? prefix.subarray(idAt) : place.newId(), pages.nextPage)
       for (const [i, root] of this.#roots.entries()) {
         Object.assign(other.#roots[i]!, root)
         if (root.root < 0) other.#pages.set(root.root, pages.copyOf(root.root))
-        else if (!isGiven) awaitSubtrees(pages, [root.root], root.height, 0)
+        else if (!isTransferred) awaitSubtrees(pages, [root.root], root.height, 0)
       }
-      if (!isGiven) for (const number of this.pageNumbers()) this.#copyPage(number, other.#pages)
+      if (!isTransferred) for (const number of this.pageNumbers()) this.#copyPage(number, other.#pages)
       other.save()
     } finally {
       other.close()
     }
-    return isGiven
+    return isTransferred
   }
 
   #copyPage(number: number, target: Pages): void {
@@ -292,7 +298,7 @@ export class Collection {
     if (bytes === this.#pages.memory.bytes) target.put(number, bytes, valueStart, valueEnd)
     else {
       // A write may change what was borrowed.
-      const copy = encoded.withRoom(valueEnd - valueStart)
+      const copy = scratch.withCapacity(valueEnd - valueStart)
       target.put(number, copy, 0, copyBytes(bytes, valueStart, valueEnd, copy, 0))
     }
   }

@@ -44,7 +44,7 @@ function work(store: Store, random: SeededRandom): void {
   done.save()
 }
 
-function expectSound(store: Store): void {
+function expectIntact(store: Store): void {
   expect([...damagedCollections(store)]).toEqual([])
   const [queue, done] = [open(store, 'queue', 'list'), open(store, 'done', 'zset')]
   const taken = Array.from(new SortedMembers(done).range(0, done.size), ({ member }) => Number(`${member}`))
@@ -71,7 +71,7 @@ async function runWithCuts(backend: keyof typeof backends, seed: number, isAtomi
     await store.close()
     store = await backends[backend](storage)
     expect(addedTo(store)).toBeGreaterThanOrEqual(synced)
-    expectSound(store)
+    expectIntact(store)
   }
   await store.close()
 }

@@ -35,7 +35,7 @@ function setUp(type: CollectionType, pageBytes: number, seed = 1) {
     collection.save()
   }
   const stored = (space: number) => [...store.scan()].filter(({ key }) => hiddenSpaceOf(key, 0, key.length) === space)
-  const expectSound = () => {
+  const expectIntact = () => {
     const collection = open()
     collection.check()
     expect(stored(hiddenSpace.page).length).toBe([...collection.pageNumbers()].length)
@@ -47,7 +47,7 @@ function setUp(type: CollectionType, pageBytes: number, seed = 1) {
     const number = below(choices)
     return `${number % 37 === 0 ? 'x'.repeat(2 * pageBytes) : ''}${number}`
   }
-  return { store, place, written, open, change, stored, expectSound, below, text }
+  return { store, place, written, open, change, stored, expectSound: expectIntact, below, text }
 }
 
 /** The collection grows and shrinks several times. */
@@ -62,7 +62,7 @@ const take = <T>(entries: Iterable<T>, count: number) => {
 }
 
 test.each([40, 64, 300])('a list is like an array, with pages of %i bytes', (pageBytes) => {
-  const { open, change, expectSound, below, text } = setUp('list', pageBytes)
+  const { open, change, expectSound: expectIntact, below, text } = setUp('list', pageBytes)
   const model: string[] = []
   for (const { step, grows } of steps()) {
     const rankUpTo = (last: number) => [0, last, below(last + 1)][below(3)]!
@@ -89,12 +89,12 @@ test.each([40, 64, 300])('a list is like an array, with pages of %i bytes', (pag
     const texts = (entries: Iterable<{ value: Buffer }>) => take(entries, 20).map(({ value }) => `${value}`)
     expect(texts(tree.fromRank(rank))).toEqual(model.slice(rank, rank + 20))
     expect(texts(tree.beforeRank(rank))).toEqual(model.slice(Math.max(0, rank - 20), rank).reverse())
-    if (step % 20 === 0) expectSound()
+    if (step % 20 === 0) expectIntact()
   }
 })
 
 test.each([40, 64, 300])('a sorted set is like a sorted map, with pages of %i bytes', (pageBytes) => {
-  const { open, change, expectSound, below, text } = setUp('zset', pageBytes)
+  const { open, change, expectSound: expectIntact, below, text } = setUp('zset', pageBytes)
   const model = new Map<string, number>()
   const sorted = () => [...model].sort(([a, x], [b, y]) => (x !== y ? (x < y ? -1 : 1) : a < b ? -1 : 1))
   const anyScore = () =>
@@ -122,12 +122,12 @@ test.each([40, 64, 300])('a sorted set is like a sorted map, with pages of %i by
     expect([from, to]).toEqual([all.filter(([, x]) => x < score).length, all.filter(([, x]) => x <= score).length])
     const found = [...members.range(from, Math.min(10, all.length - from), true)].reverse()
     expect(found.map(({ member, score }) => [`${member}`, score])).toEqual(all.slice(from, from + 10))
-    if (step % 20 === 0) expectSound()
+    if (step % 20 === 0) expectIntact()
   }
 })
 
 test.each([40, 300])('a hash is like a map, and a scan has each field once, with pages of %i bytes', (pageBytes) => {
-  const { open, change, expectSound, below, text } = setUp('hash', pageBytes)
+  const { open, change, expectSound: expectIntact, below, text } = setUp('hash', pageBytes)
   const model = new Map<string, string>()
   for (const { step, grows } of steps()) {
     change((collection) => {
@@ -143,7 +143,7 @@ test.each([40, 300])('a hash is like a map, and a scan has each field once, with
       }
     })
     if (step % 20 !== 0) continue
-    expectSound()
+    expectIntact()
     const found: string[] = []
     let cursor = 0
     do {

@@ -29,17 +29,17 @@ export const aggregates: Readonly<Record<'sum' | 'min' | 'max', Aggregate>> = {
   max: (a, b) => (Number.isNaN(b) ? a : Math.max(a, b)),
 }
 
-class Reader {
+class MemberReader {
   readonly cursor: TreeCursor
-  readonly place: number
+  readonly sourceIndex: number
   /** Whether the cursor shows a member. */
   hasMember = false
   readonly #weight: number
   readonly #isSearched: boolean
 
-  constructor({ tree, weight }: MemberSource, place: number, lookups = tree.count) {
+  constructor({ tree, weight }: MemberSource, sourceIndex: number, lookups = tree.count) {
     this.cursor = tree.cursorAt(0)
-    this.place = place
+    this.sourceIndex = sourceIndex
     this.#weight = weight
     this.#isSearched = tree.count > searchedRatio * lookups
     this.next()
@@ -77,10 +77,11 @@ const hasMembers = ({ tree }: MemberSource): boolean => tree.count > 0
 /** Sums depend on their order, which is this one in Redis. */
 const bySize = (sources: readonly MemberSource[]) => sources.toSorted((a, b) => a.tree.count - b.tree.count)
 
-const compareReaders = (a: Reader, b: Reader): number => compare(a.cursor, b.cursor) || a.place - b.place
+const compareReaders = (a: MemberReader, b: MemberReader): number =>
+  compare(a.cursor, b.cursor) || a.sourceIndex - b.sourceIndex
 
 /** The child of a place in a heap that comes first. It may lie behind the end. */
-function firstChild(heap: readonly Reader[], parent: number): number {
+function firstChild(heap: readonly MemberReader[], parent: number): number {
   const child = 2 * parent + 1
   return child + 1 < heap.length && compareReaders(heap[child + 1]!, heap[child]!) < 0 ? child + 1 : child
 }
@@ -88,7 +89,7 @@ function firstChild(heap: readonly Reader[], parent: number): number {
 export const union: SetOperation = (sources, aggregate, visit) => {
   const readers = bySize(sources)
     .filter(hasMembers)
-    .map((source, place) => new Reader(source, place))
+    .map((source, sourceIndex) => new MemberReader(source, sourceIndex))
   const heap = readers.filter(({ hasMember }) => hasMember).sort(compareReaders)
   let score = 0
   for (let isRepeated = false; heap.length > 0; ) {
@@ -113,9 +114,11 @@ export const union: SetOperation = (sources, aggregate, visit) => {
 }
 
 /** Each member of the first source is looked up in the others. None if it is empty. */
-function readersOf(sources: readonly MemberSource[]): Reader[] {
+function readersOf(sources: readonly MemberSource[]): MemberReader[] {
   const { count } = sources[0]!.tree
-  return count === 0 ? [] : sources.filter(hasMembers).map((source, place) => new Reader(source, place, count))
+  return count === 0
+    ? []
+    : sources.filter(hasMembers).map((source, sourceIndex) => new MemberReader(source, sourceIndex, count))
 }
 
 export const intersection: SetOperation = (sources, aggregate, visit) => {

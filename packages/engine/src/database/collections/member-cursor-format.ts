@@ -10,7 +10,7 @@ import { collectionTypeOf } from './collection.js'
 /** A position between two members, and the direction in which to read from it. */
 export interface MemberCursor {
   readonly tag: number
-  readonly isBack: boolean
+  readonly isReverse: boolean
   /** A key of the tree, cut to `anchorBytesMax`. Empty for lists and small hashes, which are not ordered by key. */
   readonly anchor: Buffer
   /** How many members with this anchor are before the position. With the empty anchor, that is its rank. */
@@ -21,9 +21,9 @@ export const anchorBytesMax = 256
 const version = 1
 const headerBytes = 9
 
-export function encodeMemberCursor({ tag, isBack, anchor, skip }: MemberCursor): string {
+export function encodeMemberCursor({ tag, isReverse, anchor, skip }: MemberCursor): string {
   const header = Buffer.alloc(headerBytes)
-  header.set([version, tag, Number(isBack)])
+  header.set([version, tag, Number(isReverse)])
   header.writeUInt32LE(skip, 3)
   header.writeUInt16LE(anchor.length, 7)
   return Buffer.concat([header, anchor]).toString('base64url')
@@ -33,7 +33,7 @@ export function decodeMemberCursor(text: string): MemberCursor {
   const bytes = Buffer.from(text, 'base64url')
   const anchor = bytes.subarray(headerBytes)
   if (bytes.length >= headerBytes && anchor.length <= anchorBytesMax && collectionTypeOf(bytes[1]!) !== undefined) {
-    const cursor = { tag: bytes[1]!, isBack: bytes[2] === 1, anchor, skip: bytes.readUInt32LE(3) }
+    const cursor = { tag: bytes[1]!, isReverse: bytes[2] === 1, anchor, skip: bytes.readUInt32LE(3) }
     if (encodeMemberCursor(cursor) === text) return cursor
   }
   throw new CaskadeError(

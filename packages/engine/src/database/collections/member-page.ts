@@ -30,15 +30,15 @@ export interface MemberPage {
 }
 
 /** For `Tree.cursorAt`: a rank, or the position before a key. */
-type Position = number | Uint8Array
-type Anchored = Pick<MemberCursor, 'anchor' | 'skip'>
+type TreePosition = number | Uint8Array
+type AnchoredPosition = Pick<MemberCursor, 'anchor' | 'skip'>
 
 const keyOf = ({ bytes, keyStart, keyEnd }: TreeCursor): Buffer =>
   Buffer.from(bytes.buffer, bytes.byteOffset + keyStart, keyEnd - keyStart)
 const anchorOf = (key: Buffer): Buffer => key.subarray(0, anchorBytesMax)
 const justAfter = (key: Buffer): Buffer => Buffer.concat([key, Uint8Array.of(0)])
 
-function positionOf(tree: Tree, { anchor, skip }: Anchored): Position {
+function positionOf(tree: Tree, { anchor, skip }: AnchoredPosition): TreePosition {
   if (anchor.length === 0) return Math.min(skip, tree.count)
   if (tree.cursor.isCounted) {
     const end = anchor.length < anchorBytesMax ? justAfter(anchor) : prefixSuccessor(anchor)
@@ -53,7 +53,7 @@ function positionOf(tree: Tree, { anchor, skip }: Anchored): Position {
 }
 
 /** The position before the member with this key. */
-function anchoredBefore(tree: Tree, key: Buffer): Anchored {
+function anchoredBefore(tree: Tree, key: Buffer): AnchoredPosition {
   const anchor = anchorOf(key)
   if (anchor.length === key.length) return { anchor, skip: 0 }
   if (tree.cursor.isCounted) return { anchor, skip: tree.rankOf(key) - tree.rankOf(anchor) }
@@ -62,25 +62,31 @@ function anchoredBefore(tree: Tree, key: Buffer): Anchored {
   return { anchor, skip }
 }
 
-interface Row {
+interface PageMember {
   readonly key: Buffer
   readonly member: MemberPreview
 }
 
 /** The result is in the order of the tree, whatever the direction. */
-function readRows({ type, trees }: Collection, nameAt: number, from: Position, isBack: boolean, limit: number): Row[] {
-  const rows: Row[] = []
+function readMembers(
+  { type, trees }: Collection,
+  nameAt: number,
+  from: TreePosition,
+  isReverse: boolean,
+  limit: number,
+): PageMember[] {
+  const entries: PageMember[] = []
   const entry = trees[0]!.cursorAt(from)
   let readBytes = 0
   let jsonBytes = 0
-  while (rows.length < limit && readBytes < readBytesMax && jsonBytes < jsonBytesMax) {
-    if (!(isBack ? entry.previous() : entry.next())) break
+  while (entries.length < limit && readBytes < readBytesMax && jsonBytes < jsonBytesMax) {
+    if (!(isReverse ? entry.previous() : entry.next())) break
     const member = previewMember(type, entry, nameAt)
-    rows.push({ key: Buffer.from(keyOf(entry)), member })
+    entries.push({ key: Buffer.from(keyOf(entry)), member })
     readBytes += entry.end - entry.keyStart
     jsonBytes += Buffer.byteLength(JSON.stringify(member))
   }
-  return isBack ? rows.reverse() : rows
+  return isReverse ? entries.reverse() : entries
 }
 
 /** Reads 1 to `limit` members. Only an empty stream has an empty page. */
@@ -91,28 +97,29 @@ export function readMemberPage(collection: Collection, cursor: MemberCursor | un
   const isByRank = type === 'list' || nameAt === 0
   const isUsable = cursor?.tag === tag && (cursor.anchor.length === 0) === isByRank
 
-  let isBack = isUsable && cursor.isBack
+  let isReverse = isUsable && cursor.isReverse
   const from = isUsable ? positionOf(tree, cursor) : 0
-  let rows = readRows(collection, nameAt, from, isBack, limit)
-  if (rows.length === 0) {
+  let entries = readMembers(collection, nameAt, from, isReverse, limit)
+  if (entries.length === 0) {
     // All members beyond the cursor were removed: return the page at that end of the collection.
-    isBack = !isBack
-    rows = readRows(collection, nameAt, from, isBack, limit)
+    isReverse = !isReverse
+    entries = readMembers(collection, nameAt, from, isReverse, limit)
   }
 
-  const page: MemberPage = { type, size, members: rows.map(({ member }) => member) }
+  const page: MemberPage = { type, size, members: entries.map(({ member }) => member) }
   if (cursor !== undefined && !isUsable) page.restarted = true
-  if (typeof from === 'number' && (isByRank || tree.cursor.isCounted)) page.offset = isBack ? from - rows.length : from
-  if (rows.length === 0) return page
+  if (typeof from === 'number' && (isByRank || tree.cursor.isCounted))
+    page.offset = isReverse ? from - entries.length : from
+  if (entries.length === 0) return page
 
   const { offset } = page
-  const before = (row: number): Anchored =>
-    isByRank ? { anchor: noPage, skip: offset! + row } : anchoredBefore(tree, rows[row]!.key)
-  if (offset === undefined ? tree.cursorAt(rows[0]!.key).previous() : offset > 0)
-    page.previous = encodeMemberCursor({ tag, isBack: true, ...before(0) })
-  if (offset === undefined ? tree.cursorAt(justAfter(rows.at(-1)!.key)).next() : offset + rows.length < size) {
-    const { anchor, skip } = before(rows.length - 1)
-    page.next = encodeMemberCursor({ tag, isBack: false, anchor, skip: skip + 1 })
+  const before = (index: number): AnchoredPosition =>
+    isByRank ? { anchor: noPage, skip: offset! + index } : anchoredBefore(tree, entries[index]!.key)
+  if (offset === undefined ? tree.cursorAt(entries[0]!.key).previous() : offset > 0)
+    page.previous = encodeMemberCursor({ tag, isReverse: true, ...before(0) })
+  if (offset === undefined ? tree.cursorAt(justAfter(entries.at(-1)!.key)).next() : offset + entries.length < size) {
+    const { anchor, skip } = before(entries.length - 1)
+    page.next = encodeMemberCursor({ tag, isReverse: false, anchor, skip: skip + 1 })
   }
   return page
 }

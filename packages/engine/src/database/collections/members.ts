@@ -7,8 +7,8 @@ import { entriesFrom, entryAt, type Tree, type TreeEntry, valueAt } from './tree
 /* The members of hashes and sets. Those of lists and streams are plain entries of their trees. */
 
 /** The key of the name that was sought last. */
-const sought = new Scratch()
-let soughtEnd = 0
+const searchKey = new Scratch()
+let searchKeyEnd = 0
 
 /** A part of a scan. `cursor` 0: it is the last. */
 export interface ScannedMembers {
@@ -36,23 +36,23 @@ export class Members {
   /** Moves the cursor of the tree to the name, or to where it would be. True: the cursor shows it. */
   find(name: Uint8Array, start: number, end: number): boolean {
     const { cursor } = this.tree
-    const key = sought.withRoom(hashBytes + end - start)
-    soughtEnd = sought.copy(name, start, end, hashBytes)
-    if (cursor.staysInHead) return cursor.seekInHead(key, hashBytes, soughtEnd)
-    sought.view.setUint32(0, hashKey(name, start, end))
-    return cursor.seek(key, 0, soughtEnd)
+    const key = searchKey.withCapacity(hashBytes + end - start)
+    searchKeyEnd = searchKey.copy(name, start, end, hashBytes)
+    if (cursor.staysInHead) return cursor.seekInHead(key, hashBytes, searchKeyEnd)
+    searchKey.view.setUint32(0, hashKey(name, start, end))
+    return cursor.seek(key, 0, searchKeyEnd)
   }
 
-  /** Gives a value to the name of the last `find`, which has returned `isKnown`. No other name may have been sought since. */
-  putFound(isKnown: boolean, value: Uint8Array, start: number, end: number): void {
-    this.tree.cursor.put(isKnown, sought.bytes, hashBytes - this.nameAt, soughtEnd, value, start, end)
+  /** Gives a value to the name of the last `find`, which has returned `exists`. No other name may have been sought since. */
+  putFound(exists: boolean, value: Uint8Array, start: number, end: number): void {
+    this.tree.cursor.put(exists, searchKey.bytes, hashBytes - this.nameAt, searchKeyEnd, value, start, end)
   }
 
   /** Returns whether the name was there. */
   deleteFrom(name: Uint8Array, start: number, end: number): boolean {
-    const isKnown = this.find(name, start, end)
-    if (isKnown) this.tree.cursor.remove()
-    return isKnown
+    const exists = this.find(name, start, end)
+    if (exists) this.tree.cursor.remove()
+    return exists
   }
 
   get(name: Uint8Array): Buffer | undefined {
@@ -61,9 +61,9 @@ export class Members {
 
   /** Returns whether the name is new. */
   put(name: Uint8Array, value: Uint8Array = noPage): boolean {
-    const isKnown = this.find(name, 0, name.length)
-    this.putFound(isKnown, value, 0, value.length)
-    return !isKnown
+    const exists = this.find(name, 0, name.length)
+    this.putFound(exists, value, 0, value.length)
+    return !exists
   }
 
   /** Returns whether the name was there. */
@@ -101,7 +101,7 @@ export class Members {
 /** Up to these sizes Redis keeps the order in which the fields were added, and programs rely on it. */
 const orderedFieldsMax = 128
 const orderedFieldBytesMax = 64
-const isHashed = Buffer.of(1)
+const hashedAttributes = Buffer.of(1)
 
 /** The fields of a hash. A small one has them without hashes, in the order in which they were added. */
 export class Fields extends Members {
@@ -113,9 +113,9 @@ export class Fields extends Members {
     this.tree.staysInHead = collection.attributesLength === 0
   }
 
-  override putFound(isKnown: boolean, value: Uint8Array, start: number, end: number): void {
+  override putFound(exists: boolean, value: Uint8Array, start: number, end: number): void {
     const { tree } = this
-    super.putFound(isKnown, value, start, end)
+    super.putFound(exists, value, start, end)
     if (tree.staysInHead && tree.headBytes > 4 * this.#collection.pageBytes && !this.#mustKeepOrder()) this.#addHashes()
   }
 
@@ -130,7 +130,7 @@ export class Fields extends Members {
     const all = [...this.entries()]
     this.tree.deleteAt(0, all.length)
     this.tree.staysInHead = false
-    this.#collection.attributes = isHashed
+    this.#collection.attributes = hashedAttributes
     for (const { key, value } of all) this.put(key, value)
   }
 }

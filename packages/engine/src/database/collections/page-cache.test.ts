@@ -29,14 +29,14 @@ function setUp(type: CollectionType, pageBytes: number, cacheBytes: number) {
   }
   const change = (work: (collection: Collection) => unknown) => use((each) => [work(each), each.save()])
   /** Without the cache. */
-  const expectSound = () => {
+  const expectIntact = () => {
     const head = store.borrow(key, 0, key.length)
     const stored = head && storedCollection(store, key, head)
     stored?.check()
     const records = [...(stored?.pageNumbers() ?? [])].length + Number(stored?.pagesPrefix !== undefined)
     expect([...store.scan(pageKeys)].length).toBe(records)
   }
-  return { store, cache, batches, use, change, expectSound }
+  return { store, cache, batches, use, change, expectSound: expectIntact }
 }
 
 const fill = (count: number) => (list: Collection) => {
@@ -50,7 +50,7 @@ test.each([
   [1024, 32 << 10],
   [200, 8 << 20],
 ])('large cuts and dropped changes leave a sorted set right, with pages of %i bytes in %i', (pageBytes, cacheBytes) => {
-  const { cache, use, change, expectSound } = setUp('zset', pageBytes, cacheBytes)
+  const { cache, use, change, expectSound: expectIntact } = setUp('zset', pageBytes, cacheBytes)
   const random = new SeededRandom(pageBytes)
   let model: [string, number][] = []
   for (let step = 0; step < rounds(1000, 40); step++) {
@@ -75,7 +75,7 @@ test.each([
       const found = Array.from(members.range(0, members.size, true), ({ member }) => [member, members.score(member)])
       expect(found.reverse().join()).toBe(model.join())
     })
-    expectSound()
+    expectIntact()
     expect(cache.memory.bytes.length).toBe(Math.max(8192, cacheBytes))
   }
 })
@@ -86,10 +86,10 @@ test('pages are read again only if their head has another version, or their batc
   change(fill(100))
   expect(pagesRead()).toBe(0)
   batches.begin()
-  batches.takeBack()
+  batches.rollBack()
   expect(pagesRead()).toBe(0)
   const writeHead = () => store.putSync(key, store.getSync(key)!, { tag: store.getEntry(key)!.tag })
-  for (const event of [writeHead, () => batches.takeBack(), () => batches.forgetAll()]) {
+  for (const event of [writeHead, () => batches.rollBack(), () => batches.invalidateAll()]) {
     event()
     expect([pagesRead(), pagesRead()]).toEqual([11, 0])
   }
@@ -108,13 +108,13 @@ test('a long head does not push other pages out', () => {
   change(({ trees }) => trees[0]!.insertAt(0, none, Buffer.alloc(4000)))
   cache.memory.add(cache.newGeneration(), 1, 1000)
   for (let i = 0; i < 200; i++) use(elementsOf)
-  expect(cache.figures.evictions).toBe(0)
+  expect(cache.stats.evictions).toBe(0)
 })
 
 test('a trim reads few pages, and does not delete most of them one by one', () => {
   const { store, cache, batches, use, change } = setUp('list', 1024, 8 << 20)
   change(fill(10_000))
-  batches.forgetAll()
+  batches.invalidateAll()
   const { sequence } = store.stats()
   change((list) => {
     list.trees[0]!.deleteAt(2, 9996)
@@ -123,7 +123,7 @@ test('a trim reads few pages, and does not delete most of them one by one', () =
   // Of 1,000 leaves and 12 inner pages.
   expect(cache.misses).toBeLessThan(30)
   expect(store.stats().sequence - sequence).toBeLessThan(10)
-  batches.forgetAll()
+  batches.invalidateAll()
   expect(use(elementsOf)).toEqual(['0', '1', '9998', '9999'])
 })
 

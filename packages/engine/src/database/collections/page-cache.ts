@@ -19,7 +19,7 @@ const markerBytes = 20
 const markerBit = 1 << 31
 const generationsMax = 2 ** 30
 
-export interface PageCacheFigures {
+export interface PageCacheStats {
   readonly bytes: number
   readonly bytesMax: number
   readonly hits: number
@@ -57,7 +57,7 @@ export class PageCache {
     return this.#memory
   }
 
-  get figures(): PageCacheFigures {
+  get stats(): PageCacheStats {
     const { hits, misses, writes } = this
     const evictions = this.#earlierEvictions + (this.#memory?.evictions ?? 0)
     return { bytes: this.#memory?.usedBytes ?? 0, bytesMax: this.#bytesMax, hits, misses, evictions, writes }
@@ -71,7 +71,7 @@ export class PageCache {
   /** Call it when no collection is open. Returns whether it has given up its memory, which had grown for a large command. */
   shrink(): boolean {
     if (this.#memory?.hasGrown !== true && this.#generations < generationsMax) return false
-    this.#earlierEvictions = this.figures.evictions
+    this.#earlierEvictions = this.stats.evictions
     this.#memory = undefined
     this.#generations = this.#firstGeneration = 0
     return true
@@ -89,8 +89,8 @@ export class PageCache {
     const { view } = this.memory
     const generation = view.getInt32(marker + generationAt, true)
     const isSame = view.getFloat64(marker + versionAt, true) === version
-    const stands = batches.stands(view.getFloat64(marker + batchAt, true))
-    return isSame && stands && generation >= this.#firstGeneration ? generation : 0
+    const isBatchValid = batches.isValid(view.getFloat64(marker + batchAt, true))
+    return isSame && isBatchValid && generation >= this.#firstGeneration ? generation : 0
   }
 
   /** The pages of the generation are those of the head with this version. */
@@ -108,7 +108,7 @@ export class PageCache {
   }
 
   /** A head with these bytes has got another version and nothing else, as with EXPIRE. */
-  keepPages(head: Uint8Array, before: number, version: number, batches: Batches | undefined): void {
+  carryOverPages(head: Uint8Array, before: number, version: number, batches: Batches | undefined): void {
     const at = idInHead(head)
     if (at < 0 || batches === undefined) return
     const generation = this.generationOf(head, at, before, batches)
@@ -116,7 +116,7 @@ export class PageCache {
   }
 
   /** Call it before a page changes. So whatever keeps the change from being written, nobody else sees it. */
-  forget(source: Uint8Array, at: number): void {
+  invalidate(source: Uint8Array, at: number): void {
     const marker = this.#find(source, at)
     if (marker !== 0) this.memory.view.setInt32(marker + generationAt, 0, true)
   }

@@ -6,7 +6,7 @@ export const pageNotLoaded: unique symbol = Symbol('a page is being loaded')
 /** A request that waits begins again from its start. After so many searches it rather reads the disk itself. */
 const searchesMax = 64
 /** The random numbers of so many commands that wait are kept. */
-const waitingMax = 1024
+const savedDrawsMax = 1024
 
 /** The pages that the running request waits for: docs/engine/collections.md#pages-on-disk */
 export class PageLoads {
@@ -15,8 +15,8 @@ export class PageLoads {
   #loader: RecordLoader | undefined
   #pending: Promise<void>[] = []
   /** The random numbers of the running request's commands, and of those that wait. */
-  readonly #drawn: [command: string, numbers: number[]][] = []
-  readonly #waiting: [command: string, numbers: number[]][] = []
+  readonly #draws: [command: string, numbers: number[]][] = []
+  readonly #savedDraws: [command: string, numbers: number[]][] = []
 
   /** A request begins that can run again. */
   begin(loader: RecordLoader): void {
@@ -27,17 +27,18 @@ export class PageLoads {
   /** Returns what the request has to wait for. */
   end(): Promise<unknown> | undefined {
     this.#loader = undefined
-    const drawn = this.#drawn.length === 0 ? undefined : this.#drawn.splice(0)
+    const draws = this.#draws.length === 0 ? undefined : this.#draws.splice(0)
     if (this.#pending.length === 0) return undefined
-    if (drawn !== undefined) this.#waiting.splice(0, this.#waiting.push(...drawn.slice(0, searchesMax)) - waitingMax)
+    if (draws !== undefined)
+      this.#savedDraws.splice(0, this.#savedDraws.push(...draws.slice(0, searchesMax)) - savedDrawsMax)
     return Promise.all(this.#pending.splice(0))
   }
 
   /** Random numbers for a command. If an equal one has waited, they begin with those that led it to its pages. */
-  repeatable(command: string, random: () => number): () => number {
-    const at = this.#waiting.findIndex(([each]) => each === command)
-    const numbers = at < 0 ? [] : this.#waiting.splice(at, 1)[0]![1]
-    this.#drawn.push([command, numbers])
+  repeatableRandom(command: string, random: () => number): () => number {
+    const at = this.#savedDraws.findIndex(([each]) => each === command)
+    const numbers = at < 0 ? [] : this.#savedDraws.splice(at, 1)[0]![1]
+    this.#draws.push([command, numbers])
     let used = 0
     return () => {
       if (!this.mayWait) return random()
@@ -51,7 +52,7 @@ export class PageLoads {
   }
 
   /** A script has done much work of its own, which each wait would repeat. */
-  noteWork(): void {
+  recordWork(): void {
     this.searches += searchesMax / 2
   }
 
@@ -60,7 +61,7 @@ export class PageLoads {
   }
 
   /** Begins to load the record if it is not in memory, and tells whether that is so. Only while `mayWait`. */
-  isOnItsWay(key: Uint8Array, end: number): boolean {
+  startLoading(key: Uint8Array, end: number): boolean {
     const loading = this.#loader!.load(key, 0, end)
     if (loading !== undefined && loading !== this.#pending.at(-1)) this.#pending.push(loading)
     return loading !== undefined

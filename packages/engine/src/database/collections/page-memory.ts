@@ -18,19 +18,19 @@ const numberAt = -5
 const nextAt = -4
 /** The last round that has used it. 0: the hand has passed it since. */
 const usedAt = -3
-const heldAt = -2
+const pinnedAt = -2
 /** How many entries its index has. 0: it has no index. */
 const indexedAt = -1
 
 /** A page of 1 KiB can grow past its split in such a block. */
-export const usualRoom = 1120
-const sparesMax = 64
+export const defaultPageCapacity = 1120
+const pooledBlocksMax = 64
 /** For one new page, the hand passes over so many used ones. */
-const chancesMax = 64
+const secondChancesMax = 64
 const bytesMin = 8192
 export const pageMemoryBytesMax: number = 2 ** 31 - 64
 
-const blockBytes = (room: number): number => (room + headerBytes + 63) & -64
+const blockBytes = (capacity: number): number => (capacity + headerBytes + 63) & -64
 
 /**
  * Memory for pages. A hand goes round it, and gives the place of pages that were not used lately to new ones. A page stays while
@@ -47,12 +47,12 @@ export class PageMemory {
   /** Keeps the compiler from dropping the reads of `prefetch`. */
   touched = 0
   #chains: Int32Array
-  #hand = headerBytes
+  #clockHand = headerBytes
   #round = 1
   /** Of the pages that this round has used. */
   #roundBytes = 0
   /** Free blocks of the usual size, which the processor probably still has. */
-  readonly #spares: number[] = []
+  readonly #pooledBlocks: number[] = []
 
   constructor(bytes = 0) {
     this.bytes = new Uint8Array(Math.max(bytesMin, Math.min(bytes, pageMemoryBytesMax) & -64))
@@ -69,7 +69,7 @@ export class PageMemory {
   }
 
   /** This round has used so much that a scan should leave the rest to others. */
-  get isCrowded(): boolean {
+  get isUnderPressure(): boolean {
     return this.#roundBytes > this.bytes.length >> 2
   }
 
@@ -83,12 +83,12 @@ export class PageMemory {
     this.words[(page >> 2) + indexedAt] = 0
   }
 
-  isHeld(page: number): boolean {
-    return this.words[(page >> 2) + heldAt] !== 0
+  isPinned(page: number): boolean {
+    return this.words[(page >> 2) + pinnedAt] !== 0
   }
 
-  setHeld(page: number, isHeld: boolean): void {
-    this.words[(page >> 2) + heldAt] = isHeld ? 1 : 0
+  setPinned(page: number, isPinned: boolean): void {
+    this.words[(page >> 2) + pinnedAt] = isPinned ? 1 : 0
   }
 
   /** 0: it is not here. */
@@ -125,9 +125,9 @@ export class PageMemory {
   }
 
   /** An empty page. With the generation 0 it cannot be found. */
-  add(generation: number, number: number, room: number): number {
-    const size = blockBytes(room)
-    const page = (room === usualRoom && this.#spares.pop()) || this.#allocate(size)
+  add(generation: number, number: number, capacity: number): number {
+    const size = blockBytes(capacity)
+    const page = (capacity === defaultPageCapacity && this.#pooledBlocks.pop()) || this.#allocate(size)
     this.#clear(page, size)
     this.words[(page >> 2) + usedAt] = this.#round
     this.#roundBytes += size
@@ -138,29 +138,29 @@ export class PageMemory {
   free(page: number): void {
     const size = this.words[(page >> 2) + sizeAt]!
     if (this.words[(page >> 2) + generationAt] !== 0) this.#unlink(page)
-    const isSpare = size === usualRoom + headerBytes && this.#spares.length < sparesMax
+    const isPooled = size === defaultPageCapacity + headerBytes && this.#pooledBlocks.length < pooledBlocksMax
     this.words[(page >> 2) + usedAt] = 0
-    this.setHeld(page, isSpare)
-    if (isSpare) this.#spares.push(page)
-    else if (page + size === this.#hand) this.#hand = page
+    this.setPinned(page, isPooled)
+    if (isPooled) this.#pooledBlocks.push(page)
+    else if (page + size === this.#clockHand) this.#clockHand = page
   }
 
   /** Returns the address of the page, which moves if it has less room. */
-  withRoom(page: number, room: number): number {
-    return room + headerBytes <= this.words[(page >> 2) + sizeAt]! ? page : this.#move(page, room)
+  withCapacity(page: number, capacity: number): number {
+    return capacity + headerBytes <= this.words[(page >> 2) + sizeAt]! ? page : this.#move(page, capacity)
   }
 
-  #move(page: number, room: number): number {
+  #move(page: number, capacity: number): number {
     const length = this.lengthOf(page)
     const word = page >> 2
     const moved = this.add(
       this.words[word + generationAt]!,
       this.words[word + numberAt]!,
-      room + Math.min(room >> 2, 4096),
+      capacity + Math.min(capacity >> 2, 4096),
     )
     this.bytes.copyWithin(moved, page, page + length)
     this.setLength(moved, length)
-    this.setHeld(moved, this.isHeld(page))
+    this.setPinned(moved, this.isPinned(page))
     this.free(page)
     return moved
   }
@@ -172,11 +172,11 @@ export class PageMemory {
     return this.words[(page >> 2) + indexedAt] === 0 ? this.#addIndex(page) : page
   }
 
-  #addIndex(given: number): number {
-    const length = this.lengthOf(given)
+  #addIndex(address: number): number {
+    const length = this.lengthOf(address)
     let count = 0
-    for (let at = given; at < given + length; count++) at = readEntry(this.bytes, at)
-    const page = this.withRoom(given, length + 8 * count + 3)
+    for (let at = address; at < address + length; count++) at = readEntry(this.bytes, at)
+    const page = this.withCapacity(address, length + 8 * count + 3)
     for (let i = 0, at = page, index = this.indexOf(page); i < count; i++) {
       at = readEntry(this.bytes, at)
       this.words[index + 2 * i] = firstWordOf(this.bytes, entryParts.keyStart, entryParts.keyEnd)
@@ -202,23 +202,23 @@ export class PageMemory {
     const word = page >> 2
     words[word + sizeAt] = size
     words[word + lengthAt] = words[word + generationAt] = words[word + usedAt] = 0
-    words[word + heldAt] = words[word + indexedAt] = 0
+    words[word + pinnedAt] = words[word + indexedAt] = 0
   }
 
   #allocate(size: number): number {
     const { words } = this
     const end = this.bytes.length + headerBytes
-    let first = this.#hand
+    let first = this.#clockHand
     let page = first
-    for (let laps = 0, chances = chancesMax; page - first < size; ) {
+    for (let laps = 0, secondChances = secondChancesMax; page - first < size; ) {
       if (page === end) {
         if (++laps > 2) break
         first = page = headerBytes
       }
       const word = page >> 2
       const next = page + words[word + sizeAt]!
-      if (words[word + heldAt] !== 0 || words[word + usedAt] === this.#round) first = next
-      else if (words[word + usedAt] !== 0 && chances-- > 0) {
+      if (words[word + pinnedAt] !== 0 || words[word + usedAt] === this.#round) first = next
+      else if (words[word + usedAt] !== 0 && secondChances-- > 0) {
         words[word + usedAt] = 0
         first = next
       } else if (words[word + generationAt] !== 0) {
@@ -228,8 +228,8 @@ export class PageMemory {
       page = next
     }
     if (page - first < size) page = this.#grow(size)
-    this.#hand = first + size
-    if (page > this.#hand) this.#clear(this.#hand, page - this.#hand)
+    this.#clockHand = first + size
+    if (page > this.#clockHand) this.#clear(this.#clockHand, page - this.#clockHand)
     return first
   }
 

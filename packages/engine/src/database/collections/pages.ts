@@ -18,7 +18,7 @@ import {
 import type { CollectionPlace } from './collection-place.js'
 import { PageCache } from './page-cache.js'
 import { pageNotLoaded } from './page-loads.js'
-import { type PageMemory, usualRoom } from './page-memory.js'
+import { defaultPageCapacity, type PageMemory } from './page-memory.js'
 
 const fewPages = 32
 
@@ -52,7 +52,7 @@ export class Pages {
   #firstNew = 0
   #isMarked = false
   readonly #leaves = [0, 0]
-  readonly #changed: number[] = []
+  readonly #dirty: number[] = []
 
   /** `storedKey`: returns that of the head. */
   constructor(place: CollectionPlace, storedKey: () => Uint8Array) {
@@ -84,7 +84,7 @@ export class Pages {
 
   /** Drops what was not written. Afterwards it is like a new one. */
   close(): void {
-    while (this.#changed.length > 0) this.#drop(this.#changed.pop()!)
+    while (this.#dirty.length > 0) this.#drop(this.#dirty.pop()!)
     this.#drop(leafInHead(0))
     this.#drop(leafInHead(1))
     if (this.removed.length > 0) this.removed = []
@@ -109,7 +109,7 @@ export class Pages {
 
   #load(number: number): number {
     const { bytes, valueStart, valueEnd } = this.#borrow(number)
-    const page = this.memory.add(this.generation, number, Math.max(usualRoom, valueEnd - valueStart))
+    const page = this.memory.add(this.generation, number, Math.max(defaultPageCapacity, valueEnd - valueStart))
     this.#fill(page, bytes, valueStart, valueEnd)
     return page
   }
@@ -120,8 +120,8 @@ export class Pages {
   }
 
   #addLeaf(number: number, length: number): number {
-    const page = this.memory.add(0, 0, Math.max(usualRoom, length))
-    this.memory.setHeld(page, true)
+    const page = this.memory.add(0, 0, Math.max(defaultPageCapacity, length))
+    this.memory.setPinned(page, true)
     this.#leaves[~number] = page
     return page
   }
@@ -147,7 +147,7 @@ export class Pages {
 
   /** From the store. */
   #borrow(number: number): BorrowedRecord {
-    if (this.cache.loads.mayWait && this.isOnItsWay(number)) throw pageNotLoaded
+    if (this.cache.loads.mayWait && this.startLoading(number)) throw pageNotLoaded
     this.cache.misses++
     // Never a plain read: the page stays in the cache, where a later command may change it.
     const record = borrowPlain(this.place.hidden, this.key, 0, this.#keyEnd(number), false)
@@ -157,11 +157,11 @@ export class Pages {
   }
 
   /** See `PageLoads.isOnItsWay`. */
-  isOnItsWay(number: number): boolean {
+  startLoading(number: number): boolean {
     return (
       number > 0 &&
       this.memory.peek(this.generation, number) === 0 &&
-      this.cache.loads.isOnItsWay(this.key, this.#keyEnd(number))
+      this.cache.loads.startLoading(this.key, this.#keyEnd(number))
     )
   }
 
@@ -179,9 +179,9 @@ export class Pages {
 
   // Changing
 
-  #noteChange(): void {
+  #markChanged(): void {
     this.cache.changes++
-    if (this.#isMarked) this.cache.forget(this.key, idAt)
+    if (this.#isMarked) this.cache.invalidate(this.key, idAt)
     this.#isMarked = false
   }
 
@@ -189,11 +189,11 @@ export class Pages {
   change(number: number): number {
     const { memory } = this
     const page = this.find(number) || this.at(number)
-    this.#noteChange()
-    if (memory.isHeld(page)) return page
-    memory.setHeld(page, true)
+    this.#markChanged()
+    if (memory.isPinned(page)) return page
+    memory.setPinned(page, true)
     this.cache.changedBytes += memory.lengthOf(page)
-    this.#changed.push(number)
+    this.#dirty.push(number)
     this.place.onPage?.()
     return page
   }
@@ -204,7 +204,7 @@ export class Pages {
     let page = this.change(number)
     const before = memory.lengthOf(page)
     const length = before + gap - (end - start)
-    page = memory.withRoom(page, length)
+    page = memory.withCapacity(page, length)
     if (number < 0) this.#leaves[~number] = page
     if (end < before && length !== before) memory.bytes.copyWithin(page + start + gap, page + end, page + before)
     memory.setLength(page, length)
@@ -215,9 +215,9 @@ export class Pages {
   /** Makes a page longer that is changed already, and still at this address. False: it is not, or the bytes and `wideBytes` more do not fit. */
   extend(number: number, page: number, added: number): boolean {
     const { memory } = this
-    if (memory.peek(this.generation, number) !== page || !memory.isHeld(page)) return false
+    if (memory.peek(this.generation, number) !== page || !memory.isPinned(page)) return false
     const length = memory.lengthOf(page) + added
-    if (length > this.pageBytes || length + wideBytes > usualRoom) return false
+    if (length > this.pageBytes || length + wideBytes > defaultPageCapacity) return false
     memory.setLength(page, length)
     this.cache.changedBytes += added
     return true
@@ -228,7 +228,7 @@ export class Pages {
     const { memory } = this
     if (this.nextPage === 0) this.begin(this.place.newId(), 1)
     const number = this.nextPage++
-    const page = memory.add(this.generation, number, Math.max(usualRoom, end - start))
+    const page = memory.add(this.generation, number, Math.max(defaultPageCapacity, end - start))
     if (end > start) memory.bytes.copyWithin(page, start, end)
     memory.setLength(page, end - start)
     this.change(number)
@@ -237,7 +237,7 @@ export class Pages {
 
   /** Gives it all its bytes, without reading it. */
   set(number: number, source: Uint8Array): void {
-    if (number > 0 && this.find(number) === 0) this.memory.add(this.generation, number, usualRoom)
+    if (number > 0 && this.find(number) === 0) this.memory.add(this.generation, number, defaultPageCapacity)
     this.#fill(this.splice(number, 0, 0, source.length), source, 0, source.length)
   }
 
@@ -249,16 +249,16 @@ export class Pages {
   }
 
   remove(number: number): void {
-    this.#noteChange()
+    this.#markChanged()
     this.#drop(number)
     if (number > 0 && number < this.#firstNew) this.removed.push(number)
   }
 
   /** Of many pages that the store has as they are, the memory is not freed: nothing finds them any more, so they make room later. */
   removeAll(numbers: readonly number[]): void {
-    const changed = this.#changed
-    if (numbers.length > fewPages && changed.length <= fewPages && !changed.some((each) => numbers.includes(each))) {
-      this.#noteChange()
+    const dirty = this.#dirty
+    if (numbers.length > fewPages && dirty.length <= fewPages && !dirty.some((each) => numbers.includes(each))) {
+      this.#markChanged()
       this.removed.push(...numbers)
     } else for (const number of numbers) this.remove(number)
   }
@@ -270,7 +270,7 @@ export class Pages {
   }
 
   /** Goes on under a new id, with only these pages. All records of the old id are left to the collector. */
-  moveOut(numbers: readonly number[]): void {
+  moveToNewId(numbers: readonly number[]): void {
     for (const number of numbers) this.change(number)
     this.key.set(this.place.newId(), idAt)
     this.#firstNew = 0
@@ -279,23 +279,23 @@ export class Pages {
 
   // Storing
 
-  /** Writes each changed page once. `isOwned`: the collection has a head afterwards. */
-  write(isOwned: boolean): void {
+  /** Writes each changed page once. `hasHead`: the collection has a head afterwards. */
+  write(hasHead: boolean): void {
     const { memory, place, key, removed } = this
-    const changed = this.#changed
+    const dirty = this.#dirty
     while (removed.length > 0) {
       place.onPage?.()
       place.hidden.deleteFrom(key, 0, this.#keyEnd(removed.pop()!))
     }
-    for (; changed.length > 0; changed.pop()) {
-      const number = changed[changed.length - 1]!
+    for (; dirty.length > 0; dirty.pop()) {
+      const number = dirty[dirty.length - 1]!
       const page = this.find(number)
       if (page === 0) continue
       this.put(number, memory.bytes, page, page + memory.lengthOf(page))
-      memory.setHeld(page, false)
+      memory.setPinned(page, false)
     }
-    if (isOwned !== this.#firstNew > 0) this.#writeOwner(isOwned)
-    this.#firstNew = isOwned ? this.nextPage : 0
+    if (hasHead !== this.#firstNew > 0) this.#writeOwner(hasHead)
+    this.#firstNew = hasHead ? this.nextPage : 0
   }
 
   /** Straight to the store. */
@@ -305,11 +305,11 @@ export class Pages {
     this.place.hidden.putFrom(this.key, 0, this.#keyEnd(number), source, start, end, 0, valueTag.page, 0)
   }
 
-  #writeOwner(isOwned: boolean): void {
+  #writeOwner(hasHead: boolean): void {
     const { hidden } = this.place
     const key = inSpace(this.prefix, hiddenSpace.owner)
     const value = this.#storedKey()
-    if (isOwned) hidden.putFrom(key, 0, key.length, value, 0, value.length, 0, valueTag.page, 0)
+    if (hasHead) hidden.putFrom(key, 0, key.length, value, 0, value.length, 0, valueTag.page, 0)
     else hidden.deleteFrom(key, 0, key.length)
   }
 }

@@ -1,12 +1,12 @@
 import { compareSlices, viewOf } from '../../bytes/bytes.js'
-import { copyViewed, wideBytes } from '../../bytes/copy-bytes.js'
+import { copyWithViews, wideBytes } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import type { Collection, CollectionPlace } from './collection.js'
 import { hashBytes, scoreBytes, writeScore } from './collection-format.js'
 import { Scratch } from './scratch.js'
 import type { TreeCursor } from './tree-cursor.js'
 
-interface Numbered {
+interface SortKeys {
   readonly numbers: Float64Array
   readonly indexes: Int32Array
 }
@@ -14,7 +14,7 @@ interface Numbered {
 /** To merge so many members counts as reading a page. */
 const mergedPerPage = 256
 
-const hashed = new Scratch()
+const hashedKey = new Scratch()
 
 /** Collects different members with their scores, as the keys of the first tree of a sorted set, one behind the other. */
 export class ScoredList {
@@ -33,15 +33,15 @@ export class ScoredList {
   /** The member is the key that the cursor shows, without so many first bytes. */
   add({ bytes, view, keyStart, keyEnd }: TreeCursor, skipped: number, score: number): void {
     const at = this.bounds[this.#scores.length]!
-    const room = at + scoreBytes + keyEnd - keyStart + wideBytes
-    if (room > this.bytes.length) {
+    const capacity = at + scoreBytes + keyEnd - keyStart + wideBytes
+    if (capacity > this.bytes.length) {
       const old = this.bytes
-      this.bytes = new Uint8Array(2 * room)
+      this.bytes = new Uint8Array(2 * capacity)
       this.bytes.set(old)
       this.view = viewOf(this.bytes)
     }
     writeScore(this.view, at, score)
-    this.bounds.push(copyViewed(bytes, view, keyStart + skipped, keyEnd, this.bytes, this.view, at + scoreBytes))
+    this.bounds.push(copyWithViews(bytes, view, keyStart + skipped, keyEnd, this.bytes, this.view, at + scoreBytes))
     this.#scores.push(score)
   }
 
@@ -58,8 +58,8 @@ export class ScoredList {
   /** A merge sort that moves each number with its index, since looking it up would miss the cache of the processor. */
   #sorted(numbers: Float64Array): Int32Array {
     const { length } = numbers
-    let from: Numbered = { numbers, indexes: new Int32Array(length) }
-    let to: Numbered = { numbers: new Float64Array(length), indexes: new Int32Array(length) }
+    let from: SortKeys = { numbers, indexes: new Int32Array(length) }
+    let to: SortKeys = { numbers: new Float64Array(length), indexes: new Int32Array(length) }
     let starts = [0]
     for (let i = 1; i < length; i++) {
       from.indexes[i] = i
@@ -73,16 +73,16 @@ export class ScoredList {
     return from.indexes
   }
 
-  #merge(from: Numbered, to: Numbered, start: number, middle: number, end: number): void {
+  #merge(from: SortKeys, to: SortKeys, start: number, middle: number, end: number): void {
     for (let at = start, left = start, right = middle; at < end; at++) {
       if (at % mergedPerPage === 0) this.#place.onPage?.()
-      const taken = right === end || (left < middle && this.#isBefore(from, left, right)) ? left++ : right++
-      to.numbers[at] = from.numbers[taken]!
-      to.indexes[at] = from.indexes[taken]!
+      const picked = right === end || (left < middle && this.#isBefore(from, left, right)) ? left++ : right++
+      to.numbers[at] = from.numbers[picked]!
+      to.indexes[at] = from.indexes[picked]!
     }
   }
 
-  #isBefore({ numbers, indexes }: Numbered, first: number, second: number): boolean {
+  #isBefore({ numbers, indexes }: SortKeys, first: number, second: number): boolean {
     if (numbers[first] !== numbers[second]) return numbers[first]! < numbers[second]!
     const { bytes, bounds } = this
     const a = indexes[first]!
@@ -100,10 +100,10 @@ export class ScoredList {
     for (let i = 0; i < hashes.length; i++) hashes[i] = hashKey(bytes, bounds[i]! + scoreBytes, bounds[i + 1]!)
     for (const index of this.#sorted(new Float64Array(hashes))) {
       const start = bounds[index]!
-      hashed.withRoom(hashBytes + bounds[index + 1]! - start)
-      hashed.view.setUint32(0, hashes[index]!)
-      const keyEnd = hashed.copyViewed(this, start + scoreBytes, bounds[index + 1]!, hashBytes)
-      byName!.append(hashed, 0, keyEnd, hashed.copyViewed(this, start, start + scoreBytes, keyEnd))
+      hashedKey.withCapacity(hashBytes + bounds[index + 1]! - start)
+      hashedKey.view.setUint32(0, hashes[index]!)
+      const keyEnd = hashedKey.copyWithViews(this, start + scoreBytes, bounds[index + 1]!, hashBytes)
+      byName!.append(hashedKey, 0, keyEnd, hashedKey.copyWithViews(this, start, start + scoreBytes, keyEnd))
     }
   }
 }

@@ -1,10 +1,10 @@
 import { viewOf } from '../../bytes/bytes.js'
-import { copyBytes, copyViewed, wideBytes } from '../../bytes/copy-bytes.js'
+import { copyBytes, copyWithViews, wideBytes } from '../../bytes/copy-bytes.js'
 
-const usualBytes = 32 << 10
+const defaultBytes = 32 << 10
 export const loopedBytesMax = 64
 
-export interface Viewed {
+export interface BytesWithView {
   readonly bytes: Uint8Array
   /** Of `bytes`. */
   readonly view: DataView
@@ -16,10 +16,10 @@ export class Scratch {
   view: DataView = viewOf(this.bytes)
 
   /** Returns `bytes`, whose content may be lost. */
-  withRoom(length: number): Uint8Array {
-    const wanted = Math.max(usualBytes, length + wideBytes)
-    if (this.bytes.length !== wanted) {
-      this.bytes = new Uint8Array(wanted)
+  withCapacity(length: number): Uint8Array {
+    const capacity = Math.max(defaultBytes, length + wideBytes)
+    if (this.bytes.length !== capacity) {
+      this.bytes = new Uint8Array(capacity)
       this.view = viewOf(this.bytes)
     }
     return this.bytes
@@ -34,7 +34,7 @@ export class Scratch {
   }
 
   /** Returns where the copy ends. It may overwrite some bytes after that. */
-  copyViewed(source: Viewed, start: number, end: number, at: number): number {
-    return copyViewed(source.bytes, source.view, start, end, this.bytes, this.view, at)
+  copyWithViews(source: BytesWithView, start: number, end: number, at: number): number {
+    return copyWithViews(source.bytes, source.view, start, end, this.bytes, this.view, at)
   }
 }

@@ -12,19 +12,19 @@ const rebuiltShare = 8
 const rebuiltCountMin = 32
 
 /** A key of the first tree. */
-const scored = new Scratch()
+const scoreKey = new Scratch()
 
 /** Returns where it ends. */
 function writeScored(score: number, member: Uint8Array, start: number, end: number): number {
-  scored.withRoom(scoreBytes + end - start)
-  writeScore(scored.view, 0, score)
-  return scored.copy(member, start, end, scoreBytes)
+  scoreKey.withCapacity(scoreBytes + end - start)
+  writeScore(scoreKey.view, 0, score)
+  return scoreKey.copy(member, start, end, scoreBytes)
 }
 
 /** Of a key of the first tree, or a value of the second. */
 export function scoreOf(bytes: Buffer): number {
-  copyBytes(bytes, 0, scoreBytes, scored.withRoom(scoreBytes), 0)
-  return scoreAt(scored.view, 0)
+  copyBytes(bytes, 0, scoreBytes, scoreKey.withCapacity(scoreBytes), 0)
+  return scoreAt(scoreKey.view, 0)
 }
 
 export interface ScoredMember {
@@ -68,21 +68,21 @@ export class SortedMembers {
     const { cursor } = this.byScore
     if (old !== undefined) this.#deleteScored(old, member, start, end)
     const keyEnd = writeScored(score, member, start, end)
-    const key = scored.bytes
+    const key = scoreKey.bytes
     cursor.put(cursor.seek(key, 0, keyEnd), key, 0, keyEnd, key, 0, 0)
     this.byName.putFound(old !== undefined, key, 0, scoreBytes)
   }
 
   #deleteScored(score: number, member: Uint8Array, start: number, end: number): void {
     const keyEnd = writeScored(score, member, start, end)
-    if (!this.byScore.cursor.seek(scored.bytes, 0, keyEnd)) throw damagedCollection('its trees differ')
+    if (!this.byScore.cursor.seek(scoreKey.bytes, 0, keyEnd)) throw damagedCollection('its trees differ')
     this.byScore.cursor.remove()
   }
 
   /** Reads the pages that `putFound` with this score will need. A wait for one in the middle of a change costs the cached ones. */
   lookAt(member: Uint8Array, start: number, end: number, score: number): void {
     const keyEnd = writeScored(score, member, start, end)
-    this.byScore.cursor.seek(scored.bytes, 0, keyEnd)
+    this.byScore.cursor.seek(scoreKey.bytes, 0, keyEnd)
   }
 
   /** Returns whether it was there. */
@@ -125,12 +125,12 @@ export class SortedMembers {
   }
 
   /** Removes up to so many of the lowest members, or of the highest, and returns them. */
-  pop(wanted: number, isBack: boolean): ScoredMember[] {
-    const count = Math.min(wanted, this.size)
-    const rank = isBack ? this.size - count : 0
-    const taken = [...this.range(rank, count, isBack)]
+  pop(countMax: number, isReverse: boolean): ScoredMember[] {
+    const count = Math.min(countMax, this.size)
+    const rank = isReverse ? this.size - count : 0
+    const popped = [...this.range(rank, count, isReverse)]
     this.deleteAt(rank, count)
-    return taken
+    return popped
   }
 
   /** How many come before a member with this score. Without `member`: how many have a lower score. */
@@ -143,20 +143,20 @@ export class SortedMembers {
   rankAfter(score: number): number {
     if (score === Number.POSITIVE_INFINITY) return this.size
     // Adds 1 to the bytes of the score.
-    for (let at = writeScored(score, noPage, 0, 0) - 1; ++scored.bytes[at]! > 255; ) at--
+    for (let at = writeScored(score, noPage, 0, 0) - 1; ++scoreKey.bytes[at]! > 255; ) at--
     return this.#rankOfScored(scoreBytes)
   }
 
   #rankOfScored(keyEnd: number): number {
-    this.byScore.cursor.seek(scored.bytes, 0, keyEnd)
+    this.byScore.cursor.seek(scoreKey.bytes, 0, keyEnd)
     return this.byScore.cursor.rank()
   }
 
-  /** The members with the `count` ranks from this one on, which must exist. `isBack`: the highest first. */
-  *range(rank: number, count: number, isBack = false): Generator<ScoredMember, undefined> {
+  /** The members with the `count` ranks from this one on, which must exist. `isReverse`: the highest first. */
+  *range(rank: number, count: number, isReverse = false): Generator<ScoredMember, undefined> {
     if (count <= 0) return
-    const cursor = this.byScore.cursorAt(isBack ? rank + count : rank)
-    for (let i = 0; i < count && (isBack ? cursor.previous() : cursor.next()); i++) {
+    const cursor = this.byScore.cursorAt(isReverse ? rank + count : rank)
+    for (let i = 0; i < count && (isReverse ? cursor.previous() : cursor.next()); i++) {
       const { bytes, view, keyStart, keyEnd } = cursor
       yield { member: copyOf(bytes, keyStart + scoreBytes, keyEnd), score: scoreAt(view, keyStart) }
     }

@@ -24,7 +24,7 @@ export interface PendingEntry {
   readonly deliveries: number
 }
 
-function counted(name: Uint8Array): Buffer {
+function lengthPrefixed(name: Uint8Array): Buffer {
   const bytes = Buffer.allocUnsafe(4 + name.length)
   bytes.set(name, bytes.writeUInt32BE(name.length))
   return bytes
@@ -33,7 +33,12 @@ function counted(name: Uint8Array): Buffer {
 const keyOf = (first: number, ...parts: Uint8Array[]) => Buffer.concat([Uint8Array.of(first), ...parts])
 
 /** Up to `limit` entries whose keys have the prefix, and then at least `from`. The keys come without the prefix. */
-function under(tree: Tree, prefix: Buffer, from: Uint8Array = noPage, limit = Number.POSITIVE_INFINITY): TreeEntry[] {
+function entriesUnder(
+  tree: Tree,
+  prefix: Buffer,
+  from: Uint8Array = noPage,
+  limit = Number.POSITIVE_INFINITY,
+): TreeEntry[] {
   const found: TreeEntry[] = []
   for (const { key, value } of tree.from(Buffer.concat([prefix, from]))) {
     if (found.length >= limit || !key.subarray(0, prefix.length).equals(prefix)) break
@@ -77,7 +82,7 @@ export class StreamGroup {
   }
 
   static all(stream: Stream): StreamGroup[] {
-    return under(stream.collection.trees[1]!, keyOf(kind.group)).map(
+    return entriesUnder(stream.collection.trees[1]!, keyOf(kind.group)).map(
       ({ key, value }) => new StreamGroup(stream, key, value),
     )
   }
@@ -87,7 +92,7 @@ export class StreamGroup {
     this.stream = stream
     this.name = name
     this.#tree = stream.collection.trees[1]!
-    this.#prefix = counted(name)
+    this.#prefix = lengthPrefixed(name)
     if (stored === undefined) return
     const read = stored.readDoubleLE(0)
     this.read = read < 0 ? undefined : read
@@ -132,7 +137,7 @@ export class StreamGroup {
   }
 
   consumers(): Consumer[] {
-    return under(this.#tree, keyOf(kind.consumer, this.#prefix)).map(consumerOf)
+    return entriesUnder(this.#tree, keyOf(kind.consumer, this.#prefix)).map(consumerOf)
   }
 
   /** Returns whether it is new. `isActive`: it gets pending entries. */
@@ -164,8 +169,8 @@ export class StreamGroup {
     const prefix =
       consumer === undefined
         ? keyOf(kind.pending, this.#prefix)
-        : keyOf(kind.pendingOfConsumer, this.#prefix, counted(consumer))
-    return under(this.#tree, prefix, encodeStreamId(first), limit).flatMap(({ key, value }) => {
+        : keyOf(kind.pendingOfConsumer, this.#prefix, lengthPrefixed(consumer))
+    return entriesUnder(this.#tree, prefix, encodeStreamId(first), limit).flatMap(({ key, value }) => {
       const id = decodeStreamId(key)
       return id > last ? [] : [consumer === undefined ? pendingOf(id, value) : this.pending(id)!]
     })
@@ -183,8 +188,8 @@ export class StreamGroup {
   deliver({ id, consumer, deliveredMs, deliveries }: PendingEntry): void {
     const before = this.pending(id)?.consumer
     if (before?.equals(consumer) !== true) {
-      if (before !== undefined) this.#count(before, id, -1)
-      this.#count(consumer, id, 1)
+      if (before !== undefined) this.#adjustPending(before, id, -1)
+      this.#adjustPending(consumer, id, 1)
     }
     const value = Buffer.concat([encodeNumbers(deliveredMs, deliveries), consumer])
     this.#tree.put(keyOf(kind.pending, this.#prefix, encodeStreamId(id)), value)
@@ -194,12 +199,12 @@ export class StreamGroup {
   acknowledge(id: StreamId): boolean {
     const found = this.pending(id)
     if (found === undefined) return false
-    this.#count(found.consumer, id, -1)
+    this.#adjustPending(found.consumer, id, -1)
     return this.#tree.delete(keyOf(kind.pending, this.#prefix, encodeStreamId(id)))
   }
 
-  #count(name: Buffer, id: StreamId, change: 1 | -1): void {
-    const key = keyOf(kind.pendingOfConsumer, this.#prefix, counted(name), encodeStreamId(id))
+  #adjustPending(name: Buffer, id: StreamId, change: 1 | -1): void {
+    const key = keyOf(kind.pendingOfConsumer, this.#prefix, lengthPrefixed(name), encodeStreamId(id))
     if (change > 0) this.#tree.put(key, noPage)
     else this.#tree.delete(key)
     const consumer = this.consumer(name)!

@@ -1,6 +1,6 @@
 import { copyBytes } from '../../bytes/copy-bytes.js'
 import type { Collection } from './collection.js'
-import { entryBytes, entryParts, newPage, readEntry, writeLengths } from './collection-format.js'
+import { allocatePooled, entryBytes, entryParts, readEntry, writeLengths } from './collection-format.js'
 import { Scratch } from './scratch.js'
 import type { Tree, TreeEntry } from './tree.js'
 
@@ -19,26 +19,26 @@ const deletedIdAt = idBytes
 const addedAt = 2 * idBytes
 const attributesLength = addedAt + 8
 
-const pairs = new Scratch()
+const entryScratch = new Scratch()
 
 /** The methods of `Buffer` for such numbers take several times as long. */
 const idView = new DataView(new ArrayBuffer(idBytes))
-const idRoom = new Uint8Array(idView.buffer)
+const idScratch = new Uint8Array(idView.buffer)
 
 function writeStreamId(bytes: Uint8Array, at: number, id: StreamId): void {
   idView.setBigUint64(0, id >> 64n)
   idView.setBigUint64(8, id)
-  copyBytes(idRoom, 0, idBytes, bytes, at)
+  copyBytes(idScratch, 0, idBytes, bytes, at)
 }
 
 export function encodeStreamId(id: StreamId): Buffer {
-  const bytes = newPage(idBytes)
+  const bytes = allocatePooled(idBytes)
   writeStreamId(bytes, 0, id)
   return bytes
 }
 
 export function decodeStreamId(bytes: Uint8Array, at = 0): StreamId {
-  copyBytes(bytes, at, at + idBytes, idRoom, 0)
+  copyBytes(bytes, at, at + idBytes, idScratch, 0)
   return (idView.getBigUint64(0) << 64n) | idView.getBigUint64(8)
 }
 
@@ -93,13 +93,13 @@ export class Stream {
 
   /** How many entries it has ever had. */
   get added(): number {
-    copyBytes(this.collection.attributeBytes, addedAt, attributesLength, idRoom, 0)
+    copyBytes(this.collection.attributeBytes, addedAt, attributesLength, idScratch, 0)
     return idView.getFloat64(0, true)
   }
 
   set added(count: number) {
     idView.setFloat64(0, count, true)
-    copyBytes(idRoom, 0, 8, this.collection.attributeBytes, addedAt)
+    copyBytes(idScratch, 0, 8, this.collection.attributeBytes, addedAt)
   }
 
   store(): void {
@@ -127,13 +127,13 @@ export class Stream {
     let length = idBytes
     for (let i = 2 * first; i < 2 * end; i += 4)
       length += entryBytes(bounds[i + 1]! - bounds[i]!, bounds[i + 3]! - bounds[i + 2]!)
-    const bytes = pairs.withRoom(length)
+    const bytes = entryScratch.withCapacity(length)
     for (let i = 2 * first, at = copyBytes(id, 0, idBytes, bytes, 0); i < 2 * end; i += 4) {
       at = writeLengths(bytes, at, bounds[i + 1]! - bounds[i]!, bounds[i + 3]! - bounds[i + 2]!)
-      at = pairs.copy(source, bounds[i]!, bounds[i + 1]!, at)
-      at = pairs.copy(source, bounds[i + 2]!, bounds[i + 3]!, at)
+      at = entryScratch.copy(source, bounds[i]!, bounds[i + 1]!, at)
+      at = entryScratch.copy(source, bounds[i + 2]!, bounds[i + 3]!, at)
     }
-    this.#tree.append(pairs, 0, idBytes, length)
+    this.#tree.append(entryScratch, 0, idBytes, length)
     copyBytes(id, 0, idBytes, this.collection.attributeBytes, 0)
     this.added++
   }
@@ -163,27 +163,27 @@ export class Stream {
     return removed
   }
 
-  /** Up to `limit` entries from `first` to `last`. `isBack`: the highest first. */
+  /** Up to `limit` entries from `first` to `last`. `isReverse`: the highest first. */
   range(
     first: StreamId,
     last: StreamId,
     limit: number,
-    isBack = false,
+    isReverse = false,
   ): { count: number; entries: Iterable<StreamEntry> } {
-    const { rank, count } = this.ranks(first, last, limit, isBack)
+    const { rank, count } = this.ranks(first, last, limit, isReverse)
     if (count === 0) return { count, entries: [] }
     return {
       count,
-      entries: firstEntries(isBack ? this.#tree.beforeRank(rank + count) : this.#tree.fromRank(rank), count),
+      entries: firstEntries(isReverse ? this.#tree.beforeRank(rank + count) : this.#tree.fromRank(rank), count),
     }
   }
 
   /** How many entries `range` has, and the lowest of their ranks. */
-  ranks(first: StreamId, last: StreamId, limit: number, isBack = false): { rank: number; count: number } {
+  ranks(first: StreamId, last: StreamId, limit: number, isReverse = false): { rank: number; count: number } {
     const to = this.rankOf(last + 1n)
     const from = first === 0n ? 0 : this.rankOf(first)
     const count = Math.max(0, Math.min(limit, to - from))
-    return { rank: isBack ? to - count : from, count }
+    return { rank: isReverse ? to - count : from, count }
   }
 
   /** Whether `delete` has left a gap at this id or after it. */

@@ -30,9 +30,9 @@ export function loadSubtrees(
 ): number {
   let left = count
   for (let i = 0; i < roots.length && left > 0; i++) {
-    const isOnItsWay = pages.isOnItsWay(roots[i]!)
+    const isLoading = pages.startLoading(roots[i]!)
     if (level === lowest) left--
-    else if (isOnItsWay) left -= childrenEstimate
+    else if (isLoading) left -= childrenEstimate
     else left = loadSubtrees(pages, childrenOf(pages, roots[i]!), level - 1, lowest, left)
   }
   return left
@@ -62,17 +62,17 @@ const goldenRatio = 0.618034
 export function estimateSubtrees(pages: Pages, roots: readonly number[], level: number, leaves: number): number {
   const length = Math.min(roots.length, leaves)
   const step = roots.length / length
-  const chosen = Array.from({ length }, (_, i) => roots[Math.floor(step * (i + (((i + 1) * goldenRatio) % 1)))]!)
-  awaitSubtrees(pages, chosen, level, level)
+  const sampled = Array.from({ length }, (_, i) => roots[Math.floor(step * (i + (((i + 1) * goldenRatio) % 1)))]!)
+  awaitSubtrees(pages, sampled, level, level)
   let bytes = 0
-  for (const number of chosen) {
+  for (const number of sampled) {
     const { valueStart, valueEnd } = pages.peek(number)
     bytes += pageOverheadBytes + valueEnd - valueStart
   }
   if (level > 0)
     bytes += estimateSubtrees(
       pages,
-      chosen.flatMap((number) => childrenOf(pages, number)),
+      sampled.flatMap((number) => childrenOf(pages, number)),
       level - 1,
       leaves,
     )

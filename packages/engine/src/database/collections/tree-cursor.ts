@@ -9,7 +9,7 @@ import {
   readEntry,
   type TreeRoot,
 } from './collection-format.js'
-import { entryBefore, membersOf } from './page-split.js'
+import { countMembers, entryBefore } from './page-split.js'
 import type { Pages } from './pages.js'
 import { childrenOf, loadedPagesMax, loadSubtrees } from './subtrees.js'
 
@@ -32,7 +32,7 @@ export class TreeCursor {
   protected readonly root: TreeRoot
   protected readonly pages: Pages
   /** The pages on the way from the leaf up to the root, and where in each inner one the link ends that leads here. */
-  protected readonly numbers: number[] = [0, 0, 0, 0]
+  protected readonly pathPages: number[] = [0, 0, 0, 0]
   protected readonly linkEnds: number[] = [0, 0, 0, 0]
   /** The leaf in `bytes`, and the position. */
   protected start = 0
@@ -44,9 +44,9 @@ export class TreeCursor {
   /** Of the position. -1: not known. */
   protected knownRank = -1
   /** Leaves that it has passed since the search. */
-  #steps = 0
+  #leavesVisited = 0
   /** For `previous`: where the entries before the position begin, and how many they are. */
-  readonly #earlier: number[] = []
+  readonly #earlierOffsets: number[] = []
   #earlierCount = 0
   /** Has the leaf of a long scan, which would push all other pages out of the cache. */
   #copy: { readonly bytes: Uint8Array; readonly view: DataView } | undefined
@@ -75,21 +75,21 @@ export class TreeCursor {
     this.#earlierCount = 0
   }
 
-  #arrive(number: number): void {
-    this.numbers[0] = number
-    this.#steps = 0
+  #enterLeaf(number: number): void {
+    this.pathPages[0] = number
+    this.#leavesVisited = 0
     this.enter(this.pages.at(number), 0)
   }
 
-  #leave(): void {
+  #resetPath(): void {
     this.isFirst = this.isLast = true
     this.knownRank = -1
   }
 
   /** Notes the link that ends at `end`, and returns its child. */
-  #follow(level: number, number: number, page: number, end: number, isFirst: boolean): number {
+  #followLink(level: number, number: number, page: number, end: number, isFirst: boolean): number {
     const { memory } = this.pages
-    this.numbers[level] = number
+    this.pathPages[level] = number
     this.linkEnds[level] = end - page
     this.isFirst &&= isFirst
     this.isLast &&= end - page === memory.lengthOf(page)
@@ -125,7 +125,7 @@ export class TreeCursor {
     const { memory } = pages
     let number = this.root.root
     pages.cache.loads.searches++
-    this.#leave()
+    this.#resetPath()
     for (let level = this.root.height; level > 0; level--) {
       const page = memory.withIndex(pages.at(number))
       const { bytes, words } = memory
@@ -143,16 +143,16 @@ export class TreeCursor {
         if (isAbove) high = middle - 1
         else low = middle
       }
-      number = this.#follow(level, number, page, page + words[index + 2 * low + 1]!, low === 0)
+      number = this.#followLink(level, number, page, page + words[index + 2 * low + 1]!, low === 0)
     }
     memory.prefetch(pages.generation, number)
-    this.#arrive(number)
+    this.#enterLeaf(number)
   }
 
   /** As `seek`, in a leaf in the head whose entries may have any order. Without the key it goes to the end. */
   seekInHead(key: Uint8Array, start: number, end: number): boolean {
-    this.#leave()
-    this.#arrive(this.root.root)
+    this.#resetPath()
+    this.#enterLeaf(this.root.root)
     for (; this.at < this.stop; this.at = this.end) {
       this.read()
       if (sameSlices(this.bytes, this.keyStart, this.keyEnd, key, start, end)) return true
@@ -164,7 +164,7 @@ export class TreeCursor {
   seekRank(rank: number): void {
     const { count } = this.root
     if (rank === this.knownRank && (this.at < this.stop || rank === count)) {
-      this.enter(this.pages.at(this.numbers[0]!), this.at - this.start)
+      this.enter(this.pages.at(this.pathPages[0]!), this.at - this.start)
       return
     }
     if (rank > 0 && rank >= count - 1) {
@@ -187,7 +187,7 @@ export class TreeCursor {
     let number = root.root
     let left = rank
     pages.cache.loads.searches++
-    this.#leave()
+    this.#resetPath()
     for (let level = root.height; level > 0; level--) {
       const page = pages.at(number)
       const { bytes } = pages.memory
@@ -200,28 +200,28 @@ export class TreeCursor {
         end = readEntry(bytes, end)
         below = countBefore(bytes, end)
       }
-      number = this.#follow(level, number, page, end, end === firstEnd)
+      number = this.#followLink(level, number, page, end, end === firstEnd)
     }
-    this.#arrive(number)
+    this.#enterLeaf(number)
     return left
   }
 
   #descendToLast(): void {
     const { pages } = this
     let number = this.root.root
-    this.#leave()
+    this.#resetPath()
     for (let level = this.root.height; level > 0; level--) {
       const page = pages.at(number)
-      number = this.#follow(level, number, page, page + pages.memory.lengthOf(page), false)
+      number = this.#followLink(level, number, page, page + pages.memory.lengthOf(page), false)
     }
-    this.#arrive(number)
+    this.#enterLeaf(number)
   }
 
   /** Entries of pages that are half full are chosen twice as often as those of full ones. The tree must not be empty. */
   seekRandom(random: () => number): void {
     this.pages.cache.loads.searches++
     for (let tries = 1; !this.#descendAtRandom(random) && tries < randomTriesMax; ) tries++
-    this.#skip(Math.floor(random() * membersOf(this.bytes, this.start, this.stop, true)))
+    this.#skip(Math.floor(random() * countMembers(this.bytes, this.start, this.stop, true)))
     this.read()
   }
 
@@ -231,15 +231,21 @@ export class TreeCursor {
     const { memory } = pages
     let number = this.root.root
     let chance = 1
-    this.#leave()
+    this.#resetPath()
     for (let level = this.root.height; level > 0; level--) {
       const page = memory.withIndex(pages.at(number))
       const link = Math.floor(random() * memory.entriesOf(page))
-      number = this.#follow(level, number, page, page + memory.words[memory.indexOf(page) + 2 * link + 1]!, link === 0)
+      number = this.#followLink(
+        level,
+        number,
+        page,
+        page + memory.words[memory.indexOf(page) + 2 * link + 1]!,
+        link === 0,
+      )
       if (level === 1) memory.prefetch(pages.generation, number)
       chance *= Math.min(1, (2 * memory.lengthOf(pages.at(number))) / pages.pageBytes)
     }
-    this.#arrive(number)
+    this.#enterLeaf(number)
     return chance === 1 || random() < chance
   }
 
@@ -251,11 +257,11 @@ export class TreeCursor {
   /** After a search in a counted tree: how many entries are before the position. */
   rank(): number {
     const { pages, root } = this
-    let rank = membersOf(this.bytes, this.start, this.at, true) + (this.isFirst ? 0 : root.lackingFirst)
+    let rank = countMembers(this.bytes, this.start, this.at, true) + (this.isFirst ? 0 : root.lackingFirst)
     for (let level = 1; level <= root.height; level++) {
-      const page = pages.find(this.numbers[level]!)
+      const page = pages.find(this.pathPages[level]!)
       const end = page + this.linkEnds[level]!
-      rank += membersOf(pages.memory.bytes, page, end, false) - countBefore(pages.memory.bytes, end)
+      rank += countMembers(pages.memory.bytes, page, end, false) - countBefore(pages.memory.bytes, end)
     }
     this.knownRank = rank
     return rank
@@ -275,7 +281,7 @@ export class TreeCursor {
   /** Shows the entry at the position, and goes behind it. False: there is none. */
   next(): boolean {
     this.knownRank = -1
-    if (this.at >= this.stop && !this.#step(false)) return false
+    if (this.at >= this.stop && !this.#stepToSibling(false)) return false
     this.read()
     this.at = this.end
     return true
@@ -284,55 +290,56 @@ export class TreeCursor {
   /** Goes to the entry before the position, and shows it. False: there is none. Do not mix it with `next`. */
   previous(): boolean {
     this.knownRank = -1
-    if (this.at === this.start && !this.#step(true)) return false
+    if (this.at === this.start && !this.#stepToSibling(true)) return false
     if (this.#earlierCount === 0)
-      for (let at = this.start; at < this.at; at = readEntry(this.bytes, at)) this.#earlier[this.#earlierCount++] = at
-    this.at = this.#earlier[--this.#earlierCount] ?? this.stop
+      for (let at = this.start; at < this.at; at = readEntry(this.bytes, at))
+        this.#earlierOffsets[this.#earlierCount++] = at
+    this.at = this.#earlierOffsets[--this.#earlierCount] ?? this.stop
     this.read()
     return true
   }
 
   /** `previous` or `next`, where the counts say that there is an entry. */
-  advance(isBack: boolean): void {
-    if (!(isBack ? this.previous() : this.next())) throw damagedCollection('it has fewer members than it counts')
+  advance(isReverse: boolean): void {
+    if (!(isReverse ? this.previous() : this.next())) throw damagedCollection('it has fewer members than it counts')
   }
 
   /** To the next leaf, or to the end of the one before. */
-  #step(isBack: boolean): boolean {
-    const { pages, numbers, linkEnds } = this
+  #stepToSibling(isReverse: boolean): boolean {
+    const { pages, pathPages, linkEnds } = this
     const { memory } = pages
     let level = 1
     for (; level <= this.root.height; level++) {
-      const page = pages.at(numbers[level]!)
+      const page = pages.at(pathPages[level]!)
       const end = page + linkEnds[level]!
-      const bound = isBack ? entryBefore(memory.bytes, page, end) : end
-      if (bound === (isBack ? page : page + memory.lengthOf(page))) continue
-      linkEnds[level] = (isBack ? bound : readEntry(memory.bytes, end)) - page
+      const bound = isReverse ? entryBefore(memory.bytes, page, end) : end
+      if (bound === (isReverse ? page : page + memory.lengthOf(page))) continue
+      linkEnds[level] = (isReverse ? bound : readEntry(memory.bytes, end)) - page
       break
     }
     if (level > this.root.height) return false
     for (; level > 0; level--) {
-      const number = childBefore(memory.bytes, pages.find(numbers[level]!) + linkEnds[level]!)
-      numbers[level - 1] = number
-      if (pages.cache.loads.mayWait && pages.isOnItsWay(number)) this.#waitAhead(level, isBack)
+      const number = childBefore(memory.bytes, pages.find(pathPages[level]!) + linkEnds[level]!)
+      pathPages[level - 1] = number
+      if (pages.cache.loads.mayWait && pages.startLoading(number)) this.#awaitReadAhead(level, isReverse)
       if (level === 1) break
       const page = pages.at(number)
-      linkEnds[level - 1] = isBack ? memory.lengthOf(page) : readEntry(memory.bytes, page) - page
+      linkEnds[level - 1] = isReverse ? memory.lengthOf(page) : readEntry(memory.bytes, page) - page
     }
     // After a wait, the pages up to here would have to come from the disk again.
-    if (++this.#steps > Math.max(loadedPagesMax, memory.bytes.length >> 12)) pages.cache.loads.searches++
-    this.#enterInScan(numbers[0]!)
-    if (isBack) this.at = this.stop
+    if (++this.#leavesVisited > Math.max(loadedPagesMax, memory.bytes.length >> 12)) pages.cache.loads.searches++
+    this.#enterInScan(pathPages[0]!)
+    if (isReverse) this.at = this.stop
     return true
   }
 
-  #waitAhead(lowest: number, isBack: boolean): void {
-    const { pages, numbers, linkEnds } = this
-    let left = Math.min(readAhead * this.#steps, loadedPagesMax)
+  #awaitReadAhead(lowest: number, isReverse: boolean): void {
+    const { pages, pathPages, linkEnds } = this
+    let left = Math.min(readAhead * this.#leavesVisited, loadedPagesMax)
     for (let level = lowest; level <= this.root.height; level++) {
-      const ahead = isBack
-        ? childrenOf(pages, numbers[level]!, 0, linkEnds[level]).reverse().slice(1)
-        : childrenOf(pages, numbers[level]!, linkEnds[level])
+      const ahead = isReverse
+        ? childrenOf(pages, pathPages[level]!, 0, linkEnds[level]).reverse().slice(1)
+        : childrenOf(pages, pathPages[level]!, linkEnds[level])
       left = loadSubtrees(pages, ahead, level - 1, 0, left)
     }
     pages.cache.loads.throwIfWaiting()
@@ -340,7 +347,7 @@ export class TreeCursor {
 
   #enterInScan(number: number): void {
     const { pages } = this
-    if (!pages.memory.isCrowded) {
+    if (!pages.memory.isUnderPressure) {
       pages.memory.prefetch(pages.generation, number)
       if (pages.find(number) !== 0) pages.place.onPage?.()
       this.enter(pages.at(number), 0)
@@ -348,8 +355,8 @@ export class TreeCursor {
     }
     const { bytes, valueStart, valueEnd } = pages.peek(number)
     if (this.#copy === undefined || this.#copy.bytes.length < valueEnd - valueStart) {
-      const room = new Uint8Array(Math.max(2 * pages.pageBytes, valueEnd - valueStart))
-      this.#copy = { bytes: room, view: viewOf(room) }
+      const buffer = new Uint8Array(Math.max(2 * pages.pageBytes, valueEnd - valueStart))
+      this.#copy = { bytes: buffer, view: viewOf(buffer) }
     }
     this.bytes = this.#copy.bytes
     this.view = this.#copy.view

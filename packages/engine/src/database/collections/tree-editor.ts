@@ -1,4 +1,4 @@
-import { copyBytes, copyViewed, SliceCopier } from '../../bytes/copy-bytes.js'
+import { copyBytes, copyWithViews, SliceCopier } from '../../bytes/copy-bytes.js'
 import {
   childBefore,
   countBefore,
@@ -12,9 +12,17 @@ import {
   type TreeRoot,
   writeLengths,
 } from './collection-format.js'
-import { boundsOf, entryBefore, type Growth, innerCuts, leafCuts, membersOf, separatorBytes } from './page-split.js'
+import {
+  boundsOf,
+  countMembers,
+  entryBefore,
+  type GrowthSide,
+  innerSplitPoints,
+  leafSplitPoints,
+  separatorBytes,
+} from './page-split.js'
 import type { Pages } from './pages.js'
-import { loopedBytesMax, type Viewed } from './scratch.js'
+import { type BytesWithView, loopedBytesMax } from './scratch.js'
 import { childrenOf, removeSubtrees } from './subtrees.js'
 import { TreeCursor } from './tree-cursor.js'
 
@@ -54,21 +62,21 @@ export class TreeEditor extends TreeCursor {
     const before = this.stop - this.start
     const size = entryBytes(keyEnd - keyStart, valueEnd - valueStart)
     const length = before + size - (end - at)
-    const isLong = length > pageBytes && !(this.staysInHead && this.numbers[0]! < 0)
-    const isApart = isLong && !replaces && before > 0 && this.#keepsLeaf(at, before)
+    const overflows = length > pageBytes && !(this.staysInHead && this.pathPages[0]! < 0)
+    const needsOwnLeaf = overflows && !replaces && before > 0 && this.#needsOwnLeaf(at, before)
     if (!replaces) this.#addToCounts(1, 1)
-    const number = isApart ? pages.add() : this.numbers[0]!
-    const page = isApart ? pages.splice(number, 0, 0, size) : pages.splice(number, at, end, size)
+    const number = needsOwnLeaf ? pages.add() : this.pathPages[0]!
+    const page = needsOwnLeaf ? pages.splice(number, 0, 0, size) : pages.splice(number, at, end, size)
     const { bytes, view } = memory
-    const keyAt = writeLengths(bytes, isApart ? page : page + at, keyEnd - keyStart, valueEnd - valueStart)
+    const keyAt = writeLengths(bytes, needsOwnLeaf ? page : page + at, keyEnd - keyStart, valueEnd - valueStart)
     // See `Scratch.copy`.
     if (keyEnd - keyStart > loopedBytesMax) copyBytes(key, keyStart, keyEnd, bytes, keyAt)
     else for (let i = keyStart; i < keyEnd; i++) bytes[keyAt + i - keyStart] = key[i]!
     copier.copy(value, valueStart, valueEnd, bytes, view, keyAt + keyEnd - keyStart)
     this.knownRank = -1
-    if (isApart) this.#addLeaf(number, at === 0)
-    else if (isLong) this.#split(0)
-    else if (length < before) this.#shrunk(0)
+    if (needsOwnLeaf) this.#addLeaf(number, at === 0)
+    else if (overflows) this.#split(0)
+    else if (length < before) this.#rebalance(0)
     else if (knownRank >= 0) {
       this.enter(page, at + size)
       this.knownRank = knownRank + 1
@@ -76,16 +84,16 @@ export class TreeEditor extends TreeCursor {
   }
 
   /** Adds an entry behind all others. Its value follows its key. While it fits into the leaf of the one before, it is only copied. */
-  append(source: Viewed, keyStart: number, keyEnd: number, end: number): void {
+  append(source: BytesWithView, keyStart: number, keyEnd: number, end: number): void {
     const { root, pages, start, stop } = this
     const size = entryBytes(keyEnd - keyStart, end - keyEnd)
-    if (this.knownRank !== root.count || !pages.extend(this.numbers[0]!, start, size)) {
+    if (this.knownRank !== root.count || !pages.extend(this.pathPages[0]!, start, size)) {
       this.seekRank(root.count)
       this.put(false, source.bytes, keyStart, keyEnd, source.bytes, keyEnd, end)
       return
     }
     const { bytes, view } = pages.memory
-    copyViewed(
+    copyWithViews(
       source.bytes,
       source.view,
       keyStart,
@@ -100,7 +108,7 @@ export class TreeEditor extends TreeCursor {
   }
 
   /** Whether a new entry that does not fit gets a leaf of its own: at an end of the tree, and beside a long entry. */
-  #keepsLeaf(at: number, length: number): boolean {
+  #needsOwnLeaf(at: number, length: number): boolean {
     if ((this.isFirst && at === 0) || (this.isLast && at === length)) return true
     return length > this.pages.pageBytes && readEntry(this.bytes, this.start) === this.stop
   }
@@ -113,36 +121,36 @@ export class TreeEditor extends TreeCursor {
     let end = at
     for (; end < stop && removed < count; removed++) end = readEntry(bytes, end)
     if (removed === 0 || end > stop) throw damagedCollection('it has fewer members than it counts')
-    if (removed < count && at === start && this.root.height > 0) return this.#cut(count)
+    if (removed < count && at === start && this.root.height > 0) return this.#dropSubtrees(count)
     this.#addToCounts(1, -removed)
-    this.pages.splice(this.numbers[0]!, at - start, end - start, 0)
-    this.#shrunk(0)
+    this.pages.splice(this.pathPages[0]!, at - start, end - start, 0)
+    this.#rebalance(0)
     return removed
   }
 
   /** Removes the largest subtrees that begin with this leaf and have at most so many entries, without reading their leaves. */
-  #cut(count: number): number {
-    const { pages, root, numbers, linkEnds } = this
+  #dropSubtrees(count: number): number {
+    const { pages, root, pathPages, linkEnds } = this
     const { memory } = pages
-    this.#settle()
+    this.#flushPendingCounts()
     let level = 1
     while (level < root.height && this.#linkStart(level) === 0 && this.#countAt(level + 1) <= count) level++
     const start = this.#linkStart(level)
-    const page = pages.at(numbers[level]!)
+    const page = pages.at(pathPages[level]!)
     let removed = this.#countAt(level)
     let end = page + linkEnds[level]!
-    if (removed === 0 || removed > count) throw damagedCollection(`page ${numbers[level]} has a wrong count`)
+    if (removed === 0 || removed > count) throw damagedCollection(`page ${pathPages[level]} has a wrong count`)
     for (const stop = page + memory.lengthOf(page); end < stop; ) {
       const next = readEntry(memory.bytes, end)
       if (removed + countBefore(memory.bytes, next) > count) break
       removed += countBefore(memory.bytes, next)
       end = next
     }
-    removeSubtrees(pages, childrenOf(pages, numbers[level]!, start, end - page), level - 1)
+    removeSubtrees(pages, childrenOf(pages, pathPages[level]!, start, end - page), level - 1)
     this.isFirst = this.isLast = false
     this.#addToCounts(level + 1, -removed)
-    pages.splice(numbers[level]!, start, end - page, 0)
-    this.#shrunk(level)
+    pages.splice(pathPages[level]!, start, end - page, 0)
+    this.#rebalance(level)
     return removed
   }
 
@@ -155,17 +163,17 @@ export class TreeEditor extends TreeCursor {
   }
 
   /** Moves the leaf in the head to a page of its own. */
-  leaveHead(): void {
+  moveLeafOutOfHead(): void {
     const { pages, root } = this
     const leaf = pages.at(root.root)
-    root.root = this.numbers[0] = pages.add(leaf, leaf + pages.memory.lengthOf(leaf))
+    root.root = this.pathPages[0] = pages.add(leaf, leaf + pages.memory.lengthOf(leaf))
     pages.remove(this.#leafInHead)
   }
 
   // Counts
 
   #countAt(level: number): number {
-    const page = this.pages.at(this.numbers[level]!)
+    const page = this.pages.at(this.pathPages[level]!)
     return countBefore(this.pages.memory.bytes, page + this.linkEnds[level]!)
   }
 
@@ -179,7 +187,7 @@ export class TreeEditor extends TreeCursor {
     else if (this.isLast) root.lackingLast += change
     else
       for (let level = lowest; level <= root.height; level++)
-        this.#addToLink(pages.change(this.numbers[level]!) + this.linkEnds[level]!, change)
+        this.#addToLink(pages.change(this.pathPages[level]!) + this.linkEnds[level]!, change)
   }
 
   /** Returns the child. */
@@ -190,7 +198,7 @@ export class TreeEditor extends TreeCursor {
   }
 
   /** Writes what the counts lack into the pages, before these are split or joined. */
-  #settle(): void {
+  #flushPendingCounts(): void {
     const { root, pages } = this
     const { lackingFirst, lackingLast } = root
     for (let level = root.height, number = root.root; level > 0 && lackingFirst !== 0; level--) {
@@ -211,33 +219,33 @@ export class TreeEditor extends TreeCursor {
   }
 
   #linkStart(level: number): number {
-    const page = this.pages.at(this.numbers[level]!)
+    const page = this.pages.at(this.pathPages[level]!)
     return entryBefore(this.pages.memory.bytes, page, page + this.linkEnds[level]!) - page
   }
 
   #addLeaf(added: number, isBefore: boolean): void {
     this.#prepareParent(0)
-    const old = this.numbers[0]!
+    const old = this.pathPages[0]!
     this.#link(0, isBefore ? added : old, isBefore ? old : added)
     this.#split(1)
   }
 
   /** Splits the page if it is too long, and then those above it. */
   #split(level: number): void {
-    const { pages, numbers } = this
+    const { pages, pathPages } = this
     const { memory, pageBytes } = pages
-    const page = pages.at(numbers[level]!)
+    const page = pages.at(pathPages[level]!)
     if (memory.lengthOf(page) <= pageBytes) return
     const bounds = boundsOf(memory.bytes, page, page + memory.lengthOf(page))
-    const growth: Growth = this.isLast ? 'last' : this.isFirst ? 'first' : 'inside'
-    const cuts = level === 0 ? leafCuts(bounds, pageBytes) : innerCuts(bounds, growth)
-    if (cuts.length === 0) return
+    const growth: GrowthSide = this.isLast ? 'last' : this.isFirst ? 'first' : 'inside'
+    const splitPoints = level === 0 ? leafSplitPoints(bounds, pageBytes) : innerSplitPoints(bounds, growth)
+    if (splitPoints.length === 0) return
     this.#prepareParent(level)
-    for (const cut of cuts) {
-      const left = pages.change(numbers[level]!)
-      const right = pages.add(left + cut, left + memory.lengthOf(left))
-      memory.setLength(left, cut)
-      this.#link(level, numbers[level]!, right)
+    for (const splitPoint of splitPoints) {
+      const left = pages.change(pathPages[level]!)
+      const right = pages.add(left + splitPoint, left + memory.lengthOf(left))
+      memory.setLength(left, splitPoint)
+      this.#link(level, pathPages[level]!, right)
     }
     this.#split(level + 1)
   }
@@ -245,10 +253,10 @@ export class TreeEditor extends TreeCursor {
   /** The page is about to get a neighbour. */
   #prepareParent(level: number): void {
     const { root, pages } = this
-    this.#settle()
+    this.#flushPendingCounts()
     if (level < root.height) return
-    if (root.root < 0) this.leaveHead()
-    root.root = this.numbers[++root.height] = pages.add()
+    if (root.root < 0) this.moveLeafOutOfHead()
+    root.root = this.pathPages[++root.height] = pages.add()
     this.linkEnds[root.height] = entryBytes(0, linkBytes)
     this.#insertLink(root.root, 0, 0, 0, 0)
   }
@@ -273,40 +281,40 @@ export class TreeEditor extends TreeCursor {
     readEntry(bytes, second)
     const { keyStart, keyEnd } = entryParts
     const keyLength = level > 0 ? keyEnd - keyStart : separatorBytes(bytes, entryBefore(bytes, first, firstEnd), second)
-    const leftCount = isCounted ? membersOf(bytes, first, firstEnd, level === 0) : 0
-    const rightCount = isCounted ? membersOf(bytes, second, second + memory.lengthOf(second), level === 0) : 0
+    const leftCount = isCounted ? countMembers(bytes, first, firstEnd, level === 0) : 0
+    const rightCount = isCounted ? countMembers(bytes, second, second + memory.lengthOf(second), level === 0) : 0
     const at = this.linkEnds[level + 1]!
-    const end = this.#insertLink(this.numbers[level + 1]!, at, at, keyStart, keyLength)
+    const end = this.#insertLink(this.pathPages[level + 1]!, at, at, keyStart, keyLength)
     setLinkBefore(memory.bytes, end - entryBytes(keyLength, linkBytes), left, leftCount)
     setLinkBefore(memory.bytes, end, right, rightCount)
   }
 
   // Shrinking
 
-  #shrunk(level: number): void {
-    const { pages, numbers } = this
-    const length = this.#lengthOf(numbers[level]!)
-    if (level === this.root.height) this.#lower()
+  #rebalance(level: number): void {
+    const { pages, pathPages } = this
+    const length = this.#lengthOf(pathPages[level]!)
+    if (level === this.root.height) this.#collapseRoot()
     else if (length === 0) {
-      this.#settle()
-      pages.remove(numbers[level]!)
-      pages.splice(numbers[level + 1]!, this.#linkStart(level + 1), this.linkEnds[level + 1]!, 0)
-      this.#shrunk(level + 1)
+      this.#flushPendingCounts()
+      pages.remove(pathPages[level]!)
+      pages.splice(pathPages[level + 1]!, this.#linkStart(level + 1), this.linkEnds[level + 1]!, 0)
+      this.#rebalance(level + 1)
     }
     // The leaf at an end of a queue will soon be empty anyway.
     else if (length < pages.pageBytes / 4 && (level > 0 || !(this.isFirst || this.isLast))) {
       const start = this.#linkStart(level + 1)
       const end = this.linkEnds[level + 1]!
-      if (start > 0 && this.#join(level, start)) return
-      if (end < this.#lengthOf(numbers[level + 1]!)) this.#join(level, end)
+      if (start > 0 && this.#merge(level, start)) return
+      if (end < this.#lengthOf(pathPages[level + 1]!)) this.#merge(level, end)
     }
   }
 
   /** Joins the two pages whose links meet at `middle` in the parent. False: they do not fit into one. */
-  #join(level: number, middle: number): boolean {
+  #merge(level: number, middle: number): boolean {
     const { pages } = this
     const { memory } = pages
-    const parentNumber = this.numbers[level + 1]!
+    const parentNumber = this.pathPages[level + 1]!
     const parent = pages.at(parentNumber)
     const end = readEntry(memory.bytes, parent + middle)
     const { keyStart, keyEnd } = entryParts
@@ -314,7 +322,7 @@ export class TreeEditor extends TreeCursor {
     const right = childBefore(memory.bytes, end)
     const leftLength = this.#lengthOf(left)
     if (leftLength + this.#lengthOf(right) > pages.pageBytes) return false
-    this.#settle()
+    this.#flushPendingCounts()
     if (level > 0) {
       // The key of its first link counts from now on.
       const page = pages.at(right)
@@ -324,17 +332,17 @@ export class TreeEditor extends TreeCursor {
       setLinkBefore(memory.bytes, newEnd, child, count)
     }
     const added = pages.at(right)
-    const joined = pages.splice(left, leftLength, leftLength, memory.lengthOf(added))
-    memory.bytes.copyWithin(joined + leftLength, added, added + memory.lengthOf(added))
+    const merged = pages.splice(left, leftLength, leftLength, memory.lengthOf(added))
+    memory.bytes.copyWithin(merged + leftLength, added, added + memory.lengthOf(added))
     pages.remove(right)
     this.#addToLink(parent + middle, countBefore(memory.bytes, end))
     pages.splice(parentNumber, middle, end - parent, 0)
-    this.#shrunk(level + 1)
+    this.#rebalance(level + 1)
     return true
   }
 
   /** A root with one child gives way to it, and an empty tree has no page. */
-  #lower(): void {
+  #collapseRoot(): void {
     const { root, pages } = this
     while (root.root > 0) {
       const number = root.root

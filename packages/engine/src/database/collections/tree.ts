@@ -2,7 +2,7 @@ import { settleLayout } from '../../object-layout.js'
 import { childBefore, copyOf, countBefore, damagedCollection, noPage, type TreeRoot } from './collection-format.js'
 import { boundsOf } from './page-split.js'
 import type { Pages } from './pages.js'
-import type { Viewed } from './scratch.js'
+import type { BytesWithView } from './scratch.js'
 import { childrenOf, removeSubtrees } from './subtrees.js'
 import { TreeCursor } from './tree-cursor.js'
 import { TreeEditor } from './tree-editor.js'
@@ -23,8 +23,8 @@ export const entryAt = ({ bytes, keyStart, keyEnd, end }: TreeCursor, skipped = 
 
 export const valueAt = ({ bytes, keyEnd, end }: TreeCursor): Buffer => copyOf(bytes, keyEnd, end)
 
-export function* entriesFrom(cursor: TreeCursor, isBack: boolean, skipped = 0): Generator<TreeEntry, undefined> {
-  while (isBack ? cursor.previous() : cursor.next()) yield entryAt(cursor, skipped)
+export function* entriesFrom(cursor: TreeCursor, isReverse: boolean, skipped = 0): Generator<TreeEntry, undefined> {
+  while (isReverse ? cursor.previous() : cursor.next()) yield entryAt(cursor, skipped)
 }
 
 /**
@@ -162,16 +162,16 @@ export class Tree {
 
   /** Returns whether the key is new. */
   put(key: Uint8Array, value: Uint8Array): boolean {
-    const isKnown = this.cursor.seek(key, 0, key.length)
-    this.cursor.put(isKnown, key, 0, key.length, value, 0, value.length)
-    return !isKnown
+    const exists = this.cursor.seek(key, 0, key.length)
+    this.cursor.put(exists, key, 0, key.length, value, 0, value.length)
+    return !exists
   }
 
   /** Returns whether the key was there. */
   delete(key: Uint8Array): boolean {
-    const isKnown = this.cursor.seek(key, 0, key.length)
-    if (isKnown) this.cursor.remove()
-    return isKnown
+    const exists = this.cursor.seek(key, 0, key.length)
+    if (exists) this.cursor.remove()
+    return exists
   }
 
   /** The entry gets this rank, which may be `count`. */
@@ -181,7 +181,7 @@ export class Tree {
   }
 
   /** Adds an entry behind all others, without a search. So entries that come in order build a tree of full pages from the bottom. */
-  append(source: Viewed, keyStart: number, keyEnd: number, end: number): void {
+  append(source: BytesWithView, keyStart: number, keyEnd: number, end: number): void {
     this.cursor.append(source, keyStart, keyEnd, end)
   }
 
@@ -228,9 +228,9 @@ export class Tree {
         throw damagedCollection(`page ${page} has no whole entries`)
       if (level === 0) return ends.length
       return ends.reduce((sum, end, i) => {
-        const lacking = [i === 0 ? first : 0, i === ends.length - 1 ? last : 0] as const
-        const below = members(childBefore(bytes, end), level - 1, ...lacking)
-        if (this.cursor.isCounted && below !== countBefore(bytes, end) + lacking[0] + lacking[1])
+        const pending = [i === 0 ? first : 0, i === ends.length - 1 ? last : 0] as const
+        const below = members(childBefore(bytes, end), level - 1, ...pending)
+        if (this.cursor.isCounted && below !== countBefore(bytes, end) + pending[0] + pending[1])
           throw damagedCollection(`page ${page} has a wrong count`)
         return sum + below
       }, 0)

@@ -46,11 +46,11 @@ export interface Census {
 /** So many samples stand for data of the size of the limit. The cutoff is then right to about 2 % of it. */
 const sampleCount = 4096
 
-export const isUpTo = (cutoff: Cutoff, rank: number, hash: number): boolean =>
+export const isWithinCutoff = (cutoff: Cutoff, rank: number, hash: number): boolean =>
   rank < cutoff[0] || (rank === cutoff[0] && hash <= cutoff[1])
 
 /** Sorts them, the highest first. Returns the index of the first that does not fit, or -1. */
-function firstBeyond(samples: Sample[], bytesMax: number): number {
+function firstOverLimit(samples: Sample[], bytesMax: number): number {
   let bytes = 0
   samples.sort((a, b) => b[0] - a[0] || b[1] - a[1])
   return samples.findIndex((sample) => {
@@ -68,7 +68,7 @@ export class CensusBuilder {
   #sparedBytes = 0
   #chosenBytes = 0
   /** Since the last sample. */
-  #passedBytes = 0
+  #bytesSinceSample = 0
   #gapBytes = 0
 
   constructor(limit: number, random: () => number) {
@@ -76,21 +76,21 @@ export class CensusBuilder {
     this.#random = random
   }
 
-  spare(bytes: number): void {
+  addExempt(bytes: number): void {
     this.#bytes += bytes
     this.#sparedBytes += bytes
   }
 
-  choose(bytes: number): void {
+  addVictim(bytes: number): void {
     this.#chosenBytes += bytes
   }
 
   add(rank: number, hash: number, bytes: number): void {
     this.#bytes += bytes
-    this.#passedBytes += bytes
-    if (this.#passedBytes < this.#gapBytes) return
-    if (this.#samples.push([rank, hash, this.#passedBytes]) > 2 * sampleCount) this.#dropLowest()
-    this.#passedBytes = 0
+    this.#bytesSinceSample += bytes
+    if (this.#bytesSinceSample < this.#gapBytes) return
+    if (this.#samples.push([rank, hash, this.#bytesSinceSample]) > 2 * sampleCount) this.#dropLowest()
+    this.#bytesSinceSample = 0
     // With equal gaps, the samples could be in step with a pattern of old and new keys.
     this.#gapBytes = ((0.5 + this.#random()) * this.#limit) / sampleCount
   }
@@ -98,12 +98,12 @@ export class CensusBuilder {
   finish(): Census {
     this.#dropLowest()
     const [highest, ...others] = this.#samples
-    const samples: Sample[] = highest ? [[highest[0], highest[1], highest[2] + this.#passedBytes], ...others] : []
+    const samples: Sample[] = highest ? [[highest[0], highest[1], highest[2] + this.#bytesSinceSample], ...others] : []
     return { bytes: this.#bytes, sparedBytes: this.#sparedBytes, chosenBytes: this.#chosenBytes, samples }
   }
 
   #dropLowest(): void {
-    const last = firstBeyond(this.#samples, this.#limit)
+    const last = firstOverLimit(this.#samples, this.#limit)
     if (last >= 0) this.#samples.length = last + 1
   }
 }
@@ -118,10 +118,11 @@ export interface EvictionPlan {
 }
 
 /** From the censuses of all parts of a database. */
-export function planEviction(parts: readonly Census[], limit: number): EvictionPlan {
-  const sum = (field: 'bytes' | 'sparedBytes' | 'chosenBytes') => parts.reduce((total, part) => total + part[field], 0)
-  const samples = parts.flatMap((part) => part.samples)
-  const first = samples[firstBeyond(samples, limit - sum('sparedBytes'))]
+export function planEviction(censuses: readonly Census[], limit: number): EvictionPlan {
+  const sum = (field: 'bytes' | 'sparedBytes' | 'chosenBytes') =>
+    censuses.reduce((total, census) => total + census[field], 0)
+  const samples = censuses.flatMap((census) => census.samples)
+  const first = samples[firstOverLimit(samples, limit - sum('sparedBytes'))]
   return {
     bytes: sum('bytes'),
     chosenBytes: sum('chosenBytes'),
@@ -140,7 +141,7 @@ export const excessOf = ({ bytes, targetBytes }: EvictionPlan, writtenBytes = 0)
   (bytes + writtenBytes) / targetBytes - 1
 
 /** It is sent as JSON. */
-export interface WalkOrder {
+export interface WalkRequest {
   readonly settings: EvictionSettings
   /** Absent: LRU, whatever the policy, as the evictor of an older release expects. */
   readonly ranking?: Ranking | undefined
@@ -151,15 +152,15 @@ export interface WalkOrder {
   readonly isUrgent?: boolean
 }
 
-/** The next walk of a round, if any. `before` and `plan` are the plans before and after the walk for `order`. */
+/** The next walk of a round, if any. `before` and `plan` are the plans before and after the walk for `request`. */
 export function nextWalk(
-  order: WalkOrder,
+  request: WalkRequest,
   plan: EvictionPlan,
   before: EvictionPlan | undefined,
-): WalkOrder | undefined {
-  const { settings, ignoresReads } = order
-  const ranking = nextRanking(order.ranking)
-  const hasEvicted = order.cutoff !== undefined
+): WalkRequest | undefined {
+  const { settings, ignoresReads } = request
+  const ranking = nextRanking(request.ranking)
+  const hasEvicted = request.cutoff !== undefined
   if (excessOf(plan) <= (hasEvicted ? toleratedExcess : 0)) return undefined
   if (hasEvicted && ignoresReads) return undefined
   // Clients may read all keys again between two walks. After a small excess, that may have been chance.
@@ -170,7 +171,7 @@ export function nextWalk(
 }
 
 /** How long to wait after a walk that took `walkMs`. Keys expire also without writes. */
-export function restMsAfter(plan: EvictionPlan, writtenBytes: number, walkMs: number): number {
+export function idleMsAfter(plan: EvictionPlan, writtenBytes: number, walkMs: number): number {
   // The round has given up.
   if (excessOf(plan) > toleratedExcess) return 4 * walkMs
   const excess = excessOf(plan, writtenBytes)

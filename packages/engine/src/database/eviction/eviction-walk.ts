@@ -9,16 +9,16 @@ import { inSpace } from '../collections/collection-format.js'
 import { restoreKey } from '../collections/collector.js'
 import { isHeadOf } from '../collections/stored-collections.js'
 import type { DatabaseEnv } from '../database-env.js'
-import { type RecentReads, unnoticed } from '../recent-reads.js'
-import type { Round } from '../tasks.js'
+import { type RecentReads, withoutReadTracking } from '../recent-reads.js'
+import type { TaskRound } from '../tasks.js'
 import {
   type Census,
   CensusBuilder,
-  isUpTo,
+  isWithinCutoff,
   nextRanking,
   rankBy,
   urgentExcess,
-  type WalkOrder,
+  type WalkRequest,
 } from './eviction-policy.js'
 import { mayEvict } from './eviction-settings.js'
 
@@ -31,7 +31,7 @@ export interface Victim {
 type TimeOf = (record: Pick<BorrowedRecord, 'sequence' | 'stamp'>) => number
 
 /** The keys in the store of this process that one walk is about. */
-export interface WalkedPart {
+export interface WalkScope {
   readonly reads: RecentReads
   /** It grows with each write of the key: the sequence in a directory, the version in a cluster. */
   readonly timeOf: TimeOf
@@ -53,42 +53,42 @@ const restoreKeyBytes = Buffer.from(restoreKey)
 /** Evicts the keys up to the cutoff, and counts the others. Pages count with their head. */
 export async function walk(
   { store, runtime }: Pick<DatabaseEnv, 'store' | 'runtime'>,
-  part: WalkedPart,
-  { settings, ranking, cutoff, ignoresReads, isUrgent }: WalkOrder,
-  round: Round,
+  scope: WalkScope,
+  { settings, ranking, cutoff, ignoresReads, isUrgent }: WalkRequest,
+  round: TaskRound,
 ): Promise<Census> {
   const census = new CensusBuilder(settings.maxmemory, () => runtime.random())
   const sampleRanking = nextRanking(ranking)
   const victims: Victim[] = []
   let keyBytes = 0
-  let leavesPages = false
+  let orphansPages = false
   const visit = (entry: Entry) => {
-    const owner = isPageKey(entry.key) ? unnoticed(store, () => headOf(store, entry.key)) : entry
+    const owner = isPageKey(entry.key) ? withoutReadTracking(store, () => headOf(store, entry.key)) : entry
     if (owner === undefined) return
     const { key, sequence, expiresAt } = owner
     const bytes = entry.key.length + entry.value.length
-    if (!mayEvict(settings, expiresAt) || compareBytes(key, restoreKeyBytes) === 0) return census.spare(bytes)
+    if (!mayEvict(settings, expiresAt) || compareBytes(key, restoreKeyBytes) === 0) return census.addExempt(bytes)
     const hash = hashKey(key, 0, key.length)
-    const time = part.timeOf({ sequence, stamp: stampOf(owner) })
+    const time = scope.timeOf({ sequence, stamp: stampOf(owner) })
     // A record above the limit keeps rank 0 and goes first, or it would take all lower ranks with it.
     let rank = 0
     let sampleRank = 0
     if (bytes <= settings.maxmemory) {
-      rank = ranking ? rankBy(ranking, hash, expiresAt) : Math.max(time, ignoresReads ? 0 : part.reads.timeOf(hash))
+      rank = ranking ? rankBy(ranking, hash, expiresAt) : Math.max(time, ignoresReads ? 0 : scope.reads.timeOf(hash))
       sampleRank = sampleRanking ? rankBy(sampleRanking, hash, expiresAt) : rank
     }
-    if (cutoff === undefined || !isUpTo(cutoff, rank, hash)) return census.add(sampleRank, hash, bytes)
-    census.choose(bytes)
+    if (cutoff === undefined || !isWithinCutoff(cutoff, rank, hash)) return census.add(sampleRank, hash, bytes)
+    census.addVictim(bytes)
     if (owner !== entry) return
     victims.push({ key, time })
     keyBytes += key.length
-    leavesPages ||= isOfCollection(entry.tag)
+    orphansPages ||= isOfCollection(entry.tag)
   }
   const evict = async () => {
-    await part.evict(victims.splice(0))
-    if (leavesPages) part.onGarbage()
+    await scope.evict(victims.splice(0))
+    if (orphansPages) scope.onGarbage()
     keyBytes = 0
-    leavesPages = false
+    orphansPages = false
   }
   const urgentFrom = isUrgent ? 0 : store.logged!.bytesWritten + urgentExcess * settings.maxmemory
   round.done = 0
@@ -96,10 +96,10 @@ export async function walk(
   for (const step of renewedListing(store, { purpose: 'copied', sortsAhead: false })) {
     if (!(step instanceof Pause)) {
       round.done++
-      if (part.has(step.key)) visit(step)
+      if (scope.has(step.key)) visit(step)
       continue
     }
-    if (victims.length >= part.victimsPerStep || keyBytes >= keyBytesPerStep) await evict()
+    if (victims.length >= scope.victimsPerStep || keyBytes >= keyBytesPerStep) await evict()
     const pausedAtMs = runtime.nowMs()
     if (pausedAtMs < stepEndMs) continue
     const isBehind = store.logged!.bytesWritten >= urgentFrom

@@ -1,41 +1,41 @@
 import type { EvictionSettings } from '../../catalog.js'
 import type { DatabaseEnv } from '../database-env.js'
-import { unnoticed } from '../recent-reads.js'
-import type { AddedTask, Round, Task, Tasks } from '../tasks.js'
+import { withoutReadTracking } from '../recent-reads.js'
+import type { Task, TaskHandle, TaskRound, Tasks } from '../tasks.js'
 import {
   type Census,
   type EvictionPlan,
   excessOf,
+  idleMsAfter,
   nextWalk,
   planEviction,
   rankingOf,
-  restMsAfter,
   toleratedExcess,
-  type WalkOrder,
+  type WalkRequest,
 } from './eviction-policy.js'
-import { deleteVictims, type WalkedPart, walk } from './eviction-walk.js'
+import { deleteVictims, type WalkScope, walk } from './eviction-walk.js'
 
 export const evictorName = 'evictor'
 
 /** What the evictor needs of a directory or a cluster. */
-export interface EvictedDatabase {
-  /** Some parts may run a release that ignores `WalkOrder.ranking`. */
+export interface EvictionTarget {
+  /** Some parts may run a release that ignores `WalkRequest.ranking`. */
   readonly hasOnlyLru?: boolean
   /** About so many bytes were written to one copy. It only grows. */
   writtenBytes(): number | Promise<number>
   /** Walks all parts of the database. No key is in two of them. */
-  walk(order: WalkOrder, round: Round): Promise<(Census | Error)[]>
+  walk(request: WalkRequest, round: TaskRound): Promise<(Census | Error)[]>
 }
 
-const lookMs = 200
+const checkIntervalMs = 200
 const retryMs = 1000
 
 /** Keeps a database within its limit: docs/engine/tasks.md#the-evictor. Other settings need a new one. */
 export class Evictor {
   readonly #tasks: Tasks
   readonly #settings: EvictionSettings
-  readonly #database: EvictedDatabase
-  readonly #task: AddedTask
+  readonly #database: EvictionTarget
+  readonly #task: TaskHandle
   readonly #onCounted: ((bytes: number) => void) | undefined
   /** Of the last walk. `writtenBytes`: at its start. */
   #last: { plan: EvictionPlan; writtenBytes: number; endedAtMs: number; walkMs: number; records: number } | undefined
@@ -45,17 +45,17 @@ export class Evictor {
   constructor(
     tasks: Tasks,
     settings: EvictionSettings,
-    database: EvictedDatabase,
-    rules: Pick<Task, 'isWanted' | 'onError' | 'endsWithProcess'> & { onCounted?(bytes: number): void },
+    database: EvictionTarget,
+    options: Pick<Task, 'isWanted' | 'onError' | 'endsWithProcess'> & { onCounted?(bytes: number): void },
   ) {
     this.#tasks = tasks
     this.#settings = settings
     this.#database = database
-    this.#onCounted = rules.onCounted
+    this.#onCounted = options.onCounted
     this.#task = tasks.add({
-      ...rules,
+      ...options,
       name: evictorName,
-      everyMs: () => (this.#failedMs === undefined ? lookMs : Math.max(retryMs, this.#failedMs)),
+      everyMs: () => (this.#failedMs === undefined ? checkIntervalMs : Math.max(retryMs, this.#failedMs)),
       run: async (round) => {
         round.done = this.#last?.records ?? 0
         if (await this.#isDue()) await this.#evict(round)
@@ -84,30 +84,30 @@ export class Evictor {
     const last = this.#last
     if (last === undefined || this.#failedMs !== undefined) return true
     const written = (await this.#database.writtenBytes()) - last.writtenBytes
-    return this.#tasks.runtime.nowMs() >= last.endedAtMs + restMsAfter(last.plan, written, last.walkMs)
+    return this.#tasks.runtime.nowMs() >= last.endedAtMs + idleMsAfter(last.plan, written, last.walkMs)
   }
 
   /** It counts first: since the last round, keys may have gone by themselves. */
-  async #evict(round: Round, evictsOnce = false): Promise<void> {
+  async #evict(round: TaskRound, evictsOnce = false): Promise<void> {
     const { runtime } = this.#tasks
     const settings = this.#settings
     const ranking = this.#database.hasOnlyLru ? undefined : rankingOf(settings, () => runtime.random())
     const roundBeganMs = runtime.nowMs()
     try {
-      for (let order: WalkOrder | undefined = { settings, ranking }; order !== undefined; await round.pause(0)) {
+      for (let request: WalkRequest | undefined = { settings, ranking }; request !== undefined; await round.pause(0)) {
         const writtenBytes = await this.#database.writtenBytes()
         const beganMs = runtime.nowMs()
-        const parts = await this.#database.walk(order, round)
+        const results = await this.#database.walk(request, round)
         const endedAtMs = runtime.nowMs()
         // Without a part, fewer keys are evicted than with it.
-        const failure = parts.find((part) => part instanceof Error)
-        const censuses = parts.filter((part): part is Census => !(part instanceof Error))
+        const failure = results.find((result) => result instanceof Error)
+        const censuses = results.filter((result): result is Census => !(result instanceof Error))
         const plan = planEviction(censuses, settings.maxmemory)
-        const next = nextWalk(order, plan, this.#last?.plan)
+        const next = nextWalk(request, plan, this.#last?.plan)
         this.#last = { plan, writtenBytes, endedAtMs, walkMs: endedAtMs - beganMs, records: round.done }
         if (failure === undefined) this.#onCounted?.(plan.bytes)
-        else if (order.cutoff !== undefined || next === undefined) throw failure
-        order = evictsOnce && order.cutoff !== undefined ? undefined : next
+        else if (request.cutoff !== undefined || next === undefined) throw failure
+        request = evictsOnce && request.cutoff !== undefined ? undefined : next
       }
       this.#failedMs = undefined
     } catch (error) {
@@ -117,28 +117,28 @@ export class Evictor {
   }
 }
 
-export interface StoreEvictionHooks extends Pick<WalkedPart, 'reads' | 'onGarbage'> {
+export interface StoreEvictionHooks extends Pick<WalkScope, 'reads' | 'onGarbage'> {
   /** Called before each step. It throws if no key may be deleted now. */
   admit?(): void
   onEvicted?(key: Uint8Array): void
 }
 
 /** A database that is one store. */
-export function evictedStore(
+export function storeEvictionTarget(
   env: DatabaseEnv,
   { admit, onEvicted = () => {}, ...hooks }: StoreEvictionHooks,
-): EvictedDatabase {
+): EvictionTarget {
   const { store } = env
-  const timeOf: WalkedPart['timeOf'] = ({ sequence }) => sequence
+  const timeOf: WalkScope['timeOf'] = ({ sequence }) => sequence
   return {
     writtenBytes: () => store.logged!.bytesWritten,
-    async walk(order, round) {
-      const evict: WalkedPart['evict'] = (victims) => {
+    async walk(request, round) {
+      const evict: WalkScope['evict'] = (victims) => {
         round.signal.throwIfAborted()
         admit?.()
-        unnoticed(store, () => deleteVictims(store, victims, timeOf, onEvicted))
+        withoutReadTracking(store, () => deleteVictims(store, victims, timeOf, onEvicted))
       }
-      return [await walk(env, { ...hooks, timeOf, victimsPerStep: 64, has: () => true, evict }, order, round)]
+      return [await walk(env, { ...hooks, timeOf, victimsPerStep: 64, has: () => true, evict }, request, round)]
     },
   }
 }

@@ -13,19 +13,19 @@ const spansMax = 100
 
 export const isAheadOfClock = (time: number, clockMs: number): boolean => wallMsOf(time) - clockMs > clockToleranceMs
 
-export const hasAhead = ({ ahead = [] }: CatalogHistory, span: TimeSpan): boolean =>
+export const coversAheadSpan = ({ ahead = [] }: CatalogHistory, span: TimeSpan): boolean =>
   ahead.some(({ from, to }) => from <= span.from && span.to <= to)
 
 /** Adds a span, up to the end of its last millisecond. Drops those that ended before the history begins. */
-export function withAhead(history: CatalogHistory, span: TimeSpan): CatalogHistory {
+export function withAheadSpan(history: CatalogHistory, span: TimeSpan): CatalogHistory {
   const added = { from: span.from, to: hybridTimeOf(wallMsOf(span.to) + 1) - 1 }
-  const ahead = joinedSpans([...(history.ahead ?? []), added].filter(({ to }) => to > history.since))
+  const ahead = mergeSpans([...(history.ahead ?? []), added].filter(({ to }) => to > history.since))
   if (ahead.length > spansMax) ahead.splice(0, 2, { from: ahead[0]!.from, to: ahead[1]!.to })
   return { ...history, ahead }
 }
 
 /** Joins the spans that touch or overlap. The result ascends. */
-export function joinedSpans(spans: readonly TimeSpan[]): TimeSpan[] {
+export function mergeSpans(spans: readonly TimeSpan[]): TimeSpan[] {
   const all: { from: number; to: number }[] = []
   for (const { from, to } of spans.toSorted((a, b) => a.from - b.from)) {
     const last = all.at(-1)
@@ -45,14 +45,14 @@ export class ClockJumps {
   latest = 0
   #jumps: TimeSpan[] = []
 
-  see(time: number): void {
+  observe(time: number): void {
     if (this.latest !== 0 && time - this.latest > jumpMin)
       this.#jumps = [...this.#jumps.slice(1 - jumpsMax), { from: this.latest, to: time }]
     this.latest = Math.max(this.latest, time)
   }
 
   /** Where the jump over this time began. 0: there was none. */
-  before(time: number): number {
+  jumpStartBefore(time: number): number {
     return this.#jumps.find(({ from, to }) => from <= time && time < to)?.from ?? 0
   }
 }

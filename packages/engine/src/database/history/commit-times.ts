@@ -1,7 +1,7 @@
 import { hybridTimeOf, versionMin } from '../../bytes/hybrid-time.js'
 
 /** Times are reserved so far beyond the clock: 3 seconds, as a hybrid time. After a power cut they go on from there. */
-const ahead = 3000 * 4096
+const reservationLead = 3000 * 4096
 
 /** The hybrid times of a store alone. They rise from commit to commit, also across crashes and with a clock that is put back. */
 export class CommitTimes {
@@ -29,9 +29,9 @@ export class CommitTimes {
   }
 
   /** What should be reserved now; 0: nothing. It is not counted from `latest`, or each crash would add to the lead. */
-  due(nowMs: number): number {
+  reservationDue(nowMs: number): number {
     const now = hybridTimeOf(nowMs)
-    if (this.latest <= this.reserved && now + ahead / 2 <= this.reserved) return 0
-    return Math.max(now + ahead, this.latest + ahead / 100)
+    if (this.latest <= this.reserved && now + reservationLead / 2 <= this.reserved) return 0
+    return Math.max(now + reservationLead, this.latest + reservationLead / 100)
   }
 }

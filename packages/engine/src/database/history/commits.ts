@@ -12,7 +12,7 @@ import type { CommitTimes } from './commit-times.js'
 import { DerivedWrites } from './derived-writes.js'
 
 /** The history of a store alone lies in all slots, so that its partitions are of one size if it becomes a cluster. */
-export const markOfTime = (time: number): number => slotMark(Math.floor(time / 4096) % slotCount)
+export const slotMarkOfTime = (time: number): number => slotMark(Math.floor(time / 4096) % slotCount)
 
 /**
  * The writes of a store that has a catalog. Each write, or atomic batch, is a commit: it gets one hybrid time as the version
@@ -23,25 +23,25 @@ export class Commits implements CommitHook {
   readonly #times: CommitTimes
   readonly #clock: StoreClock
   readonly #derived: DerivedWrites
-  readonly #committed: (time: number, records: number, bytes: number) => void
+  readonly #onCommit: (time: number, records: number, bytes: number) => void
   #depth = 0
   /** Of the open commit. 0: it has written nothing yet. */
   #time = 0
   #records = 0
   #bytes = 0
 
-  /** `committed` hears how many history records a commit has taken. */
+  /** `onCommit` hears how many history records a commit has taken. */
   constructor(
     plain: PlainWrites,
     times: CommitTimes,
     clock: StoreClock,
-    committed: (time: number, records: number, bytes: number) => void,
+    onCommit: (time: number, records: number, bytes: number) => void,
   ) {
     this.#plain = plain
     this.#times = times
     this.#clock = clock
     this.#derived = new DerivedWrites(plain)
-    this.#committed = committed
+    this.#onCommit = onCommit
   }
 
   set catalog(catalog: Catalog) {
@@ -72,10 +72,20 @@ export class Commits implements CommitHook {
     }
     return this.#run(() => {
       const time = this.#begin(stamp)
-      const given = stamp < versionMin ? 0 : stamp
-      this.#derived.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, given)
-      this.#plain.putFrom(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, given || time)
-      return given || time
+      const explicitVersion = stamp < versionMin ? 0 : stamp
+      this.#derived.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, explicitVersion)
+      this.#plain.putFrom(
+        keySource,
+        keyStart,
+        keyEnd,
+        valueSource,
+        valueStart,
+        valueEnd,
+        expiresAt,
+        tag,
+        explicitVersion || time,
+      )
+      return explicitVersion || time
     }, true)
   }
 
@@ -111,15 +121,15 @@ export class Commits implements CommitHook {
   /** A commit that tells readers to read all records again. Returns its time. */
   reset(): number {
     const time = this.#times.next(this.#clock.now())
-    this.#derived.reset(time, markOfTime(time))
-    this.#committed(time, 1, 0)
+    this.#derived.reset(time, slotMarkOfTime(time))
+    this.#onCommit(time, 1, 0)
     return time
   }
 
   /** Ingested records without a version would have a lower one than those that they replace. */
   beginIngest(): (record: IngestRecord) => number {
     const time = this.#times.next(this.#clock.now())
-    this.#committed(time, 0, 0)
+    this.#onCommit(time, 0, 0)
     return (record) => {
       const { key } = record
       if (key[0] === 0) refuseDerived(key, 0, key.length)
@@ -139,21 +149,21 @@ export class Commits implements CommitHook {
     if (isOuter) this.#time = 0
     let result: T
     try {
-      const whole = isOuter ? () => this.#end(applySync(apply)) : apply
-      result = isSingle ? this.#plain.single(whole) : this.#plain.atomic(whole)
+      const body = isOuter ? () => this.#end(applySync(apply)) : apply
+      result = isSingle ? this.#plain.single(body) : this.#plain.atomic(body)
     } catch (error) {
       this.#derived.takeBack(mark)
       throw error
     } finally {
       this.#depth--
     }
-    if (isOuter && this.#time !== 0) this.#committed(this.#time, this.#records, this.#bytes)
+    if (isOuter && this.#time !== 0) this.#onCommit(this.#time, this.#records, this.#bytes)
     return result
   }
 
   #end<T>(result: T): T {
     this.#bytes = this.#derived.mark
-    this.#records = this.#derived.end(this.#time, markOfTime(this.#time))
+    this.#records = this.#derived.end(this.#time, slotMarkOfTime(this.#time))
     return result
   }
 }

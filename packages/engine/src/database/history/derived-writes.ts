@@ -23,7 +23,7 @@ export type DerivedTarget = Pick<PlainWrites, 'borrow' | 'putFrom' | 'deleteFrom
 
 /** A longer commit takes several records, so that no reader needs all of it in memory. */
 const recordBytesMax = 256 << 10
-const keptBytes = 64 << 10
+const initialBufferBytes = 64 << 10
 
 /**
  * Derives the hidden writes of a commit from its writes and the catalog. It does nothing but call its target, so a store
@@ -37,7 +37,7 @@ export class DerivedWrites {
   readonly #target: DerivedTarget
   readonly #key = newHistoryKey()
   /** The value of the history record. */
-  #bytes = new Uint8Array(keptBytes)
+  #bytes = new Uint8Array(initialBufferBytes)
   #length = historyHeaderBytes
 
   constructor(target: DerivedTarget) {
@@ -88,7 +88,7 @@ export class DerivedWrites {
   ): void {
     if (this.catalog?.history === undefined) return
     if (keySource[keyStart] === 0 && tag !== asRange && !isRecorded(keySource, keyStart, keyEnd)) return
-    this.#makeRoom(writeHeaderBytesMax + keyEnd - keyStart + valueEnd - valueStart)
+    this.#ensureCapacity(writeHeaderBytesMax + keyEnd - keyStart + valueEnd - valueStart)
     this.#length = writeWrite(
       this.#bytes,
       this.#length,
@@ -112,7 +112,7 @@ export class DerivedWrites {
     this.put(lower, 0, lower.length, upper, 0, upper.length, 0, asRange, 0)
   }
 
-  #makeRoom(bytes: number): void {
+  #ensureCapacity(bytes: number): void {
     if (this.#length + bytes <= this.#bytes.length) return
     if (historyHeaderBytes + bytes > valueBytesMax)
       throw new RangeError(
@@ -131,7 +131,8 @@ export class DerivedWrites {
   /** Forgets the writes after a mark; without one, all. */
   takeBack(mark: number = historyHeaderBytes): void {
     this.#length = mark
-    if (mark === historyHeaderBytes && this.#bytes.length > 16 * keptBytes) this.#bytes = new Uint8Array(keptBytes)
+    if (mark === historyHeaderBytes && this.#bytes.length > 16 * initialBufferBytes)
+      this.#bytes = new Uint8Array(initialBufferBytes)
   }
 
   /** Writes the history of the commit, and begins the next one. Returns how many records that took. `mark`: a `slotMark`. */
@@ -169,11 +170,18 @@ export class DerivedWrites {
   }
 
   /** The header takes the place of bytes that have been written already. */
-  #write(time: number, mark: number, start: number, end: number, firstPlace: number, lastPlace: number): void {
+  #write(
+    time: number,
+    mark: number,
+    start: number,
+    end: number,
+    firstWriteIndex: number,
+    lastWriteIndex: number,
+  ): void {
     const key = this.#key
-    const keyEnd = writeHistoryKey(key, time, mark, lastPlace)
+    const keyEnd = writeHistoryKey(key, time, mark, lastWriteIndex)
     const valueStart = start - historyHeaderBytes
-    writeU32(this.#bytes, valueStart, firstPlace)
+    writeU32(this.#bytes, valueStart, firstWriteIndex)
     this.#target.putFrom(key, 0, keyEnd, this.#bytes, valueStart, end, 0, valueTag.derived, 0)
   }
 }

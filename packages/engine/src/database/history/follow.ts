@@ -56,25 +56,25 @@ export async function* followHistory(
         yield page.map((record) => eventOf('put', record, since, false))
       }
       let { latest } = await read(undefined, 0)
-      for (let isWhole = false; !isWhole; ) {
+      for (let isComplete = false; !isComplete; ) {
         const page = await read(from, 0)
         // The reset for a cursor of another past would not come again.
         if (page.changes[0]?.type === 'reset') latest = Math.max(Math.min(latest, page.latest), page.changes[0].time)
         const changes = page.changes.filter(({ time }) => time <= latest)
         const later = page.changes[changes.length]
-        isWhole = later !== undefined || (page.end.time >= latest && page.isNewest)
+        isComplete = later !== undefined || (page.end.time >= latest && page.isNewest)
         from = later === undefined ? endOf(page) : cursorOf(page.id, positionBefore(later))
         yield changes.map((change) => eventOf(change.type, change, since, false))
       }
     }
     if (from !== since) yield [progressAt(from as string)]
-    for (let toldAtMs = runtime.nowMs(); ; ) {
-      const page = await read(from, Math.max(1, Math.ceil(toldAtMs + progressMs - runtime.nowMs())))
+    for (let reportedAtMs = runtime.nowMs(); ; ) {
+      const page = await read(from, Math.max(1, Math.ceil(reportedAtMs + progressMs - runtime.nowMs())))
       const events = page.changes.map((change) => eventOf(change.type, change, cursorOf(page.id, change), change.last))
       // A moment that has not come yet is no cursor.
       if (page.end.time <= page.latest) from = endOf(page)
-      if (events.length === 0 && runtime.nowMs() < toldAtMs + progressMs) continue
-      toldAtMs = runtime.nowMs()
+      if (events.length === 0 && runtime.nowMs() < reportedAtMs + progressMs) continue
+      reportedAtMs = runtime.nowMs()
       if (events.length > 0) yield events
       else if (isBetweenCommits(page.end) && page.end.time <= page.latest) yield [progressAt(from as string)]
     }

@@ -3,18 +3,18 @@ import { dedicatedMemoryBytes } from '../../dedicated-process.js'
 import { CaskadeError } from '../../errors.js'
 import { type Cancel, type Runtime, realRuntime } from '../../runtime.js'
 import type { HistoryChange, HistoryPage, HistoryPosition, HistoryRequest } from '../../store-history.js'
+import { ChangeSelection, pageBytes } from './change-selection.js'
 import {
   CursorTooOldError,
   comparePositions,
   cursorOf,
   endOfTime,
-  foreignCursor,
+  foreignCursorError,
   positionBefore,
   positionOf,
 } from './cursor-format.js'
 import { resetAt } from './history-format.js'
 import { historyOff } from './history-policy.js'
-import { pageBytes, Selection } from './selection.js'
 import { cursorAfter, tagged, untagged } from './timeline-format.js'
 import { timelineAt } from './timeline-policy.js'
 
@@ -33,7 +33,7 @@ export interface HistorySource {
 }
 
 /** All changes in (`from`, `end`]. */
-interface Span extends SourcePage {
+interface ChangeSpan extends SourcePage {
   readonly from: HistoryPosition
   readonly bytes: number
 }
@@ -48,7 +48,7 @@ const idleMs = 2000
 const changesPerTurn = 1000
 const readerCost = 30
 /** A reader without a change gets its cursor after it has passed so many. */
-const passedMax = 100_000
+const scannedMax = 100_000
 /** A cursor that is so far beyond the latest commit is of another database. As a hybrid time. */
 const aheadMax = 60_000 * 4096
 /** A reader that does not wait for changes still waits so long for those that were committed before it has asked. */
@@ -61,7 +61,7 @@ const catchUpMs = 1000
 export class HistoryFeed {
   readonly #source: HistorySource
   /** The newest changes, without a gap. */
-  #tail: Span[] = []
+  #tail: ChangeSpan[] = []
   #tailBytes = 0
   #tailId = ''
   #isPolling = false
@@ -71,15 +71,15 @@ export class HistoryFeed {
   #wasRead = false
   #lastRead: Promise<unknown> = Promise.resolve()
   /** The read for `#newest` that has not begun yet. */
-  #nextLook: Promise<SourcePage> | undefined
-  #lastLook: Promise<unknown> = Promise.resolve()
-  readonly #turns: ReaderTurns
+  #nextNewestRead: Promise<SourcePage> | undefined
+  #lastNewestRead: Promise<unknown> = Promise.resolve()
+  readonly #scheduler: ReaderScheduler
   readonly #runtime: Runtime
   #closed: CaskadeError | undefined
 
   constructor(source: HistorySource, runtime: Runtime = realRuntime) {
     this.#runtime = runtime
-    this.#turns = new ReaderTurns(runtime)
+    this.#scheduler = new ReaderScheduler(runtime)
     this.#source = source
   }
 
@@ -101,19 +101,23 @@ export class HistoryFeed {
   async #read(id: string, request: HistoryRequest): Promise<SourcePage> {
     const { since } = request
     if (since === undefined) return this.#newest()
-    const given = positionOf(id, since)
-    if (!isCursor(since)) return this.#readAfter(id, given, request)
-    this.#checkKept(endOfTime(given.time))
-    const found = untagged(this.#catalog.history, given)
-    if (found?.isCertain) return this.#readAfter(id, found.position, request)
-    const span = found && (await this.#spanWith(id, found.position, request.signal))
-    return span ? this.#readAfter(id, found.position, request, span) : this.#resetAfter(given.time)
+    const requested = positionOf(id, since)
+    if (!isCursor(since)) return this.#readAfter(id, requested, request)
+    this.#checkRetained(endOfTime(requested.time))
+    const stored = untagged(this.#catalog.history, requested)
+    if (stored?.isCertain) return this.#readAfter(id, stored.position, request)
+    const span = stored && (await this.#spanWith(id, stored.position, request.signal))
+    return span ? this.#readAfter(id, stored.position, request, span) : this.#resetAfter(requested.time)
   }
 
   /** The span that has a change at this position. `undefined`: there is no such change. */
-  async #spanWith(id: string, position: HistoryPosition, signal: AbortSignal | undefined): Promise<Span | undefined> {
+  async #spanWith(
+    id: string,
+    position: HistoryPosition,
+    signal: AbortSignal | undefined,
+  ): Promise<ChangeSpan | undefined> {
     const before = positionBefore(position)
-    for (const deadlineMs = this.#runtime.nowMs() + catchUpMs; ; await this.#grown(deadlineMs, signal)) {
+    for (const deadlineMs = this.#runtime.nowMs() + catchUpMs; ; await this.#waitForTail(deadlineMs, signal)) {
       signal?.throwIfAborted()
       const span = await this.#spanAfter(id, before)
       const change = span?.changes[firstAfter(span.changes, before)]
@@ -134,37 +138,43 @@ export class HistoryFeed {
   }
 
   /** `fetched`: the span with the position, if that has been read already. */
-  async #readAfter(id: string, after: HistoryPosition, request: HistoryRequest, fetched?: Span): Promise<SourcePage> {
+  async #readAfter(
+    id: string,
+    after: HistoryPosition,
+    request: HistoryRequest,
+    fetched?: ChangeSpan,
+  ): Promise<SourcePage> {
     const { since, waitMs = 0, signal } = request
-    const selection = new Selection(request, after)
-    const needed = waitMs === 0 ? (await this.#newest()).latest : 0
+    const selection = new ChangeSelection(request, after)
+    const requiredTime = waitMs === 0 ? (await this.#newest()).latest : 0
     const deadlineMs = this.#runtime.nowMs() + (waitMs || catchUpMs)
-    let latest = needed
+    let latest = requiredTime
     let isNewest = false
-    for (let passed = 0; ; fetched = undefined) {
+    for (let scanned = 0; ; fetched = undefined) {
       signal?.throwIfAborted()
       const span = fetched ?? (await this.#spanAfter(id, selection.end))
       if (span === undefined) {
         isNewest = true
-        const isDone = waitMs === 0 && selection.end.time >= needed
+        const isDone = waitMs === 0 && selection.end.time >= requiredTime
         if (isDone || this.#runtime.nowMs() >= deadlineMs) break
-        await this.#grown(deadlineMs, signal)
+        await this.#waitForTail(deadlineMs, signal)
         latest = Math.max(latest, this.#tail.at(-1)?.latest ?? 0)
         if (!isCursor(since) || selection.end.time <= latest + aheadMax) continue
         // The tail may be from before a step of the clocks, and the cursor from another node.
         latest = Math.max(latest, (await this.#newest()).latest)
-        if (selection.end.time > latest + aheadMax) throw foreignCursor(since)
+        if (selection.end.time > latest + aheadMax) throw foreignCursorError(since)
         continue
       }
       const first = firstAfter(span.changes, selection.end)
-      await this.#turns.take(span.changes.length - first + readerCost)
-      passed += span.changes.length - first
+      await this.#scheduler.acquire(span.changes.length - first + readerCost)
+      scanned += span.changes.length - first
       latest = Math.max(latest, span.latest)
-      const isWhole = selection.add(span, first)
-      isNewest = isWhole && span.isNewest && !this.#hasMore(selection.end) && selection.end.time >= needed
+      const isSpanConsumed = selection.add(span, first)
+      isNewest = isSpanConsumed && span.isNewest && !this.#hasMore(selection.end) && selection.end.time >= requiredTime
       if (!selection.canEnd) continue
-      const takesMore = isWhole && !selection.isFull && !isNewest && (waitMs === 0 || this.#hasMore(selection.end))
-      if (selection.changes.length > 0 ? !takesMore : passed >= passedMax) break
+      const continues =
+        isSpanConsumed && !selection.isFull && !isNewest && (waitMs === 0 || this.#hasMore(selection.end))
+      if (selection.changes.length > 0 ? !continues : scanned >= scannedMax) break
     }
     return { ...selection.result(), latest, isNewest }
   }
@@ -178,12 +188,12 @@ export class HistoryFeed {
 
   /** Callers share a read that begins after their call. */
   #newest(): Promise<SourcePage> {
-    this.#nextLook ??= this.#lastLook.then(() => {
-      this.#nextLook = undefined
+    this.#nextNewestRead ??= this.#lastNewestRead.then(() => {
+      this.#nextNewestRead = undefined
       return this.#source.read(undefined, 0)
     })
-    this.#lastLook = this.#nextLook.catch(() => {})
-    return this.#nextLook
+    this.#lastNewestRead = this.#nextNewestRead.catch(() => {})
+    return this.#nextNewestRead
   }
 
   #hasMore(after: HistoryPosition): boolean {
@@ -194,10 +204,10 @@ export class HistoryFeed {
   }
 
   /** `undefined`: the position is at the end of the tail, or beyond it. */
-  async #spanAfter(id: string, after: HistoryPosition): Promise<Span | undefined> {
-    if (this.#catalog.id !== id) throw foreignCursor(cursorOf(id, after))
-    this.#checkKept(after)
-    this.#keepTail()
+  async #spanAfter(id: string, after: HistoryPosition): Promise<ChangeSpan | undefined> {
+    if (this.#catalog.id !== id) throw foreignCursorError(cursorOf(id, after))
+    this.#checkRetained(after)
+    this.#retainTail()
     while (this.#tail.length === 0 || this.#tailId !== id) {
       const newest = await this.#newest()
       if (this.#tail.length > 0 && this.#tailId === id) break
@@ -214,13 +224,13 @@ export class HistoryFeed {
     return comparePositions(page.end, after) > 0 ? spanOf(after, page) : undefined
   }
 
-  #checkKept(after: HistoryPosition): void {
+  #checkRetained(after: HistoryPosition): void {
     const catalog = this.#catalog
     const { since } = catalog.history
     if (comparePositions(after, endOfTime(since)) < 0) throw new CursorTooOldError(cursorAfter(catalog, since))
   }
 
-  #append(span: Span): void {
+  #append(span: ChangeSpan): void {
     const tail = this.#tail
     const before = tail.at(-1)
     // An idle database must not fill the tail, nor give its readers many steps.
@@ -233,11 +243,11 @@ export class HistoryFeed {
     while (this.#tailBytes > tailBytesMax() && tail.length > 1) this.#tailBytes -= tail.shift()!.bytes
   }
 
-  #keepTail(): void {
+  #retainTail(): void {
     this.#wasRead = this.#stopIdleTimer !== undefined
     this.#stopIdleTimer ??= this.#runtime.after(idleMs, () => {
       this.#stopIdleTimer = undefined
-      if (this.#isPolling || this.#wasRead) this.#keepTail()
+      if (this.#isPolling || this.#wasRead) this.#retainTail()
       else this.#dropTail()
     })
   }
@@ -248,7 +258,7 @@ export class HistoryFeed {
   }
 
   /** Resolves after the next read of the source, or at the deadline. */
-  #grown(deadlineMs: number, signal: AbortSignal | undefined): Promise<void> {
+  #waitForTail(deadlineMs: number, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
       const end = (error?: unknown) => {
         this.#waiting.delete(end)
@@ -297,18 +307,18 @@ export class HistoryFeed {
 const isCursor = (since: HistoryRequest['since']): since is string =>
   typeof since === 'string' && !/^\d+(-0+)?$/.test(since)
 
-function spanOf(from: HistoryPosition, page: SourcePage): Span {
+function spanOf(from: HistoryPosition, page: SourcePage): ChangeSpan {
   let bytes = changeBytes
   for (const { key, value } of page.changes) bytes += changeBytes + key.length + value.length
   return { ...page, from, bytes }
 }
 
-/** `holds` is false for the first items, and true for the rest. */
-function firstWhere<T>(items: readonly T[], holds: (item: T) => boolean): number {
+/** `predicate` is false for the first items, and true for the rest. */
+function firstWhere<T>(items: readonly T[], predicate: (item: T) => boolean): number {
   let [low, high] = [0, items.length]
   while (low < high) {
     const middle = (low + high) >> 1
-    if (holds(items[middle]!)) high = middle
+    if (predicate(items[middle]!)) high = middle
     else low = middle + 1
   }
   return low
@@ -318,8 +328,8 @@ const firstAfter = (changes: readonly HistoryChange[], after: HistoryPosition): 
   firstWhere(changes, (change) => comparePositions(change, after) > 0)
 
 /** Lets readers go on in the order of their calls, and only a few in each turn of the event loop. */
-class ReaderTurns {
-  readonly #waiting: [cost: number, go: () => void][] = []
+class ReaderScheduler {
+  readonly #waiting: [cost: number, resume: () => void][] = []
   readonly #runtime: Runtime
   #spent = 0
 
@@ -327,8 +337,8 @@ class ReaderTurns {
     this.#runtime = runtime
   }
 
-  take(cost: number): Promise<void> | undefined {
-    if (this.#spent >= changesPerTurn) return new Promise((go) => this.#waiting.push([cost, go]))
+  acquire(cost: number): Promise<void> | undefined {
+    if (this.#spent >= changesPerTurn) return new Promise((resume) => this.#waiting.push([cost, resume]))
     if (this.#spent === 0) void this.#runtime.nextTurn().then(this.#next)
     this.#spent += cost
     return undefined
@@ -337,9 +347,9 @@ class ReaderTurns {
   readonly #next = (): void => {
     this.#spent = 0
     while (this.#spent < changesPerTurn && this.#waiting.length > 0) {
-      const [cost, go] = this.#waiting.shift()!
+      const [cost, resume] = this.#waiting.shift()!
       this.#spent += cost
-      go()
+      resume()
     }
     if (this.#spent > 0) void this.#runtime.nextTurn().then(this.#next)
   }

@@ -3,7 +3,7 @@ import { u32At, viewOf, writeU32 } from '../../bytes/bytes.js'
 import { copyBytes, noBytes } from '../../bytes/copy-bytes.js'
 import { hiddenPrefix, hiddenPrefixBytes, hiddenSpace, slotMarkBytes, writeSlotMark } from '../../hidden-key-format.js'
 import type { HistoryChange, HistoryPage, HistoryPosition } from '../../store-history.js'
-import { placeCount } from './cursor-format.js'
+import { ordersPerCommit } from './cursor-format.js'
 
 /*
  * docs/engine/history.md#history-format
@@ -41,26 +41,31 @@ export function newHistoryKey(): Uint8Array {
   return key
 }
 
-/** `lastPlace`: -1 for the last record of a commit. Returns the length of the key. */
-export function writeHistoryKey(key: Uint8Array, time: number, mark: number, lastPlace: number): number {
+/** `lastWriteIndex`: -1 for the last record of a commit. Returns the length of the key. */
+export function writeHistoryKey(key: Uint8Array, time: number, mark: number, lastWriteIndex: number): number {
   let high = Math.floor(time / 2 ** 30)
   let low = (time - high * 2 ** 30) | 0
   for (let at = markAt - 1; at >= markAt - 5; at--, low >>= 6) key[at] = zero + (low & 63)
   for (let at = markAt - 6; at >= timeAt; at--, high >>= 6) key[at] = zero + (high & 63)
   writeSlotMark(key, markAt, mark)
-  if (lastPlace < 0) {
+  if (lastWriteIndex < 0) {
     key[suffixAt] = endsCommit
     return historyKeyBytes
   }
-  for (let i = 0; i < 4; i++) key[suffixAt + i] = lastPlace >>> (24 - 8 * i)
+  for (let i = 0; i < 4; i++) key[suffixAt + i] = lastWriteIndex >>> (24 - 8 * i)
   return suffixAt + 4
 }
 
 /** The records with changes after the position have greater keys. */
 export function historyKeyAfter({ time, order }: HistoryPosition): Uint8Array {
   const key = newHistoryKey()
-  const place = order % placeCount
-  const end = writeHistoryKey(key, time, Math.floor(order / placeCount), place === placeCount - 1 ? -1 : place)
+  const writeIndex = order % ordersPerCommit
+  const end = writeHistoryKey(
+    key,
+    time,
+    Math.floor(order / ordersPerCommit),
+    writeIndex === ordersPerCommit - 1 ? -1 : writeIndex,
+  )
   return key.subarray(0, end)
 }
 
@@ -75,8 +80,9 @@ export const markOfHistoryKey = (bytes: Uint8Array, start: number): number =>
 
 /** The position after all changes of the record with this key. */
 export function endOfHistoryKey(bytes: Uint8Array, start: number): HistoryPosition {
-  const place = bytes[start + suffixAt] === endsCommit ? placeCount - 1 : viewOf(bytes).getUint32(start + suffixAt)
-  return { time: timeOfHistoryKey(bytes, start), order: markOfHistoryKey(bytes, start) * placeCount + place }
+  const writeIndex =
+    bytes[start + suffixAt] === endsCommit ? ordersPerCommit - 1 : viewOf(bytes).getUint32(start + suffixAt)
+  return { time: timeOfHistoryKey(bytes, start), order: markOfHistoryKey(bytes, start) * ordersPerCommit + writeIndex }
 }
 
 const u53 = (bytes: Uint8Array, at: number): number => u32At(bytes, at) + u32At(bytes, at + 4) * 2 ** 32
@@ -164,7 +170,7 @@ export function readHistoryRecord(
 ): void {
   const time = timeOfHistoryKey(keyBytes, keyStart)
   const isLast = keyBytes[keyStart + suffixAt] === endsCommit
-  let order = markOfHistoryKey(keyBytes, keyStart) * placeCount + u32At(bytes, valueStart)
+  let order = markOfHistoryKey(keyBytes, keyStart) * ordersPerCommit + u32At(bytes, valueStart)
   if (valueEnd === valueStart + historyHeaderBytes) changes.push(resetAt(time, order))
   for (let at = valueStart + historyHeaderBytes; at < valueEnd; order++) {
     const end = endOfWrite(bytes, at)
@@ -196,8 +202,8 @@ export function encodeHistoryPage({ id, changes, end, latest, isNewest }: Histor
     bytes[at++] = type === 'reset' ? isReset : Number(last)
     if (type === 'reset') continue
     const kind = type === 'put' ? tag : type === 'delete' ? asDeletion : asRange
-    const given = version === time ? 0 : version
-    at = writeWrite(bytes, at, key, 0, key.length, value, 0, value.length, expiresAt, kind, given)
+    const explicitVersion = version === time ? 0 : version
+    at = writeWrite(bytes, at, key, 0, key.length, value, 0, value.length, expiresAt, kind, explicitVersion)
   }
   return bytes.subarray(0, at)
 }

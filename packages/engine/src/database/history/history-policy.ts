@@ -6,15 +6,15 @@ import type { HistoryStatus } from '../../store-history.js'
 import { cursorAfter } from './timeline-format.js'
 
 const defaults: HistorySettings = { keepMs: 86_400_000, bytesMax: 4 * 2 ** 30 }
-const least: HistorySettings = { keepMs: 1000, bytesMax: 1 << 20 }
+const minimums: HistorySettings = { keepMs: 1000, bytesMax: 1 << 20 }
 
 /** Throws a `TypeError` or `RangeError`. */
-export function checkHistorySettings(given: Partial<HistorySettings> | false): void {
-  if (given === false) return
-  checkOptionsObject('history', given)
-  for (const [name, value] of Object.entries(given)) {
-    if (!Object.hasOwn(least, name)) throw new TypeError(`history has no option ${name}: it takes keepMs, bytesMax`)
-    const min = least[name as keyof HistorySettings]
+export function checkHistorySettings(settings: Partial<HistorySettings> | false): void {
+  if (settings === false) return
+  checkOptionsObject('history', settings)
+  for (const [name, value] of Object.entries(settings)) {
+    if (!Object.hasOwn(minimums, name)) throw new TypeError(`history has no option ${name}: it takes keepMs, bytesMax`)
+    const min = minimums[name as keyof HistorySettings]
     if (value === undefined || (Number.isSafeInteger(value) && value >= min)) continue
     const error = typeof value === 'number' ? RangeError : TypeError
     throw new error(`${name} of the history is a whole number from ${min} up, not ${String(value)}`)
@@ -22,10 +22,10 @@ export function checkHistorySettings(given: Partial<HistorySettings> | false): v
 }
 
 /** Settings that are not given stay as they are. `since` counts only if history was off. */
-export function withHistory(catalog: Catalog, given: Partial<HistorySettings> | false, since: number): Catalog {
+export function withHistory(catalog: Catalog, settings: Partial<HistorySettings> | false, since: number): Catalog {
   const { history: before = { ...defaults, since }, lastSwitch: _, ...rest } = catalog
-  if (given === false) return rest
-  const { keepMs = before.keepMs, bytesMax = before.bytesMax } = given
+  if (settings === false) return rest
+  const { keepMs = before.keepMs, bytesMax = before.bytesMax } = settings
   return { ...rest, history: { ...before, keepMs, bytesMax } }
 }
 
@@ -53,11 +53,11 @@ export function historyStatusOf(catalog: Catalog | undefined, closed: number, by
 /** The history may be older than `keepMs` by a tenth of that, and at most by this. So it is not trimmed all the time. */
 const slackMsMax = 60_000
 /** A history that is too large is cut to this part of `bytesMax`. */
-const trimmedPart = 0.9
+const trimTargetRatio = 0.9
 /** A full disk leaves only so much, for readers that keep up. */
 const keptOnFullDiskMs = 5000
 
-export interface RetentionFacts {
+export interface RetentionInputs {
   readonly nowMs: number
   readonly isDiskFull: boolean
   /** About how many bytes the commits after a time take. */
@@ -72,14 +72,14 @@ export const mayNeedTrim = ({ keepMs, bytesMax, since }: CatalogHistory, nowMs: 
 const owedBytesMin = 64 << 10
 
 /** Whether an open waits for a trim: an eighth of the history is too old, or above `bytesMax`. */
-export function owesTrim(history: CatalogHistory, { nowMs, bytesAfter }: Omit<RetentionFacts, 'isDiskFull'>): boolean {
+export function owesTrim(history: CatalogHistory, { nowMs, bytesAfter }: Omit<RetentionInputs, 'isDiskFull'>): boolean {
   const bytes = bytesAfter(history.since)
   const recent = mayNeedTrim(history, nowMs, 0) ? bytesAfter(hybridTimeOf(nowMs - history.keepMs)) : bytes
   return bytes - Math.min(recent, history.bytesMax) > Math.max(bytes / 8, owedBytesMin)
 }
 
 /** Where the history should begin. `since` if it can stay as it is. */
-export function trimmedSince(history: CatalogHistory, { nowMs, isDiskFull, bytesAfter }: RetentionFacts): number {
+export function trimmedSince(history: CatalogHistory, { nowMs, isDiskFull, bytesAfter }: RetentionInputs): number {
   const { keepMs, bytesMax, since } = history
   const now = hybridTimeOf(nowMs) - 1
   if (isDiskFull) return Math.max(since, hybridTimeOf(nowMs - keptOnFullDiskMs))
@@ -88,7 +88,7 @@ export function trimmedSince(history: CatalogHistory, { nowMs, isDiskFull, bytes
   let to = Math.max(from, now)
   while (to - from > 1) {
     const middle = from + Math.floor((to - from) / 2)
-    if (bytesAfter(middle) > trimmedPart * bytesMax) from = middle
+    if (bytesAfter(middle) > trimTargetRatio * bytesMax) from = middle
     else to = middle
   }
   return to

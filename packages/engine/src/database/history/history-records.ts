@@ -1,7 +1,7 @@
 import { compareBytes } from '../../bytes/bytes.js'
 import { copyBytes } from '../../bytes/copy-bytes.js'
 import type { Catalog, CatalogHistory } from '../../catalog.js'
-import { prepareScan } from '../../slice-iterator.js'
+import { prepareScan } from '../../scan-iterator.js'
 import type { Store } from '../../store.js'
 import type { HistoryChange } from '../../store-history.js'
 import { endOfTime } from './cursor-format.js'
@@ -79,13 +79,13 @@ export class HistorySpace {
     if (compareBytes(lt, this.#removedBefore) <= 0 && !again) return
     await prepareScan(this.#store)
     const bytes = this.#store.approximateSize({ gte, lt })
-    const kept = this.#store.approximateSize({ gte: lt, lt: historyKeys.lt })
+    const retainedBytes = this.#store.approximateSize({ gte: lt, lt: historyKeys.lt })
     if (bytes > 0) this.#deleteRange(gte, lt)
     this.#removedBefore = lt
-    this.#measured = { ...this.#measured, bytes: kept, writtenBytes: this.writtenBytes }
-    const worth =
+    this.#measured = { ...this.#measured, bytes: retainedBytes, writtenBytes: this.writtenBytes }
+    const compactionThreshold =
       history === undefined || isDiskFull ? compactedBytesMin : Math.min(history.bytesMax / 8, garbageBytesMax)
     // A deleted range alone would give its space back only when other writes cause a compaction there.
-    if (bytes >= worth) await this.#store.compactRange({ gte, lt })
+    if (bytes >= compactionThreshold) await this.#store.compactRange({ gte, lt })
   }
 }

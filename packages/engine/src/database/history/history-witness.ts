@@ -1,7 +1,7 @@
 import type { Witness, Witnesses } from '../../io/storage.js'
 
 /** What the process before has left. Both are hybrid times. */
-export interface Testimony {
+export interface WitnessedTimes {
   /** No cursor has a later time. Absent: the process was of a release that does not tell it. */
   readonly closed: number | undefined
   /** Of the latest commit that a reader may have got. Files that lack it have gone back. */
@@ -25,12 +25,12 @@ export class HistoryWitness {
     this.id = [this.#commit, this.#closed].flatMap((each) => each?.id ?? []).join(separator)
   }
 
-  noteClosed(time: number): void {
+  recordClosed(time: number): void {
     this.#times.closed = Math.max(this.#times.closed, time)
     this.#closed?.set(this.#times.closed)
   }
 
-  noteCommit(time: number): void {
+  recordCommit(time: number): void {
     this.#times.commit = Math.max(this.#times.commit, time)
     this.#commit?.set(this.#times.commit)
   }
@@ -43,7 +43,7 @@ export class HistoryWitness {
   }
 
   /** `undefined`: it is gone, so the machine may have lost writes. */
-  static read(witnesses: Witnesses | undefined, id: string): Testimony | undefined {
+  static read(witnesses: Witnesses | undefined, id: string): WitnessedTimes | undefined {
     const [commitId, closedId] = id.split(separator)
     // In this order, since the original of a copy may still be running.
     const closed = closedId === undefined ? undefined : witnesses?.read(closedId)

@@ -6,12 +6,12 @@ import { openInline } from '../../testing/inline-store.js'
 import { PowerCutStorage } from '../../testing/power-cut-storage.js'
 import { rounds } from '../../testing/rounds.js'
 import { SeededRandom } from '../../testing/seeded-random.js'
-import { comparePositions, cursorOf, endOfTime, placeCount, positionOf } from './cursor-format.js'
+import { comparePositions, cursorOf, endOfTime, ordersPerCommit, positionOf } from './cursor-format.js'
 
 const bytes = (text: string) => Buffer.from(text)
 const text = (some: Uint8Array) => Buffer.from(some).toString()
 const large = { memtableBytes: 256 << 10, tableBytes: 256 << 10, policy: { baseBytes: 1 << 20 } }
-const patience = { timeout: 60_000, interval: 5 }
+const waitOptions = { timeout: 60_000, interval: 5 }
 
 /** A store with history on a disk in memory, and a clock that the test sets. */
 async function start(settings = {}, storage = new PowerCutStorage({ mapped: true }), sizes = {}) {
@@ -48,7 +48,7 @@ test('cursors sort as their positions, and give them back', () => {
   const id = 'ab'.repeat(16)
   const positions = Array.from({ length: 2000 }, () => ({
     time: 2 ** 49 + random.below(10_000),
-    order: random.pick([0, random.below(2 ** 16) * placeCount + random.below(9), endOfTime(0).order]),
+    order: random.pick([0, random.below(2 ** 16) * ordersPerCommit + random.below(9), endOfTime(0).order]),
   })).sort(comparePositions)
   const cursors = positions.map((position) => cursorOf(id, position))
   expect(cursors.map((cursor) => positionOf(id, cursor))).toEqual(positions)
@@ -65,7 +65,7 @@ test('a reader goes on through kills and power cuts, with a clock that goes back
     let { store, storage } = started
     let seen: HistoryChange[] = []
     let cursor = oldest
-    for (let life = 0; life < 8; life++) {
+    for (let restart = 0; restart < 8; restart++) {
       for (let step = random.below(120); step > 0; step--) {
         const key = () => bytes(`key${random.below(40)}`)
         time.nowMs += random.pick([0, 0, 1, 900])
@@ -80,7 +80,7 @@ test('a reader goes on through kills and power cuts, with a clock that goes back
         cursor = end
       }
       const isPowerCut = random.chance(0.4)
-      storage = isPowerCut ? storage.crashClone(0.5, seed + life) : storage.processCrashClone()
+      storage = isPowerCut ? storage.crashClone(0.5, seed + restart) : storage.processCrashClone()
       await store.close()
       time.nowMs -= random.pick([0, 5000])
       store = await open(storage)
@@ -120,7 +120,7 @@ test.each([
   await vi.waitUntil(() => {
     storage.passSecond()
     return store.stats().diskBytes < 3 << 20
-  }, patience)
+  }, waitOptions)
   const status = await statusOf(store)
   expect(status.keptMs).toBeLessThanOrEqual(12_000)
   await expect(readAll(store, oldest)).rejects.toMatchObject({ code: 'CASKADE_TOO_OLD', oldest: status.oldest })
@@ -147,7 +147,7 @@ test('on a full disk deletions work and are in the history, which is given up to
       () => true,
       () => false,
     )
-  }, patience)
+  }, waitOptions)
   await expect(readAll(store, oldest)).rejects.toMatchObject({ code: 'CASKADE_TOO_OLD' })
   await store.close()
 })

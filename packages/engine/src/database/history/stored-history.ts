@@ -1,12 +1,12 @@
 import type { Catalog, HistorySettings, StoreCatalog } from '../../catalog.js'
 import { newTimelineId } from '../../new-ids.js'
+import { prepareScan } from '../../scan-iterator.js'
 import type { KeyInterval } from '../../scan-range.js'
-import { prepareScan } from '../../slice-iterator.js'
 import type { FeatureHost } from '../../store-features.js'
 import type { HistoryPage, HistoryPosition, HistoryRequest, HistoryStatus, StoreHistory } from '../../store-history.js'
 import type { DatabaseEnv } from '../database-env.js'
-import type { AddedTask, Round } from '../tasks.js'
-import { markOfTime } from './commits.js'
+import type { TaskHandle, TaskRound } from '../tasks.js'
+import { slotMarkOfTime } from './commits.js'
 import { CursorTooOldError, comparePositions, endOfTime, isBetweenCommits } from './cursor-format.js'
 import { HistoryFeed, type SourcePage } from './history-feed.js'
 import {
@@ -21,28 +21,28 @@ import { checkHistorySettings, historyOff, historyStatusOf, owesTrim, withHistor
 import { ChangeList, HistorySpace } from './history-records.js'
 import { RecentCommits } from './recent-commits.js'
 import { cursorAfter } from './timeline-format.js'
-import { begunAt } from './timeline-policy.js'
+import { emptyHistoryAt } from './timeline-policy.js'
 import { Trimmer } from './trimmer.js'
 
 /** What the history needs of the catalog of its store. Times are hybrid times. */
-export interface HistoryKeeper {
+export interface CatalogHooks {
   /** Whether the store derives its history itself. */
   isActive(): boolean
   /** Throws if the store is closed, or a cluster has taken it over. `isReading`: a reader is in the middle of a call. */
   admit(isReading?: boolean): void
   /** Call it before a reader gets a cursor. */
   beginReading(): void
-  noteClockLead(): void
-  /** No later commit has the result or a lower time. With `forReaders` that also holds after a crash, once `stored` resolves. */
+  recordClockLead(): void
+  /** No later commit has the result or a lower time. With `forReaders` that also holds after a crash, once `whenDurable` resolves. */
   closeTime(forReaders?: boolean): number
   /** Resolves when the catalog is on disk. */
-  stored(): Promise<void>
+  whenDurable(): Promise<void>
   /** A reader is about to get this commit, and all up to this time. */
-  noteRead(commit: number, closed: number): void
+  recordRead(commit: number, closed: number): void
 }
 
 /** While commits follow each other closely, readers get those of this time together. */
-const gatherMs = 5
+const coalesceMs = 5
 /** Bytes of a history record besides its value. */
 const recordBytes = historyKeyBytes + 8
 const changesPerPageMax = 2000
@@ -51,11 +51,11 @@ const changesPerPageMax = 2000
 export class StoredHistory implements StoreHistory {
   readonly #host: FeatureHost
   readonly #env: DatabaseEnv
-  readonly #keeper: HistoryKeeper
+  readonly #hooks: CatalogHooks
   readonly #feed: HistoryFeed
   readonly #space: HistorySpace
   readonly #trimmer: Trimmer
-  readonly #trimming: AddedTask
+  readonly #trimming: TaskHandle
   readonly #key = newHistoryKey()
   #recent = new RecentCommits(0)
   /** The time of the newest history record, as far as it is known. */
@@ -64,22 +64,22 @@ export class StoredHistory implements StoreHistory {
   readonly #holds = new Set<number>()
   /** Ends the pause of the feed. */
   #wake: (() => void) | undefined
-  #hasNews = false
+  #hasUpdates = false
   #readAtMs = 0
   #trimsAtMs = 0
   #lastTrim: Promise<unknown> = Promise.resolve()
   /** History is off, and its records have been removed. */
   #isEmptied = false
 
-  constructor(host: FeatureHost, env: DatabaseEnv, keeper: HistoryKeeper) {
+  constructor(host: FeatureHost, env: DatabaseEnv, hooks: CatalogHooks) {
     this.#host = host
     this.#env = env
-    this.#keeper = keeper
+    this.#hooks = hooks
     const { store } = host
     this.#feed = new HistoryFeed(
       {
         get catalog(): Catalog | undefined {
-          keeper.admit(true)
+          hooks.admit(true)
           return env.catalog
         },
         read: (after, pageBytes) => this.#read(after, pageBytes),
@@ -88,29 +88,29 @@ export class StoredHistory implements StoreHistory {
       env.runtime,
     )
     this.#space = new HistorySpace(store, (lower, upper) => {
-      if (!keeper.isActive()) return
+      if (!hooks.isActive()) return
       host.admit()
       host.plain.deleteRange(lower, upper)
     })
     this.#trimmer = new Trimmer({
       get catalog() {
-        return keeper.isActive() ? env.catalog : undefined
+        return hooks.isActive() ? env.catalog : undefined
       },
-      change: async (edit) => (keeper.isActive() ? env.change(edit) : undefined),
+      change: async (edit) => (hooks.isActive() ? env.change(edit) : undefined),
       space: this.#space,
       clockMs: () => store.clock.now(),
       isDiskFull: host.isDiskFull,
       async closedMs() {
         const nowMs = store.clock.now()
-        keeper.closeTime()
+        hooks.closeTime()
         return nowMs
       },
-      stored: keeper.stored,
-      leftUpTo: () => store.catalog!.latest,
+      whenDurable: hooks.whenDurable,
+      leftoversUpTo: () => store.catalog!.latest,
     })
     this.#trimming = env.tasks.add({
       name: this.#trimmer.name,
-      isWanted: () => keeper.isActive() && (env.catalog!.history !== undefined || !this.#isEmptied),
+      isWanted: () => hooks.isActive() && (env.catalog!.history !== undefined || !this.#isEmptied),
       run: this.#trim,
       onError: ({ message }) =>
         host.onEvent?.({ level: 'warn', name: 'history-not-trimmed', details: { reason: message } }),
@@ -119,34 +119,34 @@ export class StoredHistory implements StoreHistory {
 
   readonly set = async (settings: Partial<HistorySettings> | false): Promise<void> => {
     checkHistorySettings(settings)
-    this.#keeper.admit()
+    this.#hooks.admit()
     const env = this.#env
     if (settings === false && env.catalog?.history === undefined) return
     await env.change((catalog) => {
-      const changed = withHistory(catalog, settings, this.#keeper.closeTime())
+      const changed = withHistory(catalog, settings, this.#hooks.closeTime())
       const { history } = changed
       return history && !catalog.history
-        ? { ...changed, history: begunAt(history, history.since, newTimelineId(env.runtime)) }
+        ? { ...changed, history: emptyHistoryAt(history, history.since, newTimelineId(env.runtime)) }
         : changed
     })
     await env.tasks.runOnce(this.#trimmer.name, 'full', this.#trim)
   }
 
   readonly status = async (): Promise<HistoryStatus> => {
-    this.#keeper.admit()
+    this.#hooks.admit()
     if (this.#env.catalog?.history === undefined) return { isOn: false }
-    this.#keeper.beginReading()
+    this.#hooks.beginReading()
     const { end } = await this.#read(undefined, 0)
     return historyStatusOf(this.#env.catalog, end.time, this.#space.bytes)
   }
 
   readonly read = async (request: HistoryRequest): Promise<HistoryPage> => {
-    this.#keeper.admit()
-    this.#keeper.beginReading()
+    this.#hooks.admit()
+    this.#hooks.beginReading()
     return this.#feed.read(request)
   }
 
-  get figures(): StoreCatalog['figures'] {
+  get stats(): StoreCatalog['figures'] {
     return { bytes: this.#env.catalog?.history === undefined ? 0 : this.#space.bytes, readers: this.#feed.readers }
   }
 
@@ -158,7 +158,7 @@ export class StoredHistory implements StoreHistory {
     this.#lastCommit = lastCommit
   }
 
-  committed(time: number, records: number, bytes: number): void {
+  onCommit(time: number, records: number, bytes: number): void {
     this.#lastCommit = time
     if (records === 1) this.#recent.add(time)
     else this.#recent.skip(time)
@@ -178,7 +178,7 @@ export class StoredHistory implements StoreHistory {
   }
 
   wakeReaders(): void {
-    this.#hasNews = true
+    this.#hasUpdates = true
     this.#wake?.()
   }
 
@@ -201,10 +201,10 @@ export class StoredHistory implements StoreHistory {
   }
 
   /** One at a time, so that `set` resolves when the disk space is free. */
-  readonly #trim = (round: Round): Promise<void> => {
+  readonly #trim = (round: TaskRound): Promise<void> => {
     const trimmed = this.#lastTrim.then(async () => {
       const [wasOff, lastCommit] = [this.#env.catalog?.history === undefined, this.#lastCommit]
-      this.#keeper.noteClockLead()
+      this.#hooks.recordClockLead()
       await this.#trimmer.run(round)
       this.#isEmptied = wasOff && lastCommit === this.#lastCommit
     })
@@ -216,7 +216,7 @@ export class StoredHistory implements StoreHistory {
 
   async #pause(): Promise<void> {
     const { runtime } = this.#env
-    if (!this.#hasNews)
+    if (!this.#hasUpdates)
       await new Promise<void>((resolve) => {
         const cancel = runtime.after(1000, () => this.#wake?.())
         this.#wake = () => {
@@ -225,9 +225,9 @@ export class StoredHistory implements StoreHistory {
           resolve()
         }
       })
-    const restMs = this.#readAtMs + gatherMs - runtime.nowMs()
-    await (restMs > 1 ? runtime.sleep(restMs) : runtime.nextTurn())
-    this.#hasNews = false
+    const delayMs = this.#readAtMs + coalesceMs - runtime.nowMs()
+    await (delayMs > 1 ? runtime.sleep(delayMs) : runtime.nextTurn())
+    this.#hasUpdates = false
     this.#readAtMs = runtime.nowMs()
   }
 
@@ -236,22 +236,23 @@ export class StoredHistory implements StoreHistory {
     const firstTime = after && after.time + Number(comparePositions(after, endOfTime(after.time)) === 0)
     // The caller may be inside an atomic batch.
     await (firstTime === undefined || this.#recent.from(firstTime) ? null : prepareScan(store))
-    this.#keeper.admit(true)
+    this.#hooks.admit(true)
     const catalog = this.#env.catalog!
     const { history } = catalog
     if (history === undefined) throw historyOff()
     const oldest = endOfTime(history.since)
     if (after !== undefined && comparePositions(after, oldest) < 0)
       throw new CursorTooOldError(cursorAfter(catalog, oldest.time))
-    const latest = this.#keeper.closeTime(true)
+    const latest = this.#hooks.closeTime(true)
     const closed = endOfTime(Math.min(latest, ...[...this.#holds].map((time) => time - 1)))
     const list = new ChangeList()
     const isFull = () => list.bytes >= pageBytes || list.changes.length >= changesPerPageMax
-    const known = after && this.#recent.from(firstTime!)
-    const end = after && (known ? this.#fetch(known, closed, list, isFull) : this.#scan(after, closed, list, isFull))
+    const recentTimes = after && this.#recent.from(firstTime!)
+    const end =
+      after && (recentTimes ? this.#fetch(recentTimes, closed, list, isFull) : this.#scan(after, closed, list, isFull))
     const lastCommit = this.#lastCommit
-    await Promise.all([this.#keeper.stored(), isReadOnly ? undefined : store.durable()])
-    this.#keeper.noteRead(lastCommit, latest)
+    await Promise.all([this.#hooks.whenDurable(), isReadOnly ? undefined : store.durable()])
+    this.#hooks.recordRead(lastCommit, latest)
     // The caller may wait until the feed has come up to this time.
     if (after === undefined) this.wakeReaders()
     return { changes: list.changes, end: end ?? closed, latest, isNewest: end === undefined }
@@ -271,7 +272,7 @@ export class StoredHistory implements StoreHistory {
       const { bytes, valueStart, valueEnd } = this.#host.store.borrow(
         key,
         0,
-        writeHistoryKey(key, time, markOfTime(time), -1),
+        writeHistoryKey(key, time, slotMarkOfTime(time), -1),
       )!
       list.add(key, 0, bytes, valueStart, valueEnd)
     }

@@ -4,7 +4,7 @@ import { CaskadeError } from '../../errors.js'
 import type { Witnesses } from '../../io/storage.js'
 import type { CatalogState } from '../../manifest/manifest-state.js'
 import type { Store } from '../../store.js'
-import { type ClockJumps, hasAhead, isAheadOfClock } from './clock-lead-policy.js'
+import { type ClockJumps, coversAheadSpan, isAheadOfClock } from './clock-lead-policy.js'
 import { endOfTime } from './cursor-format.js'
 import { historyHeaderBytes, historyKeyAfter, historyKeys, timeOfHistoryKey } from './history-format.js'
 import { HistoryWitness } from './history-witness.js'
@@ -34,16 +34,16 @@ export function recoveredTimes(
     // A damaged store opens too.
     if (!(error instanceof CaskadeError)) throw error
   }
-  const testimony = HistoryWitness.read(witnesses, openIn)
-  const mayHaveLost = past === 'repaired' || testimony === undefined || testimony.commit > lastCommit
+  const witnessed = HistoryWitness.read(witnesses, openIn)
+  const mayHaveLost = past === 'repaired' || witnessed === undefined || witnessed.commit > lastCommit
   // The reservation is seconds ahead of the clock, so it counts only if nothing better is known.
-  const closed = lastCommit !== 0 && !mayHaveLost && history !== undefined ? testimony.closed : undefined
+  const closed = lastCommit !== 0 && !mayHaveLost && history !== undefined ? witnessed.closed : undefined
   // A read-only store must give no cursor beyond the time from which the next writer goes on.
   return { latest: Math.max(closed ?? (isReadOnly ? 0 : reserved), lastCommit), lastCommit, mayHaveLost }
 }
 
 /** The span that `history.ahead` lacks, if the next commit would get a time ahead of the clock. */
-export function unnotedAhead(
+export function unrecordedAheadSpan(
   store: TimedStore,
   history: CatalogHistory,
   latest: number,
@@ -51,21 +51,22 @@ export function unnotedAhead(
 ): TimeSpan | undefined {
   const clockMs = store.clock.now() - (store.clock.behindMs ?? 0)
   const [now, to] = [hybridTimeOf(clockMs), Math.max(latest, hybridTimeOf(store.clock.latestMs))]
-  jumps.see(to)
-  if (!isAheadOfClock(to, clockMs) || to <= history.since || hasAhead(history, { from: now, to })) return undefined
-  return { from: aheadSince(store, history, now, jumps), to }
+  jumps.observe(to)
+  if (!isAheadOfClock(to, clockMs) || to <= history.since || coversAheadSpan(history, { from: now, to }))
+    return undefined
+  return { from: aheadSpanStart(store, history, now, jumps), to }
 }
 
 /** The writes with times after `now` were made after the result: the last time up to `now` that the store is known to have had. */
-export function aheadSince(
+export function aheadSpanStart(
   store: Pick<Store, 'borrowRange'>,
   history: CatalogHistory,
   now: number,
   jumps: ClockJumps,
 ): number {
-  if (now < history.since || hasAhead(history, { from: now, to: now }) || !hasWritesAfter(store, now)) return now
+  if (now < history.since || coversAheadSpan(history, { from: now, to: now }) || !hasWritesAfter(store, now)) return now
   const stopped = history.timelines?.findLast(({ from }) => from <= now)?.from ?? 0
-  return Math.max(history.since, stopped, jumps.before(now), lastCommitUpTo(store, now))
+  return Math.max(history.since, stopped, jumps.jumpStartBefore(now), lastCommitUpTo(store, now))
 }
 
 /** 0: there is none. */

@@ -1,6 +1,6 @@
 import type { Catalog, CatalogHistory, Timeline } from '../../catalog.js'
 import type { HistoryPosition } from '../../store-history.js'
-import { cursorOf, endOfTime, isBetweenCommits, placeCount, positionBefore } from './cursor-format.js'
+import { cursorOf, endOfTime, isBetweenCommits, ordersPerCommit, positionBefore } from './cursor-format.js'
 import { isDowntime, timelineAt } from './timeline-policy.js'
 
 /*
@@ -18,31 +18,32 @@ const downtimeMarks = { from: 0xb200, to: 0xc000 }
 const uptimeMarks = { from: 0xc000, to: 0xffff }
 const untaggedMark = 0xffff
 /** The offset of another timeline gives a place below this in one case of 180,000. Higher places are looked up. */
-const trustedPlaces = 16
+const trustedWriteIndexes = 16
 
 /** A commit has fewer writes, so that its places have room for an offset. */
-export const commitWritesMax: number = placeCount - offsets.to
+export const commitWritesMax: number = ordersPerCommit - offsets.to
 
 type Timelines = Pick<CatalogHistory, 'timelines'>
 
-let known = { id: '', number: 0 }
+let cachedId = { id: '', number: 0 }
 
 function tagOf({ id }: Timeline, { from, to }: typeof offsets): number {
-  if (known.id !== id) known = { id, number: Number.parseInt(id, 16) }
-  return from + (known.number % (to - from))
+  if (cachedId.id !== id) cachedId = { id, number: Number.parseInt(id, 16) }
+  return from + (cachedId.number % (to - from))
 }
 
 const endMarkOf = (timeline: Timeline, time: number): number =>
   tagOf(timeline, isDowntime(timeline, time) ? downtimeMarks : uptimeMarks)
 
 /** Whether the position is after all commits of its time. It may be tagged. */
-export const isEndOfTime = ({ order }: HistoryPosition): boolean => order >= downtimeMarks.from * placeCount
+export const isEndOfTime = ({ order }: HistoryPosition): boolean => order >= downtimeMarks.from * ordersPerCommit
 
 /** A stored position or change, as readers get it. */
 export function tagged<T extends HistoryPosition>(history: Timelines, position: T): T {
   const timeline = timelineAt(history, position.time)
   if (!timeline?.id) return position
-  if (isEndOfTime(position)) return { ...position, order: (endMarkOf(timeline, position.time) + 1) * placeCount - 1 }
+  if (isEndOfTime(position))
+    return { ...position, order: (endMarkOf(timeline, position.time) + 1) * ordersPerCommit - 1 }
   return isBetweenCommits(position) ? position : { ...position, order: position.order + tagOf(timeline, offsets) }
 }
 
@@ -50,27 +51,29 @@ export function tagged<T extends HistoryPosition>(history: Timelines, position: 
 export const cursorAfter = ({ id, history }: Catalog, time: number): string =>
   cursorOf(id, tagged(history ?? {}, endOfTime(time)))
 
-export interface Untagged {
+export interface UntaggedPosition {
   readonly position: HistoryPosition
   /** False: it is of this past only if the history has a change there. */
   readonly isCertain: boolean
 }
 
 /** The stored position of one that a reader has got. `undefined`: it is of another past. */
-export function untagged(history: Timelines, given: HistoryPosition): Untagged | undefined {
-  const { time, order } = given
+export function untagged(history: Timelines, cursorPosition: HistoryPosition): UntaggedPosition | undefined {
+  const { time, order } = cursorPosition
   const timeline = timelineAt(history, time)
-  const [mark, place] = [Math.floor(order / placeCount), order % placeCount]
-  const hasTag = isEndOfTime(given) ? mark !== untaggedMark : place >= offsets.from - 1 && !isBetweenCommits(given)
+  const [mark, writeIndex] = [Math.floor(order / ordersPerCommit), order % ordersPerCommit]
+  const hasTag = isEndOfTime(cursorPosition)
+    ? mark !== untaggedMark
+    : writeIndex >= offsets.from - 1 && !isBetweenCommits(cursorPosition)
   // Earlier releases give no tags. But no reader has got a time at which the database was not running.
-  if (!hasTag) return timeline && isDowntime(timeline, time) ? undefined : { position: given, isCertain: true }
-  if (isEndOfTime(given))
+  if (!hasTag) return timeline && isDowntime(timeline, time) ? undefined : { position: cursorPosition, isCertain: true }
+  if (isEndOfTime(cursorPosition))
     return timeline?.id && mark === endMarkOf(timeline, time)
       ? { position: endOfTime(time), isCertain: true }
       : undefined
-  const stored = place - (timeline?.id ? tagOf(timeline, offsets) : 0)
+  const stored = writeIndex - (timeline?.id ? tagOf(timeline, offsets) : 0)
   if (stored < -1) return undefined
   // -1 is the position before the first change of a commit.
-  const position = positionBefore({ time, order: mark * placeCount + stored + 1 })
-  return { position, isCertain: stored < trustedPlaces }
+  const position = positionBefore({ time, order: mark * ordersPerCommit + stored + 1 })
+  return { position, isCertain: stored < trustedWriteIndexes }
 }

@@ -8,7 +8,7 @@ import type { CatalogHistory, Timeline } from '../../catalog.js'
 /** The cursor of a timeline that has been dropped for this limit gets a reset. */
 const timelinesMax = 1000
 /** From so many on, opens without a reader share one. Otherwise the short runs of a program would soon reach the limit. */
-const sharedFrom = 100
+const sharingThreshold = 100
 
 /** The timeline that has this hybrid time. `undefined`: the time is before the first one. */
 export const timelineAt = ({ timelines }: Pick<CatalogHistory, 'timelines'>, time: number): Timeline | undefined =>
@@ -30,7 +30,7 @@ export function withTimeline(history: CatalogHistory, added: Timeline): CatalogH
 export function withOpen(history: CatalogHistory, start: Omit<Timeline, 'id'>, newId: () => string): CatalogHistory {
   const timeline = { id: newId(), ...start }
   const last = history.timelines?.at(-1)
-  const isShared = withTimeline(history, timeline).timelines!.length > sharedFrom
+  const isShared = withTimeline(history, timeline).timelines!.length > sharingThreshold
   if (last?.id !== '') return withTimeline(history, isShared ? { ...timeline, id: '' } : timeline)
   return isShared ? history : withTimeline(withLastId(history, newId()), timeline)
 }
@@ -41,5 +41,5 @@ export const withLastId = ({ timelines = [], ...history }: CatalogHistory, id: s
 })
 
 /** An empty history with these settings. It begins after `since`. */
-export const begunAt = ({ keepMs, bytesMax }: CatalogHistory, since: number, id: string): CatalogHistory =>
+export const emptyHistoryAt = ({ keepMs, bytesMax }: CatalogHistory, since: number, id: string): CatalogHistory =>
   withTimeline({ keepMs, bytesMax, since }, { id, from: since - 1, began: since })

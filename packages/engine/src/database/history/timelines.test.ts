@@ -6,7 +6,7 @@ import { realRuntime } from '../../runtime.js'
 import type { Store } from '../../store.js'
 import { openInline } from '../../testing/inline-store.js'
 import { PowerCutStorage } from '../../testing/power-cut-storage.js'
-import { cursorOf, endOfTime, placeCount } from './cursor-format.js'
+import { cursorOf, endOfTime, ordersPerCommit } from './cursor-format.js'
 import { followHistory } from './follow.js'
 import { isEndOfTime, tagged, untagged } from './timeline-format.js'
 
@@ -52,18 +52,18 @@ test('tags have their documented values, which no write has', () => {
     endOfTime(from),
     endOfTime(from + 1),
     endOfTime(from + 10),
-    { time: from + 11, order: placeCount + 2 },
+    { time: from + 11, order: ordersPerCommit + 2 },
   ]
   const orders = positions.map((position) => tagged(history, position).order)
-  expect(orders.map((order) => [Math.floor(order / placeCount), order % placeCount])).toEqual([
-    [0xffff, placeCount - 1],
-    [0xb205, placeCount - 1],
-    [0xc005, placeCount - 1],
+  expect(orders.map((order) => [Math.floor(order / ordersPerCommit), order % ordersPerCommit])).toEqual([
+    [0xffff, ordersPerCommit - 1],
+    [0xb205, ordersPerCommit - 1],
+    [0xc005, ordersPerCommit - 1],
     [1, 2 ** 20 + 7],
   ])
   expect(positions.map((position) => untagged(history, tagged(history, position))?.position)).toEqual(positions)
   const mark = Math.max(...Array.from({ length: slotCount }, (_, slot) => slotMark(slot)))
-  expect(isEndOfTime({ time: from, order: (mark + 1) * placeCount - 1 })).toBe(false)
+  expect(isEndOfTime({ time: from, order: (mark + 1) * ordersPerCommit - 1 })).toBe(false)
 })
 
 test.each([

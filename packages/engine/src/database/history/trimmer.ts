@@ -1,6 +1,6 @@
 import type { Catalog, CatalogHistory } from '../../catalog.js'
 import type { DatabaseEnv } from '../database-env.js'
-import type { Round, Task } from '../tasks.js'
+import type { Task, TaskRound } from '../tasks.js'
 import type { HistorySpace } from './history-records.js'
 
 /** What differs between a store alone and a member of a cluster. */
@@ -13,9 +13,9 @@ export interface TrimmerHost extends Pick<DatabaseEnv, 'catalog' | 'change'> {
   /** The time by which age is judged: no later commit has an earlier one. `undefined`: the history must stay as it is for now. */
   closedMs(isUrgent: boolean): Promise<number | undefined>
   /** Resolves when no crash can take the present catalog back. */
-  stored(): Promise<void>
+  whenDurable(): Promise<void>
   /** While history is off: up to this hybrid time records may be left. `undefined`: there are none. */
-  leftUpTo(catalog: Catalog): number | undefined
+  leftoversUpTo(catalog: Catalog): number | undefined
 }
 
 /** Keeps the history within its age and size: docs/engine/history.md. */
@@ -28,7 +28,7 @@ export class Trimmer implements Task {
   }
 
   /** Its progress is the bytes that it has removed. */
-  readonly run = async (round: Round): Promise<void> => {
+  readonly run = async (round: TaskRound): Promise<void> => {
     const { catalog, space } = this.#host
     const { bytes } = space
     try {
@@ -56,16 +56,16 @@ export class Trimmer implements Task {
   async #remove(): Promise<void> {
     const host = this.#host
     const { catalog, space } = host
-    const end = catalog && (catalog.history?.since ?? host.leftUpTo(catalog))
+    const end = catalog && (catalog.history?.since ?? host.leftoversUpTo(catalog))
     if (!end) return
     // The catalog must be on disk before the records go. Otherwise a reader could miss them without an error.
-    await host.stored()
+    await host.whenDurable()
     await space.remove(catalog, end, host.isDiskFull(), catalog.history === undefined)
   }
 }
 
 /** Somebody may have changed the settings while the history was measured. */
 const isSame = (
-  found: CatalogHistory | undefined,
+  current: CatalogHistory | undefined,
   { since, keepMs, bytesMax }: CatalogHistory,
-): found is CatalogHistory => found?.since === since && found.keepMs === keepMs && found.bytesMax === bytesMax
+): current is CatalogHistory => current?.since === since && current.keepMs === keepMs && current.bytesMax === bytesMax

@@ -1,4 +1,4 @@
-import { queryStep, type StepSink } from '../../query-step.js'
+import { type QueryStepSink, queryStep } from '../../query-step.js'
 import type { IndexQuery } from '../../store-indexes.js'
 import { type DatabaseEnv, pageBytesMax } from '../database-env.js'
 import { indexNamed } from './index-policy.js'
@@ -14,7 +14,7 @@ export function queryDirectly(
   env: DatabaseEnv,
   name: string,
   query: IndexQuery,
-  sink: StepSink,
+  sink: QueryStepSink,
 ): (() => string | undefined) | undefined {
   const { limit = Number.POSITIVE_INFINITY, reverse = false, cursor } = query
   const index = indexNamed(env.catalog, name)

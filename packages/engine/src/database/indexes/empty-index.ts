@@ -3,7 +3,7 @@ import type { CatalogIndex } from '../../catalog.js'
 import type { Entry } from '../../store.js'
 import { valueTag } from '../../value-tag.js'
 import { type DatabaseEnv, type PageRange, pagesOf } from '../database-env.js'
-import { bufferOf, bytesOf, indexedKeyBytesMax, leastValue } from './index-key-format.js'
+import { bufferOf, bytesOf, indexedKeyBytesMax, lowestValue } from './index-key-format.js'
 import { IndexShape } from './index-shape.js'
 
 const sampledMax = 100
@@ -18,7 +18,10 @@ export interface EmptyIndex {
 }
 
 /** Why a ready index has no entries. `undefined`: it has some, or there are no records, or they cannot be read now. */
-export async function whyEmpty(env: Pick<DatabaseEnv, 'list'>, index: CatalogIndex): Promise<EmptyIndex | undefined> {
+export async function diagnoseEmptyIndex(
+  env: Pick<DatabaseEnv, 'list'>,
+  index: CatalogIndex,
+): Promise<EmptyIndex | undefined> {
   const shape = IndexShape.of(index)
   const records = await sampleIfEmpty(env, shape).catch((error: unknown) => {
     // The list of indexes must not depend on the records.
@@ -44,7 +47,7 @@ async function sampleIfEmpty(env: Pick<DatabaseEnv, 'list'>, shape: IndexShape):
   }
   const { entryPrefix, keys } = shape
   const entries = await firstOf({
-    gte: bytesOf(entryPrefix + leastValue),
+    gte: bytesOf(entryPrefix + lowestValue),
     lt: prefixSuccessor(bytesOf(entryPrefix)),
     limit: 1,
   })

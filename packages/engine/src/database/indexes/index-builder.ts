@@ -4,7 +4,7 @@ import type { ErrorCode } from '../../errors.js'
 import { type Runtime, realRuntime } from '../../runtime.js'
 import type { IndexStatus } from '../../store-indexes.js'
 import { type BuildProgress, type DatabaseEnv, type PageRange, pagesOf } from '../database-env.js'
-import { type AddedTask, type Round, Tasks } from '../tasks.js'
+import { type TaskHandle, type TaskRound, Tasks } from '../tasks.js'
 import { bufferOf, bytesOf, indexedKeyBytesMax, indexPrefix } from './index-key-format.js'
 import { numbersPerCount, withProgress } from './index-policy.js'
 import { IndexShape } from './index-shape.js'
@@ -20,7 +20,7 @@ export interface IndexBuilderOptions {
 }
 
 const name = 'index-builder'
-const lastingCodes: readonly ErrorCode[] = [
+const persistentErrorCodes: readonly ErrorCode[] = [
   'CASKADE_DISK_FULL',
   'CASKADE_READ_ONLY',
   'CASKADE_CORRUPTION',
@@ -30,24 +30,24 @@ const lastingCodes: readonly ErrorCode[] = [
 /** Why the building stands still, if that will not pass by itself. */
 export function buildProblem(tasks: Tasks): IndexStatus['problem'] {
   const { state, lastError } = tasks.status(name)
-  const code = lastingCodes.find((each) => state === 'failing' && each === lastError!.code)
+  const code = persistentErrorCodes.find((each) => state === 'failing' && each === lastError!.code)
   return code && { code, message: lastError!.message }
 }
 
 /** Indexes the records that are older than an index, and removes the entries of indexes that are gone. */
 export class IndexBuilder {
   readonly #source: IndexSource | DatabaseEnv
-  readonly #noteEveryMs: number
+  readonly #saveProgressEveryMs: number
   readonly #tasks: Tasks
-  readonly #task: AddedTask
+  readonly #task: TaskHandle
   /** The indexes of the catalog at the last removal. */
   #swept = ''
 
   constructor(source: IndexSource | DatabaseEnv, { isWanted, onError, noteEveryMs }: IndexBuilderOptions) {
     this.#source = source
-    this.#noteEveryMs = noteEveryMs
+    this.#saveProgressEveryMs = noteEveryMs
     // A source of a program makes its own pauses.
-    this.#tasks = 'pause' in source ? new Tasks(pausingBy(source)) : source.tasks
+    this.#tasks = 'pause' in source ? new Tasks(runtimeOf(source)) : source.tasks
     this.#task = this.#tasks.add({
       name,
       isWanted: () => isWanted() && this.#next() !== undefined,
@@ -69,7 +69,7 @@ export class IndexBuilder {
     this.#task.wake()
   }
 
-  #next(): ((round: Round) => Promise<void>) | undefined {
+  #next(): ((round: TaskRound) => Promise<void>) | undefined {
     const { catalog } = this.#source
     if (catalog?.indexCount === undefined) return undefined
     const numbers = (catalog.indexes ?? []).map(({ number }) => number).sort((a, b) => a - b)
@@ -84,27 +84,34 @@ export class IndexBuilder {
   }
 
   /** Writes keep the index up since `announce`. Each step reads the records as they are then, so it adds no old entry. */
-  async #build(index: CatalogIndex, round: Round): Promise<void> {
+  async #build(index: CatalogIndex, round: TaskRound): Promise<void> {
     const source = this.#source
     const { runtime } = this.#tasks
     const { number, building } = index
     let { scanned } = building!
     const after = building!.after === '' ? undefined : Buffer.from(building!.after, 'base64')
     await source.announce()
-    let notedAtMs = runtime.nowMs()
+    let savedAtMs = runtime.nowMs()
     for await (const { count, last } of this.#addEntries(index, { ...IndexShape.of(index).keys, after }, round)) {
       round.done = scanned += count
-      if (last !== undefined && (runtime.nowMs() - notedAtMs < this.#noteEveryMs || last.length > indexedKeyBytesMax))
+      if (
+        last !== undefined &&
+        (runtime.nowMs() - savedAtMs < this.#saveProgressEveryMs || last.length > indexedKeyBytesMax)
+      )
         continue
       const progress = last && { after: bufferOf(last).toString('base64'), scanned }
       await source.sync()
       await source.change((catalog) => withProgress(catalog, number, progress))
-      notedAtMs = runtime.nowMs()
+      savedAtMs = runtime.nowMs()
     }
   }
 
   /** Ends early if the index is dropped, or if another process has completed it. */
-  async *#addEntries(index: CatalogIndex, range: PageRange, round: Round): AsyncGenerator<BuildProgress, undefined> {
+  async *#addEntries(
+    index: CatalogIndex,
+    range: PageRange,
+    round: TaskRound,
+  ): AsyncGenerator<BuildProgress, undefined> {
     const source = this.#source
     const shape = IndexShape.of(index)
     const isBuilding = () =>
@@ -125,7 +132,7 @@ export class IndexBuilder {
   }
 
   /** Only of numbers that this catalog has given out: a newer one may have more. */
-  async #sweep({ indexCount }: Catalog, numbers: readonly number[], round: Round): Promise<void> {
+  async #sweep({ indexCount }: Catalog, numbers: readonly number[], round: TaskRound): Promise<void> {
     await this.#source.announce()
     let gte: Uint8Array = bytesOf(indexPrefix(0))
     for (const number of [...numbers, (indexCount! + 1) * numbersPerCount]) {
@@ -136,7 +143,7 @@ export class IndexBuilder {
   }
 }
 
-const pausingBy = (source: IndexSource): Runtime => ({
+const runtimeOf = (source: IndexSource): Runtime => ({
   ...realRuntime,
   sleep: (ms) => source.pause(ms),
   nextTurn: () => source.pause(0),

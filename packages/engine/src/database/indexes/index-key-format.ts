@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer'
 import { slotOfKey } from '../../bytes/key-slot.js'
 import {
-  behindSlotMark,
+  afterSlotMark,
   hiddenPrefix,
   hiddenPrefixBytes,
   hiddenSpace,
@@ -26,11 +26,11 @@ export const stringBytesMax = 256
 export const indexedKeyBytesMax = 4096
 
 /** In place of values: why a record lacks entries. These sort before all values. */
-export const skipNote = { longArrays: '\x01', twoArrays: '\x02', longKeys: '\x03' } as const
-export const leastValue = '\x10'
+export const skipMarker = { longArrays: '\x01', twoArrays: '\x02', longKeys: '\x03' } as const
+export const lowestValue = '\x10'
 const [isFalse, isTrue, numberType, stringType] = ['\x11', '\x12', '\x13', '\x14']
 /** Sorts after whatever can follow a value, or a part of a string. */
-export const afterAll = '\xff'
+export const upperSentinel = '\xff'
 
 const numberBytes = 8
 const space = Buffer.from(hiddenPrefix(hiddenSpace.index)).toString('latin1')
@@ -52,7 +52,7 @@ export const bufferOf = (bytes: Uint8Array, start = 0, end: number = bytes.lengt
 export function encodeValue(value: IndexValue, bytesMax: number): string {
   if (typeof value === 'string') return encodeString(utf8Of(value), bytesMax)
   if (typeof value === 'number') return encodeNumber(value)
-  return value === null ? leastValue : value ? isTrue : isFalse
+  return value === null ? lowestValue : value ? isTrue : isFalse
 }
 
 /** One character for each byte. */
@@ -107,7 +107,7 @@ export function writeIndexKey(target: Buffer, prefix: string, values: string, ke
 export const isIndexKey = (bytes: Uint8Array, start: number, end: number): boolean =>
   hiddenSpaceOf(bytes, start, end) === hiddenSpace.index
 
-const markAt = (indexKey: Uint8Array) => behindSlotMark(indexKey, 0, indexKey.length) - slotMarkBytes
+const markAt = (indexKey: Uint8Array) => afterSlotMark(indexKey, 0, indexKey.length) - slotMarkBytes
 
 export const recordKeyOf = (indexKey: Uint8Array): Uint8Array => indexKey.subarray(markAt(indexKey) + slotMarkBytes)
 

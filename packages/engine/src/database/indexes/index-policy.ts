@@ -59,15 +59,15 @@ export const indexNamed = (catalog: Catalog | undefined, name: string): CatalogI
 
 /** Whether the catalog has this index. Throws if it cannot get it. */
 export function hasIndex(catalog: Catalog | undefined, name: string, { prefix = '', paths }: IndexDefinition): boolean {
-  const known = indexNamed(catalog, name)
-  if (known === undefined) {
+  const existing = indexNamed(catalog, name)
+  if (existing === undefined) {
     if ((catalog?.indexes?.length ?? 0) < indexesMax) return false
     throw new RangeError(`a database has at most ${indexesMax} indexes: drop one first`)
   }
-  if (known.prefix === prefix && JSON.stringify(known.paths) === JSON.stringify(paths)) return true
+  if (existing.prefix === prefix && JSON.stringify(existing.paths) === JSON.stringify(paths)) return true
   throw new CaskadeError(
     'CASKADE_INDEX_EXISTS',
-    `the index ${name} exists with the prefix ${JSON.stringify(known.prefix)} and the paths ${JSON.stringify(known.paths)}: drop it first, or choose another name`,
+    `the index ${name} exists with the prefix ${JSON.stringify(existing.prefix)} and the paths ${JSON.stringify(existing.paths)}: drop it first, or choose another name`,
   )
 }
 
@@ -76,11 +76,11 @@ export function withIndex(catalog: Catalog, name: string, definition: IndexDefin
   if (hasIndex(catalog, name, definition)) return catalog
   const { prefix = '', paths } = definition
   const indexCount = (catalog.indexCount ?? 0) + 1
-  const index = { name, prefix, paths: [...paths], ...unbuilt(indexCount, random) }
+  const index = { name, prefix, paths: [...paths], ...unbuiltState(indexCount, random) }
   return { ...catalog, indexCount, indexes: [...(catalog.indexes ?? []), index] }
 }
 
-const unbuilt = (count: number, random: number) => ({
+const unbuiltState = (count: number, random: number) => ({
   number: count * numbersPerCount + Math.floor(random * numbersPerCount),
   building: { after: '', scanned: 0 },
 })
@@ -91,7 +91,7 @@ export const withoutIndex = (catalog: Catalog, name: string): Catalog => ({
 })
 
 /** The indexes that are for some key from `first` to `last`, or all, begin again with new numbers, and so without entries. */
-export function withStale(catalog: Catalog, random: number, first?: Uint8Array, last?: Uint8Array): Catalog {
+export function withIndexesReset(catalog: Catalog, random: number, first?: Uint8Array, last?: Uint8Array): Catalog {
   const isStale = (index: CatalogIndex) => {
     const { gte, lt } = IndexShape.of(index).keys
     return !first || !last || (compareBytes(gte, last) <= 0 && (lt === undefined || compareBytes(first, lt) < 0))
@@ -99,7 +99,7 @@ export function withStale(catalog: Catalog, random: number, first?: Uint8Array, 
   if (catalog.indexes?.some(isStale) !== true) return catalog
   let indexCount = catalog.indexCount!
   const indexes = catalog.indexes.map((index) =>
-    isStale(index) ? { ...index, ...unbuilt(++indexCount, random) } : index,
+    isStale(index) ? { ...index, ...unbuiltState(++indexCount, random) } : index,
   )
   return { ...catalog, indexCount, indexes }
 }

@@ -5,13 +5,13 @@ import { CaskadeError } from '../../errors.js'
 import type { Entry } from '../../store.js'
 import type { IndexQuery, IndexValue } from '../../store-indexes.js'
 import {
-  afterAll,
   bufferOf,
   bytesOf,
   encodeValue,
-  leastValue,
+  lowestValue,
   stringBytesMax,
   stringStart,
+  upperSentinel,
   utf8Of,
   valuesAt,
   valuesOf,
@@ -60,8 +60,8 @@ const isLong = (value: IndexValue | undefined, bytesMax: number) =>
 function rangeOf({ eq = [], gt, gte, lt, lte, startsWith }: IndexQuery, bytesMax: number): ValueRange {
   let base = ''
   for (const value of eq) base += encodeValue(value, bytesMax)
-  let lower = base || leastValue
-  let upper = base + afterAll
+  let lower = base || lowestValue
+  let upper = base + upperSentinel
   const from = (bound: string) => {
     if (base + bound > lower) lower = base + bound
   }
@@ -69,13 +69,13 @@ function rangeOf({ eq = [], gt, gte, lt, lte, startsWith }: IndexQuery, bytesMax
     if (base + bound < upper) upper = base + bound
   }
   if (gte !== undefined) from(encodeValue(gte, bytesMax))
-  if (gt !== undefined) from(encodeValue(gt, bytesMax) + (isLong(gt, bytesMax) ? '' : afterAll))
-  if (lte !== undefined) upTo(encodeValue(lte, bytesMax) + afterAll)
-  if (lt !== undefined) upTo(encodeValue(lt, bytesMax) + (isLong(lt, bytesMax) ? afterAll : ''))
+  if (gt !== undefined) from(encodeValue(gt, bytesMax) + (isLong(gt, bytesMax) ? '' : upperSentinel))
+  if (lte !== undefined) upTo(encodeValue(lte, bytesMax) + upperSentinel)
+  if (lt !== undefined) upTo(encodeValue(lt, bytesMax) + (isLong(lt, bytesMax) ? upperSentinel : ''))
   if (startsWith !== undefined) {
     const start = stringStart(utf8Of(startsWith), bytesMax)
     from(start)
-    upTo(start + afterAll)
+    upTo(start + upperSentinel)
   }
   return { gte: lower, lt: upper }
 }
@@ -90,15 +90,15 @@ export class IndexRange {
   readonly #shape: IndexShape
   readonly #query: IndexQuery
   readonly #range: ValueRange
-  #whole: ValueRange | undefined
+  #exactRange: ValueRange | undefined
 
   constructor(index: CatalogIndex, query: IndexQuery) {
     const { eq = [], gt, gte, lt, lte, startsWith } = query
     const bounds = [gt, gte, lt, lte, startsWith]
-    const wanted = eq.length + Number(bounds.some((bound) => bound !== undefined))
-    if (wanted > index.paths.length)
+    const conditionCount = eq.length + Number(bounds.some((bound) => bound !== undefined))
+    if (conditionCount > index.paths.length)
       throw new RangeError(
-        `the query has conditions for ${wanted} paths, and the index ${index.name} has only ${index.paths.join(', ')}: ` +
+        `the query has conditions for ${conditionCount} paths, and the index ${index.name} has only ${index.paths.join(', ')}: ` +
           'eq is for the first paths, and the bounds are for the one after them',
       )
     this.#shape = IndexShape.of(index)
@@ -112,14 +112,16 @@ export class IndexRange {
 
   /** Whether the record gives the entry whose key it has been listed with, and the query wants it. */
   matches({ key, value, tag }: Entry): boolean {
-    this.#whole ??= rangeOf(this.#query, Infinity)
-    const { gte, lt } = this.#whole
-    return this.#shape.wholeValues(bufferOf(value), tag, valuesOf(key)).some((values) => gte <= values && values < lt)
+    this.#exactRange ??= rangeOf(this.#query, Infinity)
+    const { gte, lt } = this.#exactRange
+    return this.#shape
+      .untruncatedValues(bufferOf(value), tag, valuesOf(key))
+      .some((values) => gte <= values && values < lt)
   }
 
   get #name(): string {
-    this.#whole ??= this.isInexact ? rangeOf(this.#query, Infinity) : this.#range
-    return `${this.#query.reverse === true} ${this.#whole.gte.length} ${this.#whole.gte}${this.#whole.lt}`
+    this.#exactRange ??= this.isInexact ? rangeOf(this.#query, Infinity) : this.#range
+    return `${this.#query.reverse === true} ${this.#exactRange.gte.length} ${this.#exactRange.gte}${this.#exactRange.lt}`
   }
 
   /** `last`: the key of an entry. A cursor stays valid when the index is built again. */
@@ -135,16 +137,16 @@ export class IndexRange {
 const checkBytes = 4
 
 /** base64url of a checksum and a place. The checksum also covers what the cursor is for. */
-export function encodeCursor({ name }: IndexShape, purpose: string, place: Uint8Array): string {
-  const bytes = Buffer.allocUnsafe(checkBytes + place.length)
-  bytes.writeUInt32LE(crc32(place, crc32(`${name} ${purpose}`)))
-  bytes.set(place, checkBytes)
+export function encodeCursor({ name }: IndexShape, purpose: string, position: Uint8Array): string {
+  const bytes = Buffer.allocUnsafe(checkBytes + position.length)
+  bytes.writeUInt32LE(crc32(position, crc32(`${name} ${purpose}`)))
+  bytes.set(position, checkBytes)
   return bytes.toString('base64url')
 }
 
 export function decodeCursor(shape: IndexShape, purpose: string, cursor: string): Uint8Array {
-  const place = Buffer.from(cursor, 'base64url').subarray(checkBytes)
-  if (encodeCursor(shape, purpose, place) === cursor) return place
+  const position = Buffer.from(cursor, 'base64url').subarray(checkBytes)
+  if (encodeCursor(shape, purpose, position) === cursor) return position
   throw new CaskadeError(
     'CASKADE_BAD_CURSOR',
     'this cursor is of another query: pass it with the index, the values and the direction of the page that has given it',

@@ -10,7 +10,7 @@ import {
   encodeValue,
   indexedKeyBytesMax,
   indexPrefix,
-  skipNote,
+  skipMarker,
   stringBytesMax,
 } from './index-key-format.js'
 
@@ -77,31 +77,31 @@ export class IndexShape {
   entriesOf(keyLength: number, value: Buffer, tag: number): readonly string[] {
     const slices = this.#find(value, tag)
     if (slices === undefined) return none
-    if (keyLength > indexedKeyBytesMax) return [skipNote.longKeys]
+    if (keyLength > indexedKeyBytesMax) return [skipMarker.longKeys]
     const arrays = slices.filter(({ start }) => value[start] === arrayOpen)
-    if (arrays.length > 1) return [skipNote.twoArrays]
+    if (arrays.length > 1) return [skipMarker.twoArrays]
     if (arrays.length === 0) return [encodeAll(value, slices, stringBytesMax)]
     const entries = new Set<string>()
     let bytes = 0
     forEachElement(value, slices, (each) => {
-      if (entries.has(skipNote.longArrays)) return
+      if (entries.has(skipMarker.longArrays)) return
       const entry = encodeAll(value, each, stringBytesMax)
       if (entries.has(entry)) return
       bytes += entry.length + keyLength
-      entries.add(entries.size < elementsMax && bytes <= entryBytesMax ? entry : skipNote.longArrays)
+      entries.add(entries.size < elementsMax && bytes <= entryBytesMax ? entry : skipMarker.longArrays)
     })
     return [...entries]
   }
 
   /** The values from which a record gets this entry, encoded with the whole of each string. */
-  wholeValues(value: Buffer, tag: number, entry: string): string[] {
+  untruncatedValues(value: Buffer, tag: number, entry: string): string[] {
     const slices = this.#find(value, tag)
-    const whole: string[] = []
+    const untruncated: string[] = []
     if (slices !== undefined)
       forEachElement(value, slices, (each) => {
-        if (encodeAll(value, each, stringBytesMax) === entry) whole.push(encodeAll(value, each, Infinity))
+        if (encodeAll(value, each, stringBytesMax) === entry) untruncated.push(encodeAll(value, each, Infinity))
       })
-    return whole
+    return untruncated
   }
 
   /** Where the value of each path is. `undefined`: the record is no JSON, lacks a path, or has an object there. */

@@ -13,7 +13,7 @@ import {
   indexedKeyBytesMax,
   newIndexKey,
   recordKeyOf,
-  skipNote,
+  skipMarker,
   valuesOf,
   writeIndexKey,
 } from './index-key-format.js'
@@ -168,13 +168,13 @@ export function workOnIndex(target: IndexTarget, { action, index, keys }: IndexW
   const found: Uint8Array[] = []
   let count = 0
   for (let bytes = 0; count < keys.length && bytes < stepBytes; count++) {
-    const given = keys[count]!
-    bytes += given.length
+    const inputKey = keys[count]!
+    bytes += inputKey.length
     if (shape === undefined) {
-      target.deleteFrom(given, 0, given.length)
+      target.deleteFrom(inputKey, 0, inputKey.length)
       continue
     }
-    const key = action === 'find-extra' ? recordKeyOf(given) : given
+    const key = action === 'find-extra' ? recordKeyOf(inputKey) : inputKey
     const isCovered = key.length > 0 && shape.covers(key, 0, key.length)
     const record = isCovered ? target.borrow(key, 0, key.length) : undefined
     const expiresAt = record?.expiresAt ?? 0
@@ -185,7 +185,7 @@ export function workOnIndex(target: IndexTarget, { action, index, keys }: IndexW
     // The last look finds out whether the record has expired meanwhile.
     const isMissing = () => !entries.every(isStored) && target.borrow(key, 0, key.length) !== undefined
     if (action === 'add') for (const values of entries) bytes += putEntry(target, shape, values, key, expiresAt)
-    else if (action === 'find-missing' ? isMissing() : isExtra(target, given, entries)) found.push(key)
+    else if (action === 'find-missing' ? isMissing() : isExtra(target, inputKey, entries)) found.push(key)
   }
   return { count, found }
 }
@@ -194,6 +194,6 @@ export function workOnIndex(target: IndexTarget, { action, index, keys }: IndexW
 function isExtra(target: IndexTarget, entry: Uint8Array, expected: readonly string[]): boolean {
   const values = valuesOf(entry)
   return (
-    values !== skipNote.longKeys && !expected.includes(values) && target.borrow(entry, 0, entry.length) !== undefined
+    values !== skipMarker.longKeys && !expected.includes(values) && target.borrow(entry, 0, entry.length) !== undefined
   )
 }

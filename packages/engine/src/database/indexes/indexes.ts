@@ -12,8 +12,8 @@ import type {
   StoreIndexes,
 } from '../../store-indexes.js'
 import { type DatabaseEnv, pageBytesMax, pagesOf } from '../database-env.js'
-import { whyEmpty } from './empty-index.js'
-import { bytesOf, recordKeyOf, skipNote } from './index-key-format.js'
+import { diagnoseEmptyIndex } from './empty-index.js'
+import { bytesOf, recordKeyOf, skipMarker } from './index-key-format.js'
 import { checkIndexDefinition, checkIndexName, hasIndex, indexNamed, withIndex, withoutIndex } from './index-policy.js'
 import { checkIndexQuery, decodeCursor, encodeCursor, IndexRange } from './index-query.js'
 import { IndexShape } from './index-shape.js'
@@ -39,8 +39,8 @@ export class Indexes implements StoreIndexes {
   async create(name: string, definition: IndexDefinition): Promise<boolean> {
     checkIndexDefinition(name, definition)
     const source = this.#source
-    const behind = this.#admit()
-    if (behind !== undefined) await behind
+    const catchingUp = this.#admit()
+    if (catchingUp !== undefined) await catchingUp
     const isNew = !hasIndex(source.catalog, name, definition)
     const random = (source.runtime ?? realRuntime).random()
     if (isNew) await source.change((catalog) => withIndex(catalog, name, definition, random))
@@ -51,12 +51,12 @@ export class Indexes implements StoreIndexes {
   async drop(name: string): Promise<boolean> {
     checkIndexName(name)
     const source = this.#source
-    const behind = this.#admit()
-    if (behind !== undefined) await behind
-    const wasThere = indexNamed(source.catalog, name) !== undefined
-    if (wasThere) await source.change((catalog) => withoutIndex(catalog, name))
+    const catchingUp = this.#admit()
+    if (catchingUp !== undefined) await catchingUp
+    const existed = indexNamed(source.catalog, name) !== undefined
+    if (existed) await source.change((catalog) => withoutIndex(catalog, name))
     await source.spread?.()
-    return wasThere
+    return existed
   }
 
   /** The client may know of a change that another node has made a moment ago. */
@@ -75,9 +75,9 @@ export class Indexes implements StoreIndexes {
         const skipped = { longArrays: 0, twoArrays: 0, longKeys: 0 }
         // Until then the counts would be incomplete, and callers that wait ask often.
         if (building === undefined)
-          for (const [why, note] of Object.entries(skipNote))
-            skipped[why as keyof typeof skipNote] = await this.#count(IndexShape.of(index).entryPrefix + note)
-        const empty = building === undefined ? await whyEmpty(this.#source, index) : undefined
+          for (const [reason, marker] of Object.entries(skipMarker))
+            skipped[reason as keyof typeof skipMarker] = await this.#count(IndexShape.of(index).entryPrefix + marker)
+        const empty = building === undefined ? await diagnoseEmptyIndex(this.#source, index) : undefined
         return {
           name,
           prefix,
@@ -106,7 +106,7 @@ export class Indexes implements StoreIndexes {
     return index !== undefined && index.building === undefined
   }
 
-  #ready(name: string): CatalogIndex {
+  #requireReady(name: string): CatalogIndex {
     this.#source.admit()
     const { catalog } = this.#source
     const index = indexNamed(catalog, name)
@@ -126,15 +126,15 @@ export class Indexes implements StoreIndexes {
   }
 
   /** If the index was dropped during a read, its entries may have been incomplete. */
-  #checkSame({ name, number }: CatalogIndex): void {
-    if (this.#ready(name).number !== number)
+  #checkNotRebuilt({ name, number }: CatalogIndex): void {
+    if (this.#requireReady(name).number !== number)
       throw new CaskadeError('CASKADE_INDEX_NOT_READY', `the index ${name} was built again meanwhile: try again`)
   }
 
   async query(name: string, query: IndexQuery = {}): Promise<IndexPage> {
     checkIndexQuery(query)
     if (!this.#isReady(name)) await this.#admit()
-    const index = this.#ready(name)
+    const index = this.#requireReady(name)
     const range = new IndexRange(index, query)
     const { gte, lt } = range
     const { reverse, cursor } = query
@@ -152,43 +152,43 @@ export class Indexes implements StoreIndexes {
         limit: limit - entries.length,
         withRecords: true,
       })
-      const isSure = page.isOfOneMoment === true && !range.isInexact
+      const skipsRecheck = page.isOfOneMoment === true && !range.isInexact
       for (const entry of page.entries) {
         bytes += entry.value.length
-        if (!isSure && !range.matches(entry)) continue
+        if (!skipsRecheck && !range.matches(entry)) continue
         entry.key = recordKeyOf(entry.key)
         entries.push(entry)
       }
       after = page.last
       if (after === undefined) break
     }
-    this.#checkSame(index)
+    this.#checkNotRebuilt(index)
     return after === undefined ? { entries } : { entries, cursor: range.cursorAfter(after) }
   }
 
   /** First through the records, then through the entries. The place in a cursor is 0 or 1 for these, and the last key. */
   async check(name: string, cursor?: string): Promise<IndexCheck> {
     if (!this.#isReady(name)) await this.#admit()
-    const index = this.#ready(name)
+    const index = this.#requireReady(name)
     const shape = IndexShape.of(index)
     const purpose = `check ${index.number}`
-    const place = cursor === undefined ? Uint8Array.of(0) : decodeCursor(shape, purpose, cursor)
-    const ofEntries = place[0] === 1
+    const position = cursor === undefined ? Uint8Array.of(0) : decodeCursor(shape, purpose, cursor)
+    const isEntryPhase = position[0] === 1
     const gte = bytesOf(shape.entryPrefix)
-    const range = ofEntries ? { gte, lt: prefixSuccessor(gte) } : shape.keys
+    const range = isEntryPhase ? { gte, lt: prefixSuccessor(gte) } : shape.keys
     const { entries, last } = await this.#source.list({
       ...range,
-      after: place.length > 1 ? place.subarray(1) : undefined,
+      after: position.length > 1 ? position.subarray(1) : undefined,
     })
-    const keys = entries.map(({ key }) => key).filter((key) => ofEntries || shape.covers(key, 0, key.length))
-    const found = await this.#source.work({ action: ofEntries ? 'find-extra' : 'find-missing', index, keys })
-    this.#checkSame(index)
-    const next = last === undefined ? Uint8Array.of(1) : Buffer.concat([place.subarray(0, 1), last])
+    const keys = entries.map(({ key }) => key).filter((key) => isEntryPhase || shape.covers(key, 0, key.length))
+    const found = await this.#source.work({ action: isEntryPhase ? 'find-extra' : 'find-missing', index, keys })
+    this.#checkNotRebuilt(index)
+    const next = last === undefined ? Uint8Array.of(1) : Buffer.concat([position.subarray(0, 1), last])
     return {
-      ...(ofEntries
+      ...(isEntryPhase
         ? { records: 0, entries: keys.length, missing: [], extra: found }
         : { records: keys.length, entries: 0, missing: found, extra: [] }),
-      ...(!(ofEntries && last === undefined) && { cursor: encodeCursor(shape, purpose, next) }),
+      ...(!(isEntryPhase && last === undefined) && { cursor: encodeCursor(shape, purpose, next) }),
     }
   }
 }

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { indexesOf, MemoryStore, valueTag } from '../../index.js'
-import { whyEmpty } from './empty-index.js'
+import { diagnoseEmptyIndex } from './empty-index.js'
 import { explainQuery } from './query-hint.js'
 
 async function indexed(values: unknown[]) {
@@ -28,5 +28,5 @@ test('the range of all numbers is no mistake', async () => {
 test('records that a cluster cannot list give no hint, and no error', async () => {
   const { store } = await indexed([])
   const list = () => Promise.reject(Object.assign(new Error('no leader'), { code: 'CASKADE_UNAVAILABLE' }))
-  expect(await whyEmpty({ list }, store.catalog.value!.indexes![0]!)).toBeUndefined()
+  expect(await diagnoseEmptyIndex({ list }, store.catalog.value!.indexes![0]!)).toBeUndefined()
 })

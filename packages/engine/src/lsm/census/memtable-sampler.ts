@@ -1,7 +1,7 @@
 import { CorruptionError } from '../../errors.js'
 import type { CensusScope } from '../../key-census.js'
 import { Pause, type Steps } from '../../listing.js'
-import { FoundRecord } from '../../log/record.js'
+import { RecordView } from '../../log/record.js'
 import { align8, frameHeaderBytes, framesStart, previousAt } from '../../log/segment-format.js'
 import { readRecord, recordEnd } from '../../log/segment-record.js'
 import type { Memtable } from '../memtable/memtable.js'
@@ -17,14 +17,14 @@ export class MemtableSampler {
 
   /** Reads what was written since the last call. Calls may overlap. */
   *catchUp(memtable: Memtable, scope: CensusScope): Steps<void> {
-    const { wholeEnd } = memtable
-    while (this.#readSome(memtable, scope, wholeEnd)) yield new Pause(undefined, recordsPerPause / 8)
+    const { committedEnd } = memtable
+    while (this.#readSome(memtable, scope, committedEnd)) yield new Pause(undefined, recordsPerPause / 8)
   }
 
   /** Returns whether more is left. */
   #readSome(memtable: Memtable, scope: CensusScope, end: number): boolean {
     const { view } = memtable
-    const record = new FoundRecord()
+    const record = new RecordView()
     for (let i = 0; i < recordsPerPause; i++) {
       if (this.#offset === this.#frameEnd) {
         const start = align8(this.#frameEnd)
@@ -37,7 +37,7 @@ export class MemtableSampler {
       const offset = this.#offset
       const previous = view.getUint32(offset + previousAt, true)
       const next = recordEnd(view, offset)
-      if (previous >= offset || next <= offset || next > this.#frameEnd || this.#frameEnd > memtable.wholeEnd)
+      if (previous >= offset || next <= offset || next > this.#frameEnd || this.#frameEnd > memtable.committedEnd)
         throw new CorruptionError(memtable.file.path, offset, 'a record reaches beyond its frame')
       if (previous !== 0 && this.samples.size > 0) {
         readRecord(memtable, previous, record)

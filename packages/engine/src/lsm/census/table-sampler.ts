@@ -2,7 +2,7 @@ import { sameSlices } from '../../bytes/bytes.js'
 import { isTransactionKey, transactionKeyPrefix } from '../../hidden-key-format.js'
 import type { CensusScope } from '../../key-census.js'
 import { Pause, type Steps } from '../../listing.js'
-import { FoundRecord } from '../../log/record.js'
+import { RecordView } from '../../log/record.js'
 import { blockHeaderBytes, decodeRecord, getUint48, offsetAt } from '../table/block-layout.js'
 import { newPlace } from '../table/block-memory.js'
 import { BlockScratch } from '../table/table-blocks.js'
@@ -54,7 +54,7 @@ function hasTransactionNotes(reader: TableReader): boolean {
 function* sampleBlocks({ reader, meta }: LiveTable, count: number, scope: CensusScope): Steps<BlockSamples> {
   const { blocks, index, sequenceShift } = reader.contents
   const scratch = new BlockScratch(count === index.blocks ? 'sequential' : 'random')
-  const [place, record] = [newPlace(), new FoundRecord()]
+  const [place, record] = [newPlace(), new RecordView()]
   const samples: KeySamples = new Map()
   let [records, keys, hasSeenExpiry] = [0, 0, false]
   for (let i = 0; i < count; i++) {

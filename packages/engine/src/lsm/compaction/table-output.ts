@@ -3,7 +3,7 @@ import { compareBytes, compareSlices } from '../../bytes/bytes.js'
 import { keptCopy } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import type { AppendFile, Storage } from '../../io/storage.js'
-import { FoundRecord, kindDelete, type RecordFields } from '../../log/record.js'
+import { kindDelete, type RecordFields, RecordView } from '../../log/record.js'
 import type { TableSummary } from '../../manifest/manifest-state.js'
 import type { OutputFile, WrittenTable } from '../lsm-jobs.js'
 import { openTable } from '../open-table.js'
@@ -212,5 +212,5 @@ export const isFrom = ({ keyBytes, keyStart, keyEnd }: RecordFields, key: Uint8A
   compareSlices(keyBytes, keyStart, keyEnd, key, 0, key.length) >= 0
 
 function tombstone(key: Uint8Array, sequence: number): RecordFields {
-  return Object.assign(new FoundRecord(), { keyBytes: key, keyEnd: key.length, kind: kindDelete, sequence })
+  return Object.assign(new RecordView(), { keyBytes: key, keyEnd: key.length, kind: kindDelete, sequence })
 }

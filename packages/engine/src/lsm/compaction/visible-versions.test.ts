@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { FoundRecord } from '../../log/record.js'
+import { RecordView } from '../../log/record.js'
 import { noRanges } from '../range/range-tombstones.js'
 import { VisibleVersions } from './visible-versions.js'
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text))
 const record = (key: string, sequence: number) =>
-  Object.assign(new FoundRecord(), { keyBytes: bytes(key), keyEnd: key.length, sequence })
+  Object.assign(new RecordView(), { keyBytes: bytes(key), keyEnd: key.length, sequence })
 
 /** A write: to one of the keys, or the deletion of all from one of them on. */
 const write = fc.record({ key: fc.constantFrom('a', 'b', 'long key '.repeat(40)), range: fc.boolean() })
@@ -16,13 +16,13 @@ test('keeps exactly the records that are visible, at some snapshot or without on
   fc.assert(
     fc.property(fc.array(write, { maxLength: 14 }), snapshots, (writes, snapshots) => {
       let ranges = noRanges
-      const records: FoundRecord[] = []
+      const records: RecordView[] = []
       for (const [i, { key, range }] of writes.entries()) {
         if (range) ranges = ranges.with(bytes(key), undefined, i + 1, snapshots)
         else records.push(record(key, i + 1))
       }
       records.sort((a, b) => Buffer.compare(a.keyBytes, b.keyBytes) || b.sequence - a.sequence)
-      const seen = new Set<FoundRecord>()
+      const seen = new Set<RecordView>()
       for (const sequenceMax of [...snapshots, Infinity]) {
         for (const key of ['a', 'b', 'long key '.repeat(40)]) {
           const newest = records.find(

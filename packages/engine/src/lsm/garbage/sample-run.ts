@@ -1,5 +1,5 @@
 import type { Storage } from '../../io/storage.js'
-import { FoundRecord } from '../../log/record.js'
+import { RecordView } from '../../log/record.js'
 import type { SampledRecord, SampleJob } from '../lsm-jobs.js'
 import { openTable } from '../open-table.js'
 import { BlockCache } from '../table/block-cache.js'
@@ -48,7 +48,7 @@ function recordOffsetAt({ bytes, view, start, length }: BlockPlace, fraction: nu
 }
 
 function sampleAt({ bytes, start }: BlockPlace, offset: number, sequenceShift: number): SampledRecord {
-  const record = new FoundRecord()
+  const record = new RecordView()
   decodeRecord(bytes, start + offset, getUint48(bytes, start + 4) + sequenceShift, 0, record)
   const { keyStart, keyEnd, valueEnd, sequence, kind, expiresAt } = record
   const key = new Uint8Array(bytes.subarray(keyStart, keyEnd))

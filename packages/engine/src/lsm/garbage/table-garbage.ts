@@ -1,7 +1,7 @@
 import { hashKey } from '../../bytes/key-hash.js'
 import { CaskadeError, CorruptionError } from '../../errors.js'
 import { type JobRunner, resultOf } from '../../jobs/job-runner.js'
-import { FoundRecord, kindPut } from '../../log/record.js'
+import { kindPut, RecordView } from '../../log/record.js'
 import { tablePath } from '../../manifest/file-names.js'
 import type { TableMeta } from '../../manifest/manifest-state.js'
 import { withPlainReads } from '../../plain-reads.js'
@@ -51,7 +51,7 @@ interface TableSamples {
 export class TableGarbage {
   readonly #parts: TableGarbageParts
   readonly #tables = new Map<number, TableSamples>()
-  readonly #found = new FoundRecord()
+  readonly #found = new RecordView()
   /** The `#state` at the start of the last complete check. */
   #checkedState = ''
   /** Earliest expiry of a live sample. */

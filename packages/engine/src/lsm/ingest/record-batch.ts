@@ -1,5 +1,5 @@
 import { viewOf } from '../../bytes/bytes.js'
-import { FoundRecord, kindPut } from '../../log/record.js'
+import { kindPut, RecordView } from '../../log/record.js'
 
 /**
  * The layout of records that are passed to a worker in shared memory: key length u32, value length u32, expiresAt f64,
@@ -96,9 +96,9 @@ export class RecordBatch {
 }
 
 /** Yields every record of a batch, with sequence 0. The object is reused. */
-export function* batchRecords(bytes: Uint8Array): Generator<FoundRecord> {
+export function* batchRecords(bytes: Uint8Array): Generator<RecordView> {
   const view = viewOf(bytes)
-  const record = new FoundRecord()
+  const record = new RecordView()
   record.keyBytes = bytes
   record.valueBytes = bytes
   record.kind = kindPut

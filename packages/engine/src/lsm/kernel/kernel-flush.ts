@@ -1,4 +1,4 @@
-import { copyViewed } from '../../bytes/copy-bytes.js'
+import { copyWithViews } from '../../bytes/copy-bytes.js'
 import { CorruptionError } from '../../errors.js'
 import type { Kernel } from '../../kernel/kernel.js'
 import { areFramesValid } from '../../log/frame-windows.js'
@@ -65,7 +65,7 @@ class SegmentRun implements KernelInput {
       const end = isLong
         ? recordKeyStart(view, record) + view.getUint16(record + keyLengthAt, true)
         : recordEnd(view, record)
-      at = copyViewed(bytes, view, record, end, memory, memoryView, at)
+      at = copyWithViews(bytes, view, record, end, memory, memoryView, at)
     }
     code.addSegmentRecords(window, at - window)
     return next

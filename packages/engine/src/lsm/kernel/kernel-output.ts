@@ -1,5 +1,5 @@
 import { derivedKeys } from '../../hidden-key-format.js'
-import { giveWay } from '../../jobs/give-way.js'
+import { yieldCpu } from '../../jobs/cpu-yield.js'
 import { type Kernel, KernelBuffer, type KernelHost } from '../../kernel/kernel.js'
 import type { OpenTable, TableOutput } from '../compaction/table-output.js'
 import type { RangeTombstones } from '../range/range-tombstones.js'
@@ -137,7 +137,7 @@ export class KernelOutput implements KernelHost {
     if (this.#longValue !== undefined) file.addLongBlock(block, this.#longValue, separator, continues === 1)
     else file.addBlock(block, separator, continues === 1, kernel.code.crc32(at, length, file.blockSeed))
     this.#longValue = undefined
-    giveWay()
+    yieldCpu()
     return this.#room
   }
 

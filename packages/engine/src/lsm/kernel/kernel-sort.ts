@@ -1,4 +1,4 @@
-import { giveWay } from '../../jobs/give-way.js'
+import { yieldCpu } from '../../jobs/cpu-yield.js'
 import type { Kernel } from '../../kernel/kernel.js'
 import { keyLengthAt, recordHeaderBytes } from '../../log/segment-format.js'
 import { recordKeyStart, type SegmentBytes } from '../../log/segment-record.js'
@@ -41,7 +41,7 @@ function storeGroup({ bytes, view }: SegmentBytes, depth: number, memory: DataVi
       memory.setUint8(item, bytes[record]! ^ bytes[record + recordHeaderBytes + depth + bytesBehindKeys]!)
     }
     storeWords(view, depth, memory, from, to)
-    if (to < end) giveWay()
+    if (to < end) yieldCpu()
   }
 }
 

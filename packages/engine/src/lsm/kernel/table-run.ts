@@ -1,7 +1,7 @@
 import { CorruptionError } from '../../errors.js'
-import { giveWay } from '../../jobs/give-way.js'
+import { yieldCpu } from '../../jobs/cpu-yield.js'
 import { type Kernel, KernelBuffer } from '../../kernel/kernel.js'
-import { FoundRecord } from '../../log/record.js'
+import { RecordView } from '../../log/record.js'
 import type { Merge } from '../compaction/compaction-run.js'
 import { blockHeaderBytes, decodeRecord, offsetAt } from '../table/block-layout.js'
 import { type BlockPlace, newPlace } from '../table/block-memory.js'
@@ -38,7 +38,7 @@ export function checkInKernel(
 ): void {
   const scratch = new BlockScratch('random')
   for (let block = 0; block < table.index.blocks; ) {
-    giveWay()
+    yieldCpu()
     beforeRead?.(table.blocks.offsetOf(block + 1) + windowBytes)
     const end = copyWindow(kernel, table, block, buffer.reserve(windowBytes), scratch)
     if (end > block) block = end
@@ -79,7 +79,7 @@ export class TableRun {
 
   readBlocks(): boolean {
     this.#merge.throwIfAborted()
-    giveWay()
+    yieldCpu()
     while (this.#end < (this.#table?.index.blocks ?? 0) || this.#enterNextTable()) {
       const table = this.#table!
       this.#first = this.#end
@@ -139,7 +139,7 @@ export class TableRun {
 /** The end of a block, or the start of its last value if that is long. */
 function endWithoutLongValue({ bytes, view, start }: BlockPlace): number {
   const count = view.getUint16(start, true)
-  const last = new FoundRecord()
+  const last = new RecordView()
   decodeRecord(
     bytes,
     start + offsetAt(bytes, start + blockHeaderBytes + count, bytes[start + 2]!, count - 1),

@@ -28,7 +28,7 @@ export class EntryOrder {
   }
 
   /** Removes the newest entry, which is in the open frame. */
-  takeBack(): void {
+  rollBack(): void {
     this.#offsets.pop()
     this.unsorted--
   }

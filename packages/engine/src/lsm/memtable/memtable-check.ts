@@ -38,11 +38,11 @@ export class MemtableCheck {
 
   /** @throws CorruptionError */
   record(offset: number): void {
-    const { view, wholeEnd } = this.#segment
+    const { view, committedEnd } = this.#segment
     // The open frame has no checksum yet.
-    if (offset >= wholeEnd) return
+    if (offset >= committedEnd) return
     const end = recordEnd(view, offset)
-    if (end <= offset || end > wholeEnd) this.#fail(offset)
+    if (end <= offset || end > committedEnd) this.#fail(offset)
     const known = this.checksums.get(offset)
     if (known !== 0) {
       if (known !== this.#checksumOf(offset, end)) this.#fail(offset)
@@ -69,9 +69,9 @@ export class MemtableCheck {
 
   /** For a replayed segment. If a damaged header misleads this, later records fail their check. */
   #findBatches(): number[] {
-    const { view, wholeEnd } = this.#segment
+    const { view, committedEnd } = this.#segment
     const batches: number[] = []
-    for (let frame = framesStart; frame + frameHeaderBytes <= wholeEnd; frame = align8(this.#endOf(frame)))
+    for (let frame = framesStart; frame + frameHeaderBytes <= committedEnd; frame = align8(this.#endOf(frame)))
       if (view.getUint32(frame + 8, true) > 1) batches.push(frame)
     return batches
   }

@@ -1,6 +1,6 @@
 import { hashKey } from '../../bytes/key-hash.js'
 import type { SegmentFile } from '../../io/storage.js'
-import { FoundRecord, kindPut } from '../../log/record.js'
+import { kindPut, RecordView } from '../../log/record.js'
 import { frameBytes, segmentCapacityFor } from '../../log/segment-format.js'
 import { Memtable } from './memtable.js'
 
@@ -51,7 +51,7 @@ export const cases = {
   'log find': () => {
     const memtable = Memtable.create(1, memorySegment(), 1)
     for (let i = 0; i < records; i++) append(memtable, i)
-    const target = new FoundRecord()
+    const target = new RecordView()
     let i = 0
     return () => {
       i = (i + 7919) % records

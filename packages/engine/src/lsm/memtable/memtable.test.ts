@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { compareBytes, viewOf } from '../../bytes/bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import { CorruptionError } from '../../errors.js'
-import { FoundRecord, kindDelete, kindPut } from '../../log/record.js'
+import { kindDelete, kindPut, RecordView } from '../../log/record.js'
 import { framesStart, readSegmentHeader, readWatermark } from '../../log/segment-format.js'
 import { checkFramesOf, walkFrames } from '../../log/segment-frames.js'
 import { readRecord } from '../../log/segment-record.js'
@@ -37,7 +37,7 @@ function put(
 }
 
 function find(memtable: Memtable, key: Uint8Array, sequenceMax = Infinity): string | undefined {
-  const found = new FoundRecord()
+  const found = new RecordView()
   if (!memtable.find(hashKey(key, 0, key.length), key, 0, key.length, sequenceMax, found)) return undefined
   return found.kind === kindDelete ? 'deleted' : text(found.valueBytes, found.valueStart, found.valueEnd)
 }
@@ -108,10 +108,10 @@ describe('an open frame', () => {
     const kept = memtable.openRecordCount
     put(memtable, bytes('key 6'), 'newer', 31)
     put(memtable, bytes('other'), 'newer', 32)
-    memtable.takeBack(kept)
+    memtable.rollBack(kept)
     expect([find(memtable, bytes('key 6')), find(memtable, bytes('other'))]).toEqual(['new 21', undefined])
     expect(memtable.largestSequence).toBe(30)
-    memtable.takeBack(0)
+    memtable.rollBack(0)
     memtable.abortFrame()
     expect(find(memtable, bytes('key 6'))).toBe('old 6')
     expect({ keys: ordered(memtable), end: memtable.end }).toEqual(before)
@@ -226,7 +226,7 @@ test('frames of version 1 are still read, and written with the same bytes', () =
   for (const [i, [key, value, kind, times]] of cases.entries()) put(memtable, bytes(key), value, i + 1, kind, times)
   const frames = memtable.bytes.slice(framesStart, memtable.end)
   expect(Buffer.from(frames).toString('base64')).toBe(goldenFrames)
-  const found = new FoundRecord()
+  const found = new RecordView()
   const offsets: number[] = []
   walkFrames(memtable, salt, 'x', memtable.end, (offset) => offsets.push(offset))
   for (const [i, [key, value, kind, times]] of cases.entries()) {

@@ -3,7 +3,7 @@ import { keptCopy } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import { hiddenSpace, isDerivedSpace } from '../../hidden-key-format.js'
 import type { SegmentFile } from '../../io/storage.js'
-import { FoundRecord, kindDeleteRange, kindPut, type RecordFields } from '../../log/record.js'
+import { kindDeleteRange, kindPut, type RecordFields, RecordView } from '../../log/record.js'
 import { framesStart, keyLengthAt, previousAt, type Watermark } from '../../log/segment-format.js'
 import { type FrameWalk, walkFrames } from '../../log/segment-frames.js'
 import {
@@ -350,13 +350,13 @@ export class Memtable extends SegmentWriter {
   }
 
   /** Removes the records of the open frame but its first `kept`. */
-  takeBack(kept: number): void {
+  rollBack(kept: number): void {
     const records = this.openRecords()
     for (const offset of records.splice(kept).reverse()) {
-      this.cutFrame(offset, kept)
+      this.truncateFrame(offset, kept)
       if (isRangeRecord(this.view, offset)) continue
       const space = recordSpace(this, offset)
-      if (space === hiddenSpace.index) this.entries.takeBack()
+      if (space === hiddenSpace.index) this.entries.rollBack()
       this.#live -= this.#addedBy(offset, space)
       const start = recordKeyStart(this.view, offset)
       const end = start + this.view.getUint16(offset + keyLengthAt, true)
@@ -371,14 +371,14 @@ export class Memtable extends SegmentWriter {
   }
 
   #recordAt(offset: number): RecordFields {
-    const record = new FoundRecord()
+    const record = new RecordView()
     readRecord(this, offset, record)
     return record
   }
 
   /** Estimates the bytes that the range takes, by its share of the records. Sorts them, as a scan does. */
   approximateSize({ lower, upper }: KeyInterval): number {
-    const { wholeEnd } = this
+    const { committedEnd } = this
     let records = 0
     let within = 0
     for (const run of this.#runs(Infinity, 0)) {
@@ -387,14 +387,14 @@ export class Memtable extends SegmentWriter {
       const end = upper === undefined ? run.offsets.length : run.lowerBound(upper, 0, upper.length)
       within += Math.max(end - start, 0)
     }
-    return records === 0 ? 0 : Math.ceil((within / records) * (wholeEnd - framesStart))
+    return records === 0 ? 0 : Math.ceil((within / records) * (committedEnd - framesStart))
   }
 
   /** Does a part of the work of `cursors`, and returns whether none was left. */
   sortSome(sequenceMax: number, space = 0, count: number = recordsPerSort): boolean {
-    const { wholeEnd } = this
-    if (!this.entries.sort(wholeEnd, sequenceMax, count)) return false
-    return space === hiddenSpace.index || this.#order.sort(wholeEnd, sequenceMax, count)
+    const { committedEnd } = this
+    if (!this.entries.sort(committedEnd, sequenceMax, count)) return false
+    return space === hiddenSpace.index || this.#order.sort(committedEnd, sequenceMax, count)
   }
 
   #runs(sequenceMax: number, space: number): readonly SortedRun[] {

@@ -1,6 +1,6 @@
 import { viewOf } from '../../bytes/bytes.js'
 import { noBytes } from '../../bytes/copy-bytes.js'
-import { FoundRecord } from '../../log/record.js'
+import { RecordView } from '../../log/record.js'
 import { readRecord, recordKeyEquals, recordSequence } from '../../log/segment-record.js'
 import { settleLayout } from '../../object-layout.js'
 import type { RecordCursor } from '../record-cursor.js'
@@ -8,7 +8,7 @@ import type { MemtableBytes } from './memtable-check.js'
 import { SortedRun } from './sorted-run.js'
 
 /** A cursor over records of a segment in the order of a sorted run of their offsets. */
-export class RunCursor extends FoundRecord implements RecordCursor {
+export class RunCursor extends RecordView implements RecordCursor {
   valid = false
   readonly #segment: MemtableBytes
   readonly #sorted: SortedRun

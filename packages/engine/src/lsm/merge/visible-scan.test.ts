@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compareBytes, viewOf } from '../../bytes/bytes.js'
-import { FoundRecord, kindDelete, kindPut } from '../../log/record.js'
+import { kindDelete, kindPut, RecordView } from '../../log/record.js'
 import { scanRange } from '../../scan-range.js'
 import type { RecordCursor } from '../record-cursor.js'
 import { MergeCursor } from './merge-cursor.js'
@@ -18,7 +18,7 @@ const bytesOf = (key: readonly number[]) => Uint8Array.from(key)
 const byOrder = (a: Version, b: Version) => compareBytes(bytesOf(a.key), bytesOf(b.key)) || b.sequence - a.sequence
 
 /** A cursor over an array. Each step overwrites the memory of the record before. */
-class ArrayCursor extends FoundRecord implements RecordCursor {
+class ArrayCursor extends RecordView implements RecordCursor {
   valid = false
   readonly #versions: readonly Version[]
   #at = 0

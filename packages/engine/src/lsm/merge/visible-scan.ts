@@ -1,7 +1,7 @@
 import { compareSlices, sameSlices } from '../../bytes/bytes.js'
 import { copyBytes, keptCopy, noBytes, ownedCopy } from '../../bytes/copy-bytes.js'
 import { derivedKeys, isDerivedKey } from '../../hidden-key-format.js'
-import { FoundRecord, kindPut, newBorrowed, type RecordFields } from '../../log/record.js'
+import { kindPut, newBorrowed, type RecordFields, RecordView } from '../../log/record.js'
 import { type KeyInterval, successor } from '../../scan-range.js'
 import type { BorrowedEntry, StoreClock } from '../../store.js'
 import type { RecordCursor } from '../record-cursor.js'
@@ -43,14 +43,14 @@ export const skippedPerStep = 2048
 const unlimited = -1
 const paused: unique symbol = Symbol('paused')
 
-/** For `take`: lends each record in the same object. */
+/** For `setFromEntry`: lends each record in the same object. */
 export function lendInTurn(reverse: boolean, keysOnly: boolean): (record: RecordCursor) => BorrowedEntry {
   const borrowed = newBorrowed()
-  if (!reverse) return (record) => record.lendEntry(borrowed, keysOnly)
-  const copy = new FoundRecord()
+  if (!reverse) return (record) => record.fillBorrowedEntry(borrowed, keysOnly)
+  const copy = new RecordView()
   return (record) => {
-    copy.take(record.own(keysOnly))
-    return copy.lendEntry(borrowed, keysOnly)
+    copy.setFromEntry(record.copyEntry(keysOnly))
+    return copy.fillBorrowedEntry(borrowed, keysOnly)
   }
 }
 

@@ -5,7 +5,7 @@ import { checkKeys } from '../../encryption/key-check.js'
 import { CorruptionError } from '../../errors.js'
 import type { Storage } from '../../io/storage.js'
 import { forSalvage } from '../../io/unreadable.js'
-import { FoundRecord, kindDeleteRange } from '../../log/record.js'
+import { kindDeleteRange, RecordView } from '../../log/record.js'
 import { checkSalt } from '../../log/replay.js'
 import { align8, frameHeaderBytes, framesStart, readSegmentHeader, readWatermark } from '../../log/segment-format.js'
 import { walkFrames } from '../../log/segment-frames.js'
@@ -15,7 +15,7 @@ import { refuseUnfinished } from '../../manifest/checkpoint-run.js'
 import { lockPath, segmentPath, tablePath } from '../../manifest/file-names.js'
 import { moveToLost } from '../../manifest/lost-files.js'
 import { ManifestLog } from '../../manifest/manifest-log.js'
-import { type RepairReport, repairedFacts, salvageStore } from '../../manifest/manifest-salvage.js'
+import { type RepairReport, repairedStateFields, salvageStore } from '../../manifest/manifest-salvage.js'
 import type { ManifestState, SegmentEntry, TableMeta } from '../../manifest/manifest-state.js'
 import { otherManifests, storeFiles } from '../../manifest/store-files.js'
 import { nextTurn } from '../../real-timers.js'
@@ -84,7 +84,7 @@ class Repair {
     this.#storage = storage
     this.#directory = directory
     this.#options = options
-    const { state, whole, dropped, damage } = salvageStore(storage, directory)
+    const { state, isComplete: whole, dropped, damage } = salvageStore(storage, directory)
     this.#state = state
     this.#whole = whole
     this.#dropped = dropped
@@ -98,7 +98,7 @@ class Repair {
     if (damage.length === 0) return this.#report
     const sequences = [...tables, ...segments].map(({ largestSequence }) => largestSequence)
     const manifest = ManifestLog.begin(this.#storage, this.#directory, {
-      ...repairedFacts(this.#state),
+      ...repairedStateFields(this.#state),
       nextFile: this.#state.nextFile,
       sequence: Math.max(this.#state.sequence, ...sequences),
       tables: new Map(tables.map((table) => [table.number, table])),
@@ -332,7 +332,7 @@ class Repair {
     try {
       const segment = { bytes: source.bytes, view: viewOf(source.bytes) }
       const memtable = Memtable.create(newNumber, target, newSalt)
-      const record = new FoundRecord()
+      const record = new RecordView()
       for (const frame of salvageFrames(segment, salt)) {
         memtable.openFrame()
         for (let at = frame.start + frameHeaderBytes; at < frame.end; at = recordEnd(segment.view, at)) {
@@ -354,7 +354,7 @@ class Repair {
   }
 }
 
-function putAgain(memtable: Memtable, record: FoundRecord): void {
+function putAgain(memtable: Memtable, record: RecordView): void {
   const { keyBytes, keyStart, keyEnd, valueBytes, valueStart, valueEnd, kind, expiresAt, tag, stamp, sequence } = record
   if (kind === kindDeleteRange) {
     const upper = valueEnd === valueStart ? undefined : keptCopy(valueBytes, valueStart, valueEnd)

@@ -1,6 +1,6 @@
 import { viewOf } from '../../bytes/bytes.js'
 import type { ReadFile } from '../../io/storage.js'
-import { FoundRecord } from '../../log/record.js'
+import { RecordView } from '../../log/record.js'
 import type { LostRange } from '../../store-healing.js'
 import type { TableOutline } from '../lsm-jobs.js'
 import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
@@ -28,7 +28,7 @@ import { dictionaryBytesMax } from '../table/value-dictionary.js'
 export interface SalvagedTable {
   /** Range tombstones; none if the properties are damaged. */
   ranges: RangeTombstones
-  records: Iterable<FoundRecord>
+  records: Iterable<RecordView>
 }
 
 /**
@@ -64,7 +64,7 @@ export function* salvageOpenTable(
   sequenceShift: number,
   outline: TableOutline,
   lost: LostRange[],
-): Generator<FoundRecord> {
+): Generator<RecordView> {
   const { dictionary, baseStamp } = outline
   const index = decodeIndex(outline.index, blocksStart(dictionary.length), checksumBytes)!
   const blocks = indexedBlocks(readPart(file, 0, file.size), new PartChecksum(number), index)
@@ -89,8 +89,8 @@ function* recordsOf(
   baseStamp: number | undefined,
   sequenceShift: number,
   onLoss?: (block: number) => void,
-): Generator<FoundRecord> {
-  const record = new FoundRecord()
+): Generator<RecordView> {
+  const record = new RecordView()
   const decoder = dictionary && new ValueDecoder(dictionary)
   let number = -1
   for (const block of blocks) {
@@ -158,7 +158,7 @@ function blockLength(bytes: Uint8Array, start: number): number | undefined {
   if (start + offsetAt(bytes, offsets, offsetBytes, 0) !== offsets + count * offsetBytes) return undefined
   const lastRecord = start + offsetAt(bytes, offsets, offsetBytes, count - 1)
   if (lastRecord >= bytes.length) return undefined
-  const record = new FoundRecord()
+  const record = new RecordView()
   decodeRecord(bytes, lastRecord, 0, 0, record)
   const length = record.valueEnd - start
   return length > 0 && start + length + checksumBytes <= bytes.length ? length : undefined

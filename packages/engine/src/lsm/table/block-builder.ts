@@ -1,5 +1,5 @@
 import { compareSlices, viewOf } from '../../bytes/bytes.js'
-import { copyBytes, copyViewed, wideBytes } from '../../bytes/copy-bytes.js'
+import { copyBytes, copyWithViews, wideBytes } from '../../bytes/copy-bytes.js'
 import type { RecordFields } from '../../log/record.js'
 import {
   blockEntriesMax,
@@ -71,7 +71,7 @@ export class BlockBuilder {
 
   #addValue(bytes: Uint8Array, view: DataView | undefined, start: number, end: number): void {
     const at = this.#ensure(end - start + wideBytes)
-    this.#recordsLength = copyViewed(bytes, view, start, end, this.#records, this.#view, at)
+    this.#recordsLength = copyWithViews(bytes, view, start, end, this.#records, this.#view, at)
   }
 
   /** Finishes a block that has only this record, without the value: the caller writes that after it. */

@@ -1,5 +1,5 @@
 import { keptCopy } from '../../bytes/copy-bytes.js'
-import { FoundRecord, type RecordFields } from '../../log/record.js'
+import { type RecordFields, RecordView } from '../../log/record.js'
 
 const sampleBytes = 128 * 1024
 /**
@@ -12,7 +12,7 @@ const overheadBytes = 64
 export class RecordSample {
   /** The most that the records take in the table. */
   bytes = 0
-  readonly #records: { fields: FoundRecord; hash: number; order: number }[] = []
+  readonly #records: { fields: RecordView; hash: number; order: number }[] = []
 
   get full(): boolean {
     return this.bytes >= sampleBytes
@@ -25,7 +25,7 @@ export class RecordSample {
 
   /** Copies the record. `forEach` gives back `hash` and `order`. */
   add(fields: RecordFields, hash: number, order: number): void {
-    const copy = new FoundRecord()
+    const copy = new RecordView()
     copy.keyBytes = keptCopy(fields.keyBytes, fields.keyStart, fields.keyEnd)
     copy.keyEnd = copy.keyBytes.length
     copy.valueBytes = keptCopy(fields.valueBytes, fields.valueStart, fields.valueEnd)

@@ -1,7 +1,7 @@
 import { viewOf } from '../../bytes/bytes.js'
 import { CorruptionError } from '../../errors.js'
 import type { MappedPages, ReadFile } from '../../io/storage.js'
-import { unreadable } from '../../io/unreadable.js'
+import { unreadableMessage } from '../../io/unreadable.js'
 import type { Kernel } from '../../kernel/kernel.js'
 import { reads } from '../../plain-reads.js'
 import { sleep } from '../../real-timers.js'
@@ -178,7 +178,7 @@ export class TableBlocks {
     for (let looks = 0; looks < looksMax && !this.#isResident(block); looks++) {
       const length = this.storedBytes(block) + checksumBytes
       if (looks === looksBeforeProbe && (await this.#file.isReadableLater?.(this.offsetOf(block), length)) === false)
-        throw this.damaged(block, unreadable)
+        throw this.damaged(block, unreadableMessage)
       await sleep(1)
     }
   }
@@ -308,14 +308,14 @@ export class TableBlocks {
 
   #checkInPlace(block: number, mapping: Uint8Array, start: number): void {
     const length = this.storedBytes(block)
-    if (this.#file.isReadable?.(start, length + checksumBytes) === false) throw this.damaged(block, unreadable)
+    if (this.#file.isReadable?.(start, length + checksumBytes) === false) throw this.damaged(block, unreadableMessage)
     this.#verify(block, mapping, start)
     this.#checkShape(block, mapping, start, length)
   }
 
   /** The error to throw if the read of a block from its file has failed. */
   #readError(block: number, error: unknown): unknown {
-    return error instanceof CorruptionError ? this.damaged(block, unreadable) : error
+    return error instanceof CorruptionError ? this.damaged(block, unreadableMessage) : error
   }
 
   async #fetchLater(block: number): Promise<void> {

@@ -1,8 +1,8 @@
 import { sameSlices, sharedLength } from '../../bytes/bytes.js'
-import { copyViewed, copyWide, noBytes, ownedMemory, ownedTogetherMax } from '../../bytes/copy-bytes.js'
+import { copyWide, copyWithViews, noBytes, ownedMemory, ownedTogetherMax } from '../../bytes/copy-bytes.js'
 import { entryOf } from '../../entry.js'
 import { CorruptionError } from '../../errors.js'
-import { FoundRecord } from '../../log/record.js'
+import { RecordView } from '../../log/record.js'
 import type { BorrowedEntry, Entry } from '../../store.js'
 import type { DamagedBlock } from '../range/range-tombstones.js'
 import type { RecordCursor } from '../record-cursor.js'
@@ -14,7 +14,7 @@ import type { TableSections } from './table-sections.js'
 import { kernelValueBytesMin, ValueDecoder } from './value-decoder.js'
 
 /** Reused by every cursor. */
-const before = new FoundRecord()
+const before = new RecordView()
 
 /** Decides whether a cursor skips a damaged block. If it returns false, or there is no guard, the cursor throws. */
 export type DamageGuard = (block: DamagedBlock) => boolean
@@ -42,7 +42,7 @@ export function damagedBlockOf({ index, sections, sequenceShift }: TableContents
  * decompressed there. So what the cursor lends stays valid while others read, and a scan does not evict blocks from the
  * cache.
  */
-export class TableCursor extends FoundRecord implements RecordCursor {
+export class TableCursor extends RecordView implements RecordCursor {
   valid = false
 
   readonly #pattern: AccessPattern
@@ -148,14 +148,14 @@ export class TableCursor extends FoundRecord implements RecordCursor {
     }
   }
 
-  override own(keysOnly: boolean): Entry {
+  override copyEntry(keysOnly: boolean): Entry {
     if (!keysOnly && this.#compressedSize >= kernelValueBytesMin) this.decompress()
     const { keyStart, keyEnd, valueStart, valueEnd } = this
     const size = this.#compressedSize
     const valueLength = size === 0 ? valueEnd - valueStart : size
     if (keyEnd - keyStart > ownedTogetherMax || valueLength > ownedTogetherMax) {
       if (!keysOnly) this.decompress()
-      return super.own(keysOnly)
+      return super.copyEntry(keysOnly)
     }
     const { bytes, view } = this.#place
     const keyAt = ownedMemory.reserve(keyEnd - keyStart)
@@ -165,7 +165,8 @@ export class TableCursor extends FoundRecord implements RecordCursor {
     if (!keysOnly) {
       const at = ownedMemory.reserve(valueLength)
       const target = ownedMemory.view
-      if (size === 0) copyViewed(this.valueBytes, this.valueView, valueStart, valueEnd, ownedMemory.bytes, target, at)
+      if (size === 0)
+        copyWithViews(this.valueBytes, this.valueView, valueStart, valueEnd, ownedMemory.bytes, target, at)
       else {
         this.#decoder ??= new ValueDecoder(this.#table.sections.dictionary)
         if (!this.#decoder.decodeTo(target, at, bytes, view, valueStart, valueEnd, size))
@@ -176,9 +177,9 @@ export class TableCursor extends FoundRecord implements RecordCursor {
     return entryOf(this, key, value)
   }
 
-  override lendEntry(borrowed: BorrowedEntry, keysOnly: boolean): BorrowedEntry {
+  override fillBorrowedEntry(borrowed: BorrowedEntry, keysOnly: boolean): BorrowedEntry {
     if (!keysOnly) this.decompress()
-    return super.lendEntry(borrowed, keysOnly)
+    return super.fillBorrowedEntry(borrowed, keysOnly)
   }
 
   repeatsKey(): boolean {

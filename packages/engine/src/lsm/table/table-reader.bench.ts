@@ -1,4 +1,4 @@
-import { FoundRecord } from '../../log/record.js'
+import { RecordView } from '../../log/record.js'
 import { MemoryReadFile } from '../../testing/memory-file.js'
 import { buildTable, fileNumber, hashOf, put, sorted } from '../../testing/memory-table.js'
 import { BlockCache } from './block-cache.js'
@@ -15,7 +15,7 @@ const keys = records.map(({ key }) => ({ key, hash: hashOf(key) }))
 function find(compression: TableOptions['compression']): () => boolean {
   const { bytes } = buildTable(records, { compression })
   const reader = TableReader.open(new MemoryReadFile('table', bytes, true), fileNumber, new BlockCache(1 << 20))
-  const target = new FoundRecord()
+  const target = new RecordView()
   let i = 0
   return () => {
     i = (i + 7919) % count

@@ -1,7 +1,7 @@
 import { compareBytes, sameSlices } from '../../bytes/bytes.js'
 import { CaskadeError } from '../../errors.js'
 import type { ReadFile } from '../../io/storage.js'
-import { FoundRecord, type RecordFields } from '../../log/record.js'
+import { type RecordFields, RecordView } from '../../log/record.js'
 import type { TableSummary } from '../../manifest/manifest-state.js'
 import { reads } from '../../plain-reads.js'
 import type { KeyInterval } from '../../scan-range.js'
@@ -19,7 +19,7 @@ import { indexColumns, readSections, type TableSections } from './table-sections
 import { verifyTable } from './table-verify.js'
 import { ValueDecoder } from './value-decoder.js'
 
-const unused = new FoundRecord()
+const unused = new RecordView()
 
 /**
  * An open table, which owns its file and closes it. Reads lend bytes of the mapping, the cache or a cursor. None of

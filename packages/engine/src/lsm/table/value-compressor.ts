@@ -1,5 +1,5 @@
 import { viewOf } from '../../bytes/bytes.js'
-import { copyViewed, wideBytes } from '../../bytes/copy-bytes.js'
+import { copyWithViews, wideBytes } from '../../bytes/copy-bytes.js'
 
 /** A match stores its distance in two bytes. */
 const distanceMax = 65_535
@@ -105,7 +105,7 @@ export class ValueCompressor {
       this.#valuePlaces.fill(0)
       this.#epoch = 1
     }
-    copyViewed(source, sourceView, start, end, this.#window, this.#view, base)
+    copyWithViews(source, sourceView, start, end, this.#window, this.#view, base)
   }
 
   /** Writes a sequence and returns its end. The last one has no match (`length` 0). */
@@ -122,7 +122,7 @@ export class ValueCompressor {
     const extra = length === 0 ? 0 : length - matchMin
     output[to++] = (Math.min(count, 15) << 4) | Math.min(extra, 15)
     if (count >= 15) to = putLength(output, to, count - 15)
-    to = copyViewed(this.#window, this.#view, literals, literalsEnd, output, this.outputView, to)
+    to = copyWithViews(this.#window, this.#view, literals, literalsEnd, output, this.outputView, to)
     if (length === 0) return to
     output[to++] = distance
     output[to++] = distance >>> 8

@@ -122,7 +122,7 @@ export class CollectionCall implements CollectionPlace {
   /** A command that waits for a page must choose the same members when it runs again. */
   get random(): () => number {
     const { cache, random } = this.deps
-    return cache.loads.mayWait ? cache.loads.repeatable(this.args.texts(0).join(), random) : random
+    return cache.loads.mayWait ? cache.loads.repeatableRandom(this.args.texts(0).join(), random) : random
   }
 
   // Opening

@@ -1,5 +1,5 @@
 import { databasePrefixes, type Entry } from '@caskade/engine'
-import { atOnce, inTurns, type Steps, visiting } from '@caskade/engine/internal'
+import { atOnce, inTurns, type Steps, visitRecords } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { keysOf, plainKey } from '../../../keyspace/keys.js'
 import type { Reply } from '../../command.js'
@@ -63,7 +63,7 @@ export function findKeysNow(
   }
   const prefix =
     start && node.store.capabilities.ordered ? Buffer.concat([databasePrefixes[database]!, start]) : undefined
-  atOnce(visiting(node.store, { ...keysOf(database), prefix }, visit))
+  atOnce(visitRecords(node.store, { ...keysOf(database), prefix }, visit))
   return keys
 }
 

@@ -1,6 +1,6 @@
 import type { CommandStore } from '@caskade/cluster'
 import { type BorrowedRecord, collectionTypeOf, type Entry } from '@caskade/engine'
-import { atOnce, inTurns, listing, Pause, preparingWork, type Steps } from '@caskade/engine/internal'
+import { atOnce, inTurns, listing, Pause, prepareStepWork, type Steps } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { databaseOf, inDatabase } from '../../../keyspace/key-view.js'
 import { keysOf, plainKey } from '../../../keyspace/keys.js'
@@ -29,9 +29,9 @@ const unknownCursor = 'ERR invalid cursor: it is too old, or its node has stoppe
 /** One SCAN takes at most so long, and may then return fewer than COUNT keys. */
 const scanMs = 5
 /** But it does so much work, however long that takes: a few thousand writes never cause an empty answer. */
-const scanWorkMin = 4 * preparingWork
+const scanWorkMin = 4 * prepareStepWork
 /** And no more than this, however fast the machine is. */
-const scanWorkMax = 32 * preparingWork
+const scanWorkMax = 32 * prepareStepWork
 /** Redis reports longer strings as `raw`, shorter ones as `embstr`. */
 const embeddedBytesMax = 44
 /** Those of large collections in Redis. */
@@ -225,7 +225,7 @@ function scan(session: KeylessContext, args: CommandArguments, out: ReplyWriter)
   for (const step of listing(store, { ...keysOf(database), prefix, ...(after.length > 0 && { after }) })) {
     if (step instanceof Pause) {
       work += step.work
-      const isLate = (work >= scanWorkMin || step.work < preparingWork) && monotonic() > deadline
+      const isLate = (work >= scanWorkMin || step.work < prepareStepWork) && monotonic() > deadline
       if (entries.length >= count || isLate || work >= scanWorkMax) last = step.after ?? after
     } else if (entries.length >= count) last = entries.at(-1)!.key
     else entries.push(step)

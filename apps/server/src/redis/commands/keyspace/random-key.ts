@@ -1,5 +1,5 @@
 import { databasePrefixes, type Entry } from '@caskade/engine'
-import { firstIn, isListedIn, type ListedStore, paging, type Steps } from '@caskade/engine/internal'
+import { firstIn, isListedIn, type ListableStore, listPage, type Steps } from '@caskade/engine/internal'
 import { keysOf } from '../../../keyspace/keys.js'
 
 /** Up to so many keys, each is equally likely. */
@@ -30,13 +30,17 @@ function commonLength(a: Uint8Array, b: Uint8Array): number {
 }
 
 /** An unordered store scans by hash, so the key after a random position is random. */
-function* drawByHash(store: ListedStore, random: () => number): Steps<Entry | undefined> {
+function* drawByHash(store: ListableStore, random: () => number): Steps<Entry | undefined> {
   const after = Uint8Array.from({ length: 16 }, () => Math.floor(random() * 256))
   return (yield* firstIn(store, { after })) ?? (yield* firstIn(store, {}))
 }
 
 /** A random stored key of a database, without a scan of the whole store. `undefined`: there are no keys. */
-export function* randomKey(store: ListedStore, database: number, random: () => number): Steps<Uint8Array | undefined> {
+export function* randomKey(
+  store: ListableStore,
+  database: number,
+  random: () => number,
+): Steps<Uint8Array | undefined> {
   for (let tries = 0; tries < triesMax; tries++) {
     const drawn = yield* draw(store, database, random)
     // The keys with the drawn prefix may have been deleted meanwhile.
@@ -50,7 +54,7 @@ export function* randomKey(store: ListedStore, database: number, random: () => n
  * Extends a prefix byte by byte until at most 256 keys have it, and draws one of them. Keys are counted only up to that number,
  * so two prefixes with more are equally likely.
  */
-function* draw(store: ListedStore, database: number, random: () => number): Steps<Entry | undefined> {
+function* draw(store: ListableStore, database: number, random: () => number): Steps<Entry | undefined> {
   if (!store.capabilities.ordered) return yield* drawByHash(store, random)
   const root = databasePrefixes[database]!
   let group = yield* groupOf(store, database, { prefix: root, limit: countedMax })
@@ -69,8 +73,8 @@ function* draw(store: ListedStore, database: number, random: () => number): Step
   return group.entries[Math.floor(random() * group.entries.length)]
 }
 
-function* groupOf(store: ListedStore, database: number, branch: Branch): Steps<Group> {
-  const { entries } = yield* paging(store, { ...branch, keysOnly: true })
+function* groupOf(store: ListableStore, database: number, branch: Branch): Steps<Group> {
+  const { entries } = yield* listPage(store, { ...branch, keysOnly: true })
   const wanted = keysOf(database)
   // At least 1, because keys of the database may follow those of others.
   const weight = Math.max(1, entries.filter((entry) => isListedIn(wanted, entry)).length)
@@ -78,7 +82,7 @@ function* groupOf(store: ListedStore, database: number, branch: Branch): Steps<G
 }
 
 /** Divides the keys of a group by the first byte in which they differ. */
-function* branchesOf(store: ListedStore, { prefix, entries }: Group): Steps<Branch[]> {
+function* branchesOf(store: ListableStore, { prefix, entries }: Group): Steps<Branch[]> {
   const first = entries[0]!.key
   const last = (yield* firstIn(store, { prefix, reverse: true }))?.key ?? first
   const shared = first.subarray(0, commonLength(first, last))

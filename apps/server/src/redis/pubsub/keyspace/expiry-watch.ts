@@ -1,5 +1,5 @@
 import { databaseOfKey, type Store } from '@caskade/engine'
-import { type AddedTask, type Round, visiting } from '@caskade/engine/internal'
+import { type TaskHandle, type TaskRound, visitRecords } from '@caskade/engine/internal'
 import type { Router } from '../../../routing/router.js'
 import type { EventLog } from '../../error-replies.js'
 import type { RespLimits } from '../../resp-limits.js'
@@ -28,7 +28,7 @@ export class ExpiryWatch {
   readonly #node: ExpiryNode
   readonly #expired: (key: string) => void
   readonly #schedule: ExpirySchedule
-  readonly #tasks: AddedTask[]
+  readonly #tasks: TaskHandle[]
   /** When the latest scan ended. `undefined`: none has, it has failed, or it is running. */
   #scannedAt: number | undefined
 
@@ -41,10 +41,10 @@ export class ExpiryWatch {
       {
         name: 'expiry-scan',
         isWanted: () => this.#isScanDue,
-        run: (round: Round) => this.#scan(round),
+        run: (round: TaskRound) => this.#scan(round),
         everyMs: () => (this.#scannedAt === undefined ? retryMs : groupMs),
       },
-      { name: 'expiry-events', run: (round: Round) => this.#notifyDue(round), everyMs: () => groupMs },
+      { name: 'expiry-events', run: (round: TaskRound) => this.#notifyDue(round), everyMs: () => groupMs },
     ].map((task) => node.router.env.tasks.add({ ...task, onError }))
     for (const task of this.#tasks) task.wake()
   }
@@ -74,7 +74,7 @@ export class ExpiryWatch {
     )
   }
 
-  async #scan(round: Round): Promise<void> {
+  async #scan(round: TaskRound): Promise<void> {
     const { store, clock, onEvent } = this.#node
     const schedule = this.#schedule
     const { completeUntil } = schedule
@@ -82,7 +82,7 @@ export class ExpiryWatch {
     this.#scannedAt = undefined
     // A key that expires before the scan reaches it causes no event.
     round.pace = 'full'
-    const steps = visiting(store, { purpose: 'listed', keysOnly: true }, ({ key, expiresAt }) => {
+    const steps = visitRecords(store, { purpose: 'listed', keysOnly: true }, ({ key, expiresAt }) => {
       round.done++
       if (expiresAt === 0 || expiresAt > schedule.completeUntil) return
       // It may have been written since the scan began.
@@ -94,7 +94,7 @@ export class ExpiryWatch {
     if (clock() > completeUntil) onEvent('warn', 'expired keys may be missed', { reason: 'too many expire together' })
   }
 
-  async #notifyDue(round: Round): Promise<void> {
+  async #notifyDue(round: TaskRound): Promise<void> {
     const due = this.#schedule.due(this.#node.clock())
     Object.assign(round, { pace: 'full', total: due.length })
     for (; round.done < due.length; await round.pause()) {

@@ -9,7 +9,7 @@ export const pageBytes: number = 256 << 10
 const limitDefault = 1000
 
 /** The changes that one request wants. The last one that it wants of each commit has `last`. */
-export class Selection {
+export class ChangeSelection {
   readonly changes: HistoryChange[] = []
   /** All changes up to here have been looked at. */
   end: HistoryPosition
@@ -41,7 +41,7 @@ export class Selection {
     const { changes } = this
     for (let i = first; i < span.changes.length; i++) {
       const change = span.changes[i]!
-      if (this.#wants(change)) {
+      if (this.#matches(change)) {
         if (this.isFull) {
           this.#isOpen = false
           this.end = changes.at(-1)!
@@ -60,17 +60,20 @@ export class Selection {
     return true
   }
 
-  #wants({ type, key, value }: HistoryChange): boolean {
+  #matches({ type, key, value }: HistoryChange): boolean {
     if (type === 'reset') return true
     const prefix = this.#prefix
-    const isUnder = compareSlices(key, 0, Math.min(key.length, prefix.length), prefix, 0, prefix.length) === 0
+    const hasPrefix = compareSlices(key, 0, Math.min(key.length, prefix.length), prefix, 0, prefix.length) === 0
     if (type !== 'deleteRange')
-      return isUnder && (this.#database === undefined || databaseOfKey(key) === this.#database)
+      return hasPrefix && (this.#database === undefined || databaseOfKey(key) === this.#database)
     const isBefore = (a: Uint8Array, b: Uint8Array | undefined) =>
       b === undefined || compareSlices(a, 0, a.length, b, 0, b.length) < 0
     const upper = value.length === 0 ? undefined : value
-    const isOfOthers = !isBefore(key, databaseKeys.gte) && upper !== undefined && !isBefore(databaseKeys.lt, upper)
-    return isBefore(prefix, upper) && isBefore(key, prefixSuccessor(prefix)) && !(this.#database === 0 && isOfOthers)
+    const isInOtherDatabases =
+      !isBefore(key, databaseKeys.gte) && upper !== undefined && !isBefore(databaseKeys.lt, upper)
+    return (
+      isBefore(prefix, upper) && isBefore(key, prefixSuccessor(prefix)) && !(this.#database === 0 && isInOtherDatabases)
+    )
   }
 
   result(): Pick<HistoryPage, 'changes' | 'end'> {

@@ -1,4 +1,4 @@
-import type { Leap, ManifestState } from './manifest-state.js'
+import type { ManifestState, SequenceJump } from './manifest-state.js'
 
 /*
  * The version of a record is the sequence of its write. A store that has gone back (a restored backup, a copied
@@ -15,7 +15,7 @@ const byTimeMax = 2 ** 48 - 2 ** 45
 /** More writes than a power cut can take. */
 const gap = 2 ** 24
 
-export interface LeapFacts {
+export interface SequenceJumpInputs {
   /** Of the newest write that the store has. */
   sequence: number
   /** This open has created the store. */
@@ -29,44 +29,44 @@ export interface LeapFacts {
 }
 
 /** Where the sequence goes on after an open. */
-export function chooseLeap(
+export function chooseSequenceJump(
   { leap: last, mayBeBehind }: Pick<ManifestState, 'leap' | 'mayBeBehind'>,
-  facts: LeapFacts,
-): Leap {
-  const { sequence, isNew, hasCrashed, nowMs, random } = facts
+  inputs: SequenceJumpInputs,
+): SequenceJump {
+  const { sequence, isNew, hasCrashed, nowMs, random } = inputs
   if (isNew) return { from: 0, to: 0, atMs: nowMs, skipped: 0 }
-  const known = Math.max(sequence, last?.to ?? 0)
+  const highest = Math.max(sequence, last?.to ?? 0)
   const byTime = Math.min(Math.floor(nowMs - epochMs) * sequencesPerMs, byTimeMax)
   const isClockBack = nowMs <= (last?.atMs ?? 0)
-  let to = Math.max(known, byTime)
+  let to = Math.max(highest, byTime)
   if (hasCrashed || isClockBack || mayBeBehind === true) {
     to += gap
     // The time does not tell two copies apart.
-    if (isClockBack || byTime <= known || byTime === byTimeMax) to += random % gap
+    if (isClockBack || byTime <= highest || byTime === byTimeMax) to += random % gap
   }
-  return { from: sequence, to, atMs: nowMs, skipped: skippedBy(last, sequence) }
+  return { from: sequence, to, atMs: nowMs, skipped: skippedSequences(last, sequence) }
 }
 
 /** How many of the numbers up to `sequence` no write has got. */
-export function skippedBy(leap: Leap | undefined, sequence: number): number {
-  if (leap === undefined) return 0
-  return leap.skipped + (sequence > leap.to ? leap.to - leap.from : 0)
+export function skippedSequences(jump: SequenceJump | undefined, sequence: number): number {
+  if (jump === undefined) return 0
+  return jump.skipped + (sequence > jump.to ? jump.to - jump.from : 0)
 }
 
 /** Chooses the leap, and notes it in the state. The manifest that begins with this state is synced before any write. */
-export function noteLeap(state: ManifestState, facts: LeapFacts): Leap {
+export function recordSequenceJump(state: ManifestState, inputs: SequenceJumpInputs): SequenceJump {
   // After each leap a new segment begins. One more: the last process may not have listed its segments.
-  const earlier = leapsOf(state.leap)
-    .filter(([from, to]) => from < to && to < facts.sequence)
+  const earlier = jumpsOf(state.leap)
+    .filter(([from, to]) => from < to && to < inputs.sequence)
     .slice(-(state.segments.size + state.kept.size + 1))
-  state.leap = { ...chooseLeap(state, facts), ...(earlier.length > 0 && { earlier }) }
+  state.leap = { ...chooseSequenceJump(state, inputs), ...(earlier.length > 0 && { earlier }) }
   delete state.mayBeBehind
   return state.leap
 }
 
 /** The last write before the one with this sequence, if none is missing. */
-export const sequenceBefore = (leap: Leap | undefined, sequence: number): number =>
-  leapsOf(leap).findLast(([, to]) => to === sequence - 1)?.[0] ?? sequence - 1
+export const sequenceBefore = (jump: SequenceJump | undefined, sequence: number): number =>
+  jumpsOf(jump).findLast(([, to]) => to === sequence - 1)?.[0] ?? sequence - 1
 
-const leapsOf = (leap: Leap | undefined): [from: number, to: number][] =>
-  leap === undefined ? [] : [...(leap.earlier ?? []), [leap.from, leap.to]]
+const jumpsOf = (jump: SequenceJump | undefined): [from: number, to: number][] =>
+  jump === undefined ? [] : [...(jump.earlier ?? []), [jump.from, jump.to]]

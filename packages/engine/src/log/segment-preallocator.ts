@@ -6,7 +6,7 @@ import type { ManifestLog } from '../manifest/manifest-log.js'
 import { allocationBytesMin, firstAllocation, nextAllocation, segmentCapacity } from './allocation-policy.js'
 import type { AllocateJob, CreateJob } from './segment-jobs.js'
 
-export interface SupplyHost {
+export interface PreallocatorHost {
   manifest: Pick<ManifestLog, 'allocateFile' | 'append' | 'beginIfDue' | 'path' | 'sync'>
   /** The directory or the manifest could not be synced: it is unknown what is on disk. */
   onFailure(error: unknown): void
@@ -40,22 +40,22 @@ interface NextSegment {
  * Crash window: a prepared segment is blank and not listed, and the next open removes it as a stray. It is used
  * before any segment with a higher number, or never.
  */
-export class SegmentSupply {
+export class SegmentPreallocator {
   readonly #storage: Storage
   readonly #directory: string
   /** Of segments that are created from now on. */
   capacityMax: number
   readonly #runner: JobRunner
-  readonly #host: SupplyHost
+  readonly #host: PreallocatorHost
   #next: NextSegment | undefined
   /** Number of prepared segments that were used. */
-  #taken = 0
+  #usedCount = 0
   /** The last `capacityMax` of which one segment was made smaller. */
   #staggered = 0
   /** The last allocation that was requested. */
   #ahead = { path: '', allocated: 0 }
 
-  constructor(storage: Storage, directory: string, capacityMax: number, runner: JobRunner, host: SupplyHost) {
+  constructor(storage: Storage, directory: string, capacityMax: number, runner: JobRunner, host: PreallocatorHost) {
     this.#storage = storage
     this.#directory = directory
     this.capacityMax = capacityMax
@@ -72,7 +72,7 @@ export class SegmentSupply {
     else if (this.#next === undefined && end > capacity / 4) {
       const nextCapacity = this.#capacityAfter(capacity)
       // A writer that fills one segment will use much of the next, and more of the one after.
-      this.#createNext(nextCapacity, nextCapacity >>> (this.#taken === 0 ? 3 : 1))
+      this.#createNext(nextCapacity, nextCapacity >>> (this.#usedCount === 0 ? 3 : 1))
     }
   }
 
@@ -105,12 +105,12 @@ export class SegmentSupply {
     this.#ahead = { path, allocated }
     const job: AllocateJob = { type: 'allocate', path, from, allocated }
     this.#runner.run(job, (error) => {
-      if (error !== undefined && !this.#isGone(path)) this.#warn(error)
+      if (error !== undefined && !this.#isRemoved(path)) this.#warn(error)
     })
   }
 
   /** Whether the segment has been flushed and removed meanwhile. */
-  #isGone(path: string): boolean {
+  #isRemoved(path: string): boolean {
     try {
       return this.#storage.size(path) === undefined
     } catch (error) {
@@ -180,7 +180,7 @@ export class SegmentSupply {
     this.#next = undefined
     if (!next.ready) return undefined
     if (capacityMin <= next.capacity) {
-      this.#taken++
+      this.#usedCount++
       return { number: next.number, file: this.#open(next, capacityMin) }
     }
     this.#remove(next)
@@ -231,12 +231,12 @@ export class SegmentSupply {
   /** On a nearly full disk, with as little space as possible. */
   #createFile(path: string, capacity: number, capacityMin: number): SegmentFile {
     const allocated = Math.max(firstAllocation(capacity), capacityMin)
-    const least = Math.max(allocationBytesMin, capacityMin)
+    const allocatedMin = Math.max(allocationBytesMin, capacityMin)
     try {
       return this.#storage.createSegment(path, capacity, allocated)
     } catch (error) {
-      if (!isDiskFull(error) || allocated <= least) throw error
-      return this.#storage.createSegment(path, capacity, least)
+      if (!isDiskFull(error) || allocated <= allocatedMin) throw error
+      return this.#storage.createSegment(path, capacity, allocatedMin)
     }
   }
 

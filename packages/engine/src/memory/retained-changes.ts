@@ -2,7 +2,7 @@ import { TooOldError } from '../errors.js'
 import type { Change } from '../store.js'
 
 /** The newest changes, up to `bytesMax` bytes of keys and values. */
-export class KeptChanges {
+export class RetainedChanges {
   readonly #bytesMax: number
   #changes: Change[] = []
   #bytes = 0
@@ -20,7 +20,7 @@ export class KeptChanges {
   }
 
   /** Drops all changes. `sequence` is the newest sequence of the store. */
-  forgetUpTo(sequence: number): void {
+  discardUpTo(sequence: number): void {
     this.#changes = []
     this.#bytes = 0
     this.#oldest = sequence
@@ -34,7 +34,7 @@ export class KeptChanges {
   }
 
   /** Drops the changes after `sequence`: their batch was rolled back. */
-  takeBack(sequence: number): void {
+  rollBack(sequence: number): void {
     while ((this.#changes.at(-1)?.sequence ?? 0) > sequence) this.#bytes -= bytesOf(this.#changes.pop()!)
   }
 

@@ -2,12 +2,12 @@ import { expect, test } from 'vitest'
 import { storageError } from '../io/storage-error.js'
 import { InlineJobs } from '../testing/inline-jobs.js'
 import { PowerCutStorage } from '../testing/power-cut-storage.js'
-import { SegmentSupply } from './segment-supply.js'
+import { SegmentPreallocator } from './segment-preallocator.js'
 
 const capacity = 64 << 10
 
 /** Jobs wait in `later` until they are run. */
-function supplied() {
+function setUp() {
   const storage = new PowerCutStorage({ mapped: true })
   storage.makeDirectory('/d')
   storage.makeDirectory('/m')
@@ -29,98 +29,98 @@ function supplied() {
     onFailure: (error: unknown) => failures.push(error),
     onWarning: ({ code }: { code: string }) => warnings.push(code),
   }
-  const supply = new SegmentSupply(storage, '/d', capacity, runner, host)
+  const preallocator = new SegmentPreallocator(storage, '/d', capacity, runner, host)
   const active = storage.createSegment('/d/active', capacity, 8 << 10)
-  return { storage, changes, runner, supply, active, failures, warnings }
+  return { storage, changes, runner, preallocator, active, failures, warnings }
 }
 
 test('space is allocated ahead of the writer in few steps, and the next segment is created once', () => {
-  const { runner, supply, active, changes } = supplied()
-  const asked: string[] = []
+  const { runner, preallocator, active, changes } = setUp()
+  const requested: string[] = []
   for (let end = 4096; end < capacity; end += 512) {
     changes.length = 0
-    supply.prepare(active, end)
+    preallocator.prepare(active, end)
     runner.pump()
-    if (changes.length > 0) asked.push(changes.join(' '))
+    if (changes.length > 0) requested.push(changes.join(' '))
     if (end + 512 > active.allocated) active.allocate(end + (8 << 10))
   }
-  expect(asked.filter((change) => change === 'sync createSegment syncDirectory')).toHaveLength(1)
-  expect(asked.length).toBeLessThan(10)
+  expect(requested.filter((change) => change === 'sync createSegment syncDirectory')).toHaveLength(1)
+  expect(requested.length).toBeLessThan(10)
 })
 
 test('no segment is created before the manifest is synced: it lists the segment before', () => {
-  const { supply, changes } = supplied()
+  const { preallocator, changes } = setUp()
   changes.length = 0
-  supply.create(0)
+  preallocator.create(0)
   expect(changes).toEqual(['sync', 'createSegment', 'syncDirectory'])
 })
 
 test('a prepared segment is used once, and its name is on disk', () => {
-  const { storage, runner, supply, active } = supplied()
+  const { storage, runner, preallocator, active } = setUp()
   active.allocate(capacity)
-  supply.prepare(active, capacity - 100)
+  preallocator.prepare(active, capacity - 100)
   runner.pump()
-  const taken = supply.take(0)!
+  const taken = preallocator.take(0)!
   expect([taken.number, taken.file.capacity, taken.file.allocated]).toEqual([10, capacity, 8 << 10])
   expect(storage.crashClone(0, 1).list('/d')).toContain('000010.log')
-  expect(supply.take(0)).toBeUndefined()
+  expect(preallocator.take(0)).toBeUndefined()
 })
 
 test('a prepared segment gets enough disk space for a large record', () => {
-  const { runner, supply, active } = supplied()
+  const { runner, preallocator, active } = setUp()
   active.allocate(capacity)
-  supply.prepare(active, capacity - 100)
+  preallocator.prepare(active, capacity - 100)
   runner.pump()
-  expect(supply.take(40_000)!.file.allocated).toBeGreaterThanOrEqual(40_000)
+  expect(preallocator.take(40_000)!.file.allocated).toBeGreaterThanOrEqual(40_000)
 })
 
 test('if the next segment is still being prepared, the writer waits for it', () => {
-  const { supply, active } = supplied()
+  const { preallocator, active } = setUp()
   active.allocate(capacity)
-  supply.prepare(active, capacity - 100)
-  expect(supply.take(0)!.number).toBe(10)
+  preallocator.prepare(active, capacity - 100)
+  expect(preallocator.take(0)!.number).toBe(10)
 })
 
 test('a prepared segment that is ready too late, or too small, is removed, so that numbers ascend', () => {
-  const { storage, runner, supply, active } = supplied()
+  const { storage, runner, preallocator, active } = setUp()
   active.allocate(capacity)
-  supply.prepare(active, capacity - 100)
+  preallocator.prepare(active, capacity - 100)
   const { wait } = runner
   runner.wait = () => {}
-  expect(supply.take(0)).toBeUndefined()
+  expect(preallocator.take(0)).toBeUndefined()
   runner.wait = wait
   runner.pump()
   expect(storage.list('/d')).toEqual(['active'])
-  supply.prepare(active, capacity - 100)
+  preallocator.prepare(active, capacity - 100)
   runner.pump()
-  expect(supply.take(capacity + 1)).toBeUndefined()
+  expect(preallocator.take(capacity + 1)).toBeUndefined()
   expect(storage.list('/d')).toEqual(['active'])
 })
 
 test('a prepared segment without space for a large record gives back what it has', () => {
-  const { storage, runner, supply, active } = supplied()
+  const { storage, runner, preallocator, active } = setUp()
   active.allocate(capacity)
-  supply.prepare(active, capacity - 100)
+  preallocator.prepare(active, capacity - 100)
   runner.pump()
   storage.onChange = (operation) => {
     if (operation === 'allocate') throw storageError(operation, '/d', Object.assign(new Error(), { code: 'ENOSPC' }))
   }
-  expect(() => supply.take(40_000)).toThrow(expect.objectContaining({ code: 'CASKADE_DISK_FULL' }))
+  expect(() => preallocator.take(40_000)).toThrow(expect.objectContaining({ code: 'CASKADE_DISK_FULL' }))
   expect(storage.list('/d')).toEqual(['active'])
 })
 
 test('closing removes the prepared segment', () => {
-  const { storage, runner, supply, active } = supplied()
+  const { storage, runner, preallocator, active } = setUp()
   active.allocate(capacity)
-  supply.prepare(active, capacity - 100)
+  preallocator.prepare(active, capacity - 100)
   runner.pump()
-  supply.close()
+  preallocator.close()
   expect(storage.list('/d')).toEqual(['active'])
 })
 
 test('a segment whose records are in tables before its space is allocated is no failure', () => {
-  const { storage, runner, supply, active, warnings } = supplied()
-  supply.prepare(active, active.allocated)
+  const { storage, runner, preallocator, active, warnings } = setUp()
+  preallocator.prepare(active, active.allocated)
   active.close()
   storage.remove('/d/active')
   runner.pump()
@@ -132,14 +132,14 @@ test('failures are reported; if the directory cannot be synced, the store must t
     ['createSegment', 'ENOSPC'],
     ['syncDirectory', 'EIO'],
   ] as const) {
-    const { storage, runner, supply, active, failures, warnings } = supplied()
+    const { storage, runner, preallocator, active, failures, warnings } = setUp()
     active.allocate(capacity)
     storage.onChange = (name) => {
       if (name === operation) throw storageError(operation, '/d', Object.assign(new Error(code), { code }))
     }
-    supply.prepare(active, capacity - 100)
+    preallocator.prepare(active, capacity - 100)
     runner.pump()
-    expect(supply.take(0)).toBeUndefined()
+    expect(preallocator.take(0)).toBeUndefined()
     expect(warnings).toEqual([code === 'EIO' ? 'CASKADE_IO' : 'CASKADE_DISK_FULL'])
     expect(failures).toHaveLength(code === 'EIO' ? 1 : 0)
   }

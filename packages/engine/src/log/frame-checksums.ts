@@ -8,48 +8,48 @@ const stepBytes = 1024
  * Verifies single records of a mapped segment again and again. A frame has one checksum for all its records, so of a large
  * frame this keeps the running checksum at each multiple of `stepBytes`, and verifies only the steps around the record.
  */
-export class FrameSums {
+export class FrameChecksums {
   readonly #salt: number
   /** By offset / `stepBytes`. 0: not computed. */
-  #sums: Uint32Array | undefined
+  #checksums: Uint32Array | undefined
 
   constructor(salt: number) {
     this.#salt = salt
   }
 
   get byteLength(): number {
-    return this.#sums?.byteLength ?? 0
+    return this.#checksums?.byteLength ?? 0
   }
 
   /** Whether the frame at `start`, which lies within the segment, is sound from `offset` up to `limit` or its end. */
-  holds(segment: SegmentBytes, start: number, offset: number, limit: number): boolean {
+  isIntact(segment: SegmentBytes, start: number, offset: number, limit: number): boolean {
     const { bytes, view } = segment
     const end = start + frameHeaderBytes + view.getUint32(start + 4, true)
     const wantedEnd = Math.min(limit, end)
     if (wantedEnd <= offset) return false
     if (end - start <= wantedEnd - offset + 2 * stepBytes) return frameEnd(view, bytes, this.#salt, start) !== 0
-    this.#sums ??= new Uint32Array(Math.ceil(bytes.length / stepBytes))
-    const sums = this.#sums
+    this.#checksums ??= new Uint32Array(Math.ceil(bytes.length / stepBytes))
+    const checksums = this.#checksums
     const first = Math.floor(start / stepBytes) + 1
-    if (sums[first] === 0) return this.#compute(segment, start, end, first)
+    if (checksums[first] === 0) return this.#compute(segment, start, end, first)
     const before = Math.floor(offset / stepBytes)
     const after = Math.ceil(wantedEnd / stepBytes)
     const from = before < first ? start + 4 : before * stepBytes
     const to = Math.min(end, after * stepBytes)
-    const sum = crc32(bytes, view, from, to, before < first ? this.#salt ^ start : sums[before]!)
-    return sum === (to === end ? view.getUint32(start, true) : sums[after])
+    const checksum = crc32(bytes, view, from, to, before < first ? this.#salt ^ start : checksums[before]!)
+    return checksum === (to === end ? view.getUint32(start, true) : checksums[after])
   }
 
   /** Verifies the whole frame, and keeps its running checksums if it is sound. */
   #compute({ bytes, view }: SegmentBytes, start: number, end: number, first: number): boolean {
-    const found: number[] = []
-    let sum = this.#salt ^ start
+    const computed: number[] = []
+    let checksum = this.#salt ^ start
     for (let from = start + 4, to = first * stepBytes; from < end; from = to, to += stepBytes) {
-      sum = crc32(bytes, view, from, Math.min(to, end), sum)
-      if (to < end) found.push(sum)
+      checksum = crc32(bytes, view, from, Math.min(to, end), checksum)
+      if (to < end) computed.push(checksum)
     }
-    if (sum !== view.getUint32(start, true)) return false
-    this.#sums!.set(found, first)
+    if (checksum !== view.getUint32(start, true)) return false
+    this.#checksums!.set(computed, first)
     return true
   }
 }

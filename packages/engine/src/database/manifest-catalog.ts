@@ -8,27 +8,27 @@ import { type Runtime, realRuntime } from '../runtime.js'
 import { tagIs } from '../spaces.js'
 import type { Store } from '../store.js'
 import type { FeatureHost, StoreFeatures } from '../store-features.js'
-import { ClockJumps, withAhead } from './history/clock-lead-policy.js'
+import { ClockJumps, withAheadSpan } from './history/clock-lead-policy.js'
 import { CommitTimes } from './history/commit-times.js'
 import { Commits } from './history/commits.js'
 import { HistoryWitness } from './history/history-witness.js'
 import { StoredHistory } from './history/stored-history.js'
-import { recoveredTimes, unnotedAhead } from './history/stored-times.js'
-import { begunAt, withLastId, withOpen } from './history/timeline-policy.js'
+import { recoveredTimes, unrecordedAheadSpan } from './history/stored-times.js'
+import { emptyHistoryAt, withLastId, withOpen } from './history/timeline-policy.js'
 import { IndexBuilder } from './indexes/index-builder.js'
-import { dropsIndex, withStale } from './indexes/index-policy.js'
+import { dropsIndex, withIndexesReset } from './indexes/index-policy.js'
 import { Indexes } from './indexes/indexes.js'
 import { StoreEnv } from './store-env.js'
 
 /** While a program writes, background tasks take at most this part of the time. */
 const busyShare = 0.25
-const unbuildable = {
+const readOnlyProblem = {
   code: 'CASKADE_READ_ONLY',
   message: 'an index cannot be built in a store that was opened with readOnly',
 } as const
 
 /** The catalog of a store in its manifest, with the times of its commits. It gives the store its history and indexes. */
-export class KeptCatalog implements StoreFeatures {
+export class ManifestCatalog implements StoreFeatures {
   readonly env: StoreEnv
   readonly history: StoredHistory
   readonly indexes: Indexes
@@ -39,58 +39,59 @@ export class KeptCatalog implements StoreFeatures {
   #active: { readonly commits: Commits; readonly times: CommitTimes } | undefined
   #isHandedOver = false
   #isStopped = false
-  /** What the open has found and not written yet: see `#begin`. */
-  #start: { readonly from: number; readonly began: number; readonly mayHaveLost: boolean } | undefined
+  /** What the open has found and not written yet: see `#finishStart`. */
+  #pendingStart: { readonly from: number; readonly began: number; readonly mayHaveLost: boolean } | undefined
   readonly #jumps = new ClockJumps()
   #witness: HistoryWitness | undefined
-  #noted: Promise<void> = Promise.resolve()
-  #stopLooking: (() => void) | undefined
+  #persisted: Promise<void> = Promise.resolve()
+  #stopTimer: (() => void) | undefined
 
   constructor(host: FeatureHost, runtime: Runtime = realRuntime) {
     this.#host = host
     this.#runtime = runtime
-    this.#state = host.found
+    this.#state = host.initialState
     const env = new StoreEnv(host.store, runtime, {
       plain: host.plain,
-      // Until `#begin` has noted it.
-      catalog: () => (this.#state?.hasStaleIndexes === true ? withStale(this.value!, runtime.random()) : this.value),
+      // Until `#finishStart` has noted it.
+      catalog: () =>
+        this.#state?.hasStaleIndexes === true ? withIndexesReset(this.value!, runtime.random()) : this.value,
       admit: () => {
         this.#checkOpen()
-        this.#checkOwn('indexes')
+        this.#checkStandalone('indexes')
       },
       admitWrite: () => {
         host.admit()
-        this.#begin()
+        this.#finishStart()
       },
       isDiskFull: host.isDiskFull,
     })
     this.env = env
-    let seen = 0
+    let lastSeenTime = 0
     env.tasks.share = () => {
-      const isIdle = seen === this.latest
-      seen = this.latest
+      const isIdle = lastSeenTime === this.latest
+      lastSeenTime = this.latest
       return this.#active && (isIdle ? 1 : busyShare)
     }
     this.history = new StoredHistory(host, env, {
-      isActive: () => this.#mayNote,
-      admit: (isReading) => (isReading ? this.#admitReader() : this.#checkOwn('history')),
+      isActive: () => this.#canPersist,
+      admit: (isReading) => (isReading ? this.#admitReader() : this.#checkStandalone('history')),
       beginReading: () => this.#beginReading(),
-      noteClockLead: () => this.#noteClockLead(),
+      recordClockLead: () => this.#recordClockLead(),
       closeTime: (forReaders) => (forReaders ? this.#closeForReaders() : (this.#active?.times.close() ?? 0)),
-      stored: () => this.#noted,
-      noteRead: (commit, closed) => {
-        this.#witness?.noteCommit(commit)
-        this.#witness?.noteClosed(closed)
+      whenDurable: () => this.#persisted,
+      recordRead: (commit, closed) => {
+        this.#witness?.recordCommit(commit)
+        this.#witness?.recordClosed(closed)
       },
     })
     const builder = new IndexBuilder(env, {
-      isWanted: () => this.#mayNote,
+      isWanted: () => this.#canPersist,
       onError: ({ message }) =>
         host.onEvent?.({ level: 'warn', name: 'index-not-built', details: { reason: message } }),
       noteEveryMs: 1000,
     })
     env.onChange(() => builder.wake())
-    this.indexes = new Indexes(env, () => (host.isReadOnly ? unbuildable : builder.problem))
+    this.indexes = new Indexes(env, () => (host.isReadOnly ? readOnlyProblem : builder.problem))
   }
 
   open(): void {
@@ -101,14 +102,14 @@ export class KeptCatalog implements StoreFeatures {
     const { isReadOnly, store } = this.#host
     // Below the first time that is closed, and the one before it.
     const began = hybridTimeOf(store.clock.now()) - 2
-    if (!isReadOnly) this.#start = { from: this.latest, began, mayHaveLost }
-    this.#trying(() => this.#begin())
-    this.#noteClockLead()
+    if (!isReadOnly) this.#pendingStart = { from: this.latest, began, mayHaveLost }
+    this.#bestEffort(() => this.#finishStart())
+    this.#recordClockLead()
     this.env.changed()
   }
 
   readonly finishOwed: StoreFeatures['finishOwed'] = async (tableBytesIn) => {
-    if (this.#mayNote) await this.history.trimIfOwed(tableBytesIn)
+    if (this.#canPersist) await this.history.trimIfOwed(tableBytesIn)
   }
 
   get value(): Catalog | undefined {
@@ -116,7 +117,7 @@ export class KeptCatalog implements StoreFeatures {
   }
 
   get figures(): StoreCatalog['figures'] {
-    return this.history.figures
+    return this.history.stats
   }
 
   get latest(): number {
@@ -127,82 +128,82 @@ export class KeptCatalog implements StoreFeatures {
     const { store, plain, everySecond, isReadOnly } = this.#host
     const times = new CommitTimes(latest, store.clock.now)
     const commits = new Commits(plain, times, store.clock, (time, records, bytes) =>
-      this.#committed(time, records, bytes),
+      this.#onCommit(time, records, bytes),
     )
     commits.catalog = this.#state!.value
     this.#active = { commits, times }
     this.history.begin(times.latest, lastCommit)
-    this.#host.use(commits)
-    if (!isReadOnly) this.#stopLooking = everySecond?.(() => this.history.trimSoon())
+    this.#host.setCommitHook(commits)
+    if (!isReadOnly) this.#stopTimer = everySecond?.(() => this.history.trimSoon())
   }
 
   /**
    * Tells readers what may have happened since the last close. On a full disk the store opens without that, and no reader
    * gets a change until it has been done.
    */
-  #begin(): void {
-    if (this.#start === undefined) return
-    const { mayHaveLost, ...start } = this.#start
+  #finishStart(): void {
+    if (this.#pendingStart === undefined) return
+    const { mayHaveLost, ...start } = this.#pendingStart
     const { commits, times } = this.#active!
     const { past, openIn, hasStaleIndexes, ...state } = this.#state!
-    let value = hasStaleIndexes === true ? withStale(state.value, this.#runtime.random()) : state.value
+    let value = hasStaleIndexes === true ? withIndexesReset(state.value, this.#runtime.random()) : state.value
     const { history } = value
     if (past === 'copied')
       value = {
         ...value,
         ...newCatalog(this.#runtime),
-        ...(history && { history: begunAt(history, times.close(), newTimelineId(this.#runtime)) }),
+        ...(history && { history: emptyHistoryAt(history, times.close(), newTimelineId(this.#runtime)) }),
       }
     else if (history !== undefined) {
       if (mayHaveLost) commits.reset()
       value = { ...value, history: withOpen(history, start, () => newTimelineId(this.#runtime)) }
     }
-    this.#note({ ...state, value })
-    this.#start = undefined
+    this.#persist({ ...state, value })
+    this.#pendingStart = undefined
     // Until the new witness is in the manifest, the next open needs the old one.
-    this.#noted.then(() => HistoryWitness.remove(this.#host.witnesses, openIn)).catch(() => {})
+    this.#persisted.then(() => HistoryWitness.remove(this.#host.witnesses, openIn)).catch(() => {})
   }
 
   /** A shared timeline gets its id before its first cursor. */
   #beginReading(): void {
-    this.#begin()
-    this.#noteClockLead()
+    this.#finishStart()
+    this.#recordClockLead()
     const history = this.value?.history
-    if (history?.timelines?.at(-1)?.id === '' && this.#mayNote)
-      this.#noteHistory(withLastId(history, newTimelineId(this.#runtime)))
+    if (history?.timelines?.at(-1)?.id === '' && this.#canPersist)
+      this.#persistHistory(withLastId(history, newTimelineId(this.#runtime)))
   }
 
   /** Notes it for backups if commits get times ahead of the clock. */
-  #noteClockLead(): void {
+  #recordClockLead(): void {
     const history = this.value?.history
-    if (history === undefined || !this.#mayNote) return
-    this.#trying(() => {
-      const span = unnotedAhead(this.#host.store, history, this.latest, this.#jumps)
-      if (span !== undefined) this.#noteHistory(withAhead(history, span))
+    if (history === undefined || !this.#canPersist) return
+    this.#bestEffort(() => {
+      const span = unrecordedAheadSpan(this.#host.store, history, this.latest, this.#jumps)
+      if (span !== undefined) this.#persistHistory(withAheadSpan(history, span))
     })
   }
 
-  get #mayNote(): boolean {
+  get #canPersist(): boolean {
     return this.#active !== undefined && !this.#host.isReadOnly && !this.#isStopped
   }
 
-  #noteHistory(history: CatalogHistory): void {
-    this.#note({ ...this.#state!, value: { ...this.value!, history } })
+  #persistHistory(history: CatalogHistory): void {
+    this.#persist({ ...this.#state!, value: { ...this.value!, history } })
   }
 
   /** If it throws, nothing has changed. */
-  #note(state: CatalogState): void {
-    const { witnesses, note } = this.#host
+  #persist(state: CatalogState): void {
+    const { witnesses, persist } = this.#host
     const active = this.#active
     const reserved = Math.max(state.reserved, this.latest)
     const needsWitness = active !== undefined && state.value.history !== undefined && state.openIn === undefined
     const witness = needsWitness ? new HistoryWitness(witnesses) : undefined
-    witness?.noteCommit(0)
-    if (active !== undefined) (witness ?? this.#witness)?.noteClosed(this.latest)
+    witness?.recordCommit(0)
+    if (active !== undefined) (witness ?? this.#witness)?.recordClosed(this.latest)
     const next = { ...state, reserved, ...(witness && { openIn: witness.id }) }
     try {
       // Otherwise a power cut could bring an index back, and keep writes that have not kept it up.
-      this.#noted = note(next, dropsIndex(this.value, next.value))
+      this.#persisted = persist(next, dropsIndex(this.value, next.value))
     } catch (error) {
       witness?.close()
       HistoryWitness.remove(witnesses, witness?.id)
@@ -213,7 +214,7 @@ export class KeptCatalog implements StoreFeatures {
       this.#witness = witness
     }
     // The store has noted the failure, and readers get it.
-    this.#noted.catch(() => {})
+    this.#persisted.catch(() => {})
     const isChanged = next.value !== this.value
     this.#state = next
     if (active !== undefined) {
@@ -224,7 +225,7 @@ export class KeptCatalog implements StoreFeatures {
   }
 
   /** For work that no caller waits for. It is tried again later. */
-  #trying(work: () => void): void {
+  #bestEffort(work: () => void): void {
     try {
       work()
     } catch (error) {
@@ -236,17 +237,17 @@ export class KeptCatalog implements StoreFeatures {
 
   async change(edit: (catalog: Catalog) => Catalog): Promise<void> {
     this.#host.admit()
-    this.#begin()
+    this.#finishStart()
     const isFirst = this.#state === undefined || this.#state.isBare === true
     if (isFirst && !this.#isHandedOver) this.#refuseForeignRecords()
     const state = isFirst ? { ...this.#firstState(), ...(this.#isHandedOver && { handedOverAt: -1 }) } : this.#state!
     if (isFirst && !this.#isHandedOver) {
-      this.#note(state)
+      this.#persist(state)
       this.#activate(0, 0)
     }
-    this.#note({ ...state, value: edit(state.value) })
+    this.#persist({ ...state, value: edit(state.value) })
     this.history.wakeReaders()
-    await this.#noted
+    await this.#persisted
   }
 
   /** It takes over a bare catalog. A copy of a store must not have the id of the original. */
@@ -265,8 +266,8 @@ export class KeptCatalog implements StoreFeatures {
   async #changeBare(edit: (catalog: Catalog) => Catalog): Promise<void> {
     if (this.#active !== undefined || this.#isHandedOver) return this.change(edit)
     this.#host.admit()
-    this.#note({ ...this.#state, value: edit(this.value ?? newCatalog(this.#runtime)), reserved: 0, isBare: true })
-    await this.#noted
+    this.#persist({ ...this.#state, value: edit(this.value ?? newCatalog(this.#runtime)), reserved: 0, isBare: true })
+    await this.#persisted
   }
 
   #refuseForeignRecords(): void {
@@ -278,7 +279,7 @@ export class KeptCatalog implements StoreFeatures {
         )
   }
 
-  #checkOwn(feature: string): void {
+  #checkStandalone(feature: string): void {
     if (this.#isHandedOver)
       throw new CaskadeError(
         'CASKADE_WRONG_STORE',
@@ -297,8 +298,8 @@ export class KeptCatalog implements StoreFeatures {
 
   rebuildIndexes(first?: Uint8Array, last?: Uint8Array): void {
     if (this.#active === undefined) return
-    const value = withStale(this.value!, this.#runtime.random(), first, last)
-    if (value !== this.value) this.#note({ ...this.#state!, value })
+    const value = withIndexesReset(this.value!, this.#runtime.random(), first, last)
+    if (value !== this.value) this.#persist({ ...this.#state!, value })
   }
 
   handOver(): number {
@@ -307,10 +308,10 @@ export class KeptCatalog implements StoreFeatures {
       this.#beginReading()
       // Without the rest of the reservation, or the cluster would begin ahead of the clock.
       const reserved = this.#active!.times.close()
-      this.#note({ ...this.#state!, reserved, handedOverAt: this.#host.store.stats().sequence })
-      this.#stopLooking?.()
+      this.#persist({ ...this.#state!, reserved, handedOverAt: this.#host.store.stats().sequence })
+      this.#stopTimer?.()
       this.#active = undefined
-      this.#host.use(undefined)
+      this.#host.setCommitHook(undefined)
       this.history.wakeReaders()
     }
     this.#isHandedOver = true
@@ -328,18 +329,18 @@ export class KeptCatalog implements StoreFeatures {
 
   // Commits
 
-  #committed(time: number, records: number, bytes: number): void {
+  #onCommit(time: number, records: number, bytes: number): void {
     const { times } = this.#active!
     const nowMs = this.#host.store.clock.latestMs
-    if (times.due(nowMs) !== 0) this.#reserve(nowMs)
-    if (records > 0) this.history.committed(time, records, bytes)
-    else if (this.value!.history !== undefined) this.#witness?.noteClosed(times.latest)
+    if (times.reservationDue(nowMs) !== 0) this.#reserve(nowMs)
+    if (records > 0) this.history.onCommit(time, records, bytes)
+    else if (this.value!.history !== undefined) this.#witness?.recordClosed(times.latest)
   }
 
   /** A commit does not wait for the sync, but its readers do. */
   #reserve(nowMs: number): void {
-    const reserved = this.#active!.times.due(nowMs)
-    if (reserved !== 0) this.#trying(() => this.#note({ ...this.#state!, reserved }))
+    const reserved = this.#active!.times.reservationDue(nowMs)
+    if (reserved !== 0) this.#bestEffort(() => this.#persist({ ...this.#state!, reserved }))
   }
 
   /** Without a reservation, as on a full disk, time passes only with commits. */
@@ -348,10 +349,10 @@ export class KeptCatalog implements StoreFeatures {
     const { times } = this.#active!
     const nowMs = store.clock.now()
     if (!isReadOnly) this.#reserve(nowMs)
-    return isReadOnly || times.due(nowMs) !== 0 ? times.latest : times.close()
+    return isReadOnly || times.reservationDue(nowMs) !== 0 ? times.latest : times.close()
   }
 
-  resetSoon(): () => void {
+  beginReset(): () => void {
     if (this.#active === undefined || this.value!.history === undefined) return () => {}
     return this.history.hold(this.#active.commits.reset())
   }
@@ -359,9 +360,9 @@ export class KeptCatalog implements StoreFeatures {
   // Closing
 
   stop(): void {
-    this.#noteClockLead()
+    this.#recordClockLead()
     this.#isStopped = true
-    this.#stopLooking?.()
+    this.#stopTimer?.()
     this.env.tasks.close()
     this.history.close()
   }
@@ -372,12 +373,12 @@ export class KeptCatalog implements StoreFeatures {
     this.#witness?.close()
     if (this.#state === undefined || this.#host.isReadOnly) return
     const { openIn, ...state } = this.#state
-    if (times !== undefined && isOnDisk && this.#start === undefined)
-      this.#trying(() => this.#note({ ...state, reserved: times.latest }))
-    this.distrust(openIn)
+    if (times !== undefined && isOnDisk && this.#pendingStart === undefined)
+      this.#bestEffort(() => this.#persist({ ...state, reserved: times.latest }))
+    this.discardWitness(openIn)
   }
 
-  distrust(openIn = this.#state?.openIn): void {
+  discardWitness(openIn = this.#state?.openIn): void {
     HistoryWitness.remove(this.#host.witnesses, openIn)
   }
 }

@@ -5,7 +5,7 @@ import type { Entry, Scan, Store } from './store.js'
 const recordsPerTurn = 256
 
 /** Makes a scan of an iterator. Breaking out of the iteration, synchronous or not, calls the iterator's `return`. */
-export function sliceIterator(iterator: Iterator<Entry, undefined> & Pick<Scan, 'prepareStep' | 'passedKey'>): Scan {
+export function scanFromIterator(iterator: Iterator<Entry, undefined> & Pick<Scan, 'prepareStep' | 'passedKey'>): Scan {
   const scan: Scan = {
     prepareStep: () => iterator.prepareStep?.() ?? true,
     passedKey: () => iterator.passedKey?.(),
