@@ -90,10 +90,10 @@ export class BitcaskBackground extends BackgroundWork {
     this.#finalizeNext()
     const now = this.#options.clock()
     this.wakeAt(this.#nextExpiry(now), now)
-    const { allowedCompactions: admitted } = this
-    if (admitted === 'none' || this.#merging !== undefined || this.#manual > 0) return
+    const { allowedCompactions } = this
+    if (allowedCompactions === 'none' || this.#merging !== undefined || this.#manual > 0) return
     const chosen =
-      admitted === 'all'
+      allowedCompactions === 'all'
         ? chooseMerge(this.#candidates(), this.#policy)
         : chooseOwedMerge(this.#candidates(), this.#policy, this.counters.bytesMerged)
     if (chosen.length > 0) this.#beginMerge(chosen, () => {})

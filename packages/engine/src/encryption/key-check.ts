@@ -38,7 +38,7 @@ export function* encryptableFilesIn(
 
 /**
  * Throws a `WrongKeyError` unless these keys, or none, open the files of the directory. It takes no lock, and changes no
- * file. Without keys it looks only at manifests, unless it `checksAllFiles` them.
+ * file. Without keys it looks only at manifests, unless `checksAllFiles` is set.
  */
 export function checkKeys(disk: Storage, directory: string, keys: KeyRing | undefined, checksAllFiles = false): void {
   const kind = keys === undefined && !checksAllFiles ? 'manifest' : undefined

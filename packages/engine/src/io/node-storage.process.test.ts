@@ -300,23 +300,23 @@ describe('lock', () => {
 
   test.each(methods)(
     '%s sees the lock of another process, running or stopped, and takes it when that dies',
-    async (_, taker) => {
+    async (_, method) => {
       const owner = await holder('auto')
       try {
         const held = expect.objectContaining({ code: 'CASKADE_LOCKED', pid: owner.pid })
-        expect(() => lockFile(path, 'exclusive', taker)).toThrow(held)
+        expect(() => lockFile(path, 'exclusive', method)).toThrow(held)
         owner.kill('SIGSTOP')
-        expect(() => lockFile(path, 'exclusive', taker)).toThrow(held)
+        expect(() => lockFile(path, 'exclusive', method)).toThrow(held)
       } finally {
         owner.kill('SIGKILL')
         await once(owner, 'exit')
       }
-      lockFile(path, 'exclusive', taker).release()
+      lockFile(path, 'exclusive', method).release()
     },
   )
 
-  test.each(methods)('in one process, a lock taken by %s excludes locks taken in any other way', (_, taker) => {
-    const lock = lockFile(path, 'exclusive', taker)
+  test.each(methods)('in one process, a lock taken by %s excludes locks taken in any other way', (_, method) => {
+    const lock = lockFile(path, 'exclusive', method)
     for (const [, other] of methods) {
       expect(() => lockFile(path, 'exclusive', other)).toThrow(
         expect.objectContaining({ code: 'CASKADE_LOCKED', pid: process.pid }),
@@ -326,28 +326,28 @@ describe('lock', () => {
     for (const [, other] of methods) lockFile(path, 'exclusive', other).release()
   })
 
-  test.each(methods)('%s is refused after the lock file was removed or replaced', async (_, taker) => {
+  test.each(methods)('%s is refused after the lock file was removed or replaced', async (_, method) => {
     const owner = await holder('auto')
     onTestFinished(() => void owner.kill('SIGKILL'))
-    expect(() => lockDirectory(path, 'exclusive', taker)).toThrow(`process ${owner.pid}`)
+    expect(() => lockDirectory(path, 'exclusive', method)).toThrow(`process ${owner.pid}`)
     rmSync(path)
     for (const mode of ['exclusive', 'shared'] as const)
-      expect(() => lockDirectory(path, mode, taker)).toThrow('in use')
+      expect(() => lockDirectory(path, mode, method)).toThrow('in use')
     expect(existsSync(path)).toBe(false)
     writeFileSync(path, '')
-    expect(() => lockDirectory(path, 'exclusive', taker)).toThrow('in use')
+    expect(() => lockDirectory(path, 'exclusive', method)).toThrow('in use')
     owner.kill('SIGKILL')
     await once(owner, 'exit')
-    lockDirectory(path, 'exclusive', taker).release()
+    lockDirectory(path, 'exclusive', method).release()
   })
 
-  test.each(methods)('with %s, a release that locks only the file and this one exclude each other', (_, taker) => {
+  test.each(methods)('with %s, a release that locks only the file and this one exclude each other', (_, method) => {
     for (const [first, second] of [
       [lockFile, lockDirectory],
       [lockDirectory, lockFile],
     ] as const) {
-      const lock = first(path, 'exclusive', taker)
-      expect(() => second(path, 'exclusive', taker)).toThrow('already open')
+      const lock = first(path, 'exclusive', method)
+      expect(() => second(path, 'exclusive', method)).toThrow('already open')
       lock.release()
     }
   })

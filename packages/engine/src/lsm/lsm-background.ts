@@ -128,9 +128,9 @@ export class LsmBackground extends BackgroundWork {
     if (!this.#compacting) this.#dropObsolete(now)
     if (this.#aside.size > 0 && this.#tree.version.ranges.latest > this.#asideSince) this.#aside.clear()
     for (const number of this.#aside) if (!this.#tree.has(number)) this.#aside.delete(number)
-    const { allowedCompactions: admitted } = this
-    while (admitted !== 'none' && !this.#compacting && !this.isHalted && !this.#yieldsToStep) {
-      const choose = admitted === 'all' ? chooseCompaction : chooseOwed
+    const { allowedCompactions } = this
+    while (allowedCompactions !== 'none' && !this.#compacting && !this.isHalted && !this.#yieldsToStep) {
+      const choose = allowedCompactions === 'all' ? chooseCompaction : chooseOwed
       const choice = choose(this.#levels, this.#aside, this.#policy, this.#snapshots.oldest, now)
       if (choice === undefined) break
       this.#compact(choice)

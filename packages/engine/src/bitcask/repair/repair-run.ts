@@ -67,11 +67,11 @@ class BitcaskRepair {
     this.#storage = storage
     this.#directory = directory
     this.#options = options
-    const { state, isComplete: whole, dropped, damage } = salvageStore(storage, directory)
+    const { state, isComplete, dropped, damage } = salvageStore(storage, directory)
     this.#state = state
-    this.#whole = whole
+    this.#whole = isComplete
     this.#dropped = dropped
-    this.#report = { damage, lost: [], recordsSalvaged: 0, manifestRebuilt: !whole }
+    this.#report = { damage, lost: [], recordsSalvaged: 0, manifestRebuilt: !isComplete }
   }
 
   async run(): Promise<RepairReport> {

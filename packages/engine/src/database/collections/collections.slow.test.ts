@@ -47,7 +47,7 @@ function setUp(type: CollectionType, pageBytes: number, seed = 1) {
     const number = below(choices)
     return `${number % 37 === 0 ? 'x'.repeat(2 * pageBytes) : ''}${number}`
   }
-  return { store, place, written, open, change, stored, expectSound: expectIntact, below, text }
+  return { store, place, written, open, change, stored, expectIntact, below, text }
 }
 
 /** The collection grows and shrinks several times. */
@@ -62,7 +62,7 @@ const take = <T>(entries: Iterable<T>, count: number) => {
 }
 
 test.each([40, 64, 300])('a list is like an array, with pages of %i bytes', (pageBytes) => {
-  const { open, change, expectSound: expectIntact, below, text } = setUp('list', pageBytes)
+  const { open, change, expectIntact, below, text } = setUp('list', pageBytes)
   const model: string[] = []
   for (const { step, grows } of steps()) {
     const rankUpTo = (last: number) => [0, last, below(last + 1)][below(3)]!
@@ -94,7 +94,7 @@ test.each([40, 64, 300])('a list is like an array, with pages of %i bytes', (pag
 })
 
 test.each([40, 64, 300])('a sorted set is like a sorted map, with pages of %i bytes', (pageBytes) => {
-  const { open, change, expectSound: expectIntact, below, text } = setUp('zset', pageBytes)
+  const { open, change, expectIntact, below, text } = setUp('zset', pageBytes)
   const model = new Map<string, number>()
   const sorted = () => [...model].sort(([a, x], [b, y]) => (x !== y ? (x < y ? -1 : 1) : a < b ? -1 : 1))
   const anyScore = () =>
@@ -127,7 +127,7 @@ test.each([40, 64, 300])('a sorted set is like a sorted map, with pages of %i by
 })
 
 test.each([40, 300])('a hash is like a map, and a scan has each field once, with pages of %i bytes', (pageBytes) => {
-  const { open, change, expectSound: expectIntact, below, text } = setUp('hash', pageBytes)
+  const { open, change, expectIntact, below, text } = setUp('hash', pageBytes)
   const model = new Map<string, string>()
   for (const { step, grows } of steps()) {
     change((collection) => {

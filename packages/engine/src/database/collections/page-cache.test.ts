@@ -36,7 +36,7 @@ function setUp(type: CollectionType, pageBytes: number, cacheBytes: number) {
     const records = [...(stored?.pageNumbers() ?? [])].length + Number(stored?.pagesPrefix !== undefined)
     expect([...store.scan(pageKeys)].length).toBe(records)
   }
-  return { store, cache, batches, use, change, expectSound: expectIntact }
+  return { store, cache, batches, use, change, expectIntact }
 }
 
 const fill = (count: number) => (list: Collection) => {
@@ -50,7 +50,7 @@ test.each([
   [1024, 32 << 10],
   [200, 8 << 20],
 ])('large cuts and dropped changes leave a sorted set right, with pages of %i bytes in %i', (pageBytes, cacheBytes) => {
-  const { cache, use, change, expectSound: expectIntact } = setUp('zset', pageBytes, cacheBytes)
+  const { cache, use, change, expectIntact } = setUp('zset', pageBytes, cacheBytes)
   const random = new SeededRandom(pageBytes)
   let model: [string, number][] = []
   for (let step = 0; step < rounds(1000, 40); step++) {

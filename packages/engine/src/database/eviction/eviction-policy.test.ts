@@ -9,11 +9,11 @@ const times: Record<string, (i: number) => number> = {
   'all of one time': () => 7,
 }
 
-test.each(Object.keys(times).flatMap((request) => [1.1, 10].map((size) => ({ order: request, size }))))(
+test.each(Object.keys(times).flatMap((order) => [1.1, 10].map((size) => ({ order, size }))))(
   'of $size times the limit in three parts, with keys $order, about the limit is left',
-  ({ order: request, size }) => {
+  ({ order, size }) => {
     const random = new SeededRandom(1)
-    const keys = Array.from({ length: (size * limit) / 50 }, (_, i) => [times[request]!(i), random.next()] as const)
+    const keys = Array.from({ length: (size * limit) / 50 }, (_, i) => [times[order]!(i), random.next()] as const)
     const builders = [0, 1, 2].map(() => new CensusBuilder(limit, () => random.next()))
     for (const [i, key] of keys.entries()) builders[Math.floor(3 * (i / keys.length) ** 4)]!.add(...key, 50)
     const parts = builders.map((builder) => builder.finish())

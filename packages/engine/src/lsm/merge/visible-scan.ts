@@ -43,7 +43,7 @@ export const skippedPerStep = 2048
 const unlimited = -1
 const paused: unique symbol = Symbol('paused')
 
-/** For `setFromEntry`: lends each record in the same object. */
+/** For `take`: lends each record in the same object. */
 export function lendInTurn(reverse: boolean, keysOnly: boolean): (record: RecordCursor) => BorrowedEntry {
   const borrowed = newBorrowed()
   if (!reverse) return (record) => record.fillBorrowedEntry(borrowed, keysOnly)
