@@ -25,7 +25,7 @@ const keepCurrent = (batches: string): string =>
 const keepAll = (batches: string): string => `${batches}.kept = [[0, ${batches}.current]];`
 const onLead = (condition: string): Change =>
   before(
-    'journal/leading.js',
+    'journal/leader-role.js',
     'this.#view.batches.invalidateAll();',
     `if (${condition}) ${keepAll('this.#view.batches')}`,
   )
@@ -50,13 +50,13 @@ export const cacheBugs = {
   term: { title: 'a leader keeps the pages of its earlier term', ...onLead('true'), also: [usesKept] },
   snapshot: {
     title: 'a node keeps its pages after a snapshot',
-    ...before('journal/following.js', 'const { index, resume, writes,', 'owner.keepsPages = true;'),
-    also: [usesKept, onLead('owner.keepsPages')],
+    ...before('journal/follower-role.js', 'const { index, resume, writes,', 'replica.keepsPages = true;'),
+    also: [usesKept, onLead('replica.keepsPages')],
   },
   healing: {
     title: 'a node keeps its pages after it has healed',
-    ...before('journal/healing.js', 'owner.storeLsn = 0;', 'owner.keepsPages = true;'),
-    also: [usesKept, onLead('owner.keepsPages')],
+    ...before('journal/healing.js', 'replica.storeLsn = 0;', 'replica.keepsPages = true;'),
+    also: [usesKept, onLead('replica.keepsPages')],
   },
   restore: {
     title: 'a node keeps its pages after a restore',

@@ -51,19 +51,19 @@ export class StandIn {
       if (message.refused.length > 0) throw new Error('the measured node has refused the writes of a stand-in')
       this.#acknowledged = message.number
     } else if (message.kind === 'append') {
-      const { partition, term, before, entries, commit } = message
-      const has = before + entries.length
-      this.outbox.push({ kind: 'appended', partition, term, has, applied: Math.min(has, commit) })
+      const { partition, term, prevIndex, entries, commit } = message
+      const matchIndex = prevIndex + entries.length
+      this.outbox.push({ kind: 'appended', partition, term, matchIndex, applied: Math.min(matchIndex, commit) })
     } else if (message.kind === 'positionsRequest' && !this.isBehind) {
       this.outbox.push({ kind: 'positions', applied: this.#options.lastEntries.map(() => 2 ** 30) })
     } else return false
     return true
   }
 
-  #acknowledge({ boot, number, upTo, entries }: Block): void {
+  #acknowledge({ boot, number, committedUpTo, entries }: Block): void {
     const received = this.#received
     let applied = 0
-    while (received.length > 0 && received[0]!.number <= upTo) applied += received.shift()!.entries
+    while (received.length > 0 && received[0]!.number <= committedUpTo) applied += received.shift()!.entries
     this.outbox.push({ kind: 'took', boot, number, refused: [], applied })
     if (entries.length > 0) received.push({ number, entries: this.mirror.#lead(entries) })
   }
@@ -82,10 +82,18 @@ export class StandIn {
       for (let at = digitsStart; at < digitsEnd; at++) entries[start + at] = 0x30
       writeDigits(entries, start + digitsEnd, key)
     }
-    const after = this.#committed
-    const upTo = this.#acknowledged
-    this.#committed = upTo
-    this.outbox.push({ kind: 'block', boot: 0, number: ++this.#sent, after, upTo, uncommitted: [], entries })
+    const committedAfter = this.#committed
+    const committedUpTo = this.#acknowledged
+    this.#committed = committedUpTo
+    this.outbox.push({
+      kind: 'block',
+      boot: 0,
+      number: ++this.#sent,
+      committedAfter,
+      committedUpTo,
+      uncommitted: [],
+      entries,
+    })
     wake()
     return count
   }

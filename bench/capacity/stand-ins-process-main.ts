@@ -33,7 +33,7 @@ const first = await new Promise<FirstTopology>((resolve) => {
   const founders = [founder, ...nodes.map((node) => node.founder)].map((each) => ({ ...each, begin }))
   void foundTogether(founders, configs[0]!.partitions!)
 })
-const rows = first[1].rows.map(([row]) => row!)
+const rows = first[1].rows.map(([partitionConfig]) => partitionConfig!)
 const nodeOf = (member: number) => nodes[member - measured - 1]
 const peersIn = (members: number[]): number[] => [...new Set(members)].filter((member) => member !== measured)
 const followers = peersIn(rows.flatMap(({ leader, owners }) => (leader === measured ? owners : [])))
@@ -44,7 +44,7 @@ const ledKeys = new Map(
     member,
     keysIn(
       keys,
-      rows.map((row) => row.leader === member && row.owners.includes(measured)),
+      rows.map((partitionConfig) => partitionConfig.leader === member && partitionConfig.owners.includes(measured)),
     ),
   ]),
 )

@@ -81,7 +81,7 @@ export async function startMember(setup: NodeSetup, nodes: number): Promise<Node
   })
   const begin = await standIns.message<FirstTopology>()
   const [{ peers }] = await Promise.all([standIns.message<{ peers: number }>(), node.order({ begin })])
-  const isLed = begin[1].rows.map(([row]) => row!.leader === 1)
+  const isLed = begin[1].rows.map(([partitionConfig]) => partitionConfig!.leader === 1)
   return {
     ...subject,
     peers,

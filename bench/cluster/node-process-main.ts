@@ -83,8 +83,8 @@ function facts(): NodeFacts {
   const topology = node.partitions?.node.topology
   const { user, system } = process.cpuUsage()
   const { sequence, details, diskBytes } = node.store.stats()
-  const isSettled = topology?.rows.every(([row, later], partition) => {
-    const { settled, owners } = row!
+  const isSettled = topology?.rows.every(([partitionConfig, later], partition) => {
+    const { settled, owners } = partitionConfig!
     return (
       !later &&
       settled &&
@@ -104,7 +104,7 @@ function facts(): NodeFacts {
     leads: topology?.rows.filter((_, partition) => node.partitions!.node.strong?.status(partition)?.leads).length ?? 0,
     member: node.partitions?.node.strong?.self ?? 0,
     founder: topology === undefined ? node.partitions?.node.founder : undefined,
-    leaders: topology?.rows.map((rows) => rows.at(-1)!.leader) ?? [],
+    leaders: topology?.rows.map((configs) => configs.at(-1)!.leader) ?? [],
     sequence,
     details,
     diskBytes,

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { claimPartitions } from '@caskade/cluster'
-import { createTopology, firstRows, type Topology } from '@caskade/cluster/testing'
+import { createTopology, initialConfigs, type Topology } from '@caskade/cluster/testing'
 import type { Placement } from './loss-model.js'
 
 const partitions = 1024
@@ -14,17 +14,17 @@ export function placementsOf(machines: number): Record<string, Placement> {
   let grown: Placement = []
   for (let count = 1; count <= machines; count++) grown = claimPartitions(nodes.slice(0, count), partitions, 3, grown)
   return {
-    caskade: fromRows(createTopology({ nodes, partitions, strong: true }).rows),
+    caskade: fromConfigs(createTopology({ nodes, partitions, strong: true }).rows),
     ...(machines % 2 === 0 && { '3 peers': withPeers(machines, [1, -1, machines / 2]) }),
     ...(machines > 4 && { '4 peers': withPeers(machines, [1, -1, 2, -2]) }),
     ...(machines > 6 && { '6 peers': withPeers(machines, [1, -1, 2, -2, 3, -3]) }),
-    '0.2.0, grown': fromRows(firstRows(grown)),
-    '0.2.0, founded': fromRows(firstRows(claimPartitions(nodes, partitions, 3))),
+    '0.2.0, grown': fromConfigs(initialConfigs(grown)),
+    '0.2.0, founded': fromConfigs(initialConfigs(claimPartitions(nodes, partitions, 3))),
   }
 }
 
-const fromRows = (rows: Topology['rows']): Placement =>
-  rows.map(([row]) => [...new Set([row!.leader, ...row!.owners])].map((number) => number - 1))
+const fromConfigs = (configs: Topology['rows']): Placement =>
+  configs.map(([config]) => [...new Set([config!.leader, ...config!.owners])].map((number) => number - 1))
 
 /** A leader's followers are at these distances on a circle, taken two at a time. */
 function withPeers(machines: number, distances: readonly number[]): Placement {

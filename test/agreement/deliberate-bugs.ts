@@ -86,9 +86,9 @@ export const agreementBugs: Record<string, readonly AgreementBug[]> = {
     },
     {
       title: 'a write is acknowledged before a majority has it',
-      file: 'journal/leading.js',
-      text: 'reachedByMajority(leaderState.row.owners',
-      instead: 'reachedByMajority([this.#parts.self]',
+      file: 'journal/leader-role.js',
+      text: 'reachedByMajority(leaderState.partitionConfig.owners',
+      instead: 'reachedByMajority([this.#deps.self]',
       ground: 'cluster',
       round: 'messages held back',
       disagreement: /a reset without a cause|differs? from|is lost|half a commit/,
@@ -107,7 +107,7 @@ export const agreementBugs: Record<string, readonly AgreementBug[]> = {
     {
       title: 'commands pass the locks of a transaction',
       file: 'journal/command-view.js',
-      text: 'this.blocked ??= this.#locks.find(source, start, end, isWrite);',
+      text: 'this.blockedBy ??= this.#locks.find(source, start, end, isWrite);',
       instead: '',
       ground: 'cluster',
       round: 'compaction',

@@ -14,7 +14,7 @@ export const faults: Record<string, (cluster: TestCluster) => Promise<() => Prom
       expect(await node.change({ type, member }, 30_000)).toMatchObject({ status: 'ok' })
     await change('drain')
     await vi.waitFor(
-      () => expect(node.topology!.rows.flatMap((rows) => rows.at(-1)!.owners)).not.toContain(member),
+      () => expect(node.topology!.rows.flatMap((configs) => configs.at(-1)!.owners)).not.toContain(member),
       90_000,
     )
     return () => change('refill')

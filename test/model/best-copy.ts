@@ -1,4 +1,5 @@
 import {
+  activeConfigs,
   type Journal,
   keeps,
   type LeaderState,
@@ -6,7 +7,6 @@ import {
   type Node,
   promiseOf,
   replyTo,
-  rowsSinceSettled,
   Violation,
   type World,
 } from './world.js'
@@ -34,7 +34,7 @@ export function keepRecords(node: Node): void {
 
 /** For the checks: the leader of this term goes on without these committed entries. */
 export function noteLastCopies(world: World, term: number, missing: Journal): void {
-  for (const id of rowsSinceSettled(world, term)[0]!.owners) {
+  for (const id of activeConfigs(world, term)[0]!.owners) {
     const node = world.nodes[id]!
     const held = missing.filter((entry) => node.orphaned?.includes(entry))
     if (held.length > 0) node.lastCopies = [...new Set([...node.lastCopies, ...held])]

@@ -3,6 +3,7 @@ import { serves, stepDown } from './commands.js'
 import { isAsked, promise } from './promises.js'
 import { advance } from './replicating.js'
 import {
+  activeConfigs,
   entryOf,
   isMajority,
   type Journal,
@@ -15,7 +16,6 @@ import {
   ownersIn,
   promiseOf,
   replyTo,
-  rowsSinceSettled,
   termOf,
   Violation,
   type World,
@@ -23,7 +23,7 @@ import {
 
 /* Rules 9 to 15. */
 
-const ownersSinceSettled = (world: World, term: number) => rowsSinceSettled(world, term).flatMap(({ owners }) => owners)
+const ownersSinceSettled = (world: World, term: number) => activeConfigs(world, term).flatMap(({ owners }) => owners)
 
 /** The node reads the row of this term, perhaps late. */
 export function takeUp(world: World, node: Node, term: number): void {
@@ -72,8 +72,8 @@ function choose(world: World, node: Node, leaderState: LeaderState): void {
   const { term, promises } = leaderState
   const hasPromised = (id: number) => id in promises
   if (!isMajority(ownersIn(world, term), hasPromised)) return
-  const rows = rowsSinceSettled(world, term)
-  const mayHaveLost = rows
+  const configs = activeConfigs(world, term)
+  const mayHaveLost = configs
     .slice(keeps(world, 'whole-owner-in-each-row') ? 0 : -1)
     .some(({ owners }) => isMajority(owners, (id) => !promises[id]?.whole))
   // Rule 29: an owner with sound records must lead, if there is one.
@@ -81,7 +81,7 @@ function choose(world: World, node: Node, leaderState: LeaderState): void {
   if (keepsDamage && Object.values(promises).some(({ damaged }) => !damaged)) return
   if (mayHaveLost || keepsDamage) {
     const isAwaited = (id: number) => !hasPromised(id) && !world.nodes[id]!.isGone && keeps(world, 'recovery-asks-all')
-    if (rows.some(({ owners }) => owners.some(isAwaited) || !isMajority(owners, hasPromised))) return
+    if (configs.some(({ owners }) => owners.some(isAwaited) || !isMajority(owners, hasPromised))) return
     if (!keeps(world, 'recover-if-too-few-are-whole')) return
   }
   if (mayHaveLost && awaitsKeep(world, node, leaderState)) return
@@ -130,7 +130,7 @@ function checkJournal(world: World, { term, mayHaveLost }: LeaderState, journal:
   if (!mayHaveLost) throw new Violation(`the leader of term ${term} lacks a committed entry, and does not report it`)
   noteLastCopies(world, term, missing)
   // Owners that were added later do not count: they may have it as learners.
-  const owners = rowsSinceSettled(world, term)[0]!.owners.map((id) => world.nodes[id]!)
+  const owners = activeConfigs(world, term)[0]!.owners.map((id) => world.nodes[id]!)
   if (
     world.nodes.every((node) => !node.isGone) &&
     owners.some((node) => node.promised <= term && node.journal.includes(missing[0]!))

@@ -5,7 +5,7 @@ import { ask, onAsk, onFetch, onFetched, onPromised, takeUp } from './leader-rec
 import { beat, onBeat, onBeaten, onRelease, promise, release, tick } from './promises.js'
 import { damageRange, onRange, range } from './range-repair.js'
 import { append, giveUp, hello, onAppend, onAppended, onHello, onSnapshot, snapshot, write } from './replicating.js'
-import { emptyMemory, isMajority, keeps, type Node, rowsSinceSettled, termOf, Violation, type World } from './world.js'
+import { activeConfigs, emptyMemory, isMajority, keeps, type Node, termOf, Violation, type World } from './world.js'
 
 /** Its name and arguments. A step that is not possible does nothing. */
 export type Step = readonly [keyof typeof worldSteps | keyof typeof nodeSteps, ...number[]]
@@ -58,11 +58,9 @@ const worldSteps = {
   },
   /** Rules 1 and 6. */
   row(world: World, leader: number, ...owners: number[]) {
-    const rows = rowsSinceSettled(world, world.rows.length + 1).slice(
-      keeps(world, 'compare-all-unsettled-rows') ? 0 : -1,
-    )
+    const rows = activeConfigs(world, world.rows.length + 1).slice(keeps(world, 'compare-all-unsettled-rows') ? 0 : -1)
     const changes = rows.map(
-      (row) => world.nodes.filter(({ id }) => row.owners.includes(id) !== owners.includes(id)).length,
+      (config) => world.nodes.filter(({ id }) => config.owners.includes(id) !== owners.includes(id)).length,
     )
     if (!owners.includes(leader) || (Math.max(...changes) > 1 && keeps(world, 'one-owner-at-a-time'))) return
     if (rows.length > 1 && changes.at(-1)! > 0 && !keeps(world, 'owners-may-change-back')) return
@@ -94,12 +92,12 @@ const nodeSteps = {
   restart,
   /** Rule 8: the node reads the row of this term, perhaps late. */
   drop(world: World, node: Node, term: number) {
-    const row = world.rows[term - 1]
-    if (row === undefined || row.owners.includes(node.id) || node.journal.length === 0) return
-    if (!row.settled && keeps(world, 'drop-only-if-settled')) return
+    const config = world.rows[term - 1]
+    if (config === undefined || config.owners.includes(node.id) || node.journal.length === 0) return
+    if (!config.settled && keeps(world, 'drop-only-if-settled')) return
     if (term < node.promised && keeps(world, 'no-drop-for-old-row')) return
     stepDown(world, node)
-    promise(world, node, term, row.leader)
+    promise(world, node, term, config.leader)
     giveUp(node)
     node.whole = true
     if (!keeps(world, 'promise-outlives-data')) node.promised = 0
@@ -163,10 +161,10 @@ function heal(world: World, ...absent: number[]): void {
   const working = world.nodes.filter(({ id, isGone }) => !deaf.includes(id) && !isGone)
   const works = (id: number) => working.includes(world.nodes[id]!)
   const term = world.rows.length + 1
-  const rows = rowsSinceSettled(world, term)
-  const { owners } = rows[0]!
+  const configs = activeConfigs(world, term)
+  const { owners } = configs[0]!
   const isCertain = isMajority(owners, (id) => works(id) && world.nodes[id]!.whole)
-  const canRecover = deaf.length === 0 && rows.every((row) => isMajority(row.owners, works))
+  const canRecover = deaf.length === 0 && configs.every((config) => isMajority(config.owners, works))
   if (!isCertain && !canRecover) return
   // Not a former learner that has applied what the owners have lost: it would ask for another leader.
   const lastTermOf = (id: number) => termOf(world.nodes[id]!.journal.at(-1))
@@ -175,7 +173,11 @@ function heal(world: World, ...absent: number[]): void {
   const leaders = sound.length > 0 ? sound : owners.filter(works)
   const leader = leaders.reduce((a, b) => (lastTermOf(b) > lastTermOf(a) ? b : a))
   // A new owner with sound records would have to lead, in a row with other owners.
-  if (sound.length === 0 && rows.some((row) => row.owners.some((id) => works(id) && !world.nodes[id]!.damaged))) return
+  if (
+    sound.length === 0 &&
+    configs.some((config) => config.owners.some((id) => works(id) && !world.nodes[id]!.damaged))
+  )
+    return
   run(world, ['row', leader, ...owners])
   for (let round = 0; round < 4; round++) {
     for (const from of deaf) for (const { id } of working) run(world, ['beat', from, id], ['pass'])

@@ -11,7 +11,7 @@ export const leaseTime = 6
 
 type ByNode<T> = Readonly<Record<number, T>>
 
-export interface Row {
+export interface PartitionConfig {
   readonly leader: number
   readonly owners: readonly number[]
   readonly settled: boolean
@@ -120,7 +120,7 @@ export interface World {
   readonly without: Rule | undefined
   readonly nodes: readonly Node[]
   /** The first one has term 1. */
-  rows: readonly Row[]
+  rows: readonly PartitionConfig[]
   /** The newest message. It is lost unless it is passed or delayed before the next one is sent. */
   sent: Message | undefined
   delayed: Readonly<Record<number, Message>>
@@ -200,7 +200,7 @@ export const isMajority = (owners: readonly number[], counts: (id: number) => un
 export const replyTo = ({ from, to, term }: Message) => ({ from: to, to: from, term })
 
 /** The last settled row before the term, and all since, up to that of the term. */
-export function rowsSinceSettled({ rows }: World, term: number): readonly Row[] {
+export function activeConfigs({ rows }: World, term: number): readonly PartitionConfig[] {
   return rows.slice(
     Math.max(
       rows.findLastIndex(({ settled }, i) => settled && i + 1 < term),

@@ -17,7 +17,7 @@ async function measuredCluster(nodes: number) {
   const place = await cluster(1, nodes)
   const { world, routers, use } = place
   const members = routers.map((router) => router.partitions!.node)
-  const leaders = () => members[0]!.topology!.rows.map((rows) => rows.at(-1)!.leader)
+  const leaders = () => members[0]!.topology!.rows.map((configs) => configs.at(-1)!.leader)
   const work = members.map(() => 0)
   for (const [index, node] of world.nodes.entries()) {
     const receive = node.receive.bind(node)

@@ -8,7 +8,7 @@ import {
   defaultCoordinatedNodeConfig,
   defaultSettings,
   defaultStrongConfig,
-  firstRows,
+  initialConfigs,
   isCollectable,
   type NodeConfig,
   type Resolution,
@@ -68,7 +68,7 @@ function topologyOf(plan: Plan): Topology {
           Array.from({ length: Math.min(owners, nodes) }, (_, i) => number(partition * 7 + i)),
         )
   const claim = claimOf(replicas)
-  const rows = strong === undefined ? [] : firstRows(claimOf(strong.owners))
+  const rows = strong === undefined ? [] : initialConfigs(claimOf(strong.owners))
   // The other seeds begin like an upgraded cluster, which gets its circle with the first change of members.
   const founded = (seed % 4 === 0 || plan.locations !== undefined) && { circle }
   return { ...topology, ...founded, claim, target: claim, rows, ...(strong?.history && { catalog: firstCatalog }) }

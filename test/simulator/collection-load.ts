@@ -176,7 +176,7 @@ export class CollectionLoad {
   #wrongAt({ identity, strongDisk: { store } }: SimulatedNode): string | undefined {
     const { members, rows } = this.#world.topology!
     const member = members.findLast(({ id }) => id === identity.id)?.number
-    if (member === undefined || store.isRotten) return undefined
+    if (member === undefined || store.isCorrupt) return undefined
     const stored = rows.map(() => new CollectionRecords())
     for (const record of store.records.borrowRange({ keysOnly: false }))
       stored[store.partitionOf(record.keyBytes, 0)]!.write(record.keyBytes, {

@@ -35,7 +35,7 @@ function planOf(
 function observe(world: World) {
   const { topology, nodes, strongLog, nowMs } = world
   return {
-    leaders: topology!.rows.map((rows) => rows.at(-1)!.leader),
+    leaders: topology!.rows.map((configs) => configs.at(-1)!.leader),
     holds: heldBy(topology!, 1).length,
     reasons: nodes.at(-1)!.process?.strong?.overview().members[0]?.unfitReasons,
     mayEnd: saysAnyMayEnd(world, nodes.at(-1)!),

@@ -131,7 +131,7 @@ export class IndexLoad {
     for (const { identity, strongDisk } of nodes) {
       const { store } = strongDisk
       const member = topology!.members.findLast(({ id }) => id === identity.id)
-      if (member === undefined || store.isRotten) continue
+      if (member === undefined || store.isCorrupt) continue
       const partitions = topology!.rows.map((): ModelRecords => new Map())
       for (const { keyBytes, bytes, expiresAt } of store.records.borrowRange({ keysOnly: false }))
         partitions[store.partitionOf(keyBytes, 0)]!.set(textOf(keyBytes), { value: textOf(bytes), expiresAt })

@@ -47,8 +47,8 @@ export class StrongDisk {
     this.#after(min + this.#random.next() * (max - min), () => {
       if (start !== this.#starts) return
       this.#isSyncing = false
-      storage.becomeSynced()
-      if (!this.hangs.store) store.becomeSynced()
+      storage.completeSync()
+      if (!this.hangs.store) store.completeSync()
       this.#onDurable()
     })
   }
@@ -75,8 +75,8 @@ export class StrongDisk {
 
   stop(): void {
     this.#noteScanned()
-    this.storage.endProcess()
-    this.store.endProcess()
+    this.storage.crashProcess()
+    this.store.crashProcess()
     this.#starts++
     this.#isSyncing = false
   }
@@ -85,7 +85,7 @@ export class StrongDisk {
     const { isFull } = this.storage
     this.storage = new ModelJournalStorage()
     this.store = new ModelStrongStore(this.storage)
-    this.storage.isQuick = false
+    this.storage.syncsImmediately = false
     this.storage.isFull = isFull
     this.store.onApply = this.#onApply
   }

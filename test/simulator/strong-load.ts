@@ -238,7 +238,7 @@ export class StrongLoad {
   get excess(): string[] {
     const { topology, strongLog } = this.#world
     const [first] = topology!.rows[0]!
-    const isQuiet = topology!.rows.every((rows) => rows.at(-1)!.term === 1)
+    const isQuiet = topology!.rows.every((configs) => configs.at(-1)!.term === 1)
     return isQuiet ? this.#costs.excess(strongLog, first!.owners.length - 1, this.#partitions) : []
   }
 
@@ -287,9 +287,9 @@ export class StrongLoad {
   #missingAtOwners(): string[] {
     const { topology, strongLog } = this.#world
     const failures: string[] = []
-    for (const [partition, rows] of topology!.rows.entries()) {
+    for (const [partition, configs] of topology!.rows.entries()) {
       if (strongLog.lost.has(partition)) continue
-      for (const owner of rows.at(-1)!.owners) {
+      for (const owner of configs.at(-1)!.owners) {
         const { id } = topology!.members.find(({ number }) => number === owner)!
         const since = strongLog.lastTime[partition]!
         for (const key of this.#keys.filter((each) => each.charCodeAt(0) === partition)) {

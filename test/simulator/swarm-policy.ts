@@ -140,7 +140,7 @@ function drawStrong({ seed, nodes, strong = hasStrong(seed) }: SwarmOptions): Pi
     checkpointBytes: random.pick([20, 1000]),
     scannedPerTurn: random.pick([1, 1000]),
     // Pieces are so short here that there are many, and the network loses some.
-    pieceRetryMs: 50,
+    chunkRetryMs: 50,
   }
   const history = randomStream(seed, 'has history').chance(0.5)
   return { replicas, strong: { config, owners: Math.min(owners, nodes), history } }

@@ -1,5 +1,5 @@
 import { WriteCursor } from '@caskade/cluster'
-import { type Entry, hiddenKind, readParts } from '@caskade/cluster/testing'
+import { type Entry, hiddenKind, readPartitionWrites } from '@caskade/cluster/testing'
 import { valueTag, wallMsOf } from '@caskade/engine'
 import { textOf } from './index-commands.js'
 import { hasExpired, type ModelRecords } from './index-model.js'
@@ -21,7 +21,7 @@ export class UnlockModel {
       const kind = bytes[keyStart + kindAt]
       const id = textOf(bytes.subarray(keyStart + kindAt + 1, keyEnd))
       if (!isDelete && tag === valueTag.hidden && kind === hiddenKind.outcome)
-        for (const part of readParts(bytes.subarray(valueStart, valueEnd)))
+        for (const part of readPartitionWrites(bytes.subarray(valueStart, valueEnd)))
           this.#owed.set(`${part.partition} ${id}`, Uint8Array.from(part.writes))
       const owed = isDelete && kind === hiddenKind.lock ? this.#owed.get(`${partition} ${id}`) : undefined
       if (owed === undefined) continue

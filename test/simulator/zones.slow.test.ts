@@ -62,7 +62,8 @@ test('a zone fails while it has two of the four owners of moving partitions', as
   const down: string[][] = []
   await run(planOf('abca', 20, [fault('join', {}, 1000)], { nodes: 3 }), (world) => {
     const stop = world.watch(() => {
-      if (!world.topology!.rows.some((rows) => rows.at(-1)!.settled && rows.at(-1)!.owners.length === 4)) return
+      if (!world.topology!.rows.some((configs) => configs.at(-1)!.settled && configs.at(-1)!.owners.length === 4))
+        return
       stop()
       world.after(0, () => {
         for (const index of [0, 3]) world.nodes[index]!.crash()

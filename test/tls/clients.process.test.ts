@@ -87,7 +87,7 @@ beforeAll(async () => {
     for (const { partitions } of nodes) {
       expect(partitions!.node.overview).toMatchObject({ withoutLeader: 0, withFewerCopies: 0 })
       expect(partitions!.node.topology!.members.filter((each) => each.clientAddresses?.tls)).toHaveLength(3)
-      expect(new Set(partitions!.node.topology!.rows.map((rows) => rows.at(-1)!.leader)).size).toBe(3)
+      expect(new Set(partitions!.node.topology!.rows.map((configs) => configs.at(-1)!.leader)).size).toBe(3)
     }
   })
 })

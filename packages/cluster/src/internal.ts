@@ -22,10 +22,17 @@ export { gates } from './port/protocol.js'
 export { replicationFactorRefusal } from './port/replication-factor.js'
 export { lacksData, toleratedFailures } from './rebalance/spare-policy.js'
 export { byPartition, sortedByPartition } from './strong/commands/by-partition.js'
-export { handOver, sharedVersionOf } from './strong/journal/command-view.js'
+export { deferAsLarge, sharedVersionOf } from './strong/journal/command-view.js'
 export type { PageFilter } from './strong/listing/page-format.js'
 export type { CompilePattern, KeyFilter } from './strong/listing/page-reader.js'
-export type { LargeJob, LargeNews, LargeRun, LargeRunner, Supply, Wants } from './strong/transactions/large-run.js'
+export type {
+  LargeJob,
+  LargeRun,
+  LargeRunEvent,
+  LargeRunner,
+  RecordRequest,
+  RecordResponse,
+} from './strong/transactions/large-run.js'
 export { runLarge, storedKeys } from './strong/transactions/large-store.js'
 export { defaultWriteSizes } from './strong/transactions/large-writes.js'
 

@@ -99,11 +99,11 @@ export const storeDamaged = defineFault<{ node: number; places: number[]; isRepa
   }),
   begin(world, { node: index, places, isRepaired }) {
     const node = world.nodes[index]!
-    for (const place of places) node.strongDisk.store.rot(place)
+    for (const place of places) node.strongDisk.store.corrupt(place)
     node.strongDisk.wasHarmed = true
     const repair = () => {
       const { isUp } = node
-      if (!node.strongDisk.store.isRotten) return
+      if (!node.strongDisk.store.isCorrupt) return
       if (isUp) node.stop()
       node.strongDisk.store.repair()
       if (isUp) node.start()

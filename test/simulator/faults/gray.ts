@@ -110,7 +110,7 @@ export const badBlocks = defineFault<Record<string, never>>({
       if (isUp) disk.rot(100, mayRot)
       // With `keysOnly` the model does not count the records as work of the protocols.
       for (const { keyBytes } of isUp ? [...strongDisk.store.records.borrowRange({ keysOnly: true })] : [])
-        if (mayRot(keyBytes)) strongDisk.store.rotKey(keyBytes)
+        if (mayRot(keyBytes)) strongDisk.store.corruptKey(keyBytes)
     }
     const scrub = (): void => {
       for (const node of nodes) {

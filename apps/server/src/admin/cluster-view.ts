@@ -155,8 +155,10 @@ export class ClusterView {
     const self = overview?.self ?? 0
     const bucket = partitions?.buckets?.of(key)
     const readers = isMultiMaster(bucket) ? partitions!.bucketKeys.recordsHere(bucket).readers(partition) : undefined
-    const row = readers ? { leader: readers[0]!, owners: readers } : partitions?.node.topology?.rows[partition]?.at(-1)
-    const { leader, owners } = row ?? { leader: self, owners: [self] }
+    const partitionConfig = readers
+      ? { leader: readers[0]!, owners: readers }
+      : partitions?.node.topology?.rows[partition]?.at(-1)
+    const { leader, owners } = partitionConfig ?? { leader: self, owners: [self] }
     const dead = new Set(overview?.members.filter((each) => each.deadForMs !== undefined).map((each) => each.number))
     const copies = await Promise.all(
       owners.map(async (node) => {

@@ -38,7 +38,9 @@ describe.runIf(hasEtcd())('a cluster with etcd (needs etcd, etcdctl and openssl)
     await using cluster = await create(1, () => settings('/away'))
     await cluster.add()
     await cluster.add()
-    await eventually(() => expect(new Set(topologyOf(cluster.node(1)).rows.map(([row]) => row!.leader)).size).toBe(3))
+    await eventually(() =>
+      expect(new Set(topologyOf(cluster.node(1)).rows.map(([config]) => config!.leader)).size).toBe(3),
+    )
     await cluster.ready()
     await etcd.kill()
     await eventually(() => expect(problemOf(cluster.node(1))).toContain('ECONNREFUSED'))

@@ -411,7 +411,7 @@ export class Partitions {
     const { topology } = this.node
     if (!this.areShared || topology === undefined) return 0
     let copies = Number.POSITIVE_INFINITY
-    for (const rows of topology.rows) for (const { owners } of rows) copies = Math.min(copies, owners.length >> 1)
+    for (const configs of topology.rows) for (const { owners } of configs) copies = Math.min(copies, owners.length >> 1)
     return copies
   }
 

@@ -134,7 +134,7 @@ export class SimulatedServer {
     }
     const node = { ...this.#node, collections }
     const { run } = commandRunner({ ...node, leaderContext: new LeaderContext(node) })
-    const sizes = { pieceBytes: 10 * pageBytes, commitBytes: 30 * pageBytes, bytesMax: 1 << 30 }
+    const sizes = { stagedBatchBytes: 10 * pageBytes, commitBytes: 30 * pageBytes, bytesMax: 1 << 30 }
     return replayingRunner({
       rules: { ...sizes, newId, partitionOf: store.partitionOf.bind(store) },
       keysOf: (command) => forwardedKeys(node, command),

@@ -2,10 +2,10 @@ import type { Catalog } from '@caskade/engine'
 import { claimPartitions } from '../placement/claim-policy.js'
 import { firstPlacement } from '../placement/copyset-policy.js'
 import type { NodeId } from '../port/identity.js'
-import { gates, highestProtocol, unnamedProtocol } from '../port/protocol.js'
+import { gates, highestProtocol, implicitProtocol } from '../port/protocol.js'
 import { type Bucket, defaultSettings, type Member, type Settings, type Topology } from '../port/topology.js'
 import { legacyFirstVoters } from './legacy-voters.js'
-import { firstRows } from './row-changes.js'
+import { initialConfigs } from './partition-config-changes.js'
 import { pairOf, wantedOwners } from './two-nodes.js'
 import { chooseVoters } from './voter-policy.js'
 
@@ -70,7 +70,7 @@ export function createTopology({
       : legacyFirstVoters(members)
   const topology: Topology = {
     epoch: 1,
-    ...(protocol !== unnamedProtocol && { protocol }),
+    ...(protocol !== implicitProtocol && { protocol }),
     members,
     nextMember: members.length + 1,
     partitions,
@@ -79,7 +79,7 @@ export function createTopology({
     ...(placement && { circle: placement.circle }),
     moves: [],
     changedAt: new Array<number>(partitions).fill(1),
-    rows: strong ? firstRows(claim, placement?.circle) : [],
+    rows: strong ? initialConfigs(claim, placement?.circle) : [],
     buckets,
     settings,
     ...(catalog && { catalog: { revision: 1, value: catalog } }),
@@ -88,5 +88,5 @@ export function createTopology({
     recentChanges: [],
     ...(etcd !== undefined && { etcd }),
   }
-  return pairOf(topology) === undefined ? topology : { ...topology, rows: firstRows(wantedOwners(topology)) }
+  return pairOf(topology) === undefined ? topology : { ...topology, rows: initialConfigs(wantedOwners(topology)) }
 }

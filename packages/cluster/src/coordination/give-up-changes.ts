@@ -1,10 +1,10 @@
 import type { MemberNumber } from '../port/identity.js'
+import { keepsMajority, type PartitionConfig } from '../port/partition-config.js'
 import type { PartitionCopy } from '../port/partition-copy.js'
-import { keepsMajority, type Row } from '../port/row.js'
 import { isDeparting, type Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { giveShares, retarget } from './member-changes.js'
-import { ascending } from './row-changes.js'
+import { ascending } from './partition-config-changes.js'
 
 /**
  * The cluster goes on without members that are lost, also where they were a majority. This may lose acknowledged writes.
@@ -43,16 +43,16 @@ export function votersWithout(topology: Topology, voters: readonly MemberNumber[
 export function blockedPartitions(topology: Topology, { members: lost, copies }: GiveUp): BlockedPartition[] {
   const byPartition = topology.rows.map((): PartitionCopy[] => [])
   for (const copy of copies) byPartition[copy.partition]!.push(copy)
-  return topology.rows.flatMap((rows, partition) => {
+  return topology.rows.flatMap((configs, partition) => {
     const left = byPartition[partition]!
     const isLed = left.some(({ leads }) => leads)
     const forgetful = isLed ? [] : left.filter(({ whole }) => !whole).map(({ member }) => member)
     // Rule 13 would wait for a lost owner.
-    const waits = ({ owners }: Row) =>
+    const waits = ({ owners }: PartitionConfig) =>
       owners.some((owner) => lost.includes(owner)) && !keepsMajority(owners, [...lost, ...forgetful])
     // A higher term comes from a topology that only lost members know.
-    const term = Math.max(rows.at(-1)!.term, ...left.map((copy) => copy.term))
-    if (!rows.some(waits) && term === rows.at(-1)!.term) return []
+    const term = Math.max(configs.at(-1)!.term, ...left.map((copy) => copy.term))
+    if (!configs.some(waits) && term === configs.at(-1)!.term) return []
     const [best] = left.filter(({ last, damaged }) => last.number > 0 || damaged).sort(bestFirst)
     return [{ partition, best, term }]
   })
@@ -78,16 +78,16 @@ export function giveUp(topology: Topology, change: GiveUp): Topology {
   const out = members.filter(({ state }) => state === 'out').map(({ number }) => number)
   const next = out.length > 0 ? giveShares({ ...topology, members }, out) : retarget({ ...topology, members })
   const rows = [...next.rows]
-  for (const blocked of blockedPartitions(next, change)) rows[blocked.partition] = [firstRow(next, blocked, lost)]
+  for (const blocked of blockedPartitions(next, change)) rows[blocked.partition] = [firstConfig(next, blocked, lost)]
   return { ...next, rows, ...claimWithout(next, lost) }
 }
 
 /** The row replaces all earlier ones, so its leader waits for no lost owner. */
-function firstRow(
+function firstConfig(
   { rows, target }: Topology,
   { partition, best, term }: BlockedPartition,
   lost: readonly MemberNumber[],
-): Row {
+): PartitionConfig {
   const leader = best?.member ?? target[partition]![0]!
   const before = rows[partition]!.flatMap(({ owners }) => without(owners, lost))
   return { term: term + 1, leader, owners: ascending([...new Set([leader, ...before])]), settled: false }

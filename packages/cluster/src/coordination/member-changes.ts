@@ -2,12 +2,12 @@ import { type Tolerance, toleranceOf } from '../placement/failure-domains.js'
 import { targetWithHeld } from '../placement/replacement-policy.js'
 import type { Claim } from '../port/claim.js'
 import { type MemberNumber, type NodeId, sameMembers } from '../port/identity.js'
+import { isReplicaOfAny, majorityOf } from '../port/partition-config.js'
 import { gates, protocolOf } from '../port/protocol.js'
-import { majorityOf, ownsAny } from '../port/row.js'
 import {
   type ClientAddresses,
   type ClientPorts,
-  hasAll,
+  holdsAllRecords,
   isPlaced,
   type Member,
   type MemberState,
@@ -152,7 +152,7 @@ export function withTarget(topology: Topology, target: Claim): Topology {
 /** Joining members that own all they should become `up`. */
 export function promote(topology: Topology): Topology {
   const waits = (number: MemberNumber) =>
-    topology.target.some((wanted, i) => wanted.includes(number) && !hasAll(topology, i, number))
+    topology.target.some((wanted, i) => wanted.includes(number) && !holdsAllRecords(topology, i, number))
   const ready = topology.members.filter(({ number, state }) => state === 'joining' && !waits(number))
   const numbers = ready.map(({ number }) => number)
   return { ...topology, members: withState(topology.members, numbers, 'up') }
@@ -197,7 +197,7 @@ export function dismiss(topology: Topology): Topology {
   const { voters, rows, claim, moves } = topology
   const isNeeded = (number: MemberNumber) =>
     voters.includes(number) ||
-    ownsAny(rows, number) ||
+    isReplicaOfAny(rows, number) ||
     claim.some((owners) => owners.includes(number)) ||
     moves.some(({ to }) => to.includes(number))
   const done = topology.members.filter(({ number, state }) => state === 'leaving' && !isNeeded(number))

@@ -4,10 +4,10 @@ import { rounds, SeededRandom } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
 import { countLeaders } from '../placement/leader-policy.js'
 import { fairShares, groupsBy, hostOf, spreadOf, zoneOf } from '../placement/quota-policy.js'
-import { loadsOf, ownerChanges } from '../port/claim.js'
+import { loadsOf, replicaChanges } from '../port/claim.js'
 import { defaultSettings, isPlaced, type Topology } from '../port/topology.js'
 import { createTopology, type NewNode } from './create-topology.js'
-import { firstRows } from './row-changes.js'
+import { initialConfigs } from './partition-config-changes.js'
 import { changeTopology, type TopologyChange } from './topology-change.js'
 import { decodeTopology, encodeTopology } from './topology-format.js'
 
@@ -38,7 +38,7 @@ function changed(topology: Topology, ...changes: TopologyChange[]): Topology {
     return outcome.status === 'changed' ? outcome.topology : before
   }, topology)
   const members = next.members.map((each) => (isPlaced(each) ? { ...each, state: 'up' as const } : each))
-  return { ...next, members, rows: firstRows(next.target, next.circle) }
+  return { ...next, members, rows: initialConfigs(next.target, next.circle) }
 }
 
 const joinOf = (shape: Shape, index: number): TopologyChange => ({
@@ -46,10 +46,10 @@ const joinOf = (shape: Shape, index: number): TopologyChange => ({
   node: nodeOf(shape, index),
   life: hex(0),
 })
-const gains = (from: Topology, to: Topology) => ownerChanges(from.target, to.target).flatMap(({ gained }) => gained)
+const gains = (from: Topology, to: Topology) => replicaChanges(from.target, to.target).flatMap(({ gained }) => gained)
 const sharesOf = ({ members, partitions, settings }: Topology) =>
   fairShares(members.filter(isPlaced), partitions, settings.replicas)
-const copysets = ({ rows }: Topology) => new Set(rows.map(([row]) => row!.owners.join())).size
+const copysets = ({ rows }: Topology) => new Set(rows.map(([config]) => config!.owners.join())).size
 
 /** Adds nodes together, and checks that at most twice their shares move. */
 function grown(before: Topology, shape: Shape, count = 1): Topology {
@@ -82,15 +82,15 @@ function checkOwners(topology: Topology): void {
 
 /** Checks that leaderships are even, and with how many others a node exchanges blocks. */
 function checkPeers({ rows }: Topology, meanMax: number, most: number): void {
-  const links = rows.flatMap(([row]) =>
-    row!.owners.filter((owner) => owner !== row!.leader).map((owner) => [owner, row!.leader].sort()),
+  const links = rows.flatMap(([config]) =>
+    config!.owners.filter((owner) => owner !== config!.leader).map((owner) => [owner, config!.leader].sort()),
   )
   const peers = [...loadsOf([...new Map(links.map((link) => [link.join(), link])).values()]).values()]
   expect.soft(Math.max(...peers), `most peers of ${peers.length} nodes`).toBeLessThanOrEqual(most)
   expect
     .soft(peers.reduce((a, b) => a + b) / peers.length, `mean peers of ${peers.length} nodes`)
     .toBeLessThanOrEqual(meanMax)
-  const led = [...countLeaders(rows.map(([row]) => row!.leader)).values()]
+  const led = [...countLeaders(rows.map(([config]) => config!.leader)).values()]
   expect(led).toHaveLength(peers.length)
   expect(Math.max(...led) - Math.min(...led)).toBeLessThanOrEqual(1)
 }

@@ -4,7 +4,7 @@ import { lww } from '../port/resolution.js'
 import type { Topology } from '../port/topology.js'
 import { createTopology } from './create-topology.js'
 import { movesWanted } from './move-changes.js'
-import type { RowStep } from './row-changes.js'
+import type { ConfigStep } from './partition-config-changes.js'
 import { changeTopology, type TopologyChange } from './topology-change.js'
 import { decodeTopology, encodeTopology } from './topology-format.js'
 
@@ -303,13 +303,13 @@ describe('rows of strong partitions', () => {
   })
   const [a, b] = strong.rows[0]![0]!.owners as [number, number]
   const [c, d] = [1, 2, 3, 4].filter((each) => each !== a && each !== b) as [number, number]
-  const step = (topology: Topology, ...steps: RowStep[]) => changed(topology, { type: 'rows', steps })
+  const step = (topology: Topology, ...steps: ConfigStep[]) => changed(topology, { type: 'rows', steps })
   const ownersOf = (topology: Topology) => topology.rows[0]!.map(({ owners }) => owners.length)
 
   test('a step for a row that is not the latest any more changes nothing', () => {
     const next = step(strong, { partition: 0, term: 1, leader: b })
     expect(next.rows).toEqual([[{ term: 2, leader: b, owners: [a, b], settled: false }]])
-    const late: RowStep[] = [
+    const late: ConfigStep[] = [
       { partition: 0, term: 1, leader: a },
       { partition: 0, term: 1, settled: true },
     ]

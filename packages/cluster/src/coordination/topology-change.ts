@@ -18,10 +18,10 @@ import {
   retarget,
 } from './member-changes.js'
 import { type MoveStep, stepMoves } from './move-changes.js'
+import { applyConfigSteps, type ConfigStep } from './partition-config-changes.js'
 import { isDeleted, type PrefixStep, stepPrefix } from './prefix-changes.js'
 import { type RaiseProtocol, raiseProtocol } from './protocol-change.js'
 import { type Maintenance, type MarkOut, markOut, setMaintenance, type TakeBack, takeBack } from './recopy-changes.js'
-import { type RowStep, stepRows } from './row-changes.js'
 import { topologyLimits } from './topology-limits.js'
 import { candidates } from './voter-policy.js'
 
@@ -56,7 +56,7 @@ export type TopologyChange =
       readonly readyAt?: number
     }
   /** Leaders and owners of strong partitions. */
-  | { readonly type: 'rows'; readonly steps: readonly RowStep[] }
+  | { readonly type: 'rows'; readonly steps: readonly ConfigStep[] }
   | MarkOut
   | TakeBack
   | Maintenance
@@ -124,7 +124,7 @@ function apply(topology: Topology, change: TopologyChange): Topology {
     case 'moves':
       return stepMoves(topology, change.step, change.partitions, change.readyAt)
     case 'rows':
-      return stepRows(topology, change.steps)
+      return applyConfigSteps(topology, change.steps)
     case 'markOut':
       return markOut(topology, change)
     case 'takeBack':

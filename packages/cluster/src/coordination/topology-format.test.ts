@@ -42,9 +42,9 @@ test('a decoded topology shares the lists that have not changed with the one bef
     address: `10.0.0.${n}:7381`,
   }))
   const first = createTopology({ nodes, partitions: 2, strong: true })
-  const row = first.rows[1]![0]!
+  const config = first.rows[1]![0]!
   // Another cluster may have another leader in the same term.
-  const second = { ...first, rows: first.rows.with(1, [{ ...row, leader: (row.leader % 3) + 1 }]) }
+  const second = { ...first, rows: first.rows.with(1, [{ ...config, leader: (config.leader % 3) + 1 }]) }
   const [before, after] = [first, second].map((topology) => decodeTopology(encodeTopology(topology)))
   expect(after!.rows).toEqual(second.rows)
   expect(after!.rows[0]).toBe(before!.rows[0])
@@ -215,16 +215,18 @@ test('invalid topologies are refused even if the checksum is right', () => {
   ]
   for (const [what, change] of wrong)
     expect(() => decodeTopology(encodeTopology({ ...small, ...change })), what).toThrow(MalformedFrameError)
-  const row = { term: 3, leader: 1, owners: [1, 2], settled: false }
-  const wrongRows: [string, Topology['rows'][number]][] = [
+  const config = { term: 3, leader: 1, owners: [1, 2], settled: false }
+  const wrongConfigs: [string, Topology['rows'][number]][] = [
     ['none', []],
-    ['four', [1, 2, 3, 4].map((term) => ({ ...row, term }))],
-    ['terms that do not rise', [row, row]],
-    ['term 0', [{ ...row, term: 0 }]],
-    ['an owner that is no member', [{ ...row, owners: [1, 9] }]],
-    ['owners out of order', [{ ...row, owners: [2, 1] }]],
-    ['a leader that is no owner', [{ ...row, leader: 9 }]],
+    ['four', [1, 2, 3, 4].map((term) => ({ ...config, term }))],
+    ['terms that do not rise', [config, config]],
+    ['term 0', [{ ...config, term: 0 }]],
+    ['an owner that is no member', [{ ...config, owners: [1, 9] }]],
+    ['owners out of order', [{ ...config, owners: [2, 1] }]],
+    ['a leader that is no owner', [{ ...config, leader: 9 }]],
   ]
-  for (const [what, rows] of wrongRows)
-    expect(() => decodeTopology(encodeTopology({ ...small, rows: [rows, [row]] })), what).toThrow(MalformedFrameError)
+  for (const [what, rows] of wrongConfigs)
+    expect(() => decodeTopology(encodeTopology({ ...small, rows: [rows, [config]] })), what).toThrow(
+      MalformedFrameError,
+    )
 })

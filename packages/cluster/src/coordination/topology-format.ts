@@ -3,14 +3,14 @@ import { slotCount } from '@caskade/engine'
 import { memberNumberMax } from '../multi-master/causality/actor.js'
 import type { Claim } from '../port/claim.js'
 import { type MemberNumber, sameMembers } from '../port/identity.js'
-import { gates, highestProtocol, protocolOf, unnamedProtocol } from '../port/protocol.js'
+import type { PartitionConfig, PartitionConfigs } from '../port/partition-config.js'
+import { gates, highestProtocol, implicitProtocol, protocolOf } from '../port/protocol.js'
 import type { Resolution } from '../port/resolution.js'
-import type { Row, Rows } from '../port/row.js'
 import type { Bucket, BucketPrefix, Member, MemberState, Move, Topology, TopologyCatalog } from '../port/topology.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { type ByteWriter, written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
-import { ascending } from './row-changes.js'
+import { ascending } from './partition-config-changes.js'
 import { topologyLimits } from './topology-limits.js'
 
 /*
@@ -49,7 +49,7 @@ interface Encoded {
   /** From the number of partitions to `changedAt`. */
   readonly placement: Uint8Array
   /** By partition, and one more for the end. */
-  readonly rowStarts: Uint32Array
+  readonly configStarts: Uint32Array
 }
 
 /** The parts of a topology that say where partitions are and should be. */
@@ -75,9 +75,9 @@ export const sameTopology = (a: Topology, b: Topology): boolean =>
 
 function write(topology: Topology, last: Encoded | undefined): Encoded {
   const before = last !== undefined && hasSamePlacement(last.topology, topology) ? last : undefined
-  const rowStarts = new Uint32Array(topology.rows.length + 1)
+  const configStarts = new Uint32Array(topology.rows.length + 1)
   let [placementStart, placementEnd] = [0, 0]
-  const isVersion1 = protocolOf(topology) === unnamedProtocol
+  const isVersion1 = protocolOf(topology) === implicitProtocol
   const bytes = written((writer) => {
     writer.u32(isVersion1 ? topologyMagic : topologyMagic2)
     writer.u32(0)
@@ -103,7 +103,7 @@ function write(topology: Topology, last: Encoded | undefined): Encoded {
     writer.u8(topology.recentChanges.length)
     writeHex(writer, topology.recentChanges.join(''))
     if (!isVersion1) writer.u16(topology.rows.length)
-    writeAllRows(writer, topology, rowStarts, before)
+    writeAllConfigs(writer, topology, configStarts, before)
     if (isVersion1 && topology.prefixes === undefined) return
     writer.u16(topology.prefixes?.length ?? 0)
     for (const prefix of topology.prefixes ?? []) writePrefix(writer, prefix)
@@ -114,7 +114,7 @@ function write(topology: Topology, last: Encoded | undefined): Encoded {
     writer.longBytes(Buffer.from(JSON.stringify(topology.catalog.value)))
   })
   new DataView(bytes.buffer, bytes.byteOffset).setUint32(4, crc32(bytes.subarray(8)), true)
-  return { topology, bytes, placement: bytes.subarray(placementStart, placementEnd), rowStarts }
+  return { topology, bytes, placement: bytes.subarray(placementStart, placementEnd), configStarts }
 }
 
 const hasSamePlacement = (a: Placement, b: Placement) =>
@@ -139,12 +139,12 @@ function writePlacement(writer: ByteWriter, { partitions, claim, target, moves, 
 }
 
 /** `before` has the same claim. */
-function writeAllRows(writer: ByteWriter, { rows, claim }: Topology, starts: Uint32Array, before?: Encoded): void {
+function writeAllConfigs(writer: ByteWriter, { rows, claim }: Topology, starts: Uint32Array, before?: Encoded): void {
   for (let partition = 0; partition < rows.length; partition++) {
     starts[partition] = writer.length
     if (before !== undefined && before.topology.rows[partition] === rows[partition])
-      writer.slice(before.bytes, before.rowStarts[partition]!, before.rowStarts[partition + 1]!)
-    else writeRows(writer, rows[partition]!, ascending(claim[partition]!))
+      writer.slice(before.bytes, before.configStarts[partition]!, before.configStarts[partition + 1]!)
+    else writeConfigs(writer, rows[partition]!, ascending(claim[partition]!))
   }
   starts[rows.length] = writer.length
 }
@@ -196,10 +196,10 @@ function read(bytes: Uint8Array, last: Encoded | undefined): Encoded {
   const voters = readNumbers(reader, topologyLimits.voters, known)
   atLeast(reader, voters.length, 1, 'voters')
   const recentChanges = list(reader, reader.u8(), topologyLimits.recentChanges, readHex)
-  const rowStarts = new Uint32Array(partitions + 1)
+  const configStarts = new Uint32Array(partitions + 1)
   // Absent in a cluster without strong partitions.
-  const hasRows = isVersion1 ? reader.remaining > 0 : readHasRows(reader, partitions)
-  const rows = hasRows ? readAllRows(reader, claim, known, rowStarts, before) : []
+  const hasConfigs = isVersion1 ? reader.remaining > 0 : readHasConfigs(reader, partitions)
+  const rows = hasConfigs ? readAllConfigs(reader, claim, known, configStarts, before) : []
   const hasPrefixes = !isVersion1 || reader.remaining > 0
   const prefixes = hasPrefixes ? list(reader, reader.u16(), topologyLimits.prefixes, readPrefix) : []
   const named = !isVersion1 && { protocol: readProtocol(reader) }
@@ -226,10 +226,10 @@ function read(bytes: Uint8Array, last: Encoded | undefined): Encoded {
     previousVoters,
     recentChanges,
   }
-  return { topology, bytes, placement, rowStarts }
+  return { topology, bytes, placement, configStarts }
 }
 
-function readHasRows(reader: ByteReader, partitions: number): boolean {
+function readHasConfigs(reader: ByteReader, partitions: number): boolean {
   const count = reader.u16()
   if (count !== 0 && count !== partitions)
     throw new MalformedFrameError(reader.position, `rows of ${count} partitions, not of 0 or ${partitions}`)
@@ -247,7 +247,7 @@ function readCatalog(reader: ByteReader): TopologyCatalog {
 }
 
 const readProtocol = (reader: ByteReader): number =>
-  atMost(reader, atLeast(reader, reader.u8(), unnamedProtocol + 1, 'protocol'), highestProtocol, 'protocol')
+  atMost(reader, atLeast(reader, reader.u8(), implicitProtocol + 1, 'protocol'), highestProtocol, 'protocol')
 
 type Members = ReadonlySet<MemberNumber>
 
@@ -286,15 +286,21 @@ function readCircle(reader: ByteReader, known: Members): MemberNumber[] {
   return circle
 }
 
-function readAllRows(reader: ByteReader, claim: Claim, known: Members, starts: Uint32Array, before?: Encoded): Rows[] {
-  const all: Rows[] = []
+function readAllConfigs(
+  reader: ByteReader,
+  claim: Claim,
+  known: Members,
+  starts: Uint32Array,
+  before?: Encoded,
+): PartitionConfigs[] {
+  const all: PartitionConfigs[] = []
   for (let partition = 0; partition < claim.length; partition++) {
     starts[partition] = reader.position
     const old = before?.topology.claim[partition] === claim[partition] ? before!.topology.rows[partition] : undefined
     const isSame =
       old !== undefined &&
-      reader.skipSame(before!.bytes, before!.rowStarts[partition]!, before!.rowStarts[partition + 1]!)
-    all.push(isSame ? old : readRows(reader, ascending(claim[partition]!), known))
+      reader.skipSame(before!.bytes, before!.configStarts[partition]!, before!.configStarts[partition + 1]!)
+    all.push(isSame ? old : readConfigs(reader, ascending(claim[partition]!), known))
   }
   starts[claim.length] = reader.position
   return all
@@ -412,9 +418,9 @@ const readPrefix = (reader: ByteReader): BucketPrefix => ({
 })
 
 /** `usual`: the owners in the claim. They are not repeated here. */
-function writeRows(writer: ByteWriter, rows: Rows, usual: readonly MemberNumber[]): void {
-  writer.u8(rows.length)
-  for (const { term, leader, owners, settled } of rows) {
+function writeConfigs(writer: ByteWriter, configs: PartitionConfigs, usual: readonly MemberNumber[]): void {
+  writer.u8(configs.length)
+  for (const { term, leader, owners, settled } of configs) {
     writer.u53(term)
     writer.u8(settled ? 1 : 0)
     writeNumbers(writer, sameMembers(owners, usual) ? [] : owners)
@@ -422,9 +428,9 @@ function writeRows(writer: ByteWriter, rows: Rows, usual: readonly MemberNumber[
   }
 }
 
-function readRows(reader: ByteReader, usual: readonly MemberNumber[], known: Members): Rows {
+function readConfigs(reader: ByteReader, usual: readonly MemberNumber[], known: Members): PartitionConfigs {
   const count = atLeast(reader, reader.u8(), 1, 'rows')
-  const rows = list(reader, count, topologyLimits.rows, (): Row => {
+  const configs = list(reader, count, topologyLimits.rows, (): PartitionConfig => {
     const term = atLeast(reader, reader.u53(), 1, 'term')
     const settled = atMost(reader, reader.u8(), 1, 'settled') === 1
     const named = readNumbers(reader, topologyLimits.replicas + 1, known)
@@ -435,9 +441,9 @@ function readRows(reader: ByteReader, usual: readonly MemberNumber[], known: Mem
   })
   expectAscending(
     reader,
-    rows.map(({ term }) => term),
+    configs.map(({ term }) => term),
   )
-  return rows
+  return configs
 }
 
 function writeNumbers(writer: ByteWriter, numbers: readonly MemberNumber[]): void {

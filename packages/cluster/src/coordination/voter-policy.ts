@@ -1,7 +1,7 @@
 import { hostOf, type Spread, spreadOf } from '../placement/quota-policy.js'
 import type { MemberNumber } from '../port/identity.js'
+import { isReplicaOfAny } from '../port/partition-config.js'
 import { gates, protocolOf } from '../port/protocol.js'
-import { ownsAny } from '../port/row.js'
 import type { Member, Topology } from '../port/topology.js'
 
 /* Which members vote: docs/cluster/topology.md#voters. */
@@ -21,7 +21,7 @@ export const votersWanted = (members: number): number =>
  * never start. An owner runs: it has got everything from the leader.
  */
 export function candidates({ members, rows }: Pick<Topology, 'members' | 'rows'>): Member[] {
-  return members.filter(({ number, state }) => state === 'up' || (state === 'joining' && ownsAny(rows, number)))
+  return members.filter(({ number, state }) => state === 'up' || (state === 'joining' && isReplicaOfAny(rows, number)))
 }
 
 /**

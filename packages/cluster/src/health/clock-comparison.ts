@@ -1,5 +1,5 @@
 import type { MemberNumber } from '../port/identity.js'
-import { majorityOf } from '../port/row.js'
+import { majorityOf } from '../port/partition-config.js'
 import { isPlaced, presentMembers, type Topology } from '../port/topology.js'
 import {
   clockOffsetMaxMs,

@@ -1,4 +1,4 @@
-import { majorityOf } from '../port/row.js'
+import { majorityOf } from '../port/partition-config.js'
 
 /* Decides which time a member uses: docs/cluster/health.md#cluster-time. */
 

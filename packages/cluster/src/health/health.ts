@@ -76,7 +76,7 @@ const noReasons: readonly UnfitReason[] = []
  */
 export class Health implements ColdReceiver, Fitness {
   readonly clocks: ClockComparison
-  shouldGiveWay = false
+  shouldYield = false
   readonly #parts: HealthParts
   readonly #startedAtMs: number
   readonly #meter: StarvationMeter
@@ -233,7 +233,7 @@ export class Health implements ColdReceiver, Fitness {
     const reasons = reasonsOf(this.#verdict)
     this.#warmup &&= nextProgress(this.#warmup, this.#parts.warmupBytesLeft?.() ?? 0, uptimeMs)
     this.#own = { ...vitals, reasons, isWarming: this.#warmup !== undefined }
-    this.shouldGiveWay = isAcute(this.#verdict)
+    this.shouldYield = isAcute(this.#verdict)
     if (reasons.join() === before.reasons.join()) return
     if (reasons.length > 0) event('node-unfit', { reasons: reasons.join() })
     else event('node-fit', {})

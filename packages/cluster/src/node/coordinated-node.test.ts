@@ -149,15 +149,15 @@ test('two nodes that join an empty cluster own all strong partitions within a se
   cluster.run(1000)
   const { voters, rows } = cluster.node(1).topology!
   expect(voters).toEqual([1, 2, 3])
-  for (const [row, ...others] of rows) {
-    expect(row!.owners).toEqual([1, 2, 3])
+  for (const [config, ...others] of rows) {
+    expect(config!.owners).toEqual([1, 2, 3])
     expect(others.every(({ owners }) => owners.length === 3)).toBe(true)
   }
 })
 
 /** Sends a write to a partition that node 3 leads, and returns what becomes of it within a second. */
 function writeAtLeader3(cluster: CoordinatedCluster, from: number, meanwhile = () => {}) {
-  const partition = cluster.node(from).topology!.rows.findIndex((rows) => rows.at(-1)!.leader === 3)
+  const partition = cluster.node(from).topology!.rows.findIndex((configs) => configs.at(-1)!.leader === 3)
   expect(partition).not.toBe(-1)
   const outcomes: string[] = []
   const asker = { answered: (_: number, outcome: string) => outcomes.push(outcome) }

@@ -10,7 +10,7 @@ const requestTypes: ReadonlySet<number> = new Set([
   messageType.replicate,
   messageType.forward,
   strongType.commands,
-  strongType.question,
+  strongType.nodeRequest,
   strongType.pageRequest,
 ])
 const keptMsMax = 5000

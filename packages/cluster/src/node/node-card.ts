@@ -1,6 +1,6 @@
 import type { NewNode } from '../coordination/create-topology.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
-import { keepsMajority } from '../port/row.js'
+import { keepsMajority } from '../port/partition-config.js'
 import type { MemberState, Topology } from '../port/topology.js'
 
 /** What a node tells another one that knows the secret, outside of any cluster: docs/cluster/topology.md#founding. */

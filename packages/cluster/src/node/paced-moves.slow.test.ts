@@ -35,8 +35,13 @@ function loadedCluster(nodes: number, partitions: number, rate: number, config: 
   }
   const isEven = (size: number): boolean => {
     const { rows, target } = cluster.node(1).topology!
-    const isPlaced = rows.every(([row], p) => row!.owners.join() === target[p]!.toSorted().join())
-    const led = Array.from({ length: size }, (_, i) => rows.filter(([row]) => row!.leader === i + 1).length)
+    const isPlaced = rows.every(
+      ([partitionConfig], p) => partitionConfig!.owners.join() === target[p]!.toSorted().join(),
+    )
+    const led = Array.from(
+      { length: size },
+      (_, i) => rows.filter(([partitionConfig]) => partitionConfig!.leader === i + 1).length,
+    )
     return isPlaced && Math.min(...led) >= Math.floor(partitions / size)
   }
   /** Starts these nodes, and returns the seconds until all have their share. */

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { type Claim, loadsOf, ownerChanges } from '../port/claim.js'
+import { type Claim, loadsOf, replicaChanges } from '../port/claim.js'
 import { describeClaim } from '../testing/describe-claim.js'
 import { claimPartitions } from './claim-policy.js'
 import { fairShares, hostOf, spreadOf } from './quota-policy.js'
@@ -46,7 +46,7 @@ function expectSpread(all: readonly PlacementMember[], claim: Claim, copies = n)
 function movedTo(from: Claim, to: Claim, changed: number): number {
   let moved = 0
   const others = new Set<number>()
-  for (const { gained, lost } of ownerChanges(from, to)) {
+  for (const { gained, lost } of replicaChanges(from, to)) {
     if (!gained.includes(changed) && !lost.includes(changed)) for (const each of [...gained, ...lost]) others.add(each)
     moved += Math.max(gained.length, lost.length)
   }
@@ -164,9 +164,9 @@ describe('a member joins or leaves', () => {
   test('a larger n only adds owners, a smaller n moves little', () => {
     const three = claimPartitions(members(7), partitions, 3)
     const four = claimPartitions(members(7), partitions, 4, three)
-    expect(ownerChanges(three, four).every(({ gained, lost }) => gained.length === 1 && lost.length === 0)).toBe(true)
+    expect(replicaChanges(three, four).every(({ gained, lost }) => gained.length === 1 && lost.length === 0)).toBe(true)
     const two = claimPartitions(members(7), partitions, 2, three)
-    const gained = ownerChanges(three, two).reduce((sum, change) => sum + change.gained.length, 0)
+    const gained = replicaChanges(three, two).reduce((sum, change) => sum + change.gained.length, 0)
     expect(gained / (2 * partitions)).toBeLessThan(0.05)
     expect(Math.max(...loadsOf(two).values()) / ((2 * partitions) / 7)).toBeLessThanOrEqual(1.05)
   })

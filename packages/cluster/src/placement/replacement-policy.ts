@@ -1,6 +1,6 @@
 import { type Claim, copysetKey, loadsOf } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
-import { hasAll, holdersOf, isPlaced, type Member, type Topology } from '../port/topology.js'
+import { holdersOf, holdsAllRecords, isPlaced, type Member, type Topology } from '../port/topology.js'
 import { hostOf, spreadOf } from './quota-policy.js'
 
 /** There is no living machine without a copy, or none in a zone that may have one more. */
@@ -55,6 +55,8 @@ export function targetWithout(
 export function targetWithHeld(topology: Topology, back: readonly MemberNumber[]): Claim {
   return topology.target.map((wanted, partition) => {
     const returned = holdersOf(topology, partition).filter((holder) => back.includes(holder))
-    return [...new Set([...wanted.filter((owner) => hasAll(topology, partition, owner)), ...returned, ...wanted])]
+    return [
+      ...new Set([...wanted.filter((owner) => holdsAllRecords(topology, partition, owner)), ...returned, ...wanted]),
+    ]
   })
 }

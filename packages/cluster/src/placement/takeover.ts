@@ -11,7 +11,7 @@ export interface Takeover<T> {
   readonly balanced: T
 }
 
-/** Predicts the leaders that `nextRows` chooses. Every partition must have a living owner. */
+/** Predicts the leaders that `nextConfigSteps` chooses. Every partition must have a living owner. */
 export function leadersWithout(
   claim: Claim,
   leaders: readonly MemberNumber[],

@@ -7,17 +7,17 @@ import type { MemberNumber } from './identity.js'
 export type Claim = readonly (readonly MemberNumber[])[]
 
 /** Equal for the same owners in any order. */
-export const copysetKey = (owners: readonly MemberNumber[]): string => owners.toSorted((a, b) => a - b).join()
+export const copysetKey = (replicas: readonly MemberNumber[]): string => replicas.toSorted((a, b) => a - b).join()
 
 /** How many partitions each member owns; members that own none are absent. */
 export function loadsOf(claim: Claim): Map<MemberNumber, number> {
   const loads = new Map<MemberNumber, number>()
-  for (const owners of claim) for (const member of owners) loads.set(member, (loads.get(member) ?? 0) + 1)
+  for (const replicas of claim) for (const member of replicas) loads.set(member, (loads.get(member) ?? 0) + 1)
   return loads
 }
 
 /** How the owners of one partition differ between two claims. */
-export interface OwnerChange {
+export interface ReplicaChange {
   partition: number
   /** Ascending. As many as in `lost`, unless the number of members or replicas changed. */
   gained: MemberNumber[]
@@ -28,8 +28,8 @@ export interface OwnerChange {
  * The partitions whose owners differ between two claims over the same partitions. The order of the owners does not
  * count.
  */
-export function ownerChanges(from: Claim, to: Claim): OwnerChange[] {
-  const changes: OwnerChange[] = []
+export function replicaChanges(from: Claim, to: Claim): ReplicaChange[] {
+  const changes: ReplicaChange[] = []
   for (const [partition, after] of to.entries()) {
     const before = from[partition] ?? []
     const gained = after.filter((member) => !before.includes(member)).sort((a, b) => a - b)

@@ -11,7 +11,7 @@ export interface Fitness {
   /** It has recently reported that it is fit, and shows no early sign of this node's trouble. */
   mayTakeOver(member: MemberNumber): boolean
   /** This node is unfit and still has the symptom. */
-  readonly shouldGiveWay: boolean
+  readonly shouldYield: boolean
 }
 
 export const isFit = (fitness: Fitness | undefined, member: MemberNumber): boolean =>

@@ -11,9 +11,9 @@ export const lowestProtocol = 5
 export const highestProtocol = 9
 
 /** The protocol of a topology that names none. */
-export const unnamedProtocol = 5
+export const implicitProtocol = 5
 
-export const protocolOf = (topology: Pick<Topology, 'protocol'>): number => topology.protocol ?? unnamedProtocol
+export const protocolOf = (topology: Pick<Topology, 'protocol'>): number => topology.protocol ?? implicitProtocol
 
 interface ProtocolGate {
   /** The first protocol with the feature. It never changes once it is released. */
@@ -126,10 +126,10 @@ export const gates = {
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */
-export type ProtocolMend = Required<ProtocolGate>
+export type ProtocolFix = Required<ProtocolGate>
 
 /** The fixes and features that are still off in a cluster with `protocol`. */
-export const waitingMends = (protocol: number): ProtocolMend[] =>
+export const waitingMends = (protocol: number): ProtocolFix[] =>
   Object.values<ProtocolGate>(gates).filter(
-    (gate): gate is ProtocolMend => gate.protocol > protocol && gate.text !== undefined,
+    (gate): gate is ProtocolFix => gate.protocol > protocol && gate.text !== undefined,
   )

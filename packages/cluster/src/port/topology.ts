@@ -1,8 +1,8 @@
 import type { Catalog } from '@caskade/engine'
 import type { Claim } from './claim.js'
 import type { MemberNumber, NodeId } from './identity.js'
+import { isReplicaIn, type PartitionConfigs } from './partition-config.js'
 import type { Resolution } from './resolution.js'
-import { isOwnerIn, type Rows } from './row.js'
 
 /**
  * Everything that all nodes agree on, as one immutable value. A change makes a new value with the next epoch
@@ -38,7 +38,7 @@ export interface Topology {
    * For each partition, who leads and who owns it as a strong partition: the rows from the last settled one on, at most
    * three. Their owners are in ascending order. Empty: the cluster has no strong partitions.
    */
-  readonly rows: readonly Rows[]
+  readonly rows: readonly PartitionConfigs[]
   readonly buckets: readonly Bucket[]
   /** The buckets that clients see. Absent: there are none. Only in a cluster with strong partitions. */
   readonly prefixes?: readonly BucketPrefix[]
@@ -133,25 +133,25 @@ export function holdersOf(topology: Topology, partition: number): readonly Membe
 }
 
 /** Whether the member owns both. */
-export const hasAll = ({ claim, rows }: Topology, partition: number, member: MemberNumber): boolean =>
+export const holdsAllRecords = ({ claim, rows }: Topology, partition: number, member: MemberNumber): boolean =>
   claim[partition]!.includes(member) && (rows[partition]?.at(-1)?.owners.includes(member) ?? true)
 
 /** The partitions that still count on the member. */
 export const heldBy = (topology: Topology, member: MemberNumber): number[] =>
   [...topology.claim.keys()].filter(
-    (i) => isOwnerIn(topology.rows[i] ?? [], member) || (usesClaim(topology) && topology.claim[i]!.includes(member)),
+    (i) => isReplicaIn(topology.rows[i] ?? [], member) || (usesClaim(topology) && topology.claim[i]!.includes(member)),
   )
 
 /** The partitions in which the member has the only copy of the strong or of the multi-master records. */
 export const heldOnlyBy = (topology: Topology, member: MemberNumber): number[] =>
   heldBy(topology, member).filter((partition) => {
     const strong = topology.rows[partition]?.at(-1)?.owners
-    const wanted = topology.target[partition]!
+    const target = topology.target[partition]!
     // The second of two nodes keeps a copy without being an owner.
-    const hasLearner = wanted.length === 2 && member === Math.min(...wanted)
-    const isStrongAlone = strong?.length === 1 && strong[0] === member && !hasLearner
+    const hasLearner = target.length === 2 && member === Math.min(...target)
+    const isSoleStrongReplica = strong?.length === 1 && strong[0] === member && !hasLearner
     const claimed = topology.claim[partition]!
-    return isStrongAlone || (usesClaim(topology) && claimed.length === 1 && claimed[0] === member)
+    return isSoleStrongReplica || (usesClaim(topology) && claimed.length === 1 && claimed[0] === member)
   })
 
 /**

@@ -2,9 +2,9 @@ import type { ChangeOutcome } from '../coordination/change-outcome.js'
 import { createTopology, firstLife } from '../coordination/create-topology.js'
 import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
 import { type Pair, pairOf } from '../coordination/two-nodes.js'
-import { loadsOf, ownerChanges } from '../port/claim.js'
+import { loadsOf, replicaChanges } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
-import { majorityOf } from '../port/row.js'
+import { majorityOf } from '../port/partition-config.js'
 import { heldOnlyBy, type Settings, type Topology } from '../port/topology.js'
 
 /** What changes of the members would move. */
@@ -51,7 +51,7 @@ export function planChanges(
     }
   }
   const [before, after] = [loadsOf(topology.target), loadsOf(next.target)]
-  const gets = loadsOf(ownerChanges(topology.target, next.target).map(({ gained }) => gained))
+  const gets = loadsOf(replicaChanges(topology.target, next.target).map(({ gained }) => gained))
   const members = [...new Set([...before.keys(), ...after.keys()])]
     .sort((a, b) => a - b)
     .map((number) => ({

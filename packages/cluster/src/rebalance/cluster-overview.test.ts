@@ -9,7 +9,7 @@ const created = createTopology({
   partitions,
   strong: true,
 })
-const settled: Topology = { ...created, rows: created.rows.map(([row]) => [{ ...row!, settled: true }]) }
+const settled: Topology = { ...created, rows: created.rows.map(([config]) => [{ ...config!, settled: true }]) }
 
 const overview = (topology: Topology, dead: readonly number[] = [], leads = true) =>
   clusterOverview(topology, 1, { deadForMs: (member) => (dead.includes(member) ? 7 : undefined) }, () => leads)
@@ -22,7 +22,7 @@ test('counts what each member leads and holds', () => {
 })
 
 test('a partition has no leader while its leader is dead, or has not finished recovery', () => {
-  const led = (member: number) => settled.rows.filter(([row]) => row!.leader === member).length
+  const led = (member: number) => settled.rows.filter(([config]) => config!.leader === member).length
   expect(overview(settled, [2]).withoutLeader).toBe(led(2))
   expect(overview(settled, [], false).withoutLeader).toBe(led(1))
   expect(overview(created).withoutLeader).toBe(partitions - led(1))
@@ -42,7 +42,7 @@ test('a partition keeps its leader during a planned change, but not after a deat
 })
 
 test('names who gets the missing copies, and how many nodes may end', () => {
-  const rows = settled.rows.map(([row]) => [{ ...row!, leader: 1, owners: [1, 2] }])
+  const rows = settled.rows.map(([config]) => [{ ...config!, leader: 1, owners: [1, 2] }])
   const growing = { ...settled, rows, target: settled.target.map(() => [1, 2, 4]) }
   expect(overview(growing)).toMatchObject({
     withFewerCopies: partitions,

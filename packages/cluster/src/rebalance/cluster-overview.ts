@@ -4,10 +4,10 @@ import { lowerTolerance, type Tolerance, toleranceOf } from '../placement/failur
 import { countLeaders } from '../placement/leader-policy.js'
 import { isFit } from '../port/fitness.js'
 import type { MemberNumber } from '../port/identity.js'
-import { majorityOf, type Rows } from '../port/row.js'
+import { majorityOf, type PartitionConfigs } from '../port/partition-config.js'
 import type { Bucket, Member, Topology } from '../port/topology.js'
+import { type Alive, isAlive, works } from './partition-config-policy.js'
 import type { RecopyStatus } from './recopy-policy.js'
-import { type Alive, isAlive, works } from './row-policy.js'
 
 export interface MemberOverview extends Pick<Member, 'number' | 'host' | 'zone' | 'address' | 'state'> {
   /** For how long it has been considered dead. `undefined`: it is alive. */
@@ -68,7 +68,7 @@ export function clusterOverview(
   isCopied: (partition: number, learner: MemberNumber) => boolean = () => false,
 ): ClusterOverview {
   const pair = pairOf(topology)
-  const last = topology.rows.map((rows) => rows.at(-1)!)
+  const last = topology.rows.map((configs) => configs.at(-1)!)
   const leaders = countLeaders(last.map(({ leader }) => leader))
   const buckets = topology.buckets.filter((bucket) => !isDeleted(topology, bucket))
   const held = new Map<MemberNumber, number>()
@@ -170,8 +170,8 @@ export function withRecopy(member: MemberOverview, statuses: readonly RecopyStat
 }
 
 /** A planned change of leaders is too short to count. */
-function hasLeader(rows: Rows, self: MemberNumber, alive: Alive, leads: () => boolean): boolean {
-  const [before, last] = [rows.at(-2), rows.at(-1)!]
+function hasLeader(configs: PartitionConfigs, self: MemberNumber, alive: Alive, leads: () => boolean): boolean {
+  const [before, last] = [configs.at(-2), configs.at(-1)!]
   if (!works(alive, last)) return false
   if (last.leader === self ? leads() : last.settled) return true
   const isPlanned = before !== undefined && works(alive, before) && !(before.leader === self && last.leader === self)

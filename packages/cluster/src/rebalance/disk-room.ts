@@ -1,7 +1,7 @@
 import { hostOf } from '../placement/quota-policy.js'
 import { loadsOf } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
-import { hasAll, holdersOf, type Topology } from '../port/topology.js'
+import { holdersOf, holdsAllRecords, type Topology } from '../port/topology.js'
 import type { DiskUse } from './recopy-format.js'
 
 /** By member: how many partitions it has. */
@@ -10,7 +10,9 @@ export const holdingsOf = (topology: Topology): Map<MemberNumber, number> =>
 
 /** By member: how many partitions it has yet to get. */
 export const gainsOf = (topology: Topology): Map<MemberNumber, number> =>
-  loadsOf(topology.target.map((wanted, partition) => wanted.filter((owner) => !hasAll(topology, partition, owner))))
+  loadsOf(
+    topology.target.map((wanted, partition) => wanted.filter((owner) => !holdsAllRecords(topology, partition, owner))),
+  )
 
 /** Of the members that have reported, those whose disks would be too full after `gains`. Each partition has the average size. */
 export function withoutRoom(

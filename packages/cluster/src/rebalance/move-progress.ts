@@ -2,7 +2,7 @@ import { wantedOwners } from '../coordination/two-nodes.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { Topology } from '../port/topology.js'
 import { hasMoves } from './move-policy.js'
-import { hasOwners } from './row-policy.js'
+import { hasOwners } from './partition-config-policy.js'
 
 /** What one leader tells of the copies that it makes. */
 export interface Copying {
@@ -29,5 +29,7 @@ export function copiesLeft({ rows, target }: Topology, leaders: readonly Copying
 /** Whether every partition has the owners that it should have, and needs no earlier ones any more. */
 export function hasWantedOwners(topology: Topology): boolean {
   const wanted = wantedOwners(topology)
-  return !hasMoves(topology) && topology.rows.every((rows, i) => rows.every((row) => hasOwners(row, wanted[i]!)))
+  return (
+    !hasMoves(topology) && topology.rows.every((configs, i) => configs.every((config) => hasOwners(config, wanted[i]!)))
+  )
 }

@@ -1,6 +1,6 @@
 import { crowdingOf } from '../placement/failure-domains.js'
 import type { MemberNumber } from '../port/identity.js'
-import { majorityOf, type Row } from '../port/row.js'
+import { majorityOf, type PartitionConfig } from '../port/partition-config.js'
 import type { Member } from '../port/topology.js'
 
 export interface OwnerChange {
@@ -13,7 +13,7 @@ export interface OwnerChange {
  * fewest, and removed from those that have the most, so that no zone has a majority meanwhile.
  */
 export function ownerChange(
-  { leader, owners }: Row,
+  { leader, owners }: PartitionConfig,
   target: readonly MemberNumber[],
   members: readonly Member[],
   isAlive: (member: MemberNumber) => boolean,

@@ -1,18 +1,18 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
-import { firstRows } from '../coordination/row-changes.js'
+import { initialConfigs } from '../coordination/partition-config-changes.js'
 import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
 import { decodeTopology, encodeTopology } from '../coordination/topology-format.js'
-import { loadsOf, ownerChanges } from '../port/claim.js'
+import { loadsOf, replicaChanges } from '../port/claim.js'
 import { lww } from '../port/resolution.js'
 import { heldBy, isPlaced, type Topology } from '../port/topology.js'
 import { inFile } from '../testing/strong-bugs.js'
 import { withRecopyBug } from '../testing/with-bug.js'
 import { nextMoveStep } from './move-policy.js'
+import { nextConfigSteps, postponedBy } from './partition-config-policy.js'
 import type { Finding } from './recopy-format.js'
 import { planRecopy, probationMs, type RecopyView } from './recopy-policy.js'
-import { nextRows, postponedBy } from './row-policy.js'
 
 const hex = (n: number) => n.toString(16).padStart(16, '0')
 const wallMs = 1_800_000_000_000
@@ -38,7 +38,7 @@ function changed(topology: Topology, change: TopologyChange | undefined, apply =
 /** The first `count` strong partitions have the owners of the target. */
 const copied = (topology: Topology, count = topology.partitions): Topology => ({
   ...topology,
-  rows: firstRows(topology.target).map((rows, i) => (i < count ? rows : topology.rows[i]!)),
+  rows: initialConfigs(topology.target).map((rows, i) => (i < count ? rows : topology.rows[i]!)),
 })
 
 interface Facts {
@@ -68,8 +68,8 @@ function viewOf(topology: Topology, dead: number[], { wait = () => 0, used = () 
 const plan = (topology: Topology, dead: number[], facts?: Facts) => planRecopy(topology, viewOf(topology, dead, facts))
 const decided = (topology: Topology, dead: number[]) => changed(topology, plan(topology, dead).change)
 const copiesBetween = (from: Topology, to: Topology) =>
-  ownerChanges(
-    from.rows.map((rows) => rows.at(-1)!.owners),
+  replicaChanges(
+    from.rows.map((configs) => configs.at(-1)!.owners),
     to.target,
   ).flatMap(({ gained }) => gained)
 
@@ -174,13 +174,13 @@ test('the copies are spread evenly, and the vote goes to a living node', () => {
 test('the progress counts what learners have, and new owners beside the dead one', () => {
   const out = decided(ten, [5])
   const [first, ...others] = heldBy(out, 5)
-  const row = { ...out.rows[first!]![0]!, owners: [...out.target[first!]!, 5] }
+  const config = { ...out.rows[first!]![0]!, owners: [...out.target[first!]!, 5] }
   const view = viewOf(out, [5])
   const reports = new Map(view.reports).set(1, {
     ...view.reports.get(1)!,
     findings: [{ member: 5, kind: 'copied', value: 2500 }],
   })
-  const [status] = planRecopy({ ...out, rows: out.rows.with(first!, [row]) }, { ...view, reports }).statuses
+  const [status] = planRecopy({ ...out, rows: out.rows.with(first!, [config]) }, { ...view, reports }).statuses
   expect(status!.progress! * (others.length + 1)).toBeCloseTo(3.5)
 })
 
@@ -198,7 +198,7 @@ test.for(['a a a a b c d', 'a a b c d'])('no machine of %s gets half of the vote
 })
 
 test('the new owner is added before the dead one goes, so that no single owner can be left', () => {
-  const settled = { ...five, rows: five.rows.map(([row]) => [{ ...row!, settled: true }]) }
+  const settled = { ...five, rows: five.rows.map(([config]) => [{ ...config!, settled: true }]) }
   const [no, yes] = [() => false, () => true]
   const deadForMs = (member: number) => (member === 5 ? 0 : undefined)
   const view = {
@@ -206,19 +206,19 @@ test('the new owner is added before the dead one goes, so that no single owner c
     self: 4,
     deadForMs,
     isSettled: yes,
-    isLevel: yes,
+    isCaughtUp: yes,
     better: () => undefined,
     hasRestarted: no,
     refuses: no,
   }
-  const counts = nextRows(decided(settled, [5]), view).map((step) => 'owners' in step && step.owners!.length)
+  const counts = nextConfigSteps(decided(settled, [5]), view).map((step) => 'owners' in step && step.owners!.length)
   expect(new Set(counts)).toEqual(new Set([4]))
 })
 
 test('partitions with the fewest copies go first', () => {
   const joined = changed(five, { type: 'join', node: { id: hex(6), host: 'f', zone: '', address: '' }, life: hex(6) })
   // Node 1 leads all that it owns, so that it has partitions with and without the dead node.
-  const rows = joined.rows.map(([row]) => [row!.owners.includes(1) ? { ...row!, leader: 1 } : row!])
+  const rows = joined.rows.map(([config]) => [config!.owners.includes(1) ? { ...config!, leader: 1 } : config!])
   const out = decided({ ...joined, rows }, [5])
   const lacking = heldBy(out, 5)
   const view = { self: 1, deadForMs: (member: number) => (member === 5 ? 1 : undefined), refuses: () => false }
@@ -317,7 +317,7 @@ function checkAnyDecision(modules = { planRecopy, changeTopology }) {
     const crowding = (owners: readonly number[]) =>
       Math.max(...loadsOf([owners.map((owner) => at(owner).machine % zones)]).values())
     expect(Math.max(...after.target.map(crowding))).toBeLessThanOrEqual(Math.max(...before.target.map(crowding)))
-    for (const { partition, gained, lost } of ownerChanges(before.target, after.target)) {
+    for (const { partition, gained, lost } of replicaChanges(before.target, after.target)) {
       expect(lost.every((member) => at(member).isDead) && gained.every((member) => !at(member).isDead)).toBe(true)
       for (const member of gained)
         expect(after.target[partition]!.filter((owner) => at(owner).machine === at(member).machine)).toEqual([member])

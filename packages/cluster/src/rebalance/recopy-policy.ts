@@ -2,8 +2,8 @@ import type { MarkOut, TakeBack } from '../coordination/recopy-changes.js'
 import { fairShares, hostOf } from '../placement/quota-policy.js'
 import { type NoPlace, targetWithout } from '../placement/replacement-policy.js'
 import type { MemberNumber } from '../port/identity.js'
+import { isReplicaIn, isReplicaOfAny, keepsMajority, majorityOf } from '../port/partition-config.js'
 import { gates, protocolOf } from '../port/protocol.js'
-import { isOwnerIn, keepsMajority, majorityOf, ownsAny } from '../port/row.js'
 import { heldBy, heldOnlyBy, isPlaced, type Member, type Topology } from '../port/topology.js'
 import { gainsOf, holdingsOf, withoutRoom } from './disk-room.js'
 import { awaitsOutOwner } from './move-policy.js'
@@ -155,7 +155,8 @@ function generalBrake(topology: Topology, { dead }: RecopyView, out: readonly Re
   if (!keepsMajority(topology.voters, dead)) return 'majority'
   const loads = holdingsOf(topology)
   // Multi-master moves that are held may wait for an operator. They must not keep the rest from healing.
-  for (const { member, phase } of out) if (phase === 'held' && !ownsAny(topology.rows, member)) loads.delete(member)
+  for (const { member, phase } of out)
+    if (phase === 'held' && !isReplicaOfAny(topology.rows, member)) loads.delete(member)
   const owners = topology.members.filter(({ number }) => loads.has(number))
   const machines = new Set(owners.map(hostOf))
   const living = new Set(owners.filter(({ number }) => !dead.includes(number)).map(hostOf))
@@ -208,7 +209,7 @@ function copyStatus(topology: Topology, view: RecopyView, { number: member, outa
   const left = heldBy(topology, member)
   if (left.length === 0) return { member, phase: 'copied' }
   const { rows, claim, target } = topology
-  const hasLearner = (i: number) => rows.length > 0 && !target[i]!.every((owner) => isOwnerIn(rows[i]!, owner))
+  const hasLearner = (i: number) => rows.length > 0 && !target[i]!.every((owner) => isReplicaIn(rows[i]!, owner))
   let strongLeft = left.filter(hasLearner).length
   for (const report of view.reports.values()) strongLeft -= (valueIn(report, member, 'copied') ?? 0) / 1000
   const multiMasterLeft = left.filter((partition) => claim[partition]!.includes(member)).length
@@ -228,12 +229,12 @@ function copyBrake(
   partition: number,
 ): Obstacle | undefined {
   const isAlive = (each: MemberNumber) => !dead.includes(each)
-  const rows = topology.rows[partition] ?? []
-  const owners = isOwnerIn(rows, member) ? rows.at(-1)!.owners : topology.claim[partition]!
+  const configs = topology.rows[partition] ?? []
+  const owners = isReplicaIn(configs, member) ? configs.at(-1)!.owners : topology.claim[partition]!
   if (2 * owners.filter(isAlive).length < owners.length) return { brake: 'lost-majority' }
   const awaited = topology.target[partition]!.find((each) => !isAlive(each) && !owners.includes(each))
   if (awaited !== undefined) return { brake: 'new-owner-dead', brakeNode: awaited }
-  if (isOwnerIn(rows, member)) return undefined
+  if (isReplicaIn(configs, member)) return undefined
   if (awaitsOutOwner(topology, partition, isAlive)) return { brake: 'bucket' }
   const damaged = owners.find((owner) =>
     reports.get(owner)?.findings.some(({ kind, value }) => kind === 'damaged' && value === partition),

@@ -1,6 +1,6 @@
 import type { MemberNumber } from '../port/identity.js'
 import type { Member, Topology } from '../port/topology.js'
-import type { Alive } from './row-policy.js'
+import type { Alive } from './partition-config-policy.js'
 
 /** A living member that is being removed may restart meanwhile. */
 const restartMs = 120_000

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict'
 import { rounds, SeededRandom } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
-import { firstRows } from '../coordination/row-changes.js'
+import { initialConfigs } from '../coordination/partition-config-changes.js'
 import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
 import { wantedOwners } from '../coordination/two-nodes.js'
 import { groupsBy, hostOf, zoneOf } from '../placement/quota-policy.js'
-import { keepsMajority, type Row } from '../port/row.js'
+import { keepsMajority, type PartitionConfig } from '../port/partition-config.js'
 import { defaultSettings, isPlaced, type Member, type Topology } from '../port/topology.js'
 import { clusterOverview } from './cluster-overview.js'
 import { ownerChange } from './owner-policy.js'
@@ -30,7 +30,7 @@ function apply(topology: Topology, change: TopologyChange): Topology {
 
 /** Completes all moves. The last of them is a change of the topology, which promotes members and renews the voters. */
 function settled(topology: Topology): Topology {
-  const rows = firstRows(wantedOwners(topology)).map(([row]) => [{ ...row!, settled: true }])
+  const rows = initialConfigs(wantedOwners(topology)).map(([config]) => [{ ...config!, settled: true }])
   return apply({ ...topology, rows }, { type: 'setSettings', settings: {} })
 }
 
@@ -44,7 +44,7 @@ function overviewOf(topology: Topology) {
 function survives({ voters, rows, claim }: Topology, hasBucket: boolean, lost: number[]): boolean {
   const quorums = [
     voters,
-    ...rows.map(([row]) => row!.owners),
+    ...rows.map(([config]) => config!.owners),
     ...(hasBucket ? claim.map((each) => each.slice(0, 3)) : []),
   ]
   return quorums.every((members) => keepsMajority(members, lost))
@@ -150,7 +150,7 @@ test('while owners change, no zone has more than half of them', () => {
     const target = drawOwners()
     while (owners.length !== target.length || owners.some((owner) => !target.includes(owner))) {
       const { add, remove } = ownerChange(
-        { leader: owners[0]!, owners } as unknown as Row,
+        { leader: owners[0]!, owners } as unknown as PartitionConfig,
         target,
         members,
         () => true,

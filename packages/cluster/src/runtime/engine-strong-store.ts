@@ -4,7 +4,7 @@ import { partitionOfSlot } from '../placement/partition.js'
 import { storeErrorOf } from '../store/store-error.js'
 import { BlockCursor } from '../strong/journal/block-format.js'
 import type { Entry } from '../strong/journal/entry.js'
-import type { KeepResult, StrongStore } from '../strong/journal/journal-storage.js'
+import type { SaveResult, StrongStore } from '../strong/journal/journal-storage.js'
 import { hiddenKey, hiddenKind } from '../strong/journal/locks.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
 import { KeptRecords } from './kept-records.js'
@@ -225,7 +225,7 @@ export class EngineStrongStore implements StrongStore {
     this.syncedSequence = Math.max(this.syncedSequence, sequence)
   }
 
-  keep(wallMs: number, done: (result: KeepResult) => void): void {
+  keep(wallMs: number, done: (result: SaveResult) => void): void {
     this.kept.add(wallMs).then(
       (directory) => done({ directory }),
       ({ message }: Error) => done({ failure: message }),

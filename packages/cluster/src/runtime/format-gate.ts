@@ -1,5 +1,5 @@
 import { type Cancel, type Runtime, realRuntime } from '@caskade/engine/internal'
-import { gates, highestProtocol, protocolOf, unnamedProtocol } from '../port/protocol.js'
+import { gates, highestProtocol, implicitProtocol, protocolOf } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
 
 type FormatVersion = 2 | 3 | 4 | 5
@@ -45,7 +45,7 @@ export class FormatGate {
   /** Call it with each topology, also the stored one at a start: a crash or a repair may have left a store behind. */
   follow(topology: Pick<Topology, 'protocol'>): void {
     const protocol = protocolOf(topology)
-    if (protocol === unnamedProtocol || (this.#raising?.version ?? 1) >= formatFor(protocol) || this.#isClosed) return
+    if (protocol === implicitProtocol || (this.#raising?.version ?? 1) >= formatFor(protocol) || this.#isClosed) return
     this.#cancelRetry?.()
     this.raise(protocol).catch((error: unknown) => {
       this.#onFailure(String(error))

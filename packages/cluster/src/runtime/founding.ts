@@ -42,5 +42,5 @@ export function foundedTopology({ founders, terms: { partitions, etcd, protocol,
 function firstTopology(cluster: NewCluster): Topology {
   const first = createTopology({ ...cluster, strong: true })
   // There are no earlier owners whom a leader would have to ask.
-  return { ...first, rows: first.rows.map(([row]) => [{ ...row!, settled: true }]) }
+  return { ...first, rows: first.rows.map(([partitionConfig]) => [{ ...partitionConfig!, settled: true }]) }
 }

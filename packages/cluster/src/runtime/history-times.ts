@@ -66,7 +66,7 @@ export class HistoryTimes {
       if (history === undefined) return
       const newest = history.timelines?.at(-1)
       const reports = await this.#gather()
-      const owners = this.#node.topology!.rows.map((rows) => rows.at(-1)!.owners)
+      const owners = this.#node.topology!.rows.map((configs) => configs.at(-1)!.owners)
       const step = reports.some((each) => each.revision > revision) ? 'wait' : timelineStep(newest, reports, owners)
       if (step === 'go on') {
         this.#isInTimeline = true

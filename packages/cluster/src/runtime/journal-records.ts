@@ -1,7 +1,7 @@
 import type { RecordLog } from '@caskade/engine'
 import { partHeaderBytes } from '../strong/journal/block-format.js'
 import { blockHeaderBytes, isBlock, partEnd, sealPart, writeBlockHeader } from '../strong/journal/journal-format.js'
-import { PlaceList } from '../strong/journal/place-list.js'
+import { OffsetList } from '../strong/journal/offset-list.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { ByteWriter } from '../wire/byte-writer.js'
 
@@ -26,7 +26,7 @@ export class JournalRecords {
   readonly #blockWriter = new ByteWriter()
   readonly #reader = new ByteReader()
   /** For each block its place, and the place after its last part. */
-  readonly #blocks = new PlaceList()
+  readonly #blocks = new OffsetList()
   /** The last record of the log is a block that this process has begun. */
   #hasBlock = false
 

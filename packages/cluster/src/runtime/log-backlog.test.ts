@@ -37,7 +37,7 @@ async function withThreeChunks() {
     backlog.append({ partition: 0, before: { number: number - 1, term: 1 }, last: { number, term: 1 }, entries })
   }
   await until(() => backlog.sync())
-  expect(backlog.hasRoom()).toBe(false)
+  expect(backlog.hasFreeSpace()).toBe(false)
   await backlog.close()
   return directory
 }
@@ -55,13 +55,13 @@ test('a start leaves out a damaged chunk, and a read notices later damage', asyn
   damage(directory, 'writes 2')
   const backlog = start(directory)
   const stored = await until(() => backlog.stored())
-  const entries = stored.map(({ place }) => backlog.read(place).entries[0]!)
+  const entries = stored.map(({ offset: place }) => backlog.read(place).entries[0]!)
   expect(entries.map(({ time, writes }) => [time, Buffer.from(writes).toString()])).toEqual([
     [1, 'writes 1'],
     [3, 'writes 3'],
   ])
   damage(directory, 'writes 1')
-  expect(() => backlog.read(stored[0]!.place)).toThrow(expect.objectContaining({ code: 'CASKADE_CORRUPTION' }))
+  expect(() => backlog.read(stored[0]!.offset)).toThrow(expect.objectContaining({ code: 'CASKADE_CORRUPTION' }))
 })
 
 test('a backlog that cannot be opened is reported, and begins anew', async () => {

@@ -4,7 +4,7 @@ import { dirname } from 'node:path'
 import { openRecordLog, type RecordLog, type RecordLogOptions } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
 import { StoreError } from '../store/store-error.js'
-import { type Chunk, readChunk, readChunkHeader, writeChunk } from '../strong/journal/backlog-format.js'
+import { type BacklogChunk, readChunk, readChunkHeader, writeChunk } from '../strong/journal/backlog-format.js'
 import type { BacklogStorage, StoredChunk } from '../strong/journal/backlog-storage.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { ByteWriter } from '../wire/byte-writer.js'
@@ -86,7 +86,7 @@ export class LogBacklog implements BacklogStorage {
     const chunks: StoredChunk[] = []
     for (const { place, bytes, start, end } of this.#log!.records()) {
       this.#reader.reset(bytes, start, end)
-      if (chunks.push({ ...readChunkHeader(this.#reader), place }) % chunksPerTurn === 0)
+      if (chunks.push({ ...readChunkHeader(this.#reader), offset: place }) % chunksPerTurn === 0)
         await this.#options.runtime.nextTurn()
       if (this.#isClosed || this.#clears > 0) return []
     }
@@ -105,7 +105,7 @@ export class LogBacklog implements BacklogStorage {
     return this.#log !== undefined
   }
 
-  append(chunk: Chunk): number {
+  append(chunk: BacklogChunk): number {
     const writer = this.#writer
     writer.clear()
     writeChunk(writer, chunk)
@@ -114,7 +114,7 @@ export class LogBacklog implements BacklogStorage {
     return place
   }
 
-  read(place: number): Chunk {
+  read(place: number): BacklogChunk {
     const { bytes, start, end } = this.#log!.read(place)
     this.#reader.reset(Uint8Array.prototype.slice.call(bytes, start, end))
     return readChunk(this.#reader)
@@ -150,7 +150,7 @@ export class LogBacklog implements BacklogStorage {
   }
 
   /** Besides the reserve, it leaves at least as much free as it uses. */
-  hasRoom(): boolean {
+  hasFreeSpace(): boolean {
     const { directory, bytesMax } = this.#options
     const { totalBytes, usedBytes } = diskUseOf(dirname(directory), [])
     const freeBytes = totalBytes - usedBytes - Math.min(reserveBytes, totalBytes / 4)

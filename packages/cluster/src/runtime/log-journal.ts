@@ -4,18 +4,18 @@ import {
   journalVersions,
   readEntry,
   replayRecord,
-  writeDown,
   writeEntry,
-  writeNoted,
+  writePowerLoss,
   writeReserved,
   writeState,
   writeStoreSequence,
+  writeTimeFloor,
   writeVersion,
 } from '../strong/journal/journal-format.js'
 import { JournalReplay } from '../strong/journal/journal-replay.js'
 import type { JournalStorage, PartitionState, StoredPartition } from '../strong/journal/journal-storage.js'
 import { PartitionJournal } from '../strong/journal/partition-journal.js'
-import { noteStoreLoss, type StoreLoss, storeLossOf } from '../strong/journal/store-loss.js'
+import { recordStoreLoss, type StoreLoss, storeLossOf } from '../strong/journal/store-loss.js'
 import { JournalRecords, placeAfter } from './journal-records.js'
 
 export interface LogJournalOptions {
@@ -40,9 +40,9 @@ export interface StoreSequences {
  * store has lost writes (`compare`).
  */
 export class LogJournal implements JournalStorage {
-  readonly wentDown: boolean
+  readonly hadPowerLoss: boolean
   reservedTime: number
-  notedMs: number
+  timeFloorMs: number
   version: number
   /** The log had neither a state nor a note of the store. */
   readonly isEmpty: boolean
@@ -76,14 +76,14 @@ export class LogJournal implements JournalStorage {
     this.#records.writesBlocks = this.version > 1
     this.#sequence = replay.storeSequence ?? 0
     this.reservedTime = replay.reservedTime
-    this.notedMs = replay.notedMs
-    this.wentDown = log.lostUnsynced || replay.wentDown
+    this.timeFloorMs = replay.timeFloorMs
+    this.hadPowerLoss = log.lostUnsynced || replay.hadPowerLoss
     // In the same commit as the first other record, after which the log does not know it any more.
     if (log.lostUnsynced) this.#noteDown(true)
     this.#stored = [...replay.result()]
     this.isEmpty = this.#stored.length === 0 && replay.storeSequence === undefined
     // Version 1 need not note it. But a clean stop has synced everything.
-    this.#syncedSequence = replay.syncedSequence ?? (this.wentDown ? 0 : this.#reachedSequence)
+    this.#syncedSequence = replay.syncedSequence ?? (this.hadPowerLoss ? 0 : this.#reachedSequence)
   }
 
   /** The greatest possible sequence does not tell what the store had. */
@@ -103,7 +103,7 @@ export class LogJournal implements JournalStorage {
       this.#heldStore = store
       return loss
     }
-    if (loss !== undefined) this.#stored = noteStoreLoss(this, this.#stored, loss)
+    if (loss !== undefined) this.#stored = recordStoreLoss(this, this.#stored, loss)
     this.#follow(store)
     return loss
   }
@@ -142,8 +142,8 @@ export class LogJournal implements JournalStorage {
   adoptRecords(partitions: number, time = 0): void {
     const first = { number: 1, term: 0 }
     const state = {
-      promised: 0,
-      whole: true,
+      promisedTerm: 0,
+      hasIntactLog: true,
       applied: first,
       commit: 1,
       time,
@@ -159,14 +159,14 @@ export class LogJournal implements JournalStorage {
     })
   }
 
-  noteRecovered(): void {
-    if (this.wentDown) this.#noteDown(false)
+  markRecovered(): void {
+    if (this.hadPowerLoss) this.#noteDown(false)
     if (this.#heldStore !== undefined) this.#follow(this.#heldStore)
     this.#heldStore = undefined
   }
 
-  #noteDown(wentDown: boolean): void {
-    writeDown(this.#records.begin(), wentDown)
+  #noteDown(hadPowerLoss: boolean): void {
+    writePowerLoss(this.#records.begin(), hadPowerLoss)
     this.#records.end()
   }
 
@@ -206,7 +206,7 @@ export class LogJournal implements JournalStorage {
     return this.#records.appendParts(bytes, start, end)
   }
 
-  placeAfter(place: number, bytes: number): number {
+  offsetAfter(place: number, bytes: number): number {
     return placeAfter(place, bytes)
   }
 
@@ -216,16 +216,16 @@ export class LogJournal implements JournalStorage {
     this.reservedTime = time
   }
 
-  note(timeMs: number): void {
-    writeNoted(this.#records.begin(), timeMs)
+  saveTimeFloor(timeMs: number): void {
+    writeTimeFloor(this.#records.begin(), timeMs)
     this.#records.end()
-    this.notedMs = timeMs
+    this.timeFloorMs = timeMs
   }
 
-  renew(): void {
+  rewriteMetadata(): void {
     this.#writeSequence(this.#sequence)
     this.reserve(this.reservedTime)
-    if (this.notedMs > 0) this.note(this.notedMs)
+    if (this.timeFloorMs > 0) this.saveTimeFloor(this.timeFloorMs)
     if (this.version > 1) this.raiseVersion(this.version)
   }
 
@@ -286,7 +286,7 @@ export class LogJournal implements JournalStorage {
     this.committedLsn = this.lsn
   }
 
-  forget(place: number): number {
+  trimBefore(place: number): number {
     this.#records.dropBefore(place)
     this.#begin = Math.max(this.#begin, place)
     return this.#begin

@@ -8,7 +8,7 @@ import {
   type Store,
 } from '@caskade/engine'
 import { envOf, type Steps, type TaskRound, tagIs, visitRecords } from '@caskade/engine/internal'
-import { clusterRecordBytesMax, passedBytesMax } from '../strong/commands/command-format.js'
+import { clusterRecordBytesMax, forwardedBytesMax } from '../strong/commands/command-format.js'
 
 const shownKeyBytesMax = 200
 /** A store alone leaves the history out of a scan of all keys. */
@@ -112,4 +112,4 @@ export class LongRecords {
 
 /** The history of the longest record is a little longer than that. */
 const isLong = (bytes: number, tag: number): boolean =>
-  bytes > (tagIs.derived(tag) ? passedBytesMax : clusterRecordBytesMax)
+  bytes > (tagIs.derived(tag) ? forwardedBytesMax : clusterRecordBytesMax)

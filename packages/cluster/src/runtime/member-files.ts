@@ -162,7 +162,7 @@ export class MemberFiles {
     const { node, disk, event } = this.#parts
     if (name === 'tables-set-aside' && this.#lastingDamage === undefined) this.#healState(String(details.reason))
     // What a power cut takes comes back with the usual repair.
-    if (name !== 'tail-cut' || details.hasLaterFrames === undefined || disk.storage.wentDown) return
+    if (name !== 'tail-cut' || details.hasLaterFrames === undefined || disk.storage.hadPowerLoss) return
     event('store-damaged', { where: `${details.file} at offset ${details.offset}` })
     node.node?.repair.refetchAll()
   }

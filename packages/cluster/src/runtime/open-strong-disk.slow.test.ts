@@ -2,7 +2,7 @@ import { openInline, openInlineRecordLog, PowerCutStorage, rounds, SeededRandom 
 import { describe, expect, test } from 'vitest'
 import type { StrongMessage } from '../strong/journal/strong-message.js'
 import { StrongNode } from '../strong/journal/strong-node.js'
-import { defaultStrongConfig, type StrongAnswer, type StrongConfig } from '../strong/journal/strong-parts.js'
+import { type CommitOutcome, defaultStrongConfig, type StrongConfig } from '../strong/journal/strong-parts.js'
 import { LogJournal } from './log-journal.js'
 import { openStrongDisk, type StrongDisk } from './open-strong-disk.js'
 
@@ -30,7 +30,7 @@ function openDisk(storage: PowerCutStorage, wasMember = false): Promise<StrongDi
 
 /** The only owner of a partition, on a simulated disk. */
 class Owner {
-  readonly answers = new Map<number, StrongAnswer>()
+  readonly answers = new Map<number, CommitOutcome>()
   readonly sent: StrongMessage[] = []
   readonly losses: string[] = []
   #nowMs = 0
@@ -188,7 +188,7 @@ test('so many bytes of the journal are kept for owners that are behind, also if 
   }
   owner.adopt([2])
   await owner.run(2)
-  owner.receive({ kind: 'lacks', partition: 0, term: 1, before: 100, applied: 1 })
+  owner.receive({ kind: 'lacks', partition: 0, term: 1, prevIndex: 100, applied: 1 })
   owner.sent.length = 0
   await owner.run(5)
   expect(owner.sent.find(({ kind }) => kind === 'append' || kind === 'piece')).toMatchObject({
@@ -214,10 +214,10 @@ test('a sync during a turn does not put off the one of what the turn has written
   const log = await openInlineRecordLog(new PowerCutStorage({ mapped: true }))
   const journal = new LogJournal(log, { onSynced: () => {}, onSyncFailed: () => {} })
   const none = { number: 0, term: 0 }
-  for (let promised = 1; promised < 1e12; promised *= 300) {
+  for (let promisedTerm = 1; promisedTerm < 1e12; promisedTerm *= 300) {
     journal.save(0, {
-      promised,
-      whole: true,
+      promisedTerm,
+      hasIntactLog: true,
       applied: none,
       commit: 0,
       time: 0,
@@ -275,8 +275,8 @@ describe('the comparison of journal and store at a start', () => {
   test('finds nothing after the end of the process alone', async () => {
     const { storage } = await written()
     const { storage: journal } = await openDisk(storage.processCrashClone())
-    expect(journal).toMatchObject({ wentDown: false, isDamaged: false })
-    expect([...journal.stored()]).toMatchObject([{ commit: 20, state: { whole: true, damaged: false } }])
+    expect(journal).toMatchObject({ hadPowerLoss: false, isDamaged: false })
+    expect([...journal.stored()]).toMatchObject([{ commit: 20, state: { hasIntactLog: true, damaged: false } }])
   })
 
   test('has entries applied again that the log of the store has lost, also if the start is interrupted', async () => {
@@ -299,7 +299,7 @@ describe('the comparison of journal and store at a start', () => {
   test('does not count a journal as whole whose end is damaged', async () => {
     const after = (await written()).storage.processCrashClone()
     flip(after, '/records', 'value 18;')
-    expect((await openDisk(after)).storage.wentDown).toBe(true)
+    expect((await openDisk(after)).storage.hadPowerLoss).toBe(true)
   })
 
   test.each(['/store', '/records'])(

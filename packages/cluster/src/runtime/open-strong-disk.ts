@@ -123,7 +123,7 @@ async function openRecords(
   }
   const sequenceMax = storage.storeSequence
   // If the log is damaged, the records may be all that is left of some entries.
-  if (!storage.wentDown || storage.isDamaged || sequenceMax === Number.MAX_SAFE_INTEGER) return open(options)
+  if (!storage.hadPowerLoss || storage.isDamaged || sequenceMax === Number.MAX_SAFE_INTEGER) return open(options)
   try {
     return await open({ ...options, sequenceMax })
   } catch (error) {

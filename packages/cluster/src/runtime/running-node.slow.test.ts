@@ -151,7 +151,8 @@ test('two nodes join a third, and any of them runs commands on all keys', async 
   )
   // Until the leaders have their places, the nodes spend their time on moves, and a new leader first waits for a lease.
   const isSettled = ({ node }: Client) =>
-    node.overview!.members.every(({ leads }) => leads >= 5) && node.topology!.rows.every((rows) => rows.at(-1)!.settled)
+    node.overview!.members.every(({ leads }) => leads >= 5) &&
+    node.topology!.rows.every((configs) => configs.at(-1)!.settled)
   await vi.waitFor(() => expect(nodes.every(isSettled)).toBe(true), timeoutMs)
   using _clock = useCoreClock()
   // Keys of several partitions rise together.

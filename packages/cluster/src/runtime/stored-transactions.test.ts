@@ -1,7 +1,7 @@
 import { MemoryStore, valueTag, versionMin } from '@caskade/engine'
 import { expect, test } from 'vitest'
 import { hiddenKind } from '../strong/journal/locks.js'
-import { attemptId, writeLock, writeParts } from '../strong/journal/transaction-format.js'
+import { attemptId, writeLock, writePartitionWrites } from '../strong/journal/transaction-format.js'
 import { WriteListBuilder } from '../strong/journal/write-list.js'
 import { EngineStrongStore } from './engine-strong-store.js'
 import { endStoredTransactions } from './stored-transactions.js'
@@ -38,7 +38,7 @@ test.each([
     { partition: 0, writes: writes('a', 'b') },
     { partition: 1, writes: writes('c', 'd') },
   ]
-  hide(home, hiddenKind.outcome, happened, writeParts(parts))
+  hide(home, hiddenKind.outcome, happened, writePartitionWrites(parts))
   hide(0, hiddenKind.lock, happened, lock(...locked))
   hide(1, hiddenKind.lock, unknown, lock('e'))
   hide(2, hiddenKind.token, bytes('token'), bytes('reply'))

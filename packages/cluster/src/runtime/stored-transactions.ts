@@ -2,7 +2,7 @@ import type { Store } from '@caskade/engine'
 import { kindOf } from '@caskade/engine/internal'
 import { hiddenKind } from '../strong/journal/locks.js'
 import { keyText } from '../strong/journal/pending-writes.js'
-import { lockedKeys, readLock, readParts } from '../strong/journal/transaction-format.js'
+import { lockedKeys, readLock, readPartitionWrites } from '../strong/journal/transaction-format.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
 import { hiddenKeys } from './engine-strong-store.js'
 
@@ -33,7 +33,7 @@ export function endStoredTransactions(store: Store): void {
   store.atomic(() => {
     for (const { id, parts, version } of outcomes) {
       const missing = new Set(locked.get(id))
-      for (const { partition, writes } of readParts(parts))
+      for (const { partition, writes } of readPartitionWrites(parts))
         if (lockedWhole.get(id) === partition || isMissing(writes, missing)) writeAll(store, writes, version)
     }
     for (const key of hidden) store.deleteSync(key)

@@ -21,7 +21,7 @@ test('equal copies are never taken for different ones, whenever each is read', (
     const readAll = () =>
       world.members.map((member) => {
         for (let steps = world.random.below(4); steps > 0; steps--) world.step()
-        return member.store.isRotten ? undefined : read(member)
+        return member.store.isCorrupt ? undefined : read(member)
       })
     for (let round = 0; round < 8; round++) {
       const [firsts, seconds] = [readAll(), readAll()]

@@ -3,43 +3,46 @@ import { inFile, type StrongBug } from './strong-bugs.js'
 import type { StrongModules } from './strong-cluster.js'
 import { StrongHistory, type StrongHistoryOptions } from './strong-history.js'
 
-const leading = inFile('leading-blocks.js')
-const following = inFile('following-blocks.js')
-const data = inFile('owner-data.js')
+const sender = inFile('block-sender.js')
+const receiver = inFile('block-receiver.js')
+const data = inFile('replica-data.js')
 
 /** Each breaks one of the rules for blocks in docs/cluster/strong.md. */
 export const blockBugs: Record<string, StrongBug> = {
-  'an entry of a block is taken after a gap': following(
+  'an entry of a block is taken after a gap': receiver(
     'numbers[line + column.last] === number - 1',
     'numbers[line + column.last] < number',
   ),
-  'a block of a replaced leader is taken': following(' && owner.promised === term && owner.leader === leader', ''),
-  'a finding in the table outlasts the state of its owner': data(
-    'Object.assign(owner, changes);\n        owner.forgetFindings();',
-    'Object.assign(owner, changes);',
+  'a block of a replaced leader is taken': receiver(
+    ' && replica.promisedTerm === term && replica.leader === leader',
+    '',
   ),
-  'a block is answered before it is synced': following("config.durability === 'machine'", 'false'),
-  'a refused entry counts as taken': leading('isRefused?.has(ring.partition(serial))', 'false'),
-  'the answer to a block of an earlier process counts': leading(' || boot !== this.#parts.boot', ''),
-  'one answer to a block commits it': leading('taken.filter(this.#hasMajority)', 'taken'),
-  'two copies commit a packed entry': leading('2 * copies > lanes.length + 1', 'copies > 1'),
+  'a finding in the table outlasts the state of its owner': data(
+    'Object.assign(replica, changes);\n        replica.invalidateFastPaths();',
+    'Object.assign(replica, changes);',
+  ),
+  'a block is answered before it is synced': receiver("config.durability === 'machine'", 'false'),
+  'a refused entry counts as taken': sender('isRefused?.has(ring.partition(serial))', 'false'),
+  'the answer to a block of an earlier process counts': sender(' || boot !== this.#deps.boot', ''),
+  'one answer to a block commits it': sender('acked.filter(this.#hasMajority)', 'acked'),
+  'two copies commit a packed entry': sender('2 * copies > queues.length + 1', 'copies > 1'),
   'commands do not see packed entries': inFile('pending-keys.js')(
     'this.#mayBePacked(line, source, start, end)',
     'false',
   ),
-  'a block names no exceptions': following('!exceptions.has(partition)', 'true'),
-  'blocks count as committed whose exceptions are lost': following('number <= after', 'false'),
-  'a block is applied before the log has it': following('lsn > storage.committedLsn', 'false'),
-  'a follower does not store what a block has committed': following('if (start < end)', 'if (false)'),
-  'entries of a lost block are never sent again': leading('this.#touchAll([block, ...block.told])', ''),
+  'a block names no exceptions': receiver('!exceptions.has(partition)', 'true'),
+  'blocks count as committed whose exceptions are lost': receiver('number <= committedAfter', 'false'),
+  'a block is applied before the log has it': receiver('lsn > storage.committedLsn', 'false'),
+  'a follower does not store what a block has committed': receiver('if (start < end)', 'if (false)'),
+  'entries of a lost block are never sent again': sender('this.#markAllDirty([block, ...block.announced])', ''),
 }
 
 /** Member 1 leads, its row is settled, and the others are level. So nobody looks at the partition without a reason. */
 export function withBlocks(options: StrongHistoryOptions = {}): StrongHistory {
   const history = new StrongHistory(options)
-  history.beginBlocks()
-  for (const member of history.members) history.tell(member)
-  history.work(1, history.rows[0]!.owners)
+  history.enableBlocks()
+  for (const member of history.members) history.syncTopology(member)
+  history.work(1, history.partitionConfigs[0]!.owners)
   return history
 }
 
@@ -93,11 +96,11 @@ export const blockHistories: Record<string, (modules?: StrongModules) => void> =
   'a block is answered before it is synced'(modules) {
     const history = withBlocks({ modules, durability: 'machine' })
     const { storage } = history.member(2)
-    storage.isQuick = false
+    storage.syncsImmediately = false
     history.write(1)
     history.work(5, [1, 2])
     history.restartMachine(2, 0)
-    storage.isQuick = true
+    storage.syncsImmediately = true
     history.appoint(2)
     history.work(300, [2, 3])
   },

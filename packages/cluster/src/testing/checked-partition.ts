@@ -1,7 +1,7 @@
 import type { MemberNumber } from '../port/identity.js'
-import { ownersSinceSettled, type Row } from '../port/row.js'
+import { activeReplicas, type PartitionConfig } from '../port/partition-config.js'
 import type { Entry } from '../strong/journal/entry.js'
-import type { StrongAnswer } from '../strong/journal/strong-parts.js'
+import type { CommitOutcome } from '../strong/journal/strong-parts.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
 import type { Member, StrongModules } from './strong-cluster.js'
 
@@ -22,7 +22,7 @@ interface Operation {
   readonly isLate: () => boolean
 }
 
-interface Committed {
+interface CommittedEntry {
   readonly term: number
   readonly time: number
   /** By key. */
@@ -32,16 +32,16 @@ interface Committed {
 /** A strong partition as the topology and clients see it. All that clients and nodes see must fit together. */
 export class CheckedPartition {
   readonly number: number
-  rows: Row[]
+  partitionConfigs: PartitionConfig[]
   learners: readonly MemberNumber[] = []
   answered = 0
   /** The records of all owners were damaged, and that was reported. Nothing is promised about them any more. */
-  #isForfeit = false
-  readonly #mayOwnNext: StrongModules['mayOwnNext']
+  #isUncheckable = false
+  readonly #isValidNextReplicaSet: StrongModules['isValidNextReplicaSet']
   readonly #open = new Map<number, Operation>()
   /** Leaders of these terms have given up the entries after `end`. A learner may still apply them. */
   readonly #losses: { readonly term: number; readonly end: number }[] = []
-  readonly #committed: (Committed | undefined)[] = []
+  readonly #committed: (CommittedEntry | undefined)[] = []
   /** Of the newest entry that was ever committed, also if it was lost. */
   #time = 0
   /** The newest entry about a key that a client has seen. */
@@ -53,30 +53,33 @@ export class CheckedPartition {
   /** Operations that ran before an earlier one of the same node, which was told to run elsewhere. */
   readonly #overtaking = new Set<number>()
 
-  constructor(number: number, owners: readonly MemberNumber[], { mayOwnNext }: StrongModules) {
+  constructor(number: number, owners: readonly MemberNumber[], { isValidNextReplicaSet }: StrongModules) {
     this.number = number
-    this.rows = [{ term: 1, leader: owners[0]!, owners, settled: false }]
-    this.#mayOwnNext = mayOwnNext
+    this.partitionConfigs = [{ term: 1, leader: owners[0]!, owners, settled: false }]
+    this.#isValidNextReplicaSet = isValidNextReplicaSet
   }
 
   // The topology
 
   /** The next row, if the owners may change so. */
-  addRow(leader: MemberNumber, owners: readonly MemberNumber[]): void {
-    if (!this.#mayOwnNext(this.rows, owners)) return
-    this.rows = [...this.rows, { term: this.rows.at(-1)!.term + 1, leader, owners, settled: false }]
+  addConfig(leader: MemberNumber, owners: readonly MemberNumber[]): void {
+    if (!this.#isValidNextReplicaSet(this.partitionConfigs, owners)) return
+    this.partitionConfigs = [
+      ...this.partitionConfigs,
+      { term: this.partitionConfigs.at(-1)!.term + 1, leader, owners, settled: false },
+    ]
   }
 
   settle(term: number): void {
-    const last = this.rows.at(-1)!
-    if (last.term === term) this.rows = [...this.rows.slice(0, -1), { ...last, settled: true }]
+    const last = this.partitionConfigs.at(-1)!
+    if (last.term === term) this.partitionConfigs = [...this.partitionConfigs.slice(0, -1), { ...last, settled: true }]
   }
 
   /** The leader of the last row lacks what another owner has. */
   replaceUnfit(term: number, better: MemberNumber): void {
-    if (this.rows.at(-1)!.term !== term) return
-    const { owners } = this.rows.findLast((row) => row.owners.includes(better))!
-    this.addRow(better, owners)
+    if (this.partitionConfigs.at(-1)!.term !== term) return
+    const { owners } = this.partitionConfigs.findLast((partitionConfig) => partitionConfig.owners.includes(better))!
+    this.addConfig(better, owners)
   }
 
   // Clients
@@ -100,11 +103,11 @@ export class CheckedPartition {
     for (const id of this.#open.keys()) if (isForgotten(id)) this.#open.delete(id)
   }
 
-  onAnswer(id: number, answer: StrongAnswer): void {
+  onAnswer(id: number, answer: CommitOutcome): void {
     const operation = this.#open.get(id)
     if (operation === undefined) throw new Violation(`operation ${id} was answered twice`)
     this.#open.delete(id)
-    if (this.#isForfeit) {
+    if (this.#isUncheckable) {
       if (answer === 'ok') this.answered++
       return
     }
@@ -158,7 +161,7 @@ export class CheckedPartition {
   // What owners apply
 
   checkApplied(member: MemberNumber, number: number, entry: Entry): void {
-    if (this.#isForfeit || this.#losses.some(({ term, end }) => number > end && entry.term < term)) return
+    if (this.#isUncheckable || this.#losses.some(({ term, end }) => number > end && entry.term < term)) return
     const known = this.#committed[number]
     if (known !== undefined) {
       if (!this.#isCommitted(number, entry))
@@ -183,27 +186,27 @@ export class CheckedPartition {
 
   /** Some loss has been reported. */
   get hasLosses(): boolean {
-    return this.#isForfeit || this.#losses.length > 0
+    return this.#isUncheckable || this.#losses.length > 0
   }
 
   onKnownLoss(members: readonly Member[], why: 'overwritten' | 'damaged'): void {
-    if (this.#isForfeit) return
+    if (this.#isUncheckable) return
     if (why === 'overwritten') {
       if (this.#losses.length === 0 && !members.some(wasDamaged))
         throw new Violation('a loss is reported without a cause')
       return
     }
     if (!members.some(wasDamaged)) throw new Violation('damage is reported without a cause')
-    this.#isForfeit = true
+    this.#isUncheckable = true
     this.#committed.length = 0
   }
 
   /** A new leader says that writes after `end` may be lost. That is true only if no owner has them. */
   onLoss(members: readonly Member[], leader: MemberNumber, after: number): void {
-    if (this.#isForfeit) return
+    if (this.#isUncheckable) return
     const storedBy = ({ storage }: Member) => [...storage.stored()].find(({ partition }) => partition === this.number)
     const { state, journal } = storedBy(members[leader - 1]!)!
-    const term = state.promised
+    const term = state.promisedTerm
     const { base } = journal
     const baseTerm = journal.termAt(base)!
     const isDamaged = members.some(wasDamaged)
@@ -213,7 +216,7 @@ export class CheckedPartition {
     let end = after
     while (journal.entry(end)?.writes.length === 0 && !this.#isCommitted(end, journal.entry(end)!)) end--
     this.#losses.push({ term, end: after })
-    const owners = ownersSinceSettled(this.rows, term)
+    const owners = activeReplicas(this.partitionConfigs, term)
     for (const member of members) {
       const { number } = member
       const stored = storedBy(member)
@@ -224,7 +227,7 @@ export class CheckedPartition {
         throw new Violation(`entry ${end + 1} was given up, but member ${number} has it`)
     }
     // Damage may take entries of any term. A journal without them may have others in their places.
-    const isOther = (each: Committed | undefined, number: number) =>
+    const isOther = (each: CommittedEntry | undefined, number: number) =>
       number > base && number <= end && each !== undefined && each.term !== journal.termAt(number)
     const other = isDamaged ? this.#committed.findIndex(isOther) : -1
     const kept = other === -1 ? end : other - 1
@@ -254,7 +257,7 @@ export class CheckedPartition {
   }
 
   /** Whether the member has applied all entries that are known to be committed, except perhaps the last. */
-  isLevel({ node }: Member): boolean {
+  isCaughtUp({ node }: Member): boolean {
     return (node.status(this.number)?.applied ?? 0) >= this.#committed.length - 2
   }
 }

@@ -40,10 +40,10 @@ export const doubleFaults: Record<string, DoubleFault> = {
     bugs: {
       'a start joins the chunks on both sides of a gap': backlog('chain?.last.number !== before.number', '!chain'),
       'only the unreadable chunk is dropped': backlog(
-        'this.#dropChunks(owner.partition, index + 1);',
-        'befores.splice(index, 1); places.splice(index, 1);',
+        'this.#dropChunks(replica.partition, index + 1);',
+        'prevIndexes.splice(index, 1); offsets.splice(index, 1);',
       ),
-      'an unreadable chunk is offered again': backlog('owner.partition, index + 1', 'owner.partition, index'),
+      'an unreadable chunk is offered again': backlog('replica.partition, index + 1', 'replica.partition, index'),
     },
   },
 }

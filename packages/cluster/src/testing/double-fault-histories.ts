@@ -17,11 +17,11 @@ export function runClockJumps(seed: number, modules?: StrongModules): void {
   const random = new SeededRandom(seed)
   const { rates, owners } = replicasOf(random.pick([1, 3, 5]))
   const history = new StrongHistory({ modules, rates, owners })
-  if (random.chance(0.5)) history.beginBlocks()
+  if (random.chance(0.5)) history.enableBlocks()
   const { members } = history
   for (let round = 0; round < 5; round++) {
-    const { leader } = history.rows.at(-1)!
-    for (const { storage } of members) storage.isQuick = false
+    const { leader } = history.partitionConfigs.at(-1)!
+    for (const { storage } of members) storage.syncsImmediately = false
     for (let jump = 0; jump < 2; jump++) {
       // A partition keeps the time of an earlier round, so each round jumps further.
       const byMs = random.pick([6000, 60_000]) * 4 ** round
@@ -31,12 +31,12 @@ export function runClockJumps(seed: number, modules?: StrongModules): void {
         history.work(random.below(4), owners)
       }
     }
-    for (const { storage } of members) if (random.chance(0.8)) storage.becomeSynced()
+    for (const { storage } of members) if (random.chance(0.8)) storage.completeSync()
     history.work(random.below(6), owners)
     for (const member of members) {
       member.backMs = 0
       history.restartMachine(member.number, 0)
-      member.storage.isQuick = true
+      member.storage.syncsImmediately = true
     }
     history.appoint(random.pick(owners))
     expectWritable(history)
@@ -48,8 +48,8 @@ function expectWritable(history: StrongHistory): void {
   const numbers = members.map(({ number }) => number)
   for (let ms = 0; history.answered === answered; ms += 10) {
     if (ms > 2000) throw new Violation('no write is acknowledged')
-    for (const member of members) history.tell(member)
-    history.write(history.rows.at(-1)!.leader)
+    for (const member of members) history.syncTopology(member)
+    history.write(history.partitionConfigs.at(-1)!.leader)
     history.work(10, numbers)
   }
 }
@@ -62,7 +62,7 @@ export function runOverlappingDamage(seed: number, modules?: StrongModules): voi
   const random = new SeededRandom(seed)
   const { rates, owners } = replicasOf(random.pick([3, 3, 5]))
   const history = new RepairHistory({ modules, rates, owners, scannedPerTurn: random.pick([4, 1000]) })
-  if (random.chance(0.5)) history.beginBlocks()
+  if (random.chance(0.5)) history.enableBlocks()
   const holders = Array.from({ length: healedKeys.length / 10 }, () => random.pick(owners))
   const intactAt = healedKeys.map((_, i) => holders[Math.floor(i / 10)]!)
 
@@ -72,7 +72,7 @@ export function runOverlappingDamage(seed: number, modules?: StrongModules): voi
     for (let more = random.below(20); more > 0 && (intactAt[first - 1] ?? member) !== member; more--) first--
     for (let more = random.below(20); more > 0 && (intactAt[last + 1] ?? member) !== member; more--) last++
     const keys = healedKeys.slice(first, last + 1).flatMap((key) => [key, `${key}-deleted`])
-    history.member(member).store.rotBlock(keys.map((key) => history.partition.keyOf(key)))
+    history.member(member).store.corruptBlock(keys.map((key) => history.partition.keyOf(key)))
     history.damage(member)
   }
 
@@ -106,7 +106,7 @@ export function runBacklogGaps(seed: number, modules?: StrongModules): void {
     messageBytes: random.pick([500, 2000]),
     scannedPerTurn: 1000,
   })
-  if (random.chance(0.5)) history.beginBlocks()
+  if (random.chance(0.5)) history.enableBlocks()
   const absent = owners.slice(-(owners.length >> 1))
   const present = owners.filter((member) => !absent.includes(member))
   const write = (count: number): void => {

@@ -16,13 +16,13 @@ export class HealingHistory extends StrongHistory {
     super({ owners: [1, 2, 3], scannedPerTurn: 1, ...options })
     for (const { node } of this.members) node.raiseVersion()
     for (const key of healedKeys) this.write(1, key)
-    this.work(100, this.rows[0]!.owners)
+    this.work(100, this.partitionConfigs[0]!.owners)
   }
 
   /** The member finds that it cannot read these keys, which may be deleted ones. */
   damage(number: MemberNumber, ...keys: string[]): void {
     const { store } = this.member(number)
-    for (const key of keys) store.rotKey(this.partition.keyOf(key))
+    for (const key of keys) store.corruptKey(this.partition.keyOf(key))
     store.scrub()
     this.turn(number)
   }
@@ -50,19 +50,19 @@ export class HealingHistory extends StrongHistory {
     if (!healedKeys.every((key) => records[key]?.startsWith(key))) throw new Violation('a record is lost, or old')
     for (const { number, node, store } of this.members) {
       if (node.damagedPartitions > 0) throw new Violation(`member ${number} does not heal`)
-      if (!isDeepStrictEqual(store.contents(1), this.rows[0]!.owners.includes(number) ? records : {}))
+      if (!isDeepStrictEqual(store.contents(1), this.partitionConfigs[0]!.owners.includes(number) ? records : {}))
         throw new Violation(`member ${number} has wrong records`)
     }
   }
 }
 
 const healing = inFile('healing.js')
-const following = inFile('following.js')
+const followerRole = inFile('follower-role.js')
 
 /** Each bug breaks rule 38 of docs/cluster/strong.md, and its steps show that. */
 const cases: Record<string, readonly [StrongBug, (history: HealingHistory) => void]> = {
   'a deleted key that damage has brought back stays': [
-    inFile('store-pass.js')('kept !== undefined && isWithin(', 'kept !== undefined || kept && isWithin('),
+    inFile('store-pass.js')('retainedKeys !== undefined &&', 'retainedKeys !== undefined || retainedKeys &&'),
     (history) => history.damage(3, 'key150-deleted'),
   ],
   'the first key of a damaged block counts as sound': [
@@ -70,34 +70,34 @@ const cases: Record<string, readonly [StrongBug, (history: HealingHistory) => vo
     (history) => history.damage(3, 'key150', 'key152'),
   ],
   'a second damage hides the first': [
-    healing('this.#learning.size > 0 ?', 'false ?'),
+    healing('this.#recovering.size > 0 ?', 'false ?'),
     (history) => {
       history.damage(3, 'key120')
       history.damage(3, 'key180')
     },
   ],
   'a copy that differs keeps the records besides a damaged block': [
-    healing('owner.soundKeys = undefined;', ''),
+    healing('replica.intactKeys = undefined;', ''),
     (history) => {
       history.damage(3, 'key120')
       findDifference(history)
     },
   ],
   'a difference is forgotten if it is found while the store removes damage': [
-    healing('this.#otherwiseSound.delete(owner);', ''),
+    healing('this.#otherwiseIntact.delete(replica);', ''),
     (history) => {
       const { storage, store } = history.member(3)
-      storage.isQuick = false
+      storage.syncsImmediately = false
       history.damage(3, 'key120')
       findDifference(history)
-      storage.isQuick = true
-      store.becomeSynced()
+      storage.syncsImmediately = true
+      store.completeSync()
     },
   ],
   'sound records are noted before the others are erased': [
-    following(
-      'this.erase(owner, soundKeys, resume);',
-      'this.erase(owner, soundKeys, resume); this.#data.setResume(owner, resume);',
+    followerRole(
+      'this.deleteRecords(replica, intactKeys, resume);',
+      'this.deleteRecords(replica, intactKeys, resume); this.#data.setResume(replica, resume);',
     ),
     (history) => {
       history.damage(3, 'key150-deleted')
@@ -106,7 +106,7 @@ const cases: Record<string, readonly [StrongBug, (history: HealingHistory) => vo
     },
   ],
   'sound records count as having entries that were not applied': [
-    following('added: commit', 'added: journal.last'),
+    followerRole('added: commit', 'added: journal.last'),
     (history) => {
       history.write(1, 'key110')
       history.run(1)
@@ -114,15 +114,15 @@ const cases: Record<string, readonly [StrongBug, (history: HealingHistory) => vo
     },
   ],
   'an owner that is dropped keeps its sound records': [
-    following('owner.journal.last === 0 ? owner.soundKeys', 'true ? owner.soundKeys'),
+    followerRole('replica.journal.last === 0 ? replica.intactKeys', 'true ? replica.intactKeys'),
     (history) => {
       history.appoint(1, [1, 2, 3, 4])
-      history.tell(history.member(4))
+      history.syncTopology(history.member(4))
       history.run(300)
       history.appoint(1, [1, 2, 3])
       history.run(50, [1, 2, 3])
       history.damage(4, 'key150')
-      history.tell(history.member(4))
+      history.syncTopology(history.member(4))
     },
   ],
 }

@@ -18,7 +18,10 @@ export const clockJumpBugs = {
 /** Deliberate bugs in the handling of gray failures. The simulator must find each. */
 export const healthBugs = {
   'an unfit node counts as a spare': inFile('cluster-overview.js')('isFit(alive.fitness, number)', 'true'),
-  'a warming node gets its partitions back': inFile('row-policy.js')('fitness?.isWarming(to) !== true', 'true'),
+  'a warming node gets its partitions back': inFile('partition-config-policy.js')(
+    'fitness?.isWarming(to) !== true',
+    'true',
+  ),
   'a starting node believes its clock': inFile('clock-comparison.js')(
     'this.#fallBack(topology, readings, nowMs)',
     'clock.trust()',

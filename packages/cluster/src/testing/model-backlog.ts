@@ -1,5 +1,5 @@
 import { StoreError } from '../store/store-error.js'
-import type { Chunk } from '../strong/journal/backlog-format.js'
+import type { BacklogChunk } from '../strong/journal/backlog-format.js'
 import type { BacklogStorage, StoredChunk } from '../strong/journal/backlog-storage.js'
 
 /** A backlog in memory. Each entry counts as one byte, and a sync takes two calls. */
@@ -7,13 +7,15 @@ export class ModelBacklog implements BacklogStorage {
   bytesMax: number = Number.POSITIVE_INFINITY
   /** Reads and writes throw. */
   isFailing = false
-  readonly #chunks = new Map<number, Chunk>()
-  readonly #damagedPlaces = new Set<number>()
+  readonly #chunks = new Map<number, BacklogChunk>()
+  readonly #damagedOffsets = new Set<number>()
   #end = 0
   #syncedEnd = 0
 
   stored(): StoredChunk[] {
-    return [...this.#chunks].flatMap(([place, chunk]) => (this.#damagedPlaces.has(place) ? [] : { ...chunk, place }))
+    return [...this.#chunks].flatMap(([offset, chunk]) =>
+      this.#damagedOffsets.has(offset) ? [] : { ...chunk, offset },
+    )
   }
 
   open(): boolean {
@@ -21,21 +23,22 @@ export class ModelBacklog implements BacklogStorage {
     return true
   }
 
-  append(chunk: Chunk): number {
+  append(chunk: BacklogChunk): number {
     this.#chunks.set(this.#end, chunk)
     return this.#end++
   }
 
-  read(place: number): Chunk {
+  read(offset: number): BacklogChunk {
     this.open()
-    if (this.#damagedPlaces.has(place)) throw new StoreError('CASKADE_CORRUPTION', `the chunk at ${place} is damaged`)
-    return this.#chunks.get(place)!
+    if (this.#damagedOffsets.has(offset))
+      throw new StoreError('CASKADE_CORRUPTION', `the chunk at ${offset} is damaged`)
+    return this.#chunks.get(offset)!
   }
 
   /** Damages the chunk at this position, from 0 to 1. As in `LogBacklog`, reading it throws, and a start leaves it out. */
   damage(at: number): void {
-    const place = [...this.#chunks.keys()][Math.floor(at * this.#chunks.size)]
-    if (place !== undefined) this.#damagedPlaces.add(place)
+    const offset = [...this.#chunks.keys()][Math.floor(at * this.#chunks.size)]
+    if (offset !== undefined) this.#damagedOffsets.add(offset)
   }
 
   sync(): boolean {
@@ -50,7 +53,7 @@ export class ModelBacklog implements BacklogStorage {
   }
 
   dropBefore(end: number): void {
-    for (const place of this.#chunks.keys()) if (place < end) this.#chunks.delete(place)
+    for (const offset of this.#chunks.keys()) if (offset < end) this.#chunks.delete(offset)
   }
 
   clear(): void {
@@ -61,7 +64,7 @@ export class ModelBacklog implements BacklogStorage {
     return [...this.#chunks.values()].reduce((sum, { entries }) => sum + entries.length, 0)
   }
 
-  hasRoom(): boolean {
+  hasFreeSpace(): boolean {
     return this.bytes < this.bytesMax
   }
 }

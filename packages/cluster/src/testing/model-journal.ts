@@ -20,13 +20,13 @@ import { journalVersions } from '../strong/journal/journal-format.js'
 import { JournalReplay } from '../strong/journal/journal-replay.js'
 import type {
   JournalStorage,
-  KeepResult,
   PartitionState,
   RecordReader,
+  SaveResult,
   StoredPartition,
   StrongStore,
 } from '../strong/journal/journal-storage.js'
-import { noteStoreLoss, type StoreLoss } from '../strong/journal/store-loss.js'
+import { recordStoreLoss, type StoreLoss } from '../strong/journal/store-loss.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { ModelBacklog } from './model-backlog.js'
@@ -37,7 +37,7 @@ const damaged = { isDamaged: true } as const
 type Change =
   | typeof damaged
   | { readonly reserved: number }
-  | { readonly noted: number }
+  | { readonly timeFloorMs: number }
   | { readonly partition: number; readonly state: PartitionState }
   | { readonly partition: number; readonly before: EntryId; readonly entry: Entry; readonly commit: number | undefined }
 
@@ -54,8 +54,8 @@ function* entriesOf(bytes: Uint8Array, start: number, end: number) {
 export class ModelJournalStorage implements JournalStorage {
   syncedLsn = 0
   committedLsn = 0
-  /** Whether `sync` takes effect at once. Otherwise `becomeSynced` does it, and later writes need another sync. */
-  isQuick = true
+  /** Whether `sync` takes effect at once. Otherwise `completeSync` does it, and later writes need another sync. */
+  syncsImmediately = true
   /** The disk takes no more writes. */
   isFull = false
   wasDamaged = false
@@ -66,12 +66,12 @@ export class ModelJournalStorage implements JournalStorage {
   #changes: Change[] = []
   #begin = 0
   /** When the machine went down last. */
-  #downLsn = 0
+  #powerLossLsn = 0
   #recoveredLsn = 0
-  #hasNoted = false
+  #hasTimeFloor = false
 
-  get wentDown(): boolean {
-    return this.#downLsn > this.#recoveredLsn
+  get hadPowerLoss(): boolean {
+    return this.#powerLossLsn > this.#recoveredLsn
   }
 
   raiseVersion(version: number = journalVersions.blocks): void {
@@ -80,18 +80,18 @@ export class ModelJournalStorage implements JournalStorage {
   }
 
   /** Between two processes: as `LogJournal.compare`. It also works on a full disk, as a start waits for space. */
-  noteStoreLoss(loss: StoreLoss): void {
+  recordStoreLoss(loss: StoreLoss): void {
     const { isFull } = this
-    this.endProcess()
+    this.crashProcess()
     if (this.isDamaged) return
     this.isFull = false
-    noteStoreLoss(this, [...this.stored()], loss)
+    recordStoreLoss(this, [...this.stored()], loss)
     this.isFull = isFull
     this.sync()
-    this.becomeSynced()
+    this.completeSync()
   }
 
-  noteRecovered(): void {
+  markRecovered(): void {
     this.#recoveredLsn = this.lsn
   }
 
@@ -116,18 +116,18 @@ export class ModelJournalStorage implements JournalStorage {
     this.#add({ reserved: time })
   }
 
-  get notedMs(): number {
-    return this.#hasNoted ? (this.#changes.findLast((change) => 'noted' in change)?.noted ?? 0) : 0
+  get timeFloorMs(): number {
+    return this.#hasTimeFloor ? (this.#changes.findLast((change) => 'timeFloorMs' in change)?.timeFloorMs ?? 0) : 0
   }
 
-  note(timeMs: number): void {
-    this.#add({ noted: timeMs })
-    this.#hasNoted = true
+  saveTimeFloor(timeMs: number): void {
+    this.#add({ timeFloorMs: timeMs })
+    this.#hasTimeFloor = true
   }
 
-  renew(): void {
+  rewriteMetadata(): void {
     this.reserve(this.reservedTime)
-    if (this.notedMs > 0) this.note(this.notedMs)
+    if (this.timeFloorMs > 0) this.saveTimeFloor(this.timeFloorMs)
   }
 
   save(partition: number, state: PartitionState): void {
@@ -146,8 +146,8 @@ export class ModelJournalStorage implements JournalStorage {
     return lsn
   }
 
-  placeAfter(place: number): number {
-    return place + 1
+  offsetAfter(offset: number): number {
+    return offset + 1
   }
 
   #add(change: Change): void {
@@ -159,10 +159,10 @@ export class ModelJournalStorage implements JournalStorage {
     if (this.isFull) throw new StoreError('CASKADE_DISK_FULL', 'the disk is full')
   }
 
-  read(place: number): Entry {
-    const change = this.#changes[place - this.#begin]
-    if (change === damaged) throw new StoreError('CASKADE_CORRUPTION', `the entry at ${place} is damaged`)
-    if (change === undefined || !('entry' in change)) throw new Error(`there is no entry at ${place}`)
+  read(offset: number): Entry {
+    const change = this.#changes[offset - this.#begin]
+    if (change === damaged) throw new StoreError('CASKADE_CORRUPTION', `the entry at ${offset} is damaged`)
+    if (change === undefined || !('entry' in change)) throw new Error(`there is no entry at ${offset}`)
     return change.entry
   }
 
@@ -171,7 +171,7 @@ export class ModelJournalStorage implements JournalStorage {
   }
 
   /** What was not committed is gone. */
-  endProcess(): void {
+  crashProcess(): void {
     this.#changes.length = Math.min(this.lsn, this.committedLsn) - this.#begin
     this.committedLsn = this.lsn
     if (this.#recoveredLsn > this.lsn) this.#recoveredLsn = 0
@@ -180,15 +180,15 @@ export class ModelJournalStorage implements JournalStorage {
   sync(): void {
     this.commit()
     this.#syncing = this.lsn
-    if (this.isQuick) this.becomeSynced()
+    if (this.syncsImmediately) this.completeSync()
   }
 
-  /** `becomeSynced` would have an effect. */
+  /** `completeSync` would have an effect. */
   get isSyncing(): boolean {
     return this.#syncing > this.syncedLsn
   }
 
-  becomeSynced(): void {
+  completeSync(): void {
     this.syncedLsn = Math.max(this.syncedLsn, this.#syncing)
   }
 
@@ -196,22 +196,22 @@ export class ModelJournalStorage implements JournalStorage {
     this.commit()
   }
 
-  forget(place: number): number {
-    this.#changes.splice(0, place - this.#begin)
-    this.#begin = Math.max(this.#begin, place)
+  trimBefore(offset: number): number {
+    this.#changes.splice(0, offset - this.#begin)
+    this.#begin = Math.max(this.#begin, offset)
     return this.#begin
   }
 
   /** The end of the machine: `kept` says how much of what is not synced remains, from 0 to 1. */
   crash(kept: number): void {
-    this.endProcess()
+    this.crashProcess()
     this.backlog.crash()
     const end = this.syncedLsn + Math.round((this.lsn - this.syncedLsn) * kept)
     this.#changes.length = end - this.#begin
     this.committedLsn = end
     this.syncedLsn = end
     this.#syncing = end
-    this.#downLsn = end
+    this.#powerLossLsn = end
     this.#recoveredLsn = 0
   }
 
@@ -221,14 +221,14 @@ export class ModelJournalStorage implements JournalStorage {
 
   /** So many changes become unreadable, from this part of all on. Begin a new process then. */
   damage(from: number, count: number): void {
-    this.endProcess()
+    this.crashProcess()
     const first = Math.floor(this.#changes.length * from)
     this.#changes.fill(damaged, first, first + count)
     this.wasDamaged = true
   }
 
   /** The committed change at this part of all, from 0 to 1, becomes unreadable while the node runs. */
-  rot(at: number): void {
+  corrupt(at: number): void {
     const count = this.committedLsn - this.#begin
     if (count <= 0) return
     this.#changes[Math.floor(count * at)] = damaged
@@ -247,17 +247,17 @@ export class ModelJournalStorage implements JournalStorage {
   }
 }
 
-interface Stored {
+interface StoredRecord {
   readonly value: Uint8Array
   readonly expiresAt: number
   readonly tag: number
   readonly version: number
 }
 
-interface Done {
+interface UndoRecord {
   readonly key: string
-  readonly before: Stored | undefined
-  readonly wasRotten: boolean
+  readonly before: StoredRecord | undefined
+  readonly wasCorrupt: boolean
   /** The journal had so much when this was written. */
   readonly journalLsn: number
 }
@@ -274,10 +274,10 @@ const isRestoreKey = (key: Uint8Array, start: number, end: number) =>
  */
 export class ModelStrongStore implements StrongStore {
   readonly #storage: ModelJournalStorage
-  readonly #records = new Map<string, Stored>()
+  readonly #records = new Map<string, StoredRecord>()
   readonly #lender = new Lender()
   /** What the end of the machine may undo. */
-  #undo: Done[] = []
+  #undo: UndoRecord[] = []
   #syncing = 0
   durableTicket = 0
   damage: string | undefined
@@ -287,9 +287,9 @@ export class ModelStrongStore implements StrongStore {
   /** Records or earlier versions of them were damaged once. */
   wasDamaged = false
   /** Keys whose records cannot be read. */
-  readonly #rotten = new Set<string>()
+  readonly #corruptKeys = new Set<string>()
   /** The first and last keys of the damaged blocks. */
-  #rottenBlocks: { readonly gte: string; readonly lte: string }[] = []
+  #corruptBlocks: { readonly gte: string; readonly lte: string }[] = []
   /** Ends the `discardDamaged` that is under way. */
   #endDiscarding: (() => void) | undefined
   /** The checkpoints of `keep`: for each, the values by key. */
@@ -352,74 +352,74 @@ export class ModelStrongStore implements StrongStore {
     return { ...record, bytes: this.#lender.lend(record.bytes) }
   }
 
-  #read(key: string): Stored | undefined {
-    if (!this.#rotten.has(key)) return this.#records.get(key)
+  #read(key: string): StoredRecord | undefined {
+    if (!this.#corruptKeys.has(key)) return this.#records.get(key)
     this.damage = `the record ${key}`
     throw new StoreError('CASKADE_CORRUPTION', `${this.damage} is damaged`)
   }
 
   /** The record at this part of all, from 0 to 1, becomes unreadable. Later writes hide that. */
-  rot(at: number): void {
+  corrupt(at: number): void {
     const key = [...this.#records.keys()][Math.floor(at * this.#records.size)]
     if (key === undefined) return
-    this.#rotten.add(key)
+    this.#corruptKeys.add(key)
     this.wasDamaged = true
   }
 
-  get isRotten(): boolean {
-    return this.#rotten.size > 0
+  get isCorrupt(): boolean {
+    return this.#corruptKeys.size > 0
   }
 
   /** A check of all checksums. */
   scrub(): void {
-    if (this.#rotten.size > 0) this.damage ??= 'a record'
+    if (this.#corruptKeys.size > 0) this.damage ??= 'a record'
   }
 
   /** If the key has no record, its deletion becomes unreadable. Without that, an older record shows. */
-  rotKey(key: Uint8Array): void {
-    this.#rotten.add(textOf(key))
+  corruptKey(key: Uint8Array): void {
+    this.#corruptKeys.add(textOf(key))
     this.wasDamaged = true
   }
 
   /** Damages a table block with these sorted keys. `discardDamaged` reports it as one range. */
-  rotBlock(keys: readonly Uint8Array[]): void {
-    for (const key of keys) this.rotKey(key)
-    this.#rottenBlocks.push({ gte: textOf(keys[0]!), lte: textOf(keys.at(-1)!) })
+  corruptBlock(keys: readonly Uint8Array[]): void {
+    for (const key of keys) this.corruptKey(key)
+    this.#corruptBlocks.push({ gte: textOf(keys[0]!), lte: textOf(keys.at(-1)!) })
   }
 
   discardDamaged(checksAll: boolean, done: (lost: LostKeys | undefined) => void): void {
     this.#endDiscarding = () => {
-      const blocks = this.#rottenBlocks
-      const single = [...this.#rotten].filter((key) => !blocks.some(({ gte, lte }) => gte <= key && key <= lte))
+      const blocks = this.#corruptBlocks
+      const single = [...this.#corruptKeys].filter((key) => !blocks.some(({ gte, lte }) => gte <= key && key <= lte))
       const ranges = [...blocks, ...single.map((key) => ({ gte: key, lte: key }))]
         .sort((a, b) => (a.gte < b.gte ? -1 : 1))
         .map(({ gte, lte }) => ({ gte: Buffer.from(gte, 'latin1'), lte: Buffer.from(lte, 'latin1') }))
       this.#discard()
       done(checksAll || ranges.length === 0 ? undefined : { gte: ranges[0]!.gte, lte: ranges.at(-1)!.lte, ranges })
     }
-    if (this.#storage.isQuick) this.#endDiscarding()
+    if (this.#storage.syncsImmediately) this.#endDiscarding()
   }
 
-  keep(_wallMs: number, done: (result: KeepResult) => void): void {
+  keep(_wallMs: number, done: (result: SaveResult) => void): void {
     const values = new Map(Array.from(this.#records, ([key, { value }]) => [key, value]))
     this.#endKeeping = () => {
       this.#endKeeping = undefined
       const failure = this.#storage.isFull ? 'the disk is full' : this.keepFailure
       done(failure === undefined ? { directory: `lost/records-${this.checkpoints.push(values)}` } : { failure })
     }
-    if (this.#storage.isQuick) this.#endKeeping()
+    if (this.#storage.syncsImmediately) this.#endKeeping()
   }
 
   /** Between two processes: as `repairStore`, and the next start. */
   repair(): void {
-    if (this.#rotten.size === 0) return
+    if (this.#corruptKeys.size === 0) return
     this.#discard()
-    this.#storage.noteStoreLoss('records')
+    this.#storage.recordStoreLoss('records')
   }
 
   /** Every other damaged record is gone. In place of the others, older ones show. */
   #discard(): void {
-    for (const [i, key] of [...this.#rotten].entries()) {
+    for (const [i, key] of [...this.#corruptKeys].entries()) {
       const stored = this.#records.get(key)
       const isGone = stored !== undefined && (stored.tag >= valueTag.derived || (i + this.ticket) % 2 === 0)
       this.#replace(
@@ -427,13 +427,13 @@ export class ModelStrongStore implements StrongStore {
         isGone ? undefined : { expiresAt: 0, tag: 0, ...stored, value: Buffer.from('an old value'), version: 1 },
       )
     }
-    this.#rotten.clear()
-    this.#rottenBlocks = []
+    this.#corruptKeys.clear()
+    this.#corruptBlocks = []
     this.#endDiscarding = undefined
     this.damage = undefined
   }
 
-  endProcess(): void {
+  crashProcess(): void {
     this.#endDiscarding = undefined
     this.#endKeeping = undefined
     this.damage = undefined
@@ -441,9 +441,9 @@ export class ModelStrongStore implements StrongStore {
 
   /** Between two processes: the store alone loses what was not synced, but for this part of it. */
   loseTail(kept: number): void {
-    this.#storage.endProcess()
+    this.#storage.crashProcess()
     this.crash(kept)
-    this.#storage.noteStoreLoss('tail')
+    this.#storage.recordStoreLoss('tail')
   }
 
   apply(partition: number, number: number, entry: Entry): void {
@@ -462,7 +462,7 @@ export class ModelStrongStore implements StrongStore {
 
   *#scan(options?: ScanOptions): Iterable<BorrowedEntry> {
     for (const record of rangeOf(this.#records, options)) {
-      if (this.#rotten.size > 0) this.#read(textOf(record.keyBytes))
+      if (this.#corruptKeys.size > 0) this.#read(textOf(record.keyBytes))
       // The few locks of a partition are read at once, before its first command.
       // Pages of the history and of listings have limits of their own.
       const isCounted = record.tag !== valueTag.hidden && options?.lte === undefined && options?.keysOnly === undefined
@@ -492,14 +492,14 @@ export class ModelStrongStore implements StrongStore {
     for (const key of [...this.#records.keys()]) if (key >= from && key < to) this.#set(key, undefined)
   }
 
-  #set(key: string, stored: Stored | undefined): void {
+  #set(key: string, stored: StoredRecord | undefined): void {
     this.#storage.checkSpace()
     const before = this.#records.get(key)
-    this.#undo.push({ key, before, wasRotten: this.#rotten.delete(key), journalLsn: this.#storage.lsn })
+    this.#undo.push({ key, before, wasCorrupt: this.#corruptKeys.delete(key), journalLsn: this.#storage.lsn })
     this.#replace(key, stored)
   }
 
-  #replace(key: string, stored: Stored | undefined): void {
+  #replace(key: string, stored: StoredRecord | undefined): void {
     if (stored === undefined) this.#records.delete(key)
     else this.#records.set(key, stored)
   }
@@ -508,7 +508,7 @@ export class ModelStrongStore implements StrongStore {
   sync(): void {
     this.#storage.sync()
     this.#syncing = this.ticket
-    if (this.#storage.isQuick) this.becomeSynced()
+    if (this.#storage.syncsImmediately) this.completeSync()
   }
 
   get isSyncing(): boolean {
@@ -516,8 +516,8 @@ export class ModelStrongStore implements StrongStore {
   }
 
   /** Records reach the disk after the journal. */
-  becomeSynced(): void {
-    this.#storage.becomeSynced()
+  completeSync(): void {
+    this.#storage.completeSync()
     this.#endKeeping?.()
     this.#endDiscarding?.()
     this.#undo.splice(0, this.#syncing - this.durableTicket)
@@ -528,10 +528,10 @@ export class ModelStrongStore implements StrongStore {
   crash(kept: number): void {
     const { lsn } = this.#storage
     const most = this.#undo.filter(({ journalLsn }) => journalLsn <= lsn).length
-    for (const { key, before, wasRotten } of this.#undo.splice(Math.round(most * kept)).reverse()) {
+    for (const { key, before, wasCorrupt } of this.#undo.splice(Math.round(most * kept)).reverse()) {
       this.#replace(key, before)
-      if (wasRotten) this.#rotten.add(key)
-      else this.#rotten.delete(key)
+      if (wasCorrupt) this.#corruptKeys.add(key)
+      else this.#corruptKeys.delete(key)
     }
     this.durableTicket = this.ticket
     this.#syncing = this.ticket
@@ -552,7 +552,7 @@ export class ModelStrongStore implements StrongStore {
   }
 }
 
-const borrowed = ({ value, expiresAt, tag, version }: Stored): BorrowedRecord => ({
+const borrowed = ({ value, expiresAt, tag, version }: StoredRecord): BorrowedRecord => ({
   bytes: value,
   valueStart: 0,
   valueEnd: value.length,
@@ -563,7 +563,7 @@ const borrowed = ({ value, expiresAt, tag, version }: Stored): BorrowedRecord =>
 })
 
 function* rangeOf(
-  records: ReadonlyMap<string, Stored>,
+  records: ReadonlyMap<string, StoredRecord>,
   { gt, after = gt, gte, lt, lte, prefix, reverse, limit = Number.POSITIVE_INFINITY }: ScanOptions = {},
 ): Iterable<BorrowedEntry> {
   const first = after === undefined ? '' : textOf(after)

@@ -10,21 +10,22 @@ export class RepairHistory extends HealingHistory {
   constructor(options: StrongHistoryOptions = {}) {
     super({ keptBytes: 20, checkpointBytes: 20, ...options })
     this.beginRepairs()
-    for (const member of this.members) this.tell(member)
+    for (const member of this.members) this.syncTopology(member)
     this.writeMany(80)
     this.run(200)
     this.sentBytes = 0
   }
 
   get leader(): MemberNumber {
-    return this.rows.at(-1)!.leader
+    return this.partitionConfigs.at(-1)!.leader
   }
 
   /** Dead members do not work. The others follow the topology, and a leader that has stepped down takes a new term. */
   override run(ms: number, members = this.members.map(({ number }) => number).filter((n) => !this.dead.has(n))): void {
     for (let i = 0; i < ms; i++) {
-      if (this.member(this.leader).node.hasLeft(1, this.rows.at(-1)!.term)) this.appoint(this.leader)
-      for (const number of members) this.tell(this.member(number))
+      if (this.member(this.leader).node.hasAbandonedTerm(1, this.partitionConfigs.at(-1)!.term))
+        this.appoint(this.leader)
+      for (const number of members) this.syncTopology(this.member(number))
       super.run(1, members)
     }
   }
@@ -60,20 +61,20 @@ const cases: Record<string, readonly [StrongBug, (history: RepairHistory) => voi
     },
   ],
   'a restart forgets the damaged ranges': [
-    inFile('owner-restore.js')('state.damagedRanges ?? noRanges', 'noRanges'),
+    inFile('replica-restore.js')('state.damagedRanges ?? noRanges', 'noRanges'),
     (history) => {
       history.damage(3, 'key150')
       history.start(history.member(3))
     },
   ],
   'a second damaged range replaces the first': [
-    inFile('healing.js')('unionOf(owner.unrepaired, ranges)', 'ranges'),
+    inFile('healing.js')('unionOf(replica.unrepaired, ranges)', 'ranges'),
     (history) => {
       for (const key of ['key120', 'key180']) history.damage(3, key)
     },
   ],
   'a repair undoes writes that its source has not applied': [
-    records('number <= owner.commit;', 'false;'),
+    records('number <= replica.commit;', 'false;'),
     (history) => {
       history.write(1, 'key150')
       history.run(5)
@@ -81,18 +82,18 @@ const cases: Record<string, readonly [StrongBug, (history: RepairHistory) => voi
     },
   ],
   'a repair counts before the store has synced it': [
-    repair('store.durableTicket < this.#saving.ticket', 'false'),
+    repair('store.durableTicket < this.#saving.lsn', 'false'),
     (history) => {
       const { storage } = history.member(3)
       history.damage(3, 'key150')
-      storage.isQuick = false
+      storage.syncsImmediately = false
       history.run(50)
       history.restartMachine(3, 1, 0)
-      storage.isQuick = true
+      storage.syncsImmediately = true
     },
   ],
   'a leader accepts a loss without asking a dead owner': [
-    repair('!replicas.isGivenUp(member)', '!replicas.isDead(member)'),
+    repair('!membership.isGivenUp(member)', '!membership.isDead(member)'),
     (history) => {
       history.dead.add(3)
       for (const member of [1, 2]) history.damage(member, 'key150')
@@ -101,7 +102,7 @@ const cases: Record<string, readonly [StrongBug, (history: RepairHistory) => voi
     },
   ],
   'a leader sends a snapshot with a damaged range': [
-    inFile('leading.js')('owner.damaged || owner.needsRepair', 'owner.damaged'),
+    inFile('leader-role.js')('replica.damaged || replica.needsRepair', 'replica.damaged'),
     (history) => {
       for (const { storage } of history.members) storage.backlog.bytesMax = 0
       history.dead.add(2)

@@ -1,7 +1,7 @@
 import { notLent, type PartitionStore } from '../strong/journal/command-view.js'
 import { WriteCursor, WriteListBuilder } from '../strong/journal/write-list.js'
 import { nameOf } from '../strong/transactions/fetched-records.js'
-import type { LargeJob, LargeRunner, Supply, Wants } from '../strong/transactions/large-run.js'
+import type { LargeJob, LargeRunner, RecordRequest, RecordResponse } from '../strong/transactions/large-run.js'
 import { type LargeRules, runLarge } from '../strong/transactions/large-store.js'
 
 export interface ReplayingOptions extends Pick<LargeRunner, 'keysOf'> {
@@ -12,7 +12,7 @@ export interface ReplayingOptions extends Pick<LargeRunner, 'keysOf'> {
   committed?(): void
 }
 
-const nameIn = ({ kind }: Wants, key: Uint8Array): string => `${kind} ${nameOf(key)}`
+const nameIn = ({ kind }: RecordRequest, key: Uint8Array): string => `${kind} ${nameOf(key)}`
 const stopped = Symbol('the run waits for records')
 
 /** Runs large commands in a simulation, which has one thread. Where a worker would wait, the run ends, and begins again later. */
@@ -24,21 +24,21 @@ export const replayingRunner = ({
   committed = () => {},
 }: ReplayingOptions): LargeRunner => ({
   keysOf,
-  begin(job, tell) {
+  begin(job, onEvent) {
     /** By key: its record as a list of writes. */
     const known = new Map<string, Uint8Array>()
     /** By range. */
-    const pages = new Map<string, Supply>()
+    const pages = new Map<string, RecordResponse>()
     const builder = new WriteListBuilder()
-    let missed: Wants | undefined
+    let missed: RecordRequest | undefined
     let isRunning = false
-    const fetch = (wants: Wants): Supply => {
-      const lists = wants.keys.map((key) => known.get(nameIn(wants, key)))
+    const fetch = (request: RecordRequest): RecordResponse => {
+      const lists = request.keys.map((key) => known.get(nameIn(request, key)))
       const count = lists.includes(undefined) ? lists.indexOf(undefined) : lists.length
-      const page = pages.get(JSON.stringify(wants.range))
-      if (wants.kind === 'listing' && page === undefined) missed ??= wants
-      if (wants.kind === 'pages' ? count === 0 : count < lists.length)
-        missed ??= { ...wants, keys: wants.keys.map((key) => Buffer.from(key)) }
+      const page = pages.get(JSON.stringify(request.range))
+      if (request.kind === 'listing' && page === undefined) missed ??= request
+      if (request.kind === 'pages' ? count === 0 : count < lists.length)
+        missed ??= { ...request, keys: request.keys.map((key) => Buffer.from(key)) }
       if (missed !== undefined) throw isRunning ? notLent : stopped
       return page ?? { count, lists: lists.slice(0, count) as Uint8Array[] }
     }
@@ -54,13 +54,13 @@ export const replayingRunner = ({
       missed = undefined
       try {
         const result = runLarge(job, rules, fetch, runCommand)
-        tell(missed ?? result)
+        onEvent(missed ?? result)
       } catch (error) {
         if (error !== stopped) throw error
-        tell(missed!)
+        onEvent(missed!)
       }
     }
-    const supply = ({ count, lists, last }: Supply): void => {
+    const supply = ({ count, lists, last }: RecordResponse): void => {
       if (missed!.kind === 'listing') pages.set(JSON.stringify(missed!.range), { count, lists, last })
       for (const key of missed!.keys.slice(0, count)) known.set(nameIn(missed!, key), new Uint8Array())
       for (const list of lists)

@@ -1,6 +1,6 @@
 import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
-import { mayOwnNext, type Row, type Rows } from '../port/row.js'
+import { isValidNextReplicaSet, type PartitionConfig, type PartitionConfigs } from '../port/partition-config.js'
 import { storeErrorCode, storeErrorOf } from '../store/store-error.js'
 import { journalVersions } from '../strong/journal/journal-format.js'
 import { readStrong, writeStrong } from '../strong/journal/strong-format.js'
@@ -15,10 +15,10 @@ import { ModelJournalStorage, ModelStrongStore } from './model-journal.js'
 /** The modules under test: the real ones, or copies with a deliberate bug. */
 export interface StrongModules {
   readonly StrongNode: typeof StrongNode
-  readonly mayOwnNext: typeof mayOwnNext
+  readonly isValidNextReplicaSet: typeof isValidNextReplicaSet
 }
 
-const realModules: StrongModules = { StrongNode, mayOwnNext }
+const realModules: StrongModules = { StrongNode, isValidNextReplicaSet }
 
 export interface StrongClusterOptions {
   readonly modules?: StrongModules | undefined
@@ -44,7 +44,10 @@ export interface Member {
   /** So far its wall clock was put back. */
   backMs: number
   /** What it has read of the topology, by partition. It still knows that after a start. */
-  readonly known: Map<number, { readonly rows: Rows; readonly learners: readonly MemberNumber[] }>
+  readonly knownConfigs: Map<
+    number,
+    { readonly partitionConfigs: PartitionConfigs; readonly learners: readonly MemberNumber[] }
+  >
 }
 
 /** A few nodes with strong partitions. */
@@ -75,14 +78,14 @@ export abstract class StrongCluster {
       const store = new ModelStrongStore(storage)
       store.onApply = (partition, number, entry) => this.#of(partition).checkApplied(i + 1, number, entry)
       const clock = { rate, boot: 0, startedAtMs: 0, pausedUntilMs: 0, backMs: 0 }
-      const member = { number: i + 1, storage, store, ...clock, known: new Map() }
+      const member = { number: i + 1, storage, store, ...clock, knownConfigs: new Map() }
       this.members.push(member as unknown as Member)
       this.start(this.members.at(-1)!)
     }
   }
 
-  get rows(): readonly Row[] {
-    return this.partition.rows
+  get partitionConfigs(): readonly PartitionConfig[] {
+    return this.partition.partitionConfigs
   }
 
   get answered(): number {
@@ -111,8 +114,8 @@ export abstract class StrongCluster {
     member.boot++
     member.startedAtMs = this.nowMs
     const { number, storage, store, boot } = member
-    storage.endProcess()
-    store.endProcess()
+    storage.crashProcess()
+    store.crashProcess()
     member.node = new this.#modules.StrongNode({
       self: number,
       boot,
@@ -122,15 +125,17 @@ export abstract class StrongCluster {
       now: this.clock(member),
       isGone: () => false,
       backlog: storage.backlog,
-      replicas: {
+      membership: {
         isDead: (other) => this.dead.has(other),
         isGivenUp: (other) => this.givenUp.has(other),
         awaitedIn: (partition) =>
           this.#of(partition)
-            .rows.at(-1)!
+            .partitionConfigs.at(-1)!
             .owners.filter((other) => other !== number && !this.givenUp.has(other)),
       },
-      terms: new Map(this.partitions.map(({ number: partition, rows }) => [partition, rows.at(-1)!.term])),
+      terms: new Map(
+        this.partitions.map(({ number: partition, partitionConfigs }) => [partition, partitionConfigs.at(-1)!.term]),
+      ),
       sink: {
         send: (to, messages) => this.send(number, to, messages.map(throughWire)),
         answer: (id, answer) => this.#of(id % 4).onAnswer(id, answer),
@@ -148,17 +153,17 @@ export abstract class StrongCluster {
         },
       },
     })
-    if (this.#hasBlocks) member.node.beginBlocks()
+    if (this.#hasBlocks) member.node.enableBlocks()
     if (this.#hasRepairs) this.beginRepairs()
     for (const partition of this.partitions) partition.forget((id) => (id >> 2) % 8 === number)
-    for (const [partition, { rows, learners }] of member.known)
-      member.node.adopt(partition, rows, learners, this.clock(member))
+    for (const [partition, { partitionConfigs, learners }] of member.knownConfigs)
+      member.node.adopt(partition, partitionConfigs, learners, this.clock(member))
   }
 
   /** From now on the members send blocks, also after a start. */
-  beginBlocks(): void {
+  enableBlocks(): void {
     this.#hasBlocks = true
-    for (const { node } of this.members) node.beginBlocks()
+    for (const { node } of this.members) node.enableBlocks()
   }
 
   /** From now on the members repair ranges in place, keep a backlog and save last copies, as with protocol 9. */
@@ -166,13 +171,13 @@ export abstract class StrongCluster {
     this.#hasRepairs = true
     for (const { node } of this.members) {
       node.raiseVersion(journalVersions.ranges)
-      node.backlog.isOn = true
-      node.keeper.isOn = true
+      node.backlog.isEnabled = true
+      node.lastCopySaver.isEnabled = true
     }
   }
 
   /** The machine goes down. Of what is not synced, these parts remain, from 0 to 1. */
-  lose({ storage, store }: Member, keptOfJournal: number, keptOfStore: number): void {
+  loseUnsynced({ storage, store }: Member, keptOfJournal: number, keptOfStore: number): void {
     storage.crash(keptOfJournal)
     store.crash(keptOfStore)
   }
@@ -180,29 +185,33 @@ export abstract class StrongCluster {
   // The topology
 
   /** The member reads the topology as it was when it had so many rows. */
-  tell(member: Member, count = this.rows.length): void {
-    const rows = this.rows.slice(0, count)
-    const settled = rows.findLastIndex((row, i) => row.settled && i < rows.length - 1)
+  syncTopology(member: Member, count = this.partitionConfigs.length): void {
+    const partitionConfigs = this.partitionConfigs.slice(0, count)
+    const settled = partitionConfigs.findLastIndex(
+      (partitionConfig, i) => partitionConfig.settled && i < partitionConfigs.length - 1,
+    )
     const { number, learners } = this.partition
-    const known = { rows: rows.slice(Math.max(settled, 0)), learners }
-    member.known.set(number, known)
-    member.node.adopt(number, known.rows, learners, this.clock(member))
+    const known = { partitionConfigs: partitionConfigs.slice(Math.max(settled, 0)), learners }
+    member.knownConfigs.set(number, known)
+    member.node.adopt(number, known.partitionConfigs, learners, this.clock(member))
   }
 
   // Clients
 
-  /** A client reads a key, and then writes to it if there is a `value`. `way`: how the node tries to answer at once. */
-  operate(member: Member, key: string, write: boolean, way?: 'readNow' | 'endNow'): void {
+  /** A client reads a key, and then writes to it if there is a `value`. `path`: how the node tries to answer at once. */
+  operate(member: Member, key: string, write: boolean, path?: 'readNow' | 'endNow'): void {
     const { partition } = this
     const id = (++this.operations * 8 + member.number) * 4 + partition.number
     const value = write ? `${key}${id}` : undefined
     const now = this.clock(member)
     const bytes = partition.keyOf(key)
-    const atOnce = way === 'readNow' && !write && member.node.readNow(partition.number, bytes, 0, bytes.length, now)
+    const atOnce = path === 'readNow' && !write && member.node.readNow(partition.number, bytes, 0, bytes.length, now)
     const view = atOnce || member.node.begin(partition.number, now)
     if (view === undefined) return
     if (storeErrorOf(() => view.getEntry(bytes)) !== undefined) {
-      const isOnlyCopy = [...member.known.values()].some(({ rows }) => rows.some(({ owners }) => owners.length === 1))
+      const isOnlyCopy = [...member.knownConfigs.values()].some(({ partitionConfigs }) =>
+        partitionConfigs.some(({ owners }) => owners.length === 1),
+      )
       if (!member.node.isHealing && !isOnlyCopy)
         throw new Violation('damage reaches a client, although others own the record')
       if (!atOnce) member.node.abort()
@@ -213,7 +222,7 @@ export abstract class StrongCluster {
     const isLate = () => this.clock(member).monotonicMs >= deadlineMs
     partition.began(id, key, value, Buffer.from(found?.value ?? '').toString(), isLate)
     if (value !== undefined) view.putSync(bytes, Buffer.from(value))
-    if (atOnce || (way === 'endNow' && member.node.endNow())) {
+    if (atOnce || (path === 'endNow' && member.node.endNow())) {
       partition.onAnswer(id, 'ok')
       return
     }

@@ -5,15 +5,15 @@ import { ByteReader } from '../wire/byte-reader.js'
 import { frameHeaderBytes, messageHeaderBytes } from '../wire/frame-format.js'
 import { messageTypeBase } from '../wire/message-type.js'
 
-interface Found {
+interface DecodedMessage {
   readonly message: StrongMessage
   readonly bytes: number
 }
 
 /** The messages between owners of strong partitions in a frame. */
-export function strongMessagesIn(frame: Uint8Array): Found[] {
+export function strongMessagesIn(frame: Uint8Array): DecodedMessage[] {
   const reader = new ByteReader()
-  const found: Found[] = []
+  const found: DecodedMessage[] = []
   for (let start = frameHeaderBytes; start < frame.length; ) {
     reader.reset(frame, start)
     const type = reader.u8()

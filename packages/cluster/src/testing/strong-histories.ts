@@ -20,11 +20,11 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
   'a promise is not on disk before it is sent'(modules) {
     const history = new StrongHistory({ modules })
     const { storage } = history.member(3)
-    storage.isQuick = false
+    storage.syncsImmediately = false
     history.appoint(2)
     history.work(150, [2, 3])
     history.restartMachine(3, 0)
-    storage.isQuick = true
+    storage.syncsImmediately = true
     // The third member follows the first one again.
     history.write(1)
     history.work(20, [1, 3])
@@ -50,7 +50,12 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(5, [1, 3])
     history.member(3).node.distrust([1])
     for (let times = 0; times < 2; times++) {
-      history.deliver('append', 1, 3, ({ before, last, toBoot }) => before === 0 && last === 1 && toBoot > 0)
+      history.deliver(
+        'append',
+        1,
+        3,
+        ({ prevIndex, last, followerBoot }) => prevIndex === 0 && last === 1 && followerBoot > 0,
+      )
       history.work(5, [3])
     }
     history.appoint(2)
@@ -71,7 +76,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     const { node, store } = history.member(1)
     // This write keeps the leader in place.
     history.operate(history.member(1), 'b', true)
-    store.rot(0)
+    store.corrupt(0)
     store.scrub()
     history.work(3, [1])
     if (node.isHealing) throw new Error('the damage has not been removed')
@@ -85,25 +90,25 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(200, [1, 2])
     history.appoint(2, [2])
     history.work(50, [1, 2])
-    history.tell(history.member(1))
+    history.syncTopology(history.member(1))
     history.write(2)
     history.work(50, [1, 2])
-    history.member(1).known.clear()
+    history.member(1).knownConfigs.clear()
     history.start(history.member(1))
     // It reads an old row, in which it was the only owner.
-    history.tell(history.member(1), 1)
+    history.syncTopology(history.member(1), 1)
     history.work(200, [1])
   },
 
   'a leader that restarts takes up its old term'(modules) {
     const history = new StrongHistory({ modules, rates: [1, 1, 1, 1, 1] })
-    history.member(1).storage.isQuick = false
+    history.member(1).storage.syncsImmediately = false
     history.write(1)
     history.turn(1)
     history.deliver('append', 1, 2)
     history.restartMachine(1, 0)
-    history.member(1).storage.isQuick = true
-    history.tell(history.member(1))
+    history.member(1).storage.syncsImmediately = true
+    history.syncTopology(history.member(1))
     history.work(200, [1, 3, 4, 5])
     // Now two entries have the same number and term.
     history.work(200, [1, 2, 3, 4, 5])
@@ -116,22 +121,22 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(200, [2, 3], ({ kind }) => kind === 'append')
     history.appoint(1)
     // The write arrives, but not the first entry of the new term, which follows it.
-    history.work(250, [1, 3], (message) => message.kind === 'append' && message.before === 1)
-    history.work(30, [1, 3], (message) => message.kind === 'append' && message.before === 2)
+    history.work(250, [1, 3], (message) => message.kind === 'append' && message.prevIndex === 1)
+    history.work(30, [1, 3], (message) => message.kind === 'append' && message.prevIndex === 2)
     history.appoint(2)
     history.work(250, [2, 3])
   },
 
   'a late message cuts the journal'(modules) {
     const history = new StrongHistory({ modules })
-    for (const before of [1, 2]) {
+    for (const prevIndex of [1, 2]) {
       history.write(1)
       history.turn(1)
-      history.deliver('append', 1, 2, (message) => message.before === before)
+      history.deliver('append', 1, 2, (message) => message.prevIndex === prevIndex)
     }
     history.turn(2)
-    history.deliver('append', 1, 2, ({ before }) => before === 1)
-    history.deliver('appended', 2, 1, ({ has }) => has === 3)
+    history.deliver('append', 1, 2, ({ prevIndex }) => prevIndex === 1)
+    history.deliver('appended', 2, 1, ({ matchIndex }) => matchIndex === 3)
     history.turn(1)
     history.appoint(3)
     history.work(250, [2, 3])
@@ -150,7 +155,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.write(1)
     history.work(10, [1, 4])
     // The second member had entry 4 of the first term.
-    history.deliver('appended', 2, 1, ({ has }) => has === 4)
+    history.deliver('appended', 2, 1, ({ matchIndex }) => matchIndex === 4)
     history.turn(1)
     history.appoint(5)
     history.work(250, [2, 3, 5])
@@ -173,7 +178,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
   'a leader releases its leases and goes on'(modules) {
     const history = new StrongHistory({ modules })
     history.appoint(2)
-    history.tell(history.member(1))
+    history.syncTopology(history.member(1))
     history.turn(1)
     for (const member of [2, 3]) history.deliver('release', 1, member)
     history.work(10, [2, 3])
@@ -187,8 +192,8 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     const history = new StrongHistory({ modules })
     history.write(1)
     history.work(10, [1, 2])
-    history.partition.addRow(3, [1, 3])
-    history.tell(history.member(2))
+    history.partition.addConfig(3, [1, 3])
+    history.syncTopology(history.member(2))
     history.appoint(3, [1, 2, 3])
     history.work(250, [2, 3])
   },
@@ -200,21 +205,21 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.appoint(1, [1, 2, 3])
     history.write(1)
     history.work(50, [1, 2])
-    history.tell(history.member(2), 2)
+    history.syncTopology(history.member(2), 2)
     history.appoint(3)
     history.work(250, [2, 3])
   },
 
   'an owner counts again after an old message'(modules) {
     const history = new StrongHistory({ modules })
-    history.member(2).storage.isQuick = false
+    history.member(2).storage.syncsImmediately = false
     for (let i = 0; i < 2; i++) {
       history.write(1)
       history.work(5, [1, 2])
     }
     history.restartMachine(2, 0)
-    history.member(2).storage.isQuick = true
-    history.deliver('append', 1, 2, ({ before }) => before === 1)
+    history.member(2).storage.syncsImmediately = true
+    history.deliver('append', 1, 2, ({ prevIndex }) => prevIndex === 1)
     history.appoint(3)
     history.work(250, [2, 3])
   },
@@ -226,16 +231,16 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
       history.turn(1)
     }
     // The leader forgets the first write, which it believes the second member to lack.
-    for (const before of [1, 2]) {
-      history.deliver('append', 1, 3, (message) => message.before === before)
+    for (const prevIndex of [1, 2]) {
+      history.deliver('append', 1, 3, (message) => message.prevIndex === prevIndex)
       history.turn(3)
       history.deliver('appended', 3, 1)
       history.turn(1)
       history.member(1).store.sync()
     }
     history.work(30, [1])
-    for (const before of [1, 2, 3])
-      history.deliver('append', 1, 2, (message) => message.before === before && message.commit === 1)
+    for (const prevIndex of [1, 2, 3])
+      history.deliver('append', 1, 2, (message) => message.prevIndex === prevIndex && message.commit === 1)
     history.turn(2)
     history.deliver('appended', 2, 1)
     history.turn(1)
@@ -272,7 +277,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     for (const key of 'abcdefghijklmnopqrstuvwxyz') history.operate(history.member(1), key, true)
     history.work(20, [1])
     history.partition.learners = [2]
-    for (const member of history.members) history.tell(member)
+    for (const member of history.members) history.syncTopology(member)
     // After the first record has been read, but before the last.
     history.work(30, [1, 2])
     history.write(1)
@@ -290,18 +295,18 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
       history.write(1)
       history.work(5, [1, 2])
     }
-    storage.isQuick = false
-    history.member(2).storage.isQuick = false
+    storage.syncsImmediately = false
+    history.member(2).storage.syncsImmediately = false
     history.operate(history.member(1), 'b', true)
     history.work(5, [1, 2])
-    storage.isQuick = true
+    storage.syncsImmediately = true
     // Its journal does not say that it has applied the last write.
     history.start(history.member(1))
     history.appoint(1)
     history.work(300, [1, 3], ({ kind }, to) => to === 1 && kind === 'appended')
     // The two owners that had the write lose it.
     history.restartMachine(2, 0)
-    history.member(2).storage.isQuick = true
+    history.member(2).storage.syncsImmediately = true
     storage.damage(0, storage.lsn)
     history.start(history.member(1))
     history.appoint(3)
@@ -313,19 +318,19 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
   'a damaged journal is better than others'(modules) {
     const history = new StrongHistory({ modules, rates: [1, 1] })
     const [first, second] = history.members
-    second!.storage.isQuick = false
+    second!.storage.syncsImmediately = false
     history.write(1)
     history.work(5, [1, 2])
     // It has the write, but does not know that it has everything.
     history.restartMachine(2, 1)
-    second!.storage.isQuick = true
+    second!.storage.syncsImmediately = true
     first!.storage.damage(0, first!.storage.lsn)
     first!.store.crash(0)
     history.start(first!)
     history.appoint(1)
     history.work(300, [1, 2])
     // Member 2 is to lead.
-    history.tell(second!)
+    history.syncTopology(second!)
     history.work(400, [1, 2])
     if (first!.store.contents(1).a === undefined) throw new Violation('a write was given up that member 2 had')
   },
@@ -334,16 +339,16 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     const history = new StrongHistory({ modules, rates: [1, 1], owners: [1] })
     const [leader, learner] = history.members
     history.partition.learners = [2]
-    for (const member of history.members) history.tell(member)
-    leader!.storage.isQuick = false
+    for (const member of history.members) history.syncTopology(member)
+    leader!.storage.syncsImmediately = false
     history.operate(leader!, 'b', true)
     history.work(50, [1, 2])
     // Its journal does not say that it has applied the write.
     history.start(learner!)
     history.restartMachine(1, 0)
-    leader!.storage.isQuick = true
+    leader!.storage.syncsImmediately = true
     history.appoint(1)
-    history.tell(learner!)
+    history.syncTopology(learner!)
     history.write(1)
     history.work(100, [1, 2])
     history.appoint(2, [1, 2])
@@ -360,14 +365,14 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.appoint(3)
     history.work(250, [1, 3])
     // If it finds that another one should lead.
-    history.tell(history.member(1))
+    history.syncTopology(history.member(1))
     history.work(250, [1, 3])
   },
 
   'an acknowledgement covers all that the owner has'(modules) {
     const history = withConflictingTail(modules)
     history.work(200, [3, 4, 5], ({ kind }, to) => kind === 'append' && to === 5)
-    history.work(60, [2, 3], (message) => message.kind === 'append' && message.before === 3)
+    history.work(60, [2, 3], (message) => message.kind === 'append' && message.prevIndex === 3)
     history.appoint(5)
     history.work(250, [1, 2, 5])
   },
@@ -375,7 +380,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
   'an owner applies what it has not compared'(modules) {
     const history = withConflictingTail(modules)
     history.work(200, [3, 4, 5])
-    history.work(60, [2, 3], (message) => message.kind === 'append' && message.before === 3)
+    history.work(60, [2, 3], (message) => message.kind === 'append' && message.prevIndex === 3)
   },
 
   'an appointed leader does not wait for the lease that it has granted'(modules) {
@@ -427,11 +432,11 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
 
   'a leader counts entries that are not synced'(modules) {
     const history = new StrongHistory({ modules, rates: [1], durability: 'machine' })
-    history.member(1).storage.isQuick = false
+    history.member(1).storage.syncsImmediately = false
     history.write(1)
     history.turn(1)
     history.restartMachine(1, 0)
-    history.member(1).storage.isQuick = true
+    history.member(1).storage.syncsImmediately = true
     history.appoint(1)
     history.work(20, [1])
   },
@@ -440,17 +445,17 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     const history = new StrongHistory({ modules })
     const member = history.member(3)
     const { storage } = member
-    storage.isQuick = false
+    storage.syncsImmediately = false
     for (const key of 'ab') history.operate(history.member(1), key, true)
     history.work(30, [1, 2, 3])
     storage.sync()
-    storage.becomeSynced()
+    storage.completeSync()
     // The store has lost both writes, and the journal the first one.
-    history.lose(member, 1, 0)
+    history.loseUnsynced(member, 1, 0)
     storage.damage((storage.lsn - 2) / storage.lsn, 1)
-    storage.isQuick = true
+    storage.syncsImmediately = true
     history.start(member)
-    history.tell(member)
+    history.syncTopology(member)
     history.work(200, [1, 2, 3])
     if (member.store.contents(1).a === undefined) throw new Violation('member 3 has not learned the write again')
     history.appoint(3)
@@ -461,14 +466,14 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
 
   'a new entry gets the time of a lost one'(modules) {
     const history = new StrongHistory({ modules })
-    for (const { storage } of history.members) storage.isQuick = false
+    for (const { storage } of history.members) storage.syncsImmediately = false
     history.work(1000, [1, 2, 3])
     history.write(1)
     history.work(20, [1, 2, 3])
     for (const member of history.members) {
       member.backMs = 5000
       history.restartMachine(member.number, 0)
-      member.storage.isQuick = true
+      member.storage.syncsImmediately = true
     }
     history.appoint(2)
     history.work(300, [1, 2, 3])
@@ -477,14 +482,14 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
   'an entry counts before its time is reserved'(modules) {
     const history = new StrongHistory({ modules, rates: [1], owners: [1] })
     const member = history.member(1)
-    member.storage.isQuick = false
+    member.storage.syncsImmediately = false
     // Its clock is ahead for a while.
     member.backMs = -20_000
     history.write(1)
     history.work(5, [1])
     history.restartMachine(1, 0)
     member.backMs = 0
-    member.storage.isQuick = true
+    member.storage.syncsImmediately = true
     history.appoint(1)
     history.work(20, [1])
   },
@@ -514,7 +519,7 @@ function withConflictingTail(modules: StrongModules | undefined): StrongHistory 
   const history = new StrongHistory({ modules, rates: [1, 1, 1, 1, 1], messageBytes: 1 })
   for (let i = 0; i < 4; i++) history.write(1)
   history.work(30, [1, 2])
-  history.work(60, [1, 3], (message) => message.kind === 'append' && message.before > 2)
+  history.work(60, [1, 3], (message) => message.kind === 'append' && message.prevIndex > 2)
   history.appoint(3)
   history.work(200, [3, 4, 5], ({ kind }) => kind === 'append')
   history.appoint(3)

@@ -3,7 +3,7 @@ import type { StrongMessage } from '../strong/journal/strong-message.js'
 import type { StrongConfig } from '../strong/journal/strong-parts.js'
 import { StrongCluster, type StrongModules } from './strong-cluster.js'
 
-interface Sent {
+interface SentMessage {
   readonly from: MemberNumber
   readonly to: MemberNumber
   readonly message: StrongMessage
@@ -17,7 +17,7 @@ export interface StrongHistoryOptions extends Partial<StrongConfig> {
   readonly rates?: readonly number[]
   readonly owners?: readonly MemberNumber[]
   /** Of a second partition, which begins without a leader. */
-  readonly secondOwners?: readonly MemberNumber[]
+  readonly secondReplicas?: readonly MemberNumber[]
 }
 
 /**
@@ -25,13 +25,13 @@ export interface StrongHistoryOptions extends Partial<StrongConfig> {
  * together, or if `deliver` names it, late or again.
  */
 export class StrongHistory extends StrongCluster {
-  readonly #sent: Sent[] = []
+  readonly #sent: SentMessage[] = []
 
   constructor({
     modules,
     rates = [1, 1, 1],
     owners = rates.map((_, i) => i + 1),
-    secondOwners,
+    secondReplicas,
     ...config
   }: StrongHistoryOptions = {}) {
     const usual = {
@@ -39,7 +39,7 @@ export class StrongHistory extends StrongCluster {
       clockDrift: 0.1,
       durability: 'process',
       retryMs: 20,
-      pieceRetryMs: 20,
+      chunkRetryMs: 20,
       passBytesPerSecond: Number.POSITIVE_INFINITY,
       messageBytes: 1 << 20,
       keptBytes: 1000,
@@ -47,9 +47,9 @@ export class StrongHistory extends StrongCluster {
       pendingBytesMax: 1 << 20,
       scannedPerTurn: 1000,
     } as const
-    const allOwners = secondOwners === undefined ? [owners] : [owners, secondOwners]
-    super({ modules, rates, owners: allOwners, config: { ...usual, ...config } })
-    for (const member of this.members) this.tell(member)
+    const replicaSets = secondReplicas === undefined ? [owners] : [owners, secondReplicas]
+    super({ modules, rates, owners: replicaSets, config: { ...usual, ...config } })
+    for (const member of this.members) this.syncTopology(member)
     this.work(150, owners)
   }
 
@@ -58,9 +58,9 @@ export class StrongHistory extends StrongCluster {
   }
 
   /** The topology names a leader, which reads the new row. */
-  appoint(leader: MemberNumber, owners = this.rows.at(-1)!.owners): void {
-    this.partition.addRow(leader, owners)
-    this.tell(this.member(leader))
+  appoint(leader: MemberNumber, owners = this.partitionConfigs.at(-1)!.owners): void {
+    this.partition.addConfig(leader, owners)
+    this.syncTopology(this.member(leader))
   }
 
   write(leader: MemberNumber, key = 'a'): void {
@@ -74,7 +74,7 @@ export class StrongHistory extends StrongCluster {
   /** The machine goes down. Of what is not synced, these parts remain, from 0 to 1. */
   restartMachine(number: MemberNumber, keptOfJournal: number, keptOfStore = keptOfJournal): void {
     const member = this.member(number)
-    this.lose(member, keptOfJournal, keptOfStore)
+    this.loseUnsynced(member, keptOfJournal, keptOfStore)
     this.start(member)
   }
 
@@ -119,7 +119,7 @@ export class StrongHistory extends StrongCluster {
     }
   }
 
-  #receive({ from, to, message }: Sent): void {
+  #receive({ from, to, message }: SentMessage): void {
     const member = this.member(to)
     member.node.receive(from, [message], this.clock(member))
   }

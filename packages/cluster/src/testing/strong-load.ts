@@ -10,7 +10,7 @@ import { defaultStrongConfig } from '../strong/journal/strong-parts.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { ByteWriter } from '../wire/byte-writer.js'
 
-interface Owner {
+interface Replica {
   readonly node: StrongNode
   readonly inbox: { from: number; bytes: Uint8Array }[]
 }
@@ -24,7 +24,7 @@ const value = Buffer.alloc(100, 7)
 
 /** Three nodes that own all partitions, with journals and stores on disk. Member 1 leads. There is no network. */
 export class StrongLoad {
-  readonly #owners: Owner[] = []
+  readonly #replicas: Replica[] = []
   readonly #directory: string
   readonly #writer = new ByteWriter(1 << 16)
   readonly #reader = new ByteReader()
@@ -59,13 +59,14 @@ export class StrongLoad {
   }
 
   #adopt(settled: boolean): void {
-    const rows = [{ term: 1, leader: 1, owners: [1, 2, 3], settled }]
-    for (const { node } of this.#owners)
-      for (let partition = 0; partition < partitions; partition++) node.adopt(partition, rows, [], this.#now)
+    const partitionConfigs = [{ term: 1, leader: 1, owners: [1, 2, 3], settled }]
+    for (const { node } of this.#replicas)
+      for (let partition = 0; partition < partitions; partition++)
+        node.adopt(partition, partitionConfigs, [], this.#now)
   }
 
   get #leads(): number {
-    const { node } = this.#owners[0]!
+    const { node } = this.#replicas[0]!
     return Array.from({ length: partitions }, (_, partition) => node.status(partition)).filter((each) => each?.leads)
       .length
   }
@@ -89,7 +90,7 @@ export class StrongLoad {
       },
       { partitions, onSynced: () => {}, onDamage: () => {}, onSyncFailed: failed },
     )
-    const inbox: Owner['inbox'] = []
+    const inbox: Replica['inbox'] = []
     const node = new StrongNode({
       self: member,
       boot: 1,
@@ -111,19 +112,19 @@ export class StrongLoad {
         healed: () => {},
       },
     })
-    node.beginBlocks()
-    this.#owners.push({ node, inbox })
+    node.enableBlocks()
+    this.#replicas.push({ node, inbox })
   }
 
   #send(from: number, to: number, messages: readonly StrongMessage[]): void {
     this.#writer.clear()
     for (const message of messages) writeStrong(this.#writer, message)
-    this.#owners[to - 1]!.inbox.push({ from, bytes: this.#writer.copy() })
+    this.#replicas[to - 1]!.inbox.push({ from, bytes: this.#writer.copy() })
   }
 
   /** The messages of an owner arrive, and its turn ends. */
   #run(member: number): void {
-    const { node, inbox } = this.#owners[member - 1]!
+    const { node, inbox } = this.#replicas[member - 1]!
     const now = this.#now
     for (const { from, bytes } of inbox.splice(0)) {
       this.#reader.reset(bytes)
@@ -149,7 +150,7 @@ export class StrongLoad {
   }
 
   #operate(writes: boolean): void {
-    const { node } = this.#owners[0]!
+    const { node } = this.#replicas[0]!
     const now = this.#now
     const key = this.#received
     for (let i = 0; i < batch; i++) {

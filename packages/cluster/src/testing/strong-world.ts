@@ -1,6 +1,6 @@
 import { SeededRandom } from '@caskade/engine/testing'
 import type { MemberNumber } from '../port/identity.js'
-import { majorityOf } from '../port/row.js'
+import { majorityOf } from '../port/partition-config.js'
 import type { StrongMessage } from '../strong/journal/strong-message.js'
 import { Violation } from './checked-partition.js'
 import { type Member, StrongCluster, type StrongModules } from './strong-cluster.js'
@@ -56,7 +56,7 @@ export class StrongWorld extends StrongCluster {
   /** Links on which messages are lost, as `from * 10 + to`. */
   readonly #cutLinks = new Set<number>()
   /** This member hears nothing of the topology. */
-  #deaf: MemberNumber = 0
+  #withoutTopology: MemberNumber = 0
   readonly #repeatPercent: number
   /** The process of this member ends when it has received the next message, before its turn ends. */
   #ending: MemberNumber = 0
@@ -76,7 +76,7 @@ export class StrongWorld extends StrongCluster {
       clockDrift: 0.1,
       durability: random.chance(0.3) ? ('machine' as const) : ('process' as const),
       retryMs: 20,
-      pieceRetryMs: 20,
+      chunkRetryMs: 20,
       passBytesPerSecond: Number.POSITIVE_INFINITY,
       messageBytes: random.chance(0.5) ? 100 : 1 << 20,
       keptBytes: random.pick([0, 2, 1000]),
@@ -86,7 +86,7 @@ export class StrongWorld extends StrongCluster {
     }
     super({ modules, config, rates, owners, clockSkewMs: random.pick([0, 0, 1000]) })
     this.random = random
-    for (const { storage } of this.members) storage.isQuick = random.chance(0.5)
+    for (const { storage } of this.members) storage.syncsImmediately = random.chance(0.5)
     this.#changes = random.chance(0.6)
     for (const kind of kinds) this.#weights[kind] *= random.pick([0, 1, 1, 5])
     if (random.chance(0.5)) this.#weights.lose = 0
@@ -102,12 +102,12 @@ export class StrongWorld extends StrongCluster {
     this.#storeRandom = new SeededRandom(seed ^ 0x5ca1ab1e)
     this.#storeFaultChance = this.#storeRandom.pick(hasRepairs ? [0, 0.02, 0.05, 0.2] : [0, 0, 0.01, 0.05])
     if (this.#storeRandom.chance(0.7)) for (const { node } of this.members) node.raiseVersion()
-    if (hasBlocks) this.beginBlocks()
+    if (hasBlocks) this.enableBlocks()
     if (hasRepairs) {
       this.beginRepairs()
       for (const { storage } of this.members) storage.backlog.bytesMax = this.#storeRandom.pick([0, 10, 1000, 1000])
     }
-    for (const member of this.members) this.#tell(member)
+    for (const member of this.members) this.#syncTopology(member)
   }
 
   // The network
@@ -127,36 +127,36 @@ export class StrongWorld extends StrongCluster {
   /** Names another leader, and perhaps adds or removes one owner. */
   #appoint(): void {
     const { random } = this
-    let next = this.rows.at(-1)!.owners
+    let next = this.partitionConfigs.at(-1)!.owners
     if (this.#changes && random.chance(0.6)) {
       for (let changes = random.chance(0.2) ? 2 : 1; changes > 0; changes--) {
         const one = 1 + random.below(this.members.length)
         next = next.includes(one) ? next.filter((member) => member !== one) : [...next, one]
       }
     }
-    if (next.length > 0) this.partition.addRow(random.pick(next), next)
+    if (next.length > 0) this.partition.addConfig(random.pick(next), next)
     this.partition.learners = random.chance(0.3) ? [random.pick(this.#numbers)] : []
   }
 
   /** As when the leader does not answer: it may be alone, and know nothing of its successor. */
   #failOver(): void {
     const { random } = this
-    const { leader } = this.rows.at(-1)!
+    const { leader } = this.partitionConfigs.at(-1)!
     this.#appoint()
-    const successor = this.member(this.rows.at(-1)!.leader)
+    const successor = this.member(this.partitionConfigs.at(-1)!.leader)
     const other = random.pick(this.members)
     if (random.chance(0.7)) this.#isolate(leader, random.chance(0.5) ? [successor.number] : this.#numbers)
     if (random.chance(0.3)) this.#restart(other)
     if (random.chance(0.2)) return
-    this.#tell(successor)
+    this.#syncTopology(successor)
     // Clients go on with both.
     for (let times = random.below(20); times > 0; times--) {
       this.run(random.below(10))
       this.#operate(successor, true)
       this.#operate(this.member(leader), random.chance(0.2))
       if (random.chance(0.05)) this.#restart(other)
-      if (random.chance(0.05) && this.#weights.lose > 0) this.#loseMachine(other)
-      if (random.chance(0.05)) this.#tell(other)
+      if (random.chance(0.05) && this.#weights.lose > 0) this.#losePower(other)
+      if (random.chance(0.05)) this.#syncTopology(other)
       if (random.chance(0.05)) this.#appoint()
     }
   }
@@ -167,7 +167,7 @@ export class StrongWorld extends StrongCluster {
 
   /** Cuts the member off from the topology and from these, in one direction or both. */
   #isolate(member: MemberNumber, others: readonly MemberNumber[]): void {
-    this.#deaf = member
+    this.#withoutTopology = member
     const direction = this.random.below(3)
     for (const other of others) {
       if (direction !== 0) this.#cutLinks.add(member * 10 + other)
@@ -176,14 +176,14 @@ export class StrongWorld extends StrongCluster {
   }
 
   #reconnect(): void {
-    this.#deaf = 0
+    this.#withoutTopology = 0
     this.#cutLinks.clear()
   }
 
   /** `late`: how many of the newest rows have not reached the member yet. */
-  #tell(member: Member, late = 0): void {
-    if (member.number === this.#deaf) return
-    this.#inEach(() => this.tell(member, Math.max(this.rows.length - late, 1)))
+  #syncTopology(member: Member, late = 0): void {
+    if (member.number === this.#withoutTopology) return
+    this.#inEach(() => this.syncTopology(member, Math.max(this.partitionConfigs.length - late, 1)))
   }
 
   #inEach(step: () => void): void {
@@ -193,8 +193,8 @@ export class StrongWorld extends StrongCluster {
   }
 
   #operate(member: Member, write: boolean): void {
-    const ways = [undefined, 'readNow', undefined, 'endNow'] as const
-    this.operate(member, this.random.pick(keys), write, ways[this.operations % ways.length])
+    const paths = [undefined, 'readNow', undefined, 'endNow'] as const
+    this.operate(member, this.random.pick(keys), write, paths[this.operations % paths.length])
   }
 
   // Time
@@ -205,14 +205,14 @@ export class StrongWorld extends StrongCluster {
     member.storage.isFull = false
     // What it knows of the topology may be older than before.
     const late = this.random.chance(0.3) ? this.random.below(4) : 0
-    if (late > 0 && member.number !== this.#deaf) member.known.clear()
+    if (late > 0 && member.number !== this.#withoutTopology) member.knownConfigs.clear()
     this.start(member)
-    this.#tell(member, late)
+    this.#syncTopology(member, late)
   }
 
   /** The machine goes down. */
-  #loseMachine(member: Member): void {
-    this.lose(member, this.random.next(), this.random.next())
+  #losePower(member: Member): void {
+    this.loseUnsynced(member, this.random.next(), this.random.next())
     if (this.random.chance(0.3)) member.backMs += this.random.below(1000)
     this.#restart(member)
   }
@@ -235,8 +235,8 @@ export class StrongWorld extends StrongCluster {
         if (member.pausedUntilMs > this.nowMs) continue
         // Whoever believes to lead may answer a read at any time.
         if (this.random.chance(0.2)) this.#inEach(() => this.#operate(member, false))
-        if (!member.storage.isQuick && this.random.chance(this.#syncChance)) member.storage.becomeSynced()
-        if (!member.storage.isQuick && this.random.chance(this.#syncChance)) member.store.becomeSynced()
+        if (!member.storage.syncsImmediately && this.random.chance(this.#syncChance)) member.storage.completeSync()
+        if (!member.storage.syncsImmediately && this.random.chance(this.#syncChance)) member.store.completeSync()
         member.node.tick(this.clock(member))
       }
     }
@@ -252,15 +252,15 @@ export class StrongWorld extends StrongCluster {
       at -= this.#weights[each]
       return at < 0
     })!
-    if (kind === 'write') this.#operate(this.member(this.rows.at(-1)!.leader), true)
-    else if (kind === 'tell') this.#tell(member)
+    if (kind === 'write') this.#operate(this.member(this.partitionConfigs.at(-1)!.leader), true)
+    else if (kind === 'tell') this.#syncTopology(member)
     else if (kind === 'appoint') this.#failOver()
     else if (kind === 'restart') {
       if (random.chance(0.5)) this.#restart(member)
       else this.#ending = member.number
-    } else if (kind === 'lose') this.#loseMachine(member)
+    } else if (kind === 'lose') this.#losePower(member)
     else if (kind === 'damage') {
-      if (random.chance(0.5)) this.lose(member, random.next(), random.next())
+      if (random.chance(0.5)) this.loseUnsynced(member, random.next(), random.next())
       member.storage.damage(random.next(), 1 + random.below(30))
       this.#restart(member)
     } else if (kind === 'pause') member.pausedUntilMs = this.nowMs + random.below(3 * this.config.leaseMs)
@@ -270,20 +270,20 @@ export class StrongWorld extends StrongCluster {
     } else if (kind === 'sync') member.store.sync()
     else if (kind === 'fill') member.storage.isFull = !member.storage.isFull
     else this.run(random.below(2 * this.config.leaseMs))
-    if (this.#storeRandom.chance(this.#storeFaultChance)) this.#harmStore()
+    if (this.#storeRandom.chance(this.#storeFaultChance)) this.#injectStoreFault()
     this.run(random.below(3))
   }
 
-  #harmStore(): void {
+  #injectStoreFault(): void {
     const random = this.#storeRandom
     const member = random.pick(this.members)
     const kind = random.pick(storeFaults)
     if (kind === 'rot') {
       const at = random.next()
-      member.store.rot(at)
+      member.store.corrupt(at)
       const hasRecords = Object.keys(member.store.contents(this.partition.number)).length > 0
-      if (hasRecords && at > 0.5) member.store.rotKey(this.partition.keyOf('deleted'))
-    } else if (kind === 'entry') member.storage.rot(random.next())
+      if (hasRecords && at > 0.5) member.store.corruptKey(this.partition.keyOf('deleted'))
+    } else if (kind === 'entry') member.storage.corrupt(random.next())
     else if (kind === 'scrub') member.store.scrub()
     else {
       if (kind === 'repair') member.store.repair()
@@ -304,9 +304,9 @@ export class StrongWorld extends StrongCluster {
     this.#ending = 0
     for (const member of this.members) member.pausedUntilMs = 0
     for (const { storage, store } of this.members) {
-      storage.isQuick = true
+      storage.syncsImmediately = true
       // What was being synced.
-      store.becomeSynced()
+      store.completeSync()
     }
     // Also where the node is the only owner, and cannot heal.
     for (const member of this.members.filter(({ store }) => store.wasDamaged)) {
@@ -321,22 +321,22 @@ export class StrongWorld extends StrongCluster {
 
   #healPartition(): void {
     this.#reconnect()
-    const { owners } = this.rows.at(-1)!
-    this.partition.addRow(this.random.pick(owners), owners)
+    const { owners } = this.partitionConfigs.at(-1)!
+    this.partition.addConfig(this.random.pick(owners), owners)
     this.#expectProgress('everything works again')
-    const last = this.rows.at(-1)!
+    const last = this.partitionConfigs.at(-1)!
     this.#expectReads(last.leader)
     // These restarts may have found damage in a journal.
     for (let ms = 0; ms < 500 && this.members.some(({ node }) => node.damagedPartitions > 0); ms++) this.run()
-    const level = last.owners.filter((owner) => this.partition.isLevel(this.member(owner)))
-    if (level.length < majorityOf(last.owners))
+    const caughtUp = last.owners.filter((replica) => this.partition.isCaughtUp(this.member(replica)))
+    if (caughtUp.length < majorityOf(last.owners))
       throw new Violation('a majority of the owners did not apply all entries')
-    this.#expectSameRecords(level)
+    this.#expectSameRecords(caughtUp)
     if (last.owners.length < 3) return
-    const successor = last.owners.find((owner) => owner !== last.leader)!
-    this.#deaf = last.leader
+    const successor = last.owners.find((replica) => replica !== last.leader)!
+    this.#withoutTopology = last.leader
     this.#cutLinks.add(last.leader * 10 + successor).add(successor * 10 + last.leader)
-    this.partition.addRow(successor, last.owners)
+    this.partition.addConfig(successor, last.owners)
     this.#expectProgress('a majority of the owners works')
   }
 
@@ -344,13 +344,13 @@ export class StrongWorld extends StrongCluster {
   #expectSameRecords(owners: readonly MemberNumber[]): void {
     const { number } = this.partition
     const records = new Map<number, string>()
-    for (const owner of owners) {
-      const { node, store } = this.member(owner)
+    for (const replica of owners) {
+      const { node, store } = this.member(replica)
       const { applied } = node.status(number)!
       const own = JSON.stringify(store.contents(number))
       const others = records.get(applied) ?? own
       if (own !== others)
-        throw new Violation(`after entry ${applied}, member ${owner} has ${own}, another one ${others}`)
+        throw new Violation(`after entry ${applied}, member ${replica} has ${own}, another one ${others}`)
       records.set(applied, own)
     }
   }
@@ -360,7 +360,7 @@ export class StrongWorld extends StrongCluster {
     for (const member of this.members) {
       if (member.number === leader) continue
       this.start(member)
-      this.#tell(member)
+      this.#syncTopology(member)
       this.run(this.config.leaseMs * 1.5)
     }
     const { answered } = this
@@ -375,13 +375,14 @@ export class StrongWorld extends StrongCluster {
     const answered = this.answered
     // A new owner may need a snapshot first, in many pieces.
     for (let i = 0; i < 60 || (i < 600 && this.answered - answered < 10); i++) {
-      for (const member of this.members) this.#tell(member)
+      for (const member of this.members) this.#syncTopology(member)
       this.run(this.config.leaseMs / 10)
       // A leader that meets damage only now proposes a new row.
-      const { leader, term, owners } = this.rows.at(-1)!
+      const { leader, term, owners } = this.partitionConfigs.at(-1)!
       const { storage, node } = this.member(leader)
-      if (storage.wasDamaged && node.hasLeft(this.partition.number, term)) this.partition.addRow(leader, owners)
-      this.#operate(this.member(this.rows.at(-1)!.leader), true)
+      if (storage.wasDamaged && node.hasAbandonedTerm(this.partition.number, term))
+        this.partition.addConfig(leader, owners)
+      this.#operate(this.member(this.partitionConfigs.at(-1)!.leader), true)
     }
     this.run(this.config.leaseMs / 2)
     const count = this.answered - answered

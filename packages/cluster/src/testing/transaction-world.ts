@@ -9,17 +9,17 @@ import {
 } from '../checking/list-clients.js'
 import { ChangeRefusal } from '../coordination/change-outcome.js'
 import { createTopology } from '../coordination/create-topology.js'
-import { stepRows } from '../coordination/row-changes.js'
+import { applyConfigSteps } from '../coordination/partition-config-changes.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Now } from '../port/now.js'
 import { defaultSettings, type Topology } from '../port/topology.js'
 import type { Propose } from '../rebalance/rebalance.js'
 import { Command, type CommandOutcome } from '../strong/commands/command.js'
 import { strongType } from '../strong/commands/command-format.js'
-import { handOver, type PartitionStore } from '../strong/journal/command-view.js'
+import { deferAsLarge, type PartitionStore } from '../strong/journal/command-view.js'
 import { hiddenKind } from '../strong/journal/locks.js'
 import { defaultStrongConfig } from '../strong/journal/strong-parts.js'
-import { readWorking } from '../strong/journal/transaction-format.js'
+import { readKeepalive } from '../strong/journal/transaction-format.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
 import type { ListedPage } from '../strong/listing/listing.js'
 import type { StrongPartitions } from '../strong/partitions/strong-partitions.js'
@@ -66,20 +66,20 @@ const lockedMaxMs = 5000
 /** A large command waits 10 s for a step that was lost, and others wait for their turn behind it. */
 const largeMaxMs = 30_000
 /** Nodes apply rules 6, 7 and 16 of docs/cluster/transactions.md at this interval. */
-const lookMs = 100
+const sweepMs = 100
 /** Rule 16: an announcement that is not withdrawn stops deadlines for so long. */
-const announcementMs = 2000 + lookMs
+const keepaliveTtlMs = 2000 + sweepMs
 /** Rule 6, and five looks: a leader visits each of its partitions within these. */
-const outcomeRemovalMs = 1500 + 5 * lookMs
+const outcomeRemovalMs = 1500 + 5 * sweepMs
 /** Rule 7: a leader ends an outcome that it has known for so long. */
 const outcomeAgeMs = 2500
 const nothing = new Uint8Array()
 const bytesOf = (key: string) => Buffer.from(key, 'latin1')
 
-function isWithdrawal(announcement: Uint8Array): boolean {
+function isWithdrawal(keepalive: Uint8Array): boolean {
   const reader = new ByteReader()
-  reader.reset(announcement)
-  return readWorking(reader).partitions.length === 0
+  reader.reset(keepalive)
+  return readKeepalive(reader).partitions.length === 0
 }
 
 /** Locks all keys of the home. If the listing and the records disagree, it spoils a record: only a committed run must be right. */
@@ -175,7 +175,7 @@ export class TransactionWorld implements ListCluster {
   #start(member: TransactionMember): void {
     member.boot++
     member.startedAtMs = this.nowMs
-    member.storage.endProcess()
+    member.storage.crashProcess()
     const { number, boot, storage, store } = member
     member.epoch = this.#topology.epoch
     member.partitions = new this.#modules.StrongPartitions({
@@ -187,7 +187,7 @@ export class TransactionWorld implements ListCluster {
         ...defaultStrongConfig,
         leaseMs: 100,
         retryMs: 20,
-        pieceRetryMs: 20,
+        chunkRetryMs: 20,
         durability: this.#durability,
         keptBytes: this.#keptBytes,
         checkpointBytes: this.#keptBytes,
@@ -195,18 +195,20 @@ export class TransactionWorld implements ListCluster {
       storage,
       store,
       run: (records, command) => {
-        if (this.#hasLarge && command.reduce((sum, byte) => sum + byte, 0) % 8 === 0) handOver(records)
+        if (this.#hasLarge && command.reduce((sum, byte) => sum + byte, 0) % 8 === 0) deferAsLarge(records)
         return this.#runCommand(records, command)
       },
       largeRunner: this.#largeRunner(member),
       send: (to, type, body) => {
         const bytes = new Uint8Array(body)
         const receiver = this.#memberOf(to)
-        const withdraws = type === strongType.working && isWithdrawal(bytes)
+        const withdraws = type === strongType.keepalive && isWithdrawal(bytes)
         if (withdraws) this.#undeliveredWithdrawals++
         this.#post(number, receiver.number, () => {
           if (withdraws) this.#undeliveredWithdrawals--
-          deliver(bytes, (lent) => receiver.partitions.receive(member.id, type, lent, this.clock(receiver), number))
+          deliver(bytes, (borrowed) =>
+            receiver.partitions.receive(member.id, type, borrowed, this.clock(receiver), number),
+          )
         })
         return true
       },
@@ -223,7 +225,7 @@ export class TransactionWorld implements ListCluster {
 
   /** It knows only the first key of a command. No collector runs here, so nothing is staged. */
   #largeRunner({ store }: TransactionMember): LargeRunner {
-    const sizes = { pieceBytes: 1 << 30, commitBytes: 1 << 30, bytesMax: 1 << 30 }
+    const sizes = { stagedBatchBytes: 1 << 30, commitBytes: 1 << 30, bytesMax: 1 << 30 }
     return replayingRunner({
       rules: { ...sizes, newId: () => Buffer.alloc(8), partitionOf: store.partitionOf.bind(store) },
       keysOf: (command) => {
@@ -260,7 +262,7 @@ export class TransactionWorld implements ListCluster {
       atMs: this.nowMs + 1 + this.random.below(20),
       arrive: () => {
         try {
-          if (change.type === 'rows') this.#change(stepRows(this.#topology, change.steps))
+          if (change.type === 'rows') this.#change(applyConfigSteps(this.#topology, change.steps))
         } catch (error) {
           if (!(error instanceof ChangeRefusal)) throw error
         }
@@ -270,8 +272,8 @@ export class TransactionWorld implements ListCluster {
   }
 
   #change(next: Topology): void {
-    for (const [partition, rows] of next.rows.entries())
-      if (rows.at(-1)!.leader !== this.#topology.rows[partition]!.at(-1)!.leader)
+    for (const [partition, configs] of next.rows.entries())
+      if (configs.at(-1)!.leader !== this.#topology.rows[partition]!.at(-1)!.leader)
         this.#appointedAtMs[partition] = this.nowMs
     if (next !== this.#topology) this.#topology = { ...next, epoch: this.#topology.epoch + 1 }
   }
@@ -280,7 +282,7 @@ export class TransactionWorld implements ListCluster {
   #appoint(partition: number, leader?: MemberNumber): void {
     const { term, owners } = this.#topology.rows[partition]!.at(-1)!
     const next = leader !== undefined && owners.includes(leader) ? leader : this.random.pick(owners)
-    this.#change(stepRows(this.#topology, [{ partition, term, leader: next }]))
+    this.#change(applyConfigSteps(this.#topology, [{ partition, term, leader: next }]))
   }
 
   /** The partition moves to other nodes. */
@@ -380,7 +382,7 @@ export class TransactionWorld implements ListCluster {
           member.epoch = this.#topology.epoch
           member.partitions.adopt(this.#topology, this.clock(member))
         }
-        if (!member.storage.isQuick && this.random.chance(0.2)) member.storage.becomeSynced()
+        if (!member.storage.syncsImmediately && this.random.chance(0.2)) member.storage.completeSync()
         member.partitions.tick(this.clock(member))
       }
     }
@@ -403,8 +405,8 @@ export class TransactionWorld implements ListCluster {
     this.#runUntil(() => isChecked)
     this.#expectNoFailure()
     if (!isChecked) throw new Violation('everything works again, but lists and accounts cannot be read')
-    for (const [partition, rows] of this.#topology.rows.entries()) {
-      const { store, partitions } = this.members[rows.at(-1)!.leader - 1]!
+    for (const [partition, configs] of this.#topology.rows.entries()) {
+      const { store, partitions } = this.members[configs.at(-1)!.leader - 1]!
       if (partitions.status(partition)?.leads) this.#paged?.checkPages(store, partition, clients.keys.map(bytesOf))
     }
   }
@@ -413,7 +415,7 @@ export class TransactionWorld implements ListCluster {
   #expectTransactionsEnd(): void {
     const clients = this.#clients
     const healedAtMs = this.nowMs
-    const answeredByMs = healedAtMs + patienceMs + (this.#undeliveredWithdrawals > 0 ? announcementMs : 0)
+    const answeredByMs = healedAtMs + patienceMs + (this.#undeliveredWithdrawals > 0 ? keepaliveTtlMs : 0)
     const openRecords = (): string[] => this.members.flatMap(({ store }) => store.openRecords())
     const expectNone = (keys: readonly string[]): void => {
       if (keys.length > 0)

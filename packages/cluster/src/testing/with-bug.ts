@@ -26,7 +26,7 @@ export const withStrongBug = (bug: StrongBug): Promise<Modules> =>
     [
       'strong/journal/strong-node',
       'strong/journal/locks',
-      'port/row',
+      'port/partition-config',
       'strong/partitions/strong-partitions',
       'strong/transactions/transaction-steps',
     ],

@@ -26,7 +26,7 @@ const settled = (...members: number[]) =>
       const present = all.filter(({ state }) => state !== 'removed')
       expect(present).toMatchObject(members.map((number) => ({ number, state: 'up' })))
       expect(claim).toEqual(target)
-      expect(rows.flat().filter((row) => !row.settled || row.owners.length > 3)).toEqual([])
+      expect(rows.flat().filter((config) => !config.settled || config.owners.length > 3)).toEqual([])
     }
   }, patience)
 

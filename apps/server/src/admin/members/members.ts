@@ -190,7 +190,7 @@ export class Members {
     const { topology } = partitions.node
     const left = copiesLeft(topology, leaders)
     const surplusCopies = sum(
-      topology.rows.map((rows) => Math.max(0, rows.at(-1)!.owners.length - topology.settings.replicas)),
+      topology.rows.map((configs) => Math.max(0, configs.at(-1)!.owners.length - topology.settings.replicas)),
     )
     return {
       done: left.size === 0 && hasWantedOwners(topology),

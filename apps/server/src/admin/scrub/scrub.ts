@@ -113,7 +113,7 @@ export class Scrub {
         clock,
         runtime: tasks.runtime,
         nodes,
-        rows: () => topology()?.rows.map((rows) => rows.at(-1)!) ?? [],
+        rows: () => topology()?.rows.map((configs) => configs.at(-1)!) ?? [],
         onDifference: ({ partition, nodes, mayLoseWrites, keyCount, keys, kept, unresolved }) => {
           const facts = { partition, nodes, keyCount, ...(showsKeys && { keys }), kept }
           if (unresolved !== undefined) return log.error({ event: 'copies-not-replaced', ...facts, reason: unresolved })

@@ -14,18 +14,25 @@ const noOrder = /FAILED .*\n +No order of the commands explains these results:\n
 /** With what the verdict says. */
 const bugs: Record<string, [Omit<BugRun, 'roundsMax'>, RegExp]> = {
   'a leader answers reads without a lease': [
-    { bug: ['leading.js', 'const isHeld = this.isHeld(owner, leaderState)', 'const isHeld = true'], cuts: true },
+    {
+      bug: ['leader-role.js', 'const hasLease = this.hasLease(replica, leaderState)', 'const hasLease = true'],
+      cuts: true,
+    },
     noOrder,
   ],
   'a write is answered before a majority has it': [
     {
-      bug: ['leading.js', 'reachedByMajority(leaderState.row.owners', 'reachedByMajority([this.#parts.self]'],
+      bug: [
+        'leader-role.js',
+        'reachedByMajority(leaderState.partitionConfig.owners',
+        'reachedByMajority([this.#deps.self]',
+      ],
       cuts: true,
     },
     noOrder,
   ],
   'a write is sent again although it may have run': [
-    { bug: ['command-router.js', 'if (writes && hasLeft)', 'if (false)'], cuts: true },
+    { bug: ['command-router.js', 'if (writes && mayHaveArrived)', 'if (false)'], cuts: true },
     noOrder,
   ],
   'commands do not see writes that are not committed yet': [
@@ -37,7 +44,7 @@ const bugs: Record<string, [Omit<BugRun, 'roundsMax'>, RegExp]> = {
     /FAILED +Transactions/,
   ],
   'a part of a transaction is not in the history': [
-    { bug: ['transaction-steps.js', 'view.record(writes)', ''], history: true },
+    { bug: ['transaction-steps.js', 'view.addToHistory(writes)', ''], history: true },
     /FAILED +All readers/,
   ],
   'a quorum read of a multi-master bucket asks one owner': [

@@ -1,5 +1,5 @@
 import { type CommandStore, protocolOf } from '@caskade/cluster'
-import { gates, handOver } from '@caskade/cluster/internal'
+import { deferAsLarge, gates } from '@caskade/cluster/internal'
 import { LimitError } from '@caskade/engine'
 import { storeBelow } from '../../keyspace/key-view.js'
 import type { Router } from '../../routing/router.js'
@@ -60,7 +60,7 @@ export class LeaderBudget {
 
   /** Throw the result. */
   offload(): OffloadError {
-    handOver(storeBelow(this.#store!))
+    deferAsLarge(storeBelow(this.#store!))
     return new OffloadError('the command is too large for its leader')
   }
 

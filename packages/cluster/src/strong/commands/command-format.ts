@@ -1,4 +1,4 @@
-import type { RowStep } from '../../coordination/row-changes.js'
+import type { ConfigStep } from '../../coordination/partition-config-changes.js'
 import type { MemberNumber } from '../../port/identity.js'
 import { ByteRange, sliceOf } from '../../wire/byte-range.js'
 import type { ByteReader } from '../../wire/byte-reader.js'
@@ -12,27 +12,27 @@ export const strongType = {
   /** Messages of strong partitions: `writeStrong`. */
   partitions: messageTypeBase.strong,
   commands: messageTypeBase.strong + 1,
-  answers: messageTypeBase.strong + 2,
-  rows: messageTypeBase.strong + 3,
+  commandResponses: messageTypeBase.strong + 2,
+  configSteps: messageTypeBase.strong + 3,
   /** What only the other node itself can tell. */
-  question: messageTypeBase.strong + 4,
-  told: messageTypeBase.strong + 5,
+  nodeRequest: messageTypeBase.strong + 4,
+  nodeResponse: messageTypeBase.strong + 5,
   /** Of a listing: page-format.ts. */
   pageRequest: messageTypeBase.strong + 6,
-  pageAnswer: messageTypeBase.strong + 7,
-  /** `writeWorking`. */
-  working: messageTypeBase.strong + 8,
+  pageResponse: messageTypeBase.strong + 7,
+  /** `writeKeepalive`. */
+  keepalive: messageTypeBase.strong + 8,
   /** The id of a page request whose leader is still sorting. */
   pagePending: messageTypeBase.strong + 9,
 } as const
 
 /** A longer command or reply fits into no message. */
-export const passedBytesMax = 12 << 20
+export const forwardedBytesMax = 12 << 20
 /** Of a key with its value. The rest is for what commands, replies and entries put around them. */
-export const clusterRecordBytesMax: number = passedBytesMax - 256
+export const clusterRecordBytesMax: number = forwardedBytesMax - 256
 
 /** A command on its way to the leader of its partition. */
-export class PassedCommand {
+export class ForwardedCommand {
   /** Given by the node that passes it on. */
   id = 0
   partition = 0
@@ -65,7 +65,7 @@ const statuses = ['ok', 'elsewhere', 'uncertain', 'refused', 'too long', 'locked
 export type CommandStatus = (typeof statuses)[number]
 
 /** What became of a command that was passed on. */
-export class CommandAnswer {
+export class CommandResponse {
   id = 0
   partition = 0
   status: CommandStatus = 'ok'
@@ -76,7 +76,7 @@ export class CommandAnswer {
 
 export function writeCommand(
   writer: ByteWriter,
-  { id, partition, isStep, isFirst, client, remainingMs, bytes, start, end }: PassedCommand,
+  { id, partition, isStep, isFirst, client, remainingMs, bytes, start, end }: ForwardedCommand,
 ): void {
   writer.varint(id)
   writer.varint(partition)
@@ -88,7 +88,7 @@ export function writeCommand(
 }
 
 /** The command is a part of the frame. */
-export function readCommand(reader: ByteReader, into: PassedCommand): PassedCommand {
+export function readCommand(reader: ByteReader, into: ForwardedCommand): ForwardedCommand {
   into.id = reader.varint()
   into.partition = reader.varint()
   const flags = reader.u8()
@@ -102,7 +102,7 @@ export function readCommand(reader: ByteReader, into: PassedCommand): PassedComm
   return into
 }
 
-export function writeAnswer(writer: ByteWriter, { id, partition, status, version, reply }: CommandAnswer): void {
+export function writeResponse(writer: ByteWriter, { id, partition, status, version, reply }: CommandResponse): void {
   writer.varint(id)
   writer.varint(partition)
   writer.u8(status === 'ok' ? 0 : statuses.indexOf(status))
@@ -111,7 +111,7 @@ export function writeAnswer(writer: ByteWriter, { id, partition, status, version
   writer.slice(reply.bytes, reply.start, reply.end)
 }
 
-export function readAnswer(reader: ByteReader, into: CommandAnswer): CommandAnswer {
+export function readResponse(reader: ByteReader, into: CommandResponse): CommandResponse {
   into.id = reader.varint()
   into.partition = reader.varint()
   const status = statuses[reader.u8()]
@@ -123,16 +123,16 @@ export function readAnswer(reader: ByteReader, into: CommandAnswer): CommandAnsw
 }
 
 /** A change of rows that the sender wishes. */
-export function writeStep(writer: ByteWriter, step: RowStep): void {
+export function writeConfigStep(writer: ByteWriter, step: ConfigStep): void {
   writer.varint(step.partition)
   writer.varint(step.term)
   const { leader, owners = [] } = 'settled' in step ? { leader: 0 } : step
   writer.varint(leader)
   writer.varint(owners.length)
-  for (const owner of owners) writer.varint(owner)
+  for (const replica of owners) writer.varint(replica)
 }
 
-export function readStep(reader: ByteReader): RowStep {
+export function readConfigStep(reader: ByteReader): ConfigStep {
   const partition = reader.varint()
   const term = reader.varint()
   const leader = reader.varint()

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ByteReader } from '../../wire/byte-reader.js'
 import type { StrongNode } from '../journal/strong-node.js'
-import type { StrongAnswer } from '../journal/strong-parts.js'
+import type { CommitOutcome } from '../journal/strong-parts.js'
 import { writeStep } from '../journal/transaction-format.js'
 import { type Asker, Command } from './command.js'
 import { CommandRouter } from './command-router.js'
@@ -12,12 +12,12 @@ function pair() {
   const ran: string[] = []
   const replied: string[] = []
   const commands: Uint8Array[] = []
-  const answers: Uint8Array[] = []
+  const responses: Uint8Array[] = []
   const network = { hasRoom: true }
-  const leader = { serves: true, holds: true, done: [] as number[], reply: '' }
+  const leader = { serves: true, hasLease: true, done: [] as number[], reply: '' }
   const strong = {
     begin: () => (leader.serves ? {} : undefined),
-    holds: () => leader.holds,
+    hasLease: () => leader.hasLease,
     end: (id: number) => leader.done.push(id),
     endNow: () => false,
     readNow: () => ({}),
@@ -37,7 +37,7 @@ function pair() {
       now,
       {
         sendCommands: (_, body) => network.hasRoom && commands.push(body.slice()) > 0,
-        sendAnswers: (_, body) => network.hasRoom && answers.push(body.slice()) > 0,
+        sendResponses: (_, body) => network.hasRoom && responses.push(body.slice()) > 0,
       },
     )
   const server = make(2)
@@ -74,8 +74,8 @@ function pair() {
       client.adopt(() => number)
     },
     /** The commands that member 1 has run are answered. */
-    end(answer: StrongAnswer) {
-      for (const id of leader.done.splice(0)) client.answered(id, answer)
+    end(response: CommitOutcome) {
+      for (const id of leader.done.splice(0)) client.answered(id, response)
     },
     /** What is under way between the members is lost. */
     disconnect(hasLeft = true) {
@@ -99,7 +99,7 @@ function pair() {
     answer() {
       for (const id of leader.done.splice(0)) server.answered(id, 'ok')
       server.flush()
-      for (const body of answers.splice(0)) client.onAnswers(2, readerOf(body), now)
+      for (const body of responses.splice(0)) client.onResponses(2, readerOf(body), now)
     },
     get isSending() {
       return commands.length > 0
@@ -228,7 +228,7 @@ test('an answer to a command of an earlier process answers no other one', () => 
 
 test('a step of a transaction does not run at a leader without a majority: it would have no outcome', () => {
   const of = pair()
-  of.leader.holds = false
+  of.leader.hasLease = false
   const step = writeStep({ kind: 'forget' }, [])
   of.submit(step, true, true)
   of.send('command')

@@ -5,8 +5,7 @@ import { ByteReader } from '../../wire/byte-reader.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
 import type { CommandView, PartitionStore } from '../journal/command-view.js'
 import type { StrongNode } from '../journal/strong-node.js'
-import type { StrongAnswer } from '../journal/strong-parts.js'
-import { AnswerOutbox } from './answer-outbox.js'
+import type { CommitOutcome } from '../journal/strong-parts.js'
 import {
   type Asker,
   bodyBytes,
@@ -16,24 +15,25 @@ import {
   type EncodedCommand,
   type HereOutcome,
   type LargeCommand,
-  nothing,
+  noBytes,
   type PrefetchCommands,
+  poolSizeMax,
   type RunCommand,
   type RunInPlace,
   type RunStep,
   routeNumber,
-  sparesMax,
 } from './command.js'
 import {
-  CommandAnswer,
+  CommandResponse,
   type CommandStatus,
-  PassedCommand,
-  passedBytesMax,
-  readAnswer,
+  ForwardedCommand,
+  forwardedBytesMax,
   readCommand,
+  readResponse,
   writeCommand,
 } from './command-format.js'
 import { type PendingCommandHost, PendingCommands } from './pending-commands.js'
+import { ResponseOutbox } from './response-outbox.js'
 import { SentCommands } from './sent-commands.js'
 import type { StallWatch } from './stall-watch.js'
 
@@ -53,7 +53,7 @@ class Route {
   /** One of those that wait may be large. */
   hasLarge = false
   /** It is among those with commands that wait. */
-  isListed = false
+  isQueued = false
 
   constructor(partition: number, isStep: boolean) {
     this.partition = partition
@@ -67,7 +67,7 @@ class Route {
 }
 
 /** The commands of a client that wait for an earlier one of their partition, which runs as a transaction. */
-interface HeldBack {
+interface HeldBackCommands {
   readonly after: Command
   waiting: Command[]
 }
@@ -77,9 +77,9 @@ const retryMs = 10
 /** Commands that would have to wait are refused while those without an answer take so much memory. */
 export const waitingBytesMax = 512 << 20
 const noReply = new ByteRange()
-const nobody: Asker = { answered: () => {} }
+const noAsker: Asker = { answered: () => {} }
 
-const isLong = ({ start, end }: Command) => end - start > passedBytesMax
+const isLong = ({ start, end }: Command) => end - start > forwardedBytesMax
 const clientInPartition = ({ client, partition }: Command): string => `${client} ${partition}`
 
 /**
@@ -102,7 +102,7 @@ export class CommandRouter implements PendingCommandHost {
   readonly #firstId: number
   readonly #strong: StrongNode
   readonly #sink: CommandSink
-  readonly #answers = new AnswerOutbox()
+  readonly #responses = new ResponseOutbox()
   readonly #pendingCommands: PendingCommands
   /** By `routeNumber`. */
   readonly #routes: Route[] = []
@@ -111,15 +111,15 @@ export class CommandRouter implements PendingCommandHost {
   /** By partition: its route was found free for this node, and nothing has waited or been refused since. */
   readonly #isFree: boolean[] = []
   readonly #sent = new SentCommands()
-  readonly #passed = new PassedCommand()
-  readonly #answer = new CommandAnswer()
+  readonly #forwarded = new ForwardedCommand()
+  readonly #response = new CommandResponse()
   #lastId = 0
   /** When the deadlines were looked at last. */
   #expiredAtMs = Number.NEGATIVE_INFINITY
   /** See `Command.isSpare`. */
-  readonly #spares: Command[] = []
+  readonly #pool: Command[] = []
   /** By `clientInPartition`. */
-  readonly #heldBack = new Map<string, HeldBack>()
+  readonly #heldBack = new Map<string, HeldBackCommands>()
   /** Whose asker is being answered. */
   #answering: Command | undefined
   readonly #commands = new Map<MemberNumber, ByteWriter>()
@@ -136,7 +136,7 @@ export class CommandRouter implements PendingCommandHost {
     this.#firstId = boot * 2 ** 32
     this.#self = self
     this.#strong = strong
-    this.#pendingCommands = new PendingCommands(strong, run, this.#answers, this)
+    this.#pendingCommands = new PendingCommands(strong, run, this.#responses, this)
     this.#sink = sink
     this.now = now
   }
@@ -147,8 +147,8 @@ export class CommandRouter implements PendingCommandHost {
     for (const route of this.#waiting) route.retryAtMs = 0
   }
 
-  get owesAnswers(): boolean {
-    return this.#pendingCommands.owesAnswers
+  get hasPendingResponses(): boolean {
+    return this.#pendingCommands.hasPendingResponses
   }
 
   /** The partitions of this node's writes that wait for a leader or a lock. */
@@ -156,7 +156,7 @@ export class CommandRouter implements PendingCommandHost {
     const all = [
       ...this.#sent.all(),
       ...this.#waiting.flatMap(({ waiting }) => waiting),
-      ...this.#pendingCommands.ownHeld,
+      ...this.#pendingCommands.localHeld,
     ]
     return all.filter(({ writes }) => writes).map(({ partition }) => partition)
   }
@@ -176,20 +176,21 @@ export class CommandRouter implements PendingCommandHost {
     command.id = ++this.#lastId
     this.#bytes += command.memory
     if (this.#heldBack.size > 0 && this.#holdsBack(command)) return
-    if (route.isFreeFor(this.#self) && this.#leaderOf(partition) === this.#self && this.#runOwn(route, command)) return
+    if (route.isFreeFor(this.#self) && this.#leaderOf(partition) === this.#self && this.#runLocal(route, command))
+      return
     if (this.#bytes > waitingBytesMax) {
       // Its client may be gone long before the deadline, and the next one may send as much.
       this.#reply(command, 'unavailable')
       return
     }
     route.waiting.push(command)
-    this.#list(route)
+    this.#enqueue(route)
   }
 
   /** See `StrongPartitions.pass`. */
-  pass(
+  submitPooled(
     asker: Asker,
-    place: number,
+    replySlot: number,
     partition: number,
     encoded: EncodedCommand,
     writes: boolean,
@@ -197,22 +198,22 @@ export class CommandRouter implements PendingCommandHost {
     now: Now,
   ): void {
     this.now = now
-    this.submit(this.#commandOf(asker, place, partition, encoded, writes, timeoutMs), now)
+    this.submit(this.#commandOf(asker, replySlot, partition, encoded, writes, timeoutMs), now)
   }
 
   #commandOf(
     asker: Asker,
-    place: number,
+    replySlot: number,
     partition: number,
     encoded: EncodedCommand,
     writes: boolean,
     timeoutMs: number,
   ): Command {
-    const command = this.#spares.pop() ?? new Command(nobody, 0, 0, nothing, false, Number.POSITIVE_INFINITY)
-    command.isSpare = true
+    const command = this.#pool.pop() ?? new Command(noAsker, 0, 0, noBytes, false, Number.POSITIVE_INFINITY)
+    command.isPooled = true
     command.isLarge = false
     command.asker = asker
-    command.place = place
+    command.place = replySlot
     command.partition = partition
     command.bytes = encoded.bytes
     command.start = encoded.start
@@ -228,22 +229,22 @@ export class CommandRouter implements PendingCommandHost {
     return this.#routes[number]
   }
 
-  #list(route: Route): void {
-    if (!route.isListed) this.#waiting.push(route)
-    route.isListed = true
-    this.#noteFree(route.partition, false)
+  #enqueue(route: Route): void {
+    if (!route.isQueued) this.#waiting.push(route)
+    route.isQueued = true
+    this.#setFree(route.partition, false)
   }
 
   /** Whether a command of this node may run here now, and overtakes no other one. */
   #isNext(partition: number): boolean {
     if (this.#isFree[partition] !== true)
-      this.#noteFree(partition, this.#routeAt(partition, false).isFreeFor(this.#self))
+      this.#setFree(partition, this.#routeAt(partition, false).isFreeFor(this.#self))
     return (
       this.#isFree[partition] === true && !this.#pendingCommands.holdsIn(partition) && !this.#holdsBackIn(partition)
     )
   }
 
-  #noteFree(partition: number, isFree: boolean): void {
+  #setFree(partition: number, isFree: boolean): void {
     while (this.#isFree.length < partition) this.#isFree.push(false)
     this.#isFree[partition] = isFree
   }
@@ -261,20 +262,20 @@ export class CommandRouter implements PendingCommandHost {
   }
 
   /** See `StrongPartitions.endHere`. */
-  endHere(asker: Asker, place: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
+  endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
     const { view, isHealing } = this.#strong
-    const mustWait = view.blocked !== undefined || isHealing
+    const mustWait = view.blockedBy !== undefined || isHealing
     const { isTooLong } = view
     if (mustWait || isTooLong) {
       this.#strong.abort()
       if (mustWait || !this.hasLargeCommands) return mustWait ? 'submit' : 'too long'
     }
-    const run = this.#commandOf(asker, place, view.partition, command, writes, timeoutMs)
+    const run = this.#commandOf(asker, replySlot, view.partition, command, writes, timeoutMs)
     run.id = ++this.#lastId
     if (isTooLong) {
       this.#bytes += run.memory
-      this.#waitAgain(this.#routeOf(run), run)
-      this.#noteLarge(run)
+      this.#requeue(this.#routeOf(run), run)
+      this.#markLarge(run)
       return 'ran'
     }
     run.effect = view.effect
@@ -288,7 +289,7 @@ export class CommandRouter implements PendingCommandHost {
   }
 
   /** Its asker has kept the reply. */
-  answeredHere(run: Command, status: StrongAnswer): void {
+  answeredHere(run: Command, status: CommitOutcome): void {
     const { effect } = run
     run.effect = undefined
     if (status === 'ok') effect?.()
@@ -298,7 +299,7 @@ export class CommandRouter implements PendingCommandHost {
   // Commands that run here
 
   /** Runs a command of this node. False: this is not possible now. */
-  #runOwn(route: Route, command: Command): boolean {
+  #runLocal(route: Route, command: Command): boolean {
     const { partition, isStep } = command
     const store = this.#pendingCommands.begin(partition, isStep)
     if (store === undefined) {
@@ -308,7 +309,7 @@ export class CommandRouter implements PendingCommandHost {
     route.leader = this.#self
     route.isRefused = false
     route.sent++
-    this.#pendingCommands.runOwn(store, this.#self, command)
+    this.#pendingCommands.runLocal(store, this.#self, command)
     return true
   }
 
@@ -318,8 +319,8 @@ export class CommandRouter implements PendingCommandHost {
   }
 
   /** An answer of the `StrongNode`. */
-  answered(place: number, status: StrongAnswer): void {
-    this.#pendingCommands.answered(place, status)
+  answered(replySlot: number, status: CommitOutcome): void {
+    this.#pendingCommands.answered(replySlot, status)
   }
 
   // Commands that are handed back
@@ -337,15 +338,15 @@ export class CommandRouter implements PendingCommandHost {
    * the result is called, and then get that time back.
    */
   holdBack(after: Command = this.#answering!): () => void {
-    const held: HeldBack = { after, waiting: [] }
-    after.isSpare = false
+    const held: HeldBackCommands = { after, waiting: [] }
+    after.isPooled = false
     const sinceMs = this.now.monotonicMs
     if (after.client !== 0) this.#heldBack.set(clientInPartition(after), held)
     return () => {
       this.#heldBack.delete(clientInPartition(after))
       for (const command of held.waiting) {
         command.deadlineMs += this.now.monotonicMs - sinceMs
-        this.#waitAgain(this.#routeOf(command), command)
+        this.#requeue(this.#routeOf(command), command)
       }
     }
   }
@@ -367,7 +368,7 @@ export class CommandRouter implements PendingCommandHost {
   // Large commands
 
   /** For one that waits. */
-  #noteLarge(command: Command): void {
+  #markLarge(command: Command): void {
     const route = this.#routeOf(command)
     command.isLarge = route.hasLarge = true
     this.#refuse(route)
@@ -407,16 +408,16 @@ export class CommandRouter implements PendingCommandHost {
 
   // Answers
 
-  onAnswers(from: MemberNumber, reader: ByteReader, now: Now): void {
+  onResponses(from: MemberNumber, reader: ByteReader, now: Now): void {
     this.now = now
     while (reader.remaining > 0) {
-      const { id, status, reply, version } = readAnswer(reader, this.#answer)
+      const { id, status, reply, version } = readResponse(reader, this.#response)
       const command = this.#sent.get(id - this.#firstId)
       if (command === undefined || this.#routeOf(command).leader !== from) continue
       this.#sent.delete(command)
       this.finish(command, status, reply, version)
     }
-    this.#answer.reply.set(nothing)
+    this.#response.reply.set(noBytes)
   }
 
   /** The leader has answered. */
@@ -431,8 +432,8 @@ export class CommandRouter implements PendingCommandHost {
       this.#reply(command, status, reply, version)
       return
     }
-    this.#waitAgain(route, command)
-    if (status === 'large') this.#noteLarge(command)
+    this.#requeue(route, command)
+    if (status === 'large') this.#markLarge(command)
     else this.#refuse(route)
   }
 
@@ -442,56 +443,57 @@ export class CommandRouter implements PendingCommandHost {
 
   #refuse(route: Route): void {
     route.isRefused = true
-    this.#noteFree(route.partition, false)
+    this.#setFree(route.partition, false)
     route.retryAtMs = this.now.monotonicMs + retryMs
   }
 
-  #waitAgain(route: Route, command: Command): void {
+  #requeue(route: Route, command: Command): void {
     const after = route.waiting.findLastIndex(({ id }) => id < command.id)
     route.waiting.splice(after + 1, 0, command)
-    this.#list(route)
+    this.#enqueue(route)
   }
 
   #reply(command: Command, outcome: CommandOutcome, reply: ByteRange = noReply, version = 0): void {
     this.#bytes -= command.memory
-    if (command.writes) this.stalls?.noteWrite(command.partition, outcome !== 'unavailable' && outcome !== 'uncertain')
+    if (command.writes)
+      this.stalls?.recordWrite(command.partition, outcome !== 'unavailable' && outcome !== 'uncertain')
     this.#answering = command
-    const { asker, place, isSpare } = command
-    if (isSpare && outcome === 'ok' && reply !== noReply && asker.answeredIn !== undefined)
-      asker.answeredIn(place, reply, version)
-    else asker.answered(place, outcome, reply.view(), version)
+    const { asker, place: replySlot, isPooled } = command
+    if (isPooled && outcome === 'ok' && reply !== noReply && asker.answeredIn !== undefined)
+      asker.answeredIn(replySlot, reply, version)
+    else asker.answered(replySlot, outcome, reply.view(), version)
     this.#answering = undefined
-    if (!command.isSpare || this.#spares.length >= sparesMax) return
-    command.asker = nobody
-    command.bytes = nothing
-    this.#spares.push(command)
+    if (!command.isPooled || this.#pool.length >= poolSizeMax) return
+    command.asker = noAsker
+    command.bytes = noBytes
+    this.#pool.push(command)
   }
 
   /** Nobody waits any more for what the leader answers. */
-  #takeBack(command: Command): Route {
+  #removeSent(command: Command): Route {
     const route = this.#routeOf(command)
     this.#sent.delete(command)
     route.sent--
     return route
   }
 
-  /** The connection to the node has ended, or it seems dead. `hasLeft`: what it was sent may have run, or may still run. */
-  disconnected(from: MemberNumber, hasLeft: boolean): void {
-    this.#answers.forget(from)
+  /** The connection to the node has ended, or it seems dead. `mayHaveArrived`: what it was sent may have run, or may still run. */
+  disconnected(from: MemberNumber, mayHaveArrived: boolean): void {
+    this.#responses.forget(from)
     this.#pendingCommands.dropHeld(from)
     // By partition: whose writes may have run. Reads from before them would come too late.
     const uncertain: Set<Asker | number>[] = []
     for (const command of this.#sent.all().reverse()) {
       const { partition, writes, asker } = command
       if (this.#routeOf(command).leader !== from) continue
-      const route = this.#takeBack(command)
+      const route = this.#removeSent(command)
       const client = asker.client || asker
-      if (writes && hasLeft) {
+      if (writes && mayHaveArrived) {
         uncertain[partition] ??= new Set()
         uncertain[partition].add(client)
         this.#reply(command, 'uncertain')
       } else if (uncertain[partition]?.has(client)) this.#reply(command, 'unavailable')
-      else this.#waitAgain(route, command)
+      else this.#requeue(route, command)
     }
   }
 
@@ -518,8 +520,8 @@ export class CommandRouter implements PendingCommandHost {
       if (route.hasLarge && route.sent === 0) this.#beginLarge(route)
       if (this.#heldBack.size > 0) route.waiting = route.waiting.filter((command) => !this.#holdsBack(command))
       if (route.waiting.length > 0 && now.monotonicMs >= route.retryAtMs) this.#send(route)
-      route.isListed = route.waiting.length > 0
-      if (route.isListed) routes[kept++] = route
+      route.isQueued = route.waiting.length > 0
+      if (route.isQueued) routes[kept++] = route
     }
     while (routes.length > kept) routes.pop()
   }
@@ -533,29 +535,29 @@ export class CommandRouter implements PendingCommandHost {
       this.#runWaiting(route)
       return
     }
-    const count = this.#fitting(leader, route)
+    const count = this.#countFitting(leader, route)
     if (count === 0) return
     route.leader = leader
     route.isRefused = false
     const writer = writerOf(this.#commands, leader)
-    const passed = this.#passed
-    passed.partition = partition
-    passed.isStep = isStep
+    const forwarded = this.#forwarded
+    forwarded.partition = partition
+    forwarded.isStep = isStep
     for (let i = 0; i < count; i++) {
       const command = route.waiting[i]!
-      passed.id = this.#firstId + command.id
-      passed.isFirst = isFirst
-      passed.client = command.client
-      passed.remainingMs = Math.max(0, Math.floor(command.deadlineMs - this.now.monotonicMs))
-      passed.bytes = command.bytes
-      passed.start = command.start
-      passed.end = command.end
-      writeCommand(writer, passed)
+      forwarded.id = this.#firstId + command.id
+      forwarded.isFirst = isFirst
+      forwarded.client = command.client
+      forwarded.remainingMs = Math.max(0, Math.floor(command.deadlineMs - this.now.monotonicMs))
+      forwarded.bytes = command.bytes
+      forwarded.start = command.start
+      forwarded.end = command.end
+      writeCommand(writer, forwarded)
       this.#sent.add(command)
       route.sent++
       isFirst = false
     }
-    passed.bytes = nothing
+    forwarded.bytes = noBytes
     // Unlike `splice`, `pop` keeps the memory for the next commands.
     if (count < route.waiting.length) route.waiting.splice(0, count)
     else while (route.waiting.length > 0) route.waiting.pop()
@@ -566,12 +568,12 @@ export class CommandRouter implements PendingCommandHost {
     // Earlier ones that have waited for a transaction may come back.
     route.waiting = []
     let ran = 0
-    while (ran < waiting.length && (ran === 0 || !route.isRefused) && this.#runOwn(route, waiting[ran]!)) ran++
+    while (ran < waiting.length && (ran === 0 || !route.isRefused) && this.#runLocal(route, waiting[ran]!)) ran++
     route.waiting = [...route.waiting, ...waiting.slice(ran)].sort((a, b) => a.id - b.id)
   }
 
   /** How many of the waiting commands fit into the message of this turn. Those that fit into none are large, or end here. */
-  #fitting(leader: MemberNumber, route: Route): number {
+  #countFitting(leader: MemberNumber, route: Route): number {
     if (this.now.monotonicMs < (this.#fullUntilMs.get(leader) ?? 0)) return 0
     if ((route.isStep || !this.hasLargeCommands) && route.waiting.some(isLong)) {
       const long = route.waiting.filter(isLong)
@@ -584,22 +586,22 @@ export class CommandRouter implements PendingCommandHost {
       bytes += route.waiting[count]!.end - route.waiting[count]!.start
     if (count < route.waiting.length) {
       this.#hasMore = true
-      if (count === 0 && isLong(route.waiting[0]!)) this.#noteLarge(route.waiting[0]!)
+      if (count === 0 && isLong(route.waiting[0]!)) this.#markLarge(route.waiting[0]!)
     }
     return count
   }
 
   /** `StrongNode` answers the commands that run here in time. */
   #expire(): void {
-    const isLate = ({ deadlineMs }: Command) => deadlineMs <= this.now.monotonicMs
+    const isExpired = ({ deadlineMs }: Command) => deadlineMs <= this.now.monotonicMs
     for (const route of [...this.#waiting]) {
-      if (!route.waiting.some(isLate)) continue
-      const late = route.waiting.filter(isLate)
-      route.waiting = route.waiting.filter((command) => !isLate(command))
-      for (const command of late) this.#reply(command, 'unavailable')
+      if (!route.waiting.some(isExpired)) continue
+      const expired = route.waiting.filter(isExpired)
+      route.waiting = route.waiting.filter((command) => !isExpired(command))
+      for (const command of expired) this.#reply(command, 'unavailable')
     }
-    for (const command of this.#sent.late(this.now.monotonicMs)) {
-      this.#takeBack(command)
+    for (const command of this.#sent.expired(this.now.monotonicMs)) {
+      this.#removeSent(command)
       this.#reply(command, command.writes ? 'uncertain' : 'unavailable')
     }
   }
@@ -610,19 +612,19 @@ export class CommandRouter implements PendingCommandHost {
       if (writer.length === 0) continue
       const body = writer.buffer.subarray(0, writer.length)
       writer.clear()
-      if (!this.#sink.sendCommands(to, body)) this.#noRoom(to, body)
+      if (!this.#sink.sendCommands(to, body)) this.#onSendFailed(to, body)
     }
-    this.#answers.flush(this.#sink)
+    this.#responses.flush(this.#sink)
   }
 
   /** There was no room for these commands. They wait, and go to whoever leads then. */
-  #noRoom(leader: MemberNumber, body: Uint8Array): void {
+  #onSendFailed(leader: MemberNumber, body: Uint8Array): void {
     this.#fullUntilMs.set(leader, this.now.monotonicMs + retryMs)
     const reader = new ByteReader()
     reader.reset(body)
     while (reader.remaining > 0) {
-      const command = this.#sent.get(readCommand(reader, new PassedCommand()).id - this.#firstId)!
-      this.#waitAgain(this.#takeBack(command), command)
+      const command = this.#sent.get(readCommand(reader, new ForwardedCommand()).id - this.#firstId)!
+      this.#requeue(this.#removeSent(command), command)
     }
   }
 
@@ -635,7 +637,7 @@ export class CommandRouter implements PendingCommandHost {
       this.#sent.size > 0 ||
       holdsAny ||
       this.#heldBack.size > 0 ||
-      this.#answers.unsentBytes > 0
+      this.#responses.unsentBytes > 0
       ? this.now.monotonicMs + retryMs
       : Number.POSITIVE_INFINITY
   }

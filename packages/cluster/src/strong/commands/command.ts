@@ -1,12 +1,12 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { CommandView, PartitionStore } from '../journal/command-view.js'
-import type { PassedCommand } from './command-format.js'
+import type { ForwardedCommand } from './command-format.js'
 
-export const nothing = new Uint8Array()
+export const noBytes = new Uint8Array()
 /** Memory that a command or a waiting reply takes besides its bytes, about. */
 export const overheadBytes = 200
 /** So many objects are kept for the next commands. */
-export const sparesMax = 4096
+export const poolSizeMax = 4096
 /** A message has about so many bytes. More commands wait for the next turn. */
 export const bodyBytes = 1 << 20
 
@@ -25,7 +25,7 @@ export type RunInPlace = (
 
 /** These commands of another node will run next. It has no effect but on speed. */
 export type PrefetchCommands = (
-  commands: readonly Pick<PassedCommand, 'command' | 'isStep' | keyof EncodedCommand>[],
+  commands: readonly Pick<ForwardedCommand, 'command' | 'isStep' | keyof EncodedCommand>[],
 ) => void
 
 /**
@@ -58,9 +58,9 @@ export interface Asker {
    * Called once for each command, perhaps before `submit` returns. It must not submit commands. `place`: as given to
    * `submit`. `version`: see `StrongPartitions.readHere`.
    */
-  answered(place: number, outcome: CommandOutcome, reply: Uint8Array, version: number): void
+  answered(replySlot: number, outcome: CommandOutcome, reply: Uint8Array, version: number): void
   /** In place of `answered`, if a command of `pass` is `ok`. The bytes stay, but `reply` is used again. */
-  answeredIn?(place: number, reply: EncodedCommand, version: number): void
+  answeredIn?(replySlot: number, reply: EncodedCommand, version: number): void
 }
 
 export interface CommandSink {
@@ -69,7 +69,7 @@ export interface CommandSink {
    * now, and nothing was sent.
    */
   sendCommands(to: MemberNumber, body: Uint8Array): boolean
-  sendAnswers(to: MemberNumber, body: Uint8Array): boolean
+  sendResponses(to: MemberNumber, body: Uint8Array): boolean
 }
 
 /** A command of a client of this node. */
@@ -88,7 +88,7 @@ export class Command implements EncodedCommand {
   /** It is a step of a transaction. It does not wait for other commands, which may wait for the end of the transaction. */
   readonly isStep: boolean
   /** The router has made it, and uses it for another command after the answer. */
-  isSpare = false
+  isPooled = false
   /** It waits to be run as a large command. */
   isLarge = false
   /** See `afterCommit`. Only if it has run where it was parsed. */
@@ -96,7 +96,7 @@ export class Command implements EncodedCommand {
 
   constructor(
     asker: Asker,
-    place: number,
+    replySlot: number,
     partition: number,
     bytes: Uint8Array,
     writes: boolean,
@@ -104,7 +104,7 @@ export class Command implements EncodedCommand {
     isStep = false,
   ) {
     this.asker = asker
-    this.place = place
+    this.place = replySlot
     this.partition = partition
     this.bytes = bytes
     this.end = bytes.length

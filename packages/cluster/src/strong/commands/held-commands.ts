@@ -1,13 +1,13 @@
-import type { OpenRecord } from '../journal/locks.js'
+import type { TransactionRecord } from '../journal/locks.js'
 import type { PendingCommand } from './pending-command.js'
 
 /** So many commands wait in a partition. Others are refused. */
 const countMax = 50_000
 /** So many of them may be steps of transactions, except behind a large command. They get a lock one by one, so more would wait too long. */
 const stepsMax = 1000
-/** Behind a large command, a queue with more batches than `manyBatches` is looked through at the rate `looksPerMs`. */
+/** Behind a large command, a queue with more batches than `manyBatches` is looked through at the rate `batchesCheckedPerMs`. */
 const manyBatches = 1000
-const looksPerMs = 100
+const batchesCheckedPerMs = 100
 
 const senderOf = ({ from, client }: PendingCommand): number => client * 2 ** 16 + from
 
@@ -18,7 +18,7 @@ export interface HeldBatch {
   first: number
 }
 
-const continues = (pending: PendingCommand, last: PendingCommand): boolean =>
+const continuesBatch = (pending: PendingCommand, last: PendingCommand): boolean =>
   pending.client !== 0 && senderOf(pending) === senderOf(last) && pending.heldUntilMs >= last.heldUntilMs
 
 /** The commands that wait at the leader of one partition. They are in batches, so that a look can skip a long pipeline. */
@@ -28,8 +28,8 @@ export class HeldCommands {
   #count = 0
   #steps = 0
   readonly #senders = new Set<number>()
-  #largeLock: OpenRecord | undefined
-  #takenAtMs = 0
+  #largeLock: TransactionRecord | undefined
+  #drainedAtMs = 0
 
   get all(): PendingCommand[] {
     return this.#batches.flatMap(({ commands, first }) => commands.slice(first))
@@ -39,14 +39,16 @@ export class HeldCommands {
     return this.#count === 0
   }
 
-  hasRoomFor({ isStep }: PendingCommand): boolean {
+  hasCapacityFor({ isStep }: PendingCommand): boolean {
     return this.#count < countMax && (!isStep || this.#steps < stepsMax || this.#largeLock !== undefined)
   }
 
   /** While this lock is open, it is too early for another look at all of them. */
-  restsFor(nowMs: number): OpenRecord | undefined {
+  throttledBy(nowMs: number): TransactionRecord | undefined {
     const { length } = this.#batches
-    return length > manyBatches && nowMs < this.#takenAtMs + length / looksPerMs ? this.#largeLock : undefined
+    return length > manyBatches && nowMs < this.#drainedAtMs + length / batchesCheckedPerMs
+      ? this.#largeLock
+      : undefined
   }
 
   hasClientOf(pending: PendingCommand): boolean {
@@ -55,7 +57,7 @@ export class HeldCommands {
 
   add(pending: PendingCommand): void {
     const latest = this.#batches.at(-1)?.commands
-    if (latest !== undefined && continues(pending, latest.at(-1)!)) latest.push(pending)
+    if (latest !== undefined && continuesBatch(pending, latest.at(-1)!)) latest.push(pending)
     else this.#batches.push({ commands: [pending], first: 0 })
     this.#count++
     if (pending.isStep) this.#steps++
@@ -63,15 +65,15 @@ export class HeldCommands {
     if (pending.lock?.isEarly) this.#largeLock = pending.lock
   }
 
-  /** Puts back the rest of a batch from `take`. An earlier command of its client must be in the queue. */
+  /** Puts back the rest of a batch from `drain`. An earlier command of its client must be in the queue. */
   addRest(batch: HeldBatch): void {
     this.#batches.push(batch)
     this.#count += batch.commands.length - batch.first
   }
 
   /** Empties the queue. */
-  take(nowMs: number): readonly HeldBatch[] {
-    this.#takenAtMs = nowMs
+  drain(nowMs: number): readonly HeldBatch[] {
+    this.#drainedAtMs = nowMs
     const batches = this.#batches
     this.#batches = []
     this.#count = this.#steps = 0

@@ -1,9 +1,9 @@
 import { OwnedMemory, ownedCopy, ownedTogetherMax, SliceCopier } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
 import { ByteRange } from '../../wire/byte-range.js'
-import type { OpenRecord } from '../journal/locks.js'
-import { type Command, type EncodedCommand, nothing } from './command.js'
-import type { PassedCommand } from './command-format.js'
+import type { TransactionRecord } from '../journal/locks.js'
+import { type Command, type EncodedCommand, noBytes } from './command.js'
+import type { ForwardedCommand } from './command-format.js'
 
 const replyMemory = new OwnedMemory()
 const copier = new SliceCopier()
@@ -26,12 +26,12 @@ export class PendingCommand {
   readonly reply: ByteRange = new ByteRange()
   effect: (() => void) | undefined
   /** The lock that last blocked the command. */
-  lock: OpenRecord | undefined
+  lock: TransactionRecord | undefined
   /** A command that has waited keeps its place, even in a full queue. */
   hasWaited = false
   #isReplyBorrowed = false
 
-  begin(from: MemberNumber, source: Command | PassedCommand, nowMs: number, deadlineMs: number): void {
+  begin(from: MemberNumber, source: Command | ForwardedCommand, nowMs: number, deadlineMs: number): void {
     this.from = from
     this.id = source.id
     this.partition = source.partition
@@ -59,13 +59,13 @@ export class PendingCommand {
   }
 
   dropReply(): void {
-    this.reply.set(nothing)
+    this.reply.set(noBytes)
     this.#isReplyBorrowed = false
   }
 
   /** Resets the object after the command has been answered. */
   clear(): void {
-    this.body.set(nothing)
+    this.body.set(noBytes)
     this.dropReply()
     this.command = undefined
     this.effect = undefined

@@ -5,22 +5,28 @@ import type { ByteRange } from '../../wire/byte-range.js'
 import type { ByteReader } from '../../wire/byte-reader.js'
 import { type CommandView, diskLock } from '../journal/command-view.js'
 import type { StrongNode } from '../journal/strong-node.js'
-import type { StrongAnswer } from '../journal/strong-parts.js'
-import type { AnswerOutbox } from './answer-outbox.js'
+import type { CommitOutcome } from '../journal/strong-parts.js'
 import {
   Command,
-  nothing,
+  noBytes,
   overheadBytes,
   type PrefetchCommands,
+  poolSizeMax,
   type RunCommand,
   type RunInPlace,
   type RunStep,
   routeNumber,
-  sparesMax,
 } from './command.js'
-import { CommandAnswer, type CommandStatus, PassedCommand, passedBytesMax, readCommand } from './command-format.js'
+import {
+  CommandResponse,
+  type CommandStatus,
+  ForwardedCommand,
+  forwardedBytesMax,
+  readCommand,
+} from './command-format.js'
 import { HeldCommands } from './held-commands.js'
 import { PendingCommand } from './pending-command.js'
+import type { ResponseOutbox } from './response-outbox.js'
 
 /** What the commands that run here need of their router. */
 export interface PendingCommandHost {
@@ -32,7 +38,7 @@ export interface PendingCommandHost {
   readonly hasLargeCommands: boolean
   /** These are for commands of this node. */
   finish(command: Command, status: CommandStatus, reply: ByteRange, version: number): void
-  answeredHere(run: Command, status: StrongAnswer): void
+  answeredHere(run: Command, status: CommitOutcome): void
   refuseAfter(command: Command): void
   isRefused(command: Command): boolean
 }
@@ -56,14 +62,14 @@ const prefetchedMax = 32
 export class PendingCommands {
   readonly #strong: StrongNode
   readonly #run: RunCommand
-  readonly #answers: AnswerOutbox
+  readonly #responses: ResponseOutbox
   readonly #host: PendingCommandHost
   /** Commands that have run here: their places are the ids under which `StrongNode` answers them. */
   readonly #commands: (PendingCommand | Command | undefined)[] = []
-  readonly #spares: PendingCommand[] = []
-  readonly #passed = Array.from({ length: prefetchedMax }, () => new PassedCommand())
-  readonly #answer = new CommandAnswer()
-  readonly #freePlaces: number[] = []
+  readonly #pool: PendingCommand[] = []
+  readonly #forwarded = Array.from({ length: prefetchedMax }, () => new ForwardedCommand())
+  readonly #response = new CommandResponse()
+  readonly #freeReplySlots: number[] = []
   /** By node: the routes for which one of its commands was refused here. Later ones must not overtake it. */
   readonly #refused = new Map<MemberNumber, Set<number>>()
   #pendingBytes = 0
@@ -74,22 +80,22 @@ export class PendingCommands {
   readonly #loading = new Set<number>()
   #loadedAtMs = 0
 
-  constructor(strong: StrongNode, run: RunCommand, answers: AnswerOutbox, host: PendingCommandHost) {
+  constructor(strong: StrongNode, run: RunCommand, responses: ResponseOutbox, host: PendingCommandHost) {
     this.#strong = strong
     this.#run = run
-    this.#answers = answers
+    this.#responses = responses
     this.#host = host
   }
 
   /** Commands have run here, and have no answer yet. */
-  get owesAnswers(): boolean {
+  get hasPendingResponses(): boolean {
     return this.#pendingBytes > 0
   }
 
   /** `store`: from `begin`. */
-  runOwn(store: CommandView, self: MemberNumber, command: Command): void {
+  runLocal(store: CommandView, self: MemberNumber, command: Command): void {
     const { isStep, partition } = command
-    const pending = this.#spares.pop() ?? new PendingCommand()
+    const pending = this.#pool.pop() ?? new PendingCommand()
     pending.begin(self, command, this.#host.now.monotonicMs, command.deadlineMs)
     pending.command = command
     this.#runHere(store, pending)
@@ -98,14 +104,14 @@ export class PendingCommands {
 
   onCommands(from: MemberNumber, reader: ByteReader): void {
     const refused = this.#refusedOf(from)
-    const passed = this.#passed
+    const forwarded = this.#forwarded
     while (reader.remaining > 0) {
       let count = 0
-      while (count < passed.length && reader.remaining > 0) readCommand(reader, passed[count++]!)
-      if (count > 1) this.#host.prefetch?.(count === passed.length ? passed : passed.slice(0, count))
+      while (count < forwarded.length && reader.remaining > 0) readCommand(reader, forwarded[count++]!)
+      if (count > 1) this.#host.prefetch?.(count === forwarded.length ? forwarded : forwarded.slice(0, count))
       for (let i = 0; i < count; i++) {
-        this.#runPassed(from, passed[i]!, refused)
-        passed[i]!.bytes = nothing
+        this.#runForwarded(from, forwarded[i]!, refused)
+        forwarded[i]!.bytes = noBytes
       }
     }
   }
@@ -119,16 +125,16 @@ export class PendingCommands {
     return refused
   }
 
-  #runPassed(from: MemberNumber, passed: PassedCommand, refused: Set<number>): void {
-    const { partition, isStep, isFirst, remainingMs } = passed
-    const route = routeNumber(passed)
+  #runForwarded(from: MemberNumber, forwarded: ForwardedCommand, refused: Set<number>): void {
+    const { partition, isStep, isFirst, remainingMs } = forwarded
+    const route = routeNumber(forwarded)
     if (isFirst && refused.size > 0) refused.delete(route)
     const { monotonicMs } = this.#host.now
-    const pending = this.#spares.pop() ?? new PendingCommand()
-    pending.begin(from, passed, monotonicMs, monotonicMs + remainingMs)
+    const pending = this.#pool.pop() ?? new PendingCommand()
+    pending.begin(from, forwarded, monotonicMs, monotonicMs + remainingMs)
     const store = refused.size > 0 && refused.has(route) ? undefined : this.begin(partition, isStep)
     if (store === undefined) {
-      this.#tell(pending, 'elsewhere')
+      this.#reject(pending, 'elsewhere')
       return
     }
     this.#runHere(store, pending, true)
@@ -143,52 +149,52 @@ export class PendingCommands {
    */
   begin(partition: number, isStep = false): CommandView | undefined {
     // Without a majority, a step would have no outcome, and what it has locked would stay locked.
-    const lacksMajority = isStep && !this.#strong.holds(partition)
-    const isFull = this.#pendingBytes + this.#answers.unsentBytes > pendingBytesMax
-    const store = isFull || lacksMajority ? undefined : this.#strong.begin(partition, this.#host.now)
+    const isMissingLease = isStep && !this.#strong.hasLease(partition)
+    const isFull = this.#pendingBytes + this.#responses.unsentBytes > pendingBytesMax
+    const store = isFull || isMissingLease ? undefined : this.#strong.begin(partition, this.#host.now)
     if (store === undefined && this.#held.size > 0)
-      this.#takeHeld(partition, (pending) => this.#tell(pending, 'elsewhere'))
+      this.#drainHeld(partition, (pending) => this.#reject(pending, 'elsewhere'))
     return store
   }
 
   /** `hasJustArrived`: the command is from another node, and the clock was read after its message had arrived. */
   #runHere(store: CommandView, pending: PendingCommand, hasJustArrived = false): void {
     const { reply, isStep } = pending
-    if (this.#mustFollow(pending)) {
+    if (this.#isBehindHeldCommand(pending)) {
       this.#hold(pending)
       return
     }
     if (!this.#tryRun(store, pending) || this.#strong.isHealing) {
       this.#strong.abort()
-      this.#tell(pending, this.#strong.isHealing ? 'elsewhere' : 'refused')
+      this.#reject(pending, this.#strong.isHealing ? 'elsewhere' : 'refused')
       return
     }
-    pending.lock = store.blocked
+    pending.lock = store.blockedBy
     if (pending.lock !== undefined) {
       this.#strong.abort()
       this.#hold(pending)
       return
     }
     if (store.isHandedBack) this.#refuseLater(pending)
-    const hasLongReply = pending.command === undefined && reply.length > passedBytesMax
+    const hasLongReply = pending.command === undefined && reply.length > forwardedBytesMax
     // An entry with longer writes would fit into no message to the other owners. Steps look at that themselves.
     if (hasLongReply || (!isStep && store.isTooLong)) {
       this.#strong.abort()
       this.#tooLong(store, pending)
       return
     }
-    if (!store.isUnfinished) pending.body.set(nothing)
+    if (!store.isUnfinished) pending.body.set(noBytes)
     if (hasJustArrived && !isStep && store.effect === undefined && this.#strong.endNow()) {
       this.#finish(pending, 'ok')
       return
     }
     pending.keepReply()
     pending.effect = store.effect
-    if (!this.end(pending, reply.length)) this.#tell(pending, 'refused')
+    if (!this.end(pending, reply.length)) this.#reject(pending, 'refused')
   }
 
   #tooLong(store: CommandView, pending: PendingCommand): void {
-    if (pending.isStep || !this.#host.hasLargeCommands) return void this.#tell(pending, 'too long')
+    if (pending.isStep || !this.#host.hasLargeCommands) return void this.#reject(pending, 'too long')
     store.isHandedBack = true
     this.#refuseLater(pending)
     this.#finish(pending, 'large')
@@ -211,21 +217,21 @@ export class PendingCommands {
 
   /** `bytes`: of its reply, if that is kept here. False: the disk is full, and the command has written nothing. */
   end(pending: PendingCommand | Command, bytes: number): boolean {
-    const place = this.#freePlaces.pop() ?? this.#commands.length
+    const replySlot = this.#freeReplySlots.pop() ?? this.#commands.length
     try {
-      this.#strong.end(place, pending.deadlineMs)
+      this.#strong.end(replySlot, pending.deadlineMs)
     } catch (error) {
       if (storeErrorCode(error) === undefined) throw error
-      this.#freePlaces.push(place)
+      this.#freeReplySlots.push(replySlot)
       return false
     }
     this.#pendingBytes += overheadBytes + bytes
-    this.#commands[place] = pending
+    this.#commands[replySlot] = pending
     return true
   }
 
   /** The command has not run. */
-  #tell(pending: PendingCommand, status: 'elsewhere' | 'locked' | 'refused' | 'too long'): void {
+  #reject(pending: PendingCommand, status: 'elsewhere' | 'locked' | 'refused' | 'too long'): void {
     if (pending.command === undefined && status === 'elsewhere') this.#refusedOf(pending.from).add(routeNumber(pending))
     this.#finish(pending, status)
   }
@@ -238,16 +244,16 @@ export class PendingCommands {
     const version = status === 'ok' ? this.#strong.appliedTime(partition) : 0
     if (command !== undefined) this.#host.finish(command, status, reply, version)
     else {
-      const answer = this.#answer
-      answer.id = pending.id
-      answer.partition = partition
-      answer.status = status
-      answer.version = version
-      answer.reply = reply
-      this.#answers.add(pending.from, answer)
+      const response = this.#response
+      response.id = pending.id
+      response.partition = partition
+      response.status = status
+      response.version = version
+      response.reply = reply
+      this.#responses.add(pending.from, response)
     }
     pending.clear()
-    if (this.#spares.length < sparesMax) this.#spares.push(pending)
+    if (this.#pool.length < poolSizeMax) this.#pool.push(pending)
   }
 
   /** Its node sends the later commands of the route again when it has all answers. */
@@ -257,16 +263,16 @@ export class PendingCommands {
   }
 
   /** An answer of the `StrongNode`. */
-  answered(place: number, status: StrongAnswer): void {
-    const pending = this.#commands[place]!
-    this.#commands[place] = undefined
-    this.#freePlaces.push(place)
+  answered(replySlot: number, status: CommitOutcome): void {
+    const pending = this.#commands[replySlot]!
+    this.#commands[replySlot] = undefined
+    this.#freeReplySlots.push(replySlot)
     this.#pendingBytes -= overheadBytes
     if (pending instanceof Command) this.#host.answeredHere(pending, status)
     else this.#answeredPending(pending, status)
   }
 
-  #answeredPending(pending: PendingCommand, status: StrongAnswer): void {
+  #answeredPending(pending: PendingCommand, status: CommitOutcome): void {
     const { reply, effect } = pending
     this.#pendingBytes -= reply.length
     const isOk = status === 'ok'
@@ -286,7 +292,7 @@ export class PendingCommands {
     return this.#held.size > 0 && this.#held.get(partition)?.isEmpty === false
   }
 
-  get ownHeld(): Command[] {
+  get localHeld(): Command[] {
     return [...this.#held.values()].flatMap(({ all }) => all).flatMap(({ command }) => command ?? [])
   }
 
@@ -310,13 +316,13 @@ export class PendingCommands {
 
   dropHeld(from: MemberNumber): void {
     for (const partition of [...this.#held.keys()])
-      this.#takeHeld(partition, (pending) => {
+      this.#drainHeld(partition, (pending) => {
         if (pending.from !== from) this.#hold(pending)
       })
   }
 
   /** Whether an earlier command of its client waits. */
-  #mustFollow(pending: PendingCommand): boolean {
+  #isBehindHeldCommand(pending: PendingCommand): boolean {
     if (this.#held.size === 0 || pending.client === 0) return false
     return this.#held.get(pending.partition)?.hasClientOf(pending) === true
   }
@@ -325,8 +331,12 @@ export class PendingCommands {
     const others = this.#held.get(pending.partition) ?? new HeldCommands()
     // The others may wait for the transaction of such a step.
     const waitsForNoLock = pending.isStep && !pending.lock?.keys.length
-    if (!pending.hasWaited && !waitsForNoLock && (!others.hasRoomFor(pending) || this.#heldBytes > pendingBytesMax)) {
-      this.#tell(pending, 'locked')
+    if (
+      !pending.hasWaited &&
+      !waitsForNoLock &&
+      (!others.hasCapacityFor(pending) || this.#heldBytes > pendingBytesMax)
+    ) {
+      this.#reject(pending, 'locked')
       return
     }
     pending.hasWaited = true
@@ -338,12 +348,12 @@ export class PendingCommands {
   }
 
   /** `visit` may hold them again. Then later ones of the same client stay without a visit, while they have time. */
-  #takeHeld(partition: number, visit: (pending: PendingCommand) => void): void {
+  #drainHeld(partition: number, visit: (pending: PendingCommand) => void): void {
     const nowMs = this.#host.now.monotonicMs
-    for (const batch of this.#held.get(partition)?.take(nowMs) ?? [])
+    for (const batch of this.#held.get(partition)?.drain(nowMs) ?? [])
       for (; batch.first < batch.commands.length; batch.first++) {
         const pending = batch.commands[batch.first]!
-        if (pending.heldUntilMs > nowMs && this.#mustFollow(pending)) {
+        if (pending.heldUntilMs > nowMs && this.#isBehindHeldCommand(pending)) {
           this.#held.get(partition)!.addRest(batch)
           break
         }
@@ -354,7 +364,7 @@ export class PendingCommands {
   }
 
   /** After a refusal, its node sends nothing for the partition until it has all answers. A lock may last too long for that. */
-  #holdsUpRoute(pending: PendingCommand): boolean {
+  #blocksRoute(pending: PendingCommand): boolean {
     const { command, from } = pending
     return command === undefined ? this.#refusedOf(from).has(routeNumber(pending)) : this.#host.isRefused(command)
   }
@@ -373,25 +383,25 @@ export class PendingCommands {
   #runHeld(partition: number): void {
     if (!this.holdsIn(partition)) return
     let store = this.begin(partition)
-    const restsFor = this.#held.get(partition)?.restsFor(this.#host.now.monotonicMs)
-    if (restsFor !== undefined && store?.isOpen(restsFor)) return
+    const throttledBy = this.#held.get(partition)?.throttledBy(this.#host.now.monotonicMs)
+    if (throttledBy !== undefined && store?.isOpen(throttledBy)) return
     let resumed = 0
     const handedBack: Pick<PendingCommand, 'from' | 'client'>[] = []
-    this.#takeHeld(partition, (pending) => {
+    this.#drainHeld(partition, (pending) => {
       store ??= this.begin(partition)
       if (
         store === undefined ||
         handedBack.some(({ from, client }) => from === pending.from && client === pending.client)
       )
-        this.#tell(pending, 'elsewhere')
-      else if (this.#holdsUpRoute(pending)) this.#tell(pending, 'elsewhere')
-      else if (pending.heldUntilMs <= this.#host.now.monotonicMs) this.#tell(pending, 'locked')
+        this.#reject(pending, 'elsewhere')
+      else if (this.#blocksRoute(pending)) this.#reject(pending, 'elsewhere')
+      else if (pending.heldUntilMs <= this.#host.now.monotonicMs) this.#reject(pending, 'locked')
       else if (pending.lock !== undefined && store.isOpen(pending.lock)) this.#hold(pending)
-      else if (this.#mustFollow(pending) || (resumed++ >= resumedMax && !pending.isStep)) this.#hold(pending)
+      else if (this.#isBehindHeldCommand(pending) || (resumed++ >= resumedMax && !pending.isStep)) this.#hold(pending)
       else {
         const { from, client } = pending
         this.#runHere(store, pending)
-        if (store.isHandedBack && store.blocked === undefined) handedBack.push({ from, client })
+        if (store.isHandedBack && store.blockedBy === undefined) handedBack.push({ from, client })
         store = undefined
       }
     })

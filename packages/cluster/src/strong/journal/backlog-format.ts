@@ -8,7 +8,7 @@ import { readEntries, readId, writeEntries, writeId } from './strong-format.js'
 
 const backlogVersion = 1
 
-export interface ChunkHeader {
+export interface BacklogChunkHeader {
   readonly partition: number
   /** The entry before the first one of the chunk. */
   readonly before: EntryId
@@ -16,11 +16,11 @@ export interface ChunkHeader {
 }
 
 /** Consecutive committed entries of one partition: one record of the backlog. */
-export interface Chunk extends ChunkHeader {
+export interface BacklogChunk extends BacklogChunkHeader {
   readonly entries: readonly Entry[]
 }
 
-export function writeChunk(writer: ByteWriter, { partition, before, last, entries }: Chunk): void {
+export function writeChunk(writer: ByteWriter, { partition, before, last, entries }: BacklogChunk): void {
   writer.u8(backlogVersion)
   writer.varint(partition)
   writeId(writer, before)
@@ -28,11 +28,14 @@ export function writeChunk(writer: ByteWriter, { partition, before, last, entrie
   writeEntries(writer, entries)
 }
 
-export function readChunkHeader(reader: ByteReader): ChunkHeader {
+export function readChunkHeader(reader: ByteReader): BacklogChunkHeader {
   const version = reader.u8()
   if (version > backlogVersion) throw new NewerFormatError('the backlog', version, backlogVersion)
   return { partition: reader.varint(), before: readId(reader), last: readId(reader) }
 }
 
 /** The entries keep parts of the reader's bytes. */
-export const readChunk = (reader: ByteReader): Chunk => ({ ...readChunkHeader(reader), entries: readEntries(reader) })
+export const readChunk = (reader: ByteReader): BacklogChunk => ({
+  ...readChunkHeader(reader),
+  entries: readEntries(reader),
+})

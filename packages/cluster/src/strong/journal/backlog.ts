@@ -1,9 +1,9 @@
 import { storeErrorCode, storeErrorOf } from '../../store/store-error.js'
 import type { BacklogStorage, StoredChunk } from './backlog-storage.js'
 import { type Entry, type EntryId, entryBytes } from './entry.js'
-import type { Owner } from './owner.js'
+import type { Replica } from './replica.js'
 import { ReplicaPositions } from './replica-positions.js'
-import type { StrongParts } from './strong-parts.js'
+import type { StrongDeps } from './strong-parts.js'
 
 /** A message has about so many chunks. */
 const chunksPerMessage = 32
@@ -16,10 +16,10 @@ const chunkEveryMs = 10
 const never = Number.POSITIVE_INFINITY
 
 /** The consecutive chunks of one partition. */
-interface Chain {
+interface ChunkChain {
   /** For each chunk: the number of the entry before it, and its place. */
-  readonly befores: number[]
-  readonly places: number[]
+  readonly prevIndexes: number[]
+  readonly offsets: number[]
   last: EntryId
 }
 
@@ -30,14 +30,14 @@ interface Chain {
 export class Backlog {
   readonly positions: ReplicaPositions
   /** All members can report their positions. */
-  isOn = false
-  readonly #parts: StrongParts
-  readonly #owners: readonly (Owner | undefined)[]
+  isEnabled = false
+  readonly #deps: StrongDeps
+  readonly #replicas: readonly (Replica | undefined)[]
   readonly #storage: BacklogStorage | undefined
-  readonly #chains = new Map<number, Chain>()
+  readonly #chains = new Map<number, ChunkChain>()
   #isLoading: boolean
-  /** The partitions that `keep` has yet to copy, with the last entry that the journal will forget. */
-  #copying: { readonly owner: Owner; readonly last: number }[] | undefined
+  /** The partitions that `copyBeforeTrim` has yet to copy, with the last entry that the journal will forget. */
+  #copying: { readonly replica: Replica; readonly last: number }[] | undefined
   #wakeAtMs = never
   /** The next chunk is due at this time, or when `JournalStorage.written` has reached this. */
   #dueAtMs = 0
@@ -46,12 +46,12 @@ export class Backlog {
   #writtenPerEntry = 0
   #releasesAtMs = 0
 
-  constructor(parts: StrongParts, owners: readonly (Owner | undefined)[], storage: BacklogStorage | undefined) {
-    this.#parts = parts
-    this.#owners = owners
+  constructor(deps: StrongDeps, replicas: readonly (Replica | undefined)[], storage: BacklogStorage | undefined) {
+    this.#deps = deps
+    this.#replicas = replicas
     this.#storage = storage
     this.#isLoading = storage !== undefined
-    this.positions = new ReplicaPositions(parts, owners)
+    this.positions = new ReplicaPositions(deps, replicas)
   }
 
   get bytes(): number {
@@ -68,24 +68,24 @@ export class Backlog {
     return false
   }
 
-  /** When `keep` can go on without any input. */
+  /** When `copyBeforeTrim` can go on without any input. */
   get wakeAtMs(): number {
     return this.#wakeAtMs
   }
 
-  #add({ partition, before, last, place }: StoredChunk): void {
+  #add({ partition, before, last, offset }: StoredChunk): void {
     let chain = this.#chains.get(partition)
     if (chain?.last.number !== before.number || chain.last.term !== before.term) {
-      chain = { befores: [], places: [], last }
+      chain = { prevIndexes: [], offsets: [], last }
       this.#chains.set(partition, chain)
     }
-    chain.befores.push(before.number)
-    chain.places.push(place)
+    chain.prevIndexes.push(before.number)
+    chain.offsets.push(offset)
     chain.last = last
   }
 
   /** A chain counts only if it ends with an entry of the journal: then both have the same entries up to there. */
-  #chainOf({ partition, journal }: Owner): Chain | undefined {
+  #chainOf({ partition, journal }: Replica): ChunkChain | undefined {
     const chain = this.#chains.get(partition)
     return chain !== undefined && journal.termAt(chain.last.number) === chain.last.term ? chain : undefined
   }
@@ -93,34 +93,38 @@ export class Backlog {
   // Reading
 
   /** The entries after this number are here or in the journal. */
-  baseOf(owner: Owner): number {
-    return Math.min(owner.journal.base, this.#chainOf(owner)?.befores[0] ?? Number.POSITIVE_INFINITY)
+  baseOf(replica: Replica): number {
+    return Math.min(replica.journal.base, this.#chainOf(replica)?.prevIndexes[0] ?? Number.POSITIVE_INFINITY)
   }
 
   /**
    * About `bytesMax` of the entries after `before`, which is from `baseOf` up to the base of the journal.
    * `undefined`: they cannot be read, and are not offered again.
    */
-  after(owner: Owner, before: number, bytesMax: number): { beforeTerm: number; entries: Entry[] } | undefined {
-    const { befores, places } = this.#chainOf(owner)!
+  entriesAfter(
+    replica: Replica,
+    prevIndex: number,
+    bytesMax: number,
+  ): { prevTerm: number; entries: Entry[] } | undefined {
+    const { prevIndexes, offsets } = this.#chainOf(replica)!
     const entries: Entry[] = []
-    let beforeTerm = 0
-    let index = befores.findLastIndex((number) => number <= before)
+    let prevTerm = 0
+    let index = prevIndexes.findLastIndex((number) => number <= prevIndex)
     const failure = storeErrorOf(() => {
       let bytes = 0
       do {
-        const chunk = this.#storage!.read(places[index]!)
-        const skipped = Math.max(0, before - chunk.before.number)
-        if (entries.length === 0) beforeTerm = (chunk.entries[skipped - 1] ?? chunk.before).term
+        const chunk = this.#storage!.read(offsets[index]!)
+        const skipped = Math.max(0, prevIndex - chunk.before.number)
+        if (entries.length === 0) prevTerm = (chunk.entries[skipped - 1] ?? chunk.before).term
         for (const entry of bytesMax > 0 ? chunk.entries.slice(skipped) : []) {
           entries.push(entry)
           bytes += entryBytes(entry)
         }
-      } while (bytes < bytesMax && ++index < places.length)
+      } while (bytes < bytesMax && ++index < offsets.length)
     })
-    if (failure === undefined) return { beforeTerm, entries }
-    this.#dropChunks(owner.partition, index + 1)
-    this.#parts.sink.backlogDropped?.(`entries of partition ${owner.partition} cannot be read: ${failure}`)
+    if (failure === undefined) return { prevTerm, entries }
+    this.#dropChunks(replica.partition, index + 1)
+    this.#deps.sink.backlogDropped?.(`entries of partition ${replica.partition} cannot be read: ${failure}`)
     return undefined
   }
 
@@ -128,29 +132,31 @@ export class Backlog {
 
   /** Call it when a checkpoint begins. */
   prepare(): void {
-    if (this.isOn && this.#storage !== undefined) this.positions.ask()
+    if (this.isEnabled && this.#storage !== undefined) this.positions.request()
   }
 
-  /** Call it instead of `keep` if the journal will not forget its entries after all. */
-  abandon(): void {
+  /** Call it instead of `copyBeforeTrim` if the journal will not forget its entries after all. */
+  cancelCopy(): void {
     this.#copying = undefined
     this.#wakeAtMs = never
   }
 
   /**
-   * The journal is about to forget its entries before `place`. Call it in each turn until it returns true: then those
+   * The journal is about to forget its entries before `offset`. Call it in each turn until it returns true: then those
    * that a replica lacks are synced here. `isUrgent`: each turn copies a chunk.
    */
-  keep(place: number, isUrgent: boolean): boolean {
+  copyBeforeTrim(offset: number, isUrgent: boolean): boolean {
     const storage = this.#storage
     this.#wakeAtMs = never
-    if (!this.isOn || storage === undefined) return true
+    if (!this.isEnabled || storage === undefined) return true
     if (this.isLoading || (this.#copying === undefined && this.positions.isWaiting)) return false
     if (this.#copying === undefined) {
-      this.#dueAtWritten = this.#parts.storage.written
-      this.#copying = this.#owners.flatMap((owner) => (owner ? { owner, last: owner.journal.lastBefore(place) } : []))
-      const entries = this.#copying.reduce((sum, { owner, last }) => sum + last - owner.journal.base, 1)
-      this.#writtenPerEntry = (checkpointShare * this.#parts.config.checkpointBytes) / entries
+      this.#dueAtWritten = this.#deps.storage.written
+      this.#copying = this.#replicas.flatMap((replica) =>
+        replica ? { replica, last: replica.journal.lastBefore(offset) } : [],
+      )
+      const entries = this.#copying.reduce((sum, { replica, last }) => sum + last - replica.journal.base, 1)
+      this.#writtenPerEntry = (checkpointShare * this.#deps.config.checkpointBytes) / entries
     }
     let isDone = true
     try {
@@ -159,7 +165,8 @@ export class Backlog {
       const failure = storeErrorCode(error)
       // Rule 34 deals with an unreadable entry of the journal.
       if (failure === undefined || failure === 'CASKADE_CORRUPTION') throw error
-      for (const owner of this.#owners) if (owner !== undefined) this.#giveUp(owner, `the disk has failed: ${failure}`)
+      for (const replica of this.#replicas)
+        if (replica !== undefined) this.#dropSlowestReplica(replica, `the disk has failed: ${failure}`)
       this.#clear()
     }
     if (isDone) this.#copying = undefined
@@ -168,32 +175,32 @@ export class Backlog {
 
   /** Copies the chunks that are due. At full speed, the copying would delay clients for a second at each checkpoint. */
   #copy(storage: BacklogStorage, everyMs: number): boolean {
-    const { config, now } = this.#parts
-    const { written } = this.#parts.storage
+    const { config, now } = this.#deps
+    const { written } = this.#deps.storage
     const chunkBytes = config.messageBytes / chunksPerMessage
     let bytesLeft = messagesPerTurn * config.messageBytes
     if (now.monotonicMs >= this.#dueAtMs) this.#dueAtWritten = Math.min(this.#dueAtWritten, written)
     for (const copying = this.#copying!; copying.length > 0; copying.pop()) {
-      const { owner, last } = copying.at(-1)!
-      const { journal, partition } = owner
-      const end = Math.min(last, owner.commit)
-      let number = Math.max(this.#chainOf(owner)?.last.number ?? journal.base, this.positions.lowest(owner).number)
+      const { replica, last } = copying.at(-1)!
+      const { journal, partition } = replica
+      const end = Math.min(last, replica.commit)
+      let number = Math.max(this.#chainOf(replica)?.last.number ?? journal.base, this.positions.lowest(replica).number)
       while (number < end) {
         if (written < this.#dueAtWritten || bytesLeft <= 0) {
           this.#wakeAtMs = this.#dueAtMs
           return false
         }
-        if (!this.#hasRoom()) this.#giveUp(owner, noRoom)
-        if (this.positions.lowest(owner).number >= end) break
+        if (!this.#hasFreeSpace()) this.#dropSlowestReplica(replica, noSpaceReason)
+        if (this.positions.lowest(replica).number >= end) break
         if (!storage.open()) {
           this.#dueAtWritten = written
           return false
         }
         const before = { number, term: journal.termAt(number)! }
-        const entries = journal.after(number, chunkBytes, end)
+        const entries = journal.entriesAfter(number, chunkBytes, end)
         number += entries.length
         const chunk = { partition, before, last: { number, term: entries.at(-1)!.term }, entries }
-        this.#add({ ...chunk, place: storage.append(chunk) })
+        this.#add({ ...chunk, offset: storage.append(chunk) })
         const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry), 0)
         bytesLeft -= bytes
         this.#dueAtWritten += entries.length * this.#writtenPerEntry
@@ -203,62 +210,66 @@ export class Backlog {
     return true
   }
 
-  #hasRoom(): boolean {
-    return this.#storage!.hasRoom() && this.#parts.store.fullError() === undefined
+  #hasFreeSpace(): boolean {
+    return this.#storage!.hasFreeSpace() && this.#deps.store.fullError() === undefined
   }
 
   /** Stops keeping entries for the replica that is furthest behind in this partition, if it lacks any. */
-  #giveUp(owner: Owner, reason: string): void {
-    const { member, number } = this.positions.lowest(owner)
-    if (number >= owner.saved.number) return
+  #dropSlowestReplica(replica: Replica, reason: string): void {
+    const { member, number } = this.positions.lowest(replica)
+    if (number >= replica.lastSynced.number) return
     this.positions.ignore(member)
-    this.#parts.sink.backlogDropped?.(`node ${member} will need snapshots, because ${reason}`)
+    this.#deps.sink.backlogDropped?.(`node ${member} will need snapshots, because ${reason}`)
   }
 
   // Releasing
 
   /** Call it now and then. It frees what no replica needs any more. */
   release(): void {
-    const { now, config } = this.#parts
+    const { now, config } = this.#deps
     if (this.isLoading || this.bytes === 0 || now.monotonicMs < this.#releasesAtMs) return
-    this.#releasesAtMs = now.monotonicMs + config.pieceRetryMs
-    let oldest: { readonly owner: Owner; readonly place: number } | undefined
-    for (const [partition, { befores, places, last }] of this.#chains) {
-      const owner = this.#owners[partition]
+    this.#releasesAtMs = now.monotonicMs + config.chunkRetryMs
+    let oldest: { readonly replica: Replica; readonly offset: number } | undefined
+    for (const [partition, { prevIndexes, offsets, last }] of this.#chains) {
+      const replica = this.#replicas[partition]
       if (
-        owner !== undefined &&
-        owner.commit > 0 &&
-        this.#chainOf(owner) === undefined &&
-        this.positions.lowest(owner).number < last.number
+        replica !== undefined &&
+        replica.commit > 0 &&
+        this.#chainOf(replica) === undefined &&
+        this.positions.lowest(replica).number < last.number
       )
-        this.#parts.sink.backlogDropped?.(`later entries of partition ${partition} are missing`)
-      const has = owner && this.#chainOf(owner) ? this.positions.lowest(owner).number : last.number
-      this.#dropChunks(partition, has >= last.number ? places.length : befores.findLastIndex((each) => each <= has))
-      const [place] = places
-      if (place !== undefined && (oldest === undefined || place < oldest.place)) oldest = { owner: owner!, place }
+        this.#deps.sink.backlogDropped?.(`later entries of partition ${partition} are missing`)
+      const syncedIndex = replica && this.#chainOf(replica) ? this.positions.lowest(replica).number : last.number
+      this.#dropChunks(
+        partition,
+        syncedIndex >= last.number ? offsets.length : prevIndexes.findLastIndex((each) => each <= syncedIndex),
+      )
+      const [offset] = offsets
+      if (offset !== undefined && (oldest === undefined || offset < oldest.offset))
+        oldest = { replica: replica!, offset }
     }
     if (oldest === undefined) {
       if (this.#copying === undefined) this.#clear()
       return
     }
-    const { owner, place } = oldest
-    if (storeErrorOf(() => this.#storage!.dropBefore(place)) !== undefined) this.#clear()
-    else if (!this.#hasRoom()) this.#giveUp(owner, noRoom)
+    const { replica, offset } = oldest
+    if (storeErrorOf(() => this.#storage!.dropBefore(offset)) !== undefined) this.#clear()
+    else if (!this.#hasFreeSpace()) this.#dropSlowestReplica(replica, noSpaceReason)
     this.positions.refresh()
   }
 
   #dropChunks(partition: number, count: number): void {
-    const { befores, places } = this.#chains.get(partition)!
-    befores.splice(0, count)
-    places.splice(0, count)
-    if (places.length === 0) this.#chains.delete(partition)
+    const { prevIndexes, offsets } = this.#chains.get(partition)!
+    prevIndexes.splice(0, count)
+    offsets.splice(0, count)
+    if (offsets.length === 0) this.#chains.delete(partition)
   }
 
   #clear(): void {
     this.#chains.clear()
-    this.abandon()
+    this.cancelCopy()
     this.#storage?.clear()
   }
 }
 
-const noRoom = 'the backlog has reached backlog-bytes-max, or its share of the free disk space'
+const noSpaceReason = 'the backlog has reached backlog-bytes-max, or its share of the free disk space'

@@ -28,12 +28,12 @@ function messagesOf(history: StrongHistory, ms: number, members = [1, 2, 3], isL
 }
 
 /** Member 1 also leads the second partition. */
-function withTwoPartitions(secondOwners: number[], rates = [1, 1, 1]): StrongHistory {
-  const history = withBlocks({ rates, owners: [1, 2, 3], secondOwners })
+function withTwoPartitions(secondReplicas: number[], rates = [1, 1, 1]): StrongHistory {
+  const history = withBlocks({ rates, owners: [1, 2, 3], secondReplicas })
   history.partition = history.partitions[1]!
   for (const ms of [150, 1]) {
-    for (const member of history.members) history.tell(member)
-    history.work(ms, secondOwners)
+    for (const member of history.members) history.syncTopology(member)
+    history.work(ms, secondReplicas)
   }
   return history
 }
@@ -105,7 +105,7 @@ test('a follower whose machine went down becomes whole, although writes never pa
     history.work(1, [1, 2, 3])
   }
   expect(history.member(3).node.status(1)!.whole).toBe(true)
-  expect(history.member(3).node.wasLevel(1)).toBe(true)
+  expect(history.member(3).node.wasCaughtUp(1)).toBe(true)
 })
 
 test('while one follower is away, the other one still gets blocks', () => {

@@ -18,10 +18,10 @@ test.each([1, 400])(
     // These have waited for a connection.
     history.deliver('append', 1, 3, ({ last, entries }) => last === early && entries.length > 0)
     history.deliver('beat', 1, 3)
-    expect(third.node.wasLevel(number)).toBe(false)
+    expect(third.node.wasCaughtUp(number)).toBe(false)
 
-    for (let ms = 0; ms < 100 && !third.node.wasLevel(number); ms++) history.work(1, [1, 2, 3])
-    expect([third.node.wasLevel(number), appliedAt(3)]).toEqual([true, appliedAt(1)])
+    for (let ms = 0; ms < 100 && !third.node.wasCaughtUp(number); ms++) history.work(1, [1, 2, 3])
+    expect([third.node.wasCaughtUp(number), appliedAt(3)]).toEqual([true, appliedAt(1)])
   },
 )
 
@@ -38,8 +38,8 @@ test('a leader that has never heard of the node before also tells it at once wha
   history.start(third)
   // The first entry of the term has waited for a connection.
   history.deliver('append', 2, 3, ({ entries, last }) => entries.length > 0 && last < appliedAt(2))
-  for (let ms = 0; ms < 5000 && !third.node.wasLevel(number); ms++) history.work(1, [1, 2, 3])
-  expect([third.node.wasLevel(number), appliedAt(3)]).toEqual([true, appliedAt(2)])
+  for (let ms = 0; ms < 5000 && !third.node.wasCaughtUp(number); ms++) history.work(1, [1, 2, 3])
+  expect([third.node.wasCaughtUp(number), appliedAt(3)]).toEqual([true, appliedAt(2)])
 })
 
 test.each([0, 300])('after a power cut a node is behind until its leader may end (%i ms later)', (ms) => {

@@ -1,17 +1,17 @@
 import { MemoryStore, versionMin, versionOf } from '@caskade/engine'
 import { expect, test } from 'vitest'
 import { CommandView } from './command-view.js'
-import { Owner } from './owner.js'
 import { PartitionJournal } from './partition-journal.js'
 import { PendingWrites } from './pending-writes.js'
+import { Replica } from './replica.js'
 
 const key = (text: string) => Buffer.from(text)
 const read = (view: CommandView, text: string) => {
   const entry = view.getEntry(key(text))
   return entry && Buffer.from(entry.value).toString()
 }
-const newOwner = () =>
-  new Owner(
+const newReplica = () =>
+  new Replica(
     0,
     new PartitionJournal({
       read: () => {
@@ -22,7 +22,7 @@ const newOwner = () =>
 
 test('a command reads what it has written, but not what has failed', () => {
   const view = new CommandView(new MemoryStore())
-  view.begin(newOwner(), undefined, 0)
+  view.begin(newReplica(), undefined, 0)
   view.putSync(key('a'), key('1'))
   expect(read(view, 'a')).toBe('1')
   const failing = () =>
@@ -40,33 +40,33 @@ test('a command reads what it has written, but not what has failed', () => {
 
 test('a command reads what entries have written that are not committed, and depends on them', () => {
   const view = new CommandView(new MemoryStore())
-  const owner = newOwner()
+  const replica = newReplica()
   const pending = new PendingWrites()
   const write = (text: string, value: string) => {
-    view.begin(owner, pending, 0)
+    view.begin(replica, pending, 0)
     view.putSync(key(text), key(value))
-    const entry = view.seal(owner.journal.last + 1, 1, owner.commit).keep()
-    owner.journal.append(entry, owner.journal.last)
+    const entry = view.seal(replica.journal.last + 1, 1, replica.commit).toEntry()
+    replica.journal.append(entry, replica.journal.last)
   }
-  const look = (text: string) => {
-    view.begin(owner, pending, 0)
-    return [read(view, text), view.seen]
+  const inspect = (text: string) => {
+    view.begin(replica, pending, 0)
+    return [read(view, text), view.lastReadIndex]
   }
   write('a', '1')
   write('b', '2')
-  expect([look('a'), look('b'), look('c')]).toEqual([
+  expect([inspect('a'), inspect('b'), inspect('c')]).toEqual([
     ['1', 1],
     ['2', 2],
     [undefined, 0],
   ])
   write('a', '3')
-  expect(look('a')).toEqual(['3', 3])
+  expect(inspect('a')).toEqual(['3', 3])
   for (const number of [1, 2]) {
-    pending.remove(number, owner.journal.entry(number)!)
-    owner.commit = number
+    pending.remove(number, replica.journal.entry(number)!)
+    replica.commit = number
   }
   // The store of this test has no records.
-  expect([look('a'), look('b')]).toEqual([
+  expect([inspect('a'), inspect('b')]).toEqual([
     ['3', 3],
     [undefined, 0],
   ])
@@ -79,7 +79,7 @@ test('a record from before the cluster has the same version at every owner', () 
     store.putSync(key('a'), key('1'), { writtenAt: Date.UTC(2026, 0) })
     store.putSync(key('b'), key('1'))
     const view = new CommandView(store)
-    view.begin(newOwner(), undefined, 0)
+    view.begin(newReplica(), undefined, 0)
     return [versionOf(view.borrow(key('a'), 0, 1)), view.getEntry(key('b'))!.version]
   })
   expect(versions[0]).toEqual(versions[1])

@@ -23,9 +23,9 @@ import {
 import { Batches, kindOf, tagIs } from '@caskade/engine/internal'
 import type { SealedEntry } from './entry.js'
 import type { RecordReader } from './journal-storage.js'
-import { hiddenKey, hiddenKind, type Locks, type OpenRecord } from './locks.js'
-import type { Owner } from './owner.js'
+import { hiddenKey, hiddenKind, type Locks, type TransactionRecord } from './locks.js'
 import { keyText, type PendingFinder } from './pending-writes.js'
+import type { Replica } from './replica.js'
 import { noWrites, WriteCursor, WriteListBuilder } from './write-list.js'
 
 /** The store as a command sees it. Its writes return the version that the records will have. */
@@ -57,10 +57,10 @@ export const notLent = Symbol('the record is in another partition')
 const writtenBytesMax = 12 << 20
 
 /** A postponed command waits as if it had met this lock, which is never open. */
-const endedLock: OpenRecord = { name: '', kind: 0, sinceMs: 0, isFound: false, keys: [], isEarly: false }
+const postponeLock: TransactionRecord = { name: '', kind: 0, sinceMs: 0, wasLoaded: false, keys: [], isEarly: false }
 
 /** The same for a command that waits for the disk. It is tried again more often. */
-export const diskLock: OpenRecord = { ...endedLock }
+export const diskLock: TransactionRecord = { ...postponeLock }
 
 /**
  * The version of a record that every owner knows. For records that are older than the cluster, each has another sequence.
@@ -94,9 +94,9 @@ export function handBack(store: CommandStore): void {
 }
 
 /** The command would hold up its leader for too long. It has no effect, whatever it does, and its node runs it as a large one. */
-export function handOver(store: CommandStore): void {
+export function deferAsLarge(store: CommandStore): void {
   const view = store as CommandView
-  view.handOver()
+  view.deferAsLarge()
 }
 
 /** Whether the running command has written anything, or called `afterCommit`. Not for transactions. */
@@ -142,20 +142,20 @@ export class CommandView implements PartitionStore {
   readonly #marks = new PutMarks()
   readonly #writes = new WriteListBuilder()
   /** Where the last write of each key is, among the writes before `#ownEnd`. The others are added when a command reads. */
-  readonly #own = new Map<string, number>()
+  readonly #ownWrites = new Map<string, number>()
   #ownEnd = 0
   readonly #cursor = new WriteCursor()
-  #owner: Owner | undefined
+  #replica: Replica | undefined
   #pending: PendingFinder | undefined
   nowMs = 0
   /** Of everything that the command writes. */
   version = 0
   /** The newest entry that was read and is not committed yet. */
-  seen = 0
+  lastReadIndex = 0
   /** Only if a key of the partition is locked. */
   #locks: Locks | undefined
   /** The command has met this lock: it must not have any effect, and runs again later. */
-  blocked: OpenRecord | undefined
+  blockedBy: TransactionRecord | undefined
   /** It has written hidden records. */
   wroteHidden = false
   /** It has put a record of a user, and may still be refused. */
@@ -164,11 +164,11 @@ export class CommandView implements PartitionStore {
   isUnfinished = false
   /** See `handBack`. */
   isHandedBack = false
-  #isHandedOver = false
+  #isDeferredAsLarge = false
   /** See `afterCommit`. */
   effect: (() => void) | undefined
   /** A checksum of the buckets that this node knows. */
-  buckets = 0
+  bucketsChecksum = 0
   /** Only if the cluster has a catalog. */
   #derived: DerivedWrites | undefined
   #slotsPerPartition = 0
@@ -229,49 +229,55 @@ export class CommandView implements PartitionStore {
 
   /** Adds the history record. Call it once, when the command has run. */
   derive(): void {
-    this.#derived?.end(this.version, this.#markOf(this.#owner!))
+    this.#derived?.end(this.version, this.#markOf(this.#replica!))
   }
 
-  #markOf({ partition }: Owner): number {
+  #markOf({ partition }: Replica): number {
     return slotMark(partition * this.#slotsPerPartition)
   }
 
   /** The command tells readers of the history that they must read all records again. It writes nothing else. */
-  reset(): void {
-    if (this.hasHistory) this.#derived!.reset(this.version, this.#markOf(this.#owner!))
+  resetHistory(): void {
+    if (this.hasHistory) this.#derived!.reset(this.version, this.#markOf(this.#replica!))
   }
 
   /** The same as the writes of an entry that no command makes. */
-  resetOf(owner: Owner, time: number): Uint8Array {
+  historyResetWrites(replica: Replica, time: number): Uint8Array {
     this.clear()
-    if (this.hasHistory) this.#derived!.reset(time, this.#markOf(owner))
+    if (this.hasHistory) this.#derived!.reset(time, this.#markOf(replica))
     return this.#writes.take()
   }
 
   /** `time`: that of the owner. */
-  begin(owner: Owner, pending: PendingFinder | undefined, wallMs: number, locks?: Locks, time = owner.time): void {
-    this.#owner = owner
+  begin(
+    replica: Replica,
+    pending: PendingFinder | undefined,
+    wallMs: number,
+    locks?: Locks,
+    time = replica.time,
+  ): void {
+    this.#replica = replica
     this.#pending = pending
-    this.#locks = locks?.isAny ? locks : undefined
-    this.blocked = undefined
+    this.#locks = locks?.hasLockedKeys ? locks : undefined
+    this.blockedBy = undefined
     this.wroteHidden = false
     this.addsValues = false
     this.isUnfinished = false
     this.isHandedBack = false
-    this.#isHandedOver = false
+    this.#isDeferredAsLarge = false
     // The store hides what has expired by its own time. By an earlier one, a new record could be hidden from the start.
     // Records from before the cluster may have the first version of that millisecond.
     const storeMs = this.#records.clock?.latestMs ?? 0
     this.version = Math.max(time + 1, hybridTimeOf(wallMs), hybridTimeOf(storeMs) + 1)
     this.nowMs = wallMsOf(this.version)
-    this.seen = 0
+    this.lastReadIndex = 0
     this.effect = undefined
     if (this.#writes.count > 0) this.clear()
     this.batches.begin()
   }
 
   get partition(): number {
-    return this.#owner!.partition
+    return this.#replica!.partition
   }
 
   get hasWritten(): boolean {
@@ -284,11 +290,11 @@ export class CommandView implements PartitionStore {
 
   /** From then on nothing is derived: a few short writes can have gigabytes of entries. */
   get isTooLong(): boolean {
-    return this.#writes.length > writtenBytesMax || this.#isHandedOver
+    return this.#writes.length > writtenBytesMax || this.#isDeferredAsLarge
   }
 
-  handOver(): void {
-    this.#isHandedOver = true
+  deferAsLarge(): void {
+    this.#isDeferredAsLarge = true
   }
 
   /** The next entry of the journal, with the writes. */
@@ -307,16 +313,16 @@ export class CommandView implements PartitionStore {
     this.effect = undefined
     this.#writes.clear()
     this.#derived?.takeBack()
-    this.#forgetOwn()
+    this.#clearOwnWrites()
   }
 
   afterCommit(effect: () => void): void {
     this.effect = effect
   }
 
-  #forgetOwn(): void {
+  #clearOwnWrites(): void {
     if (this.#ownEnd === 0) return
-    this.#own.clear()
+    this.#ownWrites.clear()
     this.#ownEnd = 0
   }
 
@@ -332,7 +338,7 @@ export class CommandView implements PartitionStore {
     isIndexed: (source, start, end) => this.#derived?.indexes.covers(source, start, end) === true,
     load: (source, start, end) => {
       const loading = this.#records.loader!.load(source, start, end)
-      if (loading !== undefined) this.blocked ??= diskLock
+      if (loading !== undefined) this.blockedBy ??= diskLock
       return loading
     },
   }
@@ -342,12 +348,12 @@ export class CommandView implements PartitionStore {
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
-    if (this.#locks !== undefined) this.#meet(source, start, end, false)
+    if (this.#locks !== undefined) this.#checkLocks(source, start, end, false)
     const own = this.#writes.count === 0 ? undefined : this.#findOwn(source, start, end)
     if (own !== undefined) return this.#recordAt(this.#writes.bytes, own, this.version)
-    const pending = this.#pending?.find(this.#owner!, source, start, end)
+    const pending = this.#pending?.find(this.#replica!, source, start, end)
     if (pending !== undefined) {
-      this.seen = Math.max(this.seen, pending.number)
+      this.lastReadIndex = Math.max(this.lastReadIndex, pending.number)
       return this.#recordAt(pending.writes, pending.at, pending.version)
     }
     const record = this.#records.borrow(source, start, end)
@@ -361,7 +367,7 @@ export class CommandView implements PartitionStore {
   /** `undefined`: it is no `markKey`. */
   #mark(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
     if (source[start] !== 0) return undefined
-    const { partition, promised: term } = this.#owner!
+    const { partition, promisedTerm: term } = this.#replica!
     const prefix = this.#hiddenPrefix(partition)
     const nameAt = end - markNameBytes
     if (nameAt - 1 - start !== prefix.length || !sameSlices(source, start, nameAt - 1, prefix, 0, prefix.length))
@@ -374,8 +380,8 @@ export class CommandView implements PartitionStore {
   #findOwn(source: Uint8Array, start: number, end: number): number | undefined {
     const cursor = this.#cursor.begin(this.#writes.bytes, this.#ownEnd, this.#writes.length)
     for (; cursor.next(); this.#ownEnd = cursor.valueEnd)
-      this.#own.set(keyText(cursor.bytes, cursor.keyStart, cursor.keyEnd), this.#ownEnd)
-    return this.#own.get(keyText(source, start, end))
+      this.#ownWrites.set(keyText(cursor.bytes, cursor.keyStart, cursor.keyEnd), this.#ownEnd)
+    return this.#ownWrites.get(keyText(source, start, end))
   }
 
   #hasExpired(expiresAt: number): boolean {
@@ -397,9 +403,9 @@ export class CommandView implements PartitionStore {
 
   /** Each once. */
   unappliedKeys(): Uint8Array[] {
-    this.blocked ??= this.#locks?.first(({ isEarly }) => !isEarly)
-    this.#owner!.unpack()
-    const { journal, commit } = this.#owner!
+    this.blockedBy ??= this.#locks?.findFirst(({ isEarly }) => !isEarly)
+    this.#replica!.unpack()
+    const { journal, commit } = this.#replica!
     const keys = new Set<string>()
     const add = (cursor: WriteCursor) => {
       while (cursor.next()) keys.add(keyText(cursor.bytes, cursor.keyStart, cursor.keyEnd))
@@ -438,8 +444,8 @@ export class CommandView implements PartitionStore {
     tag: number,
     stamp: number,
   ): void {
-    if (this.#locks !== undefined) this.#meet(keySource, keyStart, keyEnd, true)
-    if (expiresAt !== 0) this.#owner!.removesAtMs = Math.min(this.#owner!.removesAtMs, expiresAt)
+    if (this.#locks !== undefined) this.#checkLocks(keySource, keyStart, keyEnd, true)
+    if (expiresAt !== 0) this.#replica!.nextRemovalAtMs = Math.min(this.#replica!.nextRemovalAtMs, expiresAt)
     this.#marks.notePut(keySource, keyStart, keyEnd)
     if (kindOf(tag) !== 'note') this.addsValues = true
     // An index reads the old record, and the value may be borrowed.
@@ -458,8 +464,8 @@ export class CommandView implements PartitionStore {
   }
 
   deleteFrom(source: Uint8Array, start: number, end: number): number {
-    if (this.#locks !== undefined) this.#meet(source, start, end, true)
-    this.#owner!.removesAtMs = 0
+    if (this.#locks !== undefined) this.#checkLocks(source, start, end, true)
+    this.#replica!.nextRemovalAtMs = 0
     // Of a transaction that puts a lent key and deletes it again, only the deletion comes here.
     this.#marks.notePut(source, start, end)
     if (!this.isTooLong) this.#derived?.delete(source, start, end)
@@ -472,18 +478,18 @@ export class CommandView implements PartitionStore {
   }
 
   postpone(): void {
-    this.blocked ??= endedLock
+    this.blockedBy ??= postponeLock
   }
 
   // Transactions
 
-  #meet(source: Uint8Array, start: number, end: number, isWrite: boolean): void {
-    this.blocked ??= this.#locks!.find(source, start, end, isWrite)
+  #checkLocks(source: Uint8Array, start: number, end: number, isWrite: boolean): void {
+    this.blockedBy ??= this.#locks!.find(source, start, end, isWrite)
   }
 
   /** The attempt is about to lock keys: see `Locks.findBefore`. */
-  meetOthers(id: Uint8Array, wantsEveryKey: boolean): void {
-    this.blocked ??= this.#locks?.findBefore(this.#hiddenKey(hiddenKind.lock, id), wantsEveryKey)
+  checkOtherAttempts(id: Uint8Array, wantsEveryKey: boolean): void {
+    this.blockedBy ??= this.#locks?.findConflict(this.#hiddenKey(hiddenKind.lock, id), wantsEveryKey)
   }
 
   /**
@@ -491,21 +497,21 @@ export class CommandView implements PartitionStore {
    * been written and removed between them.
    */
   absentVersion(): readonly [term: number, removals: number] {
-    const owner = this.#owner!
-    if (owner.removesAtMs <= this.nowMs) {
-      owner.removesAtMs = Number.POSITIVE_INFINITY
-      owner.removals++
+    const replica = this.#replica!
+    if (replica.nextRemovalAtMs <= this.nowMs) {
+      replica.nextRemovalAtMs = Number.POSITIVE_INFINITY
+      replica.removals++
     }
-    return [owner.promised, owner.removals]
+    return [replica.promisedTerm, replica.removals]
   }
 
   /** What the command writes gets a later time than this. Call it before the command runs. */
-  follow(time: number): void {
+  advanceTimePast(time: number): void {
     this.version = Math.max(this.version, time + 1)
   }
 
   /** The record that the store of this node has, also for another partition. It may be old, or missing. */
-  guess(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
+  borrowUnlocked(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
     return this.#records.borrow(source, start, end)
   }
 
@@ -515,7 +521,7 @@ export class CommandView implements PartitionStore {
   }
 
   /** The history has these writes for another partition as a part of this commit. */
-  record(writes: Uint8Array): void {
+  addToHistory(writes: Uint8Array): void {
     for (const cursor = this.#cursor.begin(writes); cursor.next(); ) {
       const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, isDelete } = cursor
       if (!isDelete && !tagIs.inHistory(tag)) continue
@@ -535,13 +541,13 @@ export class CommandView implements PartitionStore {
   }
 
   /** The history of another partition has the writes so far. */
-  forgetRecorded(): void {
+  discardHistory(): void {
     this.#derived?.takeBack()
   }
 
   /** Whether the transaction has not ended yet. */
-  isOpen(record: OpenRecord): boolean {
-    return this.#owner!.locks!.isOpen(record)
+  isOpen(record: TransactionRecord): boolean {
+    return this.#replica!.locks!.isOpen(record)
   }
 
   /** From here on the step uses only hidden records, and what its transaction has locked. */
@@ -550,7 +556,7 @@ export class CommandView implements PartitionStore {
   }
 
   #hiddenKey(kind: number, name: Uint8Array): Uint8Array {
-    return hiddenKey(this.#hiddenPrefix(this.#owner!.partition), kind, name)
+    return hiddenKey(this.#hiddenPrefix(this.#replica!.partition), kind, name)
   }
 
   getHidden(kind: number, name: Uint8Array): Uint8Array | undefined {
@@ -580,7 +586,7 @@ export class CommandView implements PartitionStore {
       if (this.#writes.count > count) this.batches.rollBack()
       this.#writes.cut(length, count)
       this.#derived?.takeBack(mark)
-      this.#forgetOwn()
+      this.#clearOwnWrites()
       throw error
     }
   }

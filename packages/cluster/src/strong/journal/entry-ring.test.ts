@@ -19,7 +19,7 @@ test.each([0, serialMax - 40])(
         entry.number++
         entry.bytes = Uint8Array.of(id)
         const serial = ring.add(entry)
-        ring.setWait(serial, id, 0, 0)
+        ring.setWaiter(serial, id, 0, 0)
         kept.push({ serial, number: entry.number, id, bytes: entry.bytes })
       }
       const wrong = kept.filter(

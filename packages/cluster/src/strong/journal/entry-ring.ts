@@ -2,22 +2,22 @@ import { entryHeaderBytes, paddedBytes } from './block-format.js'
 import { NumberedEntry, type SealedEntry } from './entry.js'
 
 /** The columns of the two arrays. */
-const small = { partition: 0, start: 1, end: 2, previous: 3, isCommitted: 4 } as const
-const large = { number: 0, term: 1, time: 2, id: 3, deadlineMs: 4 } as const
+const intColumn = { partition: 0, start: 1, end: 2, previous: 3, isCommitted: 4 } as const
+const floatColumn = { number: 0, term: 1, time: 2, id: 3, deadlineMs: 4 } as const
 const rowLength = 5
 /** Serials begin again at 0 after this one, so they stay small integers. */
 export const serialMax = 0x3fff_ffff
 const rowsMin = 16
 /** An empty ring keeps the memory for so many entries. */
-const keptRowsMax = 8192
+const retainedRowsMax = 8192
 
 /**
  * The entries that a leader has put into blocks, oldest first, as rows of numbers. Each is known by its serial. The row of a
- * packed entry (see `Owner.unpack`) also says who waits for it.
+ * packed entry (see `Replica.unpack`) also says who waits for it.
  */
 export class EntryRing {
-  #small = new Int32Array(0)
-  #large = new Float64Array(0)
+  #ints = new Int32Array(0)
+  #floats = new Float64Array(0)
   #bytes: (Uint8Array | undefined)[] = []
   #mask = -1
   #next: number
@@ -35,22 +35,22 @@ export class EntryRing {
     this.#next = (serial + 1) & serialMax
     this.#count++
     this.#bytes[serial & this.#mask] = entry.bytes
-    this.#small[row + small.partition] = entry.partition
-    this.#small[row + small.start] = entry.start
-    this.#small[row + small.end] = entry.end
-    this.#small[row + small.isCommitted] = 0
-    this.#large[row + large.number] = entry.number
-    this.#large[row + large.term] = entry.term
-    this.#large[row + large.time] = entry.time
+    this.#ints[row + intColumn.partition] = entry.partition
+    this.#ints[row + intColumn.start] = entry.start
+    this.#ints[row + intColumn.end] = entry.end
+    this.#ints[row + intColumn.isCommitted] = 0
+    this.#floats[row + floatColumn.number] = entry.number
+    this.#floats[row + floatColumn.term] = entry.term
+    this.#floats[row + floatColumn.time] = entry.time
     return serial
   }
 
   /** `previous`: the serial of the entry before it in its partition, if that is not committed. */
-  setWait(serial: number, id: number, deadlineMs: number, previous: number): void {
+  setWaiter(serial: number, id: number, deadlineMs: number, previous: number): void {
     const row = this.#rowOf(serial)
-    this.#small[row + small.previous] = previous
-    this.#large[row + large.id] = id
-    this.#large[row + large.deadlineMs] = deadlineMs
+    this.#ints[row + intColumn.previous] = previous
+    this.#floats[row + floatColumn.id] = id
+    this.#floats[row + floatColumn.deadlineMs] = deadlineMs
   }
 
   /** How many entries there are from this one on. */
@@ -60,7 +60,7 @@ export class EntryRing {
 
   keepNewest(count: number): void {
     for (; this.#count > count; this.#count--) this.dropBytes(this.#next - this.#count)
-    if (count === 0 && this.#mask >= keptRowsMax) this.#resize(keptRowsMax)
+    if (count === 0 && this.#mask >= retainedRowsMax) this.#resize(retainedRowsMax)
   }
 
   /** The entry has been sent and applied. A silent follower must not keep its memory in use. */
@@ -69,19 +69,19 @@ export class EntryRing {
   }
 
   #resize(rows: number): void {
-    const smallOnes = new Int32Array(rows * rowLength)
-    const largeOnes = new Float64Array(rows * rowLength)
+    const ints = new Int32Array(rows * rowLength)
+    const floats = new Float64Array(rows * rowLength)
     const bytes = new Array<Uint8Array | undefined>(rows).fill(undefined)
     for (let serial = this.#next - this.#count; serial < this.#next; serial++) {
       const index = serial & (rows - 1)
       bytes[index] = this.bytes(serial)
       for (let i = 0; i < rowLength; i++) {
-        smallOnes[index * rowLength + i] = this.#small[this.#rowOf(serial) + i]!
-        largeOnes[index * rowLength + i] = this.#large[this.#rowOf(serial) + i]!
+        ints[index * rowLength + i] = this.#ints[this.#rowOf(serial) + i]!
+        floats[index * rowLength + i] = this.#floats[this.#rowOf(serial) + i]!
       }
     }
-    this.#small = smallOnes
-    this.#large = largeOnes
+    this.#ints = ints
+    this.#floats = floats
     this.#bytes = bytes
     this.#mask = rows - 1
   }
@@ -91,40 +91,40 @@ export class EntryRing {
   }
 
   partition(serial: number): number {
-    return this.#small[this.#rowOf(serial) + small.partition]!
+    return this.#ints[this.#rowOf(serial) + intColumn.partition]!
   }
 
   number(serial: number): number {
-    return Math.trunc(this.#large[this.#rowOf(serial) + large.number]!)
+    return Math.trunc(this.#floats[this.#rowOf(serial) + floatColumn.number]!)
   }
 
   term(serial: number): number {
-    return Math.trunc(this.#large[this.#rowOf(serial) + large.term]!)
+    return Math.trunc(this.#floats[this.#rowOf(serial) + floatColumn.term]!)
   }
 
   time(serial: number): number {
-    return this.#large[this.#rowOf(serial) + large.time]!
+    return this.#floats[this.#rowOf(serial) + floatColumn.time]!
   }
 
   id(serial: number): number {
-    return Math.trunc(this.#large[this.#rowOf(serial) + large.id]!)
+    return Math.trunc(this.#floats[this.#rowOf(serial) + floatColumn.id]!)
   }
 
   deadlineMs(serial: number): number {
-    return this.#large[this.#rowOf(serial) + large.deadlineMs]!
+    return this.#floats[this.#rowOf(serial) + floatColumn.deadlineMs]!
   }
 
   previous(serial: number): number {
-    return this.#small[this.#rowOf(serial) + small.previous]!
+    return this.#ints[this.#rowOf(serial) + intColumn.previous]!
   }
 
   /** A majority has taken its block. Later answers then need not look at the partition. */
   isCommitted(serial: number): boolean {
-    return this.#small[this.#rowOf(serial) + small.isCommitted] === 1
+    return this.#ints[this.#rowOf(serial) + intColumn.isCommitted] === 1
   }
 
   markCommitted(serial: number): void {
-    this.#small[this.#rowOf(serial) + small.isCommitted] = 1
+    this.#ints[this.#rowOf(serial) + intColumn.isCommitted] = 1
   }
 
   bytes(serial: number): Uint8Array {
@@ -133,11 +133,11 @@ export class EntryRing {
 
   /** Of its writes. */
   start(serial: number): number {
-    return this.#small[this.#rowOf(serial) + small.start]!
+    return this.#ints[this.#rowOf(serial) + intColumn.start]!
   }
 
   end(serial: number): number {
-    return this.#small[this.#rowOf(serial) + small.end]!
+    return this.#ints[this.#rowOf(serial) + intColumn.end]!
   }
 
   /** Where it begins and ends, with header and zeros. */

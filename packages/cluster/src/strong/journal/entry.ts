@@ -23,7 +23,7 @@ export class SealedEntry implements EntryHeader {
   start = 0
   end = 0
 
-  keep(): NumberedEntry {
+  toEntry(): NumberedEntry {
     return new NumberedEntry(this.term, this.time, this.bytes, this.start, this.end)
   }
 }

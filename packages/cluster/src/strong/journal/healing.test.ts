@@ -3,7 +3,7 @@ import { rounds, SeededRandom } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
 import { HealingHistory, healedKeys } from '../../testing/healing-bugs.js'
 import type { StrongHistoryOptions } from '../../testing/strong-history.js'
-import { isWithin, keysBesides } from './resume-point.js'
+import { isWithin, keysOutside } from './resume-point.js'
 
 type Steps = (history: HealingHistory) => void
 
@@ -56,7 +56,7 @@ describe('only the keys of a damaged block are read and sent', () => {
     ],
   ])('%s', (_, steps, options) => {
     const { sentBytes, members } = healed((history) => {
-      for (const member of history.members) history.tell(member)
+      for (const member of history.members) history.syncTopology(member)
       steps(history)
     }, options)
     expect(sentBytes / allBytes).toBeLessThan(0.05)
@@ -95,7 +95,7 @@ test('no lost key counts as sound, and all other short ones do', () => {
   const keys = bytes.flatMap((a) => [Buffer.of(a), ...bytes.map((b) => Buffer.of(a, b))])
   for (const [i, gte] of keys.entries())
     for (const lte of keys.slice(i)) {
-      const { after, upTo } = keysBesides({ gte, lte })
+      const { after, upTo } = keysOutside({ gte, lte })
       const others = keys.filter((key) => compareBytes(key, gte) < 0 || compareBytes(key, lte) > 0)
       expect(keys.filter((key) => isWithin(key, after, upTo))).toEqual(others)
     }

@@ -1,13 +1,13 @@
 import type { LostKeys } from '@caskade/engine'
-import type { Following } from './following.js'
+import type { FollowerRole } from './follower-role.js'
 import type { StrongStore } from './journal-storage.js'
 import { allKeys, rangesOf, unionOf } from './key-ranges.js'
-import type { Leading } from './leading.js'
-import type { Owner } from './owner.js'
-import type { OwnerData } from './owner-data.js'
-import { keysBesides } from './resume-point.js'
-import { repairsInPlace, staysWhole } from './store-loss.js'
-import type { StrongParts } from './strong-parts.js'
+import type { LeaderRole } from './leader-role.js'
+import type { Replica } from './replica.js'
+import type { ReplicaData } from './replica-data.js'
+import { keysOutside } from './resume-point.js'
+import { keepsLogIntact, repairsInPlace } from './store-loss.js'
+import type { StrongDeps } from './strong-parts.js'
 
 /** If the store could not remove its damage, for example because the disk is full, it is asked again after so long. */
 const discardAgainMs = 5000
@@ -16,13 +16,13 @@ const discardAgainMs = 5000
 export const isHealing = (store: StrongStore): boolean => store.damage !== undefined && store.willHeal
 
 export interface HealingNode {
-  readonly owners: () => Iterable<Owner>
+  readonly replicas: () => Iterable<Replica>
   /** Ends the leadership of this node, if it has any. */
-  readonly leave: (owner: Owner) => void
+  readonly stepDown: (replica: Replica) => void
   /** The partition is looked at when the turn ends. */
-  readonly touch: (owner: Owner) => void
+  readonly markDirty: (replica: Replica) => void
   /** See `RangeRepair.begin`. */
-  readonly repair: (owner: Owner) => void
+  readonly repair: (replica: Replica) => void
 }
 
 /**
@@ -35,17 +35,17 @@ export interface HealingNode {
  * `RangeRepair` then fetches these keys. Before protocol 8, each partition gives up its journal and gets a snapshot of them.
  */
 export class Healing {
-  readonly #parts: StrongParts
-  readonly #data: OwnerData
-  readonly #leading: Leading
-  readonly #following: Following
+  readonly #deps: StrongDeps
+  readonly #data: ReplicaData
+  readonly #leaderRole: LeaderRole
+  readonly #followerRole: FollowerRole
   readonly #node: HealingNode
   /** Partitions that have no other owner. While there is one, damage stays: an error is better than a missing record. */
-  readonly #alone = new Set<number>()
+  readonly #soleReplicaPartitions = new Set<number>()
   /** Partitions that were damaged, until they are whole again. */
-  readonly #learning = new Set<Owner>()
+  readonly #recovering = new Set<Replica>()
   /** Partitions with nothing wrong but the damage that the store is removing. */
-  #otherwiseSound = new Set<Owner>()
+  #otherwiseIntact = new Set<Replica>()
   /** The partitions are noted as damaged once the journal has synced up to it. `undefined`: they are not noted yet. */
   #lsn: number | undefined
   #discardsAtMs = 0
@@ -54,75 +54,88 @@ export class Healing {
   /** The sink has heard of the present damage. */
   #isReported = false
 
-  constructor(parts: StrongParts, data: OwnerData, leading: Leading, following: Following, node: HealingNode) {
-    this.#parts = parts
+  constructor(
+    deps: StrongDeps,
+    data: ReplicaData,
+    leaderRole: LeaderRole,
+    followerRole: FollowerRole,
+    node: HealingNode,
+  ) {
+    this.#deps = deps
     this.#data = data
-    this.#leading = leading
-    this.#following = following
+    this.#leaderRole = leaderRole
+    this.#followerRole = followerRole
     this.#node = node
   }
 
   /** Call it when the partitions have been restored from the journal. */
   begin(): void {
-    this.#parts.store.willHeal = true
-    for (const owner of this.#node.owners()) {
-      if (owner.damaged || owner.needsRepair || (owner.partial && !owner.whole)) this.#learning.add(owner)
-      if (owner.needsRepair) this.#node.repair(owner)
+    this.#deps.store.willHeal = true
+    for (const replica of this.#node.replicas()) {
+      if (replica.damaged || replica.needsRepair || (replica.partial && !replica.hasIntactLog))
+        this.#recovering.add(replica)
+      if (replica.needsRepair) this.#node.repair(replica)
     }
   }
 
   /** How many partitions are damaged, or are being learned again. */
   get partitions(): number {
-    return this.#learning.size
+    return this.#recovering.size
   }
 
   /** Call it when the rows of a partition have changed. */
-  adopt({ partition, rows }: Owner): void {
-    const { self, store } = this.#parts
-    if (rows.some(({ owners }) => owners.length === 1 && owners[0] === self)) this.#alone.add(partition)
-    else this.#alone.delete(partition)
-    store.willHeal = this.#lsn !== undefined || this.#alone.size === 0
+  adopt({ partition, partitionConfigs }: Replica): void {
+    const { self, store } = this.#deps
+    if (partitionConfigs.some(({ owners }) => owners.length === 1 && owners[0] === self))
+      this.#soleReplicaPartitions.add(partition)
+    else this.#soleReplicaPartitions.delete(partition)
+    store.willHeal = this.#lsn !== undefined || this.#soleReplicaPartitions.size === 0
   }
 
-  /** The records of the partition cannot be trusted. `isJournalSound`: its entries can. */
-  distrust(owner: Owner, isJournalSound = true): void {
-    const { partial, whole } = owner
-    if (isJournalSound && repairsInPlace(this.#parts.storage)) {
-      this.#markAllKeys(owner)
-      owner.unrepaired = allKeys
+  /** The records of the partition cannot be trusted. `isJournalIntact`: its entries can. */
+  distrust(replica: Replica, isJournalIntact = true): void {
+    const { partial, hasIntactLog } = replica
+    if (isJournalIntact && repairsInPlace(this.#deps.storage)) {
+      this.#markAllKeys(replica)
+      replica.unrepaired = allKeys
       return
     }
-    owner.soundKeys = undefined
-    this.#otherwiseSound.delete(owner)
-    if (partial) this.#following.erase(owner)
-    else this.#data.save(owner, { damaged: true, whole: whole && isJournalSound && staysWhole(this.#parts.storage) })
-    owner.storeLsn = 0
-    this.#stopServing(owner, isJournalSound)
+    replica.intactKeys = undefined
+    this.#otherwiseIntact.delete(replica)
+    if (partial) this.#followerRole.deleteRecords(replica)
+    else
+      this.#data.save(replica, {
+        damaged: true,
+        hasIntactLog: hasIntactLog && isJournalIntact && keepsLogIntact(this.#deps.storage),
+      })
+    replica.storeLsn = 0
+    this.#stopServing(replica, isJournalIntact)
   }
 
-  #markAllKeys(owner: Owner): void {
-    this.#data.save(owner, { damagedRanges: allKeys })
-    this.#node.repair(owner)
-    this.#stopServing(owner, true)
+  #markAllKeys(replica: Replica): void {
+    this.#data.save(replica, { damagedRanges: allKeys })
+    this.#node.repair(replica)
+    this.#stopServing(replica, true)
   }
 
-  #stopServing(owner: Owner, isJournalSound: boolean): void {
-    const { leaderState } = owner
-    this.#learning.add(owner)
+  #stopServing(replica: Replica, isJournalIntact: boolean): void {
+    const { leaderState } = replica
+    this.#recovering.add(replica)
     // A leader serves no more, but still commits the writes that wait. It must send no snapshot.
-    if (leaderState?.leads === true && isJournalSound) {
+    if (leaderState?.isLeading === true && isJournalIntact) {
       leaderState.isResigning = true
-      this.#leading.forgetOthers(leaderState, [])
-    } else this.#node.leave(owner)
-    this.#node.touch(owner)
+      this.#leaderRole.removeOtherProgress(leaderState, [])
+    } else this.#node.stepDown(replica)
+    this.#node.markDirty(replica)
   }
 
   /** No entry of this node can be trusted. It learns all partitions again that have another owner. */
   distrustJournal(): void {
-    for (const owner of this.#node.owners()) if (!this.#alone.has(owner.partition)) this.distrust(owner, false)
-    this.#following.isForked = false
+    for (const replica of this.#node.replicas())
+      if (!this.#soleReplicaPartitions.has(replica.partition)) this.distrust(replica, false)
+    this.#followerRole.isForked = false
     this.#data.dropLog()
-    this.#parts.storage.sync()
+    this.#deps.storage.sync()
   }
 
   /**
@@ -130,32 +143,32 @@ export class Healing {
    * entry gets a snapshot instead.
    */
   dropUnreadableEntries(): boolean {
-    const owners = [...this.#node.owners()].filter(({ journal }) => journal.unreadable > 0)
-    for (const owner of owners) {
-      const { journal, commit } = owner
+    const replicas = [...this.#node.replicas()].filter(({ journal }) => journal.unreadable > 0)
+    for (const replica of replicas) {
+      const { journal, commit } = replica
       const number = journal.unreadable
       journal.unreadable = 0
       if (number <= commit) journal.trimUpTo(number)
       else {
         // If the disk refuses this, the entry stays, and is met again.
-        this.distrust(owner, false)
-        this.#data.cut(owner, number - 1)
-        owner.committedBefore = Math.min(owner.committedBefore, number - 1)
+        this.distrust(replica, false)
+        this.#data.truncateAfter(replica, number - 1)
+        replica.recoveredCommit = Math.min(replica.recoveredCommit, number - 1)
       }
       this.#data.dropLog()
-      this.#node.touch(owner)
+      this.#node.markDirty(replica)
     }
-    return owners.length > 0
+    return replicas.length > 0
   }
 
   get hasWork(): boolean {
-    return this.#parts.store.damage !== undefined || this.#following.isForked
+    return this.#deps.store.damage !== undefined || this.#followerRole.isForked
   }
 
   /** Call it in each turn while there is work. If the storage throws, the next call goes on. */
   work(): void {
-    const { store, storage, sink, now } = this.#parts
-    if (this.#following.isForked) this.distrustJournal()
+    const { store, storage, sink, now } = this.#deps
+    if (this.#followerRole.isForked) this.distrustJournal()
     if (store.damage === undefined) return
     if (!this.#isReported) sink.damaged(store.damage, store.willHeal)
     this.#isReported = true
@@ -172,40 +185,42 @@ export class Healing {
   }
 
   #markPartitions(): void {
-    if (repairsInPlace(this.#parts.storage)) {
-      for (const owner of this.#node.owners()) this.#markAllKeys(owner)
-      this.#otherwiseSound.clear()
+    if (repairsInPlace(this.#deps.storage)) {
+      for (const replica of this.#node.replicas()) this.#markAllKeys(replica)
+      this.#otherwiseIntact.clear()
       this.#checksAll = false
       return
     }
     // Earlier damage has other keys. And a disk that fails twice should have all its files checked.
-    const sound = this.#learning.size > 0 ? [] : [...this.#node.owners()].filter(({ partial }) => !partial)
-    for (const owner of this.#node.owners()) this.distrust(owner)
-    this.#otherwiseSound = new Set(sound)
-    this.#checksAll = sound.length === 0
+    const intact = this.#recovering.size > 0 ? [] : [...this.#node.replicas()].filter(({ partial }) => !partial)
+    for (const replica of this.#node.replicas()) this.distrust(replica)
+    this.#otherwiseIntact = new Set(intact)
+    this.#checksAll = intact.length === 0
   }
 
   #discarded(lost: LostKeys | undefined): void {
     const ranges = rangesOf(lost)
-    for (const owner of this.#node.owners()) if (owner.needsRepair) owner.unrepaired = unionOf(owner.unrepaired, ranges)
-    const soundKeys = lost && keysBesides(lost)
-    for (const owner of this.#otherwiseSound) owner.soundKeys = soundKeys
+    for (const replica of this.#node.replicas())
+      if (replica.needsRepair) replica.unrepaired = unionOf(replica.unrepaired, ranges)
+    const intactKeys = lost && keysOutside(lost)
+    for (const replica of this.#otherwiseIntact) replica.intactKeys = intactKeys
     this.#lsn = undefined
     this.#isReported = false
-    this.#parts.store.willHeal = this.#alone.size === 0
-    for (const owner of this.#node.owners()) this.#node.touch(owner)
+    this.#deps.store.willHeal = this.#soleReplicaPartitions.size === 0
+    for (const replica of this.#node.replicas()) this.#node.markDirty(replica)
   }
 
   /** Call it now and then. */
-  noteProgress(): void {
-    if (this.#learning.size === 0 || isHealing(this.#parts.store)) return
-    for (const owner of this.#learning) {
-      const { whole, damaged, needsRepair, partial, isOwner, row, learners } = owner
+  checkProgress(): void {
+    if (this.#recovering.size === 0 || isHealing(this.#deps.store)) return
+    for (const replica of this.#recovering) {
+      const { hasIntactLog, damaged, needsRepair, partial, isInConfig, partitionConfig, learners } = replica
       // It only erases such a partition, and fetches nothing.
-      const isDropped = row !== undefined && !isOwner && !learners.includes(this.#parts.self)
+      const isDropped = partitionConfig !== undefined && !isInConfig && !learners.includes(this.#deps.self)
       // A learner repairs its ranges when its snapshot is complete. Its copy does not count before that anyway.
-      if (whole && !damaged && (needsRepair ? partial && !isOwner : !partial || isDropped)) this.#learning.delete(owner)
+      if (hasIntactLog && !damaged && (needsRepair ? partial && !isInConfig : !partial || isDropped))
+        this.#recovering.delete(replica)
     }
-    if (this.#learning.size === 0) this.#parts.sink.healed()
+    if (this.#recovering.size === 0) this.#deps.sink.healed()
   }
 }

@@ -1,78 +1,81 @@
 import type { MemberNumber } from '../../port/identity.js'
-import type { Leading } from './leading.js'
-import type { Owner } from './owner.js'
-import type { OwnerTurns } from './owner-turns.js'
+import type { LeaderRole } from './leader-role.js'
 import type { Refusals } from './refusals.js'
-import type { Beat, Beaten, Hello } from './strong-message.js'
-import type { StrongParts } from './strong-parts.js'
+import type { Replica } from './replica.js'
+import type { ReplicaScheduler } from './replica-scheduler.js'
+import type { Heartbeat, HeartbeatAck, ResyncRequest } from './strong-message.js'
+import type { StrongDeps } from './strong-parts.js'
 
 /** The messages between two nodes that renew leases, and that tell of restarts and of full disks. */
 export class Heartbeats {
   /** See `Activity`. */
-  beats = 0
-  beatsMs = 0
-  readonly #parts: StrongParts
-  readonly #owners: readonly (Owner | undefined)[]
-  readonly #leading: Leading
-  readonly #turns: OwnerTurns
+  roundTrips = 0
+  roundTripsMs = 0
+  readonly #deps: StrongDeps
+  readonly #replicas: readonly (Replica | undefined)[]
+  readonly #leaderRole: LeaderRole
+  readonly #scheduler: ReplicaScheduler
   readonly #refusals: Refusals
 
   constructor(
-    parts: StrongParts,
-    owners: readonly (Owner | undefined)[],
-    leading: Leading,
-    turns: OwnerTurns,
+    deps: StrongDeps,
+    replicas: readonly (Replica | undefined)[],
+    leaderRole: LeaderRole,
+    scheduler: ReplicaScheduler,
     refusals: Refusals,
   ) {
-    this.#parts = parts
-    this.#owners = owners
-    this.#leading = leading
-    this.#turns = turns
+    this.#deps = deps
+    this.#replicas = replicas
+    this.#leaderRole = leaderRole
+    this.#scheduler = scheduler
     this.#refusals = refusals
   }
 
   send(): void {
-    const { now, leases, self, boot } = this.#parts
+    const { now, leases, self, boot } = this.#deps
     const followers = new Set<MemberNumber>()
-    const told = new Set<MemberNumber>()
-    for (const owner of this.#owners) {
-      if (owner === undefined) continue
-      const { leaderState, whole, damaged, leader } = owner
-      if (leaderState?.leads) for (const member of this.#leading.followersOf(owner, leaderState)) followers.add(member)
-      if ((!whole || damaged) && leader !== self) told.add(leader)
+    const resyncLeaders = new Set<MemberNumber>()
+    for (const replica of this.#replicas) {
+      if (replica === undefined) continue
+      const { leaderState, hasIntactLog, damaged, leader } = replica
+      if (leaderState?.isLeading)
+        for (const member of this.#leaderRole.followersOf(replica, leaderState)) followers.add(member)
+      if ((!hasIntactLog || damaged) && leader !== self) resyncLeaders.add(leader)
     }
-    for (const member of followers) this.#parts.sendToNode(member, leases.beat(member, now, this.#parts.judgedMs))
-    for (const member of told) if (member !== 0) this.#parts.sendToNode(member, { kind: 'hello', boot })
+    for (const member of followers)
+      this.#deps.sendToNode(member, leases.heartbeat(member, now, this.#deps.expiryClockMs))
+    for (const member of resyncLeaders) if (member !== 0) this.#deps.sendToNode(member, { kind: 'hello', boot })
   }
 
-  receive(from: MemberNumber, message: Beat | Beaten | Hello): void {
-    const { leases, now, self } = this.#parts
+  receive(from: MemberNumber, message: Heartbeat | HeartbeatAck | ResyncRequest): void {
+    const { leases, now, self } = this.#deps
     if (message.kind === 'beat') {
-      const answer = leases.answer(from, message, this.#owners, now.monotonicMs)
-      this.#parts.sendToNode(from, { refuses: this.#refusals.refuses(self), ...answer })
+      const ack = leases.grant(from, message, this.#replicas, now.monotonicMs)
+      this.#deps.sendToNode(from, { refuses: this.#refusals.refuses(self), ...ack })
     } else if (message.kind === 'beaten') {
-      this.#refusals.note(from, message.refuses)
-      if (message.boot === this.#parts.boot) this.#noteRoundTrip(from, leases.heldClockMs(now) - message.sentMs)
-      const wasKnown = leases.hasAnswered(from)
-      if (leases.receive(from, message)) this.#each((owner) => this.#leading.onRestart(owner, from, wasKnown))
+      this.#refusals.setRefuses(from, message.refuses)
+      if (message.boot === this.#deps.boot) this.#recordRoundTrip(from, leases.leaseClockMs(now) - message.sentMs)
+      const wasKnown = leases.hasAcked(from)
+      if (leases.receive(from, message))
+        this.#updateAll((replica) => this.#leaderRole.onRestart(replica, from, wasKnown))
     } else {
-      const isNew = this.#leading.noteBoot(from, message.boot)
-      this.#each((owner) => this.#leading.onHello(owner, from, isNew))
+      const isNew = this.#leaderRole.recordBoot(from, message.boot)
+      this.#updateAll((replica) => this.#leaderRole.onResyncRequest(replica, from, isNew))
     }
   }
 
-  #noteRoundTrip(member: MemberNumber, ms: number): void {
-    this.beats++
+  #recordRoundTrip(member: MemberNumber, ms: number): void {
+    this.roundTrips++
     // A single long pause says little.
-    this.beatsMs += Math.min(ms, this.#parts.config.leaseMs)
-    if (this.#leading.noteRoundTrip(member, ms)) this.#turns.touchOpen()
+    this.roundTripsMs += Math.min(ms, this.#deps.config.leaseMs)
+    if (this.#leaderRole.recordRoundTrip(member, ms)) this.#scheduler.markActiveDirty()
   }
 
-  #each(change: (owner: Owner) => void): void {
-    for (const owner of this.#owners) {
-      if (owner === undefined) continue
-      change(owner)
-      this.#turns.touch(owner)
+  #updateAll(change: (replica: Replica) => void): void {
+    for (const replica of this.#replicas) {
+      if (replica === undefined) continue
+      change(replica)
+      this.#scheduler.markDirty(replica)
     }
   }
 }

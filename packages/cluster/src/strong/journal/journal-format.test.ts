@@ -6,8 +6,8 @@ import type { Entry } from './entry.js'
 import {
   readEntry,
   replayRecord,
-  writeDown,
   writeEntry,
+  writePowerLoss,
   writeReserved,
   writeState,
   writeStoreSequence,
@@ -32,8 +32,8 @@ function written(write: (writer: ByteWriter) => void): string {
 }
 
 const state = {
-  promised: 4,
-  whole: true,
+  promisedTerm: 4,
+  hasIntactLog: true,
   applied: { number: 299, term: 2 },
   commit: 300,
   time: hybridTimeOf(1_800_000_000_000),
@@ -56,7 +56,7 @@ test('records have the bytes of format version 1', () => {
     state: written((writer) => writeState(writer, 7, state)),
     entry: written((writer) => writeEntry(writer, 7, { number: 299, term: 2 }, entry(), 297)),
     store: written((writer) => writeStoreSequence(writer, 1000, 900)),
-    down: written((writer) => writeDown(writer, true)),
+    down: written((writer) => writePowerLoss(writer, true)),
     reserved: written((writer) => writeReserved(writer, hybridTimeOf(1_800_000_000_000))),
   }).toEqual({ ...records, store: `${records.store}8407` })
 })
@@ -94,12 +94,12 @@ test('records of format version 1 are read', () => {
     return reader
   }
   const replay = new JournalReplay({ read: () => readEntry(read(records.entry)) })
-  for (const [place, hex] of [records.store, records.entry, records.state, records.reserved, records.down].entries())
-    replayRecord(read(hex), place, replay)
+  for (const [offset, hex] of [records.store, records.entry, records.state, records.reserved, records.down].entries())
+    replayRecord(read(hex), offset, replay)
   expect(replay).toMatchObject({
     storeSequence: 1000,
     reservedTime: hybridTimeOf(1_800_000_000_000),
-    wentDown: true,
+    hadPowerLoss: true,
   })
   const { partition, state: found, journal } = [...replay.result()][0]!
   expect({ partition, found, last: journal.last, entry: journal.entry(300) }).toEqual({

@@ -7,7 +7,7 @@ import type { Entry, EntryId } from './entry.js'
 import type { JournalReplay } from './journal-replay.js'
 import type { PartitionState } from './journal-storage.js'
 import { noRanges, readRange, writeRange } from './key-ranges.js'
-import { readPoint, writePoint } from './resume-point.js'
+import { readResumePoint, writeResumePoint } from './resume-point.js'
 import { writeWrites } from './write-list.js'
 
 /* docs/cluster/strong-formats.md#journal-format */
@@ -21,8 +21,17 @@ export const journalVersions = {
 } as const
 const journalVersion = journalVersions.ranges
 
-const recordType = { state: 0, entry: 1, store: 2, reserved: 3, down: 4, version: 5, block: 6, noted: 7 } as const
-const flagWhole = 1
+const recordType = {
+  state: 0,
+  entry: 1,
+  store: 2,
+  reserved: 3,
+  powerLoss: 4,
+  version: 5,
+  block: 6,
+  timeFloor: 7,
+} as const
+const flagLogIntact = 1
 const flagPartial = 2
 const flagDamaged = 4
 const flagRanges = 8
@@ -51,9 +60,9 @@ export function partEnd(reader: ByteReader): number {
 export function writeState(writer: ByteWriter, partition: number, state: PartitionState): void {
   writer.u8(recordType.state)
   writer.varint(partition)
-  writer.varint(state.promised)
-  const { whole, partial, damaged, damagedRanges = noRanges } = state
-  const flags = (whole ? flagWhole : 0) | (partial ? flagPartial : 0) | (damaged ? flagDamaged : 0)
+  writer.varint(state.promisedTerm)
+  const { hasIntactLog, partial, damaged, damagedRanges = noRanges } = state
+  const flags = (hasIntactLog ? flagLogIntact : 0) | (partial ? flagPartial : 0) | (damaged ? flagDamaged : 0)
   writer.u8(flags | (damagedRanges.length > 0 ? flagRanges : 0))
   writer.varint(state.applied.number)
   writer.varint(state.applied.term)
@@ -62,7 +71,7 @@ export function writeState(writer: ByteWriter, partition: number, state: Partiti
   writer.varint(state.last)
   if (damagedRanges.length > 0) writer.varint(damagedRanges.length)
   for (const range of damagedRanges) writeRange(writer, range)
-  if (state.resume !== undefined) writePoint(writer, state.resume)
+  if (state.resume !== undefined) writeResumePoint(writer, state.resume)
 }
 
 export function writeEntry(writer: ByteWriter, partition: number, before: EntryId, entry: Entry, commit: number): void {
@@ -95,19 +104,19 @@ export function writeReserved(writer: ByteWriter, time: number): void {
 }
 
 /** Each later promise and entry of this node has a later time than this millisecond begins with. */
-export function writeNoted(writer: ByteWriter, timeMs: number): void {
-  writer.u8(recordType.noted)
+export function writeTimeFloor(writer: ByteWriter, timeMs: number): void {
+  writer.u8(recordType.timeFloor)
   writer.varint(timeMs)
 }
 
 /** Whether the machine went down, and the states of the partitions do not say yet what follows from that. */
-export function writeDown(writer: ByteWriter, wentDown: boolean): void {
-  writer.u8(recordType.down)
-  writer.u8(wentDown ? 1 : 0)
+export function writePowerLoss(writer: ByteWriter, hadPowerLoss: boolean): void {
+  writer.u8(recordType.powerLoss)
+  writer.u8(hadPowerLoss ? 1 : 0)
 }
 
 /** Passes a record on. */
-export function replayRecord(reader: ByteReader, place: number, replay: JournalReplay): void {
+export function replayRecord(reader: ByteReader, offset: number, replay: JournalReplay): void {
   const type = reader.u8()
   if (type === recordType.store) {
     replay.storeSequence = reader.varint()
@@ -116,34 +125,34 @@ export function replayRecord(reader: ByteReader, place: number, replay: JournalR
     replay.version = reader.varint()
     if (replay.version > journalVersion) throw new NewerFormatError('the journal', replay.version, journalVersion)
   } else if (type === recordType.reserved) replay.reservedTime = reader.varint()
-  else if (type === recordType.noted) replay.notedMs = reader.varint()
-  else if (type === recordType.down) replay.wentDown = reader.u8() === 1
+  else if (type === recordType.timeFloor) replay.timeFloorMs = reader.varint()
+  else if (type === recordType.powerLoss) replay.hadPowerLoss = reader.u8() === 1
   else if (type === recordType.state) replay.state(reader.varint(), readState(reader))
   else if (type === recordType.entry) {
     const partition = reader.varint()
     const before = { number: reader.varint(), term: reader.varint() }
     const commit = reader.varint()
-    replay.entry(partition, before, reader.varint(), commit, place)
+    replay.entry(partition, before, reader.varint(), commit, offset)
   } else if (type === blockEntryType) {
     const { partition, term, number, commit } = readEntryHeader(reader)
-    replay.entry(partition, { number: number - 1, term }, term, commit, place)
+    replay.entry(partition, { number: number - 1, term }, term, commit, offset)
   } else throw new MalformedFrameError(reader.position, `an unknown record of the journal, of type ${type}`)
 }
 
 function readState(reader: ByteReader): PartitionState {
-  const promised = reader.varint()
+  const promisedTerm = reader.varint()
   const flags = reader.u8()
   const applied = { number: reader.varint(), term: reader.varint() }
   const commit = reader.varint()
   const time = reader.varint()
   const last = reader.varint()
-  const whole = (flags & flagWhole) !== 0
+  const hasIntactLog = (flags & flagLogIntact) !== 0
   const partial = (flags & flagPartial) !== 0
   const damaged = (flags & flagDamaged) !== 0
   const damagedRanges =
     flags & flagRanges ? Array.from({ length: reader.varint() }, () => readRange(reader)) : undefined
-  const resume = reader.remaining > 0 ? readPoint(reader) : undefined
-  return { promised, whole, applied, commit, time, last, partial, resume, damaged, damagedRanges }
+  const resume = reader.remaining > 0 ? readResumePoint(reader) : undefined
+  return { promisedTerm, hasIntactLog, applied, commit, time, last, partial, resume, damaged, damagedRanges }
 }
 
 /** The entry of a record, with its own copy of the writes. */

@@ -2,15 +2,15 @@ import { type EntryId, noEntry } from './entry.js'
 import type { JournalStorage, PartitionState, StoredPartition } from './journal-storage.js'
 import { PartitionJournal } from './partition-journal.js'
 
-interface Replayed {
+interface ReplayedPartition {
   state: PartitionState
   commit: number
   readonly journal: PartitionJournal
 }
 
-const nothing: PartitionState = {
-  promised: 0,
-  whole: true,
+const emptyState: PartitionState = {
+  promisedTerm: 0,
+  hasIntactLog: true,
   applied: noEntry,
   commit: 0,
   time: 0,
@@ -27,51 +27,51 @@ export class JournalReplay {
   syncedSequence: number | undefined
   /** Hybrid times up to it were reserved. */
   reservedTime = 0
-  notedMs = 0
+  timeFloorMs = 0
   /** The machine went down, and the states do not say yet what follows from that. */
-  wentDown = false
+  hadPowerLoss = false
   readonly #storage: Pick<JournalStorage, 'read'>
-  readonly #partitions = new Map<number, Replayed>()
+  readonly #partitions = new Map<number, ReplayedPartition>()
 
   constructor(storage: Pick<JournalStorage, 'read'>) {
     this.#storage = storage
   }
 
-  #of(partition: number): Replayed {
+  #replayedPartition(partition: number): ReplayedPartition {
     let replayed = this.#partitions.get(partition)
     if (replayed === undefined) {
-      replayed = { state: nothing, commit: 0, journal: new PartitionJournal(this.#storage) }
+      replayed = { state: emptyState, commit: 0, journal: new PartitionJournal(this.#storage) }
       this.#partitions.set(partition, replayed)
     }
     return replayed
   }
 
   state(partition: number, state: PartitionState): void {
-    const replayed = this.#of(partition)
+    const replayed = this.#replayedPartition(partition)
     const { journal } = replayed
     const { applied, last } = state
     replayed.state = state
     replayed.commit = state.commit
     // The log may begin after `applied`: then a later state replaces this one.
-    const isKept =
+    const isInJournal =
       applied.number < journal.base ? last >= journal.base : journal.termAt(applied.number) === applied.term
-    if (isKept) journal.cutAfter(last)
+    if (isInJournal) journal.truncateAfter(last)
     else journal.reset(applied)
   }
 
   /** `before`: the entry before it. The log may begin with any entry. Without `commit`, the last one holds. */
-  entry(partition: number, before: EntryId, term: number, commit: number | undefined, place: number): void {
-    const replayed = this.#of(partition)
+  entry(partition: number, before: EntryId, term: number, commit: number | undefined, offset: number): void {
+    const replayed = this.#replayedPartition(partition)
     const { journal } = replayed
     const number = before.number + 1
     replayed.commit = commit ?? replayed.commit
     if (number > journal.base && journal.termAt(number) === term) {
-      journal.move(number, place)
+      journal.relocate(number, offset)
       return
     }
-    if (journal.termAt(before.number) === before.term) journal.cutAfter(before.number)
+    if (journal.termAt(before.number) === before.term) journal.truncateAfter(before.number)
     else journal.reset(before)
-    journal.note(term, place)
+    journal.appendOffset(term, offset)
   }
 
   *result(): Iterable<StoredPartition> {

@@ -18,24 +18,24 @@ export interface JournalStorage {
   readonly written: number
   /**
    * Whether the machine went down while the node ran, so that the newest writes may be missing, here and in the store.
-   * It stays true for later opens until `noteRecovered`.
+   * It stays true for later opens until `markRecovered`.
    */
-  readonly wentDown: boolean
+  readonly hadPowerLoss: boolean
   /** Records in the middle were missing at the start: promises, entries, or all of a partition. Soon forget what was before. */
   readonly isDamaged: boolean
   /** Of the format. */
   readonly version: number
   /** Call it when no member needs the earlier versions any more. */
   raiseVersion(version?: number): void
-  /** All partitions have been saved with what follows from `wentDown` and `isDamaged`. */
-  noteRecovered(): void
+  /** All partitions have been saved with what follows from `hadPowerLoss` and `isDamaged`. */
+  markRecovered(): void
   /** Earlier processes have reserved hybrid times up to this one: no lost entry has a later one. */
   readonly reservedTime: number
   /** Replaces earlier reservations. */
   reserve(time: number): void
   /** The latest time that was noted for readers of the history. 0: none. */
-  readonly notedMs: number
-  note(timeMs: number): void
+  readonly timeFloorMs: number
+  saveTimeFloor(timeMs: number): void
   /** What earlier processes wrote. Call it once. */
   stored(): Iterable<StoredPartition>
   save(partition: number, state: PartitionState): void
@@ -47,32 +47,32 @@ export interface JournalStorage {
   /** The same for the entries of a block, all of them or none. Since version 2. Returns the place of the first one. */
   appendBlock(bytes: Uint8Array, start: number, end: number): number
   /** The place of the next entry of a block, after one of so many bytes. */
-  placeAfter(place: number, bytes: number): number
+  offsetAfter(offset: number, bytes: number): number
   /** An entry that was appended and not forgotten. The caller may keep it. Throws if it is damaged. */
-  read(place: number): Entry
+  read(offset: number): Entry
   /** What was written before survives the end of the process. Call it in each turn. */
   commit(): void
   /** The place of the next write when `commit` was called last. */
   readonly committedLsn: number
   /** Raises `syncedLsn`, at once or later. */
   sync(): void
-  /** Later writes go to another file. So `forget` can remove all that was written before. */
+  /** Later writes go to another file. So `trimBefore` can remove all that was written before. */
   rotate(): void
-  /** Writes once more what the log has besides partitions. Call it with the last `save` before `forget`. */
-  renew(): void
+  /** Writes once more what the log has besides partitions. Call it with the last `save` before `trimBefore`. */
+  rewriteMetadata(): void
   /**
-   * Entries before `place` are not needed any more. All partitions have been saved after them. Returns the first place
+   * Entries before `offset` are not needed any more. All partitions have been saved after them. Returns the first place
    * that can still be read.
    */
-  forget(place: number): number
+  trimBefore(offset: number): number
 }
 
 /** What an owner must not forget, besides the entries. */
 export interface PartitionState {
   /** The highest term that it has promised. */
-  readonly promised: number
+  readonly promisedTerm: number
   /** False after the machine went down and may have forgotten entries that were acknowledged. */
-  readonly whole: boolean
+  readonly hasIntactLog: boolean
   /** The store has everything up to this entry, also after the end of the machine. */
   readonly applied: EntryId
   /** The last entry that is known to be committed. The store has it if only the process ended. */
@@ -99,7 +99,7 @@ export interface StoredPartition {
   readonly journal: PartitionJournal
 }
 
-export type KeepResult = { readonly directory: string } | { readonly failure: string }
+export type SaveResult = { readonly directory: string } | { readonly failure: string }
 
 export type RecordReader = Pick<Store, 'borrow' | 'getEntry' | 'borrowRange' | 'prepareScan' | 'loader'> &
   Partial<Pick<Store, 'prefetch'>>
@@ -140,7 +140,7 @@ export interface StrongStore {
    * Saves all present records for an operator, and calls `done` when they are durable, at once or later (rule 43).
    * Absent: records are erased without that.
    */
-  keep?(wallMs: number, done: (result: KeepResult) => void): void
+  keep?(wallMs: number, done: (result: SaveResult) => void): void
   /** Where the store has met damage. A read that meets it sets this, and throws. */
   readonly damage: string | undefined
   /** Whether `discardDamaged` will follow damage. The node sets it. */

@@ -1,10 +1,10 @@
 import { hybridTimeOf } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
-import { reachedByMajority } from '../../port/row.js'
+import { reachedByMajority } from '../../port/partition-config.js'
 import type { LeaderState } from './leader-state.js'
-import type { Owner } from './owner.js'
-import type { Beat, Beaten } from './strong-message.js'
+import type { Replica } from './replica.js'
+import type { Heartbeat, HeartbeatAck } from './strong-message.js'
 
 export interface LeaseConfig {
   /** By the clock of the node that grants it. */
@@ -15,22 +15,22 @@ export interface LeaseConfig {
 
 const versionsPerBoot = 2 ** 30
 
-interface Received {
+interface ReceivedLease {
   version: number
-  follows: ReadonlyMap<number, number>
+  followedTerms: ReadonlyMap<number, number>
   /** When the last question was sent that was answered. */
   sentAtMs: number
-  /** See `Noted`. */
-  notedMs: number
+  /** See `TimeFloorAck`. */
+  timeFloorMs: number
 }
 
-export interface Granted {
+export interface GrantedLease {
   readonly atMs: number
   /** The latest time that the leader has named. */
   readonly time: number
 }
 
-const noLease: Granted = { atMs: Number.NEGATIVE_INFINITY, time: 0 }
+const noLease: GrantedLease = { atMs: Number.NEGATIVE_INFINITY, time: 0 }
 
 /**
  * A node that grants a lease promises no higher term until it ends. So a leader with leases of a majority knows that no
@@ -45,10 +45,10 @@ export class Leases {
   readonly #leaseMs: number
   readonly #leaderLeaseMs: number
   readonly #startedAtMs: number
-  readonly #granted = new Map<MemberNumber, Granted>()
+  readonly #granted = new Map<MemberNumber, GrantedLease>()
   /** Leaders that have had an answer of this process. */
   readonly #knownTo = new Set<MemberNumber>()
-  readonly #received = new Map<MemberNumber, Received>()
+  readonly #received = new Map<MemberNumber, ReceivedLease>()
   /** The version of what this node follows. Versions of a later start are higher. */
   #version: number
   /** By how much the wall clock is ahead of the monotonic clock. */
@@ -67,8 +67,8 @@ export class Leases {
 
   // Granting
 
-  /** Call after `promised`, `leader`, `asked` or `released` of an owner has changed. */
-  changed(): void {
+  /** Call after `promisedTerm`, `leader`, `requestedTerm` or `releasedTerm` of an owner has changed. */
+  bumpVersion(): void {
     this.#version++
   }
 
@@ -77,27 +77,27 @@ export class Leases {
   }
 
   /** Grants no more leases on the partition for the promised term. Those that were granted still run. */
-  stop(owner: Owner): void {
-    owner.lastLease = this.#lastLeaseOf(owner)
+  stop(replica: Replica): void {
+    replica.lastLease = this.#lastLeaseOf(replica)
   }
 
   /** The leader has stopped for good. A heartbeat before this message has named its last time. */
-  release(owner: Owner, term: number): void {
-    owner.released = term
-    owner.lastLease = noLease
-    this.changed()
+  release(replica: Replica, term: number): void {
+    replica.releasedTerm = term
+    replica.lastLease = noLease
+    this.bumpVersion()
   }
 
-  #lastLeaseOf({ lastLease, leader }: Owner): Granted {
+  #lastLeaseOf({ lastLease, leader }: Replica): GrantedLease {
     return lastLease ?? this.#granted.get(leader) ?? noLease
   }
 
-  /** Whether this node may promise a term to `asker`. `isAlone`: there is nobody else whose lease could run. */
-  mayPromise(owner: Owner, asker: MemberNumber, isAlone: boolean, nowMs: number): boolean {
+  /** Whether this node may promise a term to `requester`. `isSoleReplica`: there is nobody else whose lease could run. */
+  mayPromise(replica: Replica, requester: MemberNumber, isSoleReplica: boolean, nowMs: number): boolean {
     // It does not remember what it granted before it started.
-    if (!isAlone && nowMs - this.#startedAtMs < this.#leaseMs) return false
-    if (owner.leader === asker || owner.leader === this.#self) return true
-    const grantedAtMs = this.#lastLeaseOf(owner).atMs
+    if (!isSoleReplica && nowMs - this.#startedAtMs < this.#leaseMs) return false
+    if (replica.leader === requester || replica.leader === this.#self) return true
+    const grantedAtMs = this.#lastLeaseOf(replica).atMs
     return nowMs - grantedAtMs >= this.#leaseMs
   }
 
@@ -105,10 +105,10 @@ export class Leases {
    * The latest hybrid time by which the leader may have judged what has expired, under a lease of this node. It is no later
    * than the leader's clock is now, so the next leader lets nothing expire early.
    */
-  judgedUnder(owner: Owner, nowMs: number): number {
-    const { atMs, time } = this.#lastLeaseOf(owner)
+  expiryTimeUnderLease(replica: Replica, nowMs: number): number {
+    const { atMs, time } = this.#lastLeaseOf(replica)
     const usedMs = time === 0 ? 0 : Math.ceil(Math.min(this.#leaderLeaseMs, nowMs - atMs))
-    return Math.max(time + usedMs * 4096, this.timeOf(owner.leader))
+    return Math.max(time + usedMs * 4096, this.timeOf(replica.leader))
   }
 
   /** The highest `timeOf`. */
@@ -126,23 +126,23 @@ export class Leases {
     return this.#knownTo.has(leader)
   }
 
-  answer(
+  grant(
     from: MemberNumber,
-    { boot, sentMs, known, time }: Beat,
-    owners: readonly (Owner | undefined)[],
+    { boot, sentMs, knownVersion, time }: Heartbeat,
+    replicas: readonly (Replica | undefined)[],
     nowMs: number,
-  ): Omit<Beaten, 'refuses'> {
+  ): Omit<HeartbeatAck, 'refuses'> {
     this.#granted.set(from, { atMs: nowMs, time: Math.max(time, this.timeOf(from)) })
-    if (Math.floor(known / versionsPerBoot) === this.#boot) this.#knownTo.add(from)
+    if (Math.floor(knownVersion / versionsPerBoot) === this.#boot) this.#knownTo.add(from)
     const version = this.#version
-    if (known === version) return { kind: 'beaten', boot, sentMs, version, follows: undefined }
-    const follows = new Map<number, number>()
-    for (const owner of owners) {
-      if (owner?.leader !== from) continue
-      const { partition, promised, asked, released } = owner
-      if (asked <= promised && released < promised) follows.set(partition, promised)
+    if (knownVersion === version) return { kind: 'beaten', boot, sentMs, version, followedTerms: undefined }
+    const followedTerms = new Map<number, number>()
+    for (const replica of replicas) {
+      if (replica?.leader !== from) continue
+      const { partition, promisedTerm, requestedTerm, releasedTerm } = replica
+      if (requestedTerm <= promisedTerm && releasedTerm < promisedTerm) followedTerms.set(partition, promisedTerm)
     }
-    return { kind: 'beaten', boot, sentMs, version, follows }
+    return { kind: 'beaten', boot, sentMs, version, followedTerms }
   }
 
   // Holding
@@ -151,7 +151,7 @@ export class Leases {
    * The clock for leases that this node holds. The monotonic clock may stand still while the machine is suspended, so
    * this one follows the wall clock when that has jumped forwards.
    */
-  heldClockMs({ monotonicMs, wallMs, machineMs = wallMs }: Now): number {
+  leaseClockMs({ monotonicMs, wallMs, machineMs = wallMs }: Now): number {
     const aheadMs = machineMs - monotonicMs
     // The wall clock has whole milliseconds only.
     if (Math.abs(aheadMs - this.#aheadMs) > 2) {
@@ -161,52 +161,55 @@ export class Leases {
     return monotonicMs + this.#suspendedMs
   }
 
-  /** `judgedMs`: see `StrongParts`. */
-  beat(to: MemberNumber, now: Now, judgedMs: number): Beat {
-    const known = this.#received.get(to)?.version ?? 0
+  /** `expiryClockMs`: see `StrongDeps`. */
+  heartbeat(to: MemberNumber, now: Now, expiryClockMs: number): Heartbeat {
+    const knownVersion = this.#received.get(to)?.version ?? 0
     return {
       kind: 'beat',
       boot: this.#boot,
-      sentMs: this.heldClockMs(now),
-      known,
-      time: hybridTimeOf(Math.max(now.wallMs, judgedMs)),
+      sentMs: this.leaseClockMs(now),
+      knownVersion,
+      time: hybridTimeOf(Math.max(now.wallMs, expiryClockMs)),
     }
   }
 
-  hasAnswered(member: MemberNumber): boolean {
+  hasAcked(member: MemberNumber): boolean {
     return this.#received.has(member)
   }
 
   /** Returns whether it is the first answer since the other node was started. */
-  receive(from: MemberNumber, { boot, sentMs, version, follows }: Beaten): boolean {
+  receive(from: MemberNumber, { boot, sentMs, version, followedTerms }: HeartbeatAck): boolean {
     if (boot !== this.#boot) return false
-    const known = this.#received.get(from)
-    if (known === undefined || version > known.version) {
-      if (follows !== undefined) this.#received.set(from, { version, follows, sentAtMs: sentMs, notedMs: 0 })
-      return known === undefined || Math.floor(version / versionsPerBoot) > Math.floor(known.version / versionsPerBoot)
+    const received = this.#received.get(from)
+    if (received === undefined || version > received.version) {
+      if (followedTerms !== undefined)
+        this.#received.set(from, { version, followedTerms, sentAtMs: sentMs, timeFloorMs: 0 })
+      return (
+        received === undefined || Math.floor(version / versionsPerBoot) > Math.floor(received.version / versionsPerBoot)
+      )
     }
-    if (version === known.version) known.sentAtMs = Math.max(known.sentAtMs, sentMs)
+    if (version === received.version) received.sentAtMs = Math.max(received.sentAtMs, sentMs)
     return false
   }
 
   /** The note counts only if it is known in which terms the node followed when it made it. */
-  noted(from: MemberNumber, version: number, timeMs: number): void {
-    const known = this.#received.get(from)
-    if (known?.version === version) known.notedMs = Math.max(known.notedMs, timeMs)
+  recordTimeFloor(from: MemberNumber, version: number, timeMs: number): void {
+    const received = this.#received.get(from)
+    if (received?.version === version) received.timeFloorMs = Math.max(received.timeFloorMs, timeMs)
   }
 
-  /** The latest time that the member has noted while it followed in the term `since`, or a later one of this leader. */
-  notedBy(member: MemberNumber, partition: number, since: number): number {
+  /** The latest time that the member has noted while it followed in the term `sinceTerm`, or a later one of this leader. */
+  timeFloorOf(member: MemberNumber, partition: number, sinceTerm: number): number {
     const received = this.#received.get(member)
-    return received === undefined || (received.follows.get(partition) ?? 0) < since ? 0 : received.notedMs
+    return received === undefined || (received.followedTerms.get(partition) ?? 0) < sinceTerm ? 0 : received.timeFloorMs
   }
 
-  /** Until then, by `heldClockMs`, a majority of the owners promises no term to another node. The leader is included. */
-  heldUntilMs({ partition }: Owner, { since, row }: LeaderState): number {
-    return reachedByMajority(row.owners, (member) => {
+  /** Until then, by `leaseClockMs`, a majority of the owners promises no term to another node. The leader is included. */
+  quorumLeaseUntilMs({ partition }: Replica, { sinceTerm, partitionConfig }: LeaderState): number {
+    return reachedByMajority(partitionConfig.owners, (member) => {
       if (member === this.#self) return Number.POSITIVE_INFINITY
       const received = this.#received.get(member)
-      const isGranted = received !== undefined && (received.follows.get(partition) ?? 0) >= since
+      const isGranted = received !== undefined && (received.followedTerms.get(partition) ?? 0) >= sinceTerm
       return isGranted ? received.sentAtMs + this.#leaderLeaseMs : Number.NEGATIVE_INFINITY
     })
   }

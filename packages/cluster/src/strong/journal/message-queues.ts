@@ -11,7 +11,7 @@ interface Queue {
   /** They leave at the end of the turn. */
   ready: StrongMessage[]
   /** They leave once the storage has synced up to their ticket. */
-  waiting: { readonly ticket: number; readonly message: StrongMessage }[]
+  waiting: { readonly lsn: number; readonly message: StrongMessage }[]
 }
 
 /** What a turn has to say to other nodes. Each gets it in one piece. */
@@ -34,7 +34,7 @@ export class MessageQueues {
       this.#queues.set(to, queue)
     }
     if (lsn <= this.#storage.syncedLsn) queue.ready.push(message)
-    else if (queue.waiting.length < waitingMax) queue.waiting.push({ ticket: lsn, message })
+    else if (queue.waiting.length < waitingMax) queue.waiting.push({ lsn, message })
   }
 
   /** Returns whether messages still wait for a sync. */
@@ -46,8 +46,8 @@ export class MessageQueues {
     for (const [to, queue] of this.#queues) {
       const { ready, waiting } = queue
       if (hasSynced && waiting.length > 0) {
-        for (const { ticket: lsn, message } of waiting) if (lsn <= syncedLsn) ready.push(message)
-        queue.waiting = waiting.filter(({ ticket: lsn }) => lsn > syncedLsn)
+        for (const { lsn, message } of waiting) if (lsn <= syncedLsn) ready.push(message)
+        queue.waiting = waiting.filter(({ lsn }) => lsn > syncedLsn)
       }
       isWaiting ||= queue.waiting.length > 0
       if (ready.length === 0) continue

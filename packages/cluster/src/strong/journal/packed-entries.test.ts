@@ -13,7 +13,7 @@ const thrice = (answer: string): string[] => [answer, answer, answer]
 /** Member 1 has three packed entries, which it has not sent yet. The history checks each answer against what is committed. */
 function withPacked(options?: StrongHistoryOptions) {
   const history = withBlocks(options)
-  const made = [vi.spyOn(SealedEntry.prototype, 'keep'), vi.spyOn(EntryRing.prototype, 'entry')]
+  const made = [vi.spyOn(SealedEntry.prototype, 'toEntry'), vi.spyOn(EntryRing.prototype, 'entry')]
   const objects = () => made.reduce((sum, { mock }) => sum + mock.calls.length, 0)
   const onAnswer = vi.spyOn(history.partition, 'onAnswer')
   for (const key of 'abc') history.write(1, key)
@@ -26,7 +26,7 @@ test.each([1, 3, 5])(
   'while all goes well with %i owners, no entry becomes an object, although writes never pause',
   (count) => {
     const { history, objects, answers } = withPacked({ rates: Array(count).fill(1) })
-    const { owners } = history.rows[0]!
+    const { owners } = history.partitionConfigs[0]!
     for (let turn = 0; turn < 60; turn++) {
       history.write(1, 'defghijk'[turn % 8])
       history.work(1, owners)
@@ -124,7 +124,7 @@ test.each([
   history.work(1, members)
   history.appoint(2)
   history.work(150, [2, 3])
-  history.tell(history.member(1))
+  history.syncTopology(history.member(1))
   history.work(300, all)
   expect([answers(), all.map(keysAt)]).toEqual([thrice(answer), thrice(keys)])
 })
@@ -173,7 +173,7 @@ test('a learner gets its copy, although the turn in which it was added has faile
   history.write(1, 'a')
   history.work(100, all)
   history.partition.learners = [4]
-  for (const member of history.members) history.tell(member)
+  for (const member of history.members) history.syncTopology(member)
   vi.spyOn(leader.storage, 'commit').mockImplementationOnce(() => {
     throw new StoreError('CASKADE_DISK_FULL', 'the disk is full')
   })

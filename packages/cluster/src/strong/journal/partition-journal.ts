@@ -1,7 +1,7 @@
 import { type Entry, type EntryId, entryBytes } from './entry.js'
 import type { JournalStorage } from './journal-storage.js'
+import { OffsetList } from './offset-list.js'
 import { column, PartitionTable } from './partition-table.js'
-import { PlaceList } from './place-list.js'
 
 /**
  * Which entries of one partition an owner has, numbered from 1, and where they are in its log. Entries up to `base` can
@@ -37,12 +37,12 @@ export class PartitionJournal {
   /** From now on the journal is that of this partition in the table of its node. Returns where its line begins. */
   moveTo(table: PartitionTable, partition: number): number {
     const { last } = this
-    const places = this.#places
+    const offsets = this.#offsets
     this.#table = table
     this.#partition = partition
     this.#line = table.add(partition)
     this.#last = last
-    table.setPlaces(partition, places)
+    table.setOffsets(partition, offsets)
     return this.#line
   }
 
@@ -54,8 +54,8 @@ export class PartitionJournal {
     this.#table.numbers[this.#line + column.last] = number
   }
 
-  get #places(): PlaceList {
-    return this.#table.placesOf(this.#partition)
+  get #offsets(): OffsetList {
+    return this.#table.offsetsOf(this.#partition)
   }
 
   get lastTerm(): number {
@@ -66,10 +66,10 @@ export class PartitionJournal {
   entry(number: number): Entry | undefined {
     const recent = number - this.#recentEnd + this.#recent.length - 1
     if (recent >= 0 && number <= this.#recentEnd) return this.#recent[recent]
-    const place = this.#places.at(number - this.#base - 1)
-    if (place === undefined) return undefined
+    const offset = this.#offsets.at(number - this.#base - 1)
+    if (offset === undefined) return undefined
     try {
-      return this.#storage.read(place)
+      return this.#storage.read(offset)
     } catch (error) {
       this.unreadable = number
       throw error
@@ -88,26 +88,26 @@ export class PartitionJournal {
   }
 
   /** Where the entry is in the log. */
-  placeOf(number: number): number {
-    return this.#places.at(number - this.#base - 1)!
+  offsetOf(number: number): number {
+    return this.#offsets.at(number - this.#base - 1)!
   }
 
   /** The first place in the log that is needed to read the entries after `number`. `undefined`: there are none. */
-  placeAfter(number: number): number | undefined {
-    const places = this.#places
+  offsetAfter(number: number): number | undefined {
+    const offsets = this.#offsets
     let first: number | undefined
-    for (let i = Math.max(number - this.#base, 0); i < places.length; i++)
-      if (first === undefined || places.at(i)! < first) first = places.at(i)!
+    for (let i = Math.max(number - this.#base, 0); i < offsets.length; i++)
+      if (first === undefined || offsets.at(i)! < first) first = offsets.at(i)!
     return first
   }
 
   /** The entry has been written to the log once more. */
-  move(number: number, place: number): void {
-    this.#places.set(number - this.#base - 1, place)
+  relocate(number: number, offset: number): void {
+    this.#offsets.set(number - this.#base - 1, offset)
   }
 
   /** Entries that follow `number`, up to `end`: at least one, if there is any, and about `bytesMax`. */
-  after(number: number, bytesMax: number, end = this.last): Entry[] {
+  entriesAfter(number: number, bytesMax: number, end = this.last): Entry[] {
     // An empty array would get room for 17 with its first entry.
     if (number + 1 === this.last && bytesMax > 0) return [this.entry(number + 1)!]
     const entries: Entry[] = []
@@ -119,22 +119,22 @@ export class PartitionJournal {
     return entries
   }
 
-  append(entry: Entry, place: number): void {
+  append(entry: Entry, offset: number): void {
     if (this.#recentEnd !== this.last && this.#recent.length > 0) this.#recent.length = 0
-    this.note(entry.term, place)
+    this.appendOffset(entry.term, offset)
     this.#recent.push(entry)
     this.#recentEnd = this.last
   }
 
   /** These are the last entries, and all before them are applied. */
-  keep(entries: readonly Entry[]): void {
-    this.applied(this.#recentEnd)
+  cacheEntries(entries: readonly Entry[]): void {
+    this.evictApplied(this.#recentEnd)
     for (const entry of entries) this.#recent.push(entry)
     this.#recentEnd = this.last
   }
 
   /** The entries up to `number` are applied, and will hardly be needed. */
-  applied(number: number): void {
+  evictApplied(number: number): void {
     const left = Math.max(this.#recentEnd - number, 0)
     const recent = this.#recent
     const gone = recent.length - left
@@ -144,8 +144,8 @@ export class PartitionJournal {
   }
 
   /** As `append`, without keeping the entry in memory. */
-  note(term: number, place: number): void {
-    this.#table.addPlace(this.#partition, place)
+  appendOffset(term: number, offset: number): void {
+    this.#table.addOffset(this.#partition, offset)
     this.#last = this.last + 1
     if (term === this.#lastTerm) return
     this.#terms.push({ number: this.last, term })
@@ -159,32 +159,32 @@ export class PartitionJournal {
   }
 
   /** Removes the entries after `number`. */
-  cutAfter(number: number): void {
+  truncateAfter(number: number): void {
     if (number >= this.last) return
     for (; this.#recentEnd > number && this.#recent.length > 0; this.#recentEnd--) this.#recent.pop()
-    this.#places.length = number - this.#base
+    this.#offsets.length = number - this.#base
     while (this.#terms.length > 0 && this.#terms.at(-1)!.number > number) this.#terms.pop()
     this.#last = number
     this.#findLastTerm()
   }
 
-  /** Forgets entries whose places in the log are before `place`. */
-  trimBefore(place: number): void {
-    this.trimUpTo(this.lastBefore(place))
+  /** Forgets entries whose places in the log are before `offset`. */
+  trimBefore(offset: number): void {
+    this.trimUpTo(this.lastBefore(offset))
   }
 
   /** The last entry that `trimBefore` would forget, or the base. */
-  lastBefore(place: number): number {
-    const places = this.#places
+  lastBefore(offset: number): number {
+    const offsets = this.#offsets
     let count = 0
-    while (count < places.length && places.at(count)! < place) count++
+    while (count < offsets.length && offsets.at(count)! < offset) count++
     return this.#base + count
   }
 
   trimUpTo(number: number): void {
     if (number <= this.#base) return
     this.#baseTerm = this.termAt(number)!
-    this.#places.dropFirst(number - this.#base)
+    this.#offsets.dropFirst(number - this.#base)
     this.#base = number
     this.#terms = this.#terms.filter((begin) => begin.number > number)
   }
@@ -194,7 +194,7 @@ export class PartitionJournal {
     this.#base = base.number
     this.#baseTerm = base.term
     this.#last = base.number
-    this.#table.setPlaces(this.#partition, new PlaceList())
+    this.#table.setOffsets(this.#partition, new OffsetList())
     this.#terms = []
     this.#recent.length = 0
     this.#findLastTerm()

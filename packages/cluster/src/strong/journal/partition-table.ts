@@ -1,7 +1,7 @@
 import { EntryRing } from './entry-ring.js'
-import { PlaceList } from './place-list.js'
+import { OffsetList } from './offset-list.js'
 
-/** The numbers in a line of a `PartitionTable`. `Owner` and `PartitionJournal` say what they mean. */
+/** The numbers in a line of a `PartitionTable`. `Replica` and `PartitionJournal` say what they mean. */
 export const column = {
   last: 0,
   commit: 1,
@@ -11,24 +11,24 @@ export const column = {
   blockTerm: 5,
   readsUntilMs: 6,
   /** See `PendingKeys`. */
-  marks: 7,
-  /** The term in which the partition is packed: see `Owner.unpack`. 0: it is not. */
+  keyFilter: 7,
+  /** The term in which the partition is packed: see `Replica.unpack`. 0: it is not. */
   packedTerm: 8,
   /** The serial of the last packed entry, and the bytes of all their writes. */
   packedLast: 9,
   packedBytes: 10,
-  /** Only during `OwnerData.applyEntries`: the last of its entries that is being applied. */
+  /** Only during `ReplicaData.applyEntries`: the last of its entries that is being applied. */
   applying: 11,
 } as const
 
 export const lineLength = 12
 
 /** So many places wait to be added to the lists of their partitions. */
-const unlistedMax = 16_384
+const bufferedOffsetsMax = 16_384
 
 /**
  * What each read or write needs of its partition, for all partitions of a node in one array. A node has about a thousand
- * partitions, each with some twenty objects, so few of those are in the cache of the processor. `Owner` and `PartitionJournal`
+ * partitions, each with some twenty objects, so few of those are in the cache of the processor. `Replica` and `PartitionJournal`
  * keep these numbers here and nowhere else. The loops over blocks use them directly.
  */
 export class PartitionTable {
@@ -36,10 +36,10 @@ export class PartitionTable {
   numbers = new Float64Array(0)
   readonly ring: EntryRing = new EntryRing()
   /** By partition: where its entries are in the log. */
-  readonly #places: PlaceList[] = []
+  readonly #offsets: OffsetList[] = []
   /** Pairs of a partition and a place. Adding many at once misses the cache once for each partition, not for each entry. */
-  #unlisted = new Float64Array(2)
-  #unlistedLength = 0
+  #buffer = new Float64Array(2)
+  #bufferLength = 0
 
   /** Adds an empty line, and returns where it begins. */
   add(partition: number): number {
@@ -51,7 +51,7 @@ export class PartitionTable {
       this.numbers = larger
     }
     this.numbers.fill(0, line, line + lineLength)
-    this.setPlaces(partition, new PlaceList())
+    this.setOffsets(partition, new OffsetList())
     return line
   }
 
@@ -59,33 +59,33 @@ export class PartitionTable {
     return this.numbers[partition * lineLength + column.packedTerm]! > 0
   }
 
-  addPlace(partition: number, place: number): void {
-    if (this.#unlistedLength === this.#unlisted.length) this.#makeRoom()
-    this.#unlisted[this.#unlistedLength++] = partition
-    this.#unlisted[this.#unlistedLength++] = place
+  addOffset(partition: number, offset: number): void {
+    if (this.#bufferLength === this.#buffer.length) this.#growBuffer()
+    this.#buffer[this.#bufferLength++] = partition
+    this.#buffer[this.#bufferLength++] = offset
   }
 
   /** Each journal begins with a table of its own, which should stay small. */
-  #makeRoom(): void {
-    this.#list()
-    const length = Math.min(2 * this.#unlisted.length, 2 * Math.min(unlistedMax, 64 * this.#places.length))
-    if (length > this.#unlisted.length) this.#unlisted = new Float64Array(length)
+  #growBuffer(): void {
+    this.#flushBuffer()
+    const length = Math.min(2 * this.#buffer.length, 2 * Math.min(bufferedOffsetsMax, 64 * this.#offsets.length))
+    if (length > this.#buffer.length) this.#buffer = new Float64Array(length)
   }
 
   /** The caller may change the list. */
-  placesOf(partition: number): PlaceList {
-    if (this.#unlistedLength > 0) this.#list()
-    return this.#places[partition]!
+  offsetsOf(partition: number): OffsetList {
+    if (this.#bufferLength > 0) this.#flushBuffer()
+    return this.#offsets[partition]!
   }
 
-  setPlaces(partition: number, places: PlaceList): void {
-    this.#list()
-    this.#places[partition] = places
+  setOffsets(partition: number, offsets: OffsetList): void {
+    this.#flushBuffer()
+    this.#offsets[partition] = offsets
   }
 
-  #list(): void {
-    const unlisted = this.#unlisted
-    for (let i = 0; i < this.#unlistedLength; i += 2) this.#places[unlisted[i]! | 0]!.push(unlisted[i + 1]!)
-    this.#unlistedLength = 0
+  #flushBuffer(): void {
+    const buffer = this.#buffer
+    for (let i = 0; i < this.#bufferLength; i += 2) this.#offsets[buffer[i]! | 0]!.push(buffer[i + 1]!)
+    this.#bufferLength = 0
   }
 }

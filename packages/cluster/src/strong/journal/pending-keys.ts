@@ -1,15 +1,15 @@
 import { sameSlices } from '@caskade/engine'
 import type { SealedEntry } from './entry.js'
-import type { Owner } from './owner.js'
 import { column, lineLength, type PartitionTable } from './partition-table.js'
-import type { Pending, PendingFinder } from './pending-writes.js'
+import type { PendingFinder, PendingWrite } from './pending-writes.js'
+import type { Replica } from './replica.js'
 import { WriteCursor } from './write-list.js'
 
 /** A read compares its key with so many packed writes. With more of them, `PendingWrites` is faster. */
 const comparedMax = 32
 
 /** One of 30 bits, chosen by the key. Most reads see from it that no pending entry has their key. */
-function markOf(source: Uint8Array, start: number, end: number): number {
+function filterBitOf(source: Uint8Array, start: number, end: number): number {
   let sum = 0
   for (let at = start; at < end; at++) sum = (sum * 37 + source[at]!) & 0xf_ffff
   return 1 << (sum % 30)
@@ -25,26 +25,27 @@ export class PendingKeys implements PendingFinder {
   }
 
   /** Call it before an entry is added to the journal. The table has the marks of all keys since all entries were last committed. */
-  expect({ partition, bytes, start, end }: SealedEntry): void {
+  addEntry({ partition, bytes, start, end }: SealedEntry): void {
     const { numbers } = this.#table
     const line = partition * lineLength
-    let marks = numbers[line + column.last] === numbers[line + column.commit] ? 0 : numbers[line + column.marks]! | 0
+    let keyFilter =
+      numbers[line + column.last] === numbers[line + column.commit] ? 0 : numbers[line + column.keyFilter]! | 0
     for (const cursor = this.#cursor.begin(bytes, start, end); cursor.next(); )
-      marks |= markOf(bytes, cursor.keyStart, cursor.keyEnd)
-    numbers[line + column.marks] = marks
+      keyFilter |= filterBitOf(bytes, cursor.keyStart, cursor.keyEnd)
+    numbers[line + column.keyFilter] = keyFilter
   }
 
-  find(owner: Owner, source: Uint8Array, start: number, end: number): Pending | undefined {
-    if (!this.mayHave(owner.partition, source, start, end)) return undefined
-    owner.unpack()
-    return owner.leaderState!.pending.find(owner, source, start, end)
+  find(replica: Replica, source: Uint8Array, start: number, end: number): PendingWrite | undefined {
+    if (!this.mayHave(replica.partition, source, start, end)) return undefined
+    replica.unpack()
+    return replica.leaderState!.pending.find(replica, source, start, end)
   }
 
   mayHave(partition: number, source: Uint8Array, start: number, end: number): boolean {
     const { numbers } = this.#table
     const line = partition * lineLength
     if (numbers[line + column.last] === numbers[line + column.commit]) return false
-    if ((numbers[line + column.marks]! & markOf(source, start, end)) === 0) return false
+    if ((numbers[line + column.keyFilter]! & filterBitOf(source, start, end)) === 0) return false
     return !this.#table.isPacked(partition) || this.#mayBePacked(line, source, start, end)
   }
 

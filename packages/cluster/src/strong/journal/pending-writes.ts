@@ -1,10 +1,10 @@
 import { hiddenSpace, hiddenSpaceOf } from '@caskade/engine'
 import type { Entry } from './entry.js'
-import type { Owner } from './owner.js'
+import type { Replica } from './replica.js'
 import { WriteCursor } from './write-list.js'
 
 /** A key that an entry has written which is not committed yet. */
-export interface Pending {
+export interface PendingWrite {
   readonly number: number
   readonly version: number
   /** The list of writes, and where the one of this key is. */
@@ -29,13 +29,13 @@ const isPage = (source: Uint8Array, start: number, end: number): boolean =>
  * command reads one of their keys. So they are only added here when one may do so: see `PendingKeys`.
  */
 export class PendingWrites {
-  readonly #byKey = new Map<string, Pending>()
+  readonly #byKey = new Map<string, PendingWrite>()
   /** Later entries have not been added. */
   #added = 0
   /** The same for pages of collections, which most commands find in their cache. */
   #addedPages = 0
 
-  find({ journal, commit }: Owner, source: Uint8Array, start: number, end: number): Pending | undefined {
+  find({ journal, commit }: Replica, source: Uint8Array, start: number, end: number): PendingWrite | undefined {
     if (journal.last === commit) return undefined
     const wantsPage = isPage(source, start, end)
     for (

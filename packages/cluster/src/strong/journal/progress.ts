@@ -2,29 +2,29 @@ import type { MemberNumber } from '../../port/identity.js'
 import type { ResumePoint } from './resume-point.js'
 import type { SnapshotSender } from './snapshot-sender.js'
 
-/** The numbers in a line of a `Flow`. `blockBefore`: its `newestBlock` when the `Progress` began. */
+/** The numbers in a line of a `PeerWindow`. `blockBefore`: its `newestBlock` when the `Progress` began. */
 const column = {
-  has: 0,
+  matchIndex: 0,
   applied: 1,
-  next: 2,
-  losses: 3,
+  nextIndex: 2,
+  timeouts: 3,
   sentAtMs: 4,
-  unanswered: 5,
+  inFlightBytes: 5,
   hasSnapshot: 6,
   blockBefore: 7,
 } as const
 const lineLength = 8
 
 /** What is under way to another node, for all partitions that this node leads. */
-export class Flow {
+export class PeerWindow {
   /** When the node last took a piece of any snapshot, or had none to take. */
-  takenAtMs = 0
+  chunkAckedAtMs = 0
   /** An answer of the node may take so long at present. */
-  answerMs = 0
+  responseTimeMs = 0
   /** When the node last answered a heartbeat. */
-  heardAtMs: number = Number.NEGATIVE_INFINITY
+  heartbeatAckedAtMs: number = Number.NEGATIVE_INFINITY
   /** Of entries. */
-  bytes = 0
+  inFlightBytes = 0
   /** The number of the last block that has got an entry, sent or not. */
   newestBlock = 0
   /** Snapshots of which a piece is under way. */
@@ -47,42 +47,44 @@ export class Flow {
     return line
   }
 
-  /** Whether the entry may go into a block: the node has the entry `first`, and was sent all others before this one. */
-  isLevel(partition: number, number: number, first: number): boolean {
+  /** Whether the entry may go into a block: the node has the entry `termStartIndex`, and was sent all others before this one. */
+  isCaughtUp(partition: number, number: number, termStartIndex: number): boolean {
     const { numbers } = this
     const line = partition * lineLength
-    const isWell = numbers[line + column.losses] === 0 && numbers[line + column.hasSnapshot] === 0
-    return isWell && numbers[line + column.next] === number && numbers[line + column.has]! >= first
+    const isHealthy = numbers[line + column.timeouts] === 0 && numbers[line + column.hasSnapshot] === 0
+    return (
+      isHealthy && numbers[line + column.nextIndex] === number && numbers[line + column.matchIndex]! >= termStartIndex
+    )
   }
 
-  noteSent(partition: number, nowMs: number): void {
-    this.numbers[partition * lineLength + column.next]!++
+  recordSent(partition: number, nowMs: number): void {
+    this.numbers[partition * lineLength + column.nextIndex]!++
     this.numbers[partition * lineLength + column.sentAtMs] = nowMs
   }
 
   /** False: the block is from an earlier leadership, or from before the node began to learn again. Its answer says nothing. */
-  counts(partition: number, block: number): boolean {
+  isCurrentBlock(partition: number, block: number): boolean {
     return block > this.numbers[partition * lineLength + column.blockBefore]!
   }
 
-  has(partition: number, number: number): boolean {
-    return this.numbers[partition * lineLength + column.has]! >= number
+  hasMatched(partition: number, number: number): boolean {
+    return this.numbers[partition * lineLength + column.matchIndex]! >= number
   }
 
   hasSnapshot(partition: number): boolean {
     return this.numbers[partition * lineLength + column.hasSnapshot] === 1
   }
 
-  noteHas(partition: number, has: number, applied: number): void {
+  recordMatch(partition: number, matchIndex: number, applied: number): void {
     const { numbers } = this
     const line = partition * lineLength
-    if (has > numbers[line + column.has]!) numbers[line + column.has] = has
+    if (matchIndex > numbers[line + column.matchIndex]!) numbers[line + column.matchIndex] = matchIndex
     if (applied > numbers[line + column.applied]!) numbers[line + column.applied] = applied
-    numbers[line + column.losses] = 0
-    if (has + 1 < numbers[line + column.next]!) return
-    numbers[line + column.next] = has + 1
-    this.bytes -= Math.trunc(numbers[line + column.unanswered]!)
-    numbers[line + column.unanswered] = 0
+    numbers[line + column.timeouts] = 0
+    if (matchIndex + 1 < numbers[line + column.nextIndex]!) return
+    numbers[line + column.nextIndex] = matchIndex + 1
+    this.inFlightBytes -= Math.trunc(numbers[line + column.inFlightBytes]!)
+    numbers[line + column.inFlightBytes] = 0
   }
 }
 
@@ -90,7 +92,7 @@ export class Flow {
 export class Progress {
   readonly member: MemberNumber
   readonly partition: number
-  readonly flow: Flow
+  readonly window: PeerWindow
   /** The commit number that was sent last. */
   commit = 0
   /** The boot of the owner that was named last. */
@@ -98,74 +100,74 @@ export class Progress {
   /** What it has of an earlier snapshot, for the next one. */
   resume: ResumePoint | undefined
   /** The entry that it has last reported as missing. */
-  lacked = 0
+  rejectedIndex = 0
   /** It can only catch up by a snapshot, which the leader cannot send before its own repair. */
   needsSnapshot = false
   #snapshot: SnapshotSender | undefined
   readonly #line: number
 
-  constructor(member: MemberNumber, partition: number, flow: Flow, next: number) {
+  constructor(member: MemberNumber, partition: number, window: PeerWindow, next: number) {
     this.member = member
     this.partition = partition
-    this.flow = flow
-    this.#line = flow.beginLine(partition)
-    this.has = -1
-    this.next = next
+    this.window = window
+    this.#line = window.beginLine(partition)
+    this.matchIndex = -1
+    this.nextIndex = next
     this.sentAtMs = Number.NEGATIVE_INFINITY
   }
 
   /** The owner has the leader's entries up to this one. -1: not known. */
-  get has(): number {
-    return Math.trunc(this.flow.numbers[this.#line + column.has]!)
+  get matchIndex(): number {
+    return Math.trunc(this.window.numbers[this.#line + column.matchIndex]!)
   }
 
-  set has(value: number) {
-    this.flow.numbers[this.#line + column.has] = value
+  set matchIndex(value: number) {
+    this.window.numbers[this.#line + column.matchIndex] = value
   }
 
   /** The owner has applied the entries up to this one. */
   get applied(): number {
-    return Math.trunc(this.flow.numbers[this.#line + column.applied]!)
+    return Math.trunc(this.window.numbers[this.#line + column.applied]!)
   }
 
   set applied(value: number) {
-    this.flow.numbers[this.#line + column.applied] = value
+    this.window.numbers[this.#line + column.applied] = value
   }
 
   /** The next entry to send. */
-  get next(): number {
-    return Math.trunc(this.flow.numbers[this.#line + column.next]!)
+  get nextIndex(): number {
+    return Math.trunc(this.window.numbers[this.#line + column.nextIndex]!)
   }
 
-  set next(value: number) {
-    this.flow.numbers[this.#line + column.next] = value
+  set nextIndex(value: number) {
+    this.window.numbers[this.#line + column.nextIndex] = value
   }
 
   /** How often in succession no answer came. */
-  get losses(): number {
-    return Math.trunc(this.flow.numbers[this.#line + column.losses]!)
+  get timeouts(): number {
+    return Math.trunc(this.window.numbers[this.#line + column.timeouts]!)
   }
 
-  set losses(value: number) {
-    this.flow.numbers[this.#line + column.losses] = value
+  set timeouts(value: number) {
+    this.window.numbers[this.#line + column.timeouts] = value
   }
 
   get sentAtMs(): number {
-    return this.flow.numbers[this.#line + column.sentAtMs]!
+    return this.window.numbers[this.#line + column.sentAtMs]!
   }
 
   set sentAtMs(value: number) {
-    this.flow.numbers[this.#line + column.sentAtMs] = value
+    this.window.numbers[this.#line + column.sentAtMs] = value
   }
 
-  /** Bytes of entries that were sent since the owner had all before. They count in `Flow.bytes`. */
-  get unanswered(): number {
-    return Math.trunc(this.flow.numbers[this.#line + column.unanswered]!)
+  /** Bytes of entries that were sent since the owner had all before. They count in `PeerWindow.inFlightBytes`. */
+  get inFlightBytes(): number {
+    return Math.trunc(this.window.numbers[this.#line + column.inFlightBytes]!)
   }
 
-  set unanswered(value: number) {
-    this.flow.bytes += value - this.unanswered
-    this.flow.numbers[this.#line + column.unanswered] = value
+  set inFlightBytes(value: number) {
+    this.window.inFlightBytes += value - this.inFlightBytes
+    this.window.numbers[this.#line + column.inFlightBytes] = value
   }
 
   /** The owner gets all records, because it lacks entries that the journal no longer has. */
@@ -175,6 +177,6 @@ export class Progress {
 
   set snapshot(sender: SnapshotSender | undefined) {
     this.#snapshot = sender
-    this.flow.numbers[this.#line + column.hasSnapshot] = sender === undefined ? 0 : 1
+    this.window.numbers[this.#line + column.hasSnapshot] = sender === undefined ? 0 : 1
   }
 }

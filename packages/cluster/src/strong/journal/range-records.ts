@@ -1,17 +1,17 @@
 import { type BorrowedEntry, compareBytes, scanSteps } from '@caskade/engine'
 import { noEntry } from './entry.js'
 import { bytesOf, endOfKeys, type KeyRange, keyAfter, keyOf, lowerKey, rangesFrom } from './key-ranges.js'
-import type { Owner } from './owner.js'
+import type { Replica } from './replica.js'
 import { asScan, recordOverheadBytes } from './store-pass.js'
-import type { RangeAnswer, RangeCopy, RangeRequest } from './strong-message.js'
-import type { StrongParts } from './strong-parts.js'
+import type { RangeCopy, RangeRequest, RangeResponse } from './strong-message.js'
+import type { StrongDeps } from './strong-parts.js'
 import { noWrites, WriteCursor, WriteListBuilder } from './write-list.js'
 
 /* One bounded step of a repair (rules 40 and 41): reading a range of keys at the source, and storing it at the receiver. */
 
 /** Visits the first records of the range, with `share` of the work that a turn may do. Returns how far it has come. */
 function scanRange(
-  { store, config }: StrongParts,
+  { store, config }: StrongDeps,
   { gte, lt }: KeyRange,
   share: number,
   visit: (partition: number, record: BorrowedEntry) => void,
@@ -22,9 +22,9 @@ function scanRange(
   const scan = asScan(store.records.borrowRange({ limit, ...bounds }))
   for (const record of scanSteps(scan)) {
     if (record === undefined) {
-      const passed = scan.passedKey?.()
-      if (passed === undefined) continue
-      return { lt: lowerKey(lt, keyAfter(keyOf(passed))), bytes }
+      const passedKey = scan.passedKey?.()
+      if (passedKey === undefined) continue
+      return { lt: lowerKey(lt, keyAfter(keyOf(passedKey))), bytes }
     }
     const { keyBytes, keyStart, keyEnd, valueStart, valueEnd } = record
     visit(store.partitionOf(keyBytes, keyStart, keyEnd), record)
@@ -38,7 +38,7 @@ function scanRange(
 /** The copy of a node that has nothing of the partition. */
 export const emptyCopy = (partition: number): RangeCopy => ({
   partition,
-  promised: 0,
+  promisedTerm: 0,
   isIntact: true,
   applied: 0,
   newest: noEntry,
@@ -46,27 +46,27 @@ export const emptyCopy = (partition: number): RangeCopy => ({
 })
 
 /** The answer ends where a damaged range of this node begins or ends, so that each copy is intact or not as a whole. */
-export function answerRange(
-  parts: StrongParts,
-  owners: readonly (Owner | undefined)[],
+export function respondToRangeRequest(
+  deps: StrongDeps,
+  replicas: readonly (Replica | undefined)[],
   { id, range: { gte, lt }, partitions }: RangeRequest,
-): RangeAnswer {
+): RangeResponse {
   const copies = partitions.map((partition): RangeCopy => {
-    const owner = owners[partition]
-    if (owner === undefined) return emptyCopy(partition)
-    const { unrepaired, promised, commit, appliedBefore, journal, partial, damaged } = owner
+    const replica = replicas[partition]
+    if (replica === undefined) return emptyCopy(partition)
+    const { unrepaired, promisedTerm, commit, maybeAppliedIndex, journal, partial, damaged } = replica
     const [next] = rangesFrom(unrepaired, gte)
     if (next !== undefined) lt = lowerKey(lt, next.gte === gte ? next.lt : next.gte)
-    const number = Math.max(commit, appliedBefore)
+    const number = Math.max(commit, maybeAppliedIndex)
     const newest = { number, term: journal.termAt(number) ?? 0 }
     const isIntact = !partial && !damaged && next?.gte !== gte
-    return { partition, promised, isIntact, applied: commit, newest, writes: noWrites }
+    return { partition, promisedTerm, isIntact, applied: commit, newest, writes: noWrites }
   })
-  const asked = new Set(partitions)
+  const requested = new Set(partitions)
   const lists = new Map<number, WriteListBuilder>()
   // Half a turn, so that the receiver can compare the answer in one turn even if its store has more keys.
-  const read = scanRange(parts, { gte, lt }, 0.5, (partition, record) => {
-    if (!asked.has(partition)) return
+  const read = scanRange(deps, { gte, lt }, 0.5, (partition, record) => {
+    if (!requested.has(partition)) return
     if (!lists.has(partition)) lists.set(partition, new WriteListBuilder())
     const { keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp } = record
     lists.get(partition)!.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
@@ -81,11 +81,11 @@ export function answerRange(
 }
 
 /** Whether the journal has the newest entry that the copy may include, and all entries that the copy lacks. */
-export const canRollForward = ({ journal }: Owner, { applied, newest }: RangeCopy): boolean =>
+export const canRollForward = ({ journal }: Replica, { applied, newest }: RangeCopy): boolean =>
   applied >= journal.base && journal.termAt(newest.number) === newest.term
 
 export interface RangePatch {
-  readonly owner: Owner
+  readonly replica: Replica
   readonly copy: RangeCopy
   /** True: the copy replaces the range. False: it only adds keys and newer versions. */
   readonly replaces: boolean
@@ -100,7 +100,7 @@ interface CopiedRecord {
 
 /** Writes what differs, in one atomic write. Returns the key up to which the range is done, and the bytes that were read. */
 export function patchRange(
-  parts: StrongParts,
+  deps: StrongDeps,
   range: KeyRange,
   patches: readonly RangePatch[],
 ): ReturnType<typeof scanRange> {
@@ -116,20 +116,20 @@ export function patchRange(
       changes.set(key, isDelete ? undefined : { value, expiresAt, tag, stamp: stamp || time })
     }
   }
-  for (const { owner, copy } of patches) {
+  for (const { replica, copy } of patches) {
     cursor.begin(copy.writes)
     collect(0)
-    if (!canRollForward(owner, copy)) continue
-    for (let number = copy.applied + 1; number <= owner.commit; number++) {
-      const entry = owner.journal.entry(number)!
+    if (!canRollForward(replica, copy)) continue
+    for (let number = copy.applied + 1; number <= replica.commit; number++) {
+      const entry = replica.journal.entry(number)!
       cursor.beginEntry(entry)
       collect(entry.time)
     }
     // The range may be ahead of the other keys until this node has applied that entry too.
-    owner.appliedBefore = Math.max(owner.appliedBefore, copy.newest.number)
+    replica.maybeAppliedIndex = Math.max(replica.maybeAppliedIndex, copy.newest.number)
   }
-  const replaced = new Map(patches.map(({ owner, replaces }) => [owner.partition, replaces]))
-  const read = scanRange(parts, range, 1, (partition, own) => {
+  const replaced = new Map(patches.map(({ replica, replaces }) => [replica.partition, replaces]))
+  const read = scanRange(deps, range, 1, (partition, own) => {
     const replaces = replaced.get(partition)
     if (replaces === undefined) return
     const key = keyOf(own.keyBytes, own.keyStart, own.keyEnd)
@@ -148,8 +148,8 @@ export function patchRange(
     }
   }
   // If the process ends now, the store must have nothing of an entry that the journal lacks.
-  parts.storage.commit()
-  parts.store.restore(list.take())
+  deps.storage.commit()
+  deps.store.restore(list.take())
   return read
 }
 

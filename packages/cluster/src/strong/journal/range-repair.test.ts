@@ -45,7 +45,7 @@ test('nothing is lost while each key has one intact copy, during writes, restart
   for (let seed = 1; seed <= rounds(300, 8); seed++) {
     const random = new SeededRandom(seed)
     const history = new RepairHistory({ scannedPerTurn: random.pick([4, 1000]), durability: 'machine' })
-    if (seed % 2 === 0) history.beginBlocks()
+    if (seed % 2 === 0) history.enableBlocks()
     for (let step = 0; step < 100; step++) {
       const [member, index] = [1 + random.below(3), random.below(12)]
       const key = healedKeys[index]!
@@ -89,10 +89,10 @@ test('a repair stops and says so if only a dead owner can have a key, until that
   history.dead.add(3)
   for (const member of [1, 2]) history.damage(member, 'key150')
   expect(msUntilWritable(history, 500)).toBe(Number.POSITIVE_INFINITY)
-  expect([repair.obstacle, history.partition.hasLosses]).toEqual([expect.stringContaining('only node 3'), false])
+  expect([repair.blockedReason, history.partition.hasLosses]).toEqual([expect.stringContaining('only node 3'), false])
   history.givenUp.add(3)
   expect(msUntilWritable(history)).toBeLessThan(100)
-  expect([repair.obstacle, history.partition.hasLosses]).toEqual([undefined, true])
+  expect([repair.blockedReason, history.partition.hasLosses]).toEqual([undefined, true])
 })
 
 test.each(['stores', 'stores and journals'])(
@@ -102,7 +102,7 @@ test.each(['stores', 'stores and journals'])(
     const before = history.member(1).store.contents(1)
     for (const member of history.members) {
       for (const [i, key] of healedKeys.entries())
-        if (i % 3 !== member.number - 1) member.store.rotKey(history.partition.keyOf(key))
+        if (i % 3 !== member.number - 1) member.store.corruptKey(history.partition.keyOf(key))
       if (files !== 'stores') member.storage.damage(0.5, 1)
       member.store.repair()
       history.start(member)
@@ -159,7 +159,7 @@ test('a key that all owners have lost is rebuilt from a journal that has all ent
 test('damage that a check finds in the journals of all running owners costs no record and no copying', () => {
   const history = new RepairHistory()
   for (const { storage, node } of history.members) {
-    storage.rot(0.5)
+    storage.corrupt(0.5)
     node.distrustJournal()
   }
   history.finish()

@@ -1,13 +1,13 @@
 import type { MemberNumber } from '../../port/identity.js'
-import { ownersSinceSettled } from '../../port/row.js'
+import { activeReplicas } from '../../port/partition-config.js'
 import { allKeys, type KeyRanges, lowerKey, rangesFrom } from './key-ranges.js'
+import type { LeaderRole } from './leader-role.js'
 import type { LeaderState } from './leader-state.js'
-import type { Leading } from './leading.js'
-import type { Owner } from './owner.js'
-import type { OwnerData } from './owner-data.js'
-import { answerRange, canRollForward, emptyCopy, patchRange, type RangePatch } from './range-records.js'
-import type { RangeAnswer, RangeCopy, RangeRequest, Repairing } from './strong-message.js'
-import type { StrongParts } from './strong-parts.js'
+import { canRollForward, emptyCopy, patchRange, type RangePatch, respondToRangeRequest } from './range-records.js'
+import type { Replica } from './replica.js'
+import type { ReplicaData } from './replica-data.js'
+import type { RangeCopy, RangeRequest, RangeResponse, RepairNotice } from './strong-message.js'
+import type { StrongDeps } from './strong-parts.js'
 
 /** Maximum number of entries by which the copies of one answer are rolled forward, if their node can catch up instead. */
 const replayedEntriesMax = 16_384
@@ -15,9 +15,9 @@ const replayedEntriesMax = 16_384
 const saveEveryMs = 5000
 
 /** The repair of one partition. */
-interface Repair {
+interface PartitionRepair {
   /** Selects the source. It advances when a source cannot help. */
-  turn: number
+  sourceIndex: number
   /** Number of answers and timeouts since the last progress. */
   failures: number
   retriesAtMs: number
@@ -26,7 +26,7 @@ interface Repair {
 }
 
 /** A node that is asked for records. One request at a time is under way to it, for many partitions. */
-interface Source {
+interface RepairSource {
   request: RangeRequest | undefined
   timesOutAtMs: number
   timeouts: number
@@ -40,87 +40,93 @@ interface Source {
  */
 export class RangeRepair {
   /** Why a partition that this node leads cannot be repaired now. */
-  obstacle: string | undefined
-  readonly #parts: StrongParts
-  readonly #data: OwnerData
-  readonly #leading: Leading
-  readonly #owners: readonly (Owner | undefined)[]
-  readonly #touch: (owner: Owner) => void
-  readonly #repairs = new Map<Owner, Repair>()
-  readonly #sources = new Map<MemberNumber, Source>()
+  blockedReason: string | undefined
+  readonly #deps: StrongDeps
+  readonly #data: ReplicaData
+  readonly #leaderRole: LeaderRole
+  readonly #replicas: readonly (Replica | undefined)[]
+  readonly #markDirty: (replica: Replica) => void
+  readonly #repairs = new Map<Replica, PartitionRepair>()
+  readonly #sources = new Map<MemberNumber, RepairSource>()
   /** Messages that need a scan of the store, by kind and sender. A turn handles one. */
-  readonly #inbox = new Map<string, { from: MemberNumber; message: RangeRequest | RangeAnswer }>()
+  readonly #inbox = new Map<string, { from: MemberNumber; message: RangeRequest | RangeResponse }>()
   /** The partitions that other nodes are repairing. */
-  readonly #ofOthers = new Map<MemberNumber, { readonly partitions: ReadonlySet<number>; readonly untilMs: number }>()
+  readonly #peerRepairs = new Map<
+    MemberNumber,
+    { readonly partitions: ReadonlySet<number>; readonly untilMs: number }
+  >()
   /** What is left to repair once the store has synced up to the ticket. */
-  #saving: { readonly ticket: number; readonly left: ReadonlyMap<Owner, KeyRanges> } | undefined
+  #saving: { readonly lsn: number; readonly left: ReadonlyMap<Replica, KeyRanges> } | undefined
   #savedAtMs = 0
-  #looksAtMs = 0
+  #nextCheckAtMs = 0
   #requests: number
 
   constructor(
-    parts: StrongParts,
-    data: OwnerData,
-    leading: Leading,
-    owners: readonly (Owner | undefined)[],
-    touch: (owner: Owner) => void,
+    deps: StrongDeps,
+    data: ReplicaData,
+    leaderRole: LeaderRole,
+    replicas: readonly (Replica | undefined)[],
+    markDirty: (replica: Replica) => void,
   ) {
-    this.#parts = parts
+    this.#deps = deps
     this.#data = data
-    this.#leading = leading
-    this.#owners = owners
-    this.#touch = touch
-    this.#requests = parts.boot * 2 ** 30
+    this.#leaderRole = leaderRole
+    this.#replicas = replicas
+    this.#markDirty = markDirty
+    this.#requests = deps.boot * 2 ** 30
   }
 
   /** Call it whenever the damaged ranges of a partition have grown, or this node begins to lead it. */
-  begin(owner: Owner): void {
-    this.#repairs.set(owner, { turn: 0, failures: 0, retriesAtMs: 0, merged: new Map() })
+  begin(replica: Replica): void {
+    this.#repairs.set(replica, { sourceIndex: 0, failures: 0, retriesAtMs: 0, merged: new Map() })
     this.#saving = undefined
-    this.#looksAtMs = 0
+    this.#nextCheckAtMs = 0
   }
 
   /** Whether the member has damaged ranges in the partition, as far as this node knows. */
   isRepairing(partition: number, member: MemberNumber): boolean {
-    if (member === this.#parts.self) return this.#owners[partition]?.needsRepair === true
-    const known = this.#ofOthers.get(member)
-    return known !== undefined && this.#parts.now.monotonicMs < known.untilMs && known.partitions.has(partition)
+    if (member === this.#deps.self) return this.#replicas[partition]?.needsRepair === true
+    const known = this.#peerRepairs.get(member)
+    return known !== undefined && this.#deps.now.monotonicMs < known.untilMs && known.partitions.has(partition)
   }
 
   /** Call it with each heartbeat. It tells the other owners which partitions this node should not lead. */
   announce(): void {
     if (this.#repairs.size === 0) return
-    const owners = [...this.#repairs.keys()]
-    const message: Repairing = { kind: 'repairing', partitions: owners.map(({ partition }) => partition) }
-    for (const member of new Set(owners.flatMap((owner) => this.#othersOf(owner))))
-      this.#parts.sendToNode(member, message)
+    const replicas = [...this.#repairs.keys()]
+    const message: RepairNotice = { kind: 'repairing', partitions: replicas.map(({ partition }) => partition) }
+    for (const member of new Set(replicas.flatMap((replica) => this.#othersOf(replica))))
+      this.#deps.sendToNode(member, message)
   }
 
-  receive(from: MemberNumber, message: RangeRequest | RangeAnswer | Repairing): void {
-    const atMs = this.#parts.now.monotonicMs
+  receive(from: MemberNumber, message: RangeRequest | RangeResponse | RepairNotice): void {
+    const atMs = this.#deps.now.monotonicMs
     if (message.kind === 'repairing')
-      this.#ofOthers.set(from, { partitions: new Set(message.partitions), untilMs: atMs + this.#parts.config.leaseMs })
+      this.#peerRepairs.set(from, {
+        partitions: new Set(message.partitions),
+        untilMs: atMs + this.#deps.config.leaseMs,
+      })
     else if (message.kind === 'rangeRequest' || message.id === this.#sources.get(from)?.request?.id)
       this.#inbox.set(`${message.kind} ${from}`, { from, message })
   }
 
   get wakeAtMs(): number {
-    return this.#inbox.size > 0 ? 0 : this.#repairs.size > 0 ? this.#looksAtMs : Number.POSITIVE_INFINITY
+    return this.#inbox.size > 0 ? 0 : this.#repairs.size > 0 ? this.#nextCheckAtMs : Number.POSITIVE_INFINITY
   }
 
   /** Call it from `wakeAtMs` on, unless the store is removing damage. Returns whether it has used the turn's scan. */
   work(): boolean {
-    const { now, config, store } = this.#parts
+    const { now, config, store } = this.#deps
     const [next] = this.#inbox
     if (next !== undefined && store.records.prepareScan()) {
       const [name, { from, message }] = next
       this.#inbox.delete(name)
-      if (message.kind === 'rangeAnswer') this.#take(from, message)
-      else this.#parts.sendToNode(from, answerRange(this.#parts, this.#owners, message))
+      if (message.kind === 'rangeAnswer') this.#onResponse(from, message)
+      else this.#deps.sendToNode(from, respondToRangeRequest(this.#deps, this.#replicas, message))
     }
-    if (now.monotonicMs >= this.#looksAtMs) {
-      this.#looksAtMs = now.monotonicMs + config.retryMs / 4
-      this.#ask()
+    if (now.monotonicMs >= this.#nextCheckAtMs) {
+      this.#nextCheckAtMs = now.monotonicMs + config.retryMs / 4
+      this.#sendRequests()
       this.#save()
     }
     return next !== undefined
@@ -129,185 +135,197 @@ export class RangeRepair {
   // Asking
 
   /** The other owners and learners that may still answer. The leader comes first, because its copy needs no replay. */
-  #othersOf({ rows, row, learners }: Owner): MemberNumber[] {
-    const { self, isGone, replicas } = this.#parts
-    const members = new Set(row === undefined ? [] : [row.leader, ...ownersSinceSettled(rows, row.term), ...learners])
-    return [...members].filter((member) => member !== self && !isGone(member) && !replicas.isGivenUp(member))
+  #othersOf({ partitionConfigs, partitionConfig, learners }: Replica): MemberNumber[] {
+    const { self, isGone, membership } = this.#deps
+    const members = new Set(
+      partitionConfig === undefined
+        ? []
+        : [partitionConfig.leader, ...activeReplicas(partitionConfigs, partitionConfig.term), ...learners],
+    )
+    return [...members].filter((member) => member !== self && !isGone(member) && !membership.isGivenUp(member))
   }
 
   /** This node is its own source if its journal still has all entries, and they are none or no other copy is intact. */
-  #sourceOf(owner: Owner, { turn, merged }: Repair): MemberNumber | undefined {
-    const { self, replicas } = this.#parts
-    const { journal, unrepaired } = owner
-    const living = this.#othersOf(owner).filter((member) => !replicas.isDead(member))
-    const lacksRange = (member: MemberNumber): boolean => (merged.get(member) ?? '') > unrepaired[0]!.gte
+  #sourceOf(replica: Replica, { sourceIndex, merged }: PartitionRepair): MemberNumber | undefined {
+    const { self, membership } = this.#deps
+    const { journal, unrepaired } = replica
+    const living = this.#othersOf(replica).filter((member) => !membership.isDead(member))
+    const isMissingRange = (member: MemberNumber): boolean => (merged.get(member) ?? '') > unrepaired[0]!.gte
     const isOwnSource =
-      journal.last === 0 || (journal.base === 0 && owner.leaderState?.leads && living.every(lacksRange))
-    return isOwnSource ? self : living[turn % living.length]
+      journal.last === 0 || (journal.base === 0 && replica.leaderState?.isLeading && living.every(isMissingRange))
+    return isOwnSource ? self : living[sourceIndex % living.length]
   }
 
-  #ask(): void {
-    const { now } = this.#parts
+  #sendRequests(): void {
+    const { now } = this.#deps
     for (const source of this.#sources.values()) {
       if (source.request === undefined || now.monotonicMs < source.timesOutAtMs) continue
-      for (const partition of source.request.partitions) this.#tryNextSource(this.#owners[partition]!)
+      for (const partition of source.request.partitions) this.#tryNextSource(this.#replicas[partition]!)
       source.request = undefined
       source.timeouts++
     }
-    this.obstacle = undefined
-    const bySource = new Map<MemberNumber, Owner[]>()
-    for (const [owner, repair] of this.#repairs) {
-      if (!owner.needsRepair) this.#repairs.delete(owner)
-      if (isRepairable(owner) && owner.leaderState?.leads === true && owner.journal.base > 0)
-        this.#acceptLoss(owner, owner.leaderState, repair)
-      if (!isRepairable(owner) || now.monotonicMs < repair.retriesAtMs) continue
-      const member = this.#sourceOf(owner, repair)
+    this.blockedReason = undefined
+    const bySource = new Map<MemberNumber, Replica[]>()
+    for (const [replica, repair] of this.#repairs) {
+      if (!replica.needsRepair) this.#repairs.delete(replica)
+      if (isRepairable(replica) && replica.leaderState?.isLeading === true && replica.journal.base > 0)
+        this.#acceptLoss(replica, replica.leaderState, repair)
+      if (!isRepairable(replica) || now.monotonicMs < repair.retriesAtMs) continue
+      const member = this.#sourceOf(replica, repair)
       if (member === undefined) continue
       if (!bySource.has(member)) bySource.set(member, [])
-      bySource.get(member)!.push(owner)
+      bySource.get(member)!.push(replica)
     }
-    for (const [member, owners] of bySource) this.#askSource(member, owners)
+    for (const [member, replicas] of bySource) this.#requestFrom(member, replicas)
   }
 
   /** Asks for the lowest keys first, and only up to where other partitions go on: from there they share the scans. */
-  #askSource(member: MemberNumber, waiting: readonly Owner[]): void {
-    const { now, config, self } = this.#parts
+  #requestFrom(member: MemberNumber, waiting: readonly Replica[]): void {
+    const { now, config, self } = this.#deps
     const source = this.#sources.get(member) ?? { request: undefined, timesOutAtMs: 0, timeouts: 0, pausesUntilMs: 0 }
     this.#sources.set(member, source)
     if (source.request !== undefined) return
-    const led = waiting.filter(({ leaderState }) => leaderState !== undefined)
-    if (led.length === 0 && now.monotonicMs < source.pausesUntilMs) {
-      this.#looksAtMs = Math.min(this.#looksAtMs, source.pausesUntilMs)
+    const ledReplicas = waiting.filter(({ leaderState }) => leaderState !== undefined)
+    if (ledReplicas.length === 0 && now.monotonicMs < source.pausesUntilMs) {
+      this.#nextCheckAtMs = Math.min(this.#nextCheckAtMs, source.pausesUntilMs)
       return
     }
-    const owners = led.length > 0 ? led : waiting
-    const ranges = owners.map(({ unrepaired }) => unrepaired[0]!)
+    const replicas = ledReplicas.length > 0 ? ledReplicas : waiting
+    const ranges = replicas.map(({ unrepaired }) => unrepaired[0]!)
     const gte = ranges.map((range) => range.gte).reduce(lowerKey)
     const range = { gte, lt: ranges.map((each) => (each.gte === gte ? each.lt : each.gte)).reduce(lowerKey) }
-    const partitions = owners.filter((_, i) => ranges[i]!.gte === gte).map(({ partition }) => partition)
+    const partitions = replicas.filter((_, i) => ranges[i]!.gte === gte).map(({ partition }) => partition)
     const id = ++this.#requests
     source.request = { kind: 'rangeRequest', id, range, partitions }
-    source.timesOutAtMs = now.monotonicMs + config.pieceRetryMs * 2 ** Math.min(source.timeouts, 4)
+    source.timesOutAtMs = now.monotonicMs + config.chunkRetryMs * 2 ** Math.min(source.timeouts, 4)
     source.pausesUntilMs = now.monotonicMs
-    if (member !== self) this.#parts.sendToNode(member, source.request)
+    if (member !== self) this.#deps.sendToNode(member, source.request)
     else this.receive(self, { kind: 'rangeAnswer', id, range, readBytes: 0, copies: partitions.map(emptyCopy) })
   }
 
   /** Pauses when all sources have been tried in vain. */
-  #tryNextSource(owner: Owner): void {
-    const { now, config } = this.#parts
-    const repair = this.#repairs.get(owner)
+  #tryNextSource(replica: Replica): void {
+    const { now, config } = this.#deps
+    const repair = this.#repairs.get(replica)
     if (repair === undefined) return
-    repair.turn++
-    const repeats = ++repair.failures - this.#othersOf(owner).length
-    repair.retriesAtMs = now.monotonicMs + Math.min(repeats * config.retryMs, config.pieceRetryMs)
+    repair.sourceIndex++
+    const repeats = ++repair.failures - this.#othersOf(replica).length
+    repair.retriesAtMs = now.monotonicMs + Math.min(repeats * config.retryMs, config.chunkRetryMs)
   }
 
   // Answers
 
-  #take(from: MemberNumber, { id, range, copies, readBytes }: RangeAnswer): void {
+  #onResponse(from: MemberNumber, { id, range, copies, readBytes }: RangeResponse): void {
     const source = this.#sources.get(from)!
     if (source.request?.id !== id) return
     source.request = undefined
     source.timeouts = 0
-    this.#looksAtMs = 0
+    this.#nextCheckAtMs = 0
     const patches: RangePatch[] = []
     let entriesLeft = replayedEntriesMax
     for (const copy of copies) {
-      const owner = this.#owners[copy.partition]
-      if (owner === undefined || !isRepairable(owner) || owner.unrepaired[0]!.gte !== range.gte) continue
-      if (from === this.#parts.self && owner.journal.base > 0) continue
-      const use = useOf(owner, from, copy, entriesLeft)
-      if (use !== 'none') entriesLeft = Math.max(0, entriesLeft - Math.max(0, owner.commit - copy.applied))
-      if (use !== 'replace') this.#tryNextSource(owner)
-      if (use !== 'none') patches.push({ owner, copy, replaces: use === 'replace' })
+      const replica = this.#replicas[copy.partition]
+      if (replica === undefined || !isRepairable(replica) || replica.unrepaired[0]!.gte !== range.gte) continue
+      if (from === this.#deps.self && replica.journal.base > 0) continue
+      const use = decideCopyUse(replica, from, copy, entriesLeft)
+      if (use !== 'none') entriesLeft = Math.max(0, entriesLeft - Math.max(0, replica.commit - copy.applied))
+      if (use !== 'replace') this.#tryNextSource(replica)
+      if (use !== 'none') patches.push({ replica, copy, replaces: use === 'replace' })
     }
     if (patches.length === 0) return
-    const { lt, bytes } = patchRange(this.#parts, range, patches)
-    source.pausesUntilMs += (1000 * Math.max(readBytes, bytes)) / this.#parts.config.passBytesPerSecond
-    for (const { owner, replaces } of patches) {
+    const { lt, bytes } = patchRange(this.#deps, range, patches)
+    source.pausesUntilMs += (1000 * Math.max(readBytes, bytes)) / this.#deps.config.passBytesPerSecond
+    for (const { replica, replaces } of patches) {
       if (replaces) {
-        this.#advance(owner, lt)
-        this.#handOver(owner, from)
-      } else this.#repairs.get(owner)!.merged.set(from, lt)
+        this.#advance(replica, lt)
+        this.#maybeTransferLeadership(replica, from)
+      } else this.#repairs.get(replica)!.merged.set(from, lt)
     }
   }
 
-  #advance(owner: Owner, key: string): void {
-    owner.unrepaired = rangesFrom(owner.unrepaired, key)
-    Object.assign(this.#repairs.get(owner)!, { failures: 0, retriesAtMs: 0 })
+  #advance(replica: Replica, key: string): void {
+    replica.unrepaired = rangesFrom(replica.unrepaired, key)
+    Object.assign(this.#repairs.get(replica)!, { failures: 0, retriesAtMs: 0 })
   }
 
   /** Clients do not wait for a long repair of the leader if the source can serve them. */
-  #handOver({ leaderState, partition, unrepaired }: Owner, source: MemberNumber): void {
-    const { now, config, sink } = this.#parts
+  #maybeTransferLeadership({ leaderState, partition, unrepaired }: Replica, source: MemberNumber): void {
+    const { now, config, sink } = this.#deps
     if (
-      leaderState?.leads !== true ||
+      leaderState?.isLeading !== true ||
       unrepaired.length === 0 ||
-      now.monotonicMs < leaderState.askedAtMs + config.leaseMs
+      now.monotonicMs < leaderState.requestedAtMs + config.leaseMs
     )
       return
     const canLead =
-      leaderState.row.owners.includes(source) && (leaderState.progressOf(source)?.has ?? 0) >= leaderState.first
+      leaderState.partitionConfig.owners.includes(source) &&
+      (leaderState.progressOf(source)?.matchIndex ?? 0) >= leaderState.termStartIndex
     if (canLead && !this.isRepairing(partition, source)) sink.unfit(partition, leaderState.term, source)
   }
 
   /** Rule 41: where no owner has an intact copy, the merged records count, and the leader reports a possible loss. */
-  #acceptLoss(owner: Owner, leaderState: LeaderState, { merged }: Repair): void {
-    const { sink, replicas } = this.#parts
-    const { gte, lt } = owner.unrepaired[0]!
-    const others = this.#othersOf(owner)
+  #acceptLoss(replica: Replica, leaderState: LeaderState, { merged }: PartitionRepair): void {
+    const { sink, membership } = this.#deps
+    const { gte, lt } = replica.unrepaired[0]!
+    const others = this.#othersOf(replica)
     const awaited = others.filter((member) => (merged.get(member) ?? '') <= gte)
     if (awaited.length > 0 || leaderState.isResigning) {
-      if (awaited.length > 0 && awaited.every(replicas.isDead))
-        this.obstacle ??= `only node ${awaited[0]} can have an intact copy of some keys of partition ${owner.partition}, and it is dead`
+      if (awaited.length > 0 && awaited.every(membership.isDead))
+        this.blockedReason ??= `only node ${awaited[0]} can have an intact copy of some keys of partition ${replica.partition}, and it is dead`
       return
     }
     if (!leaderState.hasMerged) {
-      sink.hasLost(owner.partition, 'damaged')
-      this.#leading.noteLoss(owner, leaderState)
-      this.#touch(owner)
+      sink.hasLost(replica.partition, 'damaged')
+      this.#leaderRole.appendLossMarker(replica, leaderState)
+      this.#markDirty(replica)
     }
-    this.#advance(owner, others.map((member) => merged.get(member)!).reduce(lowerKey, lt))
+    this.#advance(replica, others.map((member) => merged.get(member)!).reduce(lowerKey, lt))
   }
 
   // Saving
 
   /** A range stays damaged in the journal until the store has synced its repair. */
   #save(): void {
-    const { store, now } = this.#parts
+    const { store, now } = this.#deps
     if (this.#saving === undefined) {
       const changed = [...this.#repairs.keys()].filter(({ unrepaired, damagedRanges }) => unrepaired !== damagedRanges)
-      const isDue = ({ unrepaired, damagedRanges }: Owner): boolean =>
+      const isDue = ({ unrepaired, damagedRanges }: Replica): boolean =>
         unrepaired.length === 0 || damagedRanges === allKeys || now.monotonicMs >= this.#savedAtMs + saveEveryMs
       if (!changed.some(isDue)) return
       this.#savedAtMs = now.monotonicMs
       store.sync()
-      this.#saving = { ticket: store.ticket, left: new Map(changed.map((owner) => [owner, owner.unrepaired])) }
+      this.#saving = { lsn: store.ticket, left: new Map(changed.map((replica) => [replica, replica.unrepaired])) }
     }
-    if (store.durableTicket < this.#saving.ticket) return
-    for (const [owner, damagedRanges] of this.#saving.left) {
-      if (!owner.needsRepair) continue
-      this.#data.save(owner, { damagedRanges })
-      owner.locks = undefined
-      this.#touch(owner)
+    if (store.durableTicket < this.#saving.lsn) return
+    for (const [replica, damagedRanges] of this.#saving.left) {
+      if (!replica.needsRepair) continue
+      this.#data.save(replica, { damagedRanges })
+      replica.locks = undefined
+      this.#markDirty(replica)
     }
     this.#saving = undefined
   }
 }
 
 /** An owner that gets a snapshot repairs its ranges afterwards. */
-const isRepairable = ({ unrepaired, partial, damaged }: Owner): boolean => unrepaired.length > 0 && !partial && !damaged
+const isRepairable = ({ unrepaired, partial, damaged }: Replica): boolean =>
+  unrepaired.length > 0 && !partial && !damaged
 
 /** What an owner may do with the copy of a source. Only a leader merges, and only copies that will not get better. */
-function useOf(owner: Owner, source: MemberNumber, copy: RangeCopy, entriesMax: number): 'replace' | 'merge' | 'none' {
-  const { leaderState, commit } = owner
+function decideCopyUse(
+  replica: Replica,
+  source: MemberNumber,
+  copy: RangeCopy,
+  entriesMax: number,
+): 'replace' | 'merge' | 'none' {
+  const { leaderState, commit } = replica
   const progress = leaderState?.progressOf(source)
   const catchesUp =
-    leaderState?.leads !== true || (progress?.needsSnapshot === false && leaderState.row.owners.includes(source))
-  const fits = canRollForward(owner, copy)
+    leaderState?.isLeading !== true ||
+    (progress?.needsSnapshot === false && leaderState.partitionConfig.owners.includes(source))
+  const fits = canRollForward(replica, copy)
   if (fits && catchesUp && commit - copy.applied > entriesMax) return 'none'
   if (fits && copy.isIntact) return 'replace'
-  if (leaderState?.leads !== true || copy.promised > leaderState.term) return 'none'
+  if (leaderState?.isLeading !== true || copy.promisedTerm > leaderState.term) return 'none'
   return fits || !catchesUp ? 'merge' : 'none'
 }

@@ -1,7 +1,7 @@
 import type { MemberNumber } from '../../port/identity.js'
 import { storeErrorCode } from '../../store/store-error.js'
 import { type Healing, isHealing } from './healing.js'
-import type { StrongParts } from './strong-parts.js'
+import type { StrongDeps } from './strong-parts.js'
 
 /** For so long after a refusal, a disk is taken for full. */
 const refusalMs = 5000
@@ -11,35 +11,35 @@ export class Refusals {
   /** The process is about to end, so this node should not lead. */
   isStopping = false
   /** Passes over the store pause until then, because one has met damage that stays. */
-  passesAtMs = 0
-  readonly #parts: StrongParts
+  passesResumeAtMs = 0
+  readonly #deps: StrongDeps
   readonly #healing: Healing
   #isFull = false
   /** When the disk of this node, or that of a follower, has refused a write, as far as is known. */
   readonly #refusedAtMs = new Map<MemberNumber, number>()
 
-  constructor(parts: StrongParts, healing: Healing) {
-    this.#parts = parts
+  constructor(deps: StrongDeps, healing: Healing) {
+    this.#deps = deps
     this.#healing = healing
   }
 
   /** Whether the disk of the member refuses writes or is damaged, or it is about to stop, as far as this node knows. */
   refuses(member: MemberNumber): boolean {
-    if (member === this.#parts.self && (this.isStopping || isHealing(this.#parts.store) || this.#isFull)) return true
+    if (member === this.#deps.self && (this.isStopping || isHealing(this.#deps.store) || this.#isFull)) return true
     if (this.#refusedAtMs.size === 0) return false
-    return this.#parts.now.monotonicMs - (this.#refusedAtMs.get(member) ?? Number.NEGATIVE_INFINITY) < refusalMs
+    return this.#deps.now.monotonicMs - (this.#refusedAtMs.get(member) ?? Number.NEGATIVE_INFINITY) < refusalMs
   }
 
   /** What a follower says of itself. */
-  note(member: MemberNumber, refuses: boolean): void {
-    if (refuses) this.#refusedAtMs.set(member, this.#parts.now.monotonicMs)
+  setRefuses(member: MemberNumber, refuses: boolean): void {
+    if (refuses) this.#refusedAtMs.set(member, this.#deps.now.monotonicMs)
     else this.#refusedAtMs.delete(member)
   }
 
   /** Values are refused before they are in a journal: one that no store can take would hold up the deletions behind it. */
   fullError(): Error | undefined {
-    const error = this.#parts.store.fullError()
-    if (error !== undefined && !this.#isFull) this.#parts.sink.storageFailed(error)
+    const error = this.#deps.store.fullError()
+    if (error !== undefined && !this.#isFull) this.#deps.sink.storageFailed(error)
     this.#isFull = error !== undefined
     return error
   }
@@ -47,7 +47,7 @@ export class Refusals {
   /** A write that the disk refuses costs much more than one that works. So after a refusal, work that is repeated anyway pauses. */
   get isPausing(): boolean {
     if (this.#refusedAtMs.size === 0) return false
-    const { self, now, config } = this.#parts
+    const { self, now, config } = this.#deps
     return now.monotonicMs - (this.#refusedAtMs.get(self) ?? Number.NEGATIVE_INFINITY) < config.retryMs
   }
 
@@ -57,30 +57,30 @@ export class Refusals {
       action()
       return true
     } catch (error) {
-      this.refused(error)
+      this.onError(error)
       return false
     }
   }
 
-  refused(error: unknown): void {
+  onError(error: unknown): void {
     if (storeErrorCode(error) === undefined) throw error
-    if (storeErrorCode(error) === 'CASKADE_CORRUPTION' && (this.#hasMetDamagedEntry() || isHealing(this.#parts.store)))
+    if (storeErrorCode(error) === 'CASKADE_CORRUPTION' && (this.#dropDamagedEntries() || isHealing(this.#deps.store)))
       return
-    const { self, now, sink, store, config } = this.#parts
+    const { self, now, sink, store, config } = this.#deps
     if (storeErrorCode(error) === 'CASKADE_CORRUPTION' && store.damage !== undefined) {
       // A sole owner keeps its damage. Its disk still takes writes.
-      this.passesAtMs = now.monotonicMs + config.pieceRetryMs
+      this.passesResumeAtMs = now.monotonicMs + config.chunkRetryMs
       return
     }
     sink.storageFailed(error)
     this.#refusedAtMs.set(self, now.monotonicMs)
   }
 
-  #hasMetDamagedEntry(): boolean {
-    let hasMet = false
+  #dropDamagedEntries(): boolean {
+    let hasFound = false
     this.attempt(() => {
-      hasMet = this.#healing.dropUnreadableEntries()
+      hasFound = this.#healing.dropUnreadableEntries()
     })
-    return hasMet
+    return hasFound
   }
 }

@@ -24,7 +24,7 @@ class Copy extends StrongHistory {
 
   learn(...learners: number[]): void {
     this.partition.learners = learners
-    for (const member of this.members) this.tell(member)
+    for (const member of this.members) this.syncTopology(member)
   }
 
   run(ms: number, members = [1, 2, 3, 4, 5]): void {
@@ -36,7 +36,7 @@ class Copy extends StrongHistory {
 
   restart(number: number): void {
     this.start(this.member(number))
-    this.tell(this.member(number))
+    this.syncTopology(this.member(number))
   }
 
   lead(number: number): void {
@@ -61,18 +61,18 @@ class Copy extends StrongHistory {
 
 /** Interrupts a copy at three quarters. Returns its bytes, divided by those of one without an interruption. */
 function costOf(interrupt: (copy: Copy) => void, options?: StrongHistoryOptions): number {
-  const [whole, copy] = [new Copy(), new Copy(options)]
-  whole.finish()
+  const [complete, copy] = [new Copy(), new Copy(options)]
+  complete.finish()
   copy.until(150)
   interrupt(copy)
   copy.finish()
-  return copy.sentBytes / whole.sentBytes
+  return copy.sentBytes / complete.sentBytes
 }
 
 /** As in a cluster, where a dead member is no learner. */
 function whileAway(copy: Copy, work: () => void = () => {}): void {
   copy.partition.learners = []
-  copy.tell(copy.member(copy.leader))
+  copy.syncTopology(copy.member(copy.leader))
   work()
   copy.run(50, [1, 2, 3])
   copy.learn(4)
@@ -97,10 +97,10 @@ describe('an interrupted snapshot goes on where it was', () => {
 
   test('if a piece arrives after the receiver has told its point', () => {
     const interrupt = (copy: Copy) => {
-      const isPiece = ({ kind }: StrongMessage) => kind === 'piece'
-      copy.work(30, [1, 2, 3, 4], isPiece)
+      const isChunk = ({ kind }: StrongMessage) => kind === 'piece'
+      copy.work(30, [1, 2, 3, 4], isChunk)
       whileAway(copy)
-      copy.work(30, [1, 2, 3, 4], isPiece)
+      copy.work(30, [1, 2, 3, 4], isChunk)
       copy.deliver('piece', 1, 4, ({ index }) => index > 0)
     }
     expect(costOf(interrupt)).toBeLessThan(1.3)

@@ -4,7 +4,7 @@ import type { ByteWriter } from '../../wire/byte-writer.js'
 import type { EntryId } from './entry.js'
 
 /** The keys after `after`, up to `upTo`, whose records an owner has: see `isWithin`. */
-export interface KeptKeys {
+export interface RetainedKeys {
   readonly after: Uint8Array
   readonly upTo: Uint8Array
 }
@@ -13,7 +13,7 @@ export interface KeptKeys {
  * How much of an unfinished snapshot its receiver has. Any leader that has the entries from `added` to `newest` can go on
  * from there: it sends the records of all other keys, and all entries after `added`.
  */
-export interface ResumePoint extends KeptKeys {
+export interface ResumePoint extends RetainedKeys {
   /** It has the writes of all entries up to this one. */
   readonly added: number
   /** It has nothing of later entries than this one, which is committed. */
@@ -30,19 +30,19 @@ export function isWithin(key: Uint8Array, after: Uint8Array, upTo: Uint8Array): 
 }
 
 /** All other keys, but for a few just before the lost ones: most keys have no greatest key before them. */
-export function keysBesides({ gte, lte }: LostKeys): KeptKeys {
+export function keysOutside({ gte, lte }: LostKeys): RetainedKeys {
   const last = gte.at(-1) ?? 0
   const end = last === 0 ? [] : [last - 1, 0xff, 0xff, 0xff, 0xff]
   return { after: lte, upTo: Uint8Array.from([...gte.subarray(0, -1), ...end]) }
 }
 
-export function samePoint(a: ResumePoint | undefined, b: ResumePoint | undefined): boolean {
+export function sameResumePoint(a: ResumePoint | undefined, b: ResumePoint | undefined): boolean {
   if (a === undefined || b === undefined) return a === b
   const haveSameEntries = a.added === b.added && a.newest.number === b.newest.number && a.newest.term === b.newest.term
   return haveSameEntries && compareBytes(a.after, b.after) === 0 && compareBytes(a.upTo, b.upTo) === 0
 }
 
-export function writePoint(writer: ByteWriter, { after, upTo, added, newest }: ResumePoint): void {
+export function writeResumePoint(writer: ByteWriter, { after, upTo, added, newest }: ResumePoint): void {
   writer.varint(added)
   writer.varint(newest.number)
   writer.varint(newest.term)
@@ -53,7 +53,7 @@ export function writePoint(writer: ByteWriter, { after, upTo, added, newest }: R
 }
 
 /** The keys are copies. */
-export function readPoint(reader: ByteReader): ResumePoint {
+export function readResumePoint(reader: ByteReader): ResumePoint {
   const readKey = () => new Uint8Array(reader.bytes(reader.varint()))
   const added = reader.varint()
   const newest = { number: reader.varint(), term: reader.varint() }

@@ -59,7 +59,8 @@ test('a follower that lacks a long entry does not get those again that it has ac
   history.work(5, [1, 2, 3], ({ kind }) => kind === 'append')
   const repeated: number[] = []
   history.work(100, [1, 2, 3], (message, to) => {
-    if (message.kind === 'append' && to === 2) repeated.push(...message.entries.map((_, i) => message.before + 1 + i))
+    if (message.kind === 'append' && to === 2)
+      repeated.push(...message.entries.map((_, i) => message.prevIndex + 1 + i))
     return false
   })
   expect(repeated).toEqual([3])
@@ -68,12 +69,12 @@ test('a follower that lacks a long entry does not get those again that it has ac
 test('a new leader without a majority asks less and less often, and finishes recovery when the others are back', () => {
   const history = new StrongHistory()
   history.appoint(2)
-  let asks = 0
+  let prepares = 0
   history.work(2000, [2, 3], ({ kind }) => {
-    if (kind === 'ask') asks++
+    if (kind === 'ask') prepares++
     return true
   })
-  expect(asks).toBeLessThan(20)
+  expect(prepares).toBeLessThan(20)
   history.work(450, [2, 3])
   expect(history.member(2).node.status(1)?.leads).toBe(true)
 })
@@ -83,11 +84,11 @@ test('a learner is not level before it has acknowledged anything', () => {
   history.write(1)
   history.work(10, [1])
   history.partition.learners = [2]
-  for (const member of history.members) history.tell(member)
+  for (const member of history.members) history.syncTopology(member)
   for (let ms = 0; ms < 1000; ms++) {
-    history.work(1, [1, 2], (message) => message.kind === 'append' && message.before === 0)
-    expect(history.member(1).node.isLevel(1, 2)).toBe(false)
+    history.work(1, [1, 2], (message) => message.kind === 'append' && message.prevIndex === 0)
+    expect(history.member(1).node.isCaughtUp(1, 2)).toBe(false)
   }
   history.work(1000, [1, 2])
-  expect(history.member(1).node.isLevel(1, 2)).toBe(true)
+  expect(history.member(1).node.isCaughtUp(1, 2)).toBe(true)
 })

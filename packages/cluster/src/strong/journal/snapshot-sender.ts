@@ -1,15 +1,15 @@
 import { type BorrowedEntry, compareBytes } from '@caskade/engine'
 import type { Entry, EntryId } from './entry.js'
-import type { Owner } from './owner.js'
-import { isWithin, type KeptKeys, type ResumePoint } from './resume-point.js'
+import type { Replica } from './replica.js'
+import { isWithin, type ResumePoint, type RetainedKeys } from './resume-point.js'
 import type { PassReader } from './store-pass.js'
 import type { StorePasses } from './store-passes.js'
 import { WriteListBuilder } from './write-list.js'
 
 /** So many pieces wait until the receiver has taken the one before them. */
-const piecesMax = 4
+const queuedChunksMax = 4
 
-interface BuiltPiece {
+interface QueuedChunk {
   readonly writes: Uint8Array
   readonly resume: ResumePoint | undefined
 }
@@ -39,21 +39,21 @@ export class SnapshotSender implements PassReader {
   /** Has the leader look at the partition in this turn. */
   readonly wake: () => void
   isUrgent?: () => boolean
-  readonly #pass: StorePasses
+  readonly #passes: StorePasses
   /** `StorePass.visited` when the reading began. */
   #visitedBefore = Number.POSITIVE_INFINITY
   #sentAtMs = Number.NEGATIVE_INFINITY
-  readonly #pieceBytes: number
+  readonly #chunkBytes: number
   /** The length of the piece that is being built. */
   #nextBytes: number
   readonly #builder = new WriteListBuilder()
   /** The first one is on its way. */
-  readonly #pieces: BuiltPiece[]
+  readonly #chunks: QueuedChunk[]
   #index = 0
   #isRead = false
   /** The last entry in the pieces. */
   #added: number
-  readonly #owner: Owner
+  readonly #replica: Replica
   /** What the receiver has from earlier snapshots. */
   readonly #resumed: ResumePoint | undefined
   /** What it has after all pieces that were built. */
@@ -64,32 +64,32 @@ export class SnapshotSender implements PassReader {
 
   /** `resume`: what the receiver says that it has. */
   constructor(
-    owner: Owner,
+    replica: Replica,
     id: number,
-    pieceBytes: number,
-    pass: StorePasses,
+    chunkBytes: number,
+    passes: StorePasses,
     resume: ResumePoint | undefined,
     wake: () => void,
   ) {
-    const { partition, commit, journal } = owner
-    this.#owner = owner
-    this.#resumed = resume !== undefined && canResume(owner, resume) ? resume : undefined
+    const { partition, commit, journal } = replica
+    this.#replica = replica
+    this.#resumed = resume !== undefined && canResume(replica, resume) ? resume : undefined
     this.#reached = this.#resumed
-    this.#pieces = [{ writes: new Uint8Array(), resume: this.#resumed }]
+    this.#chunks = [{ writes: new Uint8Array(), resume: this.#resumed }]
     this.wake = wake
     this.partition = partition
     this.id = id
     this.from = { number: commit, term: journal.termAt(commit)! }
     this.#added = this.#resumed?.added ?? commit
-    this.#pieceBytes = pieceBytes
+    this.#chunkBytes = chunkBytes
     // Partitions fill their pieces equally fast. With different first lengths they do not all send at the same moment.
-    this.#nextBytes = Math.ceil((pieceBytes * (1 + (id % 61))) / 61)
-    this.#pass = pass
+    this.#nextBytes = Math.ceil((chunkBytes * (1 + (id % 61))) / 61)
+    this.#passes = passes
   }
 
   /** How many records of the store, of any partition, have been looked at for this snapshot. */
   get visited(): number {
-    return Math.max(0, this.#pass.visited - this.#visitedBefore)
+    return Math.max(0, this.#passes.visited - this.#visitedBefore)
   }
 
   /** The receiver has taken the first piece. */
@@ -97,12 +97,12 @@ export class SnapshotSender implements PassReader {
     return this.#index > 0
   }
 
-  get hasUnsentPiece(): boolean {
-    return this.#pieces.length > 0 && this.#sentAtMs === Number.NEGATIVE_INFINITY
+  get hasUnsentChunk(): boolean {
+    return this.#chunks.length > 0 && this.#sentAtMs === Number.NEGATIVE_INFINITY
   }
 
   get isReady(): boolean {
-    return this.#pieces.length < piecesMax
+    return this.#chunks.length < queuedChunksMax
   }
 
   visit({ keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp }: BorrowedEntry): void {
@@ -110,21 +110,21 @@ export class SnapshotSender implements PassReader {
     if (resumed !== undefined && isWithin(keyBytes.subarray(keyStart, keyEnd), resumed.after, resumed.upTo)) return
     this.#builder.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
     if (this.#builder.length < this.#nextBytes) return
-    this.#endPiece(keyBytes.subarray(keyStart, keyEnd))
+    this.#endChunk(keyBytes.subarray(keyStart, keyEnd))
     this.wake()
   }
 
-  get kept(): KeptKeys | undefined {
+  get retainedKeys(): RetainedKeys | undefined {
     return this.#resumed
   }
 
   /** `key`: of its last record, if it ends with one that was read. */
-  #endPiece(key?: Uint8Array): void {
-    const { commit, journal } = this.#owner
+  #endChunk(key?: Uint8Array): void {
+    const { commit, journal } = this.#replica
     const reached = this.#reached
     const resume = reached && { ...reached, newest: { number: commit, term: journal.termAt(commit)! } }
-    this.#pieces.push({ writes: this.#builder.take(), resume })
-    this.#nextBytes = this.#pieceBytes
+    this.#chunks.push({ writes: this.#builder.take(), resume })
+    this.#nextBytes = this.#chunkBytes
     if (reached === undefined) return
     const { after, upTo } = reached
     // The keys of a point have no gap: the pass must have come by `upTo`.
@@ -142,57 +142,62 @@ export class SnapshotSender implements PassReader {
   }
 
   /** Adds entries that followed. False: the journal does not have them any more. */
-  follow(): boolean {
-    const { journal, commit } = this.#owner
+  addNewEntries(): boolean {
+    const { journal, commit } = this.#replica
     if (journal.base > this.#added) return false
     while (this.#last === undefined && this.isReady) {
-      while (this.#added < commit && this.#builder.length < this.#pieceBytes) {
+      while (this.#added < commit && this.#builder.length < this.#chunkBytes) {
         const { writes, time } = journal.entry(this.#added + 1)!
         this.#added++
         this.#builder.addEntry(writes, time)
-        this.#pass.bulk.noteWritten(writes.length)
+        this.#passes.bulk.recordWritten(writes.length)
       }
       if (this.#isRead && this.#added === commit) {
-        const entries = isMixed(this.#owner) ? journal.after(commit, Number.POSITIVE_INFINITY) : []
+        const entries = mayHaveUncommittedWrites(this.#replica)
+          ? journal.entriesAfter(commit, Number.POSITIVE_INFINITY)
+          : []
         this.#last = { end: { number: commit, term: journal.termAt(commit)! }, entries }
-      } else if (this.#builder.length < this.#pieceBytes) break
-      this.#endPiece()
+      } else if (this.#builder.length < this.#chunkBytes) break
+      this.#endChunk()
     }
     return true
   }
 
   /** The piece to send now, if any: a new one, or the last one again after `retryMs`. */
-  next(nowMs: number, retryMs: number) {
-    const [piece] = this.#pieces
-    if (piece === undefined || nowMs - this.#sentAtMs < retryMs) return undefined
+  chunkToSend(nowMs: number, retryMs: number) {
+    const [chunk] = this.#chunks
+    if (chunk === undefined || nowMs - this.#sentAtMs < retryMs) return undefined
     this.#sentAtMs = nowMs
     this.waitsSinceMs = Math.min(this.waitsSinceMs, nowMs)
-    const last = this.#pieces.length === 1 ? this.#last : undefined
+    const last = this.#chunks.length === 1 ? this.#last : undefined
     const { end, entries } = last ?? { end: undefined, entries: [] }
-    return { snapshot: this.id, index: this.#index, from: this.from, ...piece, end, entries }
+    return { snapshot: this.id, index: this.#index, from: this.from, ...chunk, end, entries }
   }
 
-  /** The receiver has taken the pieces before `next`. */
-  taken(next: number): void {
-    if (next !== this.#index + 1) return
-    this.#index = next
-    this.#pieces.shift()
+  /** The receiver has taken the pieces before `chunkToSend`. */
+  onChunkAck(nextChunk: number): void {
+    if (nextChunk !== this.#index + 1) return
+    this.#index = nextChunk
+    this.#chunks.shift()
     this.waitsSinceMs = Number.POSITIVE_INFINITY
     this.#sentAtMs = Number.NEGATIVE_INFINITY
-    if (next > 1) return
-    this.#visitedBefore = this.#pass.visited
-    const after = this.#pass.join(this)
+    if (nextChunk > 1) return
+    this.#visitedBefore = this.#passes.visited
+    const after = this.#passes.join(this)
     this.#beganAfter = after
-    if (!isMixed(this.#owner)) this.#reached ??= { after, upTo: after, added: this.from.number }
+    if (!mayHaveUncommittedWrites(this.#replica)) this.#reached ??= { after, upTo: after, added: this.from.number }
   }
 }
 
 /** The records may have something of entries that are not known to be committed. */
-const isMixed = ({ commit, appliedBefore }: Owner) => commit < appliedBefore
+const mayHaveUncommittedWrites = ({ commit, maybeAppliedIndex }: Replica) => commit < maybeAppliedIndex
 
-function canResume(owner: Owner, { added, newest }: ResumePoint): boolean {
-  const { journal, commit } = owner
+function canResume(replica: Replica, { added, newest }: ResumePoint): boolean {
+  const { journal, commit } = replica
   return (
-    !isMixed(owner) && journal.base <= added && newest.number <= commit && journal.termAt(newest.number) === newest.term
+    !mayHaveUncommittedWrites(replica) &&
+    journal.base <= added &&
+    newest.number <= commit &&
+    journal.termAt(newest.number) === newest.term
   )
 }

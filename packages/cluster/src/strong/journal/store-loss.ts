@@ -11,7 +11,7 @@ import { allKeys } from './key-ranges.js'
 export type StoreLoss = 'tail' | 'records'
 
 /** Sequences of the store. */
-export interface NotedStore {
+export interface RecordedSequences {
   /** The store had reached it when the journal was last written. */
   readonly reached: number
   /** The store had synced up to it. */
@@ -19,20 +19,24 @@ export interface NotedStore {
 }
 
 /** Rule 32. `sequence`: of the newest write that the store has now. */
-export function storeLossOf(noted: NotedStore, sequence: number, wasRepaired: boolean): StoreLoss | undefined {
-  if (wasRepaired || sequence < noted.synced) return 'records'
-  return sequence < noted.reached ? 'tail' : undefined
+export function storeLossOf(
+  recorded: RecordedSequences,
+  sequence: number,
+  wasRepaired: boolean,
+): StoreLoss | undefined {
+  if (wasRepaired || sequence < recorded.synced) return 'records'
+  return sequence < recorded.reached ? 'tail' : undefined
 }
 
 /** Rule 30: earlier releases take a damaged owner that says it is whole for one without the entries. */
-export const staysWhole = ({ version }: Pick<JournalStorage, 'version'>): boolean => version >= 2
+export const keepsLogIntact = ({ version }: Pick<JournalStorage, 'version'>): boolean => version >= 2
 
 /** Whether rule 39 applies to damaged records, in place of rules 30, 31 and 38. */
 export const repairsInPlace = ({ version }: Pick<JournalStorage, 'version'>): boolean =>
   version >= journalVersions.ranges
 
 /** Saves each partition with what follows from the loss, and returns them so. Sync the journal before the store changes. */
-export function noteStoreLoss(
+export function recordStoreLoss(
   storage: Pick<JournalStorage, 'save' | 'version'>,
   stored: Iterable<StoredPartition>,
   loss: StoreLoss,
@@ -49,7 +53,7 @@ export function noteStoreLoss(
       resume: undefined,
       damaged: before.damaged || isDamaged,
       damagedRanges: hasLostRecords && !isDamaged ? allKeys : before.damagedRanges,
-      whole: before.whole && (!isDamaged || staysWhole(storage)),
+      hasIntactLog: before.hasIntactLog && (!isDamaged || keepsLogIntact(storage)),
     }
     storage.save(partition, state)
     return { partition, state, commit, journal }

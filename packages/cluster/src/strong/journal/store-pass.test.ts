@@ -2,7 +2,7 @@ import { type BorrowedEntry, MemoryStore } from '@caskade/engine'
 import { openInline, PowerCutStorage } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import type { StrongStore } from './journal-storage.js'
-import { Eraser, type PassReader, StorePass } from './store-pass.js'
+import { type PassReader, RangeDeleter, StorePass } from './store-pass.js'
 
 class Reader implements PassReader {
   readonly partition: number
@@ -50,16 +50,16 @@ test('one pass over the store serves all partitions, with so many records and by
 test('many deleted keys take several turns, and no record between them is left out', async () => {
   await using records = await openInline(new PowerCutStorage({ mapped: true }), { memtableBytes: 8 << 20 })
   const keys = Array.from({ length: 20_000 }, (_, i) => `${100_000 + i}`)
-  const kept = keys.filter((_, i) => i % 3000 < 2)
+  const retainedKeys = keys.filter((_, i) => i % 3000 < 2)
   for (const key of keys) records.deleteSync(Buffer.from(key))
-  for (const key of kept) records.putSync(Buffer.from(key), Buffer.alloc(1))
+  for (const key of retainedKeys) records.putSync(Buffer.from(key), Buffer.alloc(1))
   while (!records.prepareScan());
   const pass = new StorePass({ records, partitionOf: () => 0 } as unknown as StrongStore, Number.POSITIVE_INFINITY)
   const reader = new Reader(0)
   pass.join(reader)
   let turns = 0
   for (; !reader.hasEnded; turns++) pass.work(1000, 1e6, turns)
-  expect(reader.keys).toEqual(kept)
+  expect(reader.keys).toEqual(retainedKeys)
   expect(turns).toBeGreaterThan(5)
 })
 
@@ -150,7 +150,7 @@ test('a slow pass takes longer steps while it has to keep ahead of writes', () =
   pass.join(new Reader(0))
   pass.work(100, 1e6, 0)
   const slow = pass.visited
-  pass.noteWritten(1000)
+  pass.recordWritten(1000)
   pass.work(100, 1e6, 100)
   expect(pass.visited - slow).toBeGreaterThan(3 * slow)
 })
@@ -161,18 +161,18 @@ test('erasers that are gathered share one round, and do not hold up other reader
     for (let i = 0; i < 50; i++) pass.work(10, 1e6, 0)
   }
   let ended = 0
-  const erase = (partition: number) => pass.join(new Eraser(partition, {} as StrongStore, () => ended++))
-  pass.gathersErasers = true
+  const addDeleter = (partition: number) => pass.join(new RangeDeleter(partition, {} as StrongStore, () => ended++))
+  pass.batchesRangeDeleters = true
   for (const partition of [1, 2, 3]) {
-    erase(partition)
+    addDeleter(partition)
     work()
   }
   expect([ended, pass.visited]).toEqual([0, 0])
-  pass.gathersErasers = false
+  pass.batchesRangeDeleters = false
   work()
   expect([ended, pass.visited]).toEqual([3, 100])
-  pass.gathersErasers = true
-  erase(4)
+  pass.batchesRangeDeleters = true
+  addDeleter(4)
   pass.join(new Reader(0))
   work()
   expect([ended, pass.visited]).toEqual([4, 200])

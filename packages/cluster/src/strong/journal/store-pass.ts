@@ -1,6 +1,6 @@
 import { type BorrowedEntry, compareBytes, type Scan, scanSteps } from '@caskade/engine'
 import type { BorrowingScan, StrongStore } from './journal-storage.js'
-import { isWithin, type KeptKeys } from './resume-point.js'
+import { isWithin, type RetainedKeys } from './resume-point.js'
 import { WriteCursor, WriteListBuilder } from './write-list.js'
 
 /** Somebody who needs all records of a partition. */
@@ -8,20 +8,20 @@ export interface PassReader {
   readonly partition: number
   /** False: it can take no more now, and the pass waits. */
   readonly isReady: boolean
-  /** The record is borrowed: copy what is needed. The store must not be changed now, but in `rest`. */
+  /** The record is borrowed: copy what is needed. The store must not be changed now, but in `flush`. */
   visit(record: BorrowedEntry): void
   /** It needs no records with these keys. They may still be visited. */
-  readonly kept?: KeptKeys | undefined
+  readonly retainedKeys?: RetainedKeys | undefined
   /** Whether a quorum may be waiting for it. */
   isUrgent?(): boolean
   /** The pass stops for this turn. */
-  rest?(): void
+  flush?(): void
   /** All records have been visited. */
   end(): void
 }
 
 /** A place on the way round the store: in this round, after this key. */
-interface Place {
+interface ScanPosition {
   readonly round: number
   readonly after: Uint8Array
 }
@@ -62,22 +62,22 @@ export class StorePass {
   /** Multiplies the rate. Both the length and the frequency of the steps follow its square root. */
   share = 1
   /** More erasers are expected. The pass does not run for erasers alone, so that one round will serve them all. */
-  gathersErasers = false
+  batchesRangeDeleters = false
   readonly #store: StrongStore
   readonly #bytesPerMs: number
   /** Oldest first, with the place at which each has seen everything. */
-  readonly #readers = new Map<PassReader, Place>()
+  readonly #readers = new Map<PassReader, ScanPosition>()
   readonly #byPartition: PassReader[][] = []
-  #place: Place = { round: 0, after: beginning }
-  #erasers = 0
+  #position: ScanPosition = { round: 0, after: beginning }
+  #rangeDeleters = 0
   #unsortedTurns = 0
   #pausesUntilMs = 0
   /** Until it has sent so many bytes, the pass runs at least at its base rate. */
   #owedBytes = 0
   /** Readers that were not ready after a visit. Asking all readers in each step would cost more than the step. */
   readonly #awaited = new Set<PassReader>()
-  /** Readers that were visited since their last `rest`. */
-  readonly #unrested = new Set<PassReader>()
+  /** Readers that were visited since their last `flush`. */
+  readonly #unflushed = new Set<PassReader>()
 
   constructor(store: StrongStore, bytesPerSecond: number) {
     this.#store = store
@@ -87,18 +87,18 @@ export class StorePass {
   /** Returns the key after which the reader begins. */
   join(reader: PassReader): Uint8Array {
     if (this.#readers.size === 0) {
-      this.#place = { round: 0, after: beginning }
+      this.#position = { round: 0, after: beginning }
       this.#owedBytes = 0
       this.#unsortedTurns = 0
     }
-    this.#add(reader, { ...this.#place, round: this.#place.round + 1 })
-    return this.#place.after
+    this.#add(reader, { ...this.#position, round: this.#position.round + 1 })
+    return this.#position.after
   }
 
-  #add(reader: PassReader, end: Place): void {
-    if (reader instanceof Eraser) this.#erasers++
-    // It may bring work from another pass, in which the disk has refused its `rest`.
-    if (reader.rest !== undefined) this.#unrested.add(reader)
+  #add(reader: PassReader, end: ScanPosition): void {
+    if (reader instanceof RangeDeleter) this.#rangeDeleters++
+    // It may bring work from another pass, in which the disk has refused its `flush`.
+    if (reader.flush !== undefined) this.#unflushed.add(reader)
     this.#readers.set(reader, end)
     this.#byPartition[reader.partition] = [...(this.#byPartition[reader.partition] ?? []), reader]
   }
@@ -109,7 +109,7 @@ export class StorePass {
     for (const [reader, end] of this.#readers) {
       if (!test(reader)) continue
       pass ??= new StorePass(this.#store, Number.POSITIVE_INFINITY)
-      pass.#place = this.#place
+      pass.#position = this.#position
       pass.#add(reader, end)
       this.leave(reader)
     }
@@ -120,13 +120,13 @@ export class StorePass {
   leave(reader: PassReader): void {
     if (!this.#readers.delete(reader)) return
     this.#awaited.delete(reader)
-    this.#unrested.delete(reader)
-    if (reader instanceof Eraser) this.#erasers--
+    this.#unflushed.delete(reader)
+    if (reader instanceof RangeDeleter) this.#rangeDeleters--
     this.#byPartition[reader.partition] = this.#byPartition[reader.partition]!.filter((each) => each !== reader)
   }
 
   /** A snapshot has had to take writes of so many bytes along. */
-  noteWritten(bytes: number): void {
+  recordWritten(bytes: number): void {
     this.#owedBytes += sentPerWritten * bytes
   }
 
@@ -137,7 +137,7 @@ export class StorePass {
 
   /** When `work` has something to do. */
   get wakeAtMs(): number {
-    if (this.#readers.size === (this.gathersErasers ? this.#erasers : 0)) return Number.POSITIVE_INFINITY
+    if (this.#readers.size === (this.batchesRangeDeleters ? this.#rangeDeleters : 0)) return Number.POSITIVE_INFINITY
     for (const { isReady } of this.#awaited) if (!isReady) return Number.POSITIVE_INFINITY
     return this.#pausesUntilMs
   }
@@ -154,9 +154,9 @@ export class StorePass {
     const stepBytes = stepMs * this.#bytesPerMs * Math.sqrt(this.share)
     // Each step opens a scan, which costs more than reading a few records. So steps are longer while bytes are owed.
     const owingStepBytes = stepMs * this.#bytesPerMs * Math.sqrt(share)
-    const { round } = this.#place
-    const after = this.#skip(this.#place.after)
-    let next: Place = { round: round + 1, after: beginning }
+    const { round } = this.#position
+    const after = this.#skip(this.#position.after)
+    let next: ScanPosition = { round: round + 1, after: beginning }
     let visited = 0
     let bytes = 0
     let counted = 0
@@ -165,9 +165,9 @@ export class StorePass {
     const scan = asScan(records)
     for (const record of scanSteps(scan)) {
       if (record === undefined) {
-        const passed = scan.passedKey?.()
-        if (passed === undefined) continue
-        next = { round, after: passed }
+        const passedKey = scan.passedKey?.()
+        if (passedKey === undefined) continue
+        next = { round, after: passedKey }
         break
       }
       const { keyBytes, keyStart, keyEnd, valueStart, valueEnd } = record
@@ -182,14 +182,14 @@ export class StorePass {
       next = { round, after: Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd) }
       break
     }
-    this.#place = next
+    this.#position = next
     this.visited += visited
     this.countedBytes += counted
     const spentMs = counted / this.#bytesPerMs
     // A timer that is a little late does not slow the pass down.
     this.#pausesUntilMs = Math.max(this.#pausesUntilMs, nowMs - spentMs / 2) + spentMs / share
-    for (const reader of this.#unrested) reader.rest!()
-    this.#unrested.clear()
+    for (const reader of this.#unflushed) reader.flush!()
+    this.#unflushed.clear()
     for (const [reader, end] of this.#readers) {
       if ((next.round - end.round || Buffer.compare(next.after, end.after)) < 0) break
       this.leave(reader)
@@ -211,17 +211,17 @@ export class StorePass {
   #visit(reader: PassReader, record: BorrowedEntry): void {
     reader.visit(record)
     if (!reader.isReady) this.#awaited.add(reader)
-    if (reader.rest !== undefined) this.#unrested.add(reader)
+    if (reader.flush !== undefined) this.#unflushed.add(reader)
   }
 
   /** Leaves out records that no reader needs. `undefined`: that is the rest of the round. */
-  #skip(place: Uint8Array): Uint8Array | undefined {
+  #skip(position: Uint8Array): Uint8Array | undefined {
     let first: Uint8Array | undefined
-    for (const { kept } of this.#readers.keys()) {
-      if (kept === undefined) return place
-      const { after, upTo } = kept
-      const order = compareBytes(place, upTo)
-      if (order === 0 || !(compareBytes(place, after) === 0 || isWithin(place, after, upTo))) return place
+    for (const { retainedKeys } of this.#readers.keys()) {
+      if (retainedKeys === undefined) return position
+      const { after, upTo } = retainedKeys
+      const order = compareBytes(position, upTo)
+      if (order === 0 || !(compareBytes(position, after) === 0 || isWithin(position, after, upTo))) return position
       if (order < 0 && (first === undefined || compareBytes(upTo, first) < 0)) first = upTo
     }
     return first
@@ -229,36 +229,40 @@ export class StorePass {
 }
 
 /** Removes the records of a partition that this node gives up. */
-export class Eraser implements PassReader {
+export class RangeDeleter implements PassReader {
   readonly partition: number
   readonly isReady = true
   isUrgent?: () => boolean
-  readonly kept: KeptKeys | undefined
+  readonly retainedKeys: RetainedKeys | undefined
   readonly #store: StrongStore
-  readonly #ended: () => void
+  readonly #onDone: () => void
   /** The deletions of this step. */
   readonly #deletions = new WriteListBuilder()
 
-  constructor(partition: number, store: StrongStore, ended: () => void, kept?: KeptKeys) {
-    this.kept = kept
+  constructor(partition: number, store: StrongStore, onDone: () => void, retainedKeys?: RetainedKeys) {
+    this.retainedKeys = retainedKeys
     this.partition = partition
     this.#store = store
-    this.#ended = ended
+    this.#onDone = onDone
   }
 
   visit({ keyBytes, keyStart, keyEnd }: BorrowedEntry): void {
-    const { kept } = this
-    if (kept !== undefined && isWithin(keyBytes.subarray(keyStart, keyEnd), kept.after, kept.upTo)) return
+    const { retainedKeys } = this
+    if (
+      retainedKeys !== undefined &&
+      isWithin(keyBytes.subarray(keyStart, keyEnd), retainedKeys.after, retainedKeys.upTo)
+    )
+      return
     this.#deletions.delete(keyBytes, keyStart, keyEnd)
   }
 
-  rest(): void {
+  flush(): void {
     const { bytes, length } = this.#deletions
     for (cursor.begin(bytes, 0, length); cursor.next(); ) this.#store.remove(bytes, cursor.keyStart, cursor.keyEnd)
     this.#deletions.clear()
   }
 
   end(): void {
-    this.#ended()
+    this.#onDone()
   }
 }

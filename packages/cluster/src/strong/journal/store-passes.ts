@@ -25,7 +25,8 @@ export class StorePasses {
   join(reader: PassReader): Uint8Array {
     if (reader.isUrgent?.() !== true) return this.bulk.join(reader)
     // A reader that needs only some keys would have to wait for the whole round of one that needs all.
-    const isUnlike = (other: PassReader): boolean => (other.kept === undefined) !== (reader.kept === undefined)
+    const isUnlike = (other: PassReader): boolean =>
+      (other.retainedKeys === undefined) !== (reader.retainedKeys === undefined)
     let pass = this.#urgent.find((each) => each.findReader(isUnlike) === undefined)
     if (pass === undefined) {
       pass = new StorePass(this.#store, Number.POSITIVE_INFINITY)
@@ -41,7 +42,9 @@ export class StorePasses {
   /** Call it now and then. Readers that have become urgent leave the bulk pass, and keep their progress. */
   promote(): void {
     for (const needsAll of [false, true]) {
-      const pass = this.bulk.split((reader) => (reader.kept === undefined) === needsAll && reader.isUrgent?.() === true)
+      const pass = this.bulk.split(
+        (reader) => (reader.retainedKeys === undefined) === needsAll && reader.isUrgent?.() === true,
+      )
       if (pass !== undefined) this.#urgent.push(pass)
     }
     this.#urgent = this.#urgent.filter((pass) => pass.findReader(() => true) !== undefined)

@@ -3,18 +3,18 @@ import type { ByteWriter } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import { type Entry, type EntryId, writesLength } from './entry.js'
 import { readRange, writeRange } from './key-ranges.js'
-import { type ResumePoint, readPoint, writePoint } from './resume-point.js'
+import { type ResumePoint, readResumePoint, writeResumePoint } from './resume-point.js'
 import type {
   Append,
-  Appended,
-  Beaten,
+  AppendAck,
   Block,
+  BlockAck,
+  HeartbeatAck,
   PartitionMessage,
-  Piece,
-  RangeAnswer,
+  RangeResponse,
   RepairMessage,
+  SnapshotChunk,
   StrongMessage,
-  Took,
 } from './strong-message.js'
 import { writeWrites } from './write-list.js'
 
@@ -51,15 +51,15 @@ export function writeStrong(writer: ByteWriter, message: StrongMessage): void {
   writer.u8(kinds.indexOf(kind))
   // Writes cause the first four. A function that sees only one kind of object finds its fields faster.
   if (kind === 'block') writeBlock(writer, message)
-  else if (kind === 'took') writeTook(writer, message)
+  else if (kind === 'took') writeBlockAck(writer, message)
   else if (kind === 'append') writeAppend(writer, message)
-  else if (kind === 'appended') writeAppended(writer, message)
+  else if (kind === 'appended') writeAppendAck(writer, message)
   else if (kind === 'beat') {
     writer.varint(message.boot)
     writer.varint(microseconds(message.sentMs))
-    writer.varint(message.known)
+    writer.varint(message.knownVersion)
     writer.varint(message.time)
-  } else if (kind === 'beaten') writeBeaten(writer, message)
+  } else if (kind === 'beaten') writeHeartbeatAck(writer, message)
   else if (kind === 'hello') writer.varint(message.boot)
   else if (kind === 'note' || kind === 'noted') {
     writer.varint(message.boot)
@@ -69,7 +69,7 @@ export function writeStrong(writer: ByteWriter, message: StrongMessage): void {
   } else if ('partition' in message) {
     writer.varint(message.partition)
     writer.varint(message.term)
-    writeOfPartition(writer, message)
+    writePartitionMessage(writer, message)
   } else writeRepair(writer, message)
 }
 
@@ -83,9 +83,9 @@ function writeRepair(writer: ByteWriter, message: RepairMessage): void {
   if (message.kind !== 'rangeAnswer') return
   writer.varint(message.readBytes)
   writer.varint(message.copies.length)
-  for (const { partition, promised, isIntact, applied, newest, writes } of message.copies) {
+  for (const { partition, promisedTerm, isIntact, applied, newest, writes } of message.copies) {
     writer.varint(partition)
-    writer.varint(promised)
+    writer.varint(promisedTerm)
     writer.u8(isIntact ? 1 : 0)
     writer.varint(applied)
     writeId(writer, newest)
@@ -97,29 +97,32 @@ function writeRepair(writer: ByteWriter, message: RepairMessage): void {
 /** A time of sending must not become later. */
 const microseconds = (ms: number) => Math.floor(ms * 1000)
 
-function writeBeaten(writer: ByteWriter, { boot, sentMs, version, follows, refuses }: Beaten): void {
+function writeHeartbeatAck(writer: ByteWriter, { boot, sentMs, version, followedTerms, refuses }: HeartbeatAck): void {
   writer.varint(boot)
   writer.varint(microseconds(sentMs))
   writer.varint(version)
   writer.u8(refuses ? 1 : 0)
-  writer.varint(follows === undefined ? 0 : follows.size + 1)
-  for (const [partition, term] of follows ?? []) {
+  writer.varint(followedTerms === undefined ? 0 : followedTerms.size + 1)
+  for (const [partition, term] of followedTerms ?? []) {
     writer.varint(partition)
     writer.varint(term)
   }
 }
 
-function writeBlock(writer: ByteWriter, { boot, number, after, upTo, uncommitted, entries }: Block): void {
+function writeBlock(
+  writer: ByteWriter,
+  { boot, number, committedAfter, committedUpTo, uncommitted, entries }: Block,
+): void {
   writer.varint(boot)
   writer.varint(number)
-  writer.varint(after)
-  writer.varint(upTo)
+  writer.varint(committedAfter)
+  writer.varint(committedUpTo)
   writeNumbers(writer, uncommitted)
   writer.varint(entries.length)
   writer.bytes(entries)
 }
 
-function writeTook(writer: ByteWriter, { boot, number, refused, applied }: Took): void {
+function writeBlockAck(writer: ByteWriter, { boot, number, refused, applied }: BlockAck): void {
   writer.varint(boot)
   writer.varint(number)
   writeNumbers(writer, refused)
@@ -132,51 +135,51 @@ function writeNumbers(writer: ByteWriter, numbers: readonly number[]): void {
 }
 
 function writeAppend(writer: ByteWriter, message: Append): void {
-  const { partition, term, last, before, commit, beforeTerm, toBoot, entries } = message
+  const { partition, term, last, prevIndex, commit, prevTerm, followerBoot, entries } = message
   writer.varint(partition)
   writer.varint(term)
   writer.varint(last)
-  writer.varint(last - before)
+  writer.varint(last - prevIndex)
   writer.varint(last - commit)
-  writer.varint(term - beforeTerm)
-  writer.varint(toBoot)
+  writer.varint(term - prevTerm)
+  writer.varint(followerBoot)
   writeEntries(writer, entries)
 }
 
-function writeAppended(writer: ByteWriter, { partition, term, has, applied }: Appended): void {
+function writeAppendAck(writer: ByteWriter, { partition, term, matchIndex, applied }: AppendAck): void {
   writer.varint(partition)
   writer.varint(term)
-  writer.varint(has)
+  writer.varint(matchIndex)
   writer.varint(applied)
 }
 
-function writeOfPartition(writer: ByteWriter, message: PartitionMessage): void {
+function writePartitionMessage(writer: ByteWriter, message: PartitionMessage): void {
   switch (message.kind) {
     case 'lacks':
-      writer.varint(message.before)
+      writer.varint(message.prevIndex)
       writer.varint(message.applied)
       writeResume(writer, message.resume)
       return
     case 'promised':
       writeId(writer, message.last)
-      writer.u8((message.whole ? 1 : 0) | (message.damaged ? 2 : 0) | (message.kept ? 4 : 0))
+      writer.u8((message.hasIntactLog ? 1 : 0) | (message.damaged ? 2 : 0) | (message.hasSavedRecords ? 4 : 0))
       writer.varint(message.time)
       return
     case 'fetch':
-      writer.varint(message.after)
-      writer.varint(message.afterTerm)
+      writer.varint(message.prevIndex)
+      writer.varint(message.prevTerm)
       return
     case 'fetched':
-      writer.varint(message.after)
+      writer.varint(message.prevIndex)
       writer.varint(message.last)
       writeEntries(writer, message.entries)
       return
     case 'piece':
-      writePiece(writer, message)
+      writeSnapshotChunk(writer, message)
       return
     case 'taken':
       writer.varint(message.snapshot)
-      writer.varint(message.next)
+      writer.varint(message.nextChunk)
   }
 }
 
@@ -187,11 +190,11 @@ export function writeId(writer: ByteWriter, { number, term }: EntryId): void {
 
 function writeResume(writer: ByteWriter, resume: ResumePoint | undefined): void {
   writer.u8(resume === undefined ? 0 : 1)
-  if (resume !== undefined) writePoint(writer, resume)
+  if (resume !== undefined) writeResumePoint(writer, resume)
 }
 
-function writePiece(writer: ByteWriter, piece: Piece): void {
-  const { snapshot, index, from, resume, last, time, end, entries, writes } = piece
+function writeSnapshotChunk(writer: ByteWriter, chunk: SnapshotChunk): void {
+  const { snapshot, index, from, resume, last, time, end, entries, writes } = chunk
   writer.varint(snapshot)
   writer.varint(index)
   writeId(writer, from)
@@ -209,12 +212,12 @@ function writePiece(writer: ByteWriter, piece: Piece): void {
 
 export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
   writer.varint(entries.length)
-  let before = 0
+  let previousTime = 0
   for (const entry of entries) {
     writer.varint(entry.term)
     // Times rise.
-    writer.varint(entry.time - before)
-    before = entry.time
+    writer.varint(entry.time - previousTime)
+    previousTime = entry.time
     writer.varint(writesLength(entry))
     writeWrites(writer, entry)
   }
@@ -236,17 +239,17 @@ export function readStrong(reader: ByteReader): StrongMessage {
   if (kind === 'beat') {
     const boot = reader.varint()
     const sentMs = reader.varint() / 1000
-    return { kind, boot, sentMs, known: reader.varint(), time: reader.varint() }
+    return { kind, boot, sentMs, knownVersion: reader.varint(), time: reader.varint() }
   }
-  if (kind === 'beaten') return readBeaten(reader)
+  if (kind === 'beaten') return readHeartbeatAck(reader)
   if (kind === 'hello') return { kind, boot: reader.varint() }
   if (kind === 'note' || kind === 'noted') {
-    const note = { boot: reader.varint(), round: reader.varint(), timeMs: reader.varint() }
-    return kind === 'note' ? { kind, ...note } : { kind, ...note, version: reader.varint() }
+    const fields = { boot: reader.varint(), round: reader.varint(), timeMs: reader.varint() }
+    return kind === 'note' ? { kind, ...fields } : { kind, ...fields, version: reader.varint() }
   }
   if (kind === 'rangeRequest')
     return { kind, id: reader.varint(), range: readRange(reader), partitions: readNumbers(reader) }
-  if (kind === 'rangeAnswer') return readRangeAnswer(reader)
+  if (kind === 'rangeAnswer') return readRangeResponse(reader)
   if (kind === 'repairing') return { kind, partitions: readNumbers(reader) }
   if (kind === 'positionsRequest') return { kind }
   if (kind === 'positions') return { kind, applied: readNumbers(reader) }
@@ -256,27 +259,36 @@ export function readStrong(reader: ByteReader): StrongMessage {
     case 'append':
       return readAppend(reader, partition, term)
     case 'appended':
-      return { kind, partition, term, has: reader.varint(), applied: reader.varint() }
+      return { kind, partition, term, matchIndex: reader.varint(), applied: reader.varint() }
     case 'lacks':
-      return { kind, partition, term, before: reader.varint(), applied: reader.varint(), resume: readResume(reader) }
+      return { kind, partition, term, prevIndex: reader.varint(), applied: reader.varint(), resume: readResume(reader) }
     case 'promised': {
       const last = readId(reader)
       const flags = reader.u8()
       const time = reader.varint()
-      const has = (flag: number): boolean => (flags & flag) !== 0
-      return { kind, partition, term, last, whole: has(1), damaged: has(2), kept: has(4), time }
+      const hasFlag = (flag: number): boolean => (flags & flag) !== 0
+      return {
+        kind,
+        partition,
+        term,
+        last,
+        hasIntactLog: hasFlag(1),
+        damaged: hasFlag(2),
+        hasSavedRecords: hasFlag(4),
+        time,
+      }
     }
     case 'fetch':
-      return { kind, partition, term, after: reader.varint(), afterTerm: reader.varint() }
+      return { kind, partition, term, prevIndex: reader.varint(), prevTerm: reader.varint() }
     case 'fetched': {
-      const after = reader.varint()
+      const prevIndex = reader.varint()
       const last = reader.varint()
-      return { kind, partition, term, after, last, entries: readEntries(reader) }
+      return { kind, partition, term, prevIndex, last, entries: readEntries(reader) }
     }
     case 'piece':
-      return readPiece(reader, partition, term)
+      return readSnapshotChunk(reader, partition, term)
     case 'taken':
-      return { kind, partition, term, snapshot: reader.varint(), next: reader.varint() }
+      return { kind, partition, term, snapshot: reader.varint(), nextChunk: reader.varint() }
     case 'ask':
     case 'keep':
     case 'release':
@@ -284,11 +296,11 @@ export function readStrong(reader: ByteReader): StrongMessage {
   }
 }
 
-function readRangeAnswer(reader: ByteReader): RangeAnswer {
+function readRangeResponse(reader: ByteReader): RangeResponse {
   const header = { id: reader.varint(), range: readRange(reader), readBytes: reader.varint() }
   const copies = Array.from({ length: readCount(reader) }, () => ({
     partition: reader.varint(),
-    promised: reader.varint(),
+    promisedTerm: reader.varint(),
     isIntact: reader.u8() === 1,
     applied: reader.varint(),
     newest: readId(reader),
@@ -300,11 +312,11 @@ function readRangeAnswer(reader: ByteReader): RangeAnswer {
 function readBlock(reader: ByteReader): Block {
   const boot = reader.varint()
   const number = reader.varint()
-  const after = reader.varint()
-  const upTo = reader.varint()
+  const committedAfter = reader.varint()
+  const committedUpTo = reader.varint()
   const uncommitted = readNumbers(reader)
   const entries = reader.bytes(reader.varint())
-  return { kind: 'block', boot, number, after, upTo, uncommitted, entries }
+  return { kind: 'block', boot, number, committedAfter, committedUpTo, uncommitted, entries }
 }
 
 function readCount(reader: ByteReader): number {
@@ -321,16 +333,26 @@ function readNumbers(reader: ByteReader): number[] {
 
 function readAppend(reader: ByteReader, partition: number, term: number): Append {
   const last = reader.varint()
-  const before = last - reader.varint()
+  const prevIndex = last - reader.varint()
   const commit = last - reader.varint()
-  const beforeTerm = term - reader.varint()
-  const toBoot = reader.varint()
-  if (before < 0 || commit < 0 || beforeTerm < 0)
+  const prevTerm = term - reader.varint()
+  const followerBoot = reader.varint()
+  if (prevIndex < 0 || commit < 0 || prevTerm < 0)
     throw new MalformedFrameError(reader.position, 'a difference that is greater than its number')
-  return { kind: 'append', partition, term, before, beforeTerm, commit, last, toBoot, entries: readEntries(reader) }
+  return {
+    kind: 'append',
+    partition,
+    term,
+    prevIndex,
+    prevTerm,
+    commit,
+    last,
+    followerBoot,
+    entries: readEntries(reader),
+  }
 }
 
-function readPiece(reader: ByteReader, partition: number, term: number): Piece {
+function readSnapshotChunk(reader: ByteReader, partition: number, term: number): SnapshotChunk {
   const snapshot = reader.varint()
   const index = reader.varint()
   const from = readId(reader)
@@ -343,7 +365,7 @@ function readPiece(reader: ByteReader, partition: number, term: number): Piece {
   return { kind: 'piece', partition, term, snapshot, index, from, resume, last, time, end, entries, writes }
 }
 
-const readResume = (reader: ByteReader) => (reader.u8() === 0 ? undefined : readPoint(reader))
+const readResume = (reader: ByteReader) => (reader.u8() === 0 ? undefined : readResumePoint(reader))
 
 export const readId = (reader: ByteReader): EntryId => ({ number: reader.varint(), term: reader.varint() })
 
@@ -359,15 +381,15 @@ export function readEntries(reader: ByteReader): Entry[] {
   return entries
 }
 
-function readBeaten(reader: ByteReader): Beaten {
+function readHeartbeatAck(reader: ByteReader): HeartbeatAck {
   const boot = reader.varint()
   const sentMs = reader.varint() / 1000
   const version = reader.varint()
   const refuses = reader.u8() === 1
   const size = reader.varint()
-  const answer = { kind: 'beaten', boot, sentMs, version, refuses } as const
-  if (size === 0) return { ...answer, follows: undefined }
-  const follows = new Map<number, number>()
-  for (let count = size - 1; count > 0; count--) follows.set(reader.varint(), reader.varint())
-  return { ...answer, follows }
+  const ack = { kind: 'beaten', boot, sentMs, version, refuses } as const
+  if (size === 0) return { ...ack, followedTerms: undefined }
+  const followedTerms = new Map<number, number>()
+  for (let count = size - 1; count > 0; count--) followedTerms.set(reader.varint(), reader.varint())
+  return { ...ack, followedTerms }
 }

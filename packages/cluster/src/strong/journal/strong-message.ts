@@ -3,81 +3,81 @@ import type { KeyRange } from './key-ranges.js'
 import type { ResumePoint } from './resume-point.js'
 
 /** A message about one partition, in a term that names the leader. */
-interface OfPartition {
+interface PartitionHeader {
   readonly partition: number
   readonly term: number
 }
 
 /** An appointed leader asks for a promise: to follow no leader of a lower term. */
-export interface Ask extends OfPartition {
+export interface Prepare extends PartitionHeader {
   readonly kind: 'ask'
 }
 
-export interface Promised extends OfPartition {
+export interface PrepareAck extends PartitionHeader {
   readonly kind: 'promised'
   /** The last entry of its journal. */
   readonly last: EntryId
   /** False: the machine went down, and may have lost entries that it had acknowledged. */
-  readonly whole: boolean
+  readonly hasIntactLog: boolean
   /** Its records cannot be used. Unless it is whole, parts of its journal may be lost too: any other one is better. */
   readonly damaged: boolean
   /** Its journal is damaged, and it has saved its records, so they may be replaced. Since protocol 9. */
-  readonly kept: boolean
+  readonly hasSavedRecords: boolean
   /** No leader before has used a later one in an answer, as far as this owner's leases allowed. */
   readonly time: number
 }
 
-/** The new leader asks an owner with a damaged journal to save its records. `Promised` answers it. Since protocol 9. */
-export interface Keep extends OfPartition {
+/** The new leader asks an owner with a damaged journal to save its records. `PrepareAck` answers it. Since protocol 9. */
+export interface SaveRecords extends PartitionHeader {
   readonly kind: 'keep'
 }
 
-/** The new leader asks the owner with the best journal for the entries after `after`. */
-export interface Fetch extends OfPartition {
+/** The new leader asks the owner with the best journal for the entries after `committedAfter`. */
+export interface FetchEntries extends PartitionHeader {
   readonly kind: 'fetch'
-  readonly after: number
-  readonly afterTerm: number
+  readonly prevIndex: number
+  readonly prevTerm: number
 }
 
-export interface Fetched extends OfPartition {
+export interface FetchEntriesResponse extends PartitionHeader {
   readonly kind: 'fetched'
-  readonly after: number
+  readonly prevIndex: number
   readonly entries: readonly Entry[]
-  /** The end of the journal. 0: it does not have the entries after `after` any more. */
+  /** The end of the journal. 0: it does not have the entries after `committedAfter` any more. */
   readonly last: number
 }
 
 /** Entries for an owner. Without any, it tells the commit number. */
-export interface Append extends OfPartition {
+export interface Append extends PartitionHeader {
   readonly kind: 'append'
   /** The entry before the first one here: an owner that does not have it cannot take them. */
-  readonly before: number
-  readonly beforeTerm: number
+  readonly prevIndex: number
+  readonly prevTerm: number
   readonly entries: readonly Entry[]
   readonly commit: number
   /** The leader's last entry, and the boot of the owner that the leader knew then. */
   readonly last: number
-  readonly toBoot: number
+  readonly followerBoot: number
 }
 
-/** The owner has the leader's entries up to `has`, and has applied those up to `applied`. */
-export interface Appended extends OfPartition {
+/** The owner has the leader's entries up to `matchIndex`, and has applied those up to `applied`. */
+export interface AppendAck extends PartitionHeader {
   readonly kind: 'appended'
-  readonly has: number
+  readonly matchIndex: number
   readonly applied: number
 }
 
-/** The owner lacks the entry `before`. It has everything up to `applied`. */
-export interface Lacks extends OfPartition {
+/** The owner lacks the entry `prevIndex`. It has everything up to `applied`. */
+export interface AppendReject extends PartitionHeader {
   readonly kind: 'lacks'
-  readonly before: number
+  readonly prevIndex: number
   readonly applied: number
   /** What it has of an unfinished snapshot. */
   readonly resume?: ResumePoint | undefined
 }
 
 /** A part of a snapshot: some records of the partition. */
-export interface Piece extends OfPartition {
+export interface SnapshotChunk extends PartitionHeader {
   readonly kind: 'piece'
   /** Identifies the snapshot. */
   readonly snapshot: number
@@ -97,43 +97,43 @@ export interface Piece extends OfPartition {
   readonly time: number
 }
 
-/** The owner has taken the pieces before `next`. */
-export interface Taken extends OfPartition {
+/** The owner has taken the pieces before `nextChunk`. */
+export interface ChunkAck extends PartitionHeader {
   readonly kind: 'taken'
   readonly snapshot: number
-  readonly next: number
+  readonly nextChunk: number
 }
 
 /** The leader has stopped for good in this term, and needs no lease any more. */
-export interface Release extends OfPartition {
+export interface LeaseRelease extends PartitionHeader {
   readonly kind: 'release'
 }
 
-/** Sent for all partitions that two nodes share. `known`: the last version of the list of promises. */
-export interface Beat {
+/** Sent for all partitions that two nodes share. `knownVersion`: the last version of the list of promises. */
+export interface Heartbeat {
   readonly kind: 'beat'
   /** The process that asks. Another one has another clock. */
   readonly boot: number
   readonly sentMs: number
-  readonly known: number
+  readonly knownVersion: number
   /** The hybrid time at the leader. */
   readonly time: number
 }
 
 /** Grants leases on the partitions where this node follows the leader. */
-export interface Beaten {
+export interface HeartbeatAck {
   readonly kind: 'beaten'
   readonly boot: number
   readonly sentMs: number
   readonly version: number
   /** The partitions and their terms. Absent if the leader knows this version. */
-  readonly follows: ReadonlyMap<number, number> | undefined
+  readonly followedTerms: ReadonlyMap<number, number> | undefined
   /** The disk of this node refuses writes, so it should not lead. */
   readonly refuses: boolean
 }
 
 /** "I may have forgotten entries, or my records are damaged: ask me again what I have." */
-export interface Hello {
+export interface ResyncRequest {
   readonly kind: 'hello'
   readonly boot: number
 }
@@ -144,16 +144,16 @@ export interface Block {
   /** Of the leader, which numbers its blocks for this follower from 1 after each start. */
   readonly boot: number
   readonly number: number
-  /** The entries of the blocks after `after`, up to `upTo`, are committed, but for those of the partitions `uncommitted`. */
-  readonly after: number
-  readonly upTo: number
+  /** The entries of the blocks after `committedAfter`, up to `committedUpTo`, are committed, but for those of the partitions `uncommitted`. */
+  readonly committedAfter: number
+  readonly committedUpTo: number
   readonly uncommitted: readonly number[]
   /** See block-format.ts. Each follows an entry of its own term. The receiver may change them. */
   readonly entries: Uint8Array
 }
 
 /** The follower has the entries of a block, but for those of the partitions `refused`. */
-export interface Took {
+export interface BlockAck {
   readonly kind: 'took'
   readonly boot: number
   readonly number: number
@@ -163,15 +163,15 @@ export interface Took {
 }
 
 /** Asks a follower to note a time, so that the leader can close it for readers of the history. Since protocol 6. */
-export interface Note {
+export interface TimeFloor {
   readonly kind: 'note'
   readonly boot: number
   readonly round: number
   readonly timeMs: number
 }
 
-/** Each later promise of the follower has this time, or a later one. `version`: see `Beaten`. */
-export interface Noted extends Omit<Note, 'kind'> {
+/** Each later promise of the follower has this time, or a later one. `version`: see `HeartbeatAck`. */
+export interface TimeFloorAck extends Omit<TimeFloor, 'kind'> {
   readonly kind: 'noted'
   readonly version: number
 }
@@ -184,7 +184,7 @@ export interface RangeRequest {
   readonly partitions: readonly number[]
 }
 
-export interface RangeAnswer {
+export interface RangeResponse {
   readonly kind: 'rangeAnswer'
   readonly id: number
   /** The first part of the requested range. */
@@ -194,10 +194,10 @@ export interface RangeAnswer {
   readonly copies: readonly RangeCopy[]
 }
 
-/** The records of one partition in the range of a `RangeAnswer`. */
+/** The records of one partition in the range of a `RangeResponse`. */
 export interface RangeCopy {
   readonly partition: number
-  readonly promised: number
+  readonly promisedTerm: number
   /** False: these are only the readable records. Some may be missing or old. */
   readonly isIntact: boolean
   /** The records include all entries up to `applied`, and none after `newest`. */
@@ -207,7 +207,7 @@ export interface RangeCopy {
 }
 
 /** The sender has damaged ranges in these partitions, and should not lead them. */
-export interface Repairing {
+export interface RepairNotice {
   readonly kind: 'repairing'
   readonly partitions: readonly number[]
 }
@@ -217,22 +217,31 @@ export interface PositionsRequest {
 }
 
 /** By partition: the last entry that the sender has applied, and synced in its journal. */
-export interface Positions {
+export interface PositionsResponse {
   readonly kind: 'positions'
   readonly applied: readonly number[]
 }
 
-export type RepairMessage = RangeRequest | RangeAnswer | Repairing | PositionsRequest | Positions
+export type RepairMessage = RangeRequest | RangeResponse | RepairNotice | PositionsRequest | PositionsResponse
 export type PartitionMessage =
-  | Ask
-  | Promised
-  | Keep
-  | Fetch
-  | Fetched
+  | Prepare
+  | PrepareAck
+  | SaveRecords
+  | FetchEntries
+  | FetchEntriesResponse
   | Append
-  | Appended
-  | Lacks
-  | Piece
-  | Taken
-  | Release
-export type StrongMessage = PartitionMessage | Beat | Beaten | Hello | Block | Took | Note | Noted | RepairMessage
+  | AppendAck
+  | AppendReject
+  | SnapshotChunk
+  | ChunkAck
+  | LeaseRelease
+export type StrongMessage =
+  | PartitionMessage
+  | Heartbeat
+  | HeartbeatAck
+  | ResyncRequest
+  | Block
+  | BlockAck
+  | TimeFloor
+  | TimeFloorAck
+  | RepairMessage

@@ -40,7 +40,7 @@ test('followers that restart while nobody writes grant leases again', () => {
   const history = new StrongHistory()
   for (const number of [2, 3]) {
     history.start(history.member(number))
-    history.tell(history.member(number))
+    history.syncTopology(history.member(number))
     history.work(150, [1, 2, 3])
   }
   history.read(1)
@@ -50,12 +50,12 @@ test('followers that restart while nobody writes grant leases again', () => {
 
 test('an owner whose machine went down while nobody writes counts again', () => {
   const history = new StrongHistory()
-  history.member(2).storage.isQuick = false
+  history.member(2).storage.syncsImmediately = false
   history.write(1)
   history.work(5, [1, 2, 3])
   history.restartMachine(2, 0)
-  history.tell(history.member(2))
-  history.member(2).storage.isQuick = true
+  history.syncTopology(history.member(2))
+  history.member(2).storage.syncsImmediately = true
   history.work(150, [1, 2, 3])
   history.appoint(2)
   history.work(250, [2, 3])
@@ -67,13 +67,13 @@ test('an owner whose machine went down while nobody writes counts again', () => 
 test('a promise of an earlier process is on disk before it is repeated', () => {
   const history = new StrongHistory()
   const { storage } = history.member(3)
-  storage.isQuick = false
+  storage.syncsImmediately = false
   history.appoint(2)
   history.work(150, [2, 3])
   history.start(history.member(3))
   history.work(150, [2, 3])
   history.restartMachine(3, 0)
-  storage.isQuick = true
+  storage.syncsImmediately = true
   history.write(1)
   history.work(20, [1, 3])
   history.work(200, [2, 3])
@@ -101,10 +101,10 @@ test('an answer to a heartbeat of an earlier process grants no lease', () => {
 test('a leader answers writes while others follow without a pause, though each must be synced', () => {
   const history = new StrongHistory({ rates: [1], durability: 'machine' })
   const { storage } = history.member(1)
-  storage.isQuick = false
+  storage.syncsImmediately = false
   for (let i = 0; i < 10; i++) {
     history.write(1)
-    storage.becomeSynced()
+    storage.completeSync()
     history.turn(1)
   }
   expect(history.answered).toBeGreaterThan(5)
@@ -152,7 +152,7 @@ test('a read does not go to the next leader if that one has a write that came af
   history.read(1)
   history.write(1)
   history.appoint(2)
-  history.tell(history.member(1))
+  history.syncTopology(history.member(1))
   history.work(150, [1, 2, 3])
   expect(history.answered).toBe(2)
 })
@@ -163,19 +163,19 @@ test('a node that reads two new rows soon after its start takes up the last one,
   history.start(leader)
   history.appoint(1)
   history.work(5, [1])
-  history.tell(leader)
+  history.syncTopology(leader)
   history.work(5, [1])
-  for (const owners of [[1], [1, 2]]) history.partition.addRow(1, owners)
-  for (const member of history.members) history.tell(member)
+  for (const owners of [[1], [1, 2]]) history.partition.addConfig(1, owners)
+  for (const member of history.members) history.syncTopology(member)
   history.work(300, [1, 2])
-  expect(history.rows.at(-1)).toMatchObject({ term: 4, settled: true })
+  expect(history.partitionConfigs.at(-1)).toMatchObject({ term: 4, settled: true })
 })
 
 test('a read that gets no lease is answered at its deadline, although nothing else happens', () => {
   const history = new StrongHistory()
   const { node } = history.member(1)
   // It hears that its row is settled.
-  history.tell(history.member(1))
+  history.syncTopology(history.member(1))
   history.work(200, [1, 2, 3])
   history.work(200, [1])
   history.read(1)
@@ -189,9 +189,9 @@ test('an owner that was removed drops what a leader sends that has not heard of 
   const { partition } = history
   const removed = history.member(3)
   partition.learners = [3]
-  history.tell(history.member(1))
+  history.syncTopology(history.member(1))
   partition.learners = []
-  history.tell(removed)
+  history.syncTopology(removed)
   history.write(1)
   history.work(50, [1, 2, 3])
   expect(removed.store.contents(1)).toEqual({})
@@ -204,7 +204,7 @@ test('a follower that lacks many entries gets them without a pause', () => {
   history.work(100, [1, 2])
   expect(history.answered).toBe(20)
   history.work(1500, [1, 2, 3])
-  expect(history.member(1).node.isLevel(1, 3)).toBe(true)
+  expect(history.member(1).node.isCaughtUp(1, 3)).toBe(true)
 })
 
 test('a turn looks only once at each read that waits for a lease', () => {
@@ -212,16 +212,16 @@ test('a turn looks only once at each read that waits for a lease', () => {
   const leader = history.member(1)
   history.work(200, [1])
   for (let i = 0; i < 100; i++) history.read(1)
-  let looks = 0
+  let clockReads = 0
   const { monotonicMs, wallMs } = history.clock(leader)
   leader.node.tick({
     wallMs,
     get monotonicMs() {
-      looks++
+      clockReads++
       return monotonicMs
     },
   })
-  expect(looks).toBeLessThan(200)
+  expect(clockReads).toBeLessThan(200)
   expect(history.partition.waiting).toBe(100)
 })
 
@@ -235,11 +235,11 @@ test('a leader that hears nothing of its successor delays it by one lease', () =
 })
 
 test('the next leader does not wait for ever if it hears late that the one before goes on in another term', () => {
-  const history = new StrongHistory({ secondOwners: [1, 2] })
+  const history = new StrongHistory({ secondReplicas: [1, 2] })
   const [first, second] = history.partitions
   // Member 1 leads it, and always asks for leases.
   history.partition = second!
-  for (const member of history.members) history.tell(member)
+  for (const member of history.members) history.syncTopology(member)
   history.work(200, [1, 2, 3])
   history.partition = first!
   history.appoint(1)
@@ -254,14 +254,14 @@ test('the next leader does not wait for ever if it hears late that the one befor
 })
 
 test('a partition without a majority does not hold back the log of the others', () => {
-  const history = new StrongHistory({ secondOwners: [1], keptBytes: 0, checkpointBytes: 0 })
+  const history = new StrongHistory({ secondReplicas: [1], keptBytes: 0, checkpointBytes: 0 })
   const { storage } = history.member(1)
   const [first, second] = history.partitions
   history.write(1)
   history.work(1, [1])
   const { lsn } = storage
   history.partition = second!
-  history.tell(history.member(1))
+  history.syncTopology(history.member(1))
   history.work(20, [1])
   for (let i = 0; i < 50; i++) {
     history.write(1)
@@ -275,9 +275,9 @@ test('a partition without a majority does not hold back the log of the others', 
 })
 
 test('an owner that refuses the entries of one partition takes those of the next one in the same frame', () => {
-  const history = new StrongHistory({ secondOwners: [1, 2, 3] })
+  const history = new StrongHistory({ secondReplicas: [1, 2, 3] })
   history.partition = history.partitions[1]!
-  for (const member of history.members) history.tell(member)
+  for (const member of history.members) history.syncTopology(member)
   history.work(150, [1, 2, 3])
   // Member 2 misses an entry of the first partition.
   history.partition = history.partitions[0]!
@@ -296,9 +296,9 @@ test('an owner that refuses the entries of one partition takes those of the next
 function withLearner(options: ConstructorParameters<typeof StrongHistory>[0] = {}) {
   const history = new StrongHistory({ rates: [1, 1], owners: [1], ...options })
   history.partition.learners = [2]
-  for (const member of history.members) history.tell(member)
+  for (const member of history.members) history.syncTopology(member)
   const leader = history.member(1)
-  leader.storage.isQuick = false
+  leader.storage.syncsImmediately = false
   return { history, leader, learner: history.member(2) }
 }
 
@@ -308,7 +308,7 @@ test('a learner begins anew if its leader has lost what it had applied', () => {
   history.work(50, [1, 2])
   expect(learner.store.contents(1)).not.toEqual({})
   history.restartMachine(1, 0)
-  leader.storage.isQuick = true
+  leader.storage.syncsImmediately = true
   history.appoint(1)
   history.work(100, [1, 2])
   expect(learner.store.contents(1)).toEqual(leader.store.contents(1))
@@ -321,10 +321,10 @@ test('a learner begins anew if its leader has fewer entries than it has given ba
     history.work(10, [1, 2])
   }
   history.restartMachine(1, 0)
-  leader.storage.isQuick = true
+  leader.storage.syncsImmediately = true
   history.appoint(1)
   history.work(300, [1, 2])
-  expect(leader.node.isLevel(1, 2)).toBe(true)
+  expect(leader.node.isCaughtUp(1, 2)).toBe(true)
   expect(learner.store.contents(1)).toEqual(leader.store.contents(1))
 })
 
@@ -336,12 +336,12 @@ test('an owner acknowledges nothing that it cannot compare', () => {
     learner.store.sync()
   }
   history.restartMachine(1, 0)
-  leader.storage.isQuick = true
+  leader.storage.syncsImmediately = true
   history.appoint(1)
   history.work(10, [1])
   // The learner has other entries of these numbers, but only knows the term of the last one.
   history.appoint(1, [1, 2])
-  history.tell(learner)
+  history.syncTopology(learner)
   history.work(1, [1, 2])
   history.write(1)
   history.work(50, [1, 2])
@@ -367,7 +367,7 @@ test('an owner that follows reads what it has applied, if that is new enough', (
   expect(here(appliedTime + 1)).toBeDefined()
   // The store may have more than the journal knows to be committed.
   history.start(history.member(3))
-  history.tell(history.member(3))
+  history.syncTopology(history.member(3))
   expect(here()).toBeUndefined()
   history.work(100, [1, 2, 3])
   expect(here(appliedTime + 1)).toBeDefined()
@@ -385,7 +385,7 @@ test('a learner that is given up during its snapshot holds up no other one', () 
   history.work(20, [1])
   const learn = (learner: number) => {
     history.partition.learners = [learner]
-    for (const member of history.members) history.tell(member)
+    for (const member of history.members) history.syncTopology(member)
   }
   learn(2)
   history.work(5, [1, 2])
@@ -410,12 +410,12 @@ test('a learner gets a snapshot although the journal does not go back to where i
     history.work(1, [1])
   }
   history.partition.learners = [2]
-  for (const member of history.members) history.tell(member)
+  for (const member of history.members) history.syncTopology(member)
   for (let ms = 0; ms < 500; ms++) {
     history.write(1)
     history.work(1, [1, 2])
   }
-  expect(history.member(1).node.isLevel(1, 2)).toBe(true)
+  expect(history.member(1).node.isCaughtUp(1, 2)).toBe(true)
 })
 
 test('an owner knows how old the records of a snapshot are', () => {
@@ -425,7 +425,7 @@ test('an owner knows how old the records of a snapshot are', () => {
     history.work(5, [1, 2])
   }
   history.partition.learners = [3]
-  for (const member of history.members) history.tell(member)
+  for (const member of history.members) history.syncTopology(member)
   const [leader, , learner] = history.members
   const key = history.partition.keyOf('a')
   for (let ms = 0; ms < 100; ms++) {
@@ -447,8 +447,8 @@ test('if the process ends during a turn, the journal has what the store has', ()
     history.work(5, [1, 2])
   }
   const member = history.member(3)
-  history.deliver('append', 1, 3, ({ before, commit }) => before === 1 && commit === 1)
-  history.deliver('append', 1, 3, ({ before, commit }) => before === 2 && commit === 2)
+  history.deliver('append', 1, 3, ({ prevIndex: before, commit }) => before === 1 && commit === 1)
+  history.deliver('append', 1, 3, ({ prevIndex: before, commit }) => before === 2 && commit === 2)
   expect(member.store.contents(1)).toEqual({ a: 'a37' })
   history.start(member)
   const [stored] = member.storage.stored()
@@ -462,7 +462,7 @@ test.each(['after', 'during'])('a learner that is no longer needed %s its snapsh
   history.work(20, [1])
   const learn = (...learners: number[]) => {
     history.partition.learners = learners
-    for (const member of history.members) history.tell(member)
+    for (const member of history.members) history.syncTopology(member)
   }
   learn(2)
   const { node, store } = history.member(2)
@@ -479,8 +479,8 @@ test('a node keeps the records that it has given away while it gathers erasers, 
   const { node, store } = history.member(2)
   const learn = (...learners: number[]) => {
     history.partition.learners = learners
-    for (const member of history.members) history.tell(member)
-    node.gatherErasers(true)
+    for (const member of history.members) history.syncTopology(member)
+    node.batchRangeDeleters(true)
     history.work(300, [1, 2])
   }
   history.write(1)
@@ -575,10 +575,10 @@ test('a leader whose disk refuses what is committed goes on with reads, and says
   expect(first!.node.refusals.refuses(1)).toBe(true)
   history.appoint(2)
   history.work(300, [1, 2, 3])
-  expect([1, 3].map((member) => second!.node.isLevel(1, member))).toEqual([false, true])
+  expect([1, 3].map((member) => second!.node.isCaughtUp(1, member))).toEqual([false, true])
   Reflect.deleteProperty(first!.store, 'apply')
   history.work(6000, [1, 2, 3])
-  expect(second!.node.isLevel(1, 1)).toBe(true)
+  expect(second!.node.isCaughtUp(1, 1)).toBe(true)
 })
 
 test('while a full disk keeps a leader from finishing recovery, the time of the partition does not run ahead', () => {
@@ -664,7 +664,7 @@ describe('what has expired at a leader stays so at the next one', () => {
     expect(readAt(first)).toBeUndefined()
     if (hasRestarted) history.start(first)
     history.appoint(2)
-    history.tell(first)
+    history.syncTopology(first)
     history.work(300, [1, 2])
     expect(readAt(second)).toBeUndefined()
   })
@@ -675,7 +675,7 @@ test.each<[string, (history: StrongHistory) => readonly number[]]>([
     'the leader hands over',
     (history) => {
       history.appoint(2)
-      history.tell(history.member(1))
+      history.syncTopology(history.member(1))
       return [1, 2, 3]
     },
   ],
@@ -728,7 +728,7 @@ test.each([1, 2])('a damaged follower with journal version %i heals although nob
   if (version === 2) second.node.raiseVersion()
   history.write(1)
   history.work(200, [1, 2, 3])
-  second.store.rot(0)
+  second.store.corrupt(0)
   second.store.scrub()
   history.work(2, [2])
   expect(second.node.damagedPartitions).toBe(1)
@@ -747,8 +747,8 @@ test.each(['none', 'process', 'machine'])(
     // Member 2 acknowledges a write that it does not keep, as if it went back to an old copy of its disk.
     history.write(1)
     history.turn(1)
-    const has = first.node.status(1)!.applied + 1
-    first.node.receive(2, [{ kind: 'appended', partition: 1, term: 1, has, applied: 0 }], history.clock(first))
+    const matchIndex = first.node.status(1)!.applied + 1
+    first.node.receive(2, [{ kind: 'appended', partition: 1, term: 1, matchIndex, applied: 0 }], history.clock(first))
     history.turn(1)
     expect(first.store.contents(1).a).toBeDefined()
     for (const { store } of history.members) store.onApply = () => {}
@@ -756,7 +756,7 @@ test.each(['none', 'process', 'machine'])(
     if (restart === 'machine') history.restartMachine(1, 1, 1)
     history.appoint(3)
     history.work(300, [2, 3])
-    history.tell(first)
+    history.syncTopology(first)
     history.work(600, [1, 2, 3])
     expect(losses).toEqual(['overwritten'])
     expect(first.store.checkpoints.map((values) => values.has('\x01a'))).toEqual([true])
@@ -774,20 +774,20 @@ test('a partition that moves away while it heals counts as damaged no more', () 
   expect(node.damagedPartitions).toBe(1)
   history.appoint(1, [1, 2, 3])
   history.work(300, [1, 2, 3])
-  for (const member of history.members) history.tell(member)
+  for (const member of history.members) history.syncTopology(member)
   history.work(1000, [1, 2, 3, 4])
   expect(node.damagedPartitions).toBe(0)
 })
 
 test('a loss is reported although the leader that has found it is replaced before its first entry is committed', () => {
   const history = new StrongHistory({ rates: [1, 1] })
-  for (const { storage } of history.members) storage.isQuick = false
+  for (const { storage } of history.members) storage.syncsImmediately = false
   history.write(1)
   history.work(20, [1, 2])
   expect(history.answered).toBe(1)
   for (const member of history.members) {
     history.restartMachine(member.number, 0)
-    member.storage.isQuick = true
+    member.storage.syncsImmediately = true
   }
   history.appoint(1)
   history.work(300, [1, 2], ({ kind }) => kind === 'appended')
@@ -804,12 +804,12 @@ test('of two owners, one that remembers everything is enough to know that nothin
   const { partition } = history
   const losses: number[] = []
   partition.onLoss = (_, leader) => losses.push(leader)
-  history.member(2).storage.isQuick = false
+  history.member(2).storage.syncsImmediately = false
   history.write(1)
   history.work(5, [1, 2])
   expect(history.answered).toBe(1)
   history.restartMachine(2, 0)
-  history.member(2).storage.isQuick = true
+  history.member(2).storage.syncsImmediately = true
   history.appoint(2)
   history.work(250, [1, 2])
   history.write(2)
@@ -822,7 +822,7 @@ test('a new leader of two owners takes over a write that the other one had not p
   const history = new StrongHistory({ rates: [1, 1] })
   history.write(1)
   history.appoint(2)
-  history.tell(history.member(1))
+  history.syncTopology(history.member(1))
   history.work(250, [1, 2])
   expect(history.answered).toBe(1)
 })
@@ -865,7 +865,7 @@ test('after a hand-over, the old leader answers its last write without waiting f
   const answered = history.answered
   history.write(1)
   history.appoint(2)
-  for (const member of history.members) history.tell(member)
+  for (const member of history.members) history.syncTopology(member)
   history.work(50, [1, 2, 3])
   expect(history.answered).toBe(answered + 1)
 })
@@ -889,7 +889,7 @@ test('a snapshot is not given up while the pass over the store has not filled a 
   for (let i = 0; i < 300; i++) history.operate(history.member(1), `key${i}`, true)
   history.work(20, [1])
   history.partition.learners = [2]
-  for (const member of history.members) history.tell(member)
+  for (const member of history.members) history.syncTopology(member)
   history.work(500, [1, 2])
   expect(history.member(2).node.status(1)).toMatchObject({ applied: 301, partial: false })
 })
@@ -899,7 +899,7 @@ test('an owner with half a snapshot takes the entries of the next leader', () =>
   for (let i = 0; i < 20; i++) history.write(1)
   history.work(20, [1, 2])
   history.partition.learners = [3]
-  for (const member of history.members) history.tell(member)
+  for (const member of history.members) history.syncTopology(member)
   history.work(30, [1, 2, 3], ({ kind }) => kind === 'taken')
   expect(history.member(3).node.status(1)).toMatchObject({ partial: true })
   history.appoint(2, [1, 2, 3])

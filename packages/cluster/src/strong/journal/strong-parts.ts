@@ -2,10 +2,10 @@ import type { Catalog } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { PaceConfig } from '../../rebalance/planned-pace.js'
-import type { JournalStorage, KeepResult, StrongStore } from './journal-storage.js'
+import type { JournalStorage, SaveResult, StrongStore } from './journal-storage.js'
 import type { LeaseConfig, Leases } from './leases.js'
-import type { Owner } from './owner.js'
 import type { PartitionTable } from './partition-table.js'
+import type { Replica } from './replica.js'
 import type { PartitionMessage, StrongMessage } from './strong-message.js'
 
 export interface StrongConfig extends LeaseConfig, PaceConfig {
@@ -16,7 +16,7 @@ export interface StrongConfig extends LeaseConfig, PaceConfig {
   /** After this time without an answer, a message is sent again. Longer than an answer usually takes. */
   readonly retryMs: number
   /** The same for a piece of a snapshot, which is long and may wait behind others. */
-  readonly pieceRetryMs: number
+  readonly chunkRetryMs: number
   /** Entries in one message: about so many bytes. Not much more is under way to a node that is behind. */
   readonly messageBytes: number
   /** So much of the log is kept for owners that are behind. Older entries go to the `Backlog`. */
@@ -34,12 +34,12 @@ export interface StrongConfig extends LeaseConfig, PaceConfig {
  * - `elsewhere`: it has not run, and never will: it may be passed on to the leader.
  * - `uncertain`: it may have run, or may still run.
  */
-export type StrongAnswer = 'ok' | 'elsewhere' | 'uncertain'
+export type CommitOutcome = 'ok' | 'elsewhere' | 'uncertain'
 
 export interface StrongSink {
   send(to: MemberNumber, messages: readonly StrongMessage[]): void
   /** The reply to the command with this id may go out, or not. */
-  answer(id: number, answer: StrongAnswer): void
+  answer(id: number, answer: CommitOutcome): void
   /** The topology should note that the row of this term is settled. Repeated until it has. */
   settled(partition: number, term: number): void
   /** The leader of this term lacks records that `better` has: the topology should name that one. Repeated. */
@@ -56,7 +56,7 @@ export interface StrongSink {
   /** The store has met damage. `willHeal`: other nodes own all of its partitions too. */
   damaged(where: string, willHeal: boolean): void
   /** The node has saved records that may be the last copy of acknowledged writes, or has failed to. */
-  kept?(result: KeepResult): void
+  recordsSaved?(result: SaveResult): void
   /** All partitions that were damaged are whole again. */
   healed(): void
   /** Entries that a replica lacks are no longer kept, so it will need snapshots. */
@@ -64,7 +64,7 @@ export interface StrongSink {
 }
 
 /** What topology and membership say of the other replicas. */
-export interface Replicas {
+export interface ReplicaMembership {
   readonly isDead: (member: MemberNumber) => boolean
   /** See `isGivenUp`. */
   readonly isGivenUp: (member: MemberNumber) => boolean
@@ -77,7 +77,7 @@ export const defaultStrongConfig: StrongConfig = {
   leaseMs: 500,
   clockDrift: 0.1,
   retryMs: 50,
-  pieceRetryMs: 1000,
+  chunkRetryMs: 1000,
   messageBytes: 1 << 20,
   keptBytes: 64 << 20,
   checkpointBytes: 64 << 20,
@@ -96,7 +96,7 @@ export function journalSizesFor(diskBytes: number): Pick<StrongConfig, 'keptByte
 }
 
 /** What the parts of a `StrongNode` share. */
-export interface StrongParts {
+export interface StrongDeps {
   readonly self: MemberNumber
   /** Higher at each start of the node. */
   readonly boot: number
@@ -108,15 +108,15 @@ export interface StrongParts {
   readonly table: PartitionTable
   /** The member has lost its data for good, and never answers again. */
   readonly isGone: (member: MemberNumber) => boolean
-  readonly replicas: Replicas
+  readonly membership: ReplicaMembership
   /** The time of the present input. */
   now: Now
   /** Of the topology. */
   catalog?: Catalog | undefined
-  /** See `judgingMs`. */
-  judgedMs: number
+  /** See `advanceExpiryClock`. */
+  expiryClockMs: number
   /** `lsn`: what the message says must be on disk before it leaves, besides the promise. */
-  send(owner: Owner, to: MemberNumber, message: PartitionMessage, lsn?: number): void
+  send(replica: Replica, to: MemberNumber, message: PartitionMessage, lsn?: number): void
   /** For a message about many partitions. Its `lsn` must cover their promises. */
   sendToNode(to: MemberNumber, message: StrongMessage, lsn?: number): void
 }
@@ -125,7 +125,7 @@ export interface StrongParts {
  * The time by which a command judges what has expired, if the clock says `wallMs`. The clock may be put back, but what has
  * expired stays so. The next leader hears of this time from heartbeats, and from promises.
  */
-export function judgingMs(parts: StrongParts, wallMs: number): number {
-  parts.judgedMs = Math.max(parts.judgedMs, wallMs)
-  return parts.judgedMs
+export function advanceExpiryClock(deps: StrongDeps, wallMs: number): number {
+  deps.expiryClockMs = Math.max(deps.expiryClockMs, wallMs)
+  return deps.expiryClockMs
 }

@@ -20,7 +20,7 @@ test.each(Object.entries(histories))('an exact history finds that %s, and only t
 })
 
 test('a damaged owner also heals if its leader sends all entries in place of a snapshot, as those of protocol 6 may', async () => {
-  const modules = await withStrongBug({ file: 'leading.js', text: ' || resumes', instead: '' })
+  const modules = await withStrongBug({ file: 'leader-role.js', text: ' || resumes', instead: '' })
   for (const run of Object.values(healingHistories)) expect(() => run(modules)).not.toThrow()
 })
 

@@ -26,13 +26,13 @@ export interface Lock {
 }
 
 /** An attempt that takes long, and the partitions where it has locks. */
-export interface WorkingAttempt {
+export interface AttemptKeepalive {
   readonly id: AttemptId
   readonly partitions: readonly number[]
 }
 
 /** Keys of another partition, for the commands at the home. */
-export interface LentKeys {
+export interface FetchedKeys {
   readonly partition: number
   readonly keys: readonly LockedKey[]
   /** The records of those that are read, as a list of writes. Others do not exist. */
@@ -40,13 +40,13 @@ export interface LentKeys {
 }
 
 /** The writes that an attempt has made for another partition: a list of writes. */
-export interface PartWrites {
+export interface PartitionWrites {
   readonly partition: number
   readonly writes: Uint8Array
 }
 
 /** What a leader does for a transaction, as one command. */
-export type Step =
+export type TransactionStep =
   | {
       readonly kind: 'lock'
       readonly id: AttemptId
@@ -64,10 +64,10 @@ export type Step =
       readonly limitMs: number
       readonly waits: boolean
       /** The result may be `wants many`. */
-      readonly takesMany?: boolean
+      readonly allowsManyMissing?: boolean
       /** Empty: none. */
       readonly token: Uint8Array
-      readonly lent: readonly LentKeys[]
+      readonly fetched: readonly FetchedKeys[]
       /** As the server encodes it. */
       readonly command: Uint8Array
       /** With history: the latest time of the locks. */
@@ -96,9 +96,9 @@ export type Step =
       readonly id: AttemptId
       readonly limitMs: number
       readonly token: Uint8Array
-      /** See `CommandView.buckets`. With others at the home, the result is `busy`. */
-      readonly buckets: number
-      readonly parts: readonly PartWrites[]
+      /** See `CommandView.bucketsChecksum`. With others at the home, the result is `busy`. */
+      readonly bucketsChecksum: number
+      readonly partitionWrites: readonly PartitionWrites[]
       readonly reply: Uint8Array
       readonly after?: number | undefined
     }
@@ -115,7 +115,7 @@ const earlyMark = 1 << 16
  * - `over`: the attempt has been given up. Nothing was done, and never will be. The rest is the time of the partition.
  * - `too long`: nothing was done, because what is read or written fits into no message.
  * - `wants`: nothing was done, because the command needs a record of another partition. The rest is its key.
- * - `wants many`: the same with `writeWanted`.
+ * - `wants many`: the same with `writeMissingRecords`.
  */
 const results = ['done', 'busy', 'over', 'too long', 'wants', 'wants many'] as const
 export type StepResult = (typeof results)[number]
@@ -141,7 +141,7 @@ function readKeys(reader: ByteReader): LockedKey[] {
   return keys
 }
 
-function readOtherKeys(reader: ByteReader): Uint8Array[] {
+function readRemainingKeys(reader: ByteReader): Uint8Array[] {
   const keys: Uint8Array[] = []
   while (reader.remaining > 0) keys.push(reader.shortBytes())
   return keys
@@ -154,7 +154,7 @@ export const attemptId = (member: number, number: number): AttemptId =>
   })
 
 /** `forgotten`: outcomes that the partition removes in the same entry. The step `forget` does nothing else. */
-export const writeStep = (step: Step, forgotten: readonly AttemptId[] = []): Uint8Array =>
+export const writeStep = (step: TransactionStep, forgotten: readonly AttemptId[] = []): Uint8Array =>
   written((writer) => {
     writer.varint(forgotten.length)
     for (const id of forgotten) writer.shortBytes(id)
@@ -167,7 +167,7 @@ export const writeStep = (step: Step, forgotten: readonly AttemptId[] = []): Uin
     writeFields(writer, step)
   })
 
-function writeFields(writer: ByteWriter, step: Step): void {
+function writeFields(writer: ByteWriter, step: TransactionStep): void {
   if (step.kind === 'read') writeKeys(writer, step.keys)
   else if (step.kind === 'unlock' || step.kind === 'stage') writer.bytes(step.writes)
   else if (step.kind === 'ask') writer.varint(step.partition)
@@ -182,13 +182,13 @@ function writeFields(writer: ByteWriter, step: Step): void {
   } else if (step.kind === 'commit') {
     writer.shortBytes(step.token)
     writer.longBytes(step.reply)
-    writer.u32(step.buckets)
-    appendParts(writer, step.parts)
+    writer.u32(step.bucketsChecksum)
+    appendPartitionWrites(writer, step.partitionWrites)
   } else if (step.kind === 'run') {
-    writer.u8(Number(step.waits) + 2 * Number(step.takesMany === true))
+    writer.u8(Number(step.waits) + 2 * Number(step.allowsManyMissing === true))
     writer.shortBytes(step.token)
-    writer.varint(step.lent.length)
-    for (const { partition, keys, records } of step.lent) {
+    writer.varint(step.fetched.length)
+    for (const { partition, keys, records } of step.fetched) {
       writer.varint(partition)
       writeKeys(writer, keys)
       writer.longBytes(records)
@@ -198,14 +198,17 @@ function writeFields(writer: ByteWriter, step: Step): void {
 }
 
 /** Its bytes may be parts of `bytes`. */
-export function readStep(bytes: Uint8Array): { readonly step: Step; readonly forgotten: readonly AttemptId[] } {
+export function readStep(bytes: Uint8Array): {
+  readonly step: TransactionStep
+  readonly forgotten: readonly AttemptId[]
+} {
   const reader = readerOf(bytes)
   const forgotten: AttemptId[] = []
   for (let count = reader.varint(); count > 0; count--) forgotten.push(reader.shortBytes())
   return { step: readFields(reader), forgotten }
 }
 
-function readFields(reader: ByteReader): Step {
+function readFields(reader: ByteReader): TransactionStep {
   const first = reader.u8()
   const kind = kinds[first % withTime]
   const time = first >= withTime && { after: reader.varint() }
@@ -215,106 +218,118 @@ function readFields(reader: ByteReader): Step {
   if (kind === undefined) throw new MalformedFrameError(0, 'an unknown step of a transaction')
   const id = reader.shortBytes()
   if (kind === 'unlock') return { kind, id, writes: reader.bytes(reader.remaining), ...time }
-  if (kind === 'fetch') return { kind, id, locked: reader.varint(), keys: readOtherKeys(reader) }
+  if (kind === 'fetch') return { kind, id, locked: reader.varint(), keys: readRemainingKeys(reader) }
   if (kind === 'stage') return { kind, id, locked: reader.varint(), writes: reader.bytes(reader.remaining) }
   const limitMs = reader.varint()
   if (kind === 'ask') return { kind, id, limitMs, partition: reader.varint() }
   if (kind === 'commit') {
-    const [token, reply, buckets] = [reader.shortBytes(), reader.longBytes(), reader.u32()]
-    return { kind, id, limitMs, token, reply, buckets, parts: readParts(reader.bytes(reader.remaining)), ...time }
+    const [token, reply, bucketsChecksum] = [reader.shortBytes(), reader.longBytes(), reader.u32()]
+    return {
+      kind,
+      id,
+      limitMs,
+      token,
+      reply,
+      bucketsChecksum,
+      partitionWrites: readPartitionWrites(reader.bytes(reader.remaining)),
+      ...time,
+    }
   }
   const flags = reader.u8()
   const waits = (flags & 1) !== 0
   if (kind === 'lock')
     return { kind, id, limitMs, waits, isEarly: flags >= 2, home: reader.varint(), keys: readKeys(reader) }
   const token = reader.shortBytes()
-  const lent: LentKeys[] = []
+  const fetched: FetchedKeys[] = []
   for (let count = reader.varint(); count > 0; count--)
-    lent.push({ partition: reader.varint(), keys: readKeys(reader), records: reader.longBytes() })
+    fetched.push({ partition: reader.varint(), keys: readKeys(reader), records: reader.longBytes() })
   return {
     kind,
     id,
     limitMs,
     waits,
-    takesMany: flags >= 2,
+    allowsManyMissing: flags >= 2,
     token,
-    lent,
+    fetched,
     command: reader.bytes(reader.remaining),
     ...time,
   }
 }
 
-export const writeResult = (result: StepResult, rest?: Uint8Array): Uint8Array =>
+export const writeResult = (result: StepResult, payload?: Uint8Array): Uint8Array =>
   written((writer) => {
     writer.u8(results.indexOf(result))
-    if (rest !== undefined) writer.bytes(rest)
+    if (payload !== undefined) writer.bytes(payload)
   })
 
-export const readResult = (bytes: Uint8Array): { readonly result: StepResult; readonly rest: Uint8Array } => ({
+export const readResult = (bytes: Uint8Array): { readonly result: StepResult; readonly payload: Uint8Array } => ({
   result: results[bytes[0]!]!,
-  rest: bytes.subarray(1),
+  payload: bytes.subarray(1),
 })
 
 /** The result of `run`: writes for other partitions, and the reply of the command. */
-export const writeRan = (parts: Uint8Array, reply: Uint8Array): Uint8Array =>
+export const writeRunResult = (partitionWrites: Uint8Array, reply: Uint8Array): Uint8Array =>
   written((writer) => {
-    writer.longBytes(parts)
+    writer.longBytes(partitionWrites)
     writer.bytes(reply)
   })
 
-export function readRan(bytes: Uint8Array): { readonly parts: Uint8Array; readonly reply: Uint8Array } {
+export function readRunResult(bytes: Uint8Array): { readonly partitionWrites: Uint8Array; readonly reply: Uint8Array } {
   const reader = readerOf(bytes)
-  return { parts: reader.longBytes(), reply: reader.bytes(reader.remaining) }
+  return { partitionWrites: reader.longBytes(), reply: reader.bytes(reader.remaining) }
 }
 
 /** The result of `read`. If two have the same `versions`, the keys have not changed between them. */
-export const writeFound = (versions: readonly number[], records: Uint8Array): Uint8Array =>
+export const writeVersionedRecords = (versions: readonly number[], records: Uint8Array): Uint8Array =>
   written((writer) => {
     writer.u32(8 * versions.length)
     for (const version of versions) writer.u53(version)
     writer.bytes(records)
   })
 
-export function readFound(bytes: Uint8Array): { readonly versions: Uint8Array; readonly records: Uint8Array } {
+export function readVersionedRecords(bytes: Uint8Array): {
+  readonly versions: Uint8Array
+  readonly records: Uint8Array
+} {
   const reader = readerOf(bytes)
   return { versions: reader.longBytes(), records: reader.bytes(reader.remaining) }
 }
 
 /** What a command has missed, and the partition of its largest collection. */
-export interface Wanted {
+export interface MissingRecords {
   readonly bestHome: number
   readonly keys: readonly Uint8Array[]
 }
 
-export const writeWanted = ({ bestHome, keys }: Wanted): Uint8Array =>
+export const writeMissingRecords = ({ bestHome, keys }: MissingRecords): Uint8Array =>
   written((writer) => {
     writer.varint(bestHome)
     for (const key of keys) writer.shortBytes(key)
   })
 
-export function readWanted(bytes: Uint8Array): Wanted {
+export function readMissingRecords(bytes: Uint8Array): MissingRecords {
   const reader = readerOf(bytes)
-  return { bestHome: reader.varint(), keys: readOtherKeys(reader) }
+  return { bestHome: reader.varint(), keys: readRemainingKeys(reader) }
 }
 
 /** The result of `fetch`: the records of the first `count` keys. */
-export const writeFetched = (count: number, records: Uint8Array): Uint8Array =>
+export const writeFetchResult = (count: number, records: Uint8Array): Uint8Array =>
   written((writer) => {
     writer.varint(count)
     writer.bytes(records)
   })
 
-export function readFetched(bytes: Uint8Array): { readonly count: number; readonly records: Uint8Array } {
+export function readFetchResult(bytes: Uint8Array): { readonly count: number; readonly records: Uint8Array } {
   const reader = readerOf(bytes)
   return { count: reader.varint(), records: reader.bytes(reader.remaining) }
 }
 
-export function writeWorking(writer: ByteWriter, { id, partitions }: WorkingAttempt): void {
+export function writeKeepalive(writer: ByteWriter, { id, partitions }: AttemptKeepalive): void {
   writer.shortBytes(id)
   for (const partition of partitions) writer.varint(partition)
 }
 
-export function readWorking(reader: ByteReader): WorkingAttempt {
+export function readKeepalive(reader: ByteReader): AttemptKeepalive {
   const id = reader.shortBytes()
   const partitions: number[] = []
   while (reader.remaining > 0) partitions.push(reader.varint())
@@ -355,18 +370,19 @@ export function lockedKeys(bytes: Uint8Array, start: number, end: number): strin
   return keys
 }
 
-function appendParts(writer: ByteWriter, parts: readonly PartWrites[]): void {
-  for (const { partition, writes } of parts) {
+function appendPartitionWrites(writer: ByteWriter, partitionWrites: readonly PartitionWrites[]): void {
+  for (const { partition, writes } of partitionWrites) {
     writer.varint(partition)
     writer.longBytes(writes)
   }
 }
 
-export const writeParts = (parts: readonly PartWrites[]): Uint8Array => written((writer) => appendParts(writer, parts))
+export const writePartitionWrites = (partitionWrites: readonly PartitionWrites[]): Uint8Array =>
+  written((writer) => appendPartitionWrites(writer, partitionWrites))
 
-export function readParts(bytes: Uint8Array): PartWrites[] {
+export function readPartitionWrites(bytes: Uint8Array): PartitionWrites[] {
   const reader = readerOf(bytes)
-  const parts: PartWrites[] = []
-  while (reader.remaining > 0) parts.push({ partition: reader.varint(), writes: reader.longBytes() })
-  return parts
+  const partitionWrites: PartitionWrites[] = []
+  while (reader.remaining > 0) partitionWrites.push({ partition: reader.varint(), writes: reader.longBytes() })
+  return partitionWrites
 }

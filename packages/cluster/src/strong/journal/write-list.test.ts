@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Owner } from './owner.js'
+import type { Replica } from './replica.js'
 import { WriteCursor, WriteListBuilder } from './write-list.js'
 
 function writesOf(list: Uint8Array): object[] {
@@ -30,9 +30,9 @@ test('the writes of an entry keep their expiry and type in a snapshot, and get t
 
 // Entries that follow each other are applied together. A simulated run must not depend on the runs before it.
 test('where an entry lies does not depend on the entries of other nodes in the process', () => {
-  const owner = { partition: 0, journal: { last: 0 }, commit: 0 } as Owner
+  const replica = { partition: 0, journal: { last: 0 }, commit: 0 } as Replica
   const [one, other] = [new WriteListBuilder(), new WriteListBuilder()]
-  const [first, between, second] = [one, other, one].map((builder) => builder.entry(owner, 1, 1, false))
+  const [first, between, second] = [one, other, one].map((builder) => builder.entry(replica, 1, 1, false))
   expect([second!.number, second!.follows(first!), second!.follows(between!)]).toEqual([1, true, false])
   expect([first!.from, between!.from, second!.bytes === first!.bytes && second!.from === first!.to]).toEqual([
     0,

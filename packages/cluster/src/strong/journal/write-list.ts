@@ -3,7 +3,7 @@ import { ByteWriter } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import { entryHeaderBytes, paddedBytes, sealEntry } from './block-format.js'
 import { type Entry, NumberedEntry, SealedEntry } from './entry.js'
-import type { Owner } from './owner.js'
+import type { Replica } from './replica.js'
 
 /** What `WriteListBuilder.entry` returns to other programs. A leader keeps these fields in its `EntryRing`. */
 interface PlacedEntry extends NumberedEntry {
@@ -101,9 +101,9 @@ export class WriteListBuilder {
   }
 
   /** The next entry of the owner's journal, as an object of its own. */
-  entry({ partition, journal, commit }: Owner, term: number, time: number, hasHidden: boolean): PlacedEntry {
+  entry({ partition, journal, commit }: Replica, term: number, time: number, hasHidden: boolean): PlacedEntry {
     Object.assign(this.sealed, { partition, number: journal.last + 1, term, time })
-    const entry = this.seal(commit, hasHidden).keep()
+    const entry = this.seal(commit, hasHidden).toEntry()
     const follows = (other: NumberedEntry): boolean => entry.bytes === other.bytes && entry.from === other.to
     return Object.assign(entry, { partition, number: journal.last + 1, isCommitted: false, follows })
   }

@@ -19,8 +19,8 @@ import type { Entry } from '../journal/entry.js'
 import type { StrongStore } from '../journal/journal-storage.js'
 import type { StrongNode } from '../journal/strong-node.js'
 import { WriteCursor, WriteListBuilder } from '../journal/write-list.js'
-import { addPartition, hasPartition, noPartitions, type PageAnswer, type PageRequest } from './page-format.js'
-import { extendDeadlines, type PageReplies, type Question } from './page-question.js'
+import { addPartition, hasPartition, noPartitions, type PageRequest, type PageResponse } from './page-format.js'
+import { extendDeadlines, type PageReplies, type QueuedPageRequest } from './queued-page-request.js'
 
 /** So long questions wait for the followers to note the time. Then they get the time of an earlier round. */
 const roundMsMax = 200
@@ -45,13 +45,13 @@ export class HistoryReader {
   readonly #replies: PageReplies
   readonly #list = new WriteListBuilder()
   /** For the next round of notes. */
-  #next: Question[] = []
+  #next: QueuedPageRequest[] = []
   /** Of the round that is under way. */
-  #waiting: Question[] = []
+  #waiting: QueuedPageRequest[] = []
   /** Questions that need a scan, while the store sorts in steps. They do not hold up the next round. */
-  readonly #sorting: Question[] = []
+  readonly #sorting: QueuedPageRequest[] = []
   #roundEndsAtMs = 0
-  #pages: { readonly question: Question; readonly answer: PageAnswer; readonly ticket: number }[] = []
+  #pages: { readonly queued: QueuedPageRequest; readonly response: PageResponse; readonly lsn: number }[] = []
 
   constructor(strong: StrongNode, store: StrongStore, partitions: number, replies: PageReplies) {
     this.#strong = strong
@@ -60,8 +60,8 @@ export class HistoryReader {
     this.#replies = replies
   }
 
-  ask(from: MemberNumber, request: PageRequest, { monotonicMs }: Now): void {
-    this.#next.push({ from, request, askedAtMs: monotonicMs, deadlineMs: monotonicMs + request.remainingMs })
+  enqueue(from: MemberNumber, request: PageRequest, { monotonicMs }: Now): void {
+    this.#next.push({ from, request, receivedAtMs: monotonicMs, deadlineMs: monotonicMs + request.remainingMs })
     this.wakeAtMs = 0
   }
 
@@ -71,77 +71,77 @@ export class HistoryReader {
     this.#waiting = this.#next
     this.#next = []
     this.#roundEndsAtMs = now.monotonicMs + roundMsMax
-    this.#strong.askToNote(now)
+    this.#strong.requestTimeFloor(now)
   }
 
   /** Call it after the `tick` of the `StrongNode`, with the same time. */
   tick(now: Now): void {
     if (this.wakeAtMs === Number.POSITIVE_INFINITY) return
     const { monotonicMs } = now
-    const isOver = this.#strong.closing.isAnswered || monotonicMs >= this.#roundEndsAtMs
+    const isOver = this.#strong.closedTime.isRoundComplete || monotonicMs >= this.#roundEndsAtMs
     // One page in each turn, and the memory for answers is bounded.
     for (const queue of isOver ? [this.#sorting, this.#waiting] : [this.#sorting]) {
-      const question = this.#pages.length === 0 ? queue.shift() : undefined
-      if (question !== undefined && question.deadlineMs > monotonicMs) this.#attempt(question, now)
+      const queued = this.#pages.length === 0 ? queue.shift() : undefined
+      if (queued !== undefined && queued.deadlineMs > monotonicMs) this.#attempt(queued, now)
     }
     this.#pages = this.#pages.filter(
-      ({ question, answer, ticket: lsn }) =>
-        question.deadlineMs > monotonicMs &&
-        !(this.#strong.isSynced(lsn) && this.#replies.answer(question.from, answer)),
+      ({ queued, response, lsn }) =>
+        queued.deadlineMs > monotonicMs &&
+        !(this.#strong.isSynced(lsn) && this.#replies.respond(queued.from, response)),
     )
     const hasWork = this.#sorting.length > 0 || (this.#waiting.length > 0 ? isOver : this.#next.length > 0)
-    const goesOn = this.#pages.length === 0 && hasWork
+    const canContinue = this.#pages.length === 0 && hasWork
     const isIdle = this.#pages.length + this.#waiting.length + this.#next.length + this.#sorting.length === 0
-    this.wakeAtMs = isIdle ? Number.POSITIVE_INFINITY : monotonicMs + (goesOn ? 1 : 10)
+    this.wakeAtMs = isIdle ? Number.POSITIVE_INFINITY : monotonicMs + (canContinue ? 1 : 10)
   }
 
   /** If the store or the log fails, the partitions count as led elsewhere, and the asker tries again. */
-  #attempt(question: Question, now: Now): void {
-    if (storeErrorOf(() => this.#read(question, now)) !== undefined) this.#refuse(question)
+  #attempt(queued: QueuedPageRequest, now: Now): void {
+    if (storeErrorOf(() => this.#read(queued, now)) !== undefined) this.#refuse(queued)
   }
 
-  #refuse(question: Question): void {
-    const { id, partitions } = question.request
-    this.#pages.push({ question, answer: { id, elsewhere: partitions, last: undefined, records: noKey }, ticket: 0 })
+  #refuse(queued: QueuedPageRequest): void {
+    const { id, partitions } = queued.request
+    this.#pages.push({ queued, response: { id, elsewhere: partitions, last: undefined, records: noKey }, lsn: 0 })
   }
 
-  #read(question: Question, { monotonicMs, wallMs }: Now): void {
-    const { id, partitions, range } = question.request
+  #read(queued: QueuedPageRequest, { monotonicMs, wallMs }: Now): void {
+    const { id, partitions, range } = queued.request
     const strong = this.#strong
     const elsewhere = noPartitions(this.#partitions)
     const wanted = noPartitions(this.#partitions)
-    const led: number[] = []
+    const ledPartitions: number[] = []
     let latest = hybridTimeOf(wallMs) - 1
     for (let partition = 0; partition < this.#partitions; partition++) {
       if (!hasPartition(partitions, partition)) continue
       // Without a lease, another leader may have later commits.
-      const leads = strong.leadsSince(partition) !== 0 && strong.holds(partition)
+      const leads = strong.leadsSince(partition) !== 0 && strong.hasLease(partition)
       addPartition(leads ? wanted : elsewhere, partition)
-      if (leads) led.push(partition)
+      if (leads) ledPartitions.push(partition)
       if (leads) latest = Math.max(latest, strong.timeOf(partition))
     }
-    if (led.length === 0 || (this.catalog?.revision ?? 0) < range.history!) {
-      this.#refuse(question)
+    if (ledPartitions.length === 0 || (this.catalog?.revision ?? 0) < range.history!) {
+      this.#refuse(queued)
       return
     }
     const since = this.catalog?.value.history?.since ?? 0
-    const { time, ticket: lsn } = strong.close(led)
+    const { time, lsn } = strong.closeTime(ledPartitions)
     const closed = historyKeyAfter(endOfTime(time))
     const from = range.after.length === 0 ? undefined : endOfHistoryKey(range.after, 0).time
     let cut: Uint8Array | undefined
     this.#list.clear()
     if (from !== undefined && from >= since && since > 0 && from <= time) {
-      const entries = time - from < recentMax ? strong.entriesFrom(led, from, journalBytesMax) : undefined
+      const entries = time - from < recentMax ? strong.entriesFrom(ledPartitions, from, journalBytesMax) : undefined
       if (entries !== undefined) cut = this.#takeFromEntries(entries, range.after, time, range.bytesMax)
       else if (!this.#store.records.prepareScan()) {
-        this.#sorting.push(question)
+        this.#sorting.push(queued)
         extendDeadlines(this.#sorting, this.#replies, monotonicMs)
         return
       } else cut = this.#scan(wanted, range.after, closed, range.bytesMax)
     }
     const history = { since, latest: Math.max(latest, time), isCut: cut !== undefined }
-    const answer = { id, elsewhere, last: cut ?? closed, records: this.#list.take(), history }
-    this.#pages.push({ question, answer, ticket: lsn })
+    const response = { id, elsewhere, last: cut ?? closed, records: this.#list.take(), history }
+    this.#pages.push({ queued, response, lsn })
   }
 
   /** These two fill the list, and return the key at which they have stopped before the closed time. */
@@ -172,15 +172,15 @@ export class HistoryReader {
   }
 
   #scan(wanted: Uint8Array, after: Uint8Array, closed: Uint8Array, bytesMax: number): Uint8Array | undefined {
-    let seen = 0
-    let seenBytes = 0
+    let scanned = 0
+    let scannedBytes = 0
     for (const record of this.#store.records.borrowRange({ gt: after, lte: closed })) {
       const { keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, tag } = record
       if (hasPartition(wanted, this.#store.partitionOf(keyBytes, keyStart, keyEnd)))
         this.#list.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, 0, tag)
-      seenBytes += valueEnd - valueStart
+      scannedBytes += valueEnd - valueStart
       // Most records may be of other leaders.
-      if (this.#list.length >= bytesMax || ++seen >= scannedMax || seenBytes >= 4 * bytesMax)
+      if (this.#list.length >= bytesMax || ++scanned >= scannedMax || scannedBytes >= 4 * bytesMax)
         return Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd)
     }
     return undefined

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { blocksWrites, type OwnerState } from './history-space-policy.js'
+import { blocksWrites, type ReplicaDiskState } from './history-space-policy.js'
 
-const full = (number: number): OwnerState => ({ number, isDiskFull: true, deadForMs: undefined })
-const dead = (number: number, deadForMs: number): OwnerState => ({ number, isDiskFull: false, deadForMs })
+const full = (number: number): ReplicaDiskState => ({ number, isDiskFull: true, deadForMs: undefined })
+const dead = (number: number, deadForMs: number): ReplicaDiskState => ({ number, isDiskFull: false, deadForMs })
 
-test.each<[string, string, OwnerState[], boolean]>([
+test.each<[string, string, ReplicaDiskState[], boolean]>([
   ['it is the only one', '123', [], false],
   ['a second owner is full', '123 145', [full(5)], true],
   ['the other full nodes share no partition with it', '123 245', [full(4), full(5)], false],

@@ -1,7 +1,7 @@
 import { type CatalogHistory, hybridTimeOf, type Timeline, type TimeSpan } from '@caskade/engine'
 import { coversAheadSpan, isAheadOfClock } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
-import { majorityOf } from '../../port/row.js'
+import { majorityOf } from '../../port/partition-config.js'
 
 /* Rules 8 and 9 of docs/engine/history.md: when a timeline begins, and which times are ahead of the clocks. */
 
@@ -27,24 +27,25 @@ const extendMs = 10_000
 
 /**
  * What a process does before it first reads the history: go on in the newest timeline, wait for more reports, or begin one.
- * `owners`: those of each partition.
+ * `replicas`: those of each partition.
  */
 export function timelineStep(
   newest: Timeline | undefined,
   reports: readonly TimeReport[],
-  owners: readonly (readonly MemberNumber[])[],
+  replicas: readonly (readonly MemberNumber[])[],
 ): 'go on' | 'wait' | Omit<Timeline, 'id'> {
   if (reports.some(({ isInTimeline, ownId }) => isInTimeline || ownId === newest?.id)) {
     const from = hybridTimeOf(commonClockMs(reports) + announceMs)
     return newest === undefined ? { from, began: from } : 'go on'
   }
   const reporters = new Set(reports.map(({ member }) => member))
-  if (owners.some((some) => some.filter((owner) => reporters.has(owner)).length < majorityOf(some))) return 'wait'
+  if (replicas.some((members) => members.filter((replica) => reporters.has(replica)).length < majorityOf(members)))
+    return 'wait'
   const began = hybridTimeOf(Math.min(...reports.map(({ startedMs }) => startedMs)))
   const stopped = Math.max(...reports.map(({ found }) => Math.max(0, ...found))) || began
   // The lowest, since a clock that was ahead leaves times in some partitions that no reader has reached.
   return {
-    from: Math.min(stopped, ...owners.map((some, partition) => closedAtMost(partition, some, reports))),
+    from: Math.min(stopped, ...replicas.map((members, partition) => closedAtMost(partition, members, reports))),
     stopped,
     began,
   }
@@ -54,10 +55,10 @@ export function timelineStep(
  * Every time that a reader has got is on two disks of the partition, or on its only one. That also holds if it has got another
  * owner since. An owner that tells nothing may have any time.
  */
-function closedAtMost(partition: number, owners: readonly MemberNumber[], reports: readonly TimeReport[]): number {
-  const times = new Map(owners.map((owner) => [owner, Number.MAX_SAFE_INTEGER]))
+function closedAtMost(partition: number, replicas: readonly MemberNumber[], reports: readonly TimeReport[]): number {
+  const times = new Map(replicas.map((replica) => [replica, Number.MAX_SAFE_INTEGER]))
   for (const { member, found } of reports) if (found[partition]) times.set(member, found[partition])
-  return [...times.values()].sort((a, b) => b - a)[owners.length > 1 ? 1 : 0]!
+  return [...times.values()].sort((a, b) => b - a)[replicas.length > 1 ? 1 : 0]!
 }
 
 /** The median, and of two in the middle the earlier one. */

@@ -8,12 +8,12 @@ import type { StrongNode } from '../journal/strong-node.js'
 import { WriteCursor } from '../journal/write-list.js'
 import { type ListedPage, Listing } from './listing.js'
 import {
-  type PageAnswer,
   type PageRange,
-  readPageAnswer,
+  type PageResponse,
   readPageRequest,
-  writePageAnswer,
+  readPageResponse,
   writePageRequest,
+  writePageResponse,
 } from './page-format.js'
 import { PageReader } from './page-reader.js'
 
@@ -43,15 +43,15 @@ class Cluster {
     const known = this.leaderStates.map((leaderState) => (leaderState.leader === number ? leaderState : undefined))
     const strong = {
       leadsSince: (partition: number) => known[partition]?.since ?? 0,
-      holds: (partition: number) => known[partition] === this.leaderStates[partition],
-      mayLack: () => false,
+      hasLease: (partition: number) => known[partition] === this.leaderStates[partition],
+      mayMissTransaction: () => false,
     } as unknown as StrongNode
     const records = { records: store, partitionOf } as unknown as StrongStore
     const reader = new PageReader(strong, records, partitions, 40, {
       pending: () => false,
-      answer: (_, answer: PageAnswer) => {
-        const sent = throughWire(answer, writePageAnswer, readPageAnswer)
-        this.#messages.push({ from: number, to: 1, deliver: () => this.listing.answered(sent) })
+      respond: (_, response: PageResponse) => {
+        const sent = throughWire(response, writePageResponse, readPageResponse)
+        this.#messages.push({ from: number, to: 1, deliver: () => this.listing.onResponse(sent) })
         return true
       },
     })
@@ -62,7 +62,7 @@ class Cluster {
   #messages: { from: number; to: number; deliver: () => void }[] = []
   readonly listing = new Listing(1, partitions, partitionOf, (leader, request) => {
     const sent = throughWire(request, writePageRequest, readPageRequest)
-    const deliver = () => this.#member(leader).reader.ask(1, sent, this.now)
+    const deliver = () => this.#member(leader).reader.enqueue(1, sent, this.now)
     this.#messages.push({ from: 1, to: leader, deliver })
     return true
   })
@@ -100,7 +100,7 @@ class Cluster {
   }
 
   /** The member hears who leads. */
-  tell(number: number): void {
+  syncTopology(number: number): void {
     const { known } = this.#member(number)
     for (const [partition, leaderState] of this.leaderStates.entries())
       if (known[partition] !== leaderState) known[partition] = undefined
@@ -191,7 +191,7 @@ test('a listing has each key that stays exactly once, and nothing old, while lea
       for (let i = 0; i < 10; i++) cluster.change(keys[random.below(200)]!, random.chance(0.5))
       const isLate = cluster.now.monotonicMs > 30
       if (random.chance(0.4)) cluster.move(random.below(partitions), 1 + random.below(isLate ? 2 : members))
-      if (random.chance(0.2)) cluster.tell(1 + random.below(members))
+      if (random.chance(0.2)) cluster.syncTopology(1 + random.below(members))
       if (random.chance(0.1)) cluster.adopt()
       if (isLate && !cluster.dead.has(3)) cluster.kill(3)
     })

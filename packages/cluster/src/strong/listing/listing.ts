@@ -3,15 +3,15 @@ import type { Now } from '../../port/now.js'
 import { WriteCursor } from '../journal/write-list.js'
 import {
   addPartition,
-  type HistoryFacts,
+  type HistoryPageInfo,
   hasPartition,
   noPartitions,
-  type PageAnswer,
   type PageRange,
   type PageRequest,
+  type PageResponse,
   removePartition,
 } from './page-format.js'
-import { mergeAnswers, type PartitionOf } from './page-merge.js'
+import { mergeResponses, type PartitionOf } from './page-merge.js'
 
 /** The next records of all partitions, in key order. */
 export interface ListedPage {
@@ -20,16 +20,16 @@ export interface ListedPage {
   /** Where the next page begins: pass it as `after`. `undefined`: nothing follows. */
   readonly last: Uint8Array | undefined
   /** Of all leaders together, if it is a page of the history. */
-  readonly history?: HistoryFacts
+  readonly history?: HistoryPageInfo
 }
 
-interface Question {
+interface SentPageRequest {
   readonly leader: MemberNumber
   readonly partitions: Uint8Array
   readonly limit: number
 }
 
-interface Wish {
+interface ListRequest {
   readonly range: PageRange
   /** Present once a leader has been asked for more: the range of that question. */
   refill?: PageRange
@@ -38,9 +38,9 @@ interface Wish {
   readonly listed: (page: ListedPage | undefined) => void
   /** Partitions without an answer. */
   readonly missing: Uint8Array
-  readonly pages: (PageAnswer & { readonly question: Question })[]
+  readonly pages: (PageResponse & { readonly sent: SentPageRequest })[]
   /** Questions without an answer, by id. */
-  readonly asked: Map<number, Question>
+  readonly inFlight: Map<number, SentPageRequest>
   retryAtMs: number
 }
 
@@ -56,34 +56,34 @@ const retryMs = 10
 export class Listing {
   readonly #partitions: number
   readonly #partitionOf: PartitionOf
-  readonly #ask: (leader: MemberNumber, request: PageRequest) => boolean
-  readonly #wishes = new Set<Wish>()
+  readonly #sendRequest: (leader: MemberNumber, request: PageRequest) => boolean
+  readonly #listRequests = new Set<ListRequest>()
   #leaderOf: (partition: number) => MemberNumber = () => 0
   /** Answers to questions of an earlier process have lower ones. */
   #id: number
   #nowMs = 0
 
-  /** `boot`: higher at each start of the node. `ask` returns false if the question cannot be sent now. */
+  /** `boot`: higher at each start of the node. `sendRequest` returns false if the question cannot be sent now. */
   constructor(
     boot: number,
     partitions: number,
     partitionOf: PartitionOf,
-    ask: (leader: MemberNumber, request: PageRequest) => boolean,
+    sendRequest: (leader: MemberNumber, request: PageRequest) => boolean,
   ) {
     this.#id = boot * 2 ** 32
     this.#partitionOf = partitionOf
     this.#partitions = partitions
-    this.#ask = ask
+    this.#sendRequest = sendRequest
   }
 
   /** See `CommandRouter.adopt`. */
   adopt(leaderOf: (partition: number) => MemberNumber): void {
     this.#leaderOf = leaderOf
-    for (const wish of this.#wishes) {
-      wish.retryAtMs = 0
+    for (const listRequest of this.#listRequests) {
+      listRequest.retryAtMs = 0
       // The leader that was asked may be dead.
-      for (const [id, { leader, partitions }] of wish.asked)
-        if (this.#some(partitions, (partition) => leaderOf(partition) !== leader)) wish.asked.delete(id)
+      for (const [id, { leader, partitions }] of listRequest.inFlight)
+        if (this.#some(partitions, (partition) => leaderOf(partition) !== leader)) listRequest.inFlight.delete(id)
     }
   }
 
@@ -94,122 +94,133 @@ export class Listing {
   }
 
   /** `listed` gets the page, or `undefined` if a partition has had no leader until the deadline. */
-  next(range: PageRange, deadlineMs: number, listed: Wish['listed'], { monotonicMs }: Now): void {
+  next(range: PageRange, deadlineMs: number, listed: ListRequest['listed'], { monotonicMs }: Now): void {
     this.#nowMs = monotonicMs
     const missing = noPartitions(this.#partitions)
     for (let partition = 0; partition < this.#partitions; partition++)
       if (range.partitions?.has(partition) !== false) addPartition(missing, partition)
     const timeoutMs = deadlineMs - monotonicMs
-    this.#wishes.add({ range, deadlineMs, timeoutMs, listed, missing, pages: [], asked: new Map(), retryAtMs: 0 })
+    this.#listRequests.add({
+      range,
+      deadlineMs,
+      timeoutMs,
+      listed,
+      missing,
+      pages: [],
+      inFlight: new Map(),
+      retryAtMs: 0,
+    })
   }
 
   /** The leader is still working on this question, so the timeout of its page starts again. */
-  pending(id: number): void {
-    for (const wish of this.#wishes) if (wish.asked.has(id)) wish.deadlineMs = this.#nowMs + wish.timeoutMs
+  onPending(id: number): void {
+    for (const listRequest of this.#listRequests)
+      if (listRequest.inFlight.has(id)) listRequest.deadlineMs = this.#nowMs + listRequest.timeoutMs
   }
 
   disconnected(from: MemberNumber): void {
-    for (const wish of this.#wishes)
-      for (const [id, { leader }] of wish.asked) if (leader === from) wish.asked.delete(id)
+    for (const listRequest of this.#listRequests)
+      for (const [id, { leader }] of listRequest.inFlight) if (leader === from) listRequest.inFlight.delete(id)
   }
 
-  answered(answer: PageAnswer): void {
-    for (const wish of this.#wishes) {
-      const asked = wish.asked.get(answer.id)
-      if (asked === undefined) continue
-      wish.asked.delete(answer.id)
+  onResponse(response: PageResponse): void {
+    for (const listRequest of this.#listRequests) {
+      const sent = listRequest.inFlight.get(response.id)
+      if (sent === undefined) continue
+      listRequest.inFlight.delete(response.id)
       let isUseful = false
       for (let partition = 0; partition < this.#partitions; partition++)
-        if (hasPartition(asked.partitions, partition) && !hasPartition(answer.elsewhere, partition)) {
-          removePartition(wish.missing, partition)
+        if (hasPartition(sent.partitions, partition) && !hasPartition(response.elsewhere, partition)) {
+          removePartition(listRequest.missing, partition)
           isUseful = true
         }
-      if (isUseful) wish.pages.push({ ...answer, question: asked })
-      if (wish.missing.every((bits) => bits === 0)) this.#complete(wish)
-      else wish.retryAtMs = Math.max(wish.retryAtMs, this.#nowMs + retryMs)
+      if (isUseful) listRequest.pages.push({ ...response, sent })
+      if (listRequest.missing.every((bits) => bits === 0)) this.#complete(listRequest)
+      else listRequest.retryAtMs = Math.max(listRequest.retryAtMs, this.#nowMs + retryMs)
       return
     }
   }
 
   tick({ monotonicMs }: Now): void {
     this.#nowMs = monotonicMs
-    for (const wish of this.#wishes) {
-      if (wish.deadlineMs <= monotonicMs) {
-        this.#wishes.delete(wish)
-        wish.listed(undefined)
-      } else if (wish.retryAtMs <= monotonicMs) this.#send(wish)
+    for (const listRequest of this.#listRequests) {
+      if (listRequest.deadlineMs <= monotonicMs) {
+        this.#listRequests.delete(listRequest)
+        listRequest.listed(undefined)
+      } else if (listRequest.retryAtMs <= monotonicMs) this.#send(listRequest)
     }
   }
 
-  #send(wish: Wish): void {
-    const { missing, asked, deadlineMs } = wish
-    const range = wish.refill ?? wish.range
-    wish.retryAtMs = this.#nowMs + retryMs
-    const unasked = missing.slice()
-    for (const { partitions } of asked.values()) for (let i = 0; i < unasked.length; i++) unasked[i]! &= ~partitions[i]!
-    const wanted = new Map<MemberNumber, { readonly partitions: Uint8Array; count: number }>()
+  #send(listRequest: ListRequest): void {
+    const { missing, inFlight, deadlineMs } = listRequest
+    const range = listRequest.refill ?? listRequest.range
+    listRequest.retryAtMs = this.#nowMs + retryMs
+    const unrequested = missing.slice()
+    for (const { partitions } of inFlight.values())
+      for (let i = 0; i < unrequested.length; i++) unrequested[i]! &= ~partitions[i]!
+    const byLeader = new Map<MemberNumber, { readonly partitions: Uint8Array; count: number }>()
     let total = 0
     for (let partition = 0; partition < this.#partitions; partition++) {
-      const leader = hasPartition(unasked, partition) ? this.#leaderOf(partition) : 0
+      const leader = hasPartition(unrequested, partition) ? this.#leaderOf(partition) : 0
       if (leader === 0) continue
-      let led = wanted.get(leader)
+      let led = byLeader.get(leader)
       if (led === undefined) {
         led = { partitions: noPartitions(this.#partitions), count: 0 }
-        wanted.set(leader, led)
+        byLeader.set(leader, led)
       }
       addPartition(led.partitions, partition)
       led.count++
       total++
     }
-    for (const [leader, { partitions, count }] of wanted) {
+    for (const [leader, { partitions, count }] of byLeader) {
       const id = ++this.#id
       const remainingMs = Math.ceil(deadlineMs - this.#nowMs)
-      const bytesMax = Math.ceil(range.bytesMax / wanted.size)
-      const limit = limitFor(range.limit, Math.max(count / total, 1 / wanted.size))
-      if (this.#ask(leader, { id, partitions, remainingMs, range: { ...range, bytesMax, limit } }))
-        asked.set(id, { leader, partitions, limit })
+      const bytesMax = Math.ceil(range.bytesMax / byLeader.size)
+      const limit = limitFor(range.limit, Math.max(count / total, 1 / byLeader.size))
+      if (this.#sendRequest(leader, { id, partitions, remainingMs, range: { ...range, bytesMax, limit } }))
+        inFlight.set(id, { leader, partitions, limit })
     }
   }
 
   /** All partitions have an answer. */
-  #complete(wish: Wish): void {
-    const { pages, range } = wish
+  #complete(listRequest: ListRequest): void {
+    const { pages, range } = listRequest
     const direction = range.reverse ? -1 : 1
     const ends = pages.flatMap(({ last }) => (last === undefined ? [] : [bufferOf(last)]))
     const end = ends.length === 0 ? undefined : ends.reduce((a, b) => (direction * a.compare(b) <= 0 ? a : b))
     let page: ListedPage = { records: pages[0]!.records, last: end }
     // A single answer has all partitions.
     if (pages.length > 1) {
-      const { records, count, cutAt } = mergeAnswers(pages, end, range, this.#partitionOf)
+      const { records, count, cutAt } = mergeResponses(pages, end, range, this.#partitionOf)
       const rest = { ...range, limit: range.limit - count, bytesMax: range.bytesMax - records.length }
-      if (end !== undefined && this.#refill(wish, { ...rest, after: end })) return
+      if (end !== undefined && this.#refill(listRequest, { ...rest, after: end })) return
       page = { records, last: cutAt ?? end }
     }
-    this.#wishes.delete(wish)
-    wish.listed(range.history === undefined ? page : { ...page, history: factsOf(pages, end!) })
+    this.#listRequests.delete(listRequest)
+    listRequest.listed(range.history === undefined ? page : { ...page, history: mergeHistoryInfo(pages, end!) })
   }
 
   /** Asks for more if the page is short only because a leader has used up its share. */
-  #refill(wish: Wish, rest: PageRange): boolean {
-    const { pages, missing } = wish
-    if (wish.refill !== undefined || rest.limit <= 0 || rest.bytesMax <= 0) return false
+  #refill(listRequest: ListRequest, rest: PageRange): boolean {
+    const { pages, missing } = listRequest
+    if (listRequest.refill !== undefined || rest.limit <= 0 || rest.bytesMax <= 0) return false
     const at = pages.findIndex(({ last }) => last !== undefined && Buffer.compare(last, rest.after) === 0)
-    const { question, elsewhere, records } = pages[at]!
-    if (countOf(records) < question.limit) return false
+    const { sent, elsewhere, records } = pages[at]!
+    if (countOf(records) < sent.limit) return false
     pages[at] = { ...pages[at]!, last: undefined }
-    missing.set(question.partitions.map((bits, i) => bits & ~elsewhere[i]!))
-    wish.refill = rest
-    this.#send(wish)
+    missing.set(sent.partitions.map((bits, i) => bits & ~elsewhere[i]!))
+    listRequest.refill = rest
+    this.#send(listRequest)
     return true
   }
 
   /** The monotonic time at which `tick` must be called even without any input. */
   get wakeAtMs(): number {
-    return this.#wishes.size > 0 ? this.#nowMs + retryMs : Number.POSITIVE_INFINITY
+    return this.#listRequests.size > 0 ? this.#nowMs + retryMs : Number.POSITIVE_INFINITY
   }
 }
 
-function factsOf(pages: readonly PageAnswer[], end: Buffer): HistoryFacts {
+function mergeHistoryInfo(pages: readonly PageResponse[], end: Buffer): HistoryPageInfo {
   const sinces = pages.map(({ history }) => history!.since)
   return {
     since: sinces.includes(0) ? 0 : Math.max(...sinces),

@@ -45,7 +45,7 @@ export interface PageRequest {
   readonly range: PageRange
 }
 
-export interface PageAnswer {
+export interface PageResponse {
   readonly id: number
   /** Those of the wanted partitions that this node does not lead. Some of their records may be here, and are not valid. */
   readonly elsewhere: Uint8Array
@@ -53,11 +53,11 @@ export interface PageAnswer {
   readonly last: Uint8Array | undefined
   /** A list of writes in key order, without those that delete. */
   readonly records: Uint8Array
-  readonly history?: HistoryFacts | undefined
+  readonly history?: HistoryPageInfo | undefined
 }
 
 /** What a page of the history tells besides its records. */
-export interface HistoryFacts {
+export interface HistoryPageInfo {
   /** By the catalog of the leader. 0: history is off, or not on yet. */
   readonly since: number
   /** No entry has a later time. */
@@ -115,7 +115,7 @@ export function readPageRequest(reader: ByteReader): PageRequest {
   }
 }
 
-export function writePageAnswer(writer: ByteWriter, { id, elsewhere, last, records, history }: PageAnswer): void {
+export function writePageResponse(writer: ByteWriter, { id, elsewhere, last, records, history }: PageResponse): void {
   writer.varint(id)
   writer.shortBytes(elsewhere)
   writer.shortBytes(last ?? noKey)
@@ -126,13 +126,13 @@ export function writePageAnswer(writer: ByteWriter, { id, elsewhere, last, recor
   writer.u8(Number(history.isCut))
 }
 
-export function readPageAnswer(reader: ByteReader): PageAnswer {
+export function readPageResponse(reader: ByteReader): PageResponse {
   const id = reader.varint()
   const elsewhere = reader.shortBytes()
   const last = reader.shortBytes()
-  const answer = { id, elsewhere, last: last.length === 0 ? undefined : last, records: reader.longBytes() }
-  if (reader.remaining === 0) return answer
-  return { ...answer, history: { since: reader.varint(), latest: reader.varint(), isCut: reader.u8() === 1 } }
+  const response = { id, elsewhere, last: last.length === 0 ? undefined : last, records: reader.longBytes() }
+  if (reader.remaining === 0) return response
+  return { ...response, history: { since: reader.varint(), latest: reader.varint(), isCut: reader.u8() === 1 } }
 }
 
 // Partitions as bits

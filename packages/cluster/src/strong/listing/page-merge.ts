@@ -1,7 +1,7 @@
 import { compareSlices } from '@caskade/engine/internal'
 import { ByteWriter } from '../../wire/byte-writer.js'
 import { WriteCursor } from '../journal/write-list.js'
-import { hasPartition, type PageAnswer, type PageRange } from './page-format.js'
+import { hasPartition, type PageRange, type PageResponse } from './page-format.js'
 
 export type PartitionOf = (key: Uint8Array, start: number, end: number) => number
 
@@ -13,14 +13,14 @@ export interface MergedRecords {
 }
 
 /** Goes through the valid records of an answer. */
-class AnswerCursor {
+class ResponseCursor {
   readonly record = new WriteCursor()
   /** Where the present record begins. */
   start = 0
   readonly #elsewhere: Uint8Array | undefined
   readonly #partitionOf: PartitionOf
 
-  constructor({ records, elsewhere }: PageAnswer, partitionOf: PartitionOf) {
+  constructor({ records, elsewhere }: PageResponse, partitionOf: PartitionOf) {
     this.record.begin(records)
     this.#elsewhere = elsewhere.some(Boolean) ? elsewhere : undefined
     this.#partitionOf = partitionOf
@@ -38,15 +38,15 @@ class AnswerCursor {
 }
 
 /** The records of all answers in key order, up to the key `end` and the limit. */
-export function mergeAnswers(
-  answers: readonly PageAnswer[],
+export function mergeResponses(
+  responses: readonly PageResponse[],
   end: Uint8Array | undefined,
   { limit, reverse }: PageRange,
   partitionOf: PartitionOf,
 ): MergedRecords {
   const direction = reverse ? -1 : 1
-  const open = answers.map((answer) => new AnswerCursor(answer, partitionOf)).filter((cursor) => cursor.next())
-  const writer = new ByteWriter(answers.reduce((sum, { records }) => sum + records.length, 1))
+  const open = responses.map((response) => new ResponseCursor(response, partitionOf)).filter((cursor) => cursor.next())
+  const writer = new ByteWriter(responses.reduce((sum, { records }) => sum + records.length, 1))
   let count = 0
   let cutAt: Uint8Array | undefined
   while (open.length > 0 && cutAt === undefined) {

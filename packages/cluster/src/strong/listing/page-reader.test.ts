@@ -6,7 +6,7 @@ import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import type { StrongStore } from '../journal/journal-storage.js'
 import type { StrongNode } from '../journal/strong-node.js'
 import { WriteCursor } from '../journal/write-list.js'
-import type { PageAnswer } from './page-format.js'
+import type { PageResponse } from './page-format.js'
 import { PageReader } from './page-reader.js'
 
 const expiring = 30_000
@@ -41,11 +41,11 @@ beforeEach(async () => {
 
 /** Lists all keys at a leader, with one turn in each millisecond. */
 function list(reverse: boolean, remainingMs: number, meanwhile = () => {}) {
-  const strong = { leadsSince: () => 1, holds: () => true, mayLack: () => false } as unknown as StrongNode
+  const strong = { leadsSince: () => 1, hasLease: () => true, mayMissTransaction: () => false } as unknown as StrongNode
   const records = { records: store, partitionOf: () => 0 } as unknown as StrongStore
-  const answers: PageAnswer[] = []
+  const answers: PageResponse[] = []
   const reader = new PageReader(strong, records, 1, 40, {
-    answer: (_, answer) => answers.push(answer) > 0,
+    respond: (_, response) => answers.push(response) > 0,
     pending: () => false,
   })
   const now = { monotonicMs: 0, wallMs: 0 }
@@ -54,7 +54,7 @@ function list(reverse: boolean, remainingMs: number, meanwhile = () => {}) {
   let after: Uint8Array | undefined = none
   for (let id = 0; after !== undefined; id++) {
     const range = { after, prefix: none, limit: 10, bytesMax: 1000, keysOnly: true, reverse }
-    reader.ask(1, { id, partitions: Uint8Array.of(1), range, remainingMs }, now)
+    reader.enqueue(1, { id, partitions: Uint8Array.of(1), range, remainingMs }, now)
     for (const deadlineMs = now.monotonicMs + remainingMs; answers.length === id; now.monotonicMs++) {
       expect(now.monotonicMs).toBeLessThan(deadlineMs)
       work = { sorted: 0, passed: 0 }
@@ -62,7 +62,7 @@ function list(reverse: boolean, remainingMs: number, meanwhile = () => {}) {
       for (const kind of ['sorted', 'passed'] as const) most[kind] = Math.max(most[kind], work[kind])
       meanwhile()
     }
-    const page: PageAnswer = answers[id]!
+    const page: PageResponse = answers[id]!
     for (const cursor = new WriteCursor().begin(page.records); cursor.next(); )
       keys.push(Buffer.from(page.records.subarray(cursor.keyStart, cursor.keyEnd)).toString())
     after = page.last

@@ -21,11 +21,11 @@ import {
   addPartition,
   hasPartition,
   noPartitions,
-  type PageAnswer,
   type PageRange,
   type PageRequest,
+  type PageResponse,
 } from './page-format.js'
-import { extendDeadlines, type PageReplies, type Question } from './page-question.js'
+import { extendDeadlines, type PageReplies, type QueuedPageRequest } from './queued-page-request.js'
 
 export interface KeyFilter {
   matches(source: Uint8Array, start: number, end: number): boolean
@@ -40,7 +40,7 @@ export type CompilePattern = (pattern: Uint8Array) => KeyFilter | undefined
 interface OpenPage {
   readonly wanted: Uint8Array
   readonly elsewhere: Uint8Array
-  readonly led: Page['led']
+  readonly ledPartitions: FinishedPage['ledPartitions']
   readonly beganAtMs: number
   readonly keyFilter: KeyFilter | undefined
   /** The next scan begins after this key. */
@@ -50,28 +50,28 @@ interface OpenPage {
   /** So many more records may be taken from it. */
   scanLeft: number
   /** Number of records that have been looked at. */
-  seen: number
+  scanned: number
 }
 
-interface Page {
-  readonly question: Question
-  readonly answer: PageAnswer
+interface FinishedPage {
+  readonly queued: QueuedPageRequest
+  readonly response: PageResponse
   /** For each partition in the page: since which term this node has led it. */
-  readonly led: readonly (readonly [partition: number, since: number])[]
+  readonly ledPartitions: readonly (readonly [partition: number, since: number])[]
 }
 
 /** A question takes at least as long as so many records. */
-const questionCost = 50
+const requestCost = 50
 /** For each record that a query finds, it also passes the entries of about two other leaders. */
 const joinedCost = 3
 /** A page passes up to so many records for each wanted one: the store also has the copies that this node follows. */
-const seenPerWanted = 4
+const scannedPerWanted = 4
 /** So many comparisons with a pattern take as long as a record. */
 const stepsPerRecord = 256
 /** If an answer cannot be given yet, the next attempt is so much later. */
 const retryMs = 10
 /** So long other questions wait for a page that passes deleted keys. */
-const holdUpMsMax = 20
+const stallMsMax = 20
 /** Space 47 has no records. */
 const lastDerivedKey = hiddenPrefix(47)
 
@@ -88,7 +88,7 @@ export class PageReader {
   readonly #replies: PageReplies
   readonly #compilePattern: CompilePattern | undefined
   readonly #list = new WriteListBuilder()
-  #questions: Question[] = []
+  #queue: QueuedPageRequest[] = []
   /** For the first question. Its records so far are in `#list`. */
   #open: OpenPage | undefined
   /** Chooses the records of the open page, and takes the entries of an index with their records. */
@@ -102,7 +102,7 @@ export class PageReader {
     take: (keys, entryStart, _, end, { bytes, valueStart, valueEnd, expiresAt, tag, stamp }) =>
       this.#list.put(keys, entryStart, end, bytes, valueStart, valueEnd, expiresAt, tag, stamp),
   }
-  #pages: Page[] = []
+  #pages: FinishedPage[] = []
   wakeAtMs = Number.POSITIVE_INFINITY
 
   constructor(
@@ -121,8 +121,8 @@ export class PageReader {
     this.#replies = replies
   }
 
-  ask(from: MemberNumber, request: PageRequest, { monotonicMs }: Now): void {
-    this.#questions.push({ from, request, askedAtMs: monotonicMs, deadlineMs: monotonicMs + request.remainingMs })
+  enqueue(from: MemberNumber, request: PageRequest, { monotonicMs }: Now): void {
+    this.#queue.push({ from, request, receivedAtMs: monotonicMs, deadlineMs: monotonicMs + request.remainingMs })
     this.wakeAtMs = 0
   }
 
@@ -133,114 +133,114 @@ export class PageReader {
     this.#pages = []
     for (const page of pages) this.#end(page, monotonicMs)
     // The memory for answers is bounded.
-    const isHeldUp = this.#pages.length > 0
-    for (let left = this.#perTurn; left > 0 && this.#questions.length > 0 && !isHeldUp; ) {
+    const isStalled = this.#pages.length > 0
+    for (let left = this.#perTurn; left > 0 && this.#queue.length > 0 && !isStalled; ) {
       if (this.#mustWait(monotonicMs)) {
         this.wakeAtMs = monotonicMs + 1
         return
       }
-      const question = this.#questions[0]!
-      if (question.deadlineMs > monotonicMs) left -= Math.max(questionCost, this.#attempt(question, left, monotonicMs))
+      const queued = this.#queue[0]!
+      if (queued.deadlineMs > monotonicMs) left -= Math.max(requestCost, this.#attempt(queued, left, monotonicMs))
       else this.#close()
     }
-    this.wakeAtMs = isHeldUp ? monotonicMs + retryMs : Number.POSITIVE_INFINITY
-    if (!isHeldUp && this.#pages.length + this.#questions.length > 0) this.wakeAtMs = 0
+    this.wakeAtMs = isStalled ? monotonicMs + retryMs : Number.POSITIVE_INFINITY
+    if (!isStalled && this.#pages.length + this.#queue.length > 0) this.wakeAtMs = 0
   }
 
-  #end(page: Page, nowMs: number): void {
-    const { question, answer, led } = page
-    if (question.deadlineMs <= nowMs) return
-    let isSure = true
+  #end(page: FinishedPage, nowMs: number): void {
+    const { queued, response, ledPartitions } = page
+    if (queued.deadlineMs <= nowMs) return
+    let isConfirmed = true
     // Another node may have led meanwhile.
-    for (const [partition, since] of led)
-      if (this.#strong.leadsSince(partition) !== since) addPartition(answer.elsewhere, partition)
-      else if (!this.#strong.holds(partition)) isSure = false
-    if (!isSure || !this.#replies.answer(question.from, answer)) this.#pages.push(page)
+    for (const [partition, since] of ledPartitions)
+      if (this.#strong.leadsSince(partition) !== since) addPartition(response.elsewhere, partition)
+      else if (!this.#strong.hasLease(partition)) isConfirmed = false
+    if (!isConfirmed || !this.#replies.respond(queued.from, response)) this.#pages.push(page)
   }
 
   /** Transactions that were answered before the next question must have reached the records. */
   #mustWait(nowMs: number): boolean {
-    const [question] = this.#questions
-    if (question === undefined || question.deadlineMs <= nowMs || this.#open !== undefined) return false
-    const { partitions } = question.request
+    const [queued] = this.#queue
+    if (queued === undefined || queued.deadlineMs <= nowMs || this.#open !== undefined) return false
+    const { partitions } = queued.request
     for (let partition = 0; partition < this.#partitions; partition++) {
       if (!hasPartition(partitions, partition) || this.#strong.leadsSince(partition) === 0) continue
-      if (this.#strong.mayLack(partition, question.askedAtMs)) return true
+      if (this.#strong.mayMissTransaction(partition, queued.receivedAtMs)) return true
     }
     return false
   }
 
   /** After damage the page begins again, without the partitions that others take over. If none does, it gets no answer. */
-  #attempt(question: Question, most: number, nowMs: number): number {
+  #attempt(queued: QueuedPageRequest, budget: number, nowMs: number): number {
     try {
-      return this.#read(question, most, nowMs)
+      return this.#read(queued, budget, nowMs)
     } catch (error) {
       if (storeErrorCode(error) === undefined) throw error
       this.#close()
-      if (this.#strong.isHealing) this.#questions.unshift(question)
-      return most
+      if (this.#strong.isHealing) this.#queue.unshift(queued)
+      return budget
     }
   }
 
-  /** Looks at up to `most` records, and returns at how many. A step of sorting or of passing deleted keys counts as `most`. */
-  #read(question: Question, most: number, nowMs: number): number {
-    const { partitions, range } = question.request
+  /** Looks at up to `budget` records, and returns at how many. A step of sorting or of passing deleted keys counts as `budget`. */
+  #read(queued: QueuedPageRequest, budget: number, nowMs: number): number {
+    const { partitions, range } = queued.request
     const isNew = this.#open === undefined
     this.#open ??= this.#begin(partitions, range, nowMs)
     const open = this.#open
-    if (open.led.length === 0) return this.#finish(undefined, 0)
+    if (open.ledPartitions.length === 0) return this.#finish(undefined, 0)
     const cost = isNew ? this.#readInOneStep(range) : undefined
     if (cost !== undefined) return cost
     if (open.scan === undefined) {
-      open.scan = this.#scan(range, open.after, most + 1)
-      open.scanLeft = most
+      open.scan = this.#scan(range, open.after, budget + 1)
+      open.scanLeft = budget
     }
     const { scan, keyFilter } = open
     const { filter, limit, bytesMax } = range
     const tags = filter?.tags ?? -1
-    const seenMax = Math.max(this.#perTurn, seenPerWanted * limit)
+    const scannedMax = Math.max(this.#perTurn, scannedPerWanted * limit)
     const list = this.#list
-    for (let seen = 1; ; seen++) {
+    for (let scanned = 1; ; scanned++) {
       if (scan.prepareStep?.() === false) {
         // The scan stays open: a new one would also have to sort what is written meanwhile.
-        const passedKey = this.#isLate(question, nowMs) ? scan.passedKey?.() : undefined
-        if (passedKey !== undefined) return this.#finish(passedKey, most)
-        extendDeadlines(this.#questions, this.#replies, nowMs)
-        return most
+        const passedKey = this.#isLate(queued, nowMs) ? scan.passedKey?.() : undefined
+        if (passedKey !== undefined) return this.#finish(passedKey, budget)
+        extendDeadlines(this.#queue, this.#replies, nowMs)
+        return budget
       }
       const { done, value: record } = scan.next()
-      if (done) return this.#finish(undefined, seen)
+      if (done) return this.#finish(undefined, scanned)
       const { keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp } = record
       if (tagIs.derived(tag) && isDerivedKey(keyBytes, keyStart, keyEnd) && !isWithinDerived(scanRange(range))) {
         // One seek passes the history and the indexes.
         open.after = range.reverse ? derivedKeys.gte : lastDerivedKey
         scan.return?.()
         open.scan = undefined
-        return seen
+        return scanned
       }
       let isWanted = kindOf(tag) !== 'note' && ((tags >> tag) & 1) === 1 && this.#sink.wants(record)
       if (isWanted && keyFilter !== undefined) {
         isWanted = keyFilter.matches(keyBytes, keyStart + filter!.skippedBytes, keyEnd)
         const extra = Math.floor(keyFilter.steps / stepsPerRecord)
-        seen += extra
-        open.seen += extra
+        scanned += extra
+        open.scanned += extra
         open.scanLeft -= extra
       }
       const isJoined = isWanted && tagIs.derived(tag) && !range.keysOnly && isIndexKey(keyBytes, keyStart, keyEnd)
       const entryKey = isJoined ? ownedCopy(keyBytes, keyStart, keyEnd) : undefined
       if (entryKey !== undefined) this.#putRecordOf(entryKey)
       else if (isWanted) list.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
-      open.seen++
+      open.scanned++
       // Most records may be of other leaders, whose answers are short then.
-      const isWhole = list.count === limit || list.length >= bytesMax || open.seen >= seenMax
-      if (!isWhole && --open.scanLeft > 0) continue
+      const isFull = list.count === limit || list.length >= bytesMax || open.scanned >= scannedMax
+      if (!isFull && --open.scanLeft > 0) continue
       const last = entryKey ?? Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd)
       const hasMore = scan.prepareStep?.() === false || !scan.next().done
-      if (isWhole || !hasMore) return this.#finish(hasMore ? last : undefined, seen)
+      if (isFull || !hasMore) return this.#finish(hasMore ? last : undefined, scanned)
       open.after = last
       scan.return?.()
       open.scan = undefined
-      return seen
+      return scanned
     }
   }
 
@@ -281,19 +281,19 @@ export class PageReader {
    * Whether the open page must end among deleted keys. It does not end there at once, because the store remembers such a
    * range, and jumps over it the next time, only if a scan has passed all of it.
    */
-  #isLate({ askedAtMs, deadlineMs }: Question, nowMs: number): boolean {
-    const holdsUpOthers = this.#questions.length > 1 && nowMs - this.#open!.beganAtMs >= holdUpMsMax
-    return holdsUpOthers || nowMs - askedAtMs >= (deadlineMs - askedAtMs) / 4
+  #isLate({ receivedAtMs, deadlineMs }: QueuedPageRequest, nowMs: number): boolean {
+    const stallsOthers = this.#queue.length > 1 && nowMs - this.#open!.beganAtMs >= stallMsMax
+    return stallsOthers || nowMs - receivedAtMs >= (deadlineMs - receivedAtMs) / 4
   }
 
   /** The open page has all records up to `last`. Returns `cost`. */
   #finish(last: Uint8Array | undefined, cost: number): number {
-    const question = this.#questions[0]!
-    const { elsewhere, led } = this.#open!
+    const queued = this.#queue[0]!
+    const { elsewhere, ledPartitions } = this.#open!
     this.#pages.push({
-      question,
-      led,
-      answer: { id: question.request.id, elsewhere, last, records: this.#list.take() },
+      queued,
+      ledPartitions,
+      response: { id: queued.request.id, elsewhere, last, records: this.#list.take() },
     })
     this.#close()
     return cost
@@ -302,20 +302,20 @@ export class PageReader {
   #begin(partitions: Uint8Array, { after, filter }: PageRange, beganAtMs: number): OpenPage {
     const elsewhere = noPartitions(this.#partitions)
     const wanted = noPartitions(this.#partitions)
-    const led: [number, number][] = []
+    const ledPartitions: [number, number][] = []
     for (let partition = 0; partition < this.#partitions; partition++) {
       if (!hasPartition(partitions, partition)) continue
       const since = this.#strong.leadsSince(partition)
       addPartition(since === 0 ? elsewhere : wanted, partition)
-      if (since !== 0) led.push([partition, since])
+      if (since !== 0) ledPartitions.push([partition, since])
     }
     const keyFilter = filter && this.#compilePattern?.(filter.pattern)
-    return { wanted, elsewhere, led, beganAtMs, keyFilter, after, scan: undefined, scanLeft: 0, seen: 0 }
+    return { wanted, elsewhere, ledPartitions, beganAtMs, keyFilter, after, scan: undefined, scanLeft: 0, scanned: 0 }
   }
 
   /** Nothing more is read for the first question. */
   #close(): void {
-    this.#questions.shift()
+    this.#queue.shift()
     this.#open?.scan?.return?.()
     this.#open = undefined
     this.#list.clear()

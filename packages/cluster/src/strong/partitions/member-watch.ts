@@ -15,7 +15,7 @@ export class MemberWatch {
   /** Since when a member is considered dead. */
   readonly #deadSinceMs = new Map<MemberNumber, number>()
   /** When a member that was considered dead has come back. */
-  readonly #backAtMs = new Map<MemberNumber, number>()
+  readonly #returnedAtMs = new Map<MemberNumber, number>()
   /** Members whose process has ended, and that have had no connection since. */
   readonly #absent = new Set<MemberNumber>()
 
@@ -47,11 +47,11 @@ export class MemberWatch {
   }
 
   hasReturnedAfter(member: MemberNumber, monotonicMs: number): boolean {
-    return monotonicMs < (this.#backAtMs.get(member) ?? Number.NEGATIVE_INFINITY)
+    return monotonicMs < (this.#returnedAtMs.get(member) ?? Number.NEGATIVE_INFINITY)
   }
 
-  heard(member: MemberNumber, now: Now): void {
-    this.#silence.heard(member, now)
+  recordMessage(member: MemberNumber, now: Now): void {
+    this.#silence.recordMessage(member, now)
   }
 
   /** The node's process has ended. */
@@ -68,7 +68,7 @@ export class MemberWatch {
 
   /** Checks for missing heartbeats, in each turn. Returns whether `update` is due. */
   checkSilence(now: Now): boolean {
-    return this.#silence.look(this.#ids, now)
+    return this.#silence.check(this.#ids, now)
   }
 
   /** Brings `isDead` up to date. Returns whether it has changed for a member. */
@@ -86,7 +86,7 @@ export class MemberWatch {
         this.#onDead(number)
       } else {
         this.#deadSinceMs.delete(number)
-        this.#backAtMs.set(number, monotonicMs)
+        this.#returnedAtMs.set(number, monotonicMs)
       }
     }
     return hasChanged

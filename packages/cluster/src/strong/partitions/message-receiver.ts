@@ -1,33 +1,37 @@
 import { OwnedMemory, ownedCopy } from '@caskade/engine'
-import type { RowStep } from '../../coordination/row-changes.js'
+import type { ConfigStep } from '../../coordination/partition-config-changes.js'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { ByteReader } from '../../wire/byte-reader.js'
-import { readStep, strongType } from '../commands/command-format.js'
+import { readConfigStep, strongType } from '../commands/command-format.js'
 import type { CommandRouter } from '../commands/command-router.js'
 import { readStrong } from '../journal/strong-format.js'
 import type { StrongMessage } from '../journal/strong-message.js'
-import { readWorking, type WorkingAttempt } from '../journal/transaction-format.js'
-import { type PageAnswer, type PageRequest, readPageAnswer, readPageRequest } from '../listing/page-format.js'
+import { type AttemptKeepalive, readKeepalive } from '../journal/transaction-format.js'
+import { type PageRequest, type PageResponse, readPageRequest, readPageResponse } from '../listing/page-format.js'
 
 /** Entries are needed until they are applied, which is soon. So many messages can share their memory. */
 const entryMemory = new OwnedMemory(120 << 10)
 /** Replies and pages are needed after their message has ended. One copy of it serves all of them. */
-const keptTypes: ReadonlySet<number> = new Set([strongType.answers, strongType.pageRequest, strongType.pageAnswer])
+const copiedTypes: ReadonlySet<number> = new Set([
+  strongType.commandResponses,
+  strongType.pageRequest,
+  strongType.pageResponse,
+])
 
 /** Commands and their answers are decoded in place by the router, without an object for each. */
-type CommandHandlers = Pick<CommandRouter, 'onCommands' | 'onAnswers'>
+type CommandHandlers = Pick<CommandRouter, 'onCommands' | 'onResponses'>
 
-/** Handlers of all other messages, named as in `MessageSender`. Bytes of `question` and `told` are valid only during the call. */
+/** Handlers of all other messages, named as in `MessageSender`. Bytes of `nodeRequest` and `nodeResponse` are valid only during the call. */
 export interface MessageHandlers {
   replication(from: MemberNumber, messages: StrongMessage[], now: Now): void
   pageRequest(from: MemberNumber, request: PageRequest, now: Now): void
-  pageAnswer(answer: PageAnswer): void
+  pageResponse(response: PageResponse): void
   pagePending(id: number): void
-  working(attempt: WorkingAttempt, now: Now): void
-  rowSteps(steps: readonly RowStep[], now: Now): void
-  question(from: MemberNumber, id: number, question: Uint8Array): void
-  told(id: number, answer: Uint8Array): void
+  keepalive(attempt: AttemptKeepalive, now: Now): void
+  configSteps(steps: readonly ConfigStep[], now: Now): void
+  nodeRequest(from: MemberNumber, id: number, request: Uint8Array): void
+  nodeResponse(id: number, response: Uint8Array): void
 }
 
 /** Decodes and dispatches the messages of strong partitions. It copies those whose bytes are needed after the call. */
@@ -45,19 +49,20 @@ export class MessageReceiver {
     const reader = this.#reader
     const handlers = this.#handlers
     if (type === strongType.partitions) reader.reset(entryMemory.copy(body, 0, body.length))
-    else reader.reset(keptTypes.has(type) ? ownedCopy(body, 0, body.length) : body)
+    else reader.reset(copiedTypes.has(type) ? ownedCopy(body, 0, body.length) : body)
     if (type === strongType.commands) this.#router.onCommands(from, reader, now)
-    else if (type === strongType.answers) this.#router.onAnswers(from, reader, now)
+    else if (type === strongType.commandResponses) this.#router.onResponses(from, reader, now)
     else if (type === strongType.pageRequest) handlers.pageRequest(from, readPageRequest(reader), now)
-    else if (type === strongType.pageAnswer) handlers.pageAnswer(readPageAnswer(reader))
+    else if (type === strongType.pageResponse) handlers.pageResponse(readPageResponse(reader))
     else if (type === strongType.pagePending) handlers.pagePending(reader.varint())
-    else if (type === strongType.working) handlers.working(readWorking(reader), now)
-    else if (type === strongType.question) handlers.question(from, reader.varint(), reader.bytes(reader.remaining))
-    else if (type === strongType.told) handlers.told(reader.varint(), reader.bytes(reader.remaining))
-    else if (type === strongType.rows) {
-      const steps: RowStep[] = []
-      while (reader.remaining > 0) steps.push(readStep(reader))
-      handlers.rowSteps(steps, now)
+    else if (type === strongType.keepalive) handlers.keepalive(readKeepalive(reader), now)
+    else if (type === strongType.nodeRequest)
+      handlers.nodeRequest(from, reader.varint(), reader.bytes(reader.remaining))
+    else if (type === strongType.nodeResponse) handlers.nodeResponse(reader.varint(), reader.bytes(reader.remaining))
+    else if (type === strongType.configSteps) {
+      const steps: ConfigStep[] = []
+      while (reader.remaining > 0) steps.push(readConfigStep(reader))
+      handlers.configSteps(steps, now)
     } else {
       const messages: StrongMessage[] = []
       while (reader.remaining > 0) messages.push(readStrong(reader))

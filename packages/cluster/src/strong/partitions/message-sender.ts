@@ -1,12 +1,12 @@
-import type { RowStep } from '../../coordination/row-changes.js'
+import type { ConfigStep } from '../../coordination/partition-config-changes.js'
 import type { SendCold } from '../../port/cold-messages.js'
 import type { MemberNumber, NodeId } from '../../port/identity.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
-import { strongType, writeStep } from '../commands/command-format.js'
+import { strongType, writeConfigStep } from '../commands/command-format.js'
 import { writeStrong } from '../journal/strong-format.js'
 import type { StrongMessage } from '../journal/strong-message.js'
-import { type WorkingAttempt, writeWorking } from '../journal/transaction-format.js'
-import { type PageAnswer, type PageRequest, writePageAnswer, writePageRequest } from '../listing/page-format.js'
+import { type AttemptKeepalive, writeKeepalive } from '../journal/transaction-format.js'
+import { type PageRequest, type PageResponse, writePageRequest, writePageResponse } from '../listing/page-format.js'
 
 /** Pieces of snapshots share a frame until it has so many bytes. */
 const bulkBytes = 64 << 10
@@ -35,47 +35,47 @@ export class MessageSender {
   }
 
   commands(to: MemberNumber, body: Uint8Array): boolean {
-    return this.#pass(to, strongType.commands, body)
+    return this.#trySend(to, strongType.commands, body)
   }
 
-  answers(to: MemberNumber, body: Uint8Array): boolean {
-    return this.#pass(to, strongType.answers, body)
+  commandResponses(to: MemberNumber, body: Uint8Array): boolean {
+    return this.#trySend(to, strongType.commandResponses, body)
   }
 
   pageRequest(to: MemberNumber, request: PageRequest): boolean {
     const body = this.#written((writer) => writePageRequest(writer, request))
-    return this.#pass(to, strongType.pageRequest, body)
+    return this.#trySend(to, strongType.pageRequest, body)
   }
 
-  pageAnswer(to: MemberNumber, answer: PageAnswer): boolean {
-    const body = this.#written((writer) => writePageAnswer(writer, answer))
-    return this.#pass(to, strongType.pageAnswer, body)
+  pageResponse(to: MemberNumber, response: PageResponse): boolean {
+    const body = this.#written((writer) => writePageResponse(writer, response))
+    return this.#trySend(to, strongType.pageResponse, body)
   }
 
   pagePending(to: MemberNumber, id: number): void {
     this.#sendNumbered(to, strongType.pagePending, id, new Uint8Array())
   }
 
-  question(to: MemberNumber, id: number, question: Uint8Array): void {
-    this.#sendNumbered(to, strongType.question, id, question)
+  nodeRequest(to: MemberNumber, id: number, request: Uint8Array): void {
+    this.#sendNumbered(to, strongType.nodeRequest, id, request)
   }
 
-  told(to: MemberNumber, id: number, answer: Uint8Array): void {
-    this.#sendNumbered(to, strongType.told, id, answer)
+  nodeResponse(to: MemberNumber, id: number, response: Uint8Array): void {
+    this.#sendNumbered(to, strongType.nodeResponse, id, response)
   }
 
   /** Tells all other members that a long transaction is still running. */
-  working(attempt: WorkingAttempt): void {
+  keepalive(attempt: AttemptKeepalive): void {
     const { self, send } = this.#options
-    const body = this.#written((writer) => writeWorking(writer, attempt))
-    for (const [member, id] of this.#ids) if (member !== self) send(id, strongType.working, body)
+    const body = this.#written((writer) => writeKeepalive(writer, attempt))
+    for (const [member, id] of this.#ids) if (member !== self) send(id, strongType.keepalive, body)
   }
 
-  rowSteps(proposer: MemberNumber, steps: readonly RowStep[]): void {
+  configSteps(proposer: MemberNumber, steps: readonly ConfigStep[]): void {
     const body = this.#written((writer) => {
-      for (const step of steps) writeStep(writer, step)
+      for (const step of steps) writeConfigStep(writer, step)
     })
-    this.#options.send(this.#ids.get(proposer)!, strongType.rows, body)
+    this.#options.send(this.#ids.get(proposer)!, strongType.configSteps, body)
   }
 
   replication(to: MemberNumber, messages: readonly StrongMessage[]): void {
@@ -122,7 +122,7 @@ export class MessageSender {
     this.#options.send(node, type, writer.buffer.subarray(0, writer.length))
   }
 
-  #pass(to: MemberNumber, type: number, body: Uint8Array): boolean {
+  #trySend(to: MemberNumber, type: number, body: Uint8Array): boolean {
     const id = this.#ids.get(to)
     return id !== undefined && this.#options.send(id, type, body, true)
   }

@@ -2,7 +2,7 @@ import type { MemberNumber, NodeId } from '../../port/identity.js'
 import type { Liveness } from '../../port/liveness.js'
 import type { Now } from '../../port/now.js'
 
-const lookEveryMs = 100
+const checkEveryMs = 100
 /** Several heartbeats are missing by then. */
 const probeAfterMs = 700
 const silentMsMin = 2000
@@ -18,20 +18,20 @@ const gapMsMax = 250
  */
 export class SilenceWatch {
   readonly #liveness: Liveness
-  /** These two have times of `#listenedMs`. */
-  readonly #heardAtMs = new Map<MemberNumber, number>()
+  /** These two have times of `#awakeMs`. */
+  readonly #receivedAtMs = new Map<MemberNumber, number>()
   readonly #suspectSinceMs = new Map<MemberNumber, number>()
   readonly #unreachable = new Set<MemberNumber>()
-  #lookedAtMs = 0
+  #checkedAtMs = 0
   /** A clock that stands still during the pauses of this node. As of the last look. */
-  #listenedMs = 0
+  #awakeMs = 0
 
   constructor(liveness: Liveness) {
     this.#liveness = liveness
   }
 
-  heard(member: MemberNumber, now: Now): void {
-    this.#heardAtMs.set(member, this.#listenedMsAt(now))
+  recordMessage(member: MemberNumber, now: Now): void {
+    this.#receivedAtMs.set(member, this.#awakeMsAt(now))
   }
 
   isUnreachable(member: MemberNumber): boolean {
@@ -39,26 +39,26 @@ export class SilenceWatch {
   }
 
   /** Call it in each turn. Returns whether `isUnreachable` has changed for a member. */
-  look(members: ReadonlyMap<MemberNumber, NodeId>, now: Now): boolean {
-    if (now.monotonicMs < this.#lookedAtMs + lookEveryMs) return false
-    const nowMs = this.#listenedMsAt(now)
+  check(members: ReadonlyMap<MemberNumber, NodeId>, now: Now): boolean {
+    if (now.monotonicMs < this.#checkedAtMs + checkEveryMs) return false
+    const nowMs = this.#awakeMsAt(now)
     let hasChanged = false
     for (const [member, id] of members) {
-      const heardAtMs = this.#heardAtMs.get(member) ?? Number.NEGATIVE_INFINITY
-      const probeAtMs = heardAtMs + probeAfterMs
-      if (this.#listenedMs < probeAtMs && probeAtMs <= nowMs) this.#liveness.probeSoon?.(id, now)
-      const isUnreachable = this.#suspectForMs(member, id, nowMs) >= suspectMsMin && nowMs - heardAtMs >= silentMsMin
+      const receivedAtMs = this.#receivedAtMs.get(member) ?? Number.NEGATIVE_INFINITY
+      const probeAtMs = receivedAtMs + probeAfterMs
+      if (this.#awakeMs < probeAtMs && probeAtMs <= nowMs) this.#liveness.probeSoon?.(id, now)
+      const isUnreachable = this.#suspectForMs(member, id, nowMs) >= suspectMsMin && nowMs - receivedAtMs >= silentMsMin
       hasChanged ||= isUnreachable !== this.#unreachable.has(member)
       if (isUnreachable) this.#unreachable.add(member)
       else this.#unreachable.delete(member)
     }
-    this.#lookedAtMs = now.monotonicMs
-    this.#listenedMs = nowMs
+    this.#checkedAtMs = now.monotonicMs
+    this.#awakeMs = nowMs
     return hasChanged
   }
 
-  #listenedMsAt({ monotonicMs }: Now): number {
-    return this.#listenedMs + Math.min(monotonicMs - this.#lookedAtMs, gapMsMax)
+  #awakeMsAt({ monotonicMs }: Now): number {
+    return this.#awakeMs + Math.min(monotonicMs - this.#checkedAtMs, gapMsMax)
   }
 
   #suspectForMs(member: MemberNumber, id: NodeId, nowMs: number): number {

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createTopology } from '../../coordination/create-topology.js'
 import { join } from '../../coordination/member-changes.js'
-import type { RowStep } from '../../coordination/row-changes.js'
+import type { ConfigStep } from '../../coordination/partition-config-changes.js'
 import type { Verdict } from '../../port/liveness.js'
 import { PlannedPace } from '../../rebalance/planned-pace.js'
 import { ModelJournalStorage, ModelStrongStore } from '../../testing/model-journal.js'
@@ -18,7 +18,7 @@ function member(nodes: number, leader: number, self = 1, count = 1, isRecopying 
   /** Who was to propose changes of the topology. */
   const proposers = new Set<string>()
   /** What this member has proposed. */
-  const steps: RowStep[] = []
+  const steps: ConfigStep[] = []
   /** Of the leader. */
   const verdict = { now: 'alive' as Verdict }
   const ids = Array.from({ length: nodes }, (_, i) => `node${i + 1}`)
@@ -31,7 +31,7 @@ function member(nodes: number, leader: number, self = 1, count = 1, isRecopying 
   const partitions = new StrongPartitions({
     self,
     boot: 1,
-    topology: { ...created, rows: created.rows.map(([row]) => [{ ...row!, leader }]) },
+    topology: { ...created, rows: created.rows.map(([partitionConfig]) => [{ ...partitionConfig!, leader }]) },
     liveness: { of: (id) => (id === `node${leader}` ? verdict.now : 'alive') },
     config: defaultStrongConfig,
     storage,
@@ -41,7 +41,7 @@ function member(nodes: number, leader: number, self = 1, count = 1, isRecopying 
       return new Uint8Array()
     },
     send: (to, type) => {
-      if (type === strongType.rows) proposers.add(to)
+      if (type === strongType.configSteps) proposers.add(to)
       return true
     },
     propose(change, _deadlineMs, ended) {
@@ -139,7 +139,7 @@ test('a busy member copies slowly, but at the full pace for an owner that lacks 
 
 test('a member with clients gathers erasers only while new topologies come', () => {
   const { partitions, asker, created, now, turn } = member(1, 1)
-  const gather = vi.spyOn(StrongNode.prototype, 'gatherErasers')
+  const gather = vi.spyOn(StrongNode.prototype, 'batchRangeDeleters')
   onTestFinished(() => gather.mockRestore())
   const gathersAfter = (ms: number) => {
     for (let i = 0; i < ms; i++) {
@@ -155,13 +155,13 @@ test('a member with clients gathers erasers only while new topologies come', () 
 
 /** Member 1 of three leads 64 partitions, in which the others are level. */
 function busyLeader(hasClients: boolean) {
-  vi.spyOn(StrongNode.prototype, 'isLevel').mockReturnValue(true)
+  vi.spyOn(StrongNode.prototype, 'isCaughtUp').mockReturnValue(true)
   vi.spyOn(PlannedPace.prototype, 'note').mockImplementation(function (this: PlannedPace) {
     this.hasClients = hasClients
   })
   onTestFinished(() => void vi.restoreAllMocks())
   const { partitions, created, steps, now, turn } = member(3, 1, 1, 64)
-  const rows = created.rows.map(([row]) => [{ ...row!, leader: 1, settled: true }])
+  const rows = created.rows.map(([partitionConfig]) => [{ ...partitionConfig!, leader: 1, settled: true }])
   /** By partition: the leaders that it proposes in this time. */
   const proposedIn = (ms: number) => {
     steps.length = 0

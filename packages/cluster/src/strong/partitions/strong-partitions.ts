@@ -4,14 +4,20 @@ import type { MemberNumber, NodeId } from '../../port/identity.js'
 import type { Liveness } from '../../port/liveness.js'
 import type { NodeSink } from '../../port/node-sink.js'
 import type { Now } from '../../port/now.js'
+import type { PartitionConfig } from '../../port/partition-config.js'
 import type { PartitionCopy } from '../../port/partition-copy.js'
 import { gates, protocolOf } from '../../port/protocol.js'
-import type { Row } from '../../port/row.js'
 import type { Topology } from '../../port/topology.js'
 import { type ClusterOverview, clusterOverview } from '../../rebalance/cluster-overview.js'
 import type { Copying } from '../../rebalance/move-progress.js'
+import {
+  type ConfigPolicyView,
+  isHandingOver,
+  learnersOf,
+  ledBy,
+  works,
+} from '../../rebalance/partition-config-policy.js'
 import { awaitedReplicas, isGivenUp } from '../../rebalance/replica-policy.js'
-import { isHandingOver, learnersOf, ledBy, type RowView, works } from '../../rebalance/row-policy.js'
 import { storeErrorCode, storeErrorOf } from '../../store/store-error.js'
 import type {
   Asker,
@@ -32,7 +38,7 @@ import { type PartitionStatus, StrongNode } from '../journal/strong-node.js'
 import type { StrongConfig } from '../journal/strong-parts.js'
 import { HistoryReader } from '../listing/history-reader.js'
 import { type ListedPage, Listing } from '../listing/listing.js'
-import type { PageAnswer, PageRange, PageRequest } from '../listing/page-format.js'
+import type { PageRange, PageRequest, PageResponse } from '../listing/page-format.js'
 import { type CompilePattern, PageReader } from '../listing/page-reader.js'
 import type { LargeRunner } from '../transactions/large-run.js'
 import { runStep } from '../transactions/transaction-steps.js'
@@ -56,10 +62,10 @@ export interface StrongOptions {
   readonly largeRunner?: LargeRunner | undefined
   /** Absent: listings ignore the pattern of a filter. */
   readonly compilePattern?: CompilePattern | undefined
-  /** Answers a question of `ask`. Absent: the answer is empty. */
-  readonly tell?: (question: Uint8Array) => Uint8Array
-  /** Gets what another node has answered to `ask`. It may never come, and its bytes are valid only now. */
-  readonly told?: (id: number, answer: Uint8Array) => void
+  /** Answers a question of `enqueue`. Absent: the answer is empty. */
+  readonly tell?: (request: Uint8Array) => Uint8Array
+  /** Gets what another node has answered to `enqueue`. It may never come, and its bytes are valid only now. */
+  readonly told?: (id: number, response: Uint8Array) => void
 }
 
 export interface StrongPartitionsOptions extends StrongOptions, ReconcilerOptions, SenderOptions {
@@ -110,7 +116,7 @@ export class StrongPartitions implements ColdReceiver {
   readonly #losses = new Set<number>()
   readonly #stalls: StallWatch
   #now: Now
-  readonly #view: RowView
+  readonly #view: ConfigPolicyView
 
   constructor(options: StrongPartitionsOptions) {
     const { self, boot, config, storage, store, run, now, event } = options
@@ -124,7 +130,7 @@ export class StrongPartitions implements ColdReceiver {
     this.#reconciler = new TopologyReconciler(options, {
       members,
       node: () => this.#node,
-      forward: (proposer, steps) => sender.rowSteps(proposer, steps),
+      forward: (proposer, steps) => sender.configSteps(proposer, steps),
     })
     this.#view = this.#reconciler.view
     this.#node = new StrongNode({
@@ -134,10 +140,10 @@ export class StrongPartitions implements ColdReceiver {
       storage,
       store,
       now,
-      terms: new Map(options.topology.rows.map((rows, partition) => [partition, rows.at(-1)!.term])),
+      terms: new Map(options.topology.rows.map((configs, partition) => [partition, configs.at(-1)!.term])),
       isGone: (member) => !this.#members.ids.has(member),
       backlog: options.backlog,
-      replicas: {
+      membership: {
         isDead: (member) => this.#members.isDead(member),
         isGivenUp: (member) => isGivenUp(this.#topology, this.#view, member),
         awaitedIn: (partition) =>
@@ -147,7 +153,7 @@ export class StrongPartitions implements ColdReceiver {
       },
       sink: {
         send: (to, messages) => sender.replication(to, messages),
-        answer: (id, answer) => this.#router.answered(id, answer),
+        answer: (id, response) => this.#router.answered(id, response),
         settled: (partition, term) => this.#reconciler.settled(partition, term),
         unfit: (partition, term, better) => this.#reconciler.unfit(partition, term, better),
         storageFailed: (error) => {
@@ -163,14 +169,14 @@ export class StrongPartitions implements ColdReceiver {
           event(willHeal ? 'store-damaged' : 'only-copy-damaged', { where })
           this.#reconciler.changed(this.#now)
         },
-        kept: (result) => event('directory' in result ? 'records-kept' : 'records-not-kept', result),
+        recordsSaved: (result) => event('directory' in result ? 'records-kept' : 'records-not-kept', result),
         healed: () => event('damage-healed', {}),
         backlogDropped: (reason) => event('backlog-dropped', { reason }),
       },
     })
     this.#router = new CommandRouter(self, boot, this.#node, run, now, {
       sendCommands: (to, body) => sender.commands(to, body),
-      sendAnswers: (to, body) => sender.answers(to, body),
+      sendResponses: (to, body) => sender.commandResponses(to, body),
     })
     this.#router.runInPlace = options.runInPlace
     this.#router.prefetch = options.prefetch
@@ -186,7 +192,7 @@ export class StrongPartitions implements ColdReceiver {
       partitionOf,
       runner: options.largeRunner,
       list: this.list.bind(this),
-      announce: (attempt) => sender.working(attempt),
+      announce: (attempt) => sender.keepalive(attempt),
       now,
     })
     this.#stalls = new StallWatch(count, {
@@ -195,16 +201,16 @@ export class StrongPartitions implements ColdReceiver {
     })
     this.#router.stalls = this.#stalls
     this.#listing = new Listing(boot, count, partitionOf, (leader, request) => {
-      if (leader === self) this.#askPage(self, request, this.#now)
+      if (leader === self) this.#enqueuePageRequest(self, request, this.#now)
       else return sender.pageRequest(leader, request)
       return true
     })
-    const answerPage = (to: MemberNumber, answer: PageAnswer) => {
-      if (to === self) this.#listing.answered(answer)
-      else return sender.pageAnswer(to, answer)
+    const respondWithPage = (to: MemberNumber, response: PageResponse) => {
+      if (to === self) this.#listing.onResponse(response)
+      else return sender.pageResponse(to, response)
       return true
     }
-    const replies = { answer: answerPage, pending: this.#reportPending.bind(this) }
+    const replies = { respond: respondWithPage, pending: this.#reportPending.bind(this) }
     this.#pages = new PageReader(this.#node, store, count, config.scannedPerTurn, replies, options.compilePattern)
     this.#history = new HistoryReader(this.#node, store, count, replies)
     this.#receiver = new MessageReceiver(this.#router, this.#messageHandlers())
@@ -214,61 +220,61 @@ export class StrongPartitions implements ColdReceiver {
   #messageHandlers(): MessageHandlers {
     return {
       replication: (from, messages, now) => {
-        this.#members.heard(from, now)
+        this.#members.recordMessage(from, now)
         if (this.#options.clock?.isKnown !== false) this.#node.receive(from, messages, now)
       },
-      pageRequest: (from, request, now) => this.#askPage(from, request, now),
-      pageAnswer: (answer) => this.#listing.answered(answer),
-      pagePending: (id) => this.#listing.pending(id),
-      working: (attempt, now) => this.#transactions.long.heard(attempt, now.monotonicMs),
-      rowSteps: (steps, now) => this.#reconciler.onForwarded(steps, now),
-      question: (from, id, question) => this.#answerQuestion(from, id, question),
-      told: (id, answer) => this.#options.told?.(id, answer),
+      pageRequest: (from, request, now) => this.#enqueuePageRequest(from, request, now),
+      pageResponse: (response) => this.#listing.onResponse(response),
+      pagePending: (id) => this.#listing.onPending(id),
+      keepalive: (attempt, now) => this.#transactions.long.onKeepalive(attempt, now.monotonicMs),
+      configSteps: (steps, now) => this.#reconciler.onForwarded(steps, now),
+      nodeRequest: (from, id, request) => this.#onNodeRequest(from, id, request),
+      nodeResponse: (id, response) => this.#options.told?.(id, response),
     }
   }
 
-  #answerQuestion(from: MemberNumber, id: number, question: Uint8Array): void {
-    let answer: Uint8Array | undefined
+  #onNodeRequest(from: MemberNumber, id: number, request: Uint8Array): void {
+    let response: Uint8Array | undefined
     // If the store cannot be read, the answer is empty.
     storeErrorOf(() => {
-      answer = this.#options.tell?.(question)
+      response = this.#options.tell?.(request)
     })
-    this.#sender.told(from, id, answer ?? new Uint8Array())
+    this.#sender.nodeResponse(from, id, response ?? new Uint8Array())
   }
 
   #reportPending(to: MemberNumber, id: number): boolean {
-    if (to === this.self) this.#listing.pending(id)
+    if (to === this.self) this.#listing.onPending(id)
     else if (protocolOf(this.#topology) < gates.rangeJobs.protocol) return false
     else this.#sender.pagePending(to, id)
     return true
   }
 
-  #askPage(from: MemberNumber, request: PageRequest, now: Now): void {
+  #enqueuePageRequest(from: MemberNumber, request: PageRequest, now: Now): void {
     const reader = request.range.history === undefined ? this.#pages : this.#history
-    reader.ask(from, request, now)
+    reader.enqueue(from, request, now)
   }
 
   // The topology
 
   adopt(topology: Topology, now: Now): void {
     this.#topology = topology
-    if (protocolOf(topology) >= gates.blocks.protocol) this.#node.beginBlocks()
+    if (protocolOf(topology) >= gates.blocks.protocol) this.#node.enableBlocks()
     if (protocolOf(topology) >= gates.rangeRepair.protocol) this.#node.raiseVersion(journalVersions.ranges)
-    this.#node.backlog.isOn = protocolOf(topology) >= gates.backlog.protocol
-    this.#node.keeper.isOn = protocolOf(topology) >= gates.keptRecords.protocol
+    this.#node.backlog.isEnabled = protocolOf(topology) >= gates.backlog.protocol
+    this.#node.lastCopySaver.isEnabled = protocolOf(topology) >= gates.keptRecords.protocol
     this.#node.adoptCatalog(topology.catalog?.value, topology.rows.length)
     this.#history.catalog = topology.catalog
     this.#router.hasLargeCommands = protocolOf(topology) >= gates.largeCommands.protocol
-    this.#transactions.steps.hasOneTime = topology.catalog?.value.history !== undefined
+    this.#transactions.steps.hasHistory = topology.catalog?.value.history !== undefined
     const buckets = Buffer.from(
       JSON.stringify(
         (topology.prefixes ?? []).map(({ prefix, multiMaster, ttlMs }) => [prefix, multiMaster || 0, ttlMs || 0]),
       ),
     )
-    this.#node.view.buckets = this.#transactions.steps.buckets = markedHash(buckets, 0, buckets.length)
+    this.#node.view.bucketsChecksum = this.#transactions.steps.bucketsChecksum = markedHash(buckets, 0, buckets.length)
     this.#members.adopt(topology)
     this.#reconciler.adopt(topology, now)
-    this.#leaders = topology.rows.map((rows) => rows.at(-1)!.leader)
+    this.#leaders = topology.rows.map((configs) => configs.at(-1)!.leader)
     const leaderOf = (partition: number) => this.#leaders[partition]!
     // What is sent to a dead leader has an uncertain outcome. So commands wait for the next one.
     this.#router.adopt((partition) => {
@@ -280,7 +286,7 @@ export class StrongPartitions implements ColdReceiver {
 
   /** The verdict about a node has changed. */
   onVerdict(): void {
-    this.#reconciler.lookNow()
+    this.#reconciler.reconcileNow()
   }
 
   // Messages
@@ -289,25 +295,25 @@ export class StrongPartitions implements ColdReceiver {
     if (member !== 0) this.#receiver.receive(member, type, body, now)
   }
 
-  /** There is no connection to the node. What was sent there may be lost. `hasLeft`: it may also have arrived. */
-  disconnected(from: NodeId, hasLeft: boolean): void {
-    for (const [member, id] of this.#members.ids) if (id === from) this.#disconnected(member, hasLeft)
+  /** There is no connection to the node. What was sent there may be lost. `mayHaveArrived`: it may also have arrived. */
+  disconnected(from: NodeId, mayHaveArrived: boolean): void {
+    for (const [member, id] of this.#members.ids) if (id === from) this.#disconnected(member, mayHaveArrived)
   }
 
-  #disconnected(member: MemberNumber, hasLeft: boolean): void {
-    this.#router.disconnected(member, hasLeft)
+  #disconnected(member: MemberNumber, mayHaveArrived: boolean): void {
+    this.#router.disconnected(member, mayHaveArrived)
     this.#listing.disconnected(member)
   }
 
   /** The node's process has ended. Others may lead at once: a mistake costs nothing but the change. */
   absent(id: NodeId): void {
     this.#members.absent(id)
-    this.#reconciler.lookNow()
+    this.#reconciler.reconcileNow()
   }
 
   /** There is a connection to the node. */
   present(id: NodeId): void {
-    if (this.#members.present(id)) this.#reconciler.lookNow()
+    if (this.#members.present(id)) this.#reconciler.reconcileNow()
   }
 
   // Commands
@@ -320,14 +326,14 @@ export class StrongPartitions implements ColdReceiver {
   /** As `submit`, without a new object. The bytes must not change. See `Asker.answeredIn`. */
   pass(
     asker: Asker,
-    place: number,
+    replySlot: number,
     partition: number,
     command: EncodedCommand,
     writes: boolean,
     timeoutMs: number,
     now: Now,
   ): void {
-    this.#router.pass(asker, place, partition, command, writes, timeoutMs, now)
+    this.#router.submitPooled(asker, replySlot, partition, command, writes, timeoutMs, now)
   }
 
   /**
@@ -360,8 +366,8 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   /** The bytes of `command` must not change, because it runs again if another node becomes the leader before the commit. */
-  endHere(asker: Asker, place: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
-    return this.#router.endHere(asker, place, command, writes, timeoutMs)
+  endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
+    return this.#router.endHere(asker, replySlot, command, writes, timeoutMs)
   }
 
   /**
@@ -448,7 +454,8 @@ export class StrongPartitions implements ColdReceiver {
     const { damage, willHeal } = this.#options.store
     return {
       partitions: this.#node.damagedPartitions,
-      ofOnlyCopy: (willHeal ? undefined : damage) ?? this.#node.keeper.obstacle ?? this.#node.repair.obstacle,
+      ofOnlyCopy:
+        (willHeal ? undefined : damage) ?? this.#node.lastCopySaver.blockedReason ?? this.#node.repair.blockedReason,
       withLosses: this.#losses.size,
     }
   }
@@ -497,7 +504,7 @@ export class StrongPartitions implements ColdReceiver {
   readonly #isCopied = (partition: number, learner: MemberNumber): boolean => {
     const status = this.status(partition)
     if (learner === this.self) return status !== undefined && status.applied > 0
-    return status?.leads !== true || this.#node.copiedPart(partition, learner, Number.POSITIVE_INFINITY) === 1
+    return status?.leads !== true || this.#node.copiedFraction(partition, learner, Number.POSITIVE_INFINITY) === 1
   }
 
   /** How far this node is with the copies that it makes for learners, if its store has so many records. */
@@ -505,7 +512,7 @@ export class StrongPartitions implements ColdReceiver {
     const copied: Copying['copied'] = {}
     for (const partition of partitions)
       for (const learner of learnersOf(this.#topology, partition, this.#view))
-        copied[learner] = (copied[learner] ?? 0) + this.#node.copiedPart(partition, learner, records)
+        copied[learner] = (copied[learner] ?? 0) + this.#node.copiedFraction(partition, learner, records)
     return { copied, sentBytes: this.#sender.snapshotBytes }
   }
 
@@ -515,17 +522,19 @@ export class StrongPartitions implements ColdReceiver {
    */
   handOver(now: Now, hasTime: boolean): boolean {
     this.#node.refusals.isStopping = true
-    this.#reconciler.handOver(now, hasTime)
+    this.#reconciler.transferLeadership(now, hasTime)
     if (isHandingOver(this.#topology, this.#view)) return false
-    const leadsOn = this.#topology.rows.some((rows) => rows.at(-1)!.leader === this.self)
-    return leadsOn || !this.#router.owesAnswers
+    const stillLeads = this.#topology.rows.some((configs) => configs.at(-1)!.leader === this.self)
+    return stillLeads || !this.#router.hasPendingResponses
   }
 
   /** This node leads a partition, or has once been level in each of its partitions that works. */
   get hasCaughtUp(): boolean {
-    const last = this.#topology.rows.map((rows) => rows.at(-1)!)
-    const isBehind = (row: Row, partition: number) =>
-      row.owners.includes(this.self) && works(this.#view, row) && !this.#node.wasLevel(partition)
+    const last = this.#topology.rows.map((configs) => configs.at(-1)!)
+    const isBehind = (partitionConfig: PartitionConfig, partition: number) =>
+      partitionConfig.owners.includes(this.self) &&
+      works(this.#view, partitionConfig) &&
+      !this.#node.wasCaughtUp(partition)
     return last.some((_, partition) => this.#node.leadsSince(partition) > 0) || !last.some(isBehind)
   }
 
@@ -538,10 +547,11 @@ export class StrongPartitions implements ColdReceiver {
   get partitionsCatchingUp(): number {
     const { rows } = this.#topology
     // After a power cut, a leader that is not settled may be waiting for a dead owner.
-    const canFetch = (row: Row): boolean =>
-      row.leader !== this.self &&
-      works(this.#view, row) &&
-      (row.settled || row.owners.every((owner) => this.#view.deadForMs(owner) === undefined))
+    const canFetch = (partitionConfig: PartitionConfig): boolean =>
+      partitionConfig.leader !== this.self &&
+      works(this.#view, partitionConfig) &&
+      (partitionConfig.settled ||
+        partitionConfig.owners.every((replica) => this.#view.deadForMs(replica) === undefined))
     return rows.filter((each, partition) => canFetch(each.at(-1)!) && this.#node.isBehind(partition)).length
   }
 
@@ -587,8 +597,8 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   /** Asks another member for what only it can tell: see `StrongOptions.tell` and `StrongOptions.told`. */
-  ask(id: number, to: MemberNumber, question: Uint8Array): void {
-    this.#sender.question(to, id, question)
+  ask(id: number, to: MemberNumber, request: Uint8Array): void {
+    this.#sender.nodeRequest(to, id, request)
   }
 
   // Turns
@@ -609,12 +619,12 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   get wakeAtMs(): number {
-    const ofOthers = Math.min(
+    const othersWakeAtMs = Math.min(
       this.#pages.wakeAtMs,
       this.#history.wakeAtMs,
       this.#listing.wakeAtMs,
       this.#transactions.wakeAtMs,
     )
-    return Math.min(this.#reconciler.wakeAtMs, this.#node.wakeAtMs, this.#router.wakeAtMs, ofOthers)
+    return Math.min(this.#reconciler.wakeAtMs, this.#node.wakeAtMs, this.#router.wakeAtMs, othersWakeAtMs)
   }
 }

@@ -1,25 +1,25 @@
-import type { RowStep } from '../../coordination/row-changes.js'
+import type { ConfigStep } from '../../coordination/partition-config-changes.js'
 import type { Fitness } from '../../port/fitness.js'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
-import { isOwnerIn } from '../../port/row.js'
+import { isReplicaIn } from '../../port/partition-config.js'
 import type { Topology } from '../../port/topology.js'
+import { type ConfigPolicyView, lacksCopies, learnersOf, postponedBy } from '../../rebalance/partition-config-policy.js'
 import { PlannedPace } from '../../rebalance/planned-pace.js'
 import type { Propose } from '../../rebalance/rebalance.js'
-import { lacksCopies, learnersOf, postponedBy, type RowView } from '../../rebalance/row-policy.js'
 import type { StrongNode } from '../journal/strong-node.js'
 import type { StrongConfig } from '../journal/strong-parts.js'
 import { LeaderPlanner } from './leader-planner.js'
 import type { MemberWatch } from './member-watch.js'
 
 /** How often the node looks whether the topology needs other leaders or owners: soon after a change, and otherwise. */
-const lookEveryMs = 50
-const lookIdleMs = 1000
+const reconcileEveryMs = 50
+const reconcileIdleMs = 1000
 const soonMs = 3000
 /** A node without clients removes moved partitions when no topology has come for so long, so that they share one pass. */
-const gatherIdleMs = 500
+const deleteBatchIdleMs = 500
 /** A node that is about to stop hands over so many partitions at a time. Each of them pauses until all have their new leader. */
-const handOversAtOnce = 16
+const leaderTransfersAtOnce = 16
 /** A member that is back takes no partitions over for so long: it can promise nothing for a lease, and still compiles its code. */
 const returnMs = 3000
 
@@ -40,16 +40,16 @@ export interface ReconcilerOptions {
 
 type ReconciledNode = Pick<
   StrongNode,
-  'adopt' | 'lacksRows' | 'status' | 'hasLeft' | 'isLevel' | 'repair' | 'refusals' | PaceMembers
+  'adopt' | 'isMissingConfigs' | 'status' | 'hasAbandonedTerm' | 'isCaughtUp' | 'repair' | 'refusals' | PaceMembers
 >
-type PaceMembers = 'commands' | 'heartbeats' | 'passedBytes' | 'isRepairing' | 'passShare' | 'gatherErasers'
+type PaceMembers = 'commands' | 'heartbeats' | 'scannedBytes' | 'isRepairing' | 'passShare' | 'batchRangeDeleters'
 
-export interface ReconcilerParts {
+export interface ReconcilerDeps {
   readonly members: MemberWatch
   /** The node is created after the reconciler, because it reports to the reconciler from its start. */
   readonly node: () => ReconciledNode
-  /** See `PlannerParts.forward`. */
-  readonly forward: (proposer: MemberNumber, steps: readonly RowStep[]) => void
+  /** See `PlannerDeps.forward`. */
+  readonly forward: (proposer: MemberNumber, steps: readonly ConfigStep[]) => void
 }
 
 /**
@@ -57,7 +57,7 @@ export interface ReconcilerParts {
  * and decides when `LeaderPlanner` runs and what it sees.
  */
 export class TopologyReconciler {
-  readonly view: RowView
+  readonly view: ConfigPolicyView
   readonly pace: PlannedPace
   readonly #options: ReconcilerOptions
   readonly #members: MemberWatch
@@ -74,11 +74,11 @@ export class TopologyReconciler {
   #postponed: ReadonlySet<number> = new Set()
   #topology: Topology
   #now: Now
-  #looksAtMs = 0
+  #reconcilesAtMs = 0
   #changedAtMs = 0
   #adoptedAtMs = 0
 
-  constructor(options: ReconcilerOptions, { members, node, forward }: ReconcilerParts) {
+  constructor(options: ReconcilerOptions, { members, node, forward }: ReconcilerDeps) {
     const { self, fitness, propose } = options
     this.#options = options
     this.#members = members
@@ -97,9 +97,9 @@ export class TopologyReconciler {
       },
       formerLeaders: this.#formerLeaders,
       isRepairing: (partition, member) => node().repair.isRepairing(partition, member),
-      hasRestarted: (partition, term) => node().hasLeft(partition, term),
-      isLevel: (partition, member) =>
-        node().isLevel(partition, member) && !this.#hasJustReturned(member) && !fitness?.isStalled(member),
+      hasRestarted: (partition, term) => node().hasAbandonedTerm(partition, term),
+      isCaughtUp: (partition, member) =>
+        node().isCaughtUp(partition, member) && !this.#hasJustReturned(member) && !fitness?.isStalled(member),
       refuses: (member) => node().refusals.refuses(member),
     }
     this.#planner = new LeaderPlanner({ view: this.view, pace: this.pace, propose, forward })
@@ -114,88 +114,92 @@ export class TopologyReconciler {
     this.changed(now)
     // The first call passes the topology that the constructor has got.
     const isAllNew = this.#members.update(now) || before === topology
-    this.#adoptRows(now, isAllNew ? undefined : before)
-    for (const [partition, rows] of before.rows.entries()) {
-      const { leader } = rows.at(-1)!
+    this.#adoptConfigs(now, isAllNew ? undefined : before)
+    for (const [partition, configs] of before.rows.entries()) {
+      const { leader } = configs.at(-1)!
       if (leader !== topology.rows[partition]!.at(-1)!.leader) this.#formerLeaders[partition] = leader
     }
   }
 
-  /** See `RowView.isSettled`. */
+  /** See `ConfigPolicyView.isSettled`. */
   settled(partition: number, term: number): void {
     this.#settled.set(partition, term)
   }
 
-  /** See `RowView.better`. */
+  /** See `ConfigPolicyView.better`. */
   unfit(partition: number, term: number, better: MemberNumber): void {
     this.#unfit.set(partition, { term, better })
   }
 
   /** Another member asks this one to propose its steps. */
-  onForwarded(steps: readonly RowStep[], now: Now): void {
+  onForwarded(steps: readonly ConfigStep[], now: Now): void {
     for (const step of steps) this.#planner.onForwarded(step)
     this.changed(now)
   }
 
   /** See `StrongPartitions.handOver`. */
-  handOver(now: Now, hasTime: boolean): void {
-    this.#planner.handOversMax = hasTime && this.pace.hasClients ? handOversAtOnce : Number.POSITIVE_INFINITY
+  transferLeadership(now: Now, hasTime: boolean): void {
+    this.#planner.leaderTransfersMax =
+      hasTime && this.pace.hasClients ? leaderTransfersAtOnce : Number.POSITIVE_INFINITY
     this.changed(now)
   }
 
   /** An input of the plan has changed: the loop runs at its short interval for a while. */
   changed({ monotonicMs }: Now): void {
     this.#changedAtMs = monotonicMs
-    this.#looksAtMs = Math.min(this.#looksAtMs, monotonicMs + lookEveryMs)
+    this.#reconcilesAtMs = Math.min(this.#reconcilesAtMs, monotonicMs + reconcileEveryMs)
   }
 
   /** Makes the loop run in the next tick. */
-  lookNow(): void {
-    this.#looksAtMs = 0
+  reconcileNow(): void {
+    this.#reconcilesAtMs = 0
   }
 
   tick(now: Now): void {
     this.#now = now
-    if (this.#members.checkSilence(now) || now.monotonicMs >= this.#looksAtMs) this.#look(now)
+    if (this.#members.checkSilence(now) || now.monotonicMs >= this.#reconcilesAtMs) this.#reconcile(now)
   }
 
   get wakeAtMs(): number {
-    return this.#looksAtMs
+    return this.#reconcilesAtMs
   }
 
-  #look(now: Now): void {
+  #reconcile(now: Now): void {
     if (this.#members.update(now)) {
-      this.#adoptRows(now)
+      this.#adoptConfigs(now)
       this.changed(now)
     }
     this.#postpone(now)
     for (const partition of [...this.#unadopted].slice(0, this.pace.learners)) this.#adoptPartition(partition, now)
     const isSoon = now.monotonicMs - this.#changedAtMs < soonMs || this.#unadopted.size > 0
-    this.#looksAtMs = now.monotonicMs + (isSoon ? lookEveryMs : lookIdleMs)
+    this.#reconcilesAtMs = now.monotonicMs + (isSoon ? reconcileEveryMs : reconcileIdleMs)
     this.#setPace(now)
     if (this.#planner.isProposing) return
     if (this.#planner.plan(this.#topology, now)) this.changed(now)
     if (isSoon)
-      this.#looksAtMs = Math.min(this.#looksAtMs, Math.max(this.#planner.plansAtMs, now.monotonicMs + lookEveryMs / 2))
+      this.#reconcilesAtMs = Math.min(
+        this.#reconcilesAtMs,
+        Math.max(this.#planner.plansAtMs, now.monotonicMs + reconcileEveryMs / 2),
+      )
   }
 
   #setPace({ monotonicMs }: Now): void {
     const node = this.#node()
     const commands = node.commands + (this.#options.multiMasterRequests?.() ?? 0)
-    const { beats, beatsMs } = node.heartbeats
-    const movedBytes = node.passedBytes + (this.#options.filledBytes?.() ?? 0)
+    const { roundTrips: beats, roundTripsMs: beatsMs } = node.heartbeats
+    const movedBytes = node.scannedBytes + (this.#options.filledBytes?.() ?? 0)
     const activity = { commands, beats, beatsMs, movedBytes, epoch: this.#topology.epoch }
-    const isLacking = node.isRepairing || lacksCopies(this.#topology, this.view)
-    this.pace.note(activity, this.#isRecopying ? 'recopy' : isLacking ? 'lacking' : 'planned', monotonicMs)
+    const isUnderReplicated = node.isRepairing || lacksCopies(this.#topology, this.view)
+    this.pace.note(activity, this.#isRecopying ? 'recopy' : isUnderReplicated ? 'lacking' : 'planned', monotonicMs)
     node.passShare = this.pace.share
-    node.gatherErasers(monotonicMs - this.#adoptedAtMs < (this.pace.hasClients ? soonMs : gatherIdleMs))
+    node.batchRangeDeleters(monotonicMs - this.#adoptedAtMs < (this.pace.hasClients ? soonMs : deleteBatchIdleMs))
   }
 
   /** Leaves out the partitions that are as `before`. If only their learners are new, they may wait: see `PlannedPace.learners`. */
-  #adoptRows(now: Now, before?: Topology): void {
+  #adoptConfigs(now: Now, before?: Topology): void {
     const { rows, target } = this.#topology
     for (let partition = 0; partition < rows.length; partition++)
-      if (before?.rows[partition] !== rows[partition] || this.#node().lacksRows(partition))
+      if (before?.rows[partition] !== rows[partition] || this.#node().isMissingConfigs(partition))
         this.#adoptPartition(partition, now)
       else if (before!.target[partition] === target[partition]) continue
       else if (this.pace.hasClients && rows[partition]!.at(-1)!.leader === this.#options.self)
@@ -205,11 +209,11 @@ export class TopologyReconciler {
 
   #adoptPartition(partition: number, now: Now): void {
     const { self } = this.#options
-    const rows = this.#topology.rows[partition]!
+    const configs = this.#topology.rows[partition]!
     this.#unadopted.delete(partition)
     const learners = this.#postponed.has(partition) ? [] : learnersOf(this.#topology, partition, this.view)
-    if (isOwnerIn(rows, self) || learners.includes(self) || this.#node().status(partition) !== undefined)
-      this.#node().adopt(partition, rows, learners, now)
+    if (isReplicaIn(configs, self) || learners.includes(self) || this.#node().status(partition) !== undefined)
+      this.#node().adopt(partition, configs, learners, now)
   }
 
   get #isRecopying(): boolean {

@@ -10,7 +10,7 @@ import {
 import { pagesPrefix } from '@caskade/engine/internal'
 import { keyText } from '../journal/pending-writes.js'
 import { WriteCursor } from '../journal/write-list.js'
-import type { Supply, Wants } from './large-run.js'
+import type { RecordRequest, RecordResponse } from './large-run.js'
 
 /** A page comes with those that have near numbers: at first so many, and twice as many each time. */
 const nearPagesMin = 16
@@ -28,11 +28,11 @@ export function collectionOfHead(key: Uint8Array, record: BorrowedRecord): strin
   return id && nameOf(pagesPrefix(key, id))
 }
 
-interface Fetched extends BorrowedRecord {
+interface FetchedRecord extends BorrowedRecord {
   isUsed: boolean
 }
 
-const recordAt = ({ bytes, valueStart, valueEnd, expiresAt, tag, stamp }: WriteCursor): Fetched => ({
+const recordAt = ({ bytes, valueStart, valueEnd, expiresAt, tag, stamp }: WriteCursor): FetchedRecord => ({
   bytes,
   valueStart,
   valueEnd,
@@ -50,14 +50,14 @@ export class FetchedRecords {
   /** Without pages. */
   keyCount = 0
   #bytes = 0
-  readonly #fetch: (wants: Wants) => Supply
+  readonly #fetch: (request: RecordRequest) => RecordResponse
   readonly #aheadBytesMax: number
-  readonly #records = new Map<string, Fetched | undefined>()
+  readonly #records = new Map<string, FetchedRecord | undefined>()
   /** By collection: how many pages come with the next one. */
   readonly #nearPages = new Map<string, number>()
 
   /** `aheadBytesMax`: of pages that the command may never read. */
-  constructor(fetch: (wants: Wants) => Supply, aheadBytesMax: number) {
+  constructor(fetch: (request: RecordRequest) => RecordResponse, aheadBytesMax: number) {
     this.#fetch = fetch
     this.#aheadBytesMax = aheadBytesMax
   }
@@ -102,15 +102,15 @@ export class FetchedRecords {
     if (near === undefined) return
     this.#nearPages.set(collection, Math.min(2 * near, nearPagesMax))
     const count = this.#bytes - this.usedBytes < this.#aheadBytesMax ? near : 1
-    const [prefix, wanted] = [inSpace(key, hiddenSpace.page), pageNumberOf(key)]
-    const first = wanted - (wanted % count)
-    const keys = Array.from({ length: count }, (_, i) => pageKey(prefix, first + ((wanted + i) % count)))
+    const [prefix, pageNumber] = [inSpace(key, hiddenSpace.page), pageNumberOf(key)]
+    const first = pageNumber - (pageNumber % count)
+    const keys = Array.from({ length: count }, (_, i) => pageKey(prefix, first + ((pageNumber + i) % count)))
     this.#add({ kind: 'pages', keys: keys.filter((each) => !this.has(nameOf(each))) })
   }
 
-  #add(wants: Wants): void {
-    const { count, lists } = this.#fetch(wants)
-    for (const key of wants.keys.slice(0, count)) this.#records.set(nameOf(key), undefined)
+  #add(request: RecordRequest): void {
+    const { count, lists } = this.#fetch(request)
+    for (const key of request.keys.slice(0, count)) this.#records.set(nameOf(key), undefined)
     for (const list of lists)
       for (const cursor = new WriteCursor().begin(list); cursor.next(); ) {
         const { bytes, keyStart, keyEnd, valueStart, valueEnd } = cursor

@@ -1,24 +1,32 @@
 import { wallMsOf } from '@caskade/engine'
 import { sortedByPartition } from '../commands/by-partition.js'
-import { bodyBytes, type CommandOutcome, type LargeCommand, nothing } from '../commands/command.js'
+import { bodyBytes, type CommandOutcome, type LargeCommand, noBytes } from '../commands/command.js'
 import { everyKey } from '../journal/locks.js'
 import {
   type AttemptId,
-  type PartWrites,
-  readFetched,
-  readParts,
-  readRan,
+  type PartitionWrites,
+  readFetchResult,
+  readPartitionWrites,
   readResult,
-  type Step,
+  readRunResult,
+  type TransactionStep,
 } from '../journal/transaction-format.js'
 import type { ListedPage, Listing } from '../listing/listing.js'
+import { type Coroutine, forEach, waitFor } from './coroutine.js'
 import { nameOf } from './fetched-records.js'
-import type { LargeNews, LargeResult, LargeRun, LargeRunner, Supply, WantedRange, Wants } from './large-run.js'
+import type {
+  LargeResult,
+  LargeRun,
+  LargeRunEvent,
+  LargeRunner,
+  RecordRequest,
+  RecordResponse,
+  RequestedRange,
+} from './large-run.js'
 import type { LongAttempt } from './long-attempts.js'
-import { attemptMs, type StepSender } from './step-sender.js'
-import { forEach, type Work, waitFor } from './work.js'
+import { attemptTimeoutMs, type StepSender } from './step-sender.js'
 
-export interface LargeParts {
+export interface LargeCommandDeps {
   readonly steps: StepSender
   readonly runner: LargeRunner
   readonly list: Listing['next']
@@ -26,11 +34,11 @@ export interface LargeParts {
 }
 
 /** For each step. The whole command has no deadline. */
-const stepMs = 10_000
+const stepTimeoutMs = 10_000
 const stepsAtOnce = 32
-const piecesAtOnce = 2
+const stagedBatchesAtOnce = 2
 const fetchedKeysMax = 1024
-const pageOfKeys = { after: nothing, prefix: nothing, bytesMax: 1 << 20, keysOnly: true }
+const pageOfKeys = { after: noBytes, prefix: noBytes, bytesMax: 1 << 20, keysOnly: true }
 /** The lock of a partition is one record, and all keys may be in one. */
 const keyBytesMax = 8 << 20
 /** Of records other than pages. */
@@ -42,15 +50,15 @@ export class LargeAttempt implements LongAttempt {
   readonly isLarge = true
   /** `busy`: another transaction has a key. `interrupted`: a step has got no answer, or the attempt was given up. */
   outcome: CommandOutcome | 'busy' | 'interrupted' = 'ok'
-  reply: Uint8Array = nothing
+  reply: Uint8Array = noBytes
   /** The client has seen the partitions up to this version. */
   version = 0
-  readonly #parts: LargeParts
+  readonly #deps: LargeCommandDeps
   readonly #command: LargeCommand
   readonly #keys: Map<string, Uint8Array>
   readonly #limitMs: number
   readonly #untilMs: number
-  readonly #buckets: number
+  readonly #bucketsChecksum: number
   /** By partition: how many keys it has locked. 0: it was asked to. */
   readonly #locked = new Map<number, number>()
   #homeVersion = 0
@@ -60,34 +68,34 @@ export class LargeAttempt implements LongAttempt {
   #run: LargeRun | undefined
 
   /** `keys`: by name. It adds those that the command wants. */
-  constructor(parts: LargeParts, command: LargeCommand, keys: Map<string, Uint8Array>) {
-    this.id = parts.steps.newId()
-    this.#parts = parts
+  constructor(deps: LargeCommandDeps, command: LargeCommand, keys: Map<string, Uint8Array>) {
+    this.id = deps.steps.newId()
+    this.#deps = deps
     this.#command = command
     this.#keys = keys
-    this.#limitMs = parts.steps.limitMs
-    this.#untilMs = parts.steps.now.monotonicMs + attemptMs
-    this.#buckets = parts.steps.buckets
-    this.#advancedAtMs = parts.steps.now.monotonicMs
+    this.#limitMs = deps.steps.limitMs
+    this.#untilMs = deps.steps.now.monotonicMs + attemptTimeoutMs
+    this.#bucketsChecksum = deps.steps.bucketsChecksum
+    this.#advancedAtMs = deps.steps.now.monotonicMs
   }
 
   locked(): number[] {
     return [...this.#locked].flatMap(([partition, count]) => (count > 0 ? [partition] : []))
   }
 
-  advances(nowMs: number): boolean {
-    return nowMs - this.#advancedAtMs < stepMs / 4
+  isProgressing(nowMs: number): boolean {
+    return nowMs - this.#advancedAtMs < stepTimeoutMs / 4
   }
 
   /** `waits`: for locks, and so asks one partition after another. */
-  *run(waits: boolean): Work {
+  *run(waits: boolean): Coroutine {
     yield* this.#lock([...this.#keys.values()], waits)
     const result = yield* this.#compute()
-    const parts = result === undefined ? [] : yield* this.#commit(result)
+    const partitionWrites = result === undefined ? [] : yield* this.#commit(result)
     this.#run?.end()
     // Rule 3.
     if (this.outcome !== 'uncertain')
-      this.#parts.steps.end(this.id, this.#command.home, [...this.#locked.keys()], parts, this.version)
+      this.#deps.steps.end(this.id, this.#command.home, [...this.#locked.keys()], partitionWrites, this.version)
   }
 
   #fail(outcome: LargeAttempt['outcome']): undefined {
@@ -95,25 +103,25 @@ export class LargeAttempt implements LongAttempt {
   }
 
   /** It fails here if its time is over. */
-  #goesOn(): boolean {
-    if (this.#parts.steps.now.monotonicMs > this.#untilMs) this.#fail('unavailable')
+  #canContinue(): boolean {
+    if (this.#deps.steps.now.monotonicMs > this.#untilMs) this.#fail('unavailable')
     return this.outcome === 'ok'
   }
 
   /** Returns the rest of its result. `undefined`: the attempt has failed. */
-  *#step(partition: number, step: Step): Work<Uint8Array | undefined> {
-    const { steps } = this.#parts
-    if (!this.#goesOn()) return undefined
+  *#step(partition: number, step: TransactionStep): Coroutine<Uint8Array | undefined> {
+    const { steps } = this.#deps
+    if (!this.#canContinue()) return undefined
     const [outcome, reply, version] = yield* waitFor<[CommandOutcome, Uint8Array, number]>((ended) =>
-      steps.send(partition, step, steps.now.monotonicMs + stepMs, (...answer) => ended(answer)),
+      steps.send(partition, step, steps.now.monotonicMs + stepTimeoutMs, (...answer) => ended(answer)),
     )
     const decides = step.kind === 'commit' && this.#command.writes
     if (outcome !== 'ok') return this.#fail(outcome === 'uncertain' && !decides ? 'interrupted' : outcome)
     this.#advancedAtMs = steps.now.monotonicMs
     this.version = Math.max(this.version, version)
     if (partition === this.#command.home) this.#homeVersion = version
-    const { result, rest } = readResult(reply)
-    return result === 'done' ? rest : this.#fail(result === 'busy' || result === 'too long' ? result : 'interrupted')
+    const { result, payload } = readResult(reply)
+    return result === 'done' ? payload : this.#fail(result === 'busy' || result === 'too long' ? result : 'interrupted')
   }
 
   #byPartition(keys: readonly Uint8Array[]): [number, Uint8Array[]][] {
@@ -121,24 +129,24 @@ export class LargeAttempt implements LongAttempt {
   }
 
   #partitionOf(key: Uint8Array): number {
-    return key === everyKey ? this.#command.home : this.#parts.partitionOf(key, 0, key.length)
+    return key === everyKey ? this.#command.home : this.#deps.partitionOf(key, 0, key.length)
   }
 
   /** Locks those that no lock of the attempt covers yet. */
-  *#lockMore(keys: readonly Uint8Array[]): Work {
-    const whole = this.#keys.has(nameOf(everyKey)) ? this.#command.home : undefined
-    const added = keys.filter((key) => this.#partitionOf(key) !== whole && !this.#keys.has(nameOf(key)))
+  *#lockMore(keys: readonly Uint8Array[]): Coroutine {
+    const fullyLockedPartition = this.#keys.has(nameOf(everyKey)) ? this.#command.home : undefined
+    const added = keys.filter((key) => this.#partitionOf(key) !== fullyLockedPartition && !this.#keys.has(nameOf(key)))
     for (const key of added) this.#keys.set(nameOf(key), key)
     yield* this.#lock(added, false)
   }
 
-  *#lock(keys: readonly Uint8Array[], waits: boolean): Work {
+  *#lock(keys: readonly Uint8Array[], waits: boolean): Coroutine {
     for (const { length } of keys) this.#keyBytes += length + 2
     if (this.#keyBytes > keyBytesMax) this.#fail('too long')
-    yield* forEach(this.#byPartition(keys), waits ? 1 : stepsAtOnce, (part) => this.#lockIn(...part, waits))
+    yield* forEach(this.#byPartition(keys), waits ? 1 : stepsAtOnce, (group) => this.#lockIn(...group, waits))
   }
 
-  *#lockIn(partition: number, keys: readonly Uint8Array[], waits: boolean, isEarly = true): Work {
+  *#lockIn(partition: number, keys: readonly Uint8Array[], waits: boolean, isEarly = true): Coroutine {
     if (this.outcome !== 'ok') return
     const before = this.#locked.get(partition) ?? 0
     const step = {
@@ -154,50 +162,50 @@ export class LargeAttempt implements LongAttempt {
       this.#locked.set(partition, before + keys.length)
   }
 
-  *#compute(): Work<LargeResult | undefined> {
-    const { steps, runner } = this.#parts
+  *#compute(): Coroutine<LargeResult | undefined> {
+    const { steps, runner } = this.#deps
     const { command, home: partition, isSpanning } = this.#command
     const nowMs = wallMsOf(this.#homeVersion || this.version)
     const keys = [...this.#keys.values()].filter((key) => key !== everyKey)
     const job = { command, keys, partition, isSpanning, nowMs, version: this.version + 1 }
-    let supply: Supply | undefined
-    let told: ((news: LargeNews) => void) | undefined
+    let response: RecordResponse | undefined
+    let onEvent: ((event: LargeRunEvent) => void) | undefined
     while (this.outcome === 'ok') {
       this.#advancedAtMs = Number.POSITIVE_INFINITY
-      const news = yield* waitFor<LargeNews>((ended) => {
-        told = ended
-        if (supply !== undefined) this.#run!.supply(supply)
-        else this.#run = runner.begin(job, (each) => steps.later(() => told!(each)))
+      const event = yield* waitFor<LargeRunEvent>((ended) => {
+        onEvent = ended
+        if (response !== undefined) this.#run!.supply(response)
+        else this.#run = runner.begin(job, (each) => steps.later(() => onEvent!(each)))
       })
       this.#advancedAtMs = steps.now.monotonicMs
-      if (news.kind === 'done') return news
-      supply = news.kind === 'too long' ? this.#fail(news.kind) : yield* this.#supply(news)
+      if (event.kind === 'done') return event
+      response = event.kind === 'too long' ? this.#fail(event.kind) : yield* this.#serveRequest(event)
     }
     return undefined
   }
 
-  *#supply({ kind, keys, range }: Wants): Work<Supply | undefined> {
+  *#serveRequest({ kind, keys, range }: RecordRequest): Coroutine<RecordResponse | undefined> {
     if (kind === 'listing') return yield* this.#list(range!)
     const lists: Uint8Array[] = []
     if (kind !== 'keys') return { count: yield* this.#fetch(this.#partitionOf(keys[0]!), keys, lists), lists }
     yield* this.#lockMore(keys)
-    yield* forEach(this.#byPartition(keys), stepsAtOnce, (part) => this.#fetchAll(...part, lists))
+    yield* forEach(this.#byPartition(keys), stepsAtOnce, (group) => this.#fetchAll(...group, lists))
     return { count: keys.length, lists }
   }
 
   /** Rule 21. If the lock is lost meanwhile, the attempt was given up, and its commit fails. */
-  *#list(range: WantedRange): Work<Supply | undefined> {
-    const { steps, list } = this.#parts
+  *#list(range: RequestedRange): Coroutine<RecordResponse | undefined> {
+    const { steps, list } = this.#deps
     yield* this.#lockMore([everyKey])
-    if (!this.#goesOn()) return undefined
-    const wanted = { ...pageOfKeys, ...range, partitions: new Set([this.#command.home]) }
+    if (!this.#canContinue()) return undefined
+    const pageRange = { ...pageOfKeys, ...range, partitions: new Set([this.#command.home]) }
     const page = yield* waitFor<ListedPage | undefined>((ended) =>
-      list(wanted, steps.now.monotonicMs + stepMs, (listed) => steps.later(() => ended(listed)), steps.now),
+      list(pageRange, steps.now.monotonicMs + stepTimeoutMs, (listed) => steps.later(() => ended(listed)), steps.now),
     )
     return page === undefined ? this.#fail('interrupted') : { count: 0, lists: [page.records], last: page.last }
   }
 
-  *#fetchAll(partition: number, keys: readonly Uint8Array[], lists: Uint8Array[]): Work {
+  *#fetchAll(partition: number, keys: readonly Uint8Array[], lists: Uint8Array[]): Coroutine {
     for (let at = 0; at < keys.length && this.outcome === 'ok'; ) {
       at += yield* this.#fetch(partition, keys.slice(at, at + fetchedKeysMax), lists)
       this.#recordBytes += lists.at(-1)?.length ?? 0
@@ -206,10 +214,10 @@ export class LargeAttempt implements LongAttempt {
   }
 
   /** Adds the records of the first keys to `lists`. Returns how many keys these are. */
-  *#fetch(partition: number, keys: readonly Uint8Array[], lists: Uint8Array[]): Work<number> {
-    const rest = yield* this.#step(partition, { kind: 'fetch', ...this.#lockOf(partition), keys })
-    if (rest === undefined) return 0
-    const { count, records } = readFetched(rest)
+  *#fetch(partition: number, keys: readonly Uint8Array[], lists: Uint8Array[]): Coroutine<number> {
+    const payload = yield* this.#step(partition, { kind: 'fetch', ...this.#lockOf(partition), keys })
+    if (payload === undefined) return 0
+    const { count, records } = readFetchResult(payload)
     lists.push(records)
     return count
   }
@@ -218,34 +226,34 @@ export class LargeAttempt implements LongAttempt {
     return { id: this.id, locked: this.#locked.get(partition) ?? 0 }
   }
 
-  *#stage({ partition, writes }: PartWrites): Work {
+  *#stage({ partition, writes }: PartitionWrites): Coroutine {
     yield* this.#step(partition, { kind: 'stage', ...this.#lockOf(partition), writes })
   }
 
   /** Returns the writes for the unlocks. */
-  *#commit({ staged, parts, reply }: LargeResult): Work<readonly PartWrites[]> {
-    const { home, token = nothing } = this.#command
-    yield* forEach(staged, piecesAtOnce, (piece) => this.#stage(piece))
-    yield* forEach(parts, stepsAtOnce, ({ partition }) => this.#lockIn(partition, [], false, false))
-    const kept = token.length === 0 || reply.length > bodyBytes ? nothing : reply
-    const after = this.#parts.steps.after(this.version)
+  *#commit({ staged, parts: partitionWrites, reply }: LargeResult): Coroutine<readonly PartitionWrites[]> {
+    const { home, token = noBytes } = this.#command
+    yield* forEach(staged, stagedBatchesAtOnce, (batch) => this.#stage(batch))
+    yield* forEach(partitionWrites, stepsAtOnce, ({ partition }) => this.#lockIn(partition, [], false, false))
+    const tokenReply = token.length === 0 || reply.length > bodyBytes ? noBytes : reply
+    const after = this.#deps.steps.after(this.version)
     const step = {
       kind: 'commit',
       id: this.id,
       limitMs: this.#limitMs,
-      buckets: this.#buckets,
+      bucketsChecksum: this.#bucketsChecksum,
       token,
-      parts,
-      reply: kept,
+      partitionWrites,
+      reply: tokenReply,
       after,
     } as const
-    const rest = yield* this.#step(home, step)
-    if (rest === undefined) return []
-    const ran = readRan(rest)
+    const payload = yield* this.#step(home, step)
+    if (payload === undefined) return []
+    const runResult = readRunResult(payload)
     // An earlier command has had the token.
-    const isRepeated = ran.reply.length > 0
-    this.reply = isRepeated ? ran.reply : reply
+    const isRepeated = runResult.reply.length > 0
+    this.reply = isRepeated ? runResult.reply : reply
     if (!isRepeated) this.#run!.committed()
-    return readParts(ran.parts)
+    return readPartitionWrites(runResult.partitionWrites)
   }
 }

@@ -1,4 +1,4 @@
-import type { PartWrites } from '../journal/transaction-format.js'
+import type { PartitionWrites } from '../journal/transaction-format.js'
 
 /* What a large transaction and the thread that runs its command tell each other: docs/cluster/transactions.md#large-commands */
 
@@ -16,15 +16,15 @@ export interface LargeJob {
 }
 
 /** The run waits for these records. Pages are of one collection, and it needs only the first. A guess is one key, which is not locked. */
-export interface Wants {
+export interface RecordRequest {
   readonly kind: 'keys' | 'pages' | 'guess' | 'listing'
   readonly keys: readonly Uint8Array[]
   /** Only for `listing`: the range whose first page is wanted. */
-  readonly range?: WantedRange
+  readonly range?: RequestedRange
 }
 
 /** Of the keys of the home. */
-export interface WantedRange {
+export interface RequestedRange {
   readonly gte: Uint8Array
   readonly lt: Uint8Array | undefined
   readonly reverse: boolean
@@ -32,7 +32,7 @@ export interface WantedRange {
 }
 
 /** The first `count` of the wanted keys were read. Their records are in these lists of writes. */
-export interface Supply {
+export interface RecordResponse {
   readonly count: number
   readonly lists: readonly Uint8Array[]
   /** Of a listing: see `ListedPage`. */
@@ -43,15 +43,15 @@ export interface LargeResult {
   readonly kind: 'done'
   readonly reply: Uint8Array
   /** Pages under new ids, in pieces. Each piece begins with their owner record. */
-  readonly staged: readonly PartWrites[]
+  readonly staged: readonly PartitionWrites[]
   /** All other writes. */
-  readonly parts: readonly PartWrites[]
+  readonly parts: readonly PartitionWrites[]
 }
 
-export type LargeNews = Wants | LargeResult | { readonly kind: 'too long' }
+export type LargeRunEvent = RecordRequest | LargeResult | { readonly kind: 'too long' }
 
 export interface LargeRun {
-  supply(supply: Supply): void
+  supply(response: RecordResponse): void
   /** Its result is committed. */
   committed(): void
   /** Called in any case, also while it runs. */
@@ -62,16 +62,16 @@ export interface LargeRun {
 export interface LargeRunner {
   /** The keys that the command names. `undefined`: it cannot run so. */
   keysOf(command: Uint8Array): readonly Uint8Array[] | undefined
-  /** `tell` is called once, and once more after each `supply`. */
-  begin(job: LargeJob, tell: (news: LargeNews) => void): LargeRun
+  /** `onEvent` is called once, and once more after each `supply`. */
+  begin(job: LargeJob, onEvent: (event: LargeRunEvent) => void): LargeRun
 }
 
 /** Calls `wake` after each piece of news. */
 export const waking = (runner: LargeRunner, wake: () => void): LargeRunner => ({
   keysOf: (command) => runner.keysOf(command),
-  begin: (job, tell) =>
-    runner.begin(job, (news) => {
-      tell(news)
+  begin: (job, onEvent) =>
+    runner.begin(job, (event) => {
+      onEvent(event)
       wake()
     }),
 })

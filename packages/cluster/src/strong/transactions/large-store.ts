@@ -12,10 +12,10 @@ import { firstIndex } from '../../port/first-index.js'
 import { entryOf, notLent, type PartitionStore } from '../journal/command-view.js'
 import { keyText } from '../journal/pending-writes.js'
 import { collectionOfHead, FetchedRecords } from './fetched-records.js'
-import type { LargeJob, LargeNews, Supply, Wants } from './large-run.js'
-import { divideWrites, type WriteRules, type Written } from './large-writes.js'
+import type { LargeJob, LargeRunEvent, RecordRequest, RecordResponse } from './large-run.js'
+import { divideWrites, type WriteRules, type WriteSet } from './large-writes.js'
 import { ListedKeys } from './listed-keys.js'
-import { WantedKeys } from './wanted-keys.js'
+import { MissingKeys } from './missing-keys.js'
 
 export interface LargeRules extends WriteRules {
   /** A command may read so many bytes, and write as many. */
@@ -40,9 +40,9 @@ interface KeyPlan {
 export function runLarge(
   job: LargeJob,
   rules: LargeRules,
-  fetch: (wants: Wants) => Supply,
+  fetch: (request: RecordRequest) => RecordResponse,
   run: (store: PartitionStore) => Uint8Array,
-): Exclude<LargeNews, Wants> {
+): Exclude<LargeRunEvent, RecordRequest> {
   const fetched = new FetchedRecords(fetch, rules.bytesMax / 4)
   for (let keys = job.keys, plan: KeyPlan = { awaited: 4, readsGuesses: false }; ; ) {
     fetched.fetchKeys(keys)
@@ -50,7 +50,7 @@ export function runLarge(
     const store = new LargeStore(job, fetched, new ListedKeys(fetch), plan, rules.bytesMax)
     try {
       const reply = run(store)
-      if (store.wanted.size === 0) {
+      if (store.missing.size === 0) {
         const writes = store.isTooLong ? undefined : divideWrites(store, fetched, rules)
         return writes === undefined ? { kind: 'too long' } : { kind: 'done', reply, ...writes }
       }
@@ -58,15 +58,15 @@ export function runLarge(
       if (store.isTooLong) return { kind: 'too long' }
       if (error !== notLent) throw error
     }
-    keys = store.wanted.keys
+    keys = store.missing.keys
     plan = { awaited: 2 * plan.awaited, readsGuesses: plan.readsGuesses || keys.length < fewKeys }
   }
 }
 
 /** For a large command: the keys of its home, without its own writes. Until it ends, no other command writes there. */
 export function storedKeys(store: PartitionStore, range: ScanOptions): Iterable<Entry> {
-  const { wanted, listed } = store as LargeStore
-  wanted.hasListed = true
+  const { missing, listed } = store as LargeStore
+  missing.hasListed = true
   return listed.within(range)
 }
 
@@ -75,9 +75,9 @@ class LargeStore implements PartitionStore {
   readonly isSpanning: boolean
   readonly nowMs: number
   readonly batches = new Batches()
-  readonly wanted: WantedKeys
+  readonly missing: MissingKeys
   readonly listed: ListedKeys
-  readonly written: Written = new Map()
+  readonly written: WriteSet = new Map()
   /** For `hasEffect`. Whoever runs the command sees to it. */
   effect: (() => void) | undefined
   readonly #version: number
@@ -96,7 +96,7 @@ class LargeStore implements PartitionStore {
   constructor(job: LargeJob, fetched: FetchedRecords, listed: ListedKeys, plan: KeyPlan, bytesMax: number) {
     this.isSpanning = job.isSpanning
     this.nowMs = job.nowMs
-    this.wanted = new WantedKeys(fetched.keyCount)
+    this.missing = new MissingKeys(fetched.keyCount)
     this.#version = job.version
     this.#fetched = fetched
     this.listed = listed
@@ -120,7 +120,7 @@ class LargeStore implements PartitionStore {
     if (isPageKey(key)) {
       if (!isWrite) fetched.fetchPage(key)
     } else if (this.#awaited-- > 0) fetched.fetchKeys([Buffer.from(key)])
-    else if (this.#guesses === undefined || isWrite || this.#guesses.has(name)) this.wanted.add(name)
+    else if (this.#guesses === undefined || isWrite || this.#guesses.has(name)) this.missing.add(name)
     else this.#guess(name, Buffer.from(key))
   }
 
@@ -128,7 +128,7 @@ class LargeStore implements PartitionStore {
     const record = this.#fetched.guess(key)
     // Only a lock keeps pages as their head knows them.
     if (record !== undefined && collectionOfHead(key, record) !== undefined) return void this.#fetched.fetchKeys([key])
-    this.wanted.add(name)
+    this.missing.add(name)
     this.#guesses!.set(name, record)
     this.#writtenBytes += record === undefined ? 0 : record.valueEnd - record.valueStart
   }

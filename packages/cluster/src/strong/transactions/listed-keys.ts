@@ -1,9 +1,9 @@
 import { compareBytes, type Entry, keysWithin, type ScanOptions, scanRange } from '@caskade/engine'
 import { firstIndex } from '../../port/first-index.js'
-import { nothing } from '../commands/command.js'
+import { noBytes } from '../commands/command.js'
 import { WriteCursor } from '../journal/write-list.js'
 import { nameOf } from './fetched-records.js'
-import type { Supply, WantedRange, Wants } from './large-run.js'
+import type { RecordRequest, RecordResponse, RequestedRange } from './large-run.js'
 
 interface Page {
   readonly gte: Uint8Array
@@ -12,17 +12,17 @@ interface Page {
   readonly last: Uint8Array | undefined
 }
 
-const keptPagesMax = 32
+const cachedPagesMax = 32
 /** The first page of a scan is short: RANDOMKEY needs few keys of many ranges. */
 const [firstKeysMax, laterKeysMax] = [300, 8192]
 
 /** The stored keys of the home of a large command: rule 21 of docs/cluster/transactions.md. */
 export class ListedKeys {
-  readonly #fetch: (wants: Wants) => Supply
+  readonly #fetch: (request: RecordRequest) => RecordResponse
   /** The latest page for each upper bound. A loop of SCAN takes only a few keys of it at a time. */
-  readonly #kept = new Map<string, Page>()
+  readonly #cache = new Map<string, Page>()
 
-  constructor(fetch: (wants: Wants) => Supply) {
+  constructor(fetch: (request: RecordRequest) => RecordResponse) {
     this.#fetch = fetch
   }
 
@@ -43,24 +43,28 @@ export class ListedKeys {
   }
 
   /** It may begin before the range. */
-  #pageWith(range: WantedRange): Page {
-    const name = nameOf(range.lt ?? nothing)
-    const kept = this.#kept.get(name)
-    if (kept && compareBytes(kept.gte, range.gte) <= 0 && (!kept.last || compareBytes(range.gte, kept.last) <= 0))
-      return kept
-    if (this.#kept.size === keptPagesMax) this.#kept.clear()
+  #pageWith(range: RequestedRange): Page {
+    const name = nameOf(range.lt ?? noBytes)
+    const cached = this.#cache.get(name)
+    if (
+      cached &&
+      compareBytes(cached.gte, range.gte) <= 0 &&
+      (!cached.last || compareBytes(range.gte, cached.last) <= 0)
+    )
+      return cached
+    if (this.#cache.size === cachedPagesMax) this.#cache.clear()
     const page = this.#read(range)
-    this.#kept.set(name, page)
+    this.#cache.set(name, page)
     return page
   }
 
-  #read(range: WantedRange): Page {
+  #read(range: RequestedRange): Page {
     const { lists, last } = this.#fetch({ kind: 'listing', keys: [], range })
     const entries: Entry[] = []
     for (const cursor = new WriteCursor().begin(lists[0]!); cursor.next(); ) {
       const { bytes, keyStart, keyEnd, expiresAt, tag } = cursor
       const key = bytes.subarray(keyStart, keyEnd)
-      entries.push({ key, value: nothing, sequence: 0, expiresAt, tag, version: 0, writtenAt: 0 })
+      entries.push({ key, value: noBytes, sequence: 0, expiresAt, tag, version: 0, writtenAt: 0 })
     }
     return { gte: range.gte, entries, last }
   }

@@ -9,12 +9,12 @@ import {
 } from '@caskade/engine'
 import { type CommandView, entryOf, notLent, type PartitionStore } from '../journal/command-view.js'
 import { keyText } from '../journal/pending-writes.js'
-import type { LentKeys, PartWrites } from '../journal/transaction-format.js'
+import type { FetchedKeys, PartitionWrites } from '../journal/transaction-format.js'
 import { WriteCursor, WriteListBuilder } from '../journal/write-list.js'
 import { collectionOfHead } from './fetched-records.js'
-import { WantedKeys } from './wanted-keys.js'
+import { MissingKeys } from './missing-keys.js'
 
-interface LentKey {
+interface FetchedKey {
   readonly key: Uint8Array
   readonly partition: number
   readonly isRead: boolean
@@ -36,30 +36,30 @@ const membersOf = (record: BorrowedRecord | undefined): number =>
  */
 export class SpanningStore implements PartitionStore {
   readonly isSpanning = true
-  readonly wanted: WantedKeys
+  readonly missing: MissingKeys
   readonly #home: CommandView
   /** The home has lent keys too. Then all its keys count as those of another partition. */
-  readonly #hasHomeLent: boolean
+  readonly #isHomeFetched: boolean
   /** The keys of the home that the commands have used, unless it has lent them. */
   readonly #usedAtHome: string[] = []
-  readonly #lent = new Map<string, LentKey>()
+  readonly #fetched = new Map<string, FetchedKey>()
   /** What each write to a lent key has replaced. */
-  readonly #replaced: [name: string, lent: LentKey | undefined][] = []
+  readonly #replaced: [name: string, fetched: FetchedKey | undefined][] = []
 
-  constructor(home: CommandView, lent: readonly LentKeys[]) {
+  constructor(home: CommandView, fetched: readonly FetchedKeys[]) {
     this.#home = home
-    this.wanted = new WantedKeys(lent.reduce((sum, { keys }) => sum + keys.length, 0))
-    this.#hasHomeLent = lent.some(({ partition }) => partition === home.partition)
-    for (const { partition, keys, records } of lent) {
+    this.missing = new MissingKeys(fetched.reduce((sum, { keys }) => sum + keys.length, 0))
+    this.#isHomeFetched = fetched.some(({ partition }) => partition === home.partition)
+    for (const { partition, keys, records } of fetched) {
       for (const { key, isRead } of keys)
-        this.#lent.set(keyText(key, 0, key.length), { key, partition, isRead, record: undefined, isWritten: false })
+        this.#fetched.set(keyText(key, 0, key.length), { key, partition, isRead, record: undefined, isWritten: false })
       const cursor = new WriteCursor().begin(records)
       while (cursor.next()) {
         const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, stamp } = cursor
         const name = keyText(bytes, keyStart, keyEnd)
         const record = { bytes, valueStart, valueEnd, sequence: 0, expiresAt, tag, stamp }
         // Pages come without being asked for.
-        this.#lent.set(name, {
+        this.#fetched.set(name, {
           key: bytes.subarray(keyStart, keyEnd),
           partition,
           isRead: true,
@@ -82,7 +82,7 @@ export class SpanningStore implements PartitionStore {
     const { loader } = this.#home
     if (loader === undefined) return undefined
     const load: RecordLoader['load'] = (source, start, end) =>
-      this.#lent.has(keyText(source, start, end)) ? undefined : loader.load(source, start, end)
+      this.#fetched.has(keyText(source, start, end)) ? undefined : loader.load(source, start, end)
     return { ...loader, load }
   }
 
@@ -100,8 +100,8 @@ export class SpanningStore implements PartitionStore {
     this.#home.postpone()
   }
 
-  handOver(): void {
-    this.#home.handOver()
+  deferAsLarge(): void {
+    this.#home.deferAsLarge()
   }
 
   get #keysAtHome(): Uint8Array[] {
@@ -110,65 +110,67 @@ export class SpanningStore implements PartitionStore {
 
   /** What it has missed. With any key, also those that it has used at the home, which will have to lend them. */
   get neededKeys(): Uint8Array[] {
-    const { keys } = this.wanted
+    const { keys } = this.missing
     return keys.every(isPageKey) ? keys : [...keys, ...this.#keysAtHome]
   }
 
   /** Among the home and the partitions of wanted pages, that of the collection with the most members. */
   get bestHome(): number {
     const home = this.#home
-    const pages = this.wanted.keys.filter(isPageKey)
+    const pages = this.missing.keys.filter(isPageKey)
     if (pages.length === 0) return home.partition
     const candidates = new Set([home.partition, ...pages.map((key) => home.partitionOf(key, 0, key.length))])
     let best = { partition: home.partition, members: 0 }
     for (const key of this.#keysAtHome)
       best.members = Math.max(best.members, membersOf(home.borrow(key, 0, key.length)))
-    for (const { partition, record } of this.#lent.values())
+    for (const { partition, record } of this.#fetched.values())
       if (candidates.has(partition) && membersOf(record) > best.members)
         best = { partition, members: membersOf(record) }
     return best.partition
   }
 
   /** What was written to lent keys, by partition. `stamp`: the version of the records; 0: their partitions choose it. */
-  parts(stamp: number): PartWrites[] {
-    const parts: PartWrites[] = []
-    if (this.#replaced.length === 0) return parts
-    const all = [...this.#lent.values()].filter(({ isWritten }) => isWritten).sort((a, b) => a.partition - b.partition)
+  partitionWrites(stamp: number): PartitionWrites[] {
+    const partitionWrites: PartitionWrites[] = []
+    if (this.#replaced.length === 0) return partitionWrites
+    const all = [...this.#fetched.values()]
+      .filter(({ isWritten }) => isWritten)
+      .sort((a, b) => a.partition - b.partition)
     for (const [i, { key, partition, record }] of all.entries()) {
       if (record === undefined) builder.delete(key, 0, key.length)
       else {
         const { bytes, valueStart, valueEnd, expiresAt, tag } = record
         builder.put(key, 0, key.length, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
       }
-      if (all[i + 1]?.partition !== partition) parts.push({ partition, writes: builder.take() })
+      if (all[i + 1]?.partition !== partition) partitionWrites.push({ partition, writes: builder.take() })
     }
-    return parts
+    return partitionWrites
   }
 
   /** `undefined`: the key is of the home. `isWrite`: a page need not have been lent for that, because its head is locked. */
-  #find(name: string, source: Uint8Array, start: number, end: number, isWrite: boolean): LentKey | undefined {
-    const lent = this.#lent.get(name)
-    if (lent !== undefined) return lent
+  #find(name: string, source: Uint8Array, start: number, end: number, isWrite: boolean): FetchedKey | undefined {
+    const fetched = this.#fetched.get(name)
+    if (fetched !== undefined) return fetched
     const partition = this.#home.partitionOf(source, start, end)
-    if (partition === this.#home.partition && !this.#hasHomeLent) return void this.#usedAtHome.push(name)
+    if (partition === this.#home.partition && !this.#isHomeFetched) return void this.#usedAtHome.push(name)
     const key = Buffer.from(name, 'latin1')
     const missed = { key, partition, isRead: true, record: undefined, isWritten: false }
     if (isPageKey(key)) {
       if (isWrite) return missed
       if (partition === this.#home.partition) return undefined
-      this.wanted.add(name)
+      this.missing.add(name)
       throw notLent
     }
     // Rule 14: the run goes on with a guess, to find the other keys.
-    this.wanted.add(name)
-    const record = isWrite ? undefined : this.#home.guess(source, start, end)
+    this.missing.add(name)
+    const record = isWrite ? undefined : this.#home.borrowUnlocked(source, start, end)
     return record === undefined || collectionOfHead(key, record) !== undefined ? missed : { ...missed, record }
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
-    const lent = this.#find(keyText(source, start, end), source, start, end, false)
-    if (lent === undefined) return this.#home.borrow(source, start, end)
-    const { record, isRead, isWritten } = lent
+    const fetched = this.#find(keyText(source, start, end), source, start, end, false)
+    if (fetched === undefined) return this.#home.borrow(source, start, end)
+    const { record, isRead, isWritten } = fetched
     if (!isRead && !isWritten) throw new Error('a transaction reads a key that it only announced to write')
     // Whether a record that was lent has expired was judged by the clock of its partition.
     const hasExpired = isWritten && record !== undefined && record.expiresAt !== 0 && record.expiresAt <= this.nowMs
@@ -191,13 +193,13 @@ export class SpanningStore implements PartitionStore {
     tag: number,
   ): number {
     const name = keyText(keySource, keyStart, keyEnd)
-    const lent = this.#find(name, keySource, keyStart, keyEnd, true)
-    if (lent === undefined)
+    const fetched = this.#find(name, keySource, keyStart, keyEnd, true)
+    if (fetched === undefined)
       return this.#home.putFrom(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag)
     const bytes = Buffer.from(valueSource.subarray(valueStart, valueEnd))
     const stamp = this.#home.version
     const record = { bytes, valueStart: 0, valueEnd: bytes.length, sequence: 0, expiresAt, tag, stamp }
-    this.#write(name, lent, record)
+    this.#write(name, fetched, record)
     return stamp
   }
 
@@ -207,15 +209,15 @@ export class SpanningStore implements PartitionStore {
 
   deleteFrom(source: Uint8Array, start: number, end: number): number {
     const name = keyText(source, start, end)
-    const lent = this.#find(name, source, start, end, true)
-    if (lent === undefined) return this.#home.deleteFrom(source, start, end)
-    this.#write(name, lent, undefined)
+    const fetched = this.#find(name, source, start, end, true)
+    if (fetched === undefined) return this.#home.deleteFrom(source, start, end)
+    this.#write(name, fetched, undefined)
     return this.#home.version
   }
 
-  #write(name: string, lent: LentKey, record: BorrowedRecord | undefined): void {
-    this.#replaced.push([name, this.#lent.get(name)])
-    this.#lent.set(name, { ...lent, record, isWritten: true })
+  #write(name: string, fetched: FetchedKey, record: BorrowedRecord | undefined): void {
+    this.#replaced.push([name, this.#fetched.get(name)])
+    this.#fetched.set(name, { ...fetched, record, isWritten: true })
   }
 
   /** For `writeNothing`. */
@@ -236,9 +238,9 @@ export class SpanningStore implements PartitionStore {
     try {
       return this.#home.atomic(apply)
     } catch (error) {
-      for (const [name, lent] of this.#replaced.splice(length).reverse()) {
-        if (lent === undefined) this.#lent.delete(name)
-        else this.#lent.set(name, lent)
+      for (const [name, fetched] of this.#replaced.splice(length).reverse()) {
+        if (fetched === undefined) this.#fetched.delete(name)
+        else this.#fetched.set(name, fetched)
       }
       throw error
     }

@@ -1,39 +1,39 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
-import { type Asker, Command, type CommandOutcome, nothing } from '../commands/command.js'
+import { type Asker, Command, type CommandOutcome, noBytes } from '../commands/command.js'
 import type { CommandRouter } from '../commands/command-router.js'
 import {
   type AttemptId,
   attemptId,
-  type PartWrites,
+  type PartitionWrites,
   readResult,
   readTime,
-  type Step,
+  type TransactionStep,
   writeStep,
 } from '../journal/transaction-format.js'
 
-type Ended = (outcome: CommandOutcome, reply: Uint8Array, version: number) => void
+type StepCallback = (outcome: CommandOutcome, reply: Uint8Array, version: number) => void
 
 /** So long after it has begun an attempt may run. */
-export const attemptMs = 600_000
+export const attemptTimeoutMs = 600_000
 /** Nobody waits for the steps after the answer. If they fail, the leaders repeat them. */
-export const endingMs = 2000
+export const cleanupTimeoutMs = 2000
 /** So long the removal of an outcome waits for another step of its partition, so that it needs no entry of its own. */
-export const forgetMs = 1500
+export const forgetDelayMs = 1500
 
 /** Sends the steps of this node's transactions, and ends their attempts. */
 export class StepSender implements Asker {
   /** History is on, so each transaction has one time: docs/engine/history.md. */
-  hasOneTime = false
-  /** See `CommandView.buckets`. */
-  buckets = 0
+  hasHistory = false
+  /** See `CommandView.bucketsChecksum`. */
+  bucketsChecksum = 0
   now: Now
   readonly #self: MemberNumber
   readonly #router: CommandRouter
   #number: number
   /** Of the steps that have no answer. Their places are the indexes. */
-  readonly #ended: (Ended | undefined)[] = []
-  readonly #freePlaces: number[] = []
+  readonly #callbacks: (StepCallback | undefined)[] = []
+  readonly #freeReplySlots: number[] = []
   /** For the next `tick`. */
   #actions: (() => void)[] = []
   /** Outcomes that are not needed any more, by home. */
@@ -55,31 +55,31 @@ export class StepSender implements Asker {
 
   /** Of an attempt that begins now. By the clock of its home, it cannot run from then on. */
   get limitMs(): number {
-    return Math.floor(Math.max(this.now.wallMs, this.#latestMs)) + attemptMs
+    return Math.floor(Math.max(this.now.wallMs, this.#latestMs)) + attemptTimeoutMs
   }
 
   /** The field `after` of a step. */
   after(time: number): number | undefined {
-    return this.hasOneTime ? time : undefined
+    return this.hasHistory ? time : undefined
   }
 
-  /** `ended` is called in a later `tick`. */
-  send(partition: number, step: Step, deadlineMs: number, ended: Ended): void {
-    const place = this.#freePlaces.pop() ?? this.#ended.length
-    this.#ended[place] = ended
+  /** `callback` is called in a later `tick`. */
+  send(partition: number, step: TransactionStep, deadlineMs: number, callback: StepCallback): void {
+    const replySlot = this.#freeReplySlots.pop() ?? this.#callbacks.length
+    this.#callbacks[replySlot] = callback
     const forgotten = step.kind === 'read' ? undefined : this.#forgotten.get(partition)
     if (forgotten !== undefined) this.#forgotten.delete(partition)
     const bytes = writeStep(step, forgotten?.ids)
-    this.#router.submit(new Command(this, place, partition, bytes, true, deadlineMs, true), this.now)
+    this.#router.submit(new Command(this, replySlot, partition, bytes, true, deadlineMs, true), this.now)
   }
 
-  answered(place: number, outcome: CommandOutcome, reply: Uint8Array, version: number): void {
-    const ended = this.#ended[place]!
-    this.#ended[place] = undefined
-    this.#freePlaces.push(place)
-    const { result, rest } = readResult(reply)
-    if (result === 'over') this.#latestMs = Math.max(this.#latestMs, readTime(rest))
-    this.later(() => ended(outcome, reply, version))
+  answered(replySlot: number, outcome: CommandOutcome, reply: Uint8Array, version: number): void {
+    const callback = this.#callbacks[replySlot]!
+    this.#callbacks[replySlot] = undefined
+    this.#freeReplySlots.push(replySlot)
+    const { result, payload } = readResult(reply)
+    if (result === 'over') this.#latestMs = Math.max(this.#latestMs, readTime(payload))
+    this.later(() => callback(outcome, reply, version))
   }
 
   later(action: () => void): void {
@@ -98,24 +98,36 @@ export class StepSender implements Asker {
     for (const action of actions) action()
   }
 
-  /** Unlocks these partitions with the writes in `parts`, and then removes the outcome. */
-  end(id: AttemptId, home: number, locked: readonly number[], parts: readonly PartWrites[], time: number): void {
-    const writes = new Map(parts.map((part) => [part.partition, part.writes]))
-    const all = locked.map((partition) => ({ partition, writes: writes.get(partition) ?? nothing }))
+  /** Unlocks these partitions with the writes in `partitionWrites`, and then removes the outcome. */
+  end(
+    id: AttemptId,
+    home: number,
+    locked: readonly number[],
+    partitionWrites: readonly PartitionWrites[],
+    time: number,
+  ): void {
+    const writes = new Map(partitionWrites.map((group) => [group.partition, group.writes]))
+    const all = locked.map((partition) => ({ partition, writes: writes.get(partition) ?? noBytes }))
     this.unlock(id, all, time, () => {
-      if (parts.length > 0) this.forget(home, id, forgetMs)
+      if (partitionWrites.length > 0) this.forget(home, id, forgetDelayMs)
     })
   }
 
   /** Rule 5. `done` is called if all have done it. */
-  unlock(id: AttemptId, parts: readonly PartWrites[], time: number, done: () => void, failed?: () => void): void {
-    let missing = parts.length
+  unlock(
+    id: AttemptId,
+    partitionWrites: readonly PartitionWrites[],
+    time: number,
+    done: () => void,
+    failed?: () => void,
+  ): void {
+    let pendingSteps = partitionWrites.length
     let isDone = true
-    const deadlineMs = this.now.monotonicMs + endingMs
-    for (const { partition, writes } of parts)
+    const deadlineMs = this.now.monotonicMs + cleanupTimeoutMs
+    for (const { partition, writes } of partitionWrites)
       this.send(partition, { kind: 'unlock', id, writes, after: this.after(time) }, deadlineMs, (outcome) => {
         isDone &&= outcome === 'ok'
-        if (--missing > 0) return
+        if (--pendingSteps > 0) return
         if (isDone) done()
         else failed?.()
       })
@@ -132,6 +144,6 @@ export class StepSender implements Asker {
   sendForgotten(): void {
     const { monotonicMs } = this.now
     for (const [home, { atMs }] of this.#forgotten)
-      if (atMs <= monotonicMs) this.send(home, { kind: 'forget' }, monotonicMs + endingMs, () => {})
+      if (atMs <= monotonicMs) this.send(home, { kind: 'forget' }, monotonicMs + cleanupTimeoutMs, () => {})
   }
 }

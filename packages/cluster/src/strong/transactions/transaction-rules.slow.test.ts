@@ -7,11 +7,11 @@ import { StrongHistory } from '../../testing/strong-history.js'
 import { transactionBugs } from '../../testing/transaction-bugs.js'
 import { runTransactionHistory } from '../../testing/transaction-world.js'
 import { withStrongBug } from '../../testing/with-bug.js'
-import { nothing } from '../commands/command.js'
+import { noBytes } from '../commands/command.js'
 import { CommandView } from '../journal/command-view.js'
 import { everyKey, hiddenKind, Locks } from '../journal/locks.js'
-import { Owner } from '../journal/owner.js'
 import { PartitionJournal } from '../journal/partition-journal.js'
+import { Replica } from '../journal/replica.js'
 import { attemptId, readResult, writeLock, writeStep } from '../journal/transaction-format.js'
 import { runStep } from './transaction-steps.js'
 
@@ -23,7 +23,7 @@ function viewAt(nowMs: number): CommandView {
   const storage = new ModelJournalStorage()
   const store = new ModelStrongStore(storage)
   const view = new CommandView(store.records, (partition) => store.hiddenPrefix(partition))
-  view.begin(new Owner(1, new PartitionJournal(storage)), undefined, nowMs, new Locks(store.hiddenPrefix(1)))
+  view.begin(new Replica(1, new PartitionJournal(storage)), undefined, nowMs, new Locks(store.hiddenPrefix(1)))
   return view
 }
 
@@ -32,8 +32,8 @@ const withoutLimit = 'an attempt has no limit'
 test(`an exact history finds that ${withoutLimit}`, async () => {
   /** The attempt arrives after its limit. The mark that it was given up has expired. */
   const runLate = (run: typeof runStep) => {
-    const step = writeStep({ kind: 'run', id, limitMs, waits: false, token: nothing, lent: [], command: nothing })
-    return readResult(run(viewAt(limitMs), step, 1, () => nothing)).result
+    const step = writeStep({ kind: 'run', id, limitMs, waits: false, token: noBytes, fetched: [], command: noBytes })
+    return readResult(run(viewAt(limitMs), step, 1, () => noBytes)).result
   }
   expect(runLate(runStep)).toBe('over')
   expect(runLate((await withStrongBug(transactionBugs[withoutLimit]!)).runStep)).toBe('done')
@@ -44,17 +44,17 @@ const givenUp = 'a large command commits although it was given up'
 test(`an exact history finds that ${givenUp}`, async () => {
   const commit = (run: typeof runStep, isAskedBefore: boolean) => {
     const view = viewAt(limitMs - 1000)
-    if (isAskedBefore) run(view, writeStep({ kind: 'ask', id, limitMs, partition: 2 }), 1, () => nothing)
+    if (isAskedBefore) run(view, writeStep({ kind: 'ask', id, limitMs, partition: 2 }), 1, () => noBytes)
     const step = writeStep({
       kind: 'commit',
       id,
       limitMs,
-      buckets: 0,
-      token: nothing,
-      parts: [],
-      reply: nothing,
+      bucketsChecksum: 0,
+      token: noBytes,
+      partitionWrites: [],
+      reply: noBytes,
     })
-    return readResult(run(view, step, 1, () => nothing)).result
+    return readResult(run(view, step, 1, () => noBytes)).result
   }
   expect([commit(runStep, false), commit(runStep, true)]).toEqual(['done', 'over'])
   expect(commit((await withStrongBug(transactionBugs[givenUp]!)).runStep, true)).toBe('done')
@@ -70,9 +70,9 @@ test(`an exact history finds that ${readAfterCommit}`, async () => {
       locks.add(`${String.fromCharCode(hiddenKind.lock)}large`, lock, 0, lock.length, 0, 0, false)
       return locks.find(Buffer.from('a'), 0, 1, false) !== undefined
     })
-  expect(readWaits(new Locks(nothing))).toEqual([false, true])
+  expect(readWaits(new Locks(noBytes))).toEqual([false, true])
   const withBug = await withStrongBug(transactionBugs[readAfterCommit]!)
-  expect(readWaits(new withBug.Locks(nothing))).toEqual([false, false])
+  expect(readWaits(new withBug.Locks(noBytes))).toEqual([false, false])
 })
 
 const keptLock = 'a leader keeps locks of entries that were never committed'
@@ -88,9 +88,9 @@ test(`an exact history finds that ${keptLock}`, async () => {
     const isLocked = () => {
       const view = begin()
       view.getEntry(key)
-      const { blocked } = view
+      const { blockedBy } = view
       first.node.abort()
-      return blocked !== undefined
+      return blockedBy !== undefined
     }
     begin().putHidden(hiddenKind.lock, attemptId(1, 1), writeLock({ home: 2, limitMs: 1, keys: [key] }))
     partition.began(partition.number, 'lock', undefined, '')

@@ -1,31 +1,31 @@
 import { type BorrowedRecord, defaultPageBytes } from '@caskade/engine'
 import { prefetchAt } from '@caskade/engine/internal'
-import { bodyBytes, nothing, type RunCommand } from '../commands/command.js'
-import { passedBytesMax } from '../commands/command-format.js'
+import { bodyBytes, noBytes, type RunCommand } from '../commands/command.js'
+import { forwardedBytesMax } from '../commands/command-format.js'
 import { type CommandView, notLent, sharedVersionOf } from '../journal/command-view.js'
 import { hiddenKind, tokenMs } from '../journal/locks.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
 import {
   type LockedKey,
   lockedKeys,
-  type PartWrites,
-  readParts,
+  type PartitionWrites,
+  readPartitionWrites,
   readStep,
-  type Step,
-  writeFetched,
-  writeFound,
+  type TransactionStep,
+  writeFetchResult,
   writeLock,
-  writeParts,
-  writeRan,
+  writeMissingRecords,
+  writePartitionWrites,
   writeResult,
+  writeRunResult,
   writeTime,
-  writeWanted,
+  writeVersionedRecords,
 } from '../journal/transaction-format.js'
 import { WriteCursor, WriteListBuilder } from '../journal/write-list.js'
-import { firstPagesMax, pagesNear, pagesWith } from './lent-pages.js'
+import { firstPagesMax, pagesNear, pagesWith } from './page-prefetch.js'
 import { SpanningStore } from './spanning-store.js'
 
-type StepOf<Kind extends Step['kind']> = Extract<Step, { readonly kind: Kind }>
+type StepOf<Kind extends TransactionStep['kind']> = Extract<TransactionStep, { readonly kind: Kind }>
 
 /** Keys stay locked until their entries of indexes are written. The old and the new ones each have at most so many bytes in a partition. */
 const indexBytesMax = 4 << 20
@@ -47,32 +47,38 @@ export function runStep(
   const { step, forgotten } = readStep(bytes)
   const result = runAny(view, step, partition, run, unlockBytes)
   for (const id of forgotten) view.deleteHidden(hiddenKind.outcome, id)
-  const isBlocked = view.blocked !== undefined
+  const isBlocked = view.blockedBy !== undefined
   // Waiting for the disk, or for a later turn, cannot close a circle.
-  const waits = view.blocked?.keys.length === 0 || ('waits' in step ? step.waits : step.kind === 'read')
+  const waits = view.blockedBy?.keys.length === 0 || ('waits' in step ? step.waits : step.kind === 'read')
   if (isBlocked && waits) return result
   // The end of a transaction cannot be refused.
   const isTooLong = view.isTooLong && (step.kind === 'lock' || step.kind === 'run' || step.kind === 'commit')
   if (!isBlocked && !isTooLong) return result
   view.clear()
-  view.blocked = undefined
+  view.blockedBy = undefined
   // It does not wait for the end of another transaction.
   return writeResult(isBlocked ? 'busy' : 'too long')
 }
 
-function runAny(view: CommandView, step: Step, partition: number, run: RunCommand, unlockBytes: number): Uint8Array {
+function runAny(
+  view: CommandView,
+  step: TransactionStep,
+  partition: number,
+  run: RunCommand,
+  unlockBytes: number,
+): Uint8Array {
   if (step.kind === 'lock') return lock(view, step)
   if (step.kind === 'read') return read(view, step)
-  if (step.kind === 'run') return earlierEnd(view, step) ?? runAtHome(view, step, partition, run)
-  if ('locked' in step && view.lockedBy(step.id) < step.locked) return over(view)
+  if (step.kind === 'run') return earlyResult(view, step) ?? runAtHome(view, step, partition, run)
+  if ('locked' in step && view.lockedBy(step.id) < step.locked) return abortedResult(view)
   view.ignoreLocks()
   if (step.kind === 'pages') return pages(view, step)
-  if (step.kind === 'commit') return earlierEnd(view, step) ?? commit(view, step)
+  if (step.kind === 'commit') return earlyResult(view, step) ?? commit(view, step)
   if (step.kind === 'fetch') return fetchRecords(view, step)
   if (step.kind === 'stage') for (const write of writesIn(step.writes)) apply(view, write)
   if (step.kind === 'unlock') unlock(view, step, unlockBytes)
-  else if (step.kind === 'reset') view.reset()
-  else if (step.kind === 'ask') return ask(view, step)
+  else if (step.kind === 'reset') view.resetHistory()
+  else if (step.kind === 'ask') return resolveAttempt(view, step)
   return writeResult('done')
 }
 
@@ -89,25 +95,25 @@ function recordsOf(view: CommandView, keys: readonly LockedKey[], versions?: num
     const record = view.borrow(key, 0, key.length)
     versions?.push(...(record === undefined ? view.absentVersion() : [sharedVersionOf(record)]))
     if (record === undefined || !isRead) continue
-    lend(key, record)
-    lendPages(view, pagesWith(view, key, record), firstPagesMax)
-    if (builder.length > passedBytesMax) return undefined
+    addRecord(key, record)
+    addPages(view, pagesWith(view, key, record), firstPagesMax)
+    if (builder.length > forwardedBytesMax) return undefined
   }
   return builder.copy()
 }
 
-function lend(key: Uint8Array, record: BorrowedRecord): void {
+function addRecord(key: Uint8Array, record: BorrowedRecord): void {
   const { bytes, valueStart, valueEnd, expiresAt, tag } = record
   builder.put(key, 0, key.length, bytes, valueStart, valueEnd, expiresAt, tag, sharedVersionOf(record))
 }
 
 /** Those that have room. A page with a long entry is only lent when it is wanted. */
-function lendPages(view: CommandView, keys: readonly Uint8Array[], pagesMax: number): void {
+function addPages(view: CommandView, keys: readonly Uint8Array[], pagesMax: number): void {
   if (keys.length === 0) return
   const end = builder.length + 2 * pagesMax * defaultPageBytes
   for (const key of keys) {
     const record = view.borrow(key, 0, key.length)
-    if (record !== undefined && builder.length + record.valueEnd - record.valueStart <= end) lend(key, record)
+    if (record !== undefined && builder.length + record.valueEnd - record.valueStart <= end) addRecord(key, record)
   }
 }
 
@@ -115,17 +121,17 @@ function lendPages(view: CommandView, keys: readonly Uint8Array[], pagesMax: num
 function pages(view: CommandView, { key, pagesMax }: StepOf<'pages'>): Uint8Array {
   builder.clear()
   const record = view.borrow(key, 0, key.length)
-  if (record !== undefined) lend(key, record)
+  if (record !== undefined) addRecord(key, record)
   const others = pagesNear(view, key, pagesMax).filter((other) => Buffer.compare(other, key) !== 0)
-  lendPages(view, others, pagesMax)
-  return builder.length > passedBytesMax ? writeResult('too long') : writeResult('done', builder.copy())
+  addPages(view, others, pagesMax)
+  return builder.length > forwardedBytesMax ? writeResult('too long') : writeResult('done', builder.copy())
 }
 
 /** Rules 13 and 18. */
 function fetchRecords(view: CommandView, { keys }: StepOf<'fetch'>): Uint8Array {
   builder.clear()
   const { loader } = view
-  if (loader !== undefined && keys.filter((key) => loader.load(key, 0, key.length)).length > 0) return nothing
+  if (loader !== undefined && keys.filter((key) => loader.load(key, 0, key.length)).length > 0) return noBytes
   let count = 0
   for (; count < keys.length; count++) {
     const key = keys[count]!
@@ -133,26 +139,26 @@ function fetchRecords(view: CommandView, { keys }: StepOf<'fetch'>): Uint8Array 
     const record = view.borrow(key, 0, key.length)
     if (record === undefined) continue
     if (count > 0 && builder.length + record.valueEnd - record.valueStart > 2 * bodyBytes) break
-    lend(key, record)
+    addRecord(key, record)
   }
-  return writeResult('done', writeFetched(count, builder.bytes.subarray(0, builder.length)))
+  return writeResult('done', writeFetchResult(count, builder.bytes.subarray(0, builder.length)))
 }
 
 /** Rule 12. */
 function read(view: CommandView, { keys }: StepOf<'read'>): Uint8Array {
   const versions: number[] = []
   const records = recordsOf(view, keys, versions)
-  return records === undefined ? writeResult('too long') : writeResult('done', writeFound(versions, records))
+  return records === undefined ? writeResult('too long') : writeResult('done', writeVersionedRecords(versions, records))
 }
 
 /** Rules 1 and 21. */
 function lock(view: CommandView, { id, home, limitMs, keys, isEarly }: StepOf<'lock'>): Uint8Array {
   const named = keys.filter(({ key }) => key.length > 0)
-  if (keys.length > 0) view.meetOthers(id, named.length < keys.length)
+  if (keys.length > 0) view.checkOtherAttempts(id, named.length < keys.length)
   const records = recordsOf(view, named)
   if (records === undefined) return writeResult('too long')
-  const hasEntries = view.hasIndexes && view.blocked === undefined
-  if (hasEntries && hasManyEntries(view, named)) return writeResult('too long')
+  const hasIndexEntries = view.hasIndexes && view.blockedBy === undefined
+  if (hasIndexEntries && hasTooManyIndexEntries(view, named)) return writeResult('too long')
   view.ignoreLocks()
   // Rule 14: the attempt may have keys here already.
   const known = view.getHidden(hiddenKind.lock, id)
@@ -166,65 +172,71 @@ function lock(view: CommandView, { id, home, limitMs, keys, isEarly }: StepOf<'l
   return writeResult('done', records)
 }
 
-const over = (view: CommandView): Uint8Array => writeResult('over', writeTime(view.nowMs))
+const abortedResult = (view: CommandView): Uint8Array => writeResult('over', writeTime(view.nowMs))
 
 /** The result if the attempt must not be committed. */
-function earlierEnd(view: CommandView, step: StepOf<'run' | 'commit'>): Uint8Array | undefined {
+function earlyResult(view: CommandView, step: StepOf<'run' | 'commit'>): Uint8Array | undefined {
   const { id, limitMs, token, after } = step
   // Its node does not know of the history yet.
-  if (after === undefined && (step.kind === 'commit' || step.lent.length > 0) && view.hasHistory)
+  if (after === undefined && (step.kind === 'commit' || step.fetched.length > 0) && view.hasHistory)
     return writeResult('busy')
-  if (after !== undefined) view.follow(after)
+  if (after !== undefined) view.advanceTimePast(after)
   const known = token.length === 0 ? undefined : view.getHidden(hiddenKind.token, token)
-  if (known !== undefined) return writeResult('done', writeRan(writeParts([]), known))
+  if (known !== undefined) return writeResult('done', writeRunResult(writePartitionWrites([]), known))
   // Rule 4.
-  return view.nowMs >= limitMs || view.getHidden(hiddenKind.outcome, id) !== undefined ? over(view) : undefined
+  return view.nowMs >= limitMs || view.getHidden(hiddenKind.outcome, id) !== undefined ? abortedResult(view) : undefined
 }
 
 function runAtHome(view: CommandView, step: StepOf<'run'>, partition: number, run: RunCommand): Uint8Array {
-  const store = new SpanningStore(view, step.lent)
-  const reply = replyIn(store, () => run(store, step.command, partition))
-  if (reply !== undefined) return decide(view, step, store.parts(step.after === undefined ? 0 : view.version), reply)
+  const store = new SpanningStore(view, step.fetched)
+  const reply = tryRun(store, () => run(store, step.command, partition))
+  if (reply !== undefined)
+    return decide(view, step, store.partitionWrites(step.after === undefined ? 0 : view.version), reply)
   view.clear()
-  if (!step.takesMany) return writeResult('wants', store.wanted.keys[0])
-  return writeResult('wants many', writeWanted({ bestHome: store.bestHome, keys: store.neededKeys }))
+  if (!step.allowsManyMissing) return writeResult('wants', store.missing.keys[0])
+  return writeResult('wants many', writeMissingRecords({ bestHome: store.bestHome, keys: store.neededKeys }))
 }
 
 /** Rule 20. */
 function commit(view: CommandView, step: StepOf<'commit'>): Uint8Array {
-  if (step.buckets !== view.buckets) return writeResult('busy')
-  const stamped = ({ partition, writes }: PartWrites): PartWrites => {
+  if (step.bucketsChecksum !== view.bucketsChecksum) return writeResult('busy')
+  const stamped = ({ partition, writes }: PartitionWrites): PartitionWrites => {
     builder.clear()
     builder.addEntry(writes, view.version)
     return { partition, writes: builder.copy() }
   }
-  return decide(view, step, step.after === undefined ? step.parts : step.parts.map(stamped), step.reply)
+  return decide(
+    view,
+    step,
+    step.after === undefined ? step.partitionWrites : step.partitionWrites.map(stamped),
+    step.reply,
+  )
 }
 
 /** Rule 2. The node of a `commit` has the reply already. */
 function decide(
   view: CommandView,
   { kind, id, token }: StepOf<'run' | 'commit'>,
-  others: readonly PartWrites[],
+  others: readonly PartitionWrites[],
   reply: Uint8Array,
 ): Uint8Array {
-  if (view.hasIndexes && others.some(({ writes }) => hasManyEntries(view, putsIn(writes)))) {
+  if (view.hasIndexes && others.some(({ writes }) => hasTooManyIndexEntries(view, putsIn(writes)))) {
     view.clear()
     return writeResult('too long')
   }
-  for (const { writes } of others) view.record(writes)
-  const parts = writeParts(others)
-  if (token.length > 0 && (view.hasWritten || parts.length > 0))
+  for (const { writes } of others) view.addToHistory(writes)
+  const partitionWrites = writePartitionWrites(others)
+  if (token.length > 0 && (view.hasWritten || partitionWrites.length > 0))
     view.putHidden(hiddenKind.token, token, reply, view.nowMs + tokenMs)
-  if (parts.length > 0) view.putHidden(hiddenKind.outcome, id, parts)
-  return writeResult('done', writeRan(parts, kind === 'run' ? reply : nothing))
+  if (partitionWrites.length > 0) view.putHidden(hiddenKind.outcome, id, partitionWrites)
+  return writeResult('done', writeRunResult(partitionWrites, kind === 'run' ? reply : noBytes))
 }
 
 /** `undefined`: the command has needed a record that was not lent. */
-function replyIn(store: SpanningStore, run: () => Uint8Array): Uint8Array | undefined {
+function tryRun(store: SpanningStore, run: () => Uint8Array): Uint8Array | undefined {
   try {
     const reply = run()
-    return store.wanted.size === 0 ? reply : undefined
+    return store.missing.size === 0 ? reply : undefined
   } catch (error) {
     if (error === notLent) return undefined
     throw error
@@ -232,7 +244,7 @@ function replyIn(store: SpanningStore, run: () => Uint8Array): Uint8Array | unde
 }
 
 /** Whether the entries of these records take too many bytes. Without a record: the one that the key has now. */
-function hasManyEntries(
+function hasTooManyIndexEntries(
   view: CommandView,
   all: readonly { readonly key: Uint8Array; readonly record?: BorrowedRecord | undefined }[],
 ): boolean {
@@ -265,7 +277,7 @@ const putsIn = (list: Uint8Array): Write[] => writesIn(list).filter(({ record })
  */
 function unlock(view: CommandView, { id, writes, after = 0 }: StepOf<'unlock'>, unlockBytes: number): void {
   if (view.getHidden(hiddenKind.lock, id) === undefined) return
-  view.follow(after)
+  view.advanceTimePast(after)
   const others: Write[] = []
   const bytesMax = view.writtenBytes + unlockBytes
   for (const given of writesIn(writes)) {
@@ -284,7 +296,7 @@ function unlock(view: CommandView, { id, writes, after = 0 }: StepOf<'unlock'>, 
     view.deleteHidden(hiddenKind.lock, id)
     for (const write of others) apply(view, write)
   }
-  view.forgetRecorded()
+  view.discardHistory()
   // They are committed already.
   view.addsValues = false
 }
@@ -293,14 +305,15 @@ function apply(view: CommandView, { key, record }: Write): void {
   if (record === undefined) return void view.deleteSync(key)
   const { bytes, valueStart, valueEnd, expiresAt, tag, stamp } = record
   view.putStamped(key, 0, key.length, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
-  view.follow(stamp)
+  view.advanceTimePast(stamp)
 }
 
 /** Rule 4. The result has the writes for the partition that asks. */
-function ask(view: CommandView, { id, limitMs, partition }: StepOf<'ask'>): Uint8Array {
+function resolveAttempt(view: CommandView, { id, limitMs, partition }: StepOf<'ask'>): Uint8Array {
   const outcome = view.getHidden(hiddenKind.outcome, id)
   // After the limit, it cannot run any more.
-  if (outcome === undefined && view.nowMs < limitMs) view.putHidden(hiddenKind.outcome, id, writeParts([]), limitMs)
-  const part = readParts(outcome ?? writeParts([])).find((each) => each.partition === partition)
-  return writeResult('done', part?.writes)
+  if (outcome === undefined && view.nowMs < limitMs)
+    view.putHidden(hiddenKind.outcome, id, writePartitionWrites([]), limitMs)
+  const group = readPartitionWrites(outcome ?? writePartitionWrites([])).find((each) => each.partition === partition)
+  return writeResult('done', group?.writes)
 }

@@ -7,7 +7,7 @@ import { PagedLists } from '../../testing/paged-lists.js'
 import { replayingRunner } from '../../testing/replaying-runner.js'
 import { runTransactionHistory, TransactionWorld } from '../../testing/transaction-world.js'
 import { Command, type CommandOutcome } from '../commands/command.js'
-import { handBack, handOver, type PartitionStore, unappliedKeys } from '../journal/command-view.js'
+import { deferAsLarge, handBack, type PartitionStore, unappliedKeys } from '../journal/command-view.js'
 import { everyKey, hiddenKind, Locks } from '../journal/locks.js'
 import { StrongNode } from '../journal/strong-node.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
@@ -60,11 +60,13 @@ function node(elsewhere: readonly number[] = [], isDead = false, count = 4) {
     strong: true,
   })
   const leaderOf = (partition: number) => (elsewhere.includes(partition) ? 2 : 1)
-  const rows = created.rows.map(([row], i) => [{ ...row!, leader: leaderOf(i), owners: [leaderOf(i)] }])
+  const rows = created.rows.map(([partitionConfig], i) => [
+    { ...partitionConfig!, leader: leaderOf(i), owners: [leaderOf(i)] },
+  ])
   const storage = new ModelJournalStorage()
   const store = new ModelStrongStore(storage)
   const commands = new Map<string, Run>()
-  const topology = { ...created, rows, target: rows.map(([row]) => row!.owners) }
+  const topology = { ...created, rows, target: rows.map(([partitionConfig]) => partitionConfig!.owners) }
   const homes: number[] = []
   const run = (records: PartitionStore, name: Uint8Array, home: number) => {
     homes.push(home)
@@ -278,7 +280,9 @@ test('after a leader was without its lease for a moment, an unlock does not wait
   const answers = Array.from({ length: 20 }, () => transact([a, b, c], (store) => void write(store, a, 'x')))
   turn(30)
   expect(answers.flat().length).toBeLessThan(20)
-  const holds = vi.spyOn(StrongNode.prototype, 'holds').mockImplementation((partition) => partition !== a.charCodeAt(0))
+  const holds = vi
+    .spyOn(StrongNode.prototype, 'hasLease')
+    .mockImplementation((partition) => partition !== a.charCodeAt(0))
   turn(30)
   holds.mockRestore()
   turn(300)
@@ -346,12 +350,12 @@ test('records that transactions have read count as their memory', () => {
   const { submit, transact, turn } = node([1])
   submit(a, (store) => void write(store, a, 'x'.repeat(7 << 20)))
   transact([b, c], () => undefined, { command: new Uint8Array(500 << 20) })
-  const look = (...keys: string[]) => {
+  const inspect = (...keys: string[]) => {
     const answers = transact(keys, () => undefined, { writes: false })
     turn(20)
     return answers
   }
-  expect([look(a, c), look(a, c), look(a, b, c), look(a, c)]).toEqual([['ok'], ['ok'], [], ['unavailable']])
+  expect([inspect(a, c), inspect(a, c), inspect(a, b, c), inspect(a, c)]).toEqual([['ok'], ['ok'], [], ['unavailable']])
 })
 
 test('a transaction over two partitions takes three entries, if another one follows', () => {
@@ -510,7 +514,7 @@ test('a large command keeps its lock for long. Commands for its key wait beyond 
   const { submit, transact, turn, partitions, now, thread } = node()
   thread.isBusy = true
   const append = (text: string) => (store: PartitionStore) => {
-    if (text === 'L' && 'handOver' in store) handOver(store)
+    if (text === 'L' && 'deferAsLarge' in store) deferAsLarge(store)
     write(store, a, read(store, a) + text)
     return read(store, a)
   }
@@ -545,7 +549,7 @@ test('while a large command lists its home, writes and transactions wait there, 
   const counted = submit(
     a,
     (view) => {
-      if ('handOver' in view) return void handOver(view)
+      if ('deferAsLarge' in view) return void deferAsLarge(view)
       thread.isBusy = true
       write(view, `${a}1`, `${[...storedKeys(view, {})].length}`)
       return read(view, `${a}1`)
@@ -570,7 +574,8 @@ test('an attempt that wants all keys is not overtaken by new attempts', () => {
   const nameOf = (id: string) => String.fromCharCode(hiddenKind.lock) + id
   const lock = writeLock({ home: 0, limitMs: 1, keys: [bytes(a)] })
   locks.add(nameOf('first'), lock, 0, lock.length, 0, 0, false)
-  const waits = (id: string, wantsEveryKey: boolean) => locks.findBefore(bytes(nameOf(id)), wantsEveryKey) !== undefined
+  const waits = (id: string, wantsEveryKey: boolean) =>
+    locks.findConflict(bytes(nameOf(id)), wantsEveryKey) !== undefined
   expect([waits('new', false), waits('lister', true)]).toEqual([false, true])
   expect([waits('new', false), waits('first', false), waits('first', true)]).toEqual([true, false, false])
 })
@@ -578,7 +583,7 @@ test('an attempt that wants all keys is not overtaken by new attempts', () => {
 test('thousands of commands can wait for a large one, and keep their order', () => {
   const { submit, turn, thread } = node()
   thread.isBusy = true
-  submit(a, (store) => void ('handOver' in store ? handOver(store) : write(store, a, '0')), 1)
+  submit(a, (store) => void ('deferAsLarge' in store ? deferAsLarge(store) : write(store, a, '0')), 1)
   turn(50)
   const count = (store: PartitionStore) => {
     write(store, a, `${Number(read(store, a)) + 1}`)

@@ -2,34 +2,34 @@ import { isPageKey } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { sortedByPartition } from '../commands/by-partition.js'
-import { type Asker, Command, type CommandOutcome, nothing } from '../commands/command.js'
-import { passedBytesMax } from '../commands/command-format.js'
+import { type Asker, Command, type CommandOutcome, noBytes } from '../commands/command.js'
+import { forwardedBytesMax } from '../commands/command-format.js'
 import { type CommandRouter, waitingBytesMax } from '../commands/command-router.js'
 import { hiddenKind } from '../journal/locks.js'
 import type { OpenTransaction, StrongNode } from '../journal/strong-node.js'
 import {
   type AttemptId,
-  type LentKeys,
+  type AttemptKeepalive,
+  type FetchedKeys,
   type LockedKey,
-  type PartWrites,
-  readFetched,
-  readFound,
+  type MissingRecords,
+  type PartitionWrites,
+  readFetchResult,
   readLock,
-  readParts,
-  readRan,
+  readMissingRecords,
+  readPartitionWrites,
   readResult,
-  readWanted,
-  type Step,
-  type Wanted,
-  type WorkingAttempt,
+  readRunResult,
+  readVersionedRecords,
+  type TransactionStep,
 } from '../journal/transaction-format.js'
 import type { Listing } from '../listing/listing.js'
 import { nameOf } from './fetched-records.js'
 import { LargeCommands } from './large-commands.js'
 import type { LargeRunner } from './large-run.js'
-import { firstPagesMax } from './lent-pages.js'
 import { LongAttempts } from './long-attempts.js'
-import { attemptMs, endingMs, forgetMs, StepSender } from './step-sender.js'
+import { firstPagesMax } from './page-prefetch.js'
+import { attemptTimeoutMs, cleanupTimeoutMs, forgetDelayMs, StepSender } from './step-sender.js'
 
 /** A command over keys of several partitions. */
 export interface Transaction {
@@ -59,7 +59,7 @@ export interface TransactionsOptions {
   readonly runner: LargeRunner | undefined
   readonly list: Listing['next']
   /** Tells all other nodes. */
-  readonly announce: (attempt: WorkingAttempt) => void
+  readonly announce: (attempt: AttemptKeepalive) => void
   readonly now: Now
 }
 
@@ -67,7 +67,7 @@ export interface TransactionsOptions {
 export const transactionMemory = ({ keys, command }: Transaction): number => 200 + 100 * keys.length + command.length
 
 /** A transaction that has no answer yet. */
-interface Open {
+interface PendingTransaction {
   readonly transaction: Transaction
   /** The partition where the command runs. */
   home: number
@@ -75,37 +75,37 @@ interface Open {
   token: Uint8Array | undefined
   deadlineMs: number
   /** The others, in ascending order, and what it needs of them. After rule 14 the home is one of them too. */
-  others: readonly Part[]
+  others: readonly Participant[]
   attempts: number
   /** The lowest partition that has refused the last attempt. */
-  refusedAt?: Part | undefined
+  refusedAt?: Participant | undefined
   /** The next attempt takes no locks, and does not count as one of `attempts`. */
   isOptimistic: boolean
 }
 
-type Part = readonly [partition: number, keys: readonly LockedKey[]]
+type Participant = readonly [partition: number, keys: readonly LockedKey[]]
 
 interface Attempt {
-  readonly open: Open
+  readonly pending: PendingTransaction
   readonly id: AttemptId
   /** By the clock of the home: from then on the attempt cannot run any more. */
   readonly limitMs: number
   /** It waits only there, before it has any lock. Then it asks all other partitions at once. */
-  readonly gate: Part | undefined
-  readonly lent: LentKeys[]
+  readonly gate: Participant | undefined
+  readonly fetched: FetchedKeys[]
   /** Of their records. */
-  lentBytes: number
+  fetchedBytes: number
   /** Only if it reads without locks: the versions that it has found, by partition. */
-  readonly found: Map<number, Uint8Array> | undefined
+  readonly readVersions: Map<number, Uint8Array> | undefined
   /** How often the command has wanted a record that it did not have, and how often that was a page. */
-  wants: number
-  pageWants: number
+  misses: number
+  pageMisses: number
   /** When a step was last answered. */
   advancedAtMs: number
   /** Only if it is one of the `LongAttempts`. */
   endLong: (() => void) | undefined
   /** How many partitions have not answered. */
-  missing: number
+  pendingSteps: number
   /** Why it cannot run. */
   failure: Failure | undefined
   /** The client has seen the partitions up to this version. */
@@ -116,21 +116,21 @@ interface Attempt {
 type Failure = Exclude<CommandOutcome, 'ok'> | 'busy'
 
 /** If a transaction is open for so long, the leaders of its partitions end it. */
-const patienceMs = 1000
-/** Each partition is looked at about every `looks` times `lookEveryMs`. */
-const lookEveryMs = 100
-const looks = 5
+const resolveAfterMs = 1000
+/** Each partition is looked at about every `sweepSteps` times `sweepEveryMs`. */
+const sweepEveryMs = 100
+const sweepSteps = 5
 /** Between two attempts. */
-const pauseMaxMs = 20
+const backoffMaxMs = 20
 /** With more other partitions, asking one after another takes long. So `gatedMax` attempts wait at one of them only. */
 const fewPartitions = 8
 const gatedMax = 8
 /** After so many wants of an attempt, or with so many keys, the command goes on as a large one. */
-const wantsMax = 32
-const pageWantsMax = 8
+const missesMax = 32
+const pageMissesMax = 8
 const keysMax = 8192
 /** With each page that is wanted, four times as many may come, up to these. */
-const lentPagesMax = 4096
+const fetchedPagesMax = 4096
 const noRunner: LargeRunner = {
   keysOf: () => undefined,
   begin() {
@@ -152,17 +152,17 @@ export class Transactions {
   readonly #strong: StrongNode
   readonly #partitions: number
   readonly #partitionOf: (key: Uint8Array, start: number, end: number) => number
-  readonly #open = new Set<Open>()
+  readonly #pending = new Set<PendingTransaction>()
   /** When the next attempt begins. */
-  readonly #pauses = new Map<Open, number>()
+  readonly #retryAtMs = new Map<PendingTransaction, number>()
   /** Open transactions that this node is ending for others. */
-  readonly #ending = new Set<string>()
+  readonly #resolving = new Set<string>()
   /** Memory of transactions without an answer. The router only counts their steps. */
   #bytes = 0
-  #looksAtMs = 0
+  #sweepsAtMs = 0
   /** The next partition to look at. */
   #next = 0
-  #noise: number
+  #jitterSeed: number
 
   constructor(options: TransactionsOptions) {
     const { self, boot, router, partitionOf, list, runner = noRunner } = options
@@ -170,7 +170,7 @@ export class Transactions {
     this.long = new LongAttempts(options.announce)
     this.#large = new LargeCommands({ steps: this.steps, runner, list, partitionOf }, this.long)
     router.submitLarge = (command) => this.#large.submit(command)
-    this.#noise = self * 7919 + boot
+    this.#jitterSeed = self * 7919 + boot
     this.#router = router
     this.#strong = options.strong
     this.#partitions = options.partitions
@@ -181,40 +181,40 @@ export class Transactions {
     return this.steps.now
   }
 
-  #partsOf(keys: Iterable<LockedKey>): Part[] {
+  #participantsOf(keys: Iterable<LockedKey>): Participant[] {
     return sortedByPartition(keys, ({ key }) => this.#partitionOf(key, 0, key.length))
   }
 
   submit(transaction: Transaction, now: Now): void {
     this.steps.now = now
     const { keys, token, asker, place, command, writes, deadlineMs } = transaction
-    const parts = this.#partsOf(keys)
-    const home = token === undefined ? parts.at(-1)![0] : this.#partitionOf(token, 0, token.length)
-    if (token === undefined && parts.length === 1 && transaction.hasOtherKeys !== true)
+    const participants = this.#participantsOf(keys)
+    const home = token === undefined ? participants.at(-1)![0] : this.#partitionOf(token, 0, token.length)
+    if (token === undefined && participants.length === 1 && transaction.hasOtherKeys !== true)
       this.#router.submit(new Command(asker, place, home, command, writes, deadlineMs), now)
     else if (this.#bytes + transactionMemory(transaction) > waitingBytesMax)
-      asker.answered(place, 'unavailable', nothing, 0)
+      asker.answered(place, 'unavailable', noBytes, 0)
     else {
       this.#bytes += transactionMemory(transaction)
-      const others = parts.filter(([partition]) => partition !== home)
+      const others = participants.filter(([partition]) => partition !== home)
       const isOptimistic = !writes && token === undefined && others.length > 0
-      const open = { transaction, home, hasMoved: false, token, deadlineMs, others, attempts: 0, isOptimistic }
-      this.#open.add(open)
-      this.#begin(open)
+      const pending = { transaction, home, hasMoved: false, token, deadlineMs, others, attempts: 0, isOptimistic }
+      this.#pending.add(pending)
+      this.#begin(pending)
     }
   }
 
   /** The homes of transactions that write, and cannot begin because nobody leads there. */
   get awaited(): number[] {
-    return [...this.#pauses.keys()]
+    return [...this.#retryAtMs.keys()]
       .filter(({ home, transaction }) => transaction.writes && !this.#router.hasLeader(home))
       .map(({ home }) => home)
   }
 
   #reset(partition: number): void {
     this.resets.delete(partition)
-    if (!this.steps.hasOneTime) return
-    this.steps.send(partition, { kind: 'reset' }, this.#now.monotonicMs + endingMs, (outcome) => {
+    if (!this.steps.hasHistory) return
+    this.steps.send(partition, { kind: 'reset' }, this.#now.monotonicMs + cleanupTimeoutMs, (outcome) => {
       if (outcome !== 'ok') this.resets.add(partition)
     })
   }
@@ -222,92 +222,97 @@ export class Transactions {
   // An attempt
 
   /** Rule 1. */
-  #begin(open: Open): void {
-    const { home, others, isOptimistic } = open
-    open.isOptimistic = false
-    if (!isOptimistic) open.attempts++
+  #begin(pending: PendingTransaction): void {
+    const { home, others, isOptimistic } = pending
+    pending.isOptimistic = false
+    if (!isOptimistic) pending.attempts++
     if (!this.#router.hasLeader(home)) {
       // Otherwise keys would be locked for nothing.
-      this.#pause(open)
+      this.#backOff(pending)
       return
     }
-    const isGated = !isOptimistic && others.length > fewPartitions && open.attempts <= gatedMax
+    const isGated = !isOptimistic && others.length > fewPartitions && pending.attempts <= gatedMax
     const attempt: Attempt = {
-      open,
+      pending,
       id: this.steps.newId(),
       limitMs: this.steps.limitMs,
-      gate: isGated ? (open.refusedAt ?? others[0]) : undefined,
-      lent: [],
-      lentBytes: 0,
-      found: isOptimistic ? new Map() : undefined,
-      wants: 0,
-      pageWants: 0,
+      gate: isGated ? (pending.refusedAt ?? others[0]) : undefined,
+      fetched: [],
+      fetchedBytes: 0,
+      readVersions: isOptimistic ? new Map() : undefined,
+      misses: 0,
+      pageMisses: 0,
       advancedAtMs: this.#now.monotonicMs,
       endLong: undefined,
-      missing: 0,
+      pendingSteps: 0,
       failure: undefined,
       version: 0,
     }
-    open.refusedAt = undefined
-    if (others.length > fewPartitions) this.#mayTakeLong(attempt)
+    pending.refusedAt = undefined
+    if (others.length > fewPartitions) this.#markLong(attempt)
     if (others.length === 0) this.#run(attempt)
     else if (attempt.gate) this.#lock(attempt, attempt.gate)
-    else for (const part of open.attempts <= 1 ? others : others.slice(0, 1)) this.#lock(attempt, part)
+    else for (const participant of pending.attempts <= 1 ? others : others.slice(0, 1)) this.#lock(attempt, participant)
   }
 
   /** Rule 16. */
-  #mayTakeLong(attempt: Attempt): void {
-    if (attempt.found || attempt.endLong !== undefined || !this.#router.hasLargeCommands) return
-    const locked = (): number[] => attempt.lent.map(({ partition }) => partition)
-    const advances = (nowMs: number): boolean => attempt.lent.length > 0 && nowMs - attempt.advancedAtMs < patienceMs
-    attempt.endLong = this.long.add({ id: attempt.id, locked, advances }, this.#now.monotonicMs)
+  #markLong(attempt: Attempt): void {
+    if (attempt.readVersions || attempt.endLong !== undefined || !this.#router.hasLargeCommands) return
+    const locked = (): number[] => attempt.fetched.map(({ partition }) => partition)
+    const isProgressing = (nowMs: number): boolean =>
+      attempt.fetched.length > 0 && nowMs - attempt.advancedAtMs < resolveAfterMs
+    attempt.endLong = this.long.add({ id: attempt.id, locked, isProgressing }, this.#now.monotonicMs)
   }
 
-  #lock(attempt: Attempt, part: Part): void {
-    const { open, id, limitMs, lent, found, gate } = attempt
-    const { home, others } = open
-    const [partition, keys] = part
-    attempt.missing++
-    const waits = gate ? part === gate : open.attempts > 1 || others.length === 1
-    const step: Step = found ? { kind: 'read', keys } : { kind: 'lock', id, home, limitMs, waits, keys }
-    this.steps.send(partition, step, open.deadlineMs, (outcome, reply, version) => {
-      attempt.missing--
+  #lock(attempt: Attempt, participant: Participant): void {
+    const { pending, id, limitMs, fetched, readVersions, gate } = attempt
+    const { home, others } = pending
+    const [partition, keys] = participant
+    attempt.pendingSteps++
+    const waits = gate ? participant === gate : pending.attempts > 1 || others.length === 1
+    const step: TransactionStep = readVersions
+      ? { kind: 'read', keys }
+      : { kind: 'lock', id, home, limitMs, waits, keys }
+    this.steps.send(partition, step, pending.deadlineMs, (outcome, reply, version) => {
+      attempt.pendingSteps--
       attempt.advancedAtMs = this.#now.monotonicMs
       attempt.version = Math.max(attempt.version, version)
-      const { result, rest } = outcome === 'ok' ? readResult(reply) : { result: undefined, rest: nothing }
-      if (result === 'done') this.#lend(attempt, part, rest)
+      const { result, payload } = outcome === 'ok' ? readResult(reply) : { result: undefined, payload: noBytes }
+      if (result === 'done') this.#addFetched(attempt, participant, payload)
       else if (result === 'too long') attempt.failure = result
       else attempt.failure ??= outcome === 'ok' || outcome === 'uncertain' ? 'busy' : outcome
-      if (result === 'busy' && (open.refusedAt === undefined || partition < open.refusedAt[0])) open.refusedAt = part
-      if (attempt.missing > 0) return
+      if (result === 'busy' && (pending.refusedAt === undefined || partition < pending.refusedAt[0]))
+        pending.refusedAt = participant
+      if (attempt.pendingSteps > 0) return
       // From here on the router counts them, in the step at the home.
-      if (attempt.failure !== undefined || lent.length === others.length) this.#bytes -= attempt.lentBytes
-      if (attempt.failure !== undefined) this.#giveUp(attempt, attempt.failure)
-      else if (part === gate) for (const next of others.filter((each) => each !== gate)) this.#lock(attempt, next)
-      else if (lent.length < others.length) this.#lock(attempt, others[lent.length]!)
+      if (attempt.failure !== undefined || fetched.length === others.length) this.#bytes -= attempt.fetchedBytes
+      if (attempt.failure !== undefined) this.#abort(attempt, attempt.failure)
+      else if (participant === gate)
+        for (const next of others.filter((each) => each !== gate)) this.#lock(attempt, next)
+      else if (fetched.length < others.length) this.#lock(attempt, others[fetched.length]!)
       else this.#run(attempt)
     })
   }
 
-  #lend(attempt: Attempt, [partition, keys]: Part, result: Uint8Array): void {
-    const { found, lent } = attempt
-    const { versions, records } = found ? readFound(result) : { versions: nothing, records: result }
-    attempt.lentBytes += records.length
+  #addFetched(attempt: Attempt, [partition, keys]: Participant, result: Uint8Array): void {
+    const { readVersions, fetched } = attempt
+    const { versions, records } = readVersions ? readVersionedRecords(result) : { versions: noBytes, records: result }
+    attempt.fetchedBytes += records.length
     this.#bytes += records.length
-    if (attempt.lentBytes > passedBytesMax) attempt.failure = 'too long'
+    if (attempt.fetchedBytes > forwardedBytesMax) attempt.failure = 'too long'
     else if (this.#bytes > waitingBytesMax) attempt.failure = 'unavailable'
     else {
-      found?.set(partition, versions)
-      lent.push({ partition, keys, records })
+      readVersions?.set(partition, versions)
+      fetched.push({ partition, keys, records })
     }
   }
 
   /** Rule 2. */
   #run(attempt: Attempt): void {
-    const { open, id, limitMs, lent } = attempt
-    const { home, others, token = nothing, deadlineMs } = open
-    const { command, writes } = open.transaction
-    const takesMany = this.#router.hasLargeCommands
+    const { pending, id, limitMs, fetched } = attempt
+    const { home, others, token = noBytes, deadlineMs } = pending
+    const { command, writes } = pending.transaction
+    const allowsManyMissing = this.#router.hasLargeCommands
     // It holds only locks in lower partitions.
     const waits = others.every(([partition]) => partition < home)
     const step = {
@@ -315,91 +320,98 @@ export class Transactions {
       id,
       limitMs,
       waits,
-      takesMany,
+      allowsManyMissing,
       token,
-      lent,
+      fetched,
       command,
       after: this.steps.after(attempt.version),
     } as const
     this.steps.send(home, step, deadlineMs, (outcome, reply, version) => {
-      const { result, rest } = outcome === 'ok' ? readResult(reply) : { result: undefined, rest: nothing }
+      const { result, payload } = outcome === 'ok' ? readResult(reply) : { result: undefined, payload: noBytes }
       if (result === 'done') {
-        const ran = readRan(rest)
+        const runResult = readRunResult(payload)
         attempt.version = Math.max(attempt.version, version)
-        if (attempt.found) this.#confirm(attempt, ran.reply)
-        else this.#answer(open, 'ok', ran.reply, attempt.version)
-        this.#end(attempt, readParts(ran.parts))
-      } else if (result === 'wants') this.#supply(attempt, { bestHome: home, keys: [Uint8Array.from(rest)] })
-      else if (result === 'wants many') this.#supply(attempt, readWanted(Buffer.from(rest)))
+        if (attempt.readVersions) this.#validate(attempt, runResult.reply)
+        else this.#answer(pending, 'ok', runResult.reply, attempt.version)
+        this.#end(attempt, readPartitionWrites(runResult.partitionWrites))
+      } else if (result === 'wants') this.#fetchMissing(attempt, { bestHome: home, keys: [Uint8Array.from(payload)] })
+      else if (result === 'wants many') this.#fetchMissing(attempt, readMissingRecords(Buffer.from(payload)))
       else if (outcome === 'uncertain') {
         attempt.endLong?.()
-        if (writes) this.#answer(open, 'uncertain')
-        else this.#giveUp(attempt, 'busy')
-      } else if (result === 'too long') this.#giveUp(attempt, result)
-      else this.#giveUp(attempt, outcome === 'ok' ? 'busy' : outcome)
+        if (writes) this.#answer(pending, 'uncertain')
+        else this.#abort(attempt, 'busy')
+      } else if (result === 'too long') this.#abort(attempt, result)
+      else this.#abort(attempt, outcome === 'ok' ? 'busy' : outcome)
     })
   }
 
   /** Rules 13 and 14: gets the records that the command has missed, and runs it again. The attempt keeps its locks. */
-  #supply(attempt: Attempt, { bestHome, keys }: Wanted): void {
-    const { open, id, limitMs, found } = attempt
-    const wanted = keys.map((key) => ({ key, isRead: true }))
-    const pages = wanted.filter(({ key }) => isPageKey(key))
+  #fetchMissing(attempt: Attempt, { bestHome, keys }: MissingRecords): void {
+    const { pending, id, limitMs, readVersions } = attempt
+    const missing = keys.map((key) => ({ key, isRead: true }))
+    const pages = missing.filter(({ key }) => isPageKey(key))
     const added =
-      pages.length === wanted.length
+      pages.length === missing.length
         ? []
         : this.#addKeys(
-            open,
-            wanted.filter(({ key }) => !isPageKey(key)),
+            pending,
+            missing.filter(({ key }) => !isPageKey(key)),
           )
-    attempt.wants++
+    attempt.misses++
     attempt.advancedAtMs = this.#now.monotonicMs
-    if (pages.length > 0) attempt.pageWants++
-    if ((pages.length > 1 || attempt.pageWants > 1) && this.#move(attempt, bestHome)) return
-    if (this.#wantsTooMuch(attempt)) return void this.#giveUp(attempt, 'too long')
-    if (found) return void this.#pause(open)
-    this.#mayTakeLong(attempt)
+    if (pages.length > 0) attempt.pageMisses++
+    if ((pages.length > 1 || attempt.pageMisses > 1) && this.#moveHome(attempt, bestHome)) return
+    if (this.#hasTooManyMisses(attempt)) return void this.#abort(attempt, 'too long')
+    if (readVersions) return void this.#backOff(pending)
+    this.#markLong(attempt)
     for (const [partition, keys] of added)
-      this.#borrow(attempt, partition, { kind: 'lock', id, home: open.home, limitMs, waits: false, keys })
-    const pagesMax = Math.min(lentPagesMax, firstPagesMax * 4 ** attempt.pageWants)
-    for (const [partition, part] of this.#partsOf(pages))
-      if (part.length === 1) this.#borrow(attempt, partition, { kind: 'pages', key: part[0]!.key, pagesMax })
-      else this.#borrow(attempt, partition, { kind: 'fetch', id, locked: 1, keys: part.map(({ key }) => key) })
+      this.#fetchFrom(attempt, partition, { kind: 'lock', id, home: pending.home, limitMs, waits: false, keys })
+    const pagesMax = Math.min(fetchedPagesMax, firstPagesMax * 4 ** attempt.pageMisses)
+    for (const [partition, partitionKeys] of this.#participantsOf(pages))
+      if (partitionKeys.length === 1)
+        this.#fetchFrom(attempt, partition, { kind: 'pages', key: partitionKeys[0]!.key, pagesMax })
+      else
+        this.#fetchFrom(attempt, partition, { kind: 'fetch', id, locked: 1, keys: partitionKeys.map(({ key }) => key) })
   }
 
-  #wantsTooMuch({ open, wants, pageWants }: Attempt): boolean {
-    if (wants > wantsMax) return true
-    const keyCount = open.others.reduce((sum, [, keys]) => sum + keys.length, 0)
-    return this.#router.hasLargeCommands && (pageWants > pageWantsMax || keyCount > keysMax)
+  #hasTooManyMisses({ pending, misses, pageMisses }: Attempt): boolean {
+    if (misses > missesMax) return true
+    const keyCount = pending.others.reduce((sum, [, keys]) => sum + keys.length, 0)
+    return this.#router.hasLargeCommands && (pageMisses > pageMissesMax || keyCount > keysMax)
   }
 
-  #borrow(attempt: Attempt, partition: number, step: Extract<Step, { kind: 'lock' | 'pages' | 'fetch' }>): void {
-    attempt.missing++
-    this.steps.send(partition, step, attempt.open.deadlineMs, (outcome, reply, version) => {
-      const { result, rest } = outcome === 'ok' ? readResult(reply) : { result: undefined, rest: nothing }
+  #fetchFrom(
+    attempt: Attempt,
+    partition: number,
+    step: Extract<TransactionStep, { kind: 'lock' | 'pages' | 'fetch' }>,
+  ): void {
+    attempt.pendingSteps++
+    this.steps.send(partition, step, attempt.pending.deadlineMs, (outcome, reply, version) => {
+      const { result, payload } = outcome === 'ok' ? readResult(reply) : { result: undefined, payload: noBytes }
       attempt.version = Math.max(attempt.version, version)
       attempt.advancedAtMs = this.#now.monotonicMs
-      attempt.lentBytes += rest.length
-      if (result === 'too long' || attempt.lentBytes > passedBytesMax) attempt.failure = 'too long'
-      else if (result === 'done') attempt.lent.push(lentBy(partition, step, rest))
+      attempt.fetchedBytes += payload.length
+      if (result === 'too long' || attempt.fetchedBytes > forwardedBytesMax) attempt.failure = 'too long'
+      else if (result === 'done') attempt.fetched.push(fetchedKeysOf(partition, step, payload))
       else attempt.failure ??= outcome === 'ok' || outcome === 'uncertain' ? 'busy' : outcome
-      if (--attempt.missing > 0) return
+      if (--attempt.pendingSteps > 0) return
       if (attempt.failure === undefined) this.#run(attempt)
-      else this.#giveUp(attempt, attempt.failure)
+      else this.#abort(attempt, attempt.failure)
     })
   }
 
   /** Rule 13: the next attempt has this home, and locks all keys. False: it stays where it is. */
-  #move(attempt: Attempt, home: number): boolean {
-    const { open } = attempt
-    const { tokenAt } = open.transaction
-    if (home === open.home || open.hasMoved || (open.token !== undefined && tokenAt === undefined)) return false
+  #moveHome(attempt: Attempt, home: number): boolean {
+    const { pending } = attempt
+    const { tokenAt } = pending.transaction
+    if (home === pending.home || pending.hasMoved || (pending.token !== undefined && tokenAt === undefined))
+      return false
     this.#end(attempt, [])
-    this.#addKeys(open, [])
-    open.home = home
-    open.hasMoved = true
-    open.token = tokenAt?.(home)
-    this.#begin(open)
+    this.#addKeys(pending, [])
+    pending.home = home
+    pending.hasMoved = true
+    pending.token = tokenAt?.(home)
+    this.#begin(pending)
     return true
   }
 
@@ -407,72 +419,73 @@ export class Transactions {
    * From now on, attempts lock these keys too, and those at the home: the command may have chosen the new ones by them.
    * Returns all that are new, by partition.
    */
-  #addKeys(open: Open, keys: readonly LockedKey[]): Part[] {
-    const { home, others, transaction } = open
+  #addKeys(pending: PendingTransaction, keys: readonly LockedKey[]): Participant[] {
+    const { home, others, transaction } = pending
     const isAtHome = ({ key }: LockedKey) => this.#partitionOf(key, 0, key.length) === home
     const atHome = others.some(([partition]) => partition === home) ? [] : transaction.keys.filter(isAtHome)
-    const added = this.#partsOf(new Map([...atHome, ...keys].map((each) => [nameOf(each.key), each])).values())
+    const added = this.#participantsOf(new Map([...atHome, ...keys].map((each) => [nameOf(each.key), each])).values())
     const all = new Map(others)
-    for (const [partition, part] of added) all.set(partition, [...(all.get(partition) ?? []), ...part])
-    open.others = [...all].sort(([a], [b]) => a - b)
+    for (const [partition, partitionKeys] of added)
+      all.set(partition, [...(all.get(partition) ?? []), ...partitionKeys])
+    pending.others = [...all].sort(([a], [b]) => a - b)
     return added
   }
 
   /** Rule 12: the reply counts if the keys that were read without locks have not changed since. */
-  #confirm(attempt: Attempt, reply: Uint8Array): void {
-    const { open, found } = attempt
-    attempt.missing = open.others.length
-    for (const [partition, keys] of open.others) {
+  #validate(attempt: Attempt, reply: Uint8Array): void {
+    const { pending, readVersions } = attempt
+    attempt.pendingSteps = pending.others.length
+    for (const [partition, keys] of pending.others) {
       const step = { kind: 'read', keys: keys.map(({ key }) => ({ key, isRead: false })) } as const
-      this.steps.send(partition, step, open.deadlineMs, (outcome, again) => {
-        const versions = outcome === 'ok' ? readFound(readResult(again).rest).versions : nothing
-        if (Buffer.compare(versions, found!.get(partition)!) !== 0) attempt.failure = 'busy'
-        if (--attempt.missing > 0) return
-        if (attempt.failure === undefined) this.#answer(open, 'ok', reply, attempt.version)
-        else this.#pause(open)
+      this.steps.send(partition, step, pending.deadlineMs, (outcome, again) => {
+        const versions = outcome === 'ok' ? readVersionedRecords(readResult(again).payload).versions : noBytes
+        if (Buffer.compare(versions, readVersions!.get(partition)!) !== 0) attempt.failure = 'busy'
+        if (--attempt.pendingSteps > 0) return
+        if (attempt.failure === undefined) this.#answer(pending, 'ok', reply, attempt.version)
+        else this.#backOff(pending)
       })
     }
   }
 
   /** Rule 3: it has not run, and never will. */
-  #giveUp(attempt: Attempt, failure: Failure): void {
-    const { open } = attempt
+  #abort(attempt: Attempt, failure: Failure): void {
+    const { pending } = attempt
     this.#end(attempt, [])
-    if (failure === 'busy') this.#pause(open)
-    else if (failure === 'too long' && this.#router.hasLargeCommands) this.#runLarge(open)
-    else this.#answer(open, failure)
+    if (failure === 'busy') this.#backOff(pending)
+    else if (failure === 'too long' && this.#router.hasLargeCommands) this.#runLarge(pending)
+    else this.#answer(pending, failure)
   }
 
-  #runLarge(open: Open): void {
-    const { home, token, others, transaction } = open
+  #runLarge(pending: PendingTransaction): void {
+    const { home, token, others, transaction } = pending
     const { command, writes } = transaction
-    const keys = [...transaction.keys, ...others.flatMap(([, part]) => part)].map(({ key }) => key)
-    const answered = this.#answer.bind(this, open)
+    const keys = [...transaction.keys, ...others.flatMap(([, partitionKeys]) => partitionKeys)].map(({ key }) => key)
+    const answered = this.#answer.bind(this, pending)
     this.#large.submit({ command, home, token, writes, keys, isSpanning: true, answered })
   }
 
   /** A random time, which is longer after several attempts. */
-  #pause(open: Open): void {
-    this.#noise = (Math.imul(this.#noise, 1103515245) + 12345) & 0x7fffffff
-    const ms = 1 + ((this.#noise >>> 8) % Math.min(2 ** open.attempts, pauseMaxMs))
-    this.#pauses.set(open, this.#now.monotonicMs + ms)
+  #backOff(pending: PendingTransaction): void {
+    this.#jitterSeed = (Math.imul(this.#jitterSeed, 1103515245) + 12345) & 0x7fffffff
+    const ms = 1 + ((this.#jitterSeed >>> 8) % Math.min(2 ** pending.attempts, backoffMaxMs))
+    this.#retryAtMs.set(pending, this.#now.monotonicMs + ms)
   }
 
-  #answer(open: Open, outcome: CommandOutcome, reply: Uint8Array = nothing, version = 0): void {
-    const { transaction } = open
-    this.#open.delete(open)
+  #answer(pending: PendingTransaction, outcome: CommandOutcome, reply: Uint8Array = noBytes, version = 0): void {
+    const { transaction } = pending
+    this.#pending.delete(pending)
     this.#bytes -= transactionMemory(transaction)
     transaction.asker.answered(transaction.place, outcome, reply, version)
   }
 
-  #end({ open, id, found, version, endLong }: Attempt, parts: readonly PartWrites[]): void {
+  #end({ pending, id, readVersions, version, endLong }: Attempt, partitionWrites: readonly PartitionWrites[]): void {
     endLong?.()
-    if (!found)
+    if (!readVersions)
       this.steps.end(
         id,
-        open.home,
-        open.others.map(([partition]) => partition),
-        parts,
+        pending.home,
+        pending.others.map(([partition]) => partition),
+        partitionWrites,
         version,
       )
   }
@@ -482,25 +495,25 @@ export class Transactions {
   /** Call it after the `tick` of the `StrongNode`, and before that of the router. */
   tick(now: Now): void {
     this.steps.tick(now)
-    for (const [open, untilMs] of this.#pauses) {
+    for (const [pending, untilMs] of this.#retryAtMs) {
       if (untilMs > now.monotonicMs) continue
-      this.#pauses.delete(open)
-      if (open.deadlineMs > now.monotonicMs) this.#begin(open)
-      else this.#answer(open, 'unavailable')
+      this.#retryAtMs.delete(pending)
+      if (pending.deadlineMs > now.monotonicMs) this.#begin(pending)
+      else this.#answer(pending, 'unavailable')
     }
-    if (now.monotonicMs >= this.#looksAtMs) this.#look()
+    if (now.monotonicMs >= this.#sweepsAtMs) this.#sweep()
   }
 
   /** Rule 7: ends transactions that others have left. */
-  #look(): void {
+  #sweep(): void {
     const { monotonicMs } = this.#now
-    this.#extend(this.long.look(monotonicMs), monotonicMs - this.#looksAtMs + lookEveryMs)
-    this.#looksAtMs = monotonicMs + lookEveryMs
+    this.#extend(this.long.tick(monotonicMs), monotonicMs - this.#sweepsAtMs + sweepEveryMs)
+    this.#sweepsAtMs = monotonicMs + sweepEveryMs
     for (const partition of [...this.resets]) this.#reset(partition)
     this.steps.sendForgotten()
-    for (let count = Math.ceil(this.#partitions / looks); count > 0; count--) {
-      for (const open of this.#strong.openTransactions(this.#next, patienceMs, patienceMs + forgetMs))
-        this.#endForOthers(open)
+    for (let count = Math.ceil(this.#partitions / sweepSteps); count > 0; count--) {
+      for (const record of this.#strong.openTransactions(this.#next, resolveAfterMs, resolveAfterMs + forgetDelayMs))
+        this.#resolveAbandoned(record)
       this.#next = (this.#next + 1) % this.#partitions
     }
   }
@@ -509,33 +522,34 @@ export class Transactions {
   #extend(partitions: ReadonlySet<number>, ms: number): void {
     if (partitions.size === 0) return
     this.#router.extend(partitions, ms)
-    for (const open of this.#open)
-      if (partitions.has(open.home) || open.others.some(([partition]) => partitions.has(partition)))
-        open.deadlineMs = Math.min(open.deadlineMs + ms, open.transaction.deadlineMs + attemptMs / 2)
+    for (const pending of this.#pending)
+      if (partitions.has(pending.home) || pending.others.some(([partition]) => partitions.has(partition)))
+        pending.deadlineMs = Math.min(pending.deadlineMs + ms, pending.transaction.deadlineMs + attemptTimeoutMs / 2)
   }
 
-  #endForOthers({ partition, kind, id, value }: OpenTransaction): void {
+  #resolveAbandoned({ partition, kind, id, value }: OpenTransaction): void {
     const name = `${partition} ${kind} ${nameOf(id)}`
-    if (this.#ending.has(name) || this.long.isWorking(id)) return
-    this.#ending.add(name)
+    if (this.#resolving.has(name) || this.long.isAlive(id)) return
+    this.#resolving.add(name)
     const ended = () => {
-      this.#ending.delete(name)
+      this.#resolving.delete(name)
     }
     if (kind === hiddenKind.outcome) {
       const done = () => {
         this.steps.forget(partition, id, 0)
         ended()
       }
-      this.steps.unlock(id, readParts(value), this.#strong.timeOf(partition), done, ended)
+      this.steps.unlock(id, readPartitionWrites(value), this.#strong.timeOf(partition), done, ended)
       return
     }
     const { home, limitMs } = readLock(value)
     this.steps.send(
       home,
       { kind: 'ask', id, limitMs, partition },
-      this.#now.monotonicMs + endingMs,
+      this.#now.monotonicMs + cleanupTimeoutMs,
       (outcome, reply, time) => {
-        if (outcome === 'ok') this.steps.unlock(id, [{ partition, writes: readResult(reply).rest }], time, ended, ended)
+        if (outcome === 'ok')
+          this.steps.unlock(id, [{ partition, writes: readResult(reply).payload }], time, ended, ended)
         else ended()
       },
     )
@@ -544,19 +558,19 @@ export class Transactions {
   /** The monotonic time at which `tick` must be called even without any input. */
   get wakeAtMs(): number {
     if (this.steps.hasActions) return 0
-    let atMs = this.#looksAtMs
-    for (const untilMs of this.#pauses.values()) atMs = Math.min(atMs, untilMs)
+    let atMs = this.#sweepsAtMs
+    for (const untilMs of this.#retryAtMs.values()) atMs = Math.min(atMs, untilMs)
     return atMs
   }
 }
 
-function lentBy(
+function fetchedKeysOf(
   partition: number,
-  step: Extract<Step, { kind: 'lock' | 'pages' | 'fetch' }>,
-  rest: Uint8Array,
-): LentKeys {
-  if (step.kind === 'lock') return { partition, keys: step.keys, records: rest }
-  if (step.kind === 'pages') return { partition, keys: [{ key: step.key, isRead: true }], records: rest }
-  const { count, records } = readFetched(rest)
+  step: Extract<TransactionStep, { kind: 'lock' | 'pages' | 'fetch' }>,
+  payload: Uint8Array,
+): FetchedKeys {
+  if (step.kind === 'lock') return { partition, keys: step.keys, records: payload }
+  if (step.kind === 'pages') return { partition, keys: [{ key: step.key, isRead: true }], records: payload }
+  const { count, records } = readFetchResult(payload)
   return { partition, keys: step.keys.slice(0, count).map((key) => ({ key, isRead: true })), records }
 }

@@ -1,5 +1,5 @@
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
-import { defaultWriteSizes, runLarge, type Supply, type Wants } from '@caskade/cluster/internal'
+import { defaultWriteSizes, type RecordRequest, type RecordResponse, runLarge } from '@caskade/cluster/internal'
 import { realRuntime } from '@caskade/engine/internal'
 import type { NodeCalls, ThreadData, ThreadJob, ThreadMessage } from './thread-messages.js'
 import { ThreadNode } from './thread-node.js'
@@ -21,8 +21,8 @@ function callNode(message: ThreadMessage): unknown {
   return receiveMessageOnPort(port)!.message
 }
 
-function fetchRecords(request: Wants): Supply {
-  const records = callNode(request) as Supply
+function fetchRecords(request: RecordRequest): RecordResponse {
+  const records = callNode(request) as RecordResponse
   clock.allow(extraMsPerRecord * records.count)
   return records
 }

@@ -1,6 +1,6 @@
 import type { MessagePort } from 'node:worker_threads'
 import type { Topology } from '@caskade/cluster'
-import type { LargeJob, LargeNews } from '@caskade/cluster/internal'
+import type { LargeJob, LargeRunEvent } from '@caskade/cluster/internal'
 import type { CatalogUser } from '@caskade/engine'
 import type { Message } from '../../../routing/published-message-format.js'
 import type { EventLog } from '../../error-replies.js'
@@ -56,7 +56,7 @@ export interface DeferredEffects {
 }
 
 export type ThreadMessage =
-  | (LargeNews & Partial<DeferredEffects>)
+  | (LargeRunEvent & Partial<DeferredEffects>)
   | { readonly kind: 'call'; readonly name: keyof NodeCalls; readonly args: unknown[] }
 
 /** A message takes all the memory along that its bytes are a part of. */

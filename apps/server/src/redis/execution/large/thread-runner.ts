@@ -1,4 +1,4 @@
-import type { LargeJob, LargeNews, LargeRun, LargeRunner, Supply } from '@caskade/cluster/internal'
+import type { LargeJob, LargeRun, LargeRunEvent, LargeRunner, RecordResponse } from '@caskade/cluster/internal'
 import { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { commandKind, readRedisCommand } from '../../../keyspace/passed-command-format.js'
 import { findCommand } from '../../command.js'
@@ -13,7 +13,7 @@ import { forwardedKeys, forwardedRequest } from '../forwarded-request.js'
 import { LargeThread, type ThreadListener } from './large-thread.js'
 import { compact, type DeferredEffects, type NodeCallHandlers, type ThreadMessage } from './thread-messages.js'
 
-const killed: LargeNews = { kind: 'done', reply: Buffer.from(`-ERR ${killedMessage}\r\n`), staged: [], parts: [] }
+const killed: LargeRunEvent = { kind: 'done', reply: Buffer.from(`-ERR ${killedMessage}\r\n`), staged: [], parts: [] }
 
 /** Runs the large commands of a node's clients in a thread: docs/cluster/transactions.md#large-commands */
 export class ThreadRunner implements LargeRunner {
@@ -28,7 +28,7 @@ export class ThreadRunner implements LargeRunner {
     return forwardedKeys(this.#node, command)
   }
 
-  begin(job: LargeJob, notify: (update: LargeNews) => void): LargeRun {
+  begin(job: LargeJob, notify: (update: LargeRunEvent) => void): LargeRun {
     return new ThreadRun(this.#node, this.#thread, job, notify)
   }
 
@@ -40,13 +40,13 @@ export class ThreadRunner implements LargeRunner {
 class ThreadRun implements LargeRun, ThreadListener {
   readonly #node: RespNode
   readonly #thread: LargeThread
-  readonly #notify: (update: LargeNews) => void
+  readonly #notify: (update: LargeRunEvent) => void
   readonly #addRunTime: () => void
   /** It has told what it wants, and must not tell more before `supply`. */
   #isAwaitingRecords = false
-  #result: (LargeNews & Partial<DeferredEffects>) | undefined
+  #result: (LargeRunEvent & Partial<DeferredEffects>) | undefined
 
-  constructor(node: RespNode, thread: LargeThread, job: LargeJob, notify: (update: LargeNews) => void) {
+  constructor(node: RespNode, thread: LargeThread, job: LargeJob, notify: (update: LargeRunEvent) => void) {
     this.#node = node
     this.#thread = thread
     this.#notify = notify
@@ -96,18 +96,18 @@ class ThreadRun implements LargeRun, ThreadListener {
     this.#finish({ kind: 'too long' })
   }
 
-  #stop(last: LargeNews): void {
+  #stop(last: LargeRunEvent): void {
     this.#thread.stop()
     this.#finish(last)
   }
 
-  #finish(last: LargeNews): void {
+  #finish(last: LargeRunEvent): void {
     this.#node.scripts.killLarge = undefined
     this.#result = last
     if (!this.#isAwaitingRecords) this.#notify(last)
   }
 
-  supply({ count, lists, last }: Supply): void {
+  supply({ count, lists, last }: RecordResponse): void {
     this.#isAwaitingRecords = false
     if (this.#result === undefined)
       this.#thread.respond({ count, lists: lists.map(compact), last: last && compact(last) })

@@ -2,18 +2,19 @@ import { rounds, SeededRandom } from '@caskade/engine/testing'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
-import { ascending } from '../coordination/row-changes.js'
+import { ascending } from '../coordination/partition-config-changes.js'
 import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
 import { decodeTopology, encodeTopology } from '../coordination/topology-format.js'
 import { wantedOwners } from '../coordination/two-nodes.js'
 import { countLeaders } from '../placement/leader-policy.js'
 import { preferredLeaders } from '../placement/preferred-leaders.js'
 import { takeoverFactor } from '../placement/takeover.js'
-import { majorityOf, type Row } from '../port/row.js'
+import { majorityOf, type PartitionConfig } from '../port/partition-config.js'
 import { defaultSettings, type Topology } from '../port/topology.js'
-import { canWait, learnersOf, nextRows, type RowView } from './row-policy.js'
+import { type ConfigPolicyView, canWait, learnersOf, nextConfigSteps } from './partition-config-policy.js'
 
-const allLearners = (topology: Topology, view: RowView) => topology.rows.map((_, i) => learnersOf(topology, i, view))
+const allLearners = (topology: Topology, view: ConfigPolicyView) =>
+  topology.rows.map((_, i) => learnersOf(topology, i, view))
 
 const hex = (n: number) => n.toString(16).padStart(16, '0')
 const node = (n: number) => ({ id: hex(n), host: `host${n}`, zone: '', address: '' })
@@ -58,13 +59,13 @@ class World {
       for (const owner of owners) this.#complete.add(`${owner}/${partition}`)
   }
 
-  get last(): Row[] {
+  get last(): PartitionConfig[] {
     return this.topology.rows.map((rows) => rows.at(-1)!)
   }
 
   isAlive = (member: number) => !this.deadSince.has(member)
 
-  works({ owners }: Row): boolean {
+  works({ owners }: PartitionConfig): boolean {
     return owners.filter(this.isAlive).length >= majorityOf(owners)
   }
 
@@ -107,7 +108,7 @@ class World {
     return this.#complete.has(`${member}/${partition}`)
   }
 
-  view(self: number): RowView {
+  view(self: number): ConfigPolicyView {
     const isCurrent = (partition: number, term: number) => this.last[partition]!.term === term
     const hasRestarted = (partition: number, term: number) => this.#ended.has(`${partition}/${term}`)
     return {
@@ -126,7 +127,7 @@ class World {
         isCurrent(partition, term) && !this.#has(self, partition) && this.works(this.last[partition]!)
           ? this.last[partition]!.owners.find((owner) => this.isAlive(owner) && this.#has(owner, partition))
           : undefined,
-      isLevel: (partition, member) =>
+      isCaughtUp: (partition, member) =>
         this.isAlive(member) && !this.refusing.has(member) && this.#has(member, partition),
       refuses: (member) => this.refusing.has(member),
     }
@@ -138,7 +139,7 @@ class World {
     const isLearning = !this.#learn()
     const members = this.topology.members.map(({ number }) => number).filter(this.isAlive)
     const proposals = members
-      .map((member) => nextRows(this.#random.pick(this.#known), this.view(member)))
+      .map((member) => nextConfigSteps(this.#random.pick(this.#known), this.view(member)))
       .filter((steps) => steps.length > 0)
     while (proposals.length > 0)
       this.change({ type: 'rows', steps: proposals.splice(this.#random.below(proposals.length), 1)[0]! })
@@ -222,8 +223,8 @@ test('a partition of which a majority is alive gets a living leader, and the cha
       const world = new World(options)
       for (const each of events) happen(world, each)
       world.settle()
-      for (const row of world.last)
-        if (world.works(row)) expect([world.isAlive(row.leader), row.settled]).toEqual([true, true])
+      for (const config of world.last)
+        if (world.works(config)) expect([world.isAlive(config.leader), config.settled]).toEqual([true, true])
       for (const { number } of world.topology.members) world.start(number)
       world.settle()
       for (const [partition, { owners }] of world.last.entries())
@@ -311,7 +312,7 @@ test('one change replaces a dead leader everywhere. The first living member prop
   world.settle()
   world.end(1)
   const propose = (member: number, ms: number) =>
-    nextRows(world.topology, { ...world.view(member), deadForMs: (each) => (each === 1 ? ms : undefined) })
+    nextConfigSteps(world.topology, { ...world.view(member), deadForMs: (each) => (each === 1 ? ms : undefined) })
   expect([propose(3, 0), propose(4, 0)]).toEqual([[], []])
   const steps = propose(2, 0)
   expect(propose(3, 500)).toEqual(steps)
@@ -383,7 +384,7 @@ test('on the way to two nodes, no owner goes before the learners have their copi
   world.settle()
   for (const member of [3, 4, 5]) world.change({ type: 'leave', member })
   const learners = allLearners(world.topology, world.view(1))
-  const steps = [1, 2, 3, 4, 5].flatMap((member) => nextRows(world.topology, world.view(member)))
+  const steps = [1, 2, 3, 4, 5].flatMap((member) => nextConfigSteps(world.topology, world.view(member)))
   expect(steps.filter(({ partition }) => learners[partition]!.length > 0)).toEqual([])
 })
 
@@ -396,13 +397,13 @@ test('one of three nodes that is replaced votes until its successor can', () => 
 })
 
 test('only changes in a partition that works can wait for other steps', () => {
-  const row: Row = { term: 1, leader: 1, owners: [1, 2, 3], settled: true }
+  const config: PartitionConfig = { term: 1, leader: 1, owners: [1, 2, 3], settled: true }
   const { topology } = new World({ seed: 1, members: 4, partitions: 1 })
   const waits = (
-    rows: Row[],
+    rows: PartitionConfig[],
     step: { settled: true } | { leader: number; owners?: number[] },
     dead: number[] = [],
-    known: Partial<RowView> = {},
+    known: Partial<ConfigPolicyView> = {},
   ) =>
     canWait(
       { ...topology, rows: [rows] },
@@ -412,40 +413,40 @@ test('only changes in a partition that works can wait for other steps', () => {
         isSettled: () => true,
         better: () => undefined,
         hasRestarted: () => false,
-        isLevel: () => true,
+        isCaughtUp: () => true,
         refuses: () => false,
         ...known,
       },
       { partition: 0, term: rows.length, ...step },
     )
-  const next = { ...row, term: 2, settled: false }
+  const next = { ...config, term: 2, settled: false }
   const four = [1, 2, 3, 4]
-  expect(waits([row], { leader: 1, owners: four })).toBe(true)
-  expect(waits([row, { ...next, owners: four }], { settled: true })).toBe(true)
-  expect(waits([row], { leader: 2 })).toBe(true)
-  expect(waits([row, { ...next, leader: 2 }], { settled: true })).toBe(true)
-  expect(waits([row], { leader: 2 }, [1])).toBe(false)
-  expect(waits([row, { ...next, leader: 2 }], { settled: true }, [1])).toBe(false)
-  expect(waits([row, { ...next, leader: 2 }], { leader: 3 })).toBe(false)
-  expect(waits([row], { leader: 2 }, [], { refuses: (member) => member === 1 })).toBe(false)
-  expect(waits([row], { leader: 1, owners: [1, 2, 3] }, [], { hasRestarted: () => true })).toBe(false)
-  expect(waits([{ ...row, owners: four }], { leader: 1, owners: [1, 2, 3] }, [3, 4])).toBe(false)
+  expect(waits([config], { leader: 1, owners: four })).toBe(true)
+  expect(waits([config, { ...next, owners: four }], { settled: true })).toBe(true)
+  expect(waits([config], { leader: 2 })).toBe(true)
+  expect(waits([config, { ...next, leader: 2 }], { settled: true })).toBe(true)
+  expect(waits([config], { leader: 2 }, [1])).toBe(false)
+  expect(waits([config, { ...next, leader: 2 }], { settled: true }, [1])).toBe(false)
+  expect(waits([config, { ...next, leader: 2 }], { leader: 3 })).toBe(false)
+  expect(waits([config], { leader: 2 }, [], { refuses: (member) => member === 1 })).toBe(false)
+  expect(waits([config], { leader: 1, owners: [1, 2, 3] }, [], { hasRestarted: () => true })).toBe(false)
+  expect(waits([{ ...config, owners: four }], { leader: 1, owners: [1, 2, 3] }, [3, 4])).toBe(false)
 })
 
 test('planned steps are limited, and hand-overs before a stop have a limit of their own', () => {
   const { topology } = new World({ seed: 1, members: 3, partitions: 16 })
   const rows = topology.rows.map(() => [{ term: 1, leader: 1, owners: [1, 2, 3], settled: true }])
   const steps = (isStopping: boolean, plannedMax: number, handOversMax?: number) => {
-    const view: RowView = {
+    const view: ConfigPolicyView = {
       self: 1,
       deadForMs: () => undefined,
       isSettled: () => true,
       better: () => undefined,
       hasRestarted: () => false,
-      isLevel: () => true,
+      isCaughtUp: () => true,
       refuses: (member) => isStopping && member === 1,
     }
-    return nextRows({ ...topology, rows }, view, plannedMax, handOversMax).length
+    return nextConfigSteps({ ...topology, rows }, view, plannedMax, handOversMax).length
   }
   expect([0, 3, 100].map((plannedMax) => steps(false, plannedMax))).toEqual([0, 3, 10])
   expect(steps(true, 3)).toBe(16)
@@ -459,7 +460,7 @@ test('an owner stays while too few of the others are level to commit without it'
   const { topology } = new World({ seed: 1, members: 5, partitions: 1 })
   const rows = [[{ term: 1, leader: 1, owners: [1, 2, 3, 4, 5], settled: true }]]
   const ownersAfter = (level: number[]) =>
-    nextRows(
+    nextConfigSteps(
       { ...topology, rows, target: [[1, 2, 3]] },
       {
         self: 1,
@@ -467,7 +468,7 @@ test('an owner stays while too few of the others are level to commit without it'
         isSettled: () => true,
         better: () => undefined,
         hasRestarted: () => false,
-        isLevel: (_, member) => level.includes(member),
+        isCaughtUp: (_, member) => level.includes(member),
         refuses: () => false,
       },
     ).flatMap((step) => ('owners' in step ? [step.owners] : []))

@@ -1,10 +1,15 @@
-import type { Appoint, RowStep } from '../coordination/row-changes.js'
+import type { Appoint, ConfigStep } from '../coordination/partition-config-changes.js'
 import { wantedOwners } from '../coordination/two-nodes.js'
 import { evenLeaders, leastLoaded } from '../placement/leader-policy.js'
 import { hasPreferredLeaders, preferredLeaders } from '../placement/preferred-leaders.js'
 import { type Fitness, isFit } from '../port/fitness.js'
 import type { MemberNumber } from '../port/identity.js'
-import { majorityOf, mayOwnNext, type Row, type Rows } from '../port/row.js'
+import {
+  isValidNextReplicaSet,
+  majorityOf,
+  type PartitionConfig,
+  type PartitionConfigs,
+} from '../port/partition-config.js'
 import { isDeparting, type Topology } from '../port/topology.js'
 import { ownerChange } from './owner-policy.js'
 
@@ -19,7 +24,7 @@ export interface Alive {
 }
 
 /** What a member knows in addition to the topology. Most is about partitions that it leads, or is to lead. */
-export interface RowView extends Alive {
+export interface ConfigPolicyView extends Alive {
   readonly self: MemberNumber
   /** By partition: who led before the present leader, if this member has seen the change. */
   readonly formerLeaders?: readonly MemberNumber[]
@@ -32,7 +37,7 @@ export interface RowView extends Alive {
   /** It has promised this term before a restart, and so cannot lead in it any more. */
   readonly hasRestarted: (partition: number, term: number) => boolean
   /** The other member has all entries, or nearly all. */
-  readonly isLevel: (partition: number, member: MemberNumber) => boolean
+  readonly isCaughtUp: (partition: number, member: MemberNumber) => boolean
   /** The disk of the member refuses writes, or it is about to stop. Not known of all members. */
   readonly refuses: (member: MemberNumber) => boolean
 }
@@ -48,13 +53,13 @@ export interface RowView extends Alive {
  *   owner more or less on the way to the `target`, and a successor if others lead fewer partitions. Of these last
  *   two kinds there are at most `plannedMax`, of which `plannedHandOversMax` name another leader.
  */
-export function nextRows(
+export function nextConfigSteps(
   topology: Topology,
-  view: RowView,
+  view: ConfigPolicyView,
   plannedMax = Number.POSITIVE_INFINITY,
   handOversMax = Number.POSITIVE_INFINITY,
   plannedHandOversMax = plannedMax,
-): RowStep[] {
+): ConfigStep[] {
   const { self } = view
   const rank = topology.members.filter((each) => isAlive(view, each.number)).findIndex(({ number }) => number === self)
   if (rank < 0) return []
@@ -74,7 +79,7 @@ export function nextRows(
  * Whether a step changes a partition that works, or ends such a change. No client waits for it, so it may share a topology
  * with later steps.
  */
-export function canWait({ rows }: Topology, view: RowView, step: RowStep): boolean {
+export function canWait({ rows }: Topology, view: ConfigPolicyView, step: ConfigStep): boolean {
   const known = rows[step.partition]
   if (known === undefined) return false
   if ('settled' in step) return works(view, known[0]!) && !view.refuses(known[0]!.leader)
@@ -83,11 +88,11 @@ export function canWait({ rows }: Topology, view: RowView, step: RowStep): boole
   return settled && !isUnable && isFit(view.fitness, leader) && works(view, known.at(-1)!)
 }
 
-/** What follows from a topology alone. It is computed once, because `nextRows` runs twenty times a second after a change. */
+/** What follows from a topology alone. It is computed once, because `nextConfigSteps` runs twenty times a second after a change. */
 interface Layout {
   readonly topology: Topology
   /** By partition: its last row, and who should own it. */
-  readonly last: readonly Row[]
+  readonly last: readonly PartitionConfig[]
   readonly wanted: Topology['target']
   /** By member that a last row names: the partitions that it leads. */
   readonly led: ReadonlyMap<MemberNumber, readonly number[]>
@@ -139,7 +144,10 @@ export function learnersOf({ rows, target }: Topology, partition: number, alive:
  * Those of its partitions whose learners a leader puts off while it makes new copies: the ones with the fewest copies go
  * first, and have the leader's pass to themselves.
  */
-export function postponedBy(topology: Topology, view: Pick<RowView, 'self' | 'deadForMs' | 'refuses'>): Set<number> {
+export function postponedBy(
+  topology: Topology,
+  view: Pick<ConfigPolicyView, 'self' | 'deadForMs' | 'refuses'>,
+): Set<number> {
   const { last } = layoutOf(topology)
   const copiesOf = (partition: number) => last[partition]!.owners.filter((owner) => isAlive(view, owner)).length
   const learning = ledBy(topology, view.self).filter(
@@ -150,7 +158,7 @@ export function postponedBy(topology: Topology, view: Pick<RowView, 'self' | 'de
 }
 
 /** Whether a member that wants to lead nothing still has partitions for which a successor can take over. */
-export function isHandingOver({ rows, voters }: Topology, view: RowView): boolean {
+export function isHandingOver({ rows, voters }: Topology, view: ConfigPolicyView): boolean {
   if (!hasMajority(view, voters)) return false
   return rows.some((each) => {
     const { owners } = each.at(-1)!
@@ -165,21 +173,24 @@ const hasMajority = (alive: Alive, owners: readonly MemberNumber[]) =>
   owners.reduce((living, owner) => living + Number(isAlive(alive, owner)), 0) >= majorityOf(owners)
 
 /** The leader is alive, and so is a majority of the owners. */
-export const works = (alive: Alive, { leader, owners }: Row) => isAlive(alive, leader) && hasMajority(alive, owners)
+export const works = (alive: Alive, { leader, owners }: PartitionConfig) =>
+  isAlive(alive, leader) && hasMajority(alive, owners)
 
 // Partitions that cannot work
 
-function restore(layout: Layout, view: RowView, patienceMs: number, handOversMax: number): RowStep[] {
+function restore(layout: Layout, view: ConfigPolicyView, patienceMs: number, handOversMax: number): ConfigStep[] {
   const { topology, last, wanted, led } = layout
   const { self, deadForMs } = view
   const counts = countsOf(layout)
   const mayLead = (owner: MemberNumber) => isAlive(view, owner) && !view.refuses(owner)
   const areAllAlive = [...led.keys()].every((owner) => isAlive(view, owner))
-  const steps: RowStep[] = []
-  let handOvers = mayLead(self) ? 0 : topology.rows.filter((rows) => rows.length > 1 && rows[0]!.leader === self).length
+  const steps: ConfigStep[] = []
+  let handOvers = mayLead(self)
+    ? 0
+    : topology.rows.filter((configs) => configs.length > 1 && configs[0]!.leader === self).length
   for (const partition of areAllAlive ? (led.get(self) ?? []) : last.keys()) {
-    const row = last[partition]!
-    const { term, leader, owners } = row
+    const config = last[partition]!
+    const { term, leader, owners } = config
     const named = leader === self ? view.better(partition, term) : undefined
     const better = named !== undefined && isAlive(view, named) ? named : undefined
     const hasRestarted = leader === self && view.hasRestarted(partition, term)
@@ -189,7 +200,7 @@ function restore(layout: Layout, view: RowView, patienceMs: number, handOversMax
       !mayLead(self) &&
       owners.some((owner) => canServe(owner) && canStore(view, owner)) &&
       handOvers++ < handOversMax
-    if (better === undefined && !hasRestarted && !givesWay && (areAllAlive || works(view, row))) continue
+    if (better === undefined && !hasRestarted && !givesWay && (areAllAlive || works(view, config))) continue
     const next = workingOwners(topology.rows[partition]!, view, better)
     if (next === undefined) continue
     const willing = next.filter(canServe)
@@ -207,22 +218,25 @@ function restore(layout: Layout, view: RowView, patienceMs: number, handOversMax
 const canStore = (alive: Alive, member: MemberNumber) => isAlive(alive, member) && !alive.fitness?.isStalled(member)
 
 /** The fit ones of these members. Without any, those whose disks work, or else all: an unfit leader is better than none. */
-function fittest(view: RowView, members: readonly MemberNumber[]): readonly MemberNumber[] {
+function fittest(view: ConfigPolicyView, members: readonly MemberNumber[]): readonly MemberNumber[] {
   const tiers = [members.filter((each) => isFit(view.fitness, each)), members.filter((each) => canStore(view, each))]
   return tiers.find(({ length }) => length > 0) ?? members
 }
 
 /** For a leader that was back before the others missed it: the members that are warm while it is not. Without any, all. */
-function warmerThanSelf({ self, fitness }: RowView, members: readonly MemberNumber[]): readonly MemberNumber[] {
+function warmerThanSelf(
+  { self, fitness }: ConfigPolicyView,
+  members: readonly MemberNumber[],
+): readonly MemberNumber[] {
   const warm = fitness?.isWarming(self) ? members.filter((each) => fitness.isWarming(each) === false) : []
   return warm.length > 0 ? warm : members
 }
 
 /** The hand-overs of an unfit leader. It keeps a partition unless a healthier owner can get the promises of a majority. */
-function relieve(layout: Layout, view: RowView, restoring: readonly RowStep[]): RowStep[] {
+function relieve(layout: Layout, view: ConfigPolicyView, restoring: readonly ConfigStep[]): ConfigStep[] {
   const { topology, last, wanted, led } = layout
   const { self, fitness } = view
-  if (fitness?.shouldGiveWay !== true) return []
+  if (fitness?.shouldYield !== true) return []
   const canAgree = (members: readonly MemberNumber[]) =>
     members.filter((each) => canStore(view, each) && !view.refuses(each)).length >= majorityOf(members)
   if (topology.etcd === undefined && !canAgree(topology.voters)) return []
@@ -232,7 +246,8 @@ function relieve(layout: Layout, view: RowView, restoring: readonly RowStep[]): 
     const { term, owners } = last[partition]!
     // A stalled leader may never finish recovery, and then cannot know who is level.
     const isReady = (owner: MemberNumber) =>
-      view.isLevel(partition, owner) || (fitness.isStalled(self) && !last[partition]!.settled && !view.refuses(owner))
+      view.isCaughtUp(partition, owner) ||
+      (fitness.isStalled(self) && !last[partition]!.settled && !view.refuses(owner))
     const successors = owners.filter((owner) => isAlive(view, owner) && fitness.mayTakeOver(owner) && isReady(owner))
     if (restored.has(partition) || successors.length === 0 || !canAgree(owners)) return []
     const leader = leastLoaded(wanted[partition]!, successors, counts)
@@ -245,53 +260,57 @@ function relieve(layout: Layout, view: RowView, restoring: readonly RowStep[]): 
  * Owners of whom a majority is alive, `needed` included: the present ones, those of an earlier row that is not replaced
  * for good yet, or the present ones without a dead one. The last helps if exactly half of them are alive.
  */
-function workingOwners(rows: Rows, alive: Alive, needed?: MemberNumber): readonly MemberNumber[] | undefined {
-  const { owners } = rows.at(-1)!
+function workingOwners(
+  configs: PartitionConfigs,
+  alive: Alive,
+  needed?: MemberNumber,
+): readonly MemberNumber[] | undefined {
+  const { owners } = configs.at(-1)!
   const dead = owners.filter((owner) => !isAlive(alive, owner))
-  return [owners, ...rows.map((row) => row.owners), ...dead.map((gone) => without(owners, gone))].find(
+  return [owners, ...configs.map((config) => config.owners), ...dead.map((gone) => without(owners, gone))].find(
     (each) =>
       each.length > 0 &&
       hasMajority(alive, each) &&
       (needed === undefined || (each.includes(needed) && isAlive(alive, needed))) &&
-      mayOwnNext(rows, each),
+      isValidNextReplicaSet(configs, each),
   )
 }
 
 // Partitions that this member leads
 
-function settle({ last, led }: Layout, { self, isSettled }: RowView): RowStep[] {
+function settle({ last, led }: Layout, { self, isSettled }: ConfigPolicyView): ConfigStep[] {
   return (led.get(self) ?? [])
     .filter((partition) => !last[partition]!.settled && isSettled(partition, last[partition]!.term))
     .map((partition) => ({ partition, term: last[partition]!.term, settled: true }))
 }
 
-function changeOwners(layout: Layout, view: RowView, most: number): RowStep[] {
+function changeOwners(layout: Layout, view: ConfigPolicyView, most: number): ConfigStep[] {
   const { topology, last, wanted, led } = layout
-  const { self, isLevel } = view
+  const { self, isCaughtUp } = view
   const counts = countsOf(layout)
-  const steps: RowStep[] = []
+  const steps: ConfigStep[] = []
   for (const partition of led.get(self) ?? []) {
     if (steps.length === most) break
-    const row = last[partition]!
-    if (!row.settled || hasOwners(row, wanted[partition]!)) continue
-    const change = ownerChange(row, wanted[partition]!, topology.members, (member) => isAlive(view, member))
-    if (change === undefined || !works(view, row)) continue
+    const config = last[partition]!
+    if (!config.settled || hasOwners(config, wanted[partition]!)) continue
+    const change = ownerChange(config, wanted[partition]!, topology.members, (member) => isAlive(view, member))
+    if (change === undefined || !works(view, config)) continue
     const { add, remove } = change
-    const { term, leader, owners } = row
+    const { term, leader, owners } = config
     // Otherwise a partition that is to have fewer owners could be left with a single copy until the learners have theirs.
     if (
       remove !== undefined &&
       isAlive(view, remove) &&
-      !learnersOf(topology, partition, view).every((each) => isLevel(partition, each))
+      !learnersOf(topology, partition, view).every((each) => isCaughtUp(partition, each))
     )
       continue
     if (remove !== undefined && remove !== self && isNeeded(partition, owners, remove, view)) continue
     if (add !== undefined) {
       // The new owner comes before a dead one goes: of two owners, a survivor would go on alone with the only copy of new writes.
-      if (isLevel(partition, add)) steps.push({ partition, term, leader, owners: [...owners, add] })
+      if (isCaughtUp(partition, add)) steps.push({ partition, term, leader, owners: [...owners, add] })
     } else if (remove !== self) steps.push({ partition, term, leader, owners: without(owners, remove!) })
     else {
-      const successors = owners.filter((each) => each !== self && isAlive(view, each) && isLevel(partition, each))
+      const successors = owners.filter((each) => each !== self && isAlive(view, each) && isCaughtUp(partition, each))
       if (successors.length === 0) continue
       const successor = leastLoaded(wanted[partition]!, fittest(view, successors), counts)
       counts.set(successor, (counts.get(successor) ?? 0) + 1)
@@ -302,13 +321,19 @@ function changeOwners(layout: Layout, view: RowView, most: number): RowStep[] {
 }
 
 /** Whether the owner is level, and too few of the others are: without it, writes would wait until they have caught up. */
-function isNeeded(partition: number, owners: readonly MemberNumber[], owner: MemberNumber, view: RowView): boolean {
-  const isLevel = (each: MemberNumber) => each === view.self || (isAlive(view, each) && view.isLevel(partition, each))
+function isNeeded(
+  partition: number,
+  owners: readonly MemberNumber[],
+  owner: MemberNumber,
+  view: ConfigPolicyView,
+): boolean {
+  const isCaughtUp = (each: MemberNumber) =>
+    each === view.self || (isAlive(view, each) && view.isCaughtUp(partition, each))
   const others = without(owners, owner)
-  return isLevel(owner) && others.filter(isLevel).length < majorityOf(others)
+  return isCaughtUp(owner) && others.filter(isCaughtUp).length < majorityOf(others)
 }
 
-export function hasOwners({ owners }: Row, wanted: readonly MemberNumber[]): boolean {
+export function hasOwners({ owners }: PartitionConfig, wanted: readonly MemberNumber[]): boolean {
   for (const member of wanted) if (!owners.includes(member)) return false
   return owners.length === wanted.length
 }
@@ -318,7 +343,7 @@ const without = (owners: readonly MemberNumber[], gone: MemberNumber) => owners.
 // Balance
 
 /** Balance alone moves no partition to an unfit member, nor from a warm leader to a warming member. */
-const mayBalanceTo = ({ fitness }: RowView, leader: MemberNumber, to: MemberNumber): boolean =>
+const mayBalanceTo = ({ fitness }: ConfigPolicyView, leader: MemberNumber, to: MemberNumber): boolean =>
   isFit(fitness, to) && (fitness?.isWarming(to) !== true || fitness.isWarming(leader) === true)
 
 /** By target, which outlasts many topologies. The circle may change without it. */
@@ -329,7 +354,7 @@ const preferences = new WeakMap<Topology['target'], { circle: string; leaders: r
  * spreads the leaderships. The topology alone decides which rule applies, so members that disagree about who is alive
  * do not hand a partition back and forth.
  */
-function balance(layout: Layout, view: RowView): RowStep[] {
+function balance(layout: Layout, view: ConfigPolicyView): ConfigStep[] {
   const { topology, last, wanted, led } = layout
   const { target, circle = [] } = topology
   if (!hasPreferredLeaders(wanted, circle)) return even(layout, view, view.formerLeaders)
@@ -344,9 +369,10 @@ function balance(layout: Layout, view: RowView): RowStep[] {
   }
   const own = led.get(view.self) ?? []
   const isDue = (partition: number): boolean => {
-    const [row, to] = [last[partition]!, preferred[partition]!]
-    if (to === view.self || !row.settled || !hasOwners(row, wanted[partition]!) || !works(view, row)) return false
-    return isAlive(view, to) && mayBalanceTo(view, view.self, to) && view.isLevel(partition, to)
+    const [config, to] = [last[partition]!, preferred[partition]!]
+    if (to === view.self || !config.settled || !hasOwners(config, wanted[partition]!) || !works(view, config))
+      return false
+    return isAlive(view, to) && mayBalanceTo(view, view.self, to) && view.isCaughtUp(partition, to)
   }
   // A preferred leader that gave away its last partition would bring the other rule back. A warming one should.
   const keepsOne = preferred.includes(view.self) && view.fitness?.isWarming(view.self) !== true
@@ -362,7 +388,7 @@ function balance(layout: Layout, view: RowView): RowStep[] {
  */
 function even(
   { last, wanted, led }: Layout,
-  view: RowView,
+  view: ConfigPolicyView,
   firstChoices: readonly MemberNumber[] | undefined,
   mayTake: (member: MemberNumber) => boolean = () => true,
 ): Appoint[] {
@@ -374,17 +400,19 @@ function even(
     )
   )
     return []
-  if (last.some((row) => !row.settled && hasMajority(view, row.owners))) return []
-  const candidates = last.map((row, partition) => {
+  if (last.some((config) => !config.settled && hasMajority(view, config.owners))) return []
+  const candidates = last.map((config, partition) => {
     const living = wanted[partition]!.filter((member) => isAlive(view, member))
     // Another leader would have to begin the snapshots for learners again.
-    const hasLearners = living.some((member) => !row.owners.includes(member))
-    return works(view, row) && !hasLearners
-      ? row.owners.filter((owner) => living.includes(owner) && mayTake(owner) && mayBalanceTo(view, row.leader, owner))
+    const hasLearners = living.some((member) => !config.owners.includes(member))
+    return works(view, config) && !hasLearners
+      ? config.owners.filter(
+          (owner) => living.includes(owner) && mayTake(owner) && mayBalanceTo(view, config.leader, owner),
+        )
       : []
   })
   const leaders = last.map(({ leader }) => leader)
   return evenLeaders(leaders, candidates, firstChoices)
-    .filter(({ partition, to }) => leaders[partition] === view.self && view.isLevel(partition, to))
+    .filter(({ partition, to }) => leaders[partition] === view.self && view.isCaughtUp(partition, to))
     .map(({ partition, to }) => ({ partition, term: last[partition]!.term, leader: to }))
 }

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { PlaceList } from './place-list.js'
+import { OffsetList } from './offset-list.js'
 
 test('a list has the same places as an array while it grows, is cut and shrinks', () => {
-  const [list, array] = [new PlaceList(), [] as number[]]
-  let place = 2 ** 50
+  const [list, array] = [new OffsetList(), [] as number[]]
+  let offset = 2 ** 50
   for (const [added, cut, dropped] of [
     [0, 0, -2],
     [100, 0, 40],
@@ -13,8 +13,8 @@ test('a list has the same places as an array while it grows, is cut and shrinks'
     [9, 1, 1],
   ] as const) {
     for (let i = 0; i < added; i++) {
-      list.push(++place)
-      array.push(place)
+      list.push(++offset)
+      array.push(offset)
     }
     list.length -= cut
     array.length -= cut

@@ -9,7 +9,7 @@ const listedBytesMax = 16 << 20
 const usesPerKey = 16
 
 /** The records that a run of a command has missed: rule 14 of docs/cluster/transactions.md. With any, the run does not count. */
-export class WantedKeys {
+export class MissingKeys {
   hasListed = false
   readonly #names = new Set<string>()
   readonly #countMax: number

@@ -2,47 +2,47 @@ import { evenLeaders } from '../placement/leader-policy.js'
 import { hasPreferredLeaders, preferredLeaders } from '../placement/preferred-leaders.js'
 import type { Claim } from '../port/claim.js'
 import { type MemberNumber, sameMembers } from '../port/identity.js'
-import { mayOwnNext, type Row, type Rows } from '../port/row.js'
+import { isValidNextReplicaSet, type PartitionConfig, type PartitionConfigs } from '../port/partition-config.js'
 import type { Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 
-interface OfRow {
+interface ConfigStepBase {
   readonly partition: number
   /** The term of the latest row that the proposer knows. */
   readonly term: number
 }
 
 /** The leader of the row has finished recovery. Older rows are not needed any more. */
-export interface Settle extends OfRow {
+export interface Settle extends ConfigStepBase {
   readonly settled: true
 }
 
 /** Adds a row with the next term. */
-export interface Appoint extends OfRow {
+export interface Appoint extends ConfigStepBase {
   readonly leader: MemberNumber
   /** Absent: as before. */
   readonly owners?: readonly MemberNumber[]
 }
 
-export type RowStep = Settle | Appoint
+export type ConfigStep = Settle | Appoint
 
 /**
  * A step is ignored if there is a later row than its proposer knew, or if it names a member that has been removed since.
  * So several members may propose steps at the same time.
  */
-export function stepRows(topology: Topology, steps: readonly RowStep[]): Topology {
+export function applyConfigSteps(topology: Topology, steps: readonly ConfigStep[]): Topology {
   const present = new Set(topology.members.filter(({ state }) => state !== 'removed').map(({ number }) => number))
-  const changed = new Map<number, Rows>()
+  const changed = new Map<number, PartitionConfigs>()
   for (const step of steps) {
-    const rows = changed.get(step.partition) ?? topology.rows[step.partition]
-    if (rows === undefined)
+    const configs = changed.get(step.partition) ?? topology.rows[step.partition]
+    if (configs === undefined)
       throw new ChangeRefusal('CASKADE_BAD_REQUEST', `there is no strong partition ${step.partition}`)
-    const last = rows.at(-1)!
+    const last = configs.at(-1)!
     if (last.term !== step.term) continue
     if ('settled' in step) {
       if (!last.settled) changed.set(step.partition, [{ ...last, settled: true }])
     } else if (step.owners?.every((owner) => present.has(owner)) ?? true)
-      changed.set(step.partition, appoint(rows, step))
+      changed.set(step.partition, appoint(configs, step))
   }
   if (changed.size === 0) return topology
   const rows = topology.rows.slice()
@@ -52,21 +52,21 @@ export function stepRows(topology: Topology, steps: readonly RowStep[]): Topolog
 
 /**
  * Of the rows since the settled one, those with the same owners as the new one are left out: they say nothing more.
- * Because of `mayOwnNext`, at most three rows remain.
+ * Because of `isValidNextReplicaSet`, at most three rows remain.
  */
-function appoint(rows: Rows, { partition, term, leader, owners }: Appoint): Rows {
-  const next = owners === undefined ? rows.at(-1)!.owners : ascending(owners)
-  if (!next.includes(leader) || new Set(next).size !== next.length || !mayOwnNext(rows, next))
+function appoint(configs: PartitionConfigs, { partition, term, leader, owners }: Appoint): PartitionConfigs {
+  const next = owners === undefined ? configs.at(-1)!.owners : ascending(owners)
+  if (!next.includes(leader) || new Set(next).size !== next.length || !isValidNextReplicaSet(configs, next))
     throw new ChangeRefusal(
       'CASKADE_BAD_REQUEST',
       `partition ${partition} cannot have the owners [${next}] and the leader ${leader} after term ${term}`,
     )
-  const row: Row = { term: term + 1, leader, owners: next, settled: false }
-  return [...rows.filter((each) => each.settled || !sameMembers(each.owners, next)), row]
+  const config: PartitionConfig = { term: term + 1, leader, owners: next, settled: false }
+  return [...configs.filter((each) => each.settled || !sameMembers(each.owners, next)), config]
 }
 
 /** The first rows. Each member leads about as many partitions as any other. */
-export function firstRows(claim: Claim, circle: readonly MemberNumber[] = []): Rows[] {
+export function initialConfigs(claim: Claim, circle: readonly MemberNumber[] = []): PartitionConfigs[] {
   const leaders = hasPreferredLeaders(claim, circle)
     ? preferredLeaders(claim, circle)
     : claim.map((owners) => owners[0]!)

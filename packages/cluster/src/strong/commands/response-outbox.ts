@@ -1,46 +1,46 @@
 import type { MemberNumber } from '../../port/identity.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
 import { bodyBytes, type CommandSink } from './command.js'
-import { type CommandAnswer, writeAnswer } from './command-format.js'
+import { type CommandResponse, writeResponse } from './command-format.js'
 
 /** The answers to commands of other nodes, until there is room to send them. */
-export class AnswerOutbox {
+export class ResponseOutbox {
   unsentBytes = 0
   /** Several messages, if they are long or had to wait. */
-  readonly #answers = new Map<MemberNumber, ByteWriter[]>()
+  readonly #responses = new Map<MemberNumber, ByteWriter[]>()
   /** Empty ones for the next answers: new memory costs more than a short message. */
-  readonly #spareBodies: ByteWriter[] = []
+  readonly #bodyPool: ByteWriter[] = []
 
-  add(to: MemberNumber, answer: CommandAnswer): void {
-    let bodies = this.#answers.get(to)
+  add(to: MemberNumber, response: CommandResponse): void {
+    let bodies = this.#responses.get(to)
     if (bodies === undefined) {
       bodies = []
-      this.#answers.set(to, bodies)
+      this.#responses.set(to, bodies)
     }
     let body = bodies.length === 0 ? undefined : bodies[bodies.length - 1]
-    if (body === undefined || body.length + answer.reply.length > bodyBytes) {
-      body = this.#spareBodies.pop() ?? new ByteWriter()
+    if (body === undefined || body.length + response.reply.length > bodyBytes) {
+      body = this.#bodyPool.pop() ?? new ByteWriter()
       bodies.push(body)
     }
     const { length } = body
-    writeAnswer(body, answer)
+    writeResponse(body, response)
     this.unsentBytes += body.length - length
   }
 
   forget(to: MemberNumber): void {
-    this.#answers.delete(to)
+    this.#responses.delete(to)
   }
 
   flush(sink: CommandSink): void {
     this.unsentBytes = 0
-    for (const [to, bodies] of this.#answers) {
-      const unsent = bodies.filter((body) => !sink.sendAnswers(to, body.buffer.subarray(0, body.length)))
+    for (const [to, bodies] of this.#responses) {
+      const unsent = bodies.filter((body) => !sink.sendResponses(to, body.buffer.subarray(0, body.length)))
       for (const { length } of unsent) this.unsentBytes += length
-      if (unsent.length > 0) this.#answers.set(to, unsent)
+      if (unsent.length > 0) this.#responses.set(to, unsent)
       else {
-        this.#answers.delete(to)
+        this.#responses.delete(to)
         bodies[0]!.clear()
-        this.#spareBodies.push(bodies[0]!)
+        this.#bodyPool.push(bodies[0]!)
       }
     }
   }

@@ -56,12 +56,12 @@ test('the partition waits while a checkpoint fails, and the owner says why', () 
   const { store, node } = history.member(2)
   store.keepFailure = 'no permission'
   history.run(1500)
-  expect(node.keeper.obstacle).toContain('no permission')
+  expect(node.lastCopySaver.blockedReason).toContain('no permission')
   expect(history.members.map((member) => member.node.leadsSince(1))).toEqual([0, 0, 0])
   expect([1, 2].map((number) => hasKey(history, number, 'first'))).toEqual([true, true])
   store.keepFailure = undefined
   history.run(1500)
-  expect(node.keeper.obstacle).toBeUndefined()
+  expect(node.lastCopySaver.blockedReason).toBeUndefined()
   expect([checkpointsWith(history, 2, 'last'), node.damagedPartitions]).toEqual([[true], 0])
 })
 
@@ -70,16 +70,16 @@ test.each(['process', 'machine'])('an owner whose %s ends during the checkpoint 
   const member = history.member(2)
   history.run(1)
   member.store.sync()
-  member.storage.isQuick = false
+  member.storage.syncsImmediately = false
   for (let ms = 0; !member.store.isSyncing; ms++) {
     expect(ms).toBeLessThan(1000)
-    member.storage.becomeSynced()
+    member.storage.completeSync()
     history.run(1)
   }
   history.run(300)
   expect([member.store.checkpoints, hasKey(history, 2, 'first')]).toEqual([[], true])
-  if (what === 'machine') history.lose(member, 0, 0)
-  member.storage.isQuick = true
+  if (what === 'machine') history.loseUnsynced(member, 0, 0)
+  member.storage.syncsImmediately = true
   history.start(member)
   history.run(1500)
   expect([checkpointsWith(history, 2, 'last'), member.node.damagedPartitions]).toEqual([[true], 0])
@@ -87,7 +87,7 @@ test.each(['process', 'machine'])('an owner whose %s ends during the checkpoint 
 
 test('before protocol 9, no leader asks for a checkpoint or waits for one', () => {
   const history = withDamagedJournals(3, [1, 2])
-  for (const { node } of history.members) node.keeper.isOn = false
+  for (const { node } of history.members) node.lastCopySaver.isEnabled = false
   history.run(1500)
   for (const { store, node } of history.members) expect([store.checkpoints, node.damagedPartitions]).toEqual([[], 0])
 })
@@ -97,15 +97,15 @@ test('a learner saves a write that its leader has lost in a power cut, before it
   const { storage } = history.member(1)
   const { store } = history.member(2)
   history.partition.learners = [2]
-  for (const member of history.members) history.tell(member)
-  storage.isQuick = false
+  for (const member of history.members) history.syncTopology(member)
+  storage.syncsImmediately = false
   history.write(1, 'last')
   history.work(200, [1, 2])
   history.restartMachine(1, 0)
-  storage.isQuick = true
+  storage.syncsImmediately = true
   store.keepFailure = 'no space'
   history.appoint(1)
-  history.tell(history.member(2))
+  history.syncTopology(history.member(2))
   history.work(300, [1, 2])
   expect([1, 2].map((number) => hasKey(history, number, 'last'))).toEqual([false, true])
   store.keepFailure = undefined

@@ -3,12 +3,12 @@ import { StrongHistory } from '../../testing/strong-history.js'
 
 /** Member 1 is the only owner of the keys `a` to `c`, and cannot read `b`. Member 2 owns the second partition. */
 function withDamagedRecord() {
-  const history = new StrongHistory({ rates: [1, 1], owners: [1], secondOwners: [2] })
+  const history = new StrongHistory({ rates: [1, 1], owners: [1], secondReplicas: [2] })
   history.beginRepairs()
   const member = history.member(1)
   for (const key of 'abc') history.write(1, key)
   history.work(20, [1])
-  member.store.rotKey(history.partition.keyOf('b'))
+  member.store.corruptKey(history.partition.keyOf('b'))
   return { history, member, records: member.store.contents(1) }
 }
 
@@ -18,10 +18,10 @@ test('a copy that meets damage of the only owner waits, while the owner serves a
   for (let i = 0; i < 20; i++) history.write(1, 'd')
   history.work(5, [1])
   history.partition.learners = [2]
-  for (const each of history.members) history.tell(each)
+  for (const each of history.members) history.syncTopology(each)
   history.work(300, [1, 2])
-  expect([member.store.damage, member.node.isLevel(1, 2)]).toEqual([expect.any(String), false])
-  expect([member.node.refusals.refuses(1), member.store.isRotten]).toEqual([false, true])
+  expect([member.store.damage, member.node.isCaughtUp(1, 2)]).toEqual([expect.any(String), false])
+  expect([member.node.refusals.refuses(1), member.store.isCorrupt]).toEqual([false, true])
   const { answered } = history
   history.write(1, 'e')
   history.work(5, [1, 2])
@@ -32,14 +32,14 @@ test('a copy that meets damage of the only owner waits, while the owner serves a
 test.each([
   ['in no readable entry', 0.99],
   ['in an entry that is applied again', 0],
-])('with a damaged journal and a damaged record %s, the only owner serves and waits for no repair', (_, place) => {
+])('with a damaged journal and a damaged record %s, the only owner serves and waits for no repair', (_, offset) => {
   const { history, member, records } = withDamagedRecord()
-  member.store.rotKey(history.partition.keyOf('c'))
-  member.storage.damage(place, 1)
+  member.store.corruptKey(history.partition.keyOf('c'))
+  member.storage.damage(offset, 1)
   history.start(member)
   history.partition = history.partitions[1]!
   history.partition.settle(1)
-  history.tell(member)
+  history.syncTopology(member)
   history.partition = history.partitions[0]!
   history.appoint(1)
   history.work(500, [1])

@@ -1,0 +1,423 @@
+import type { MemberNumber } from '../../port/identity.js'
+import { ByteWriter } from '../../wire/byte-writer.js'
+import { entryOverheadBytes, type SealedEntry } from './entry.js'
+import type { EntryRing } from './entry-ring.js'
+import type { LeaderRole } from './leader-role.js'
+import type { LeaderState } from './leader-state.js'
+import { column, lineLength } from './partition-table.js'
+import type { PeerWindow, Progress } from './progress.js'
+import type { Replica } from './replica.js'
+import type { ReplicaData } from './replica-data.js'
+import type { ReplicaScheduler } from './replica-scheduler.js'
+import type { Block, BlockAck } from './strong-message.js'
+import type { StrongDeps } from './strong-parts.js'
+
+/** After so many times `retryMs`, an answer to a block is of no use any more. */
+const ackTimeoutFactor = 20
+
+/** So many lists of lanes are shared. */
+const groupsMax = 256
+
+interface SentBlock {
+  readonly number: number
+  readonly sentAtMs: number
+  /** Their serials in the ring. */
+  readonly entries: readonly number[]
+}
+
+interface UnackedBlock extends SentBlock {
+  readonly bytes: number
+  /** It says that these are committed, but for the partitions in `uncommitted`. */
+  readonly announced: readonly SentBlock[]
+  readonly uncommitted: readonly number[]
+  /** Neither this block nor a later one needs an entry before this one. */
+  readonly oldest: number
+  isOverdue: boolean
+}
+
+/** The follower has not been told yet to apply it. */
+interface UnannouncedBlock extends SentBlock {
+  /** So many of its entries are known to be committed. */
+  committed: number
+}
+
+/** The blocks for one follower. */
+class FollowerQueue {
+  readonly member: MemberNumber
+  readonly window: PeerWindow
+  /** Of the next block. */
+  entries: number[] = []
+  bytes = 0
+  /** The number of the last block, and of the last one that the follower was told to apply. */
+  last = 0
+  lastAnnounced = 0
+  /** Both oldest first. */
+  readonly unacked: UnackedBlock[] = []
+  readonly unannounced: UnannouncedBlock[] = []
+
+  constructor({ member, window }: Progress) {
+    this.member = member
+    this.window = window
+  }
+}
+
+const none: readonly never[] = []
+
+/**
+ * The short way for writes, at the leader (rules 35 to 37). A follower that is level gets the new entries of all partitions
+ * in one block for each turn, and answers once. Nobody looks at these partitions one by one.
+ *
+ * Blocks are never repeated. They keep the same `Progress` as `LeaderRole`, so whenever something is refused or late, it is
+ * enough to touch the partition: `LeaderRole` goes on from there. So a block has the only deadline of its packed entries.
+ */
+export class BlockSender {
+  /** All members understand blocks. */
+  isEnabled = false
+  readonly #deps: StrongDeps
+  readonly #data: ReplicaData
+  readonly #leaderRole: LeaderRole
+  readonly #replicas: readonly (Replica | undefined)[]
+  readonly #scheduler: Pick<ReplicaScheduler, 'markDirty' | 'quiesce'>
+  readonly #ring: EntryRing
+  readonly #queues: FollowerQueue[] = []
+  /** By packed partition: the lanes of its other owners. Partitions with the same owners share a list. */
+  readonly #groupOf: (readonly FollowerQueue[])[] = []
+  readonly #groups: (readonly FollowerQueue[])[] = []
+  readonly #writer = new ByteWriter()
+  /** Entries to commit at the end of this turn: followers have taken them, or their partition has no other owner. */
+  #ackedSerials: number[] = []
+
+  constructor(
+    deps: StrongDeps,
+    data: ReplicaData,
+    leaderRole: LeaderRole,
+    replicas: readonly (Replica | undefined)[],
+    scheduler: Pick<ReplicaScheduler, 'markDirty' | 'quiesce'>,
+  ) {
+    this.#deps = deps
+    this.#data = data
+    this.#leaderRole = leaderRole
+    this.#replicas = replicas
+    this.#scheduler = scheduler
+    this.#ring = deps.table.ring
+  }
+
+  /** Adds the entry of a command to the journal, and to the blocks of the followers. See `LeaderRole.append`. */
+  add(replica: Replica, entry: SealedEntry, id: number, deadlineMs: number): void {
+    const wasPacked = this.#deps.table.isPacked(entry.partition)
+    const isPacked = !this.#leaderRole.view.wroteHidden && (wasPacked || this.#pack(replica))
+    if (!isPacked || this.#data.reserveTime(entry.time) > 0) {
+      this.#leaderRole.append(entry, id, deadlineMs)
+      if (!this.#addUnpacked(replica, entry)) this.#scheduler.markDirty(replica)
+      return
+    }
+    const serial = this.#data.appendPacked(entry, id, deadlineMs)
+    const queues = this.#groupOf[entry.partition]!
+    if (queues.length === 0) this.#ackedSerials.push(serial)
+    let added = 0
+    for (let i = 0; i < queues.length; i++) if (this.#addTo(queues[i]!, entry, serial, 0)) added++
+    if (added < queues.length) this.#scheduler.markDirty(replica)
+    else if (!wasPacked) this.#scheduler.quiesce(replica)
+  }
+
+  /** Packs the partition, if nothing waits in it, and the answers to blocks are all that its next entries need. */
+  #pack(replica: Replica): boolean {
+    const { self, storage, table } = this.#deps
+    const { partition, journal, commit } = replica
+    if (!this.isEnabled || replica.isDirty || commit < journal.last || storage.version === 1) return false
+    const { progress, termStartIndex, partitionConfig, reads, term } = replica.leaderState!
+    if (this.#needsSync(replica) || replica.waiters.length > 0 || reads.length > 0 || replica.locks!.hasLockedKeys)
+      return false
+    if (progress.length !== partitionConfig.owners.length - 1 || !partitionConfig.owners.includes(self)) return false
+    // A new learner has no progress before the partition has been looked at, and packing would put that off.
+    if (this.#leaderRole.followersOf(replica, replica.leaderState!).length !== progress.length) return false
+    for (const { member, window } of progress)
+      if (!partitionConfig.owners.includes(member) || !window.isCaughtUp(partition, commit + 1, termStartIndex))
+        return false
+    while (this.#groupOf.length <= partition) this.#groupOf.push(none)
+    if (!matchesProgress(this.#groupOf[partition]!, progress)) this.#groupOf[partition] = this.#groupFor(progress)
+    table.numbers[partition * lineLength + column.packedTerm] = term
+    return true
+  }
+
+  #groupFor(progress: readonly Progress[]): readonly FollowerQueue[] {
+    const known = this.#groups.find((queues) => matchesProgress(queues, progress))
+    const group = known ?? progress.map((each) => this.#queueOf(each.member) ?? this.#addQueue(each))
+    if (known === undefined && this.#groups.length < groupsMax) this.#groups.push(group)
+    return group
+  }
+
+  #needsSync({ termLsn }: Replica): boolean {
+    return this.#deps.config.durability === 'machine' || termLsn > this.#deps.storage.syncedLsn
+  }
+
+  /** False: the partition must be looked at too. */
+  #addUnpacked(replica: Replica, entry: SealedEntry): boolean {
+    const { progress, termStartIndex, partitionConfig } = replica.leaderState!
+    if (!this.isEnabled || replica.commit < termStartIndex || progress.length === 0) return false
+    const serial = this.#ring.add(entry)
+    let added = 0
+    for (const each of progress)
+      if (this.#addTo(this.#queueOf(each.member) ?? this.#addQueue(each), entry, serial, termStartIndex)) added++
+    return added === progress.length && partitionConfig.owners.length > 1 && !this.#needsSync(replica)
+  }
+
+  /** False: the follower is not level (see `PeerWindow.isLevel`), or too much is under way to it. */
+  #addTo(
+    queue: FollowerQueue,
+    { partition, number, start, end }: SealedEntry,
+    serial: number,
+    termStartIndex: number,
+  ): boolean {
+    const { config, now } = this.#deps
+    const { window } = queue
+    if (!window.isCaughtUp(partition, number, termStartIndex) || window.inFlightBytes >= config.messageBytes)
+      return false
+    const bytes = entryOverheadBytes + end - start
+    queue.entries.push(serial)
+    queue.bytes += bytes
+    window.inFlightBytes += bytes
+    window.newestBlock = queue.last + 1
+    window.recordSent(partition, now.monotonicMs)
+    return true
+  }
+
+  #queueOf(member: MemberNumber): FollowerQueue | undefined {
+    const queues = this.#queues
+    for (let i = 0; i < queues.length; i++) if (queues[i]!.member === member) return queues[i]
+    return undefined
+  }
+
+  #addQueue(progress: Progress): FollowerQueue {
+    const queue = new FollowerQueue(progress)
+    this.#queues.push(queue)
+    return queue
+  }
+
+  #replicaOf(serial: number): Replica {
+    return this.#replicas[this.#ring.partition(serial)]!
+  }
+
+  /** `undefined`: the leadership in which the entry was made has ended. */
+  #leaderStateOf(serial: number): LeaderState | undefined {
+    const { leaderState } = this.#replicaOf(serial)
+    return leaderState?.term === this.#ring.term(serial) ? leaderState : undefined
+  }
+
+  // Answers
+
+  /** Rule 36. */
+  onBlockAck(from: MemberNumber, { boot, number, refused, applied }: BlockAck): void {
+    const queue = this.#queueOf(from)
+    if (queue === undefined || boot !== this.#deps.boot) return
+    const block = removeUnacked(queue, number)
+    if (block === undefined) return
+    const isRefused = refused.length === 0 ? undefined : new Set(refused)
+    const ring = this.#ring
+    const { entries } = block
+    for (let i = 0; i < entries.length; i++) {
+      const serial = entries[i]!
+      if (isRefused?.has(ring.partition(serial))) this.#recordRefusal(queue, number, serial)
+      else if (this.#recordMatch(queue, number, serial, false) && !ring.isCommitted(serial))
+        this.#ackedSerials.push(serial)
+    }
+    this.#recordApplied(queue, block, applied)
+  }
+
+  #recordRefusal({ member, window }: FollowerQueue, block: number, serial: number): void {
+    const replica = this.#replicaOf(serial)
+    const progress = window.isCurrentBlock(replica.partition, block)
+      ? replica.leaderState?.progressOf(member)
+      : undefined
+    if (progress !== undefined) this.#leaderRole.onRefused(progress, this.#ring.number(serial))
+    this.#scheduler.markDirty(replica)
+  }
+
+  /** Returns whether the answer counts. */
+  #recordMatch({ member, window }: FollowerQueue, block: number, serial: number, isApplied: boolean): boolean {
+    const partition = this.#ring.partition(serial)
+    const number = this.#ring.number(serial)
+    const applied = isApplied ? number : 0
+    const isCurrent = window.isCurrentBlock(partition, block)
+    if (!isCurrent) this.#scheduler.markDirty(this.#replicaOf(serial))
+    else if (!window.hasSnapshot(partition)) window.recordMatch(partition, number, applied)
+    else this.#leaderRole.recordMatch(this.#replicaOf(serial).leaderState!.progressOf(member)!, number, applied)
+    return isCurrent
+  }
+
+  /** The follower has applied only entries of which it was told. So if it has applied as many, it has applied them all. */
+  #recordApplied(queue: FollowerQueue, { announced, uncommitted }: UnackedBlock, applied: number): void {
+    let count = 0
+    for (const { entries } of announced) count += entries.length
+    if (uncommitted.length > 0 || applied !== count) this.#markAllDirty(announced)
+    else
+      for (const { number, entries } of announced)
+        for (let i = 0; i < entries.length; i++) this.#recordMatch(queue, number, entries[i]!, true)
+  }
+
+  #markAllDirty(blocks: readonly SentBlock[]): void {
+    for (const { entries } of blocks) for (const serial of entries) this.#scheduler.markDirty(this.#replicaOf(serial))
+  }
+
+  // Turns
+
+  /** Applies what the answers of this turn have committed. */
+  commit(): void {
+    const acked = this.#ackedSerials
+    if (acked.length === 0) return
+    this.#ackedSerials = []
+    try {
+      this.#data.applyEntries(acked.filter(this.#hasMajority))
+    } finally {
+      for (let i = 0; i < acked.length; i++)
+        if (this.#needsProcessing(acked[i]!)) this.#scheduler.markDirty(this.#replicaOf(acked[i]!))
+    }
+  }
+
+  #needsProcessing(serial: number): boolean {
+    const { table } = this.#deps
+    const partition = this.#ring.partition(serial)
+    const isApplied = table.numbers[partition * lineLength + column.commit]! >= this.#ring.number(serial)
+    return !isApplied || (!table.isPacked(partition) && this.#replicaOf(serial).isActive)
+  }
+
+  readonly #hasMajority = (serial: number): boolean => {
+    // Two followers may have taken it in the same turn.
+    if (this.#ring.isCommitted(serial) || !this.#isOnMajority(serial)) return false
+    this.#ring.markCommitted(serial)
+    return true
+  }
+
+  /** Rule 21. */
+  #isOnMajority(serial: number): boolean {
+    const partition = this.#ring.partition(serial)
+    const number = this.#ring.number(serial)
+    if (this.#deps.table.numbers[partition * lineLength + column.packedTerm] !== this.#ring.term(serial)) {
+      const leaderState = this.#leaderStateOf(serial)
+      return (
+        leaderState !== undefined && this.#leaderRole.quorumMatchIndex(this.#replicaOf(serial), leaderState) >= number
+      )
+    }
+    const queues = this.#groupOf[partition]!
+    let copies = 1
+    for (let i = 0; i < queues.length; i++) if (queues[i]!.window.hasMatched(partition, number)) copies++
+    return 2 * copies > queues.length + 1
+  }
+
+  /** Sends the blocks of this turn. Call it after `commit`, and before the touched partitions are looked at: their messages must come later. */
+  send(): void {
+    const { now, config } = this.#deps
+    // Blocks that were sent until then have waited too long.
+    const overdueMs = now.monotonicMs - config.retryMs
+    // A sole owner may have run commands since `commit`, in reaction to its answers.
+    let needed = this.#ackedSerials.length > 0 ? this.#ring.countFrom(this.#ackedSerials[0]!) : 0
+    for (const queue of this.#queues) {
+      this.#markOverdue(queue, overdueMs)
+      const hasWaited = queue.unannounced.length > 0 && queue.unannounced[0]!.sentAtMs <= overdueMs
+      if (queue.entries.length > 0 || hasWaited) this.#deps.sendToNode(queue.member, this.#nextBlock(queue, overdueMs))
+      const oldest = queue.unacked.length > 0 ? queue.unacked[0]!.oldest : oldestUnannounced(queue)
+      if (oldest !== undefined) needed = Math.max(needed, this.#ring.countFrom(oldest))
+    }
+    this.#ring.keepNewest(needed)
+  }
+
+  #markOverdue(queue: FollowerQueue, overdueMs: number): void {
+    const { unacked } = queue
+    for (let i = 0; i < unacked.length && unacked[i]!.sentAtMs <= overdueMs; i++) {
+      const block = unacked[i]!
+      if (!block.isOverdue) this.#markAllDirty([block, ...block.announced])
+      block.isOverdue = true
+    }
+    const expiredMs = overdueMs - ackTimeoutFactor * this.#deps.config.retryMs
+    while (unacked.length > 0 && unacked[0]!.sentAtMs <= expiredMs) removeUnacked(queue, unacked[0]!.number)
+  }
+
+  /** Rule 37: it also names the earlier blocks that are committed, and those that have waited too long, with exceptions. */
+  #nextBlock(queue: FollowerQueue, overdueMs: number): Block {
+    const { entries, bytes, unannounced, lastAnnounced: committedAfter } = queue
+    const oldest = oldestUnannounced(queue) ?? entries[0]!
+    let uncommitted: readonly number[] = none
+    let count = 0
+    for (; count < unannounced.length; count++) {
+      const block = unannounced[count]!
+      while (block.committed < block.entries.length && this.#isCommitted(block.entries[block.committed]!))
+        block.committed++
+      if (block.committed === block.entries.length) continue
+      if (block.sentAtMs > overdueMs) break
+      const partitions = block.entries
+        .filter((serial) => !this.#isCommitted(serial))
+        .map((serial) => this.#ring.partition(serial))
+      uncommitted = [...new Set([...uncommitted, ...partitions])]
+    }
+    const announced = count === 0 ? none : unannounced.splice(0, count)
+    const number = ++queue.last
+    const { boot, now } = this.#deps
+    const sentAtMs = now.monotonicMs
+    if (entries.length > 0) unannounced.push({ number, sentAtMs, entries, committed: 0 })
+    queue.unacked.push({ number, sentAtMs, entries, bytes, announced, uncommitted, oldest, isOverdue: false })
+    queue.lastAnnounced = announced.at(-1)?.number ?? committedAfter
+    queue.entries = []
+    queue.bytes = 0
+    return {
+      kind: 'block',
+      boot,
+      number,
+      committedAfter,
+      committedUpTo: queue.lastAnnounced,
+      uncommitted,
+      entries: this.#bytesOf(entries),
+    }
+  }
+
+  #bytesOf(entries: readonly number[]): Uint8Array {
+    const ring = this.#ring
+    const writer = this.#writer
+    writer.clear()
+    for (let first = 0, end = 1; first < entries.length; first = end++) {
+      while (end < entries.length && ring.follows(entries[end]!, entries[end - 1]!)) end++
+      const bytes = ring.bytes(entries[first]!)
+      const from = ring.from(entries[first]!)
+      const to = ring.to(entries[end - 1]!)
+      if (end - first === entries.length) return bytes.subarray(from, to)
+      writer.slice(bytes, from, to)
+    }
+    return writer.copy()
+  }
+
+  #isCommitted(serial: number): boolean {
+    const ring = this.#ring
+    if (ring.isCommitted(serial)) return true
+    const commit = this.#deps.table.numbers[ring.partition(serial) * lineLength + column.commit]!
+    return commit >= ring.number(serial) && this.#leaderStateOf(serial) !== undefined
+  }
+
+  /** The monotonic time at which the turn must end even without any input. */
+  get wakeAtMs(): number {
+    if (this.#ackedSerials.length > 0) return 0
+    let oldestMs = Number.POSITIVE_INFINITY
+    for (const { entries, unacked, unannounced } of this.#queues) {
+      if (entries.length > 0) return 0
+      const waiting = unacked.find(isInTime)
+      if (waiting !== undefined) oldestMs = Math.min(oldestMs, waiting.sentAtMs)
+      if (unannounced.length > 0) oldestMs = Math.min(oldestMs, unannounced[0]!.sentAtMs)
+    }
+    return oldestMs + this.#deps.config.retryMs
+  }
+}
+
+const oldestUnannounced = ({ unannounced }: FollowerQueue): number | undefined =>
+  unannounced.length > 0 ? unannounced[0]!.entries[0] : undefined
+
+const matchesProgress = (queues: readonly FollowerQueue[], progress: readonly Progress[]): boolean =>
+  queues.length === progress.length && queues.every(({ member }, i) => member === progress[i]!.member)
+
+const isInTime = ({ isOverdue }: UnackedBlock) => !isOverdue
+
+/** Nobody waits any more for the answer to this block. */
+function removeUnacked({ unacked, window }: FollowerQueue, number: number): UnackedBlock | undefined {
+  let at = 0
+  while (at < unacked.length && unacked[at]!.number !== number) at++
+  const block = at === 0 ? unacked.shift() : unacked.splice(at, 1)[0]
+  if (block !== undefined) window.inFlightBytes -= block.bytes
+  return block
+}

@@ -1,0 +1,26 @@
+import type { MemberNumber } from '../../port/identity.js'
+import type { PageRequest, PageResponse } from './page-format.js'
+
+/** A page request that waits at a leader. */
+export interface QueuedPageRequest {
+  readonly from: MemberNumber
+  readonly request: PageRequest
+  readonly receivedAtMs: number
+  deadlineMs: number
+}
+
+/** Both return false if the message cannot be sent now. */
+export interface PageReplies {
+  respond(to: MemberNumber, response: PageResponse): boolean
+  /** See `Listing.onPending`. */
+  pending(to: MemberNumber, id: number): boolean
+}
+
+/** Call it while the store sorts its memtables. After a bulk load, that can take longer than a request timeout. */
+export function extendDeadlines(queue: readonly QueuedPageRequest[], replies: PageReplies, nowMs: number): void {
+  for (const queued of queue) {
+    const { id, remainingMs } = queued.request
+    const isDue = queued.deadlineMs > nowMs && queued.deadlineMs - nowMs < remainingMs / 2
+    if (isDue && replies.pending(queued.from, id)) queued.deadlineMs = nowMs + remainingMs
+  }
+}
