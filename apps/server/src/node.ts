@@ -74,7 +74,7 @@ export interface Node {
   close(): Promise<void>
   /** As `close`, without the hand-over: for when all nodes of the cluster stop, so that none can take over. */
   closeWithCluster(): Promise<void>
-  /** Ends the wait of `deferAsLarge`, and closes the connections that `close` waits for. */
+  /** Ends the wait of `handOver`, and closes the connections that `close` waits for. */
   hurry(): void
   /** Ends the node without waiting for clients or other nodes. From the call on, no client gets an answer. */
   halt(): Promise<void>

@@ -13,8 +13,8 @@ export function notReadyReason(nodes: readonly RunningNode[]): string | undefine
     const missed = [...members.keys()].find((other) => other !== number && !livingOthers.includes(other))
     if (missed !== undefined) return `node ${number} takes node ${missed} for dead`
   }
-  for (const [partition, config] of rows.entries()) {
-    const { leader, owners, settled } = config.at(-1)!
+  for (const [partition, configs] of rows.entries()) {
+    const { leader, owners, settled } = configs.at(-1)!
     const copies = settled ? members.get(leader)?.copies(partition, 0) : undefined
     if (copies === undefined) return `partition ${partition} has no leader`
     // Of two nodes, the second is no owner.

@@ -504,7 +504,7 @@ export class ModelStrongStore implements StrongStore {
     else this.#records.set(key, stored)
   }
 
-  /** Takes effect as late as that of the journal: see `ModelJournalStorage.isQuick`. */
+  /** Takes effect as late as that of the journal: see `ModelJournalStorage.syncsImmediately`. */
   sync(): void {
     this.#storage.sync()
     this.#syncing = this.ticket

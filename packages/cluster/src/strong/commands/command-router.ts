@@ -116,7 +116,7 @@ export class CommandRouter implements PendingCommandHost {
   #lastId = 0
   /** When the deadlines were looked at last. */
   #expiredAtMs = Number.NEGATIVE_INFINITY
-  /** See `Command.isSpare`. */
+  /** See `Command.isPooled`. */
   readonly #pool: Command[] = []
   /** By `clientInPartition`. */
   readonly #heldBack = new Map<string, HeldBackCommands>()

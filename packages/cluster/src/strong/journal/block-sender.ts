@@ -162,7 +162,7 @@ export class BlockSender {
     return added === progress.length && partitionConfig.owners.length > 1 && !this.#needsSync(replica)
   }
 
-  /** False: the follower is not level (see `PeerWindow.isLevel`), or too much is under way to it. */
+  /** False: the follower is not level (see `PeerWindow.isCaughtUp`), or too much is under way to it. */
   #addTo(
     queue: FollowerQueue,
     { partition, number, start, end }: SealedEntry,

@@ -487,7 +487,7 @@ export class CommandView implements PartitionStore {
     this.blockedBy ??= this.#locks!.find(source, start, end, isWrite)
   }
 
-  /** The attempt is about to lock keys: see `Locks.findBefore`. */
+  /** The attempt is about to lock keys: see `Locks.findConflict`. */
   checkOtherAttempts(id: Uint8Array, wantsEveryKey: boolean): void {
     this.blockedBy ??= this.#locks?.findConflict(this.#hiddenKey(hiddenKind.lock, id), wantsEveryKey)
   }

@@ -12,7 +12,7 @@ const retryDelayFactor = 5
  * What is saved is only known in memory. After a crash the records are still there, and the node saves them again.
  */
 export class LastCopySaver {
-  /** All members understand the message `save`. */
+  /** All members understand the message `SaveRecords`. */
   isEnabled = false
   readonly #deps: StrongDeps
   readonly #data: ReplicaData

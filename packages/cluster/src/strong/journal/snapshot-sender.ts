@@ -174,7 +174,7 @@ export class SnapshotSender implements PassReader {
     return { snapshot: this.id, index: this.#index, from: this.from, ...chunk, end, entries }
   }
 
-  /** The receiver has taken the pieces before `chunkToSend`. */
+  /** The receiver has taken the pieces before `nextChunk`. */
   onChunkAck(nextChunk: number): void {
     if (nextChunk !== this.#index + 1) return
     this.#index = nextChunk

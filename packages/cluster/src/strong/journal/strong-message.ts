@@ -32,7 +32,7 @@ export interface SaveRecords extends PartitionHeader {
   readonly kind: 'keep'
 }
 
-/** The new leader asks the owner with the best journal for the entries after `committedAfter`. */
+/** The new leader asks the owner with the best journal for the entries after `prevIndex`. */
 export interface FetchEntries extends PartitionHeader {
   readonly kind: 'fetch'
   readonly prevIndex: number
@@ -43,7 +43,7 @@ export interface FetchEntriesResponse extends PartitionHeader {
   readonly kind: 'fetched'
   readonly prevIndex: number
   readonly entries: readonly Entry[]
-  /** The end of the journal. 0: it does not have the entries after `committedAfter` any more. */
+  /** The end of the journal. 0: it does not have the entries after `prevIndex` any more. */
   readonly last: number
 }
 

@@ -260,7 +260,7 @@ export class StrongNode {
   }
 
   /**
-   * The store as a command in this partition sees it. Call `endTurn` when the command has run, or `abort`, before anything
+   * The store as a command in this partition sees it. Call `end` when the command has run, or `abort`, before anything
    * else. `undefined`: this node does not lead the partition now, and the command must not run.
    */
   begin(partition: number, now: Now): CommandView | undefined {
@@ -408,8 +408,8 @@ export class StrongNode {
   }
 
   /**
-   * In place of `endTurn`, if the time given to `begin` was read after the command had arrived. True: it wrote nothing, its
-   * reply may go out at once, and the sink gets no answer. False: call `endTurn`.
+   * In place of `end`, if the time given to `begin` was read after the command had arrived. True: it wrote nothing, its
+   * reply may go out at once, and the sink gets no answer. False: call `end`.
    */
   endNow(): boolean {
     const isAnswered = this.#leaderRole.endNow()
@@ -418,7 +418,7 @@ export class StrongNode {
   }
 
   /**
-   * The store for a read of one key, if its reply may go out at once. Neither `endTurn` nor `abort` follows. `now` must be read
+   * The store for a read of one key, if its reply may go out at once. Neither `end` nor `abort` follows. `now` must be read
    * after the command has arrived.
    */
   readNow(partition: number, source: Uint8Array, start: number, end: number, now: Now): CommandView | undefined {
@@ -487,7 +487,7 @@ export class StrongNode {
     }
   }
 
-  /** See `Replica.wasLevel`. It counts only when the leader has noticed the start of this node, and told it what there is. */
+  /** See `Replica.wasCaughtUp`. It counts only when the leader has noticed the start of this node, and told it what there is. */
   wasCaughtUp(partition: number): boolean {
     const replica = this.#replicas[partition]
     return replica?.wasCaughtUp === true && this.#deps.leases.isKnownTo(replica.leader)
@@ -524,7 +524,7 @@ export class StrongNode {
     this.#passes.bulk.share = share
   }
 
-  /** See `StorePass.gathersErasers`. Not while a snapshot for this node has to wait for one of them. */
+  /** See `StorePass.batchesRangeDeleters`. Not while a snapshot for this node has to wait for one of them. */
   batchRangeDeleters(isWanted: boolean): void {
     const isLearner = ({ partition }: PassReader) => this.#replicas[partition]!.learners.includes(this.#deps.self)
     this.#passes.bulk.batchesRangeDeleters = isWanted && this.#passes.bulk.findReader(isLearner) === undefined

@@ -128,9 +128,9 @@ export class WriteListBuilder {
 
   /** Returns the writes, and begins again. */
   take(): Uint8Array {
-    const taken = this.copy()
+    const writes = this.copy()
     this.clear()
-    return taken
+    return writes
   }
 
   clear(): void {

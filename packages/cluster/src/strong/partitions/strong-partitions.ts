@@ -62,9 +62,9 @@ export interface StrongOptions {
   readonly largeRunner?: LargeRunner | undefined
   /** Absent: listings ignore the pattern of a filter. */
   readonly compilePattern?: CompilePattern | undefined
-  /** Answers a question of `enqueue`. Absent: the answer is empty. */
+  /** Answers a question of `ask`. Absent: the answer is empty. */
   readonly tell?: (request: Uint8Array) => Uint8Array
-  /** Gets what another node has answered to `enqueue`. It may never come, and its bytes are valid only now. */
+  /** Gets what another node has answered to `ask`. It may never come, and its bytes are valid only now. */
   readonly told?: (id: number, response: Uint8Array) => void
 }
 

@@ -34,7 +34,7 @@ const indexBytesMax = 4 << 20
 const builder = new WriteListBuilder()
 
 /**
- * Runs a step of a transaction at the leader of a partition, as one command. If `view.blocked` is set then, the step must
+ * Runs a step of a transaction at the leader of a partition, as one command. If `view.blockedBy` is set then, the step must
  * wait, and run again. docs/cluster/transactions.md has the protocol, and the numbers of rules in comments.
  */
 export function runStep(
