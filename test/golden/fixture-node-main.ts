@@ -1,4 +1,5 @@
 // Runs the nodes of a fixture with the code of a release, and sends the ports of the first one to its parent.
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { configsOf, fixtures } from './fixture-nodes.js'
@@ -8,8 +9,10 @@ const { startNode }: typeof import('@caskade/server') = await import(pathToFileU
 const fixture = fixtures.find((each) => each.name === name)!
 if (fixture.hasBacklog) {
   // With the default sizes, a backlog begins only after 128 MiB of writes.
-  const parts = join(server, '../../packages/cluster/dist/strong/journal/strong-parts.js')
-  const { defaultStrongConfig } = await import(pathToFileURL(parts).href)
+  const journal = join(server, '../../packages/cluster/dist/strong/journal')
+  // The second name is that of release 0.3.0.
+  const deps = ['strong-deps.js', 'strong-parts.js'].map((file) => join(journal, file)).find(existsSync)!
+  const { defaultStrongConfig } = await import(pathToFileURL(deps).href)
   Object.assign(defaultStrongConfig, { keptBytes: 64 << 10, checkpointBytes: 64 << 10 })
 }
 const configs = await configsOf(fixture, directory)
