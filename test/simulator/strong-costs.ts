@@ -13,7 +13,7 @@ export class StrongCosts {
 
   note(frame: Uint8Array): void {
     const counted = strongMessagesIn(frame).filter(
-      ({ message: { kind } }) => !['beat', 'beaten', 'note', 'noted'].includes(kind),
+      ({ message: { kind } }) => !['heartbeat', 'heartbeatAck', 'timeFloor', 'timeFloorAck'].includes(kind),
     )
     if (counted.length > 0) this.frames++
     this.messages += counted.length

@@ -188,10 +188,10 @@ test('so many bytes of the journal are kept for owners that are behind, also if 
   }
   owner.adopt([2])
   await owner.run(2)
-  owner.receive({ kind: 'lacks', partition: 0, term: 1, prevIndex: 100, applied: 1 })
+  owner.receive({ kind: 'appendReject', partition: 0, term: 1, prevIndex: 100, applied: 1 })
   owner.sent.length = 0
   await owner.run(5)
-  expect(owner.sent.find(({ kind }) => kind === 'append' || kind === 'piece')).toMatchObject({
+  expect(owner.sent.find(({ kind }) => kind === 'append' || kind === 'snapshotChunk')).toMatchObject({
     kind: 'append',
     before: 1,
   })

@@ -67,7 +67,7 @@ export const blockHistories: Record<string, (modules?: StrongModules) => void> =
     history.work(300, [1, 2, 3])
     history.write(1)
     history.turn(1)
-    history.deliver('took', 2, 1, ({ boot, number }) => boot === 1 && number === 1)
+    history.deliver('blockAck', 2, 1, ({ boot, number }) => boot === 1 && number === 1)
     history.turn(1)
     history.appoint(2)
     history.work(300, [2, 3])

@@ -29,9 +29,9 @@ export class HealingHistory extends StrongHistory {
 
   run(ms: number, members: readonly MemberNumber[] = this.members.map(({ number }) => number)): void {
     this.work(ms, members, (message) => {
-      if (message.kind === 'piece') this.sentBytes += message.writes.length
+      if (message.kind === 'snapshotChunk') this.sentBytes += message.writes.length
       if (message.kind === 'append') for (const { writes } of message.entries) this.sentBytes += writes.length
-      if (message.kind === 'rangeAnswer') for (const { writes } of message.copies) this.sentBytes += writes.length
+      if (message.kind === 'rangeResponse') for (const { writes } of message.copies) this.sentBytes += writes.length
       return false
     })
   }

@@ -66,8 +66,8 @@ export const strongBugs: Record<string, StrongBug> = {
   'a lease of an earlier term counts': leases('>= sinceTerm', '>= 0'),
   'an owner that was asked for a higher term goes on granting leases': leases('requestedTerm <= promisedTerm && ', ''),
   'a lease counts from its answer': leases(
-    "return { kind: 'beaten', boot, sentMs, version, followedTerms: undefined }",
-    "return { kind: 'beaten', boot, sentMs: nowMs, version, followedTerms: undefined }",
+    "return { kind: 'heartbeatAck', boot, sentMs, version, followedTerms: undefined }",
+    "return { kind: 'heartbeatAck', boot, sentMs: nowMs, version, followedTerms: undefined }",
   ),
   'a lease does not allow for the drift of clocks': leases(
     '(leaseMs * (1 - clockDrift)) / (1 + clockDrift)',
@@ -93,7 +93,7 @@ export const strongBugs: Record<string, StrongBug> = {
   'a leader releases its leases and goes on': node(
     'partitionConfig.leader === self))\n            this.#scheduler.stepDown(replica);',
     `partitionConfig.leader === self)) for (const member of this.#leaderRole.followersOf(replica, leaderState))
-      this.#deps.send(replica, member, { kind: 'release', partition, term: leaderState.term });`,
+      this.#deps.send(replica, member, { kind: 'leaseRelease', partition, term: leaderState.term });`,
   ),
   'owners change again before the last change is settled': partitionConfig(
     'configs.slice(Math.max(settled, 0))',

@@ -136,7 +136,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     }
     history.turn(2)
     history.deliver('append', 1, 2, ({ prevIndex }) => prevIndex === 1)
-    history.deliver('appended', 2, 1, ({ matchIndex }) => matchIndex === 3)
+    history.deliver('appendAck', 2, 1, ({ matchIndex }) => matchIndex === 3)
     history.turn(1)
     history.appoint(3)
     history.work(250, [2, 3])
@@ -155,7 +155,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.write(1)
     history.work(10, [1, 4])
     // The second member had entry 4 of the first term.
-    history.deliver('appended', 2, 1, ({ matchIndex }) => matchIndex === 4)
+    history.deliver('appendAck', 2, 1, ({ matchIndex }) => matchIndex === 4)
     history.turn(1)
     history.appoint(5)
     history.work(250, [2, 3, 5])
@@ -180,7 +180,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.appoint(2)
     history.syncTopology(history.member(1))
     history.turn(1)
-    for (const member of [2, 3]) history.deliver('release', 1, member)
+    for (const member of [2, 3]) history.deliver('leaseRelease', 1, member)
     history.work(10, [2, 3])
     history.write(2)
     history.work(5, [2, 3])
@@ -234,7 +234,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     for (const prevIndex of [1, 2]) {
       history.deliver('append', 1, 3, (message) => message.prevIndex === prevIndex)
       history.turn(3)
-      history.deliver('appended', 3, 1)
+      history.deliver('appendAck', 3, 1)
       history.turn(1)
       history.member(1).store.sync()
     }
@@ -242,9 +242,9 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     for (const prevIndex of [1, 2, 3])
       history.deliver('append', 1, 2, (message) => message.prevIndex === prevIndex && message.commit === 1)
     history.turn(2)
-    history.deliver('appended', 2, 1)
+    history.deliver('appendAck', 2, 1)
     history.turn(1)
-    history.deliver('piece', 1, 2)
+    history.deliver('snapshotChunk', 1, 2)
     history.appoint(3)
     history.work(250, [2, 3])
   },
@@ -303,7 +303,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     // Its journal does not say that it has applied the last write.
     history.start(history.member(1))
     history.appoint(1)
-    history.work(300, [1, 3], ({ kind }, to) => to === 1 && kind === 'appended')
+    history.work(300, [1, 3], ({ kind }, to) => to === 1 && kind === 'appendAck')
     // The two owners that had the write lose it.
     history.restartMachine(2, 0)
     history.member(2).storage.syncsImmediately = true
@@ -400,7 +400,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
   'an owner that was asked for a higher term goes on granting leases'(modules) {
     const history = new StrongHistory({ modules })
     history.appoint(2)
-    history.compete([1, 2, 3], ({ kind }, to) => to === 1 && kind !== 'beaten')
+    history.compete([1, 2, 3], ({ kind }, to) => to === 1 && kind !== 'heartbeatAck')
   },
 
   'a lease counts from its answer'(modules) {
@@ -426,7 +426,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(5, [2, 3])
     history.read(1)
     history.turn(1)
-    history.deliver('appended', 2, 1, ({ term }) => term === 1)
+    history.deliver('appendAck', 2, 1, ({ term }) => term === 1)
     history.turn(1)
   },
 

@@ -60,7 +60,7 @@ export class BlockReceiver {
     let lsn = entries.length > 0 ? this.#append(entries) : 0
     if (entries.length > 0) sender.blocks.push({ number, entries, lsn: storage.lsn })
     if (config.durability === 'machine') lsn = storage.lsn
-    this.#deps.sendToNode(from, { kind: 'took', boot, number, refused: this.#refused, applied }, lsn)
+    this.#deps.sendToNode(from, { kind: 'blockAck', boot, number, refused: this.#refused, applied }, lsn)
   }
 
   /** Forgetting blocks is always safe: the leader then tells each partition what is committed. */

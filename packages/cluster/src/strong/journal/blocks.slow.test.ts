@@ -21,7 +21,7 @@ test('random histories with blocks keep every promise', () => {
 function messagesOf(history: StrongHistory, ms: number, members = [1, 2, 3], isLost = (_: StrongMessage) => false) {
   const kinds: Record<number, string[]> = {}
   history.work(ms, members, (message, to) => {
-    if (!message.kind.startsWith('beat')) kinds[to] = [...(kinds[to] ?? []), message.kind]
+    if (!message.kind.startsWith('heartbeat')) kinds[to] = [...(kinds[to] ?? []), message.kind]
     return isLost(message)
   })
   return kinds
@@ -48,10 +48,10 @@ const appliedAt = (history: StrongHistory, member: number, partition = 1) =>
 test('the writes of a turn take one message to each follower and one answer, whatever their partitions', () => {
   const history = withTwoPartitions([1, 2, 3])
   for (let i = 0; i < 10; i++) writeToBoth(history)
-  expect(messagesOf(history, 3)).toEqual({ 1: ['took', 'took'], 2: ['block'], 3: ['block'] })
+  expect(messagesOf(history, 3)).toEqual({ 1: ['blockAck', 'blockAck'], 2: ['block'], 3: ['block'] })
   expect(history.answered).toBe(20)
   writeToBoth(history)
-  expect(messagesOf(history, 3)).toEqual({ 1: ['took', 'took'], 2: ['block'], 3: ['block'] })
+  expect(messagesOf(history, 3)).toEqual({ 1: ['blockAck', 'blockAck'], 2: ['block'], 3: ['block'] })
   expect([appliedAt(history, 2), appliedAt(history, 3, 2)]).toEqual([11, 11])
 })
 
@@ -59,7 +59,7 @@ test('if nothing more is written, followers soon hear what is committed, and the
   const history = withBlocks()
   history.write(1)
   expect(messagesOf(history, 1000)).toEqual({
-    1: ['took', 'took', 'took', 'took'],
+    1: ['blockAck', 'blockAck', 'blockAck', 'blockAck'],
     2: ['block', 'block'],
     3: ['block', 'block'],
   })

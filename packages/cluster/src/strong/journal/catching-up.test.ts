@@ -17,7 +17,7 @@ test.each([1, 400])(
     history.start(third)
     // These have waited for a connection.
     history.deliver('append', 1, 3, ({ last, entries }) => last === early && entries.length > 0)
-    history.deliver('beat', 1, 3)
+    history.deliver('heartbeat', 1, 3)
     expect(third.node.wasCaughtUp(number)).toBe(false)
 
     for (let ms = 0; ms < 100 && !third.node.wasCaughtUp(number); ms++) history.work(1, [1, 2, 3])
@@ -65,7 +65,7 @@ test('a leader does not go on with a snapshot for a process that has ended', () 
     history.operate(first, `key ${i % 20}`, true)
     history.work(5, [1, 2])
   }
-  history.work(600, [1, 2, 3], (message) => message.kind === 'piece' && message.index > 0)
+  history.work(600, [1, 2, 3], (message) => message.kind === 'snapshotChunk' && message.index > 0)
   expect(third.node.status(number)!.partial).toBe(true)
 
   history.start(third)

@@ -32,7 +32,7 @@ export class ClosedTimeTracker {
     const { now, boot } = this.#deps
     const previous = this.#ackedRounds
     this.#requestedMs = Math.floor(advanceExpiryClock(this.#deps, now.wallMs))
-    const request: TimeFloor = { kind: 'note', boot, round: ++this.#round, timeMs: this.#requestedMs }
+    const request: TimeFloor = { kind: 'timeFloor', boot, round: ++this.#round, timeMs: this.#requestedMs }
     this.#ackedRounds = new Map(Array.from(followers, (member) => [member, previous.get(member) ?? request.round - 1]))
     for (const member of this.#ackedRounds.keys()) this.#deps.sendToNode(member, request)
   }
@@ -51,7 +51,7 @@ export class ClosedTimeTracker {
     const timeMs = Math.min(requestedMs, Math.floor(Math.max(now.wallMs, this.#deps.expiryClockMs)))
     const lsn = this.#data.saveTimeFloor(timeMs)
     this.hasSavedTimeFloor = true
-    this.#deps.sendToNode(from, { kind: 'noted', boot, round, timeMs, version: leases.version }, lsn)
+    this.#deps.sendToNode(from, { kind: 'timeFloorAck', boot, round, timeMs, version: leases.version }, lsn)
   }
 
   onTimeFloorAck(from: MemberNumber, { boot, round, timeMs, version }: TimeFloorAck): void {

@@ -79,7 +79,7 @@ export class FollowerRole {
     // What was applied was committed, so the leader has it too.
     if (replica.partial || (prevIndex >= replica.commit && journal.termAt(prevIndex) !== prevTerm)) {
       const { commit: applied, resume } = replica
-      this.#deps.send(replica, from, { kind: 'lacks', partition, term, prevIndex, applied, resume })
+      this.#deps.send(replica, from, { kind: 'appendReject', partition, term, prevIndex, applied, resume })
       return
     }
     const matchIndex = prevIndex + entries.length
@@ -168,7 +168,7 @@ export class FollowerRole {
     const { config, storage } = this.#deps
     if (matchIndex > replica.acknowledged) replica.acknowledged = matchIndex
     const lsn = config.durability === 'machine' ? storage.lsn : termLsn
-    this.#deps.send(replica, to, { kind: 'appended', partition, term: promisedTerm, matchIndex, applied: commit }, lsn)
+    this.#deps.send(replica, to, { kind: 'appendAck', partition, term: promisedTerm, matchIndex, applied: commit }, lsn)
   }
 
   // Snapshots
@@ -261,7 +261,7 @@ export class FollowerRole {
     const nextChunk =
       incomingSnapshot.complete === undefined ? incomingSnapshot.nextChunk : incomingSnapshot.nextChunk - 1
     const { partition } = replica
-    this.#deps.send(replica, incomingSnapshot.leader, { kind: 'taken', partition, term, snapshot, nextChunk })
+    this.#deps.send(replica, incomingSnapshot.leader, { kind: 'chunkAck', partition, term, snapshot, nextChunk })
   }
 
   /** Call it at the end of each turn: notes what the store has on disk now. */

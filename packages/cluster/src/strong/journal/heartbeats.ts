@@ -44,15 +44,15 @@ export class Heartbeats {
     }
     for (const member of followers)
       this.#deps.sendToNode(member, leases.heartbeat(member, now, this.#deps.expiryClockMs))
-    for (const member of resyncLeaders) if (member !== 0) this.#deps.sendToNode(member, { kind: 'hello', boot })
+    for (const member of resyncLeaders) if (member !== 0) this.#deps.sendToNode(member, { kind: 'resyncRequest', boot })
   }
 
   receive(from: MemberNumber, message: Heartbeat | HeartbeatAck | ResyncRequest): void {
     const { leases, now, self } = this.#deps
-    if (message.kind === 'beat') {
+    if (message.kind === 'heartbeat') {
       const ack = leases.grant(from, message, this.#replicas, now.monotonicMs)
       this.#deps.sendToNode(from, { refuses: this.#refusals.refuses(self), ...ack })
-    } else if (message.kind === 'beaten') {
+    } else if (message.kind === 'heartbeatAck') {
       this.#refusals.setRefuses(from, message.refuses)
       if (message.boot === this.#deps.boot) this.#recordRoundTrip(from, leases.leaseClockMs(now) - message.sentMs)
       const wasKnown = leases.hasAcked(from)

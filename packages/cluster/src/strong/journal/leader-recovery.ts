@@ -53,7 +53,7 @@ export class LeaderRecovery {
     const last = { number: journal.last, term: journal.lastTerm }
     const hasSavedRecords =
       this.#lastCopySaver.isEnabled && hasDamagedJournal(replica) && this.#lastCopySaver.isSaved(replica)
-    return { kind: 'promised', partition, term, last, hasIntactLog, damaged, hasSavedRecords, time }
+    return { kind: 'prepareAck', partition, term, last, hasIntactLog, damaged, hasSavedRecords, time }
   }
 
   /** Rule 43. While the checkpoint is not durable there is no answer, and the leader asks again. */
@@ -95,7 +95,7 @@ export class LeaderRecovery {
       replica.laggingReplicas = [...replica.laggingReplicas, from]
     const entries = isInJournal ? journal.entriesAfter(prevIndex, this.#deps.config.messageBytes) : []
     const last = isInJournal ? journal.last : 0
-    this.#deps.send(replica, from, { kind: 'fetched', partition, term, prevIndex, entries, last })
+    this.#deps.send(replica, from, { kind: 'fetchEntriesResponse', partition, term, prevIndex, entries, last })
   }
 
   // The new leader
@@ -161,7 +161,7 @@ export class LeaderRecovery {
   #sendPrepares(replica: Replica, term: number): void {
     const { partition, partitionConfigs } = replica
     for (const member of activeReplicas(partitionConfigs, term))
-      if (member !== this.#deps.self) this.#deps.send(replica, member, { kind: 'ask', partition, term })
+      if (member !== this.#deps.self) this.#deps.send(replica, member, { kind: 'prepare', partition, term })
   }
 
   onPrepareAck(replica: Replica, from: MemberNumber, ack: PrepareAck): void {
@@ -204,7 +204,7 @@ export class LeaderRecovery {
       ([member, each]) => member !== self && hasDamagedJournal(each) && !each.hasSavedRecords,
     )
     for (const [member] of awaited)
-      this.#deps.send(replica, member, { kind: 'keep', partition: replica.partition, term })
+      this.#deps.send(replica, member, { kind: 'saveRecords', partition: replica.partition, term })
     return awaited.length > 0
   }
 
@@ -242,7 +242,7 @@ export class LeaderRecovery {
     const { partition, journal } = replica
     const { from, after } = source!
     this.#deps.send(replica, from, {
-      kind: 'fetch',
+      kind: 'fetchEntries',
       partition,
       term,
       prevIndex: after,

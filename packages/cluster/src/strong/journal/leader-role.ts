@@ -390,7 +390,7 @@ export class LeaderRole {
     if (promises.has(member)) return progress.needsSnapshot
     if (now.monotonicMs >= this.#timeoutAtMs(replica, progress)) {
       progress.sentAtMs = now.monotonicMs
-      this.#deps.send(replica, member, { kind: 'ask', partition: replica.partition, term })
+      this.#deps.send(replica, member, { kind: 'prepare', partition: replica.partition, term })
     }
     return true
   }
@@ -480,7 +480,7 @@ export class LeaderRole {
     if (sending.size === 0) progress.window.chunkAckedAtMs = now.monotonicMs
     if (snapshot.hasBegun) sending.add(snapshot)
     const { partition, time, journal } = replica
-    this.#deps.send(replica, to, { kind: 'piece', partition, term, time, last: journal.last, ...chunk })
+    this.#deps.send(replica, to, { kind: 'snapshotChunk', partition, term, time, last: journal.last, ...chunk })
   }
 
   /** The follower is asked again what it has. */

@@ -135,14 +135,14 @@ export class Leases {
     this.#granted.set(from, { atMs: nowMs, time: Math.max(time, this.timeOf(from)) })
     if (Math.floor(knownVersion / versionsPerBoot) === this.#boot) this.#knownTo.add(from)
     const version = this.#version
-    if (knownVersion === version) return { kind: 'beaten', boot, sentMs, version, followedTerms: undefined }
+    if (knownVersion === version) return { kind: 'heartbeatAck', boot, sentMs, version, followedTerms: undefined }
     const followedTerms = new Map<number, number>()
     for (const replica of replicas) {
       if (replica?.leader !== from) continue
       const { partition, promisedTerm, requestedTerm, releasedTerm } = replica
       if (requestedTerm <= promisedTerm && releasedTerm < promisedTerm) followedTerms.set(partition, promisedTerm)
     }
-    return { kind: 'beaten', boot, sentMs, version, followedTerms }
+    return { kind: 'heartbeatAck', boot, sentMs, version, followedTerms }
   }
 
   // Holding
@@ -165,7 +165,7 @@ export class Leases {
   heartbeat(to: MemberNumber, now: Now, expiryClockMs: number): Heartbeat {
     const knownVersion = this.#received.get(to)?.version ?? 0
     return {
-      kind: 'beat',
+      kind: 'heartbeat',
       boot: this.#boot,
       sentMs: this.leaseClockMs(now),
       knownVersion,

@@ -92,7 +92,7 @@ test('a late answer to a block still commits it, once', () => {
   history.work(50, all, (_, to) => to === 1)
   expect([objects(), answers()]).toEqual([3, []])
   for (const from of [2, 3, 2]) {
-    history.deliver('took', from, 1, ({ number }) => number === 1)
+    history.deliver('blockAck', from, 1, ({ number }) => number === 1)
     history.turn(1)
     expect(answers()).toEqual(thrice('ok'))
   }
@@ -100,7 +100,7 @@ test('a late answer to a block still commits it, once', () => {
 
 test('the answer to a later block also commits the packed entries before it', () => {
   const { history, answers, keysAt } = withPacked()
-  history.work(2, all, ({ kind }) => kind === 'took')
+  history.work(2, all, ({ kind }) => kind === 'blockAck')
   history.write(1, 'd')
   history.work(3, all)
   expect([answers(), keysAt(1)]).toEqual([Array(4).fill('ok'), 'abcd'])

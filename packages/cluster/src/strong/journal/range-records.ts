@@ -72,7 +72,7 @@ export function respondToRangeRequest(
     lists.get(partition)!.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
   })
   return {
-    kind: 'rangeAnswer',
+    kind: 'rangeResponse',
     id,
     range: { gte, lt: read.lt },
     readBytes: read.bytes,

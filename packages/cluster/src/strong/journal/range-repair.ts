@@ -94,14 +94,14 @@ export class RangeRepair {
   announce(): void {
     if (this.#repairs.size === 0) return
     const replicas = [...this.#repairs.keys()]
-    const message: RepairNotice = { kind: 'repairing', partitions: replicas.map(({ partition }) => partition) }
+    const message: RepairNotice = { kind: 'repairNotice', partitions: replicas.map(({ partition }) => partition) }
     for (const member of new Set(replicas.flatMap((replica) => this.#othersOf(replica))))
       this.#deps.sendToNode(member, message)
   }
 
   receive(from: MemberNumber, message: RangeRequest | RangeResponse | RepairNotice): void {
     const atMs = this.#deps.now.monotonicMs
-    if (message.kind === 'repairing')
+    if (message.kind === 'repairNotice')
       this.#peerRepairs.set(from, {
         partitions: new Set(message.partitions),
         untilMs: atMs + this.#deps.config.leaseMs,
@@ -121,7 +121,7 @@ export class RangeRepair {
     if (next !== undefined && store.records.prepareScan()) {
       const [name, { from, message }] = next
       this.#inbox.delete(name)
-      if (message.kind === 'rangeAnswer') this.#onResponse(from, message)
+      if (message.kind === 'rangeResponse') this.#onResponse(from, message)
       else this.#deps.sendToNode(from, respondToRangeRequest(this.#deps, this.#replicas, message))
     }
     if (now.monotonicMs >= this.#nextCheckAtMs) {
@@ -200,7 +200,7 @@ export class RangeRepair {
     source.timesOutAtMs = now.monotonicMs + config.chunkRetryMs * 2 ** Math.min(source.timeouts, 4)
     source.pausesUntilMs = now.monotonicMs
     if (member !== self) this.#deps.sendToNode(member, source.request)
-    else this.receive(self, { kind: 'rangeAnswer', id, range, readBytes: 0, copies: partitions.map(emptyCopy) })
+    else this.receive(self, { kind: 'rangeResponse', id, range, readBytes: 0, copies: partitions.map(emptyCopy) })
   }
 
   /** Pauses when all sources have been tried in vain. */

@@ -47,7 +47,7 @@ export class ReplicaPositions {
     if (message.kind === 'positionsRequest') {
       const applied = Array.from(this.#replicas, (replica) => replica?.commit ?? 0)
       // The answer waits for a sync of the journal, so it still holds after a power cut.
-      this.#deps.sendToNode(from, { kind: 'positions', applied }, this.#deps.storage.lsn)
+      this.#deps.sendToNode(from, { kind: 'positionsResponse', applied }, this.#deps.storage.lsn)
       return
     }
     // A replica without entries gets a snapshot, which includes all that is committed now.

@@ -204,7 +204,7 @@ export class ReplicaScheduler {
   }
 
   #releaseLeases(replica: Replica, leaderState: LeaderState): void {
-    const release: LeaseRelease = { kind: 'release', partition: replica.partition, term: leaderState.term }
+    const release: LeaseRelease = { kind: 'leaseRelease', partition: replica.partition, term: leaderState.term }
     const { leases, now } = this.#deps
     const expiryClockMs = advanceExpiryClock(this.#deps, now.wallMs)
     for (const member of this.#leaderRole.followersOf(replica, leaderState)) {

@@ -29,7 +29,7 @@ class Copy extends StrongHistory {
 
   run(ms: number, members = [1, 2, 3, 4, 5]): void {
     this.work(ms, members, (message, to) => {
-      if (message.kind === 'piece' && to === 4) this.sentBytes += message.writes.length
+      if (message.kind === 'snapshotChunk' && to === 4) this.sentBytes += message.writes.length
       return false
     })
   }
@@ -97,18 +97,18 @@ describe('an interrupted snapshot goes on where it was', () => {
 
   test('if a piece arrives after the receiver has told its point', () => {
     const interrupt = (copy: Copy) => {
-      const isChunk = ({ kind }: StrongMessage) => kind === 'piece'
+      const isChunk = ({ kind }: StrongMessage) => kind === 'snapshotChunk'
       copy.work(30, [1, 2, 3, 4], isChunk)
       whileAway(copy)
       copy.work(30, [1, 2, 3, 4], isChunk)
-      copy.deliver('piece', 1, 4, ({ index }) => index > 0)
+      copy.deliver('snapshotChunk', 1, 4, ({ index }) => index > 0)
     }
     expect(costOf(interrupt)).toBeLessThan(1.3)
   })
 
   test('for an owner, if it answers a new leader before the others do', () => {
     const interrupt = (copy: Copy) => {
-      const isAppended = ({ kind }: StrongMessage) => kind === 'appended'
+      const isAppended = ({ kind }: StrongMessage) => kind === 'appendAck'
       copy.appoint(1, [1, 2, 3, 4])
       copy.run(10)
       copy.restart(1)
@@ -143,7 +143,7 @@ describe('an interrupted snapshot begins again', () => {
     const interrupt = (copy: Copy) => {
       whileAway(copy)
       copy.work(5, [1, 2, 3, 4], (message) => {
-        if (message.kind === 'lacks') Object.assign(message, { resume: withLaterTerm(message.resume!) })
+        if (message.kind === 'appendReject') Object.assign(message, { resume: withLaterTerm(message.resume!) })
         return false
       })
     }
@@ -168,8 +168,8 @@ test('a point counts no entry that its own piece brings', () => {
   // The answer to the first piece is late.
   const work = (isLate: boolean) =>
     copy.work(10, [1, 2, 3, 4], (message) => {
-      if (message.kind === 'piece' && message.resume !== undefined) points.push(message.resume.added)
-      return isLate && message.kind === 'taken'
+      if (message.kind === 'snapshotChunk' && message.resume !== undefined) points.push(message.resume.added)
+      return isLate && message.kind === 'chunkAck'
     })
   work(true)
   const { applied } = copy.member(1).node.status(1)!

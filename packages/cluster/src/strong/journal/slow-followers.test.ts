@@ -5,7 +5,7 @@ test('an entry is not sent again and again to followers that answer slowly', () 
   const history = new StrongHistory()
   // The answer to a heartbeat takes ten times `retryMs`.
   history.nowMs += 200
-  history.deliver('beaten', 2, 1)
+  history.deliver('heartbeatAck', 2, 1)
   history.write(1)
   let sent = 0
   const loseAll = (ms: number) =>
@@ -42,7 +42,7 @@ test('a long entry is sent again only to a follower that says it lacks it', () =
   const sentTo: number[] = []
   // Member 2 has the entry, but its answers are late. Member 3 has not got it.
   history.work(100, [1, 2, 3], (message, to) => {
-    if (message.kind !== 'append' || message.entries.length === 0) return message.kind === 'appended'
+    if (message.kind !== 'append' || message.entries.length === 0) return message.kind === 'appendAck'
     sentTo.push(to)
     return to === 3 && !sentTo.slice(0, -1).includes(3)
   })
@@ -71,7 +71,7 @@ test('a new leader without a majority asks less and less often, and finishes rec
   history.appoint(2)
   let prepares = 0
   history.work(2000, [2, 3], ({ kind }) => {
-    if (kind === 'ask') prepares++
+    if (kind === 'prepare') prepares++
     return true
   })
   expect(prepares).toBeLessThan(20)

@@ -17,12 +17,12 @@ const resume = { after: new Uint8Array(), upTo: Uint8Array.of(7, 8), added: 4, n
 
 const messages: StrongMessage[] = [
   { kind: 'append', ...about, prevIndex: 300, prevTerm: 2, entries, commit: 299, last: 500, followerBoot: 7 },
-  { kind: 'appended', ...about, matchIndex: 2 ** 40, applied: 0 },
-  { kind: 'lacks', ...about, prevIndex: 9, applied: 8 },
-  { kind: 'lacks', ...about, prevIndex: 9, applied: 0, resume },
-  { kind: 'ask', ...about },
+  { kind: 'appendAck', ...about, matchIndex: 2 ** 40, applied: 0 },
+  { kind: 'appendReject', ...about, prevIndex: 9, applied: 8 },
+  { kind: 'appendReject', ...about, prevIndex: 9, applied: 0, resume },
+  { kind: 'prepare', ...about },
   {
-    kind: 'promised',
+    kind: 'prepareAck',
     ...about,
     last: { number: 5, term: 2 },
     hasIntactLog: false,
@@ -30,10 +30,10 @@ const messages: StrongMessage[] = [
     hasSavedRecords: false,
     time: 2 ** 52,
   },
-  { kind: 'fetch', ...about, prevIndex: 5, prevTerm: 1 },
-  { kind: 'fetched', ...about, prevIndex: 5, last: 7, entries },
+  { kind: 'fetchEntries', ...about, prevIndex: 5, prevTerm: 1 },
+  { kind: 'fetchEntriesResponse', ...about, prevIndex: 5, last: 7, entries },
   {
-    kind: 'piece',
+    kind: 'snapshotChunk',
     ...about,
     snapshot: 9,
     index: 1,
@@ -45,7 +45,7 @@ const messages: StrongMessage[] = [
     writes,
   },
   {
-    kind: 'piece',
+    kind: 'snapshotChunk',
     ...about,
     snapshot: 9,
     index: 2,
@@ -57,12 +57,12 @@ const messages: StrongMessage[] = [
     entries,
     writes,
   },
-  { kind: 'taken', ...about, snapshot: 9, nextChunk: 3 },
-  { kind: 'release', ...about },
-  { kind: 'beat', boot: 3, sentMs: 1234.567, knownVersion: 2 ** 31, time: 2 ** 51 },
-  { kind: 'beaten', boot: 3, sentMs: 1234.567, version: 2 ** 31, followedTerms: undefined, refuses: true },
-  { kind: 'beaten', boot: 3, sentMs: 0.5, version: 4, followedTerms: new Map([[7, 2]]), refuses: false },
-  { kind: 'hello', boot: 4 },
+  { kind: 'chunkAck', ...about, snapshot: 9, nextChunk: 3 },
+  { kind: 'leaseRelease', ...about },
+  { kind: 'heartbeat', boot: 3, sentMs: 1234.567, knownVersion: 2 ** 31, time: 2 ** 51 },
+  { kind: 'heartbeatAck', boot: 3, sentMs: 1234.567, version: 2 ** 31, followedTerms: undefined, refuses: true },
+  { kind: 'heartbeatAck', boot: 3, sentMs: 0.5, version: 4, followedTerms: new Map([[7, 2]]), refuses: false },
+  { kind: 'resyncRequest', boot: 4 },
   {
     kind: 'block',
     boot: 3,
@@ -72,18 +72,18 @@ const messages: StrongMessage[] = [
     uncommitted: [1023, 0],
     entries: writes,
   },
-  { kind: 'took', boot: 3, number: 10, refused: [5], applied: 200 },
+  { kind: 'blockAck', boot: 3, number: 10, refused: [5], applied: 200 },
   { kind: 'rangeRequest', id: 2 ** 33, range: { gte: '', lt: '\u0100' }, partitions: [0, 1023] },
   {
-    kind: 'rangeAnswer',
+    kind: 'rangeResponse',
     id: 4,
     range: { gte: 'a', lt: '\xff\0' },
     readBytes: 900,
     copies: [{ partition: 7, promisedTerm: 3, isIntact: true, applied: 4, newest: resume.newest, writes }],
   },
-  { kind: 'repairing', partitions: [3] },
+  { kind: 'repairNotice', partitions: [3] },
   { kind: 'positionsRequest' },
-  { kind: 'positions', applied: [0, 2 ** 40] },
+  { kind: 'positionsResponse', applied: [0, 2 ** 40] },
 ]
 
 function written(message: StrongMessage): Buffer {
@@ -113,10 +113,10 @@ test.each(messages)('$kind arrives as it was sent', (message) => {
 })
 
 test.each<[StrongMessage, string]>([
-  [{ kind: 'keep', ...about }, '16ff0703'],
+  [{ kind: 'saveRecords', ...about }, '16ff0703'],
   [
     {
-      kind: 'promised',
+      kind: 'prepareAck',
       ...about,
       last: resume.newest,
       hasIntactLog: false,
@@ -128,7 +128,7 @@ test.each<[StrongMessage, string]>([
   ],
   [
     {
-      kind: 'promised',
+      kind: 'prepareAck',
       ...about,
       last: resume.newest,
       hasIntactLog: false,

@@ -22,28 +22,28 @@ import { writeWrites } from './write-list.js'
 
 const kinds = [
   'append',
-  'appended',
-  'lacks',
-  'ask',
-  'promised',
-  'fetch',
-  'fetched',
-  'piece',
-  'taken',
-  'release',
-  'beat',
-  'beaten',
-  'hello',
+  'appendAck',
+  'appendReject',
+  'prepare',
+  'prepareAck',
+  'fetchEntries',
+  'fetchEntriesResponse',
+  'snapshotChunk',
+  'chunkAck',
+  'leaseRelease',
+  'heartbeat',
+  'heartbeatAck',
+  'resyncRequest',
   'block',
-  'took',
-  'note',
-  'noted',
+  'blockAck',
+  'timeFloor',
+  'timeFloorAck',
   'rangeRequest',
-  'rangeAnswer',
-  'repairing',
+  'rangeResponse',
+  'repairNotice',
   'positionsRequest',
-  'positions',
-  'keep',
+  'positionsResponse',
+  'saveRecords',
 ] as const satisfies readonly StrongMessage['kind'][]
 
 export function writeStrong(writer: ByteWriter, message: StrongMessage): void {
@@ -51,21 +51,21 @@ export function writeStrong(writer: ByteWriter, message: StrongMessage): void {
   writer.u8(kinds.indexOf(kind))
   // Writes cause the first four. A function that sees only one kind of object finds its fields faster.
   if (kind === 'block') writeBlock(writer, message)
-  else if (kind === 'took') writeBlockAck(writer, message)
+  else if (kind === 'blockAck') writeBlockAck(writer, message)
   else if (kind === 'append') writeAppend(writer, message)
-  else if (kind === 'appended') writeAppendAck(writer, message)
-  else if (kind === 'beat') {
+  else if (kind === 'appendAck') writeAppendAck(writer, message)
+  else if (kind === 'heartbeat') {
     writer.varint(message.boot)
     writer.varint(microseconds(message.sentMs))
     writer.varint(message.knownVersion)
     writer.varint(message.time)
-  } else if (kind === 'beaten') writeHeartbeatAck(writer, message)
-  else if (kind === 'hello') writer.varint(message.boot)
-  else if (kind === 'note' || kind === 'noted') {
+  } else if (kind === 'heartbeatAck') writeHeartbeatAck(writer, message)
+  else if (kind === 'resyncRequest') writer.varint(message.boot)
+  else if (kind === 'timeFloor' || kind === 'timeFloorAck') {
     writer.varint(message.boot)
     writer.varint(message.round)
     writer.varint(message.timeMs)
-    if (kind === 'noted') writer.varint(message.version)
+    if (kind === 'timeFloorAck') writer.varint(message.version)
   } else if ('partition' in message) {
     writer.varint(message.partition)
     writer.varint(message.term)
@@ -79,8 +79,8 @@ function writeRepair(writer: ByteWriter, message: RepairMessage): void {
     writeRange(writer, message.range)
   }
   if ('partitions' in message) writeNumbers(writer, message.partitions)
-  if (message.kind === 'positions') writeNumbers(writer, message.applied)
-  if (message.kind !== 'rangeAnswer') return
+  if (message.kind === 'positionsResponse') writeNumbers(writer, message.applied)
+  if (message.kind !== 'rangeResponse') return
   writer.varint(message.readBytes)
   writer.varint(message.copies.length)
   for (const { partition, promisedTerm, isIntact, applied, newest, writes } of message.copies) {
@@ -155,29 +155,29 @@ function writeAppendAck(writer: ByteWriter, { partition, term, matchIndex, appli
 
 function writePartitionMessage(writer: ByteWriter, message: PartitionMessage): void {
   switch (message.kind) {
-    case 'lacks':
+    case 'appendReject':
       writer.varint(message.prevIndex)
       writer.varint(message.applied)
       writeResume(writer, message.resume)
       return
-    case 'promised':
+    case 'prepareAck':
       writeId(writer, message.last)
       writer.u8((message.hasIntactLog ? 1 : 0) | (message.damaged ? 2 : 0) | (message.hasSavedRecords ? 4 : 0))
       writer.varint(message.time)
       return
-    case 'fetch':
+    case 'fetchEntries':
       writer.varint(message.prevIndex)
       writer.varint(message.prevTerm)
       return
-    case 'fetched':
+    case 'fetchEntriesResponse':
       writer.varint(message.prevIndex)
       writer.varint(message.last)
       writeEntries(writer, message.entries)
       return
-    case 'piece':
+    case 'snapshotChunk':
       writeSnapshotChunk(writer, message)
       return
-    case 'taken':
+    case 'chunkAck':
       writer.varint(message.snapshot)
       writer.varint(message.nextChunk)
   }
@@ -228,7 +228,7 @@ export function readStrong(reader: ByteReader): StrongMessage {
   const kind = kinds[reader.u8()]
   if (kind === undefined) throw new MalformedFrameError(reader.position, 'an unknown message of strong partitions')
   if (kind === 'block') return readBlock(reader)
-  if (kind === 'took')
+  if (kind === 'blockAck')
     return {
       kind,
       boot: reader.varint(),
@@ -236,33 +236,33 @@ export function readStrong(reader: ByteReader): StrongMessage {
       refused: readNumbers(reader),
       applied: reader.varint(),
     }
-  if (kind === 'beat') {
+  if (kind === 'heartbeat') {
     const boot = reader.varint()
     const sentMs = reader.varint() / 1000
     return { kind, boot, sentMs, knownVersion: reader.varint(), time: reader.varint() }
   }
-  if (kind === 'beaten') return readHeartbeatAck(reader)
-  if (kind === 'hello') return { kind, boot: reader.varint() }
-  if (kind === 'note' || kind === 'noted') {
+  if (kind === 'heartbeatAck') return readHeartbeatAck(reader)
+  if (kind === 'resyncRequest') return { kind, boot: reader.varint() }
+  if (kind === 'timeFloor' || kind === 'timeFloorAck') {
     const fields = { boot: reader.varint(), round: reader.varint(), timeMs: reader.varint() }
-    return kind === 'note' ? { kind, ...fields } : { kind, ...fields, version: reader.varint() }
+    return kind === 'timeFloor' ? { kind, ...fields } : { kind, ...fields, version: reader.varint() }
   }
   if (kind === 'rangeRequest')
     return { kind, id: reader.varint(), range: readRange(reader), partitions: readNumbers(reader) }
-  if (kind === 'rangeAnswer') return readRangeResponse(reader)
-  if (kind === 'repairing') return { kind, partitions: readNumbers(reader) }
+  if (kind === 'rangeResponse') return readRangeResponse(reader)
+  if (kind === 'repairNotice') return { kind, partitions: readNumbers(reader) }
   if (kind === 'positionsRequest') return { kind }
-  if (kind === 'positions') return { kind, applied: readNumbers(reader) }
+  if (kind === 'positionsResponse') return { kind, applied: readNumbers(reader) }
   const partition = reader.varint()
   const term = reader.varint()
   switch (kind) {
     case 'append':
       return readAppend(reader, partition, term)
-    case 'appended':
+    case 'appendAck':
       return { kind, partition, term, matchIndex: reader.varint(), applied: reader.varint() }
-    case 'lacks':
+    case 'appendReject':
       return { kind, partition, term, prevIndex: reader.varint(), applied: reader.varint(), resume: readResume(reader) }
-    case 'promised': {
+    case 'prepareAck': {
       const last = readId(reader)
       const flags = reader.u8()
       const time = reader.varint()
@@ -278,20 +278,20 @@ export function readStrong(reader: ByteReader): StrongMessage {
         time,
       }
     }
-    case 'fetch':
+    case 'fetchEntries':
       return { kind, partition, term, prevIndex: reader.varint(), prevTerm: reader.varint() }
-    case 'fetched': {
+    case 'fetchEntriesResponse': {
       const prevIndex = reader.varint()
       const last = reader.varint()
       return { kind, partition, term, prevIndex, last, entries: readEntries(reader) }
     }
-    case 'piece':
+    case 'snapshotChunk':
       return readSnapshotChunk(reader, partition, term)
-    case 'taken':
+    case 'chunkAck':
       return { kind, partition, term, snapshot: reader.varint(), nextChunk: reader.varint() }
-    case 'ask':
-    case 'keep':
-    case 'release':
+    case 'prepare':
+    case 'saveRecords':
+    case 'leaseRelease':
       return { kind, partition, term }
   }
 }
@@ -306,7 +306,7 @@ function readRangeResponse(reader: ByteReader): RangeResponse {
     newest: readId(reader),
     writes: reader.bytes(reader.varint()),
   }))
-  return { kind: 'rangeAnswer', ...header, copies }
+  return { kind: 'rangeResponse', ...header, copies }
 }
 
 function readBlock(reader: ByteReader): Block {
@@ -362,7 +362,7 @@ function readSnapshotChunk(reader: ByteReader, partition: number, term: number):
   const end = reader.u8() === 0 ? undefined : readId(reader)
   const entries = end === undefined ? [] : readEntries(reader)
   const writes = reader.bytes(reader.varint())
-  return { kind: 'piece', partition, term, snapshot, index, from, resume, last, time, end, entries, writes }
+  return { kind: 'snapshotChunk', partition, term, snapshot, index, from, resume, last, time, end, entries, writes }
 }
 
 const readResume = (reader: ByteReader) => (reader.u8() === 0 ? undefined : readResumePoint(reader))
@@ -387,7 +387,7 @@ function readHeartbeatAck(reader: ByteReader): HeartbeatAck {
   const version = reader.varint()
   const refuses = reader.u8() === 1
   const size = reader.varint()
-  const ack = { kind: 'beaten', boot, sentMs, version, refuses } as const
+  const ack = { kind: 'heartbeatAck', boot, sentMs, version, refuses } as const
   if (size === 0) return { ...ack, followedTerms: undefined }
   const followedTerms = new Map<number, number>()
   for (let count = size - 1; count > 0; count--) followedTerms.set(reader.varint(), reader.varint())

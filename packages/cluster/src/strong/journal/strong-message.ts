@@ -10,11 +10,11 @@ interface PartitionHeader {
 
 /** An appointed leader asks for a promise: to follow no leader of a lower term. */
 export interface Prepare extends PartitionHeader {
-  readonly kind: 'ask'
+  readonly kind: 'prepare'
 }
 
 export interface PrepareAck extends PartitionHeader {
-  readonly kind: 'promised'
+  readonly kind: 'prepareAck'
   /** The last entry of its journal. */
   readonly last: EntryId
   /** False: the machine went down, and may have lost entries that it had acknowledged. */
@@ -29,18 +29,18 @@ export interface PrepareAck extends PartitionHeader {
 
 /** The new leader asks an owner with a damaged journal to save its records. `PrepareAck` answers it. Since protocol 9. */
 export interface SaveRecords extends PartitionHeader {
-  readonly kind: 'keep'
+  readonly kind: 'saveRecords'
 }
 
 /** The new leader asks the owner with the best journal for the entries after `prevIndex`. */
 export interface FetchEntries extends PartitionHeader {
-  readonly kind: 'fetch'
+  readonly kind: 'fetchEntries'
   readonly prevIndex: number
   readonly prevTerm: number
 }
 
 export interface FetchEntriesResponse extends PartitionHeader {
-  readonly kind: 'fetched'
+  readonly kind: 'fetchEntriesResponse'
   readonly prevIndex: number
   readonly entries: readonly Entry[]
   /** The end of the journal. 0: it does not have the entries after `prevIndex` any more. */
@@ -62,14 +62,14 @@ export interface Append extends PartitionHeader {
 
 /** The owner has the leader's entries up to `matchIndex`, and has applied those up to `applied`. */
 export interface AppendAck extends PartitionHeader {
-  readonly kind: 'appended'
+  readonly kind: 'appendAck'
   readonly matchIndex: number
   readonly applied: number
 }
 
 /** The owner lacks the entry `prevIndex`. It has everything up to `applied`. */
 export interface AppendReject extends PartitionHeader {
-  readonly kind: 'lacks'
+  readonly kind: 'appendReject'
   readonly prevIndex: number
   readonly applied: number
   /** What it has of an unfinished snapshot. */
@@ -78,7 +78,7 @@ export interface AppendReject extends PartitionHeader {
 
 /** A part of a snapshot: some records of the partition. */
 export interface SnapshotChunk extends PartitionHeader {
-  readonly kind: 'piece'
+  readonly kind: 'snapshotChunk'
   /** Identifies the snapshot. */
   readonly snapshot: number
   /** Counts its pieces. */
@@ -99,19 +99,19 @@ export interface SnapshotChunk extends PartitionHeader {
 
 /** The owner has taken the pieces before `nextChunk`. */
 export interface ChunkAck extends PartitionHeader {
-  readonly kind: 'taken'
+  readonly kind: 'chunkAck'
   readonly snapshot: number
   readonly nextChunk: number
 }
 
 /** The leader has stopped for good in this term, and needs no lease any more. */
 export interface LeaseRelease extends PartitionHeader {
-  readonly kind: 'release'
+  readonly kind: 'leaseRelease'
 }
 
 /** Sent for all partitions that two nodes share. `knownVersion`: the last version of the list of promises. */
 export interface Heartbeat {
-  readonly kind: 'beat'
+  readonly kind: 'heartbeat'
   /** The process that asks. Another one has another clock. */
   readonly boot: number
   readonly sentMs: number
@@ -122,7 +122,7 @@ export interface Heartbeat {
 
 /** Grants leases on the partitions where this node follows the leader. */
 export interface HeartbeatAck {
-  readonly kind: 'beaten'
+  readonly kind: 'heartbeatAck'
   readonly boot: number
   readonly sentMs: number
   readonly version: number
@@ -134,7 +134,7 @@ export interface HeartbeatAck {
 
 /** "I may have forgotten entries, or my records are damaged: ask me again what I have." */
 export interface ResyncRequest {
-  readonly kind: 'hello'
+  readonly kind: 'resyncRequest'
   readonly boot: number
 }
 
@@ -154,7 +154,7 @@ export interface Block {
 
 /** The follower has the entries of a block, but for those of the partitions `refused`. */
 export interface BlockAck {
-  readonly kind: 'took'
+  readonly kind: 'blockAck'
   readonly boot: number
   readonly number: number
   readonly refused: readonly number[]
@@ -164,7 +164,7 @@ export interface BlockAck {
 
 /** Asks a follower to note a time, so that the leader can close it for readers of the history. Since protocol 6. */
 export interface TimeFloor {
-  readonly kind: 'note'
+  readonly kind: 'timeFloor'
   readonly boot: number
   readonly round: number
   readonly timeMs: number
@@ -172,7 +172,7 @@ export interface TimeFloor {
 
 /** Each later promise of the follower has this time, or a later one. `version`: see `HeartbeatAck`. */
 export interface TimeFloorAck extends Omit<TimeFloor, 'kind'> {
-  readonly kind: 'noted'
+  readonly kind: 'timeFloorAck'
   readonly version: number
 }
 
@@ -185,7 +185,7 @@ export interface RangeRequest {
 }
 
 export interface RangeResponse {
-  readonly kind: 'rangeAnswer'
+  readonly kind: 'rangeResponse'
   readonly id: number
   /** The first part of the requested range. */
   readonly range: KeyRange
@@ -208,7 +208,7 @@ export interface RangeCopy {
 
 /** The sender has damaged ranges in these partitions, and should not lead them. */
 export interface RepairNotice {
-  readonly kind: 'repairing'
+  readonly kind: 'repairNotice'
   readonly partitions: readonly number[]
 }
 
@@ -218,7 +218,7 @@ export interface PositionsRequest {
 
 /** By partition: the last entry that the sender has applied, and synced in its journal. */
 export interface PositionsResponse {
-  readonly kind: 'positions'
+  readonly kind: 'positionsResponse'
   readonly applied: readonly number[]
 }
 

@@ -86,9 +86,9 @@ test('an answer to a heartbeat of an earlier process grants no lease', () => {
   history.appoint(1)
   history.work(250, [1, 2, 3])
   // The time in it is that of a clock that has begun again since.
-  history.deliver('beat', 1, 2, ({ sentMs }) => sentMs > 2000)
+  history.deliver('heartbeat', 1, 2, ({ sentMs }) => sentMs > 2000)
   history.turn(2)
-  history.deliver('beaten', 2, 1)
+  history.deliver('heartbeatAck', 2, 1)
   history.appoint(2)
   history.work(250, [2, 3])
   history.write(2)
@@ -228,7 +228,7 @@ test('a turn looks only once at each read that waits for a lease', () => {
 test('a leader that hears nothing of its successor delays it by one lease', () => {
   const history = new StrongHistory()
   history.appoint(2)
-  history.work(130, [1, 2, 3], ({ kind }, to) => to === 1 && kind !== 'beaten')
+  history.work(130, [1, 2, 3], ({ kind }, to) => to === 1 && kind !== 'heartbeatAck')
   history.write(2)
   history.work(5, [2, 3])
   expect(history.answered).toBe(1)
@@ -502,12 +502,12 @@ test('if the process ends while an owner gives up its records, it goes on with t
     history.work(5, [1, 2])
   }
   const records = store.contents(1)
-  history.work(50, [1, 2, 3], ({ kind }) => kind === 'piece')
+  history.work(50, [1, 2, 3], ({ kind }) => kind === 'snapshotChunk')
   storage.commit = () => {
     throw new Error('the process ends')
   }
   expect(() => {
-    history.deliver('piece', 1, 3)
+    history.deliver('snapshotChunk', 1, 3)
     history.turn(3)
   }).toThrow('the process ends')
   Reflect.deleteProperty(storage, 'commit')
@@ -585,7 +585,7 @@ test('while a full disk keeps a leader from finishing recovery, the time of the 
   const history = new StrongHistory()
   const leader = history.member(2)
   history.appoint(2)
-  history.work(150, [2, 3], ({ kind }) => kind === 'promised')
+  history.work(150, [2, 3], ({ kind }) => kind === 'prepareAck')
   leader.storage.isFull = true
   history.work(5000, [2, 3])
   leader.storage.isFull = false
@@ -748,7 +748,7 @@ test.each(['none', 'process', 'machine'])(
     history.write(1)
     history.turn(1)
     const matchIndex = first.node.status(1)!.applied + 1
-    first.node.receive(2, [{ kind: 'appended', partition: 1, term: 1, matchIndex, applied: 0 }], history.clock(first))
+    first.node.receive(2, [{ kind: 'appendAck', partition: 1, term: 1, matchIndex, applied: 0 }], history.clock(first))
     history.turn(1)
     expect(first.store.contents(1).a).toBeDefined()
     for (const { store } of history.members) store.onApply = () => {}
@@ -790,7 +790,7 @@ test('a loss is reported although the leader that has found it is replaced befor
     member.storage.syncsImmediately = true
   }
   history.appoint(1)
-  history.work(300, [1, 2], ({ kind }) => kind === 'appended')
+  history.work(300, [1, 2], ({ kind }) => kind === 'appendAck')
   history.appoint(2, [2])
   // Without the report, the new leader would have another entry in the place of the lost one.
   history.work(300, [1, 2])
@@ -900,7 +900,7 @@ test('an owner with half a snapshot takes the entries of the next leader', () =>
   history.work(20, [1, 2])
   history.partition.learners = [3]
   for (const member of history.members) history.syncTopology(member)
-  history.work(30, [1, 2, 3], ({ kind }) => kind === 'taken')
+  history.work(30, [1, 2, 3], ({ kind }) => kind === 'chunkAck')
   expect(history.member(3).node.status(1)).toMatchObject({ partial: true })
   history.appoint(2, [1, 2, 3])
   history.work(500, [2, 3])

@@ -669,13 +669,15 @@ export class StrongNode {
       const { kind } = message
       try {
         if (kind === 'block') this.#onBlock(from, message)
-        else if (kind === 'took') this.#blockSender.onBlockAck(from, message)
+        else if (kind === 'blockAck') this.#blockSender.onBlockAck(from, message)
         else if (kind === 'append') this.#onAppend(from, message)
-        else if (kind === 'appended') this.#onAppendAck(from, message)
-        else if (kind === 'note') this.closedTime.onTimeFloor(from, message)
-        else if (kind === 'noted') this.closedTime.onTimeFloorAck(from, message)
-        else if (kind === 'beat' || kind === 'beaten' || kind === 'hello') this.heartbeats.receive(from, message)
-        else if (kind === 'positions' || kind === 'positionsRequest') this.backlog.positions.receive(from, message)
+        else if (kind === 'appendAck') this.#onAppendAck(from, message)
+        else if (kind === 'timeFloor') this.closedTime.onTimeFloor(from, message)
+        else if (kind === 'timeFloorAck') this.closedTime.onTimeFloorAck(from, message)
+        else if (kind === 'heartbeat' || kind === 'heartbeatAck' || kind === 'resyncRequest')
+          this.heartbeats.receive(from, message)
+        else if (kind === 'positionsResponse' || kind === 'positionsRequest')
+          this.backlog.positions.receive(from, message)
         else if ('partition' in message) this.#receivePartitionMessage(from, message)
         else this.repair.receive(from, message)
       } catch (error) {
@@ -713,19 +715,21 @@ export class StrongNode {
   }
 
   #receivePartitionMessage(from: MemberNumber, message: Exclude<PartitionMessage, Append | AppendAck>): void {
-    if (this.refusals.isPausing && (message.kind === 'piece' || message.kind === 'ask')) return
+    if (this.refusals.isPausing && (message.kind === 'snapshotChunk' || message.kind === 'prepare')) return
     // A promise must say that the records are damaged.
-    if (this.isHealing && (message.kind === 'piece' || !this.refusals.attempt(() => this.#healing.work()))) return
+    if (this.isHealing && (message.kind === 'snapshotChunk' || !this.refusals.attempt(() => this.#healing.work())))
+      return
     const replica = this.#replicaOf(message.partition)
     this.#scheduler.markDirty(replica)
-    if (message.kind === 'lacks') this.#leaderRole.onAppendReject(replica, from, message)
-    else if (message.kind === 'ask') this.#leaderRecovery.onPrepare(replica, from, message)
-    else if (message.kind === 'promised') this.#leaderRecovery.onPrepareAck(replica, from, message)
-    else if (message.kind === 'keep') this.#leaderRecovery.onSaveRecords(replica, from, message)
-    else if (message.kind === 'fetch') this.#leaderRecovery.onFetchEntries(replica, from, message)
-    else if (message.kind === 'fetched') this.#leaderRecovery.onFetchEntriesResponse(replica, from, message)
-    else if (message.kind === 'piece') this.#followerRole.onSnapshotChunk(replica, from, message)
-    else if (message.kind === 'taken') this.#leaderRole.onChunkAck(replica, from, message)
+    if (message.kind === 'appendReject') this.#leaderRole.onAppendReject(replica, from, message)
+    else if (message.kind === 'prepare') this.#leaderRecovery.onPrepare(replica, from, message)
+    else if (message.kind === 'prepareAck') this.#leaderRecovery.onPrepareAck(replica, from, message)
+    else if (message.kind === 'saveRecords') this.#leaderRecovery.onSaveRecords(replica, from, message)
+    else if (message.kind === 'fetchEntries') this.#leaderRecovery.onFetchEntries(replica, from, message)
+    else if (message.kind === 'fetchEntriesResponse')
+      this.#leaderRecovery.onFetchEntriesResponse(replica, from, message)
+    else if (message.kind === 'snapshotChunk') this.#followerRole.onSnapshotChunk(replica, from, message)
+    else if (message.kind === 'chunkAck') this.#leaderRole.onChunkAck(replica, from, message)
     else if (message.term === replica.promisedTerm) this.#deps.leases.release(replica, message.term)
   }
 

@@ -80,7 +80,7 @@ export type TransactionStep =
       readonly writes: Uint8Array
       readonly after?: number | undefined
     }
-  | { readonly kind: 'ask'; readonly id: AttemptId; readonly limitMs: number; readonly partition: number }
+  | { readonly kind: 'resolve'; readonly id: AttemptId; readonly limitMs: number; readonly partition: number }
   | { readonly kind: 'forget' }
   /** No step of a transaction: the history gets a reset. */
   | { readonly kind: 'reset' }
@@ -103,7 +103,19 @@ export type TransactionStep =
       readonly after?: number | undefined
     }
 
-const kinds = ['lock', 'run', 'unlock', 'ask', 'forget', 'read', 'reset', 'pages', 'fetch', 'stage', 'commit'] as const
+const kinds = [
+  'lock',
+  'run',
+  'unlock',
+  'resolve',
+  'forget',
+  'read',
+  'reset',
+  'pages',
+  'fetch',
+  'stage',
+  'commit',
+] as const
 /** Added to the kind if the time `after` follows it. */
 const withTime = 128
 /** Added to the home in an early lock. */
@@ -117,7 +129,7 @@ const earlyMark = 1 << 16
  * - `wants`: nothing was done, because the command needs a record of another partition. The rest is its key.
  * - `wants many`: the same with `writeMissingRecords`.
  */
-const results = ['done', 'busy', 'over', 'too long', 'wants', 'wants many'] as const
+const results = ['done', 'busy', 'aborted', 'too long', 'missing', 'missing many'] as const
 export type StepResult = (typeof results)[number]
 
 function readerOf(bytes: Uint8Array): ByteReader {
@@ -170,7 +182,7 @@ export const writeStep = (step: TransactionStep, forgotten: readonly AttemptId[]
 function writeFields(writer: ByteWriter, step: TransactionStep): void {
   if (step.kind === 'read') writeKeys(writer, step.keys)
   else if (step.kind === 'unlock' || step.kind === 'stage') writer.bytes(step.writes)
-  else if (step.kind === 'ask') writer.varint(step.partition)
+  else if (step.kind === 'resolve') writer.varint(step.partition)
   else if (step.kind === 'fetch') for (const key of step.keys) writer.shortBytes(key)
   else if (step.kind === 'pages') {
     writer.varint(step.pagesMax)
@@ -221,7 +233,7 @@ function readFields(reader: ByteReader): TransactionStep {
   if (kind === 'fetch') return { kind, id, locked: reader.varint(), keys: readRemainingKeys(reader) }
   if (kind === 'stage') return { kind, id, locked: reader.varint(), writes: reader.bytes(reader.remaining) }
   const limitMs = reader.varint()
-  if (kind === 'ask') return { kind, id, limitMs, partition: reader.varint() }
+  if (kind === 'resolve') return { kind, id, limitMs, partition: reader.varint() }
   if (kind === 'commit') {
     const [token, reply, bucketsChecksum] = [reader.shortBytes(), reader.longBytes(), reader.u32()]
     return {

@@ -86,8 +86,8 @@ export class MessageSender {
     writer.clear()
     bulk.clear()
     for (const message of messages) {
-      if (message.kind === 'piece') this.snapshotBytes += message.writes.length
-      const isBulk = sendBulk !== undefined && (message.kind === 'piece' || message.kind === 'taken')
+      if (message.kind === 'snapshotChunk') this.snapshotBytes += message.writes.length
+      const isBulk = sendBulk !== undefined && (message.kind === 'snapshotChunk' || message.kind === 'chunkAck')
       writeStrong(isBulk ? bulk : writer, message)
       if (bulk.length >= bulkBytes) this.#sendBulk(id)
       if (writer.length < messageBytesMin) continue

@@ -78,7 +78,7 @@ export class StepSender implements Asker {
     this.#callbacks[replySlot] = undefined
     this.#freeReplySlots.push(replySlot)
     const { result, payload } = readResult(reply)
-    if (result === 'over') this.#latestMs = Math.max(this.#latestMs, readTime(payload))
+    if (result === 'aborted') this.#latestMs = Math.max(this.#latestMs, readTime(payload))
     this.later(() => callback(outcome, reply, version))
   }
 

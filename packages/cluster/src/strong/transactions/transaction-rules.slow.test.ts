@@ -35,7 +35,7 @@ test(`an exact history finds that ${withoutLimit}`, async () => {
     const step = writeStep({ kind: 'run', id, limitMs, waits: false, token: noBytes, fetched: [], command: noBytes })
     return readResult(run(viewAt(limitMs), step, 1, () => noBytes)).result
   }
-  expect(runLate(runStep)).toBe('over')
+  expect(runLate(runStep)).toBe('aborted')
   expect(runLate((await withStrongBug(transactionBugs[withoutLimit]!)).runStep)).toBe('done')
 })
 
@@ -44,7 +44,7 @@ const givenUp = 'a large command commits although it was given up'
 test(`an exact history finds that ${givenUp}`, async () => {
   const commit = (run: typeof runStep, isAskedBefore: boolean) => {
     const view = viewAt(limitMs - 1000)
-    if (isAskedBefore) run(view, writeStep({ kind: 'ask', id, limitMs, partition: 2 }), 1, () => noBytes)
+    if (isAskedBefore) run(view, writeStep({ kind: 'resolve', id, limitMs, partition: 2 }), 1, () => noBytes)
     const step = writeStep({
       kind: 'commit',
       id,
@@ -56,7 +56,7 @@ test(`an exact history finds that ${givenUp}`, async () => {
     })
     return readResult(run(view, step, 1, () => noBytes)).result
   }
-  expect([commit(runStep, false), commit(runStep, true)]).toEqual(['done', 'over'])
+  expect([commit(runStep, false), commit(runStep, true)]).toEqual(['done', 'aborted'])
   expect(commit((await withStrongBug(transactionBugs[givenUp]!)).runStep, true)).toBe('done')
 })
 

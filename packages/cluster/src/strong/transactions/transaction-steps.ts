@@ -78,7 +78,7 @@ function runAny(
   if (step.kind === 'stage') for (const write of writesIn(step.writes)) apply(view, write)
   if (step.kind === 'unlock') unlock(view, step, unlockBytes)
   else if (step.kind === 'reset') view.resetHistory()
-  else if (step.kind === 'ask') return resolveAttempt(view, step)
+  else if (step.kind === 'resolve') return resolveAttempt(view, step)
   return writeResult('done')
 }
 
@@ -172,7 +172,7 @@ function lock(view: CommandView, { id, home, limitMs, keys, isEarly }: StepOf<'l
   return writeResult('done', records)
 }
 
-const abortedResult = (view: CommandView): Uint8Array => writeResult('over', writeTime(view.nowMs))
+const abortedResult = (view: CommandView): Uint8Array => writeResult('aborted', writeTime(view.nowMs))
 
 /** The result if the attempt must not be committed. */
 function earlyResult(view: CommandView, step: StepOf<'run' | 'commit'>): Uint8Array | undefined {
@@ -193,8 +193,8 @@ function runAtHome(view: CommandView, step: StepOf<'run'>, partition: number, ru
   if (reply !== undefined)
     return decide(view, step, store.partitionWrites(step.after === undefined ? 0 : view.version), reply)
   view.clear()
-  if (!step.allowsManyMissing) return writeResult('wants', store.missing.keys[0])
-  return writeResult('wants many', writeMissingRecords({ bestHome: store.bestHome, keys: store.neededKeys }))
+  if (!step.allowsManyMissing) return writeResult('missing', store.missing.keys[0])
+  return writeResult('missing many', writeMissingRecords({ bestHome: store.bestHome, keys: store.neededKeys }))
 }
 
 /** Rule 20. */
@@ -309,7 +309,7 @@ function apply(view: CommandView, { key, record }: Write): void {
 }
 
 /** Rule 4. The result has the writes for the partition that asks. */
-function resolveAttempt(view: CommandView, { id, limitMs, partition }: StepOf<'ask'>): Uint8Array {
+function resolveAttempt(view: CommandView, { id, limitMs, partition }: StepOf<'resolve'>): Uint8Array {
   const outcome = view.getHidden(hiddenKind.outcome, id)
   // After the limit, it cannot run any more.
   if (outcome === undefined && view.nowMs < limitMs)

@@ -334,8 +334,8 @@ export class Transactions {
         if (attempt.readVersions) this.#validate(attempt, runResult.reply)
         else this.#answer(pending, 'ok', runResult.reply, attempt.version)
         this.#end(attempt, readPartitionWrites(runResult.partitionWrites))
-      } else if (result === 'wants') this.#fetchMissing(attempt, { bestHome: home, keys: [Uint8Array.from(payload)] })
-      else if (result === 'wants many') this.#fetchMissing(attempt, readMissingRecords(Buffer.from(payload)))
+      } else if (result === 'missing') this.#fetchMissing(attempt, { bestHome: home, keys: [Uint8Array.from(payload)] })
+      else if (result === 'missing many') this.#fetchMissing(attempt, readMissingRecords(Buffer.from(payload)))
       else if (outcome === 'uncertain') {
         attempt.endLong?.()
         if (writes) this.#answer(pending, 'uncertain')
@@ -545,7 +545,7 @@ export class Transactions {
     const { home, limitMs } = readLock(value)
     this.steps.send(
       home,
-      { kind: 'ask', id, limitMs, partition },
+      { kind: 'resolve', id, limitMs, partition },
       this.#now.monotonicMs + cleanupTimeoutMs,
       (outcome, reply, time) => {
         if (outcome === 'ok')
