@@ -47,15 +47,15 @@ export class StandIn {
   /** Returns false for a message that the real node must handle, such as a heartbeat. */
   take(message: StrongMessage): boolean {
     if (message.kind === 'block') this.#acknowledge(message)
-    else if (message.kind === 'took') {
+    else if (message.kind === 'blockAck') {
       if (message.refused.length > 0) throw new Error('the measured node has refused the writes of a stand-in')
       this.#acknowledged = message.number
     } else if (message.kind === 'append') {
       const { partition, term, prevIndex, entries, commit } = message
       const matchIndex = prevIndex + entries.length
-      this.outbox.push({ kind: 'appended', partition, term, matchIndex, applied: Math.min(matchIndex, commit) })
+      this.outbox.push({ kind: 'appendAck', partition, term, matchIndex, applied: Math.min(matchIndex, commit) })
     } else if (message.kind === 'positionsRequest' && !this.isBehind) {
-      this.outbox.push({ kind: 'positions', applied: this.#options.lastEntries.map(() => 2 ** 30) })
+      this.outbox.push({ kind: 'positionsResponse', applied: this.#options.lastEntries.map(() => 2 ** 30) })
     } else return false
     return true
   }
@@ -64,7 +64,7 @@ export class StandIn {
     const received = this.#received
     let applied = 0
     while (received.length > 0 && received[0]!.number <= committedUpTo) applied += received.shift()!.entries
-    this.outbox.push({ kind: 'took', boot, number, refused: [], applied })
+    this.outbox.push({ kind: 'blockAck', boot, number, refused: [], applied })
     if (entries.length > 0) received.push({ number, entries: this.mirror.#lead(entries) })
   }
 

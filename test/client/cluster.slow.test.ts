@@ -9,7 +9,7 @@ const keys = Array.from({ length: 40 }, (_, i) => `${i}key`)
 /** Fails if a node gets a read that it must pass on. */
 async function expectReadsAtLeaders(db: RemoteDatabase, cluster: TestCluster): Promise<void> {
   const spies = cluster.nodes.map(({ server }) => vi.spyOn(server.partitions!, 'submit').mockClear())
-  const passes = cluster.nodes.map(({ server }) => vi.spyOn(server.partitions!, 'pass').mockClear())
+  const passes = cluster.nodes.map(({ server }) => vi.spyOn(server.partitions!, 'forward').mockClear())
   await Promise.all(keys.map((key) => db.get(key)))
   expect(new Set(keys.map((key) => cluster.leaderOf(key))).size).toBe(cluster.nodes.length)
   for (const [i, { server }] of cluster.nodes.entries()) {

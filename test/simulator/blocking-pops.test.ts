@@ -15,7 +15,7 @@ async function start(nodes = 3) {
   let entries = 0
   world.strongLog.onCommit = () => entries++
   const transact = vi.spyOn(partitions, 'transact')
-  const ask = vi.spyOn(partitions, 'ask')
+  const ask = vi.spyOn(partitions, 'execute')
   let named = 0
 
   /** The reply has spaces between its words, and no lengths. */
@@ -104,10 +104,10 @@ describe('the cost of a blocking pop', () => {
     const pop = async (key: string, job: number) => expect(await run(`BLPOP ${keys.join(' ')} 0`)).toBe(`${key} ${job}`)
     await run(`RPUSH ${keys[1]} ${jobs.join(' ')}`, 1)
     await pop(keys[1], 0)
-    const { topics } = routers[0]!.partitions!
+    const { requestHandlers } = routers[0]!.partitions!
     const notified = vi.spyOn(routers[0]!.partitions!.node.runtime, 'soon')
-    const heard = vi.fn(topics.get('written')!)
-    topics.set('written', heard)
+    const heard = vi.fn(requestHandlers.get('written')!)
+    requestHandlers.set('written', heard)
     for (const job of jobs.slice(1)) {
       await advance(100)
       costs()
@@ -170,12 +170,12 @@ describe('races', () => {
     const keys = [...newKeys(), ...newKeys()].filter((key) => leadingNode(key) !== 0)
     const waiting = send(`BLPOP ${keys.join(' ')} 0`)
     await advance(promptMs)
-    const { topics } = routers[0]!.partitions!
-    const heard = topics.get('written')!
-    topics.set('written', () => true)
+    const { requestHandlers } = routers[0]!.partitions!
+    const heard = requestHandlers.get('written')!
+    requestHandlers.set('written', () => true)
     await run(`RPUSH ${keys[0]} early`, 1)
     expect(await replyTo(waiting)).toBeUndefined()
-    topics.set('written', heard)
+    requestHandlers.set('written', heard)
     await run(`RPUSH ${keys.at(-1)} late`, 1)
     expect(await replyTo(waiting)).toBe(`${keys[0]} early`)
   })
@@ -234,17 +234,17 @@ describe('races', () => {
     const { run, newKeys, routers } = await start()
     const keys = [...newKeys(), ...newKeys(), ...newKeys()].join(' ')
     expect(await run(`BLPOP ${keys} 0.01`)).toBe('*-1')
-    vi.mocked(routers[0]!.partitions!.ask).mockRejectedValue(new RequestError('CASKADE_UNAVAILABLE', 'no leader'))
+    vi.mocked(routers[0]!.partitions!.execute).mockRejectedValue(new RequestError('CASKADE_UNAVAILABLE', 'no leader'))
     expect(await run(`BLPOP ${keys} 0.01`)).toBe('*-1')
   })
 
   test('a waiter subscribes again if its read has outlasted the subscription', async () => {
     const { send, run, replyTo, advance, newKeys, routers } = await start()
     const partitions = routers[0]!.partitions!
-    const { ask } = Object.getPrototypeOf(partitions) as typeof partitions
+    const { execute: ask } = Object.getPrototypeOf(partitions) as typeof partitions
     const [key] = newKeys()
     expect(await run(`BLPOP ${key} 0.01`)).toBe('*-1')
-    vi.mocked(partitions.ask).mockImplementationOnce(async (...parameters) => {
+    vi.mocked(partitions.execute).mockImplementationOnce(async (...parameters) => {
       await partitions.runtime.sleep(7000)
       return ask.apply(partitions, parameters)
     })

@@ -89,7 +89,7 @@ test.for(seeds)(
     const errors: unknown[] = []
     for (let i = 0; i < writers; i++)
       world.nodes[i % 3]!.process!.server!.use(
-        (router) => router.writeParts([{ ...put, value: Buffer.from(`${i}`) }], {}, nobody, 'replace'),
+        (router) => router.writePerPartition([{ ...put, value: Buffer.from(`${i}`) }], {}, nobody, 'replace'),
         (_, error) => errors.push(error),
       )
     await world.run(world.nowMs + 10_000, () => errors.length === writers)

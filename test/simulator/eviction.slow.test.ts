@@ -100,8 +100,8 @@ describe.each([
 async function withHeldSteps(place: Place): Promise<() => Promise<void>> {
   let [held, isHolding] = [0, true]
   for (const { partitions } of place.routers) {
-    const ask = partitions!.ask.bind(partitions)
-    partitions!.ask = async (...request) => {
+    const ask = partitions!.execute.bind(partitions)
+    partitions!.execute = async (...request) => {
       for (held++; isHolding; ) await partitions!.runtime.sleep(10)
       return ask(...request)
     }
@@ -136,7 +136,9 @@ test.each([0, 1e6])('a late step does nothing when the limit has become %d', asy
 test('the others evict while one leader gives no answers, and the task says so', async () => {
   const place = await cluster()
   await put(place, names(0, 30))
-  place.routers.find(({ env }) => env.leads(Buffer.from('{100}')))!.partitions!.topics.set('eviction-walk', () => {})
+  place.routers
+    .find(({ env }) => env.leads(Buffer.from('{100}')))!
+    .partitions!.requestHandlers.set('eviction-walk', () => {})
   await limit(place, 1)
   await place.advance(15_000)
   expect(keysIn(place)).toContain('{100}')

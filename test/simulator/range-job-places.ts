@@ -5,7 +5,7 @@ import type { World } from './world.js'
 
 export type Place = Awaited<ReturnType<typeof cluster>>
 
-export const nobody = { session: undefined, context: undefined, sawSession() {}, sawContext() {} }
+export const nobody = { session: undefined, context: undefined, setSession() {}, setContext() {} }
 export const keysOf = (count: number, name = (i: number) => `{${i}}marker`) =>
   Array.from({ length: count }, (_, i) => name(i))
 export const count = ({ use }: Place) => use((router) => router.count({ database: 0 }))
@@ -14,7 +14,7 @@ export const clear = ({ use }: Place) => use((router) => router.clear(undefined)
 export function write({ use }: Place, keys: string[], value = Buffer.from('{"n":1}')): Promise<unknown> {
   const put = { type: 'put' as const, value, tag: 0, expiresAt: 0, ttlMs: 0, conditions: [] }
   const puts = keys.map((key) => ({ ...put, key: Buffer.from(key) }))
-  return use((router) => router.writeParts(puts, {}, nobody))
+  return use((router) => router.writePerPartition(puts, {}, nobody))
 }
 
 /** For each node: the records that it scans, and the keys in the frames that it receives. */

@@ -134,10 +134,10 @@ test.each([1500, 20_000])('a deletion that is held up for %i ms cannot run after
   const keys = keysOf(200)
   const place = await filled(1, 3, keys)
   const { partitions, runtime } = place.routers[2]!
-  const ask = partitions!.ask.bind(partitions)
-  vi.spyOn(partitions!, 'ask').mockImplementationOnce(async (...command) => {
+  const ask = partitions!.execute.bind(partitions)
+  vi.spyOn(partitions!, 'execute').mockImplementationOnce(async (...command) => {
     // The asking node loses track of this subtask, and begins another one at the same leader.
-    vi.spyOn(partitions!.topics, 'get').mockReturnValueOnce(() => null)
+    vi.spyOn(partitions!.requestHandlers, 'get').mockReturnValueOnce(() => null)
     await runtime.sleep(heldMs)
     return ask(...command)
   })
@@ -151,18 +151,18 @@ test('a deletion whose lease has expired does not run after the clear has given 
   const keys = keysOf(200)
   const place = await filled(1, 3, keys)
   const { partitions, runtime } = place.routers[2]!
-  const ask = partitions!.ask.bind(partitions)
-  const poll = partitions!.topics.get('range-poll')!
+  const ask = partitions!.execute.bind(partitions)
+  const poll = partitions!.requestHandlers.get('range-poll')!
   let isHeld = true
-  vi.spyOn(partitions!, 'ask').mockImplementationOnce(async (...command) => {
-    partitions!.topics.set('range-poll', () => null)
+  vi.spyOn(partitions!, 'execute').mockImplementationOnce(async (...command) => {
+    partitions!.requestHandlers.set('range-poll', () => null)
     while (isHeld) await runtime.sleep(100)
     return ask(...command)
   })
   await expect(clear(place)).rejects.toMatchObject({ code: 'CASKADE_UNCERTAIN' })
   await write(place, keys)
   isHeld = false
-  partitions!.topics.set('range-poll', poll)
+  partitions!.requestHandlers.set('range-poll', poll)
   await place.advance(1000)
   expect(await count(place)).toBe(keys.length)
 })

@@ -4,7 +4,7 @@ import type { HistoryStatus } from '@caskade/engine'
 import type { MemberPage } from '@caskade/engine/internal'
 import type { Explanation } from '../src/admin/cluster-schema.js'
 import type { PageLogin } from '../src/admin/live/update.js'
-import type { BucketAnswer } from '../src/routing/buckets/bucket-schema.js'
+import type { BucketResponse } from '../src/routing/buckets/bucket-schema.js'
 import { memberOf, partsOf } from './json-parts.js'
 
 export interface Value {
@@ -115,7 +115,7 @@ function siblingOf(json: string): Sibling {
 
 export async function isMultiMaster(name: string): Promise<boolean> {
   const { buckets } = await (await request('GET', 'api/v1/buckets')).json()
-  return buckets.some(({ prefix, kind }: BucketAnswer) => kind === 'multi-master' && name.startsWith(prefix))
+  return buckets.some(({ prefix, kind }: BucketResponse) => kind === 'multi-master' && name.startsWith(prefix))
 }
 
 /** What the user has seen, and wants to replace. The version 0 stands for no record. */

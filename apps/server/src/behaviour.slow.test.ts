@@ -70,12 +70,12 @@ const ports: Record<string, Port> = {
       ttlSeconds: ttlMs && ttlMs / 1000,
     }
     const path = `/api/v1/kv/${encodeURIComponent(keys[0]!)}`
-    const answer = await (keys.length > 1
+    const response = await (keys.length > 1
       ? transact(keys.map((key) => ({ type: value === undefined ? 'delete' : 'put', key, ...body })))
       : value === undefined
         ? ask('DELETE', path)
         : ask('PUT', path, JSON.stringify(body)))
-    return outcomeOf(answer.text)
+    return outcomeOf(response.text)
   },
   async 'the client'(node, keys, { value, isJson, ifAbsent, ttlMs = 0 }) {
     const { raw } = await redisClient(node)
@@ -90,20 +90,20 @@ const ports: Record<string, Port> = {
   },
 }
 
-let alone: TestCluster
+let standalone: TestCluster
 let cluster: TestCluster
 let keyNumber = 0
 
 async function startNodes(more: TestNodeConfig = {}): Promise<void> {
   const config = { requestTimeoutMs: 60_000, ...more }
-  alone = await createTestCluster({ nodes: 1, partitions: 2, config })
+  standalone = await createTestCluster({ nodes: 1, partitions: 2, config })
   cluster = await createTestCluster({ nodes: 3, partitions: 2, config })
   const { create } = bucketClient(cluster.nodes[0]!)
   expect((await create('lww:')).status).toBe(200)
   expect((await create('siblings:', { rule: 'siblings' })).status).toBe(200)
   await cluster.ready()
 }
-const closeNodes = () => Promise.all([alone?.close(), cluster?.close()])
+const closeNodes = () => Promise.all([standalone?.close(), cluster?.close()])
 
 beforeAll(() => startNodes())
 afterAll(closeNodes)
@@ -121,7 +121,7 @@ const member = (leads: boolean) => () =>
   cluster.nodes.map(({ server }) => server).find((node) => node.partitions!.node.strong!.status(0)?.leads === leads)!
 
 const routes = [
-  { route: 'on a node alone', node: () => alone.nodes[0]!.server, prefix: 'k', partitions: [0] },
+  { route: 'on a node alone', node: () => standalone.nodes[0]!.server, prefix: 'k', partitions: [0] },
   { route: 'at a leader', node: member(true), prefix: 'k', partitions: [0] },
   { route: 'at another node', node: member(false), prefix: 'k', partitions: [0] },
   { route: 'over two partitions', node: member(false), prefix: 'k', partitions: [0, 1] },
@@ -147,7 +147,7 @@ async function fillDisks(): Promise<void> {
     onTestFinished(() => spy.mockRestore())
   }
   const slice = (bytes: Uint8Array, start: number, end: number) => bytes.subarray(start, end)
-  refuse(alone.nodes[0]!.server.store, 'putFrom', (...all) => slice(all[3]!, all[4]!, all[5]!))
+  refuse(standalone.nodes[0]!.server.store, 'putFrom', (...all) => slice(all[3]!, all[4]!, all[5]!))
   for (const { server } of cluster.nodes) refuse(server.partitions!.node.replicaStore!, 'put', (...all) => all[2]!)
   // The journals of all nodes have the class of this log.
   const log = await openRecordLog(await temporaryDirectory())
@@ -274,18 +274,18 @@ describe.each(routes)('a full disk $route', (route) => {
 })
 
 describe('with history, an index, collections and users', () => {
-  const patience = { timeout: 60_000, interval: 10 }
+  const pollOptions = { timeout: 60_000, interval: 10 }
   const indexPath = '/api/v1/indexes/by-name'
 
   beforeAll(async () => {
     await closeNodes()
     await startNodes({ clusterSecret: { secrets: ['a secret that only the nodes know'], tls: 'required' } })
-    for (const { ask } of [alone, cluster].map(({ nodes }) => clientOf(nodes[0]!.server))) {
+    for (const { ask } of [standalone, cluster].map(({ nodes }) => clientOf(nodes[0]!.server))) {
       expect((await ask('PUT', '/api/v1/history', '{}')).body).toMatchObject({ isOn: true })
       await ask('PUT', indexPath, JSON.stringify({ prefix: 'k', paths: ['name'] }))
     }
-    for (const { server } of [...alone.nodes, ...cluster.nodes])
-      await vi.waitUntil(async () => (await clientOf(server).ask('GET', indexPath)).body.isReady, patience)
+    for (const { server } of [...standalone.nodes, ...cluster.nodes])
+      await vi.waitUntil(async () => (await clientOf(server).ask('GET', indexPath)).body.isReady, pollOptions)
   })
 
   describe.each(routes)('$route', (route) => {
@@ -330,7 +330,7 @@ describe('with history, an index, collections and users', () => {
         const { version, expiresAt } = written[i]!.body
         const changes = async () => (await last(`XRANGE __changes__:${key} - +`)).match(/type .*?(?= last)/g)
         await expect
-          .poll(changes, patience)
+          .poll(changes, pollOptions)
           .toEqual([
             `type put key ${key} value first version ${version} expiresAt ${expiresAt}`,
             expect.stringMatching(`^type del key ${key} `),

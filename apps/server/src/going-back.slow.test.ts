@@ -10,9 +10,9 @@ import { temporaryDirectory, testNode } from './testing/test-node.js'
 
 const hourMs = 3_600_000
 
-async function redis({ resp }: Node, ...words: string[]): Promise<string> {
+async function redis({ resp }: Node, ...args: string[]): Promise<string> {
   const client = await RespClient.connect(resp.port)
-  return client.call(...words).finally(() => client.close())
+  return client.call(...args).finally(() => client.close())
 }
 
 describe('when the clocks are set back, keys stay expired, and new ones live their whole time', () => {
@@ -27,7 +27,7 @@ describe('when the clocks are set back, keys stay expired, and new ones live the
     const cluster = await createTestCluster({ nodes, partitions: 4, config })
     onTestFinished(() => cluster.close())
     if (prefix !== '') expect((await bucketClient(cluster.node(1)).create(prefix)).status).toBeLessThan(300)
-    const call = (...words: string[]) => redis(cluster.node(1).server, ...words)
+    const call = (...args: string[]) => redis(cluster.node(1).server, ...args)
     await call('SET', `${prefix}token`, 'abc', 'EX', '600')
     offsetMs = hourMs
     expect(await call('GET', `${prefix}token`)).toBe('$-1\r\n')

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { createLog, limitRepeats } from './log.js'
 import { startServer } from './testing/caskade-process.js'
-import { soon } from './testing/port-waits.js'
+import { fastPollOptions } from './testing/port-waits.js'
 import { temporaryDirectory } from './testing/test-node.js'
 
 interface Line {
@@ -27,7 +27,7 @@ test('SIGHUP opens the log file again, for logrotate', async () => {
   const server = await startServer(join(directory, 'data'), '--log-file', current)
   await rename(current, old)
   server.child.kill('SIGHUP')
-  await expect.poll(() => existsSync(current), soon).toBe(true)
+  await expect.poll(() => existsSync(current), fastPollOptions).toBe(true)
   expect((await fetch(`${server.url}/livez`)).status).toBe(200)
   server.child.kill('SIGTERM')
   expect((await server.ended).code).toBe(0)
@@ -40,7 +40,7 @@ test('SIGHUP has no effect on a node that logs to standard error', async () => {
   let said = ''
   server.child.stderr!.on('data', (chunk) => (said += chunk))
   server.child.kill('SIGHUP')
-  await expect.poll(() => said, soon).toContain('standard error')
+  await expect.poll(() => said, fastPollOptions).toContain('standard error')
   expect((await fetch(`${server.url}/livez`)).status).toBe(200)
   server.child.kill('SIGTERM')
   expect(await server.ended).toMatchObject({ code: 0, err: expect.stringContaining('standard error') })
@@ -68,10 +68,10 @@ test('a log file that cannot be reopened stays in use, and a full disk is no err
   log.info('nowhere')
   expect(await linesOf(kept)).toMatchObject([{ event: 'log-not-reopened' }, { msg: 'still here' }])
 
-  const heard: unknown[] = []
-  const full = createLog({ level: 'info', file: '/dev/full', onLine: ({ msg }) => heard.push(msg) })
+  const received: unknown[] = []
+  const full = createLog({ level: 'info', file: '/dev/full', onLine: ({ msg }) => received.push(msg) })
   for (const message of ['lost', 'lost too']) expect(() => full.log.info(message)).not.toThrow()
-  expect(heard).toEqual(['lost', 'lost too'])
+  expect(received).toEqual(['lost', 'lost too'])
   full.close()
 })
 

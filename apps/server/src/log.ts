@@ -59,16 +59,16 @@ export function createLog({ level, file, hidesData = false, onLine }: LogOptions
     throw new ConfigError(`cannot write the log file: ${error instanceof Error ? error.message : error}`)
   }
   // The disk became full in the middle of a line. The next line then starts with a line feed.
-  let cut = false
+  let endsMidLine = false
   const rank = (name: string) => levels.values[name] ?? Number.POSITIVE_INFINITY
-  const write = (given: string) => {
-    const fields = JSON.parse(given, hidesData ? hideData : undefined) as LogLine
-    const line = hidesData ? `${JSON.stringify(fields)}\n` : given
+  const write = (json: string) => {
+    const fields = JSON.parse(json, hidesData ? hideData : undefined) as LogLine
+    const line = hidesData ? `${JSON.stringify(fields)}\n` : json
     onLine?.(fields)
     if (descriptor === undefined || rank(fields.level) < rank(level)) return
-    const bytes = Buffer.from(cut ? `\n${line}` : line)
+    const bytes = Buffer.from(endsMidLine ? `\n${line}` : line)
     try {
-      cut = writeSync(descriptor, bytes) < bytes.length
+      endsMidLine = writeSync(descriptor, bytes) < bytes.length
     } catch {}
   }
   const log = pino(

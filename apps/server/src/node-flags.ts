@@ -10,8 +10,8 @@ export const isNode: boolean = process.versions.bun === undefined && process.ver
 
 /** The flags of this process, and those of `nodeFlags` that it has no value for. */
 export function withNodeFlags(): string[] {
-  const isGiven = (flag: string) => process.execArgv.some((given) => given.includes(flag.slice(2).split('=')[0]!))
-  return [...process.execArgv, ...(isNode ? nodeFlags.filter((flag) => !isGiven(flag)) : [])]
+  const isSet = (flag: string) => process.execArgv.some((arg) => arg.includes(flag.slice(2).split('=')[0]!))
+  return [...process.execArgv, ...(isNode ? nodeFlags.filter((flag) => !isSet(flag)) : [])]
 }
 
 /**

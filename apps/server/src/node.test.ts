@@ -71,9 +71,9 @@ describe('a node', () => {
     const idle = connect(port, '127.0.0.1')
     const idleClosed = once(idle, 'close')
     const running = connect(port, '127.0.0.1')
-    let answer = ''
+    let response = ''
     running.on('data', (chunk) => {
-      answer += chunk
+      response += chunk
     })
     const runningClosed = once(running, 'close')
     running.write(
@@ -87,7 +87,7 @@ describe('a node', () => {
     expect(node.store.getEntry(Buffer.from('a'))).toBeUndefined()
     running.write(' 1}')
     await runningClosed
-    expect(answer).toContain('"success":true')
+    expect(response).toContain('"success":true')
     await closed
   })
 

@@ -15,8 +15,8 @@ import { keepPartitionNotes, readPartitionNotes } from './admin/partition-notes-
 import type { ReportedNode } from './admin/reported-node.js'
 import { Scrub } from './admin/scrub/scrub.js'
 import { Backups } from './backup/backups.js'
-import { listBuckets, loadRestoredBuckets } from './backup/bucket-copy.js'
-import { ClusterCopy } from './backup/cluster-copy.js'
+import { listBuckets, loadRestoredBuckets } from './backup/bucket-backup.js'
+import { ClusterCheckpoint } from './backup/cluster-checkpoint.js'
 import { TargetState } from './backup/target-state.js'
 import { checkClusterSecret, hasOwnClusterSecret } from './config/cluster-secret.js'
 import { ConfigError } from './config/config-error.js'
@@ -88,8 +88,8 @@ export interface Node {
  * Opens the store, then the Redis and HTTP ports. Throws `ConfigError` for an unsafe address, and errors of
  * `openStore`.
  */
-export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> {
-  const config = resolveNodeConfig(given)
+export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node> {
+  const config = resolveNodeConfig(options)
   const refusal = bindRefusal(config)
   if (refusal !== undefined) throw new ConfigError(refusal)
   checkClusterSecret(config)
@@ -126,8 +126,8 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   const savedNotes = { directory, saved: await readPartitionNotes(directory) }
   const startProbes = new StartProbes(config, log, certificate)
   const stranger = new StrangerFile(directory, log)
-  const start = { stranger, clusterClock, waits: (reason: string) => startProbes.waits(reason) }
-  const { store, partitions, closeStore } = await openRecords(storeConfig, directory, log, start).catch(
+  const startupDeps = { stranger, clusterClock, waits: (reason: string) => startProbes.reportWaiting(reason) }
+  const { store, partitions, closeStore } = await openRecords(storeConfig, directory, log, startupDeps).catch(
     async (error: unknown) => {
       await startProbes.close()
       certificate?.close()
@@ -156,7 +156,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   })
   const { env } = router
   const { maxmemory, maxmemoryPolicy: policy } = config
-  const flagsTaken = router.eviction.takeFlags({
+  const flagsApplied = router.eviction.applyFlags({
     ...(maxmemory !== undefined && { maxmemory }),
     ...(policy && { policy }),
   })
@@ -196,7 +196,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     const httpLog = limitRepeats(log.child({ component: 'http' }))
     const backups = new Backups({
       store,
-      source: partitions && new ClusterCopy(router, partitions, config.encryption),
+      source: partitions && new ClusterCheckpoint(router, partitions, config.encryption),
       encryption: config.encryption,
       target: new TargetState(partitions),
       directory: config.backupDir,
@@ -295,9 +295,9 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     listening.push({ server: http })
 
     // Until then, clients get faster answers from the other nodes.
-    await partitions?.catchUp(catchUpMsMax, () => startProbes.waits('it fetches the writes that it has missed'))
+    await partitions?.catchUp(catchUpMsMax, () => startProbes.reportWaiting('it fetches the writes that it has missed'))
     await loadRestoredBuckets(router, directory, config, log)
-    await flagsTaken
+    await flagsApplied
     const peers = partitions && { host: config.peerHost, port: partitions.node.port }
     ports = await openPorts(config, { resp, http, certificate, freeHttpPorts: () => startProbes.close(), log })
     const respAddress = { host: config.respHost, port: ports.resp }
@@ -325,16 +325,19 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
 
     const hurried = new AbortController()
     let closed: Promise<void> | undefined
-    let handedOver: Promise<void> | undefined
-    function handOver(): Promise<void> | undefined {
+    let leadershipTransfer: Promise<void> | undefined
+    function transferLeadership(): Promise<void> | undefined {
       health.phase = 'draining'
-      handedOver ??= partitions?.handOver(Math.min(config.drainMs, 2 * config.requestTimeoutMs), hurried.signal)
-      return handedOver
+      leadershipTransfer ??= partitions?.transferLeadership(
+        Math.min(config.drainMs, 2 * config.requestTimeoutMs),
+        hurried.signal,
+      )
+      return leadershipTransfer
     }
-    async function close(handsOver: boolean): Promise<void> {
+    async function close(transfersLeadership: boolean): Promise<void> {
       health.phase = 'draining'
-      const handingOver = handsOver ? handOver() : undefined
-      if (handingOver !== undefined) await handingOver
+      const transfer = transfersLeadership ? transferLeadership() : undefined
+      if (transfer !== undefined) await transfer
       log.info({ event: 'draining', drainMs: config.drainMs })
       await Promise.all(listening.map(({ server }) => server.close(config.drainMs)))
       await closeRest()
@@ -357,7 +360,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       },
       removed,
       collectPages: () => router.garbage.collectEverywhere(),
-      handOver: async () => handOver(),
+      handOver: async () => transferLeadership(),
       close() {
         closed ??= close(true)
         return closed

@@ -1,9 +1,9 @@
 // Numbers for people. The admin page imports this file too, so it uses nothing of Node.
 
-const whole = (value: number) => String(Math.round(value))
+const rounded = (value: number) => String(Math.round(value))
 
 /** Not with `toLocaleString`, whose first call stops a node for some 20 ms. */
-export const countText = (value: number): string => whole(value).replace(/\B(?=(\d{3})+$)/g, ',')
+export const countText = (value: number): string => rounded(value).replace(/\B(?=(\d{3})+$)/g, ',')
 
 /** `1 partition`, or `1,024 partitions`. */
 export const countOf = (value: number, noun: string): string => `${countText(value)} ${noun}${value === 1 ? '' : 's'}`
@@ -13,7 +13,7 @@ export function bytesText(bytes: number): string {
   let unit = 0
   let value = bytes
   for (; value >= 1024 && unit < units.length - 1; unit++) value /= 1024
-  return `${unit === 0 || value >= 100 ? whole(value) : value.toFixed(1)} ${units[unit]}`
+  return `${unit === 0 || value >= 100 ? rounded(value) : value.toFixed(1)} ${units[unit]}`
 }
 
 export function latencyText(us: number | undefined): string {
@@ -24,9 +24,9 @@ export function latencyText(us: number | undefined): string {
 
 export function durationText(ms: number): string {
   const seconds = Math.max(0, ms / 1000)
-  if (seconds < 120) return `${whole(seconds)} s`
-  if (seconds < 7200) return `${whole(seconds / 60)} min`
-  return seconds < 2 * 86_400 ? `${whole(seconds / 3600)} h` : `${whole(seconds / 86_400)} days`
+  if (seconds < 120) return `${rounded(seconds)} s`
+  if (seconds < 7200) return `${rounded(seconds / 60)} min`
+  return seconds < 2 * 86_400 ? `${rounded(seconds / 3600)} h` : `${rounded(seconds / 86_400)} days`
 }
 
 /** The local time of day. */

@@ -7,7 +7,7 @@ import type { RespServer } from './resp/resp-server.js'
 import type { OpenedPorts } from './routing/advertised-addresses.js'
 import type { NodeCertificate } from './tls/node-certificate.js'
 
-export interface PortParts {
+export interface PortDeps {
   readonly resp: RespServer
   readonly http: HttpPort
   readonly certificate: NodeCertificate | undefined
@@ -17,16 +17,16 @@ export interface PortParts {
 }
 
 /** Opens the ports for clients. If the plain ones are closed, the result names those with TLS twice. */
-export async function openPorts(config: NodeConfig, parts: PortParts): Promise<OpenedPorts & { tls?: OpenedPorts }> {
-  const { resp, http, certificate, log } = parts
+export async function openPorts(config: NodeConfig, deps: PortDeps): Promise<OpenedPorts & { tls?: OpenedPorts }> {
+  const { resp, http, certificate, log } = deps
   const open = async (ports: PortNumbers, tls?: NodeCertificate): Promise<OpenedPorts> => {
     const { port: respPort } = await resp.listen(ports.respPort, config.respHost, tls)
-    await parts.freeHttpPorts()
+    await deps.freeHttpPorts()
     const { port: httpPort } = await http.listen(ports.httpPort, config.httpHost, tls)
     return { resp: respPort, http: httpPort, clusterClient: await listenForClusterClients(resp, ports, log, tls) }
   }
-  const wanted = wantedPorts(config)
-  const plain = wanted.plain && (await open(wanted.plain))
-  const tls = wanted.tls && (await open(wanted.tls, certificate!))
+  const configured = wantedPorts(config)
+  const plain = configured.plain && (await open(configured.plain))
+  const tls = configured.tls && (await open(configured.tls, certificate!))
   return { ...(plain ?? tls!), ...(tls && { tls }) }
 }

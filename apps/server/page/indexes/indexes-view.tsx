@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
 import { keyText } from '../../src/admin/live/update.js'
-import { asJson } from '../../src/keyspace/json-word.js'
+import { asJson } from '../../src/keyspace/json-argument.js'
 import { countOf } from '../../src/number-text.js'
 import { type Index, listIndexes, queryIndex } from '../api.js'
 import type { Live } from '../live.js'

@@ -1,4 +1,4 @@
-import { type MultiMasterBucket, nameOf } from '../keyspace/bucket-table.js'
+import { bucketLabel, type MultiMasterBucket } from '../keyspace/bucket-table.js'
 import type { Explanation } from './cluster-schema.js'
 
 /** Why a read of a key in a multi-master bucket answers as it does, in sentences. */
@@ -6,7 +6,7 @@ export function multiMasterSummary(bucket: MultiMasterBucket, copies: Explanatio
   const answered = copies.filter(({ state }) => state === 'alive')
   const [r, w] = [bucket.replication.r, bucket.replication.w].map((each) => Math.min(each, copies.length))
   const sentences = [
-    `The key is in the multi-master ${nameOf(bucket)}: a read needs ${r} and a write ${w} of ${copies.length} owners.`,
+    `The key is in the multi-master ${bucketLabel(bucket)}: a read needs ${r} and a write ${w} of ${copies.length} owners.`,
   ]
   const record = answered[0]?.record
   if (answered.length < copies.length) sentences.push(`Only ${answered.length} of them can be reached.`)

@@ -1,5 +1,5 @@
 import type { Static } from 'typebox'
-import { BucketAnswer } from '../routing/buckets/bucket-schema.js'
+import { BucketResponse } from '../routing/buckets/bucket-schema.js'
 import { Type } from '../schema-type.js'
 
 const NodeNumber = Type.Integer({ description: 'The number of a node. A node that has lost its data gets a new one.' })
@@ -205,7 +205,7 @@ export const ExplainAnswer = Type.Object({
   slot: Type.Integer({ description: 'The hash of the key, from 0 to 16383, as in Redis Cluster.' }),
   partition: Type.Integer({ description: 'The partition that the key belongs to.' }),
   leader: Type.Integer({ description: 'In a multi-master bucket: the owner that is asked first for a write.' }),
-  bucket: Type.Optional(BucketAnswer),
+  bucket: Type.Optional(BucketResponse),
   summary: Summary,
   copies: Type.Array(
     Type.Object({

@@ -42,7 +42,7 @@ export class ClusterView {
   constructor(options: ClusterViewOptions) {
     this.#options = options
     for (const about of ['node', 'behind', 'sample', 'record'])
-      options.partitions?.topics.set(about, (question: Question) => this.#answer(question))
+      options.partitions?.requestHandlers.set(about, (question: Question) => this.#answer(question))
   }
 
   /** `undefined`: the node has not joined its cluster yet. */
@@ -154,7 +154,7 @@ export class ClusterView {
     const { overview } = this
     const self = overview?.self ?? 0
     const bucket = partitions?.buckets?.of(key)
-    const readers = isMultiMaster(bucket) ? partitions!.bucketKeys.recordsHere(bucket).readers(partition) : undefined
+    const readers = isMultiMaster(bucket) ? partitions!.bucketKeys.localRecords(bucket).readers(partition) : undefined
     const partitionConfig = readers
       ? { leader: readers[0]!, owners: readers }
       : partitions?.node.topology?.rows[partition]?.at(-1)
@@ -174,7 +174,7 @@ export class ClusterView {
 
   async #ask<Facts>(node: number, self: number, question: Question): Promise<Facts | undefined> {
     if (node === self) return this.#answer(question) as Facts
-    return this.#options.partitions!.askNode(node, question)
+    return this.#options.partitions!.callNode(node, question)
   }
 
   #answer(question: Question): unknown {
@@ -189,7 +189,7 @@ export class ClusterView {
     if (partitions?.areShared !== true) return { leads: true, complete: true, ...recordFacts(store.getEntry(key)) }
     const bucket = partitions.buckets?.multiMasterOf(key)
     if (bucket !== undefined) {
-      const found = partitions.bucketKeys.recordsHere(bucket).read(key, partitions.clock())
+      const found = partitions.bucketKeys.localRecords(bucket).read(key, partitions.clock())
       return { leads: false, complete: true, ...recordFacts(entryOf(key, found)) }
     }
     const partition = partitions.of(key, 0, key.length)

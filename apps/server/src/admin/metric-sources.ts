@@ -28,7 +28,7 @@ export function metricSources(node: ReportedNode): MetricSources {
     backlogBytes: () => partitions?.node.strong?.backlogBytes ?? 0,
     stalledPartitions: () => partitions?.node.strong?.stalledPartitions.length ?? 0,
     damage: () => partitions?.node.files?.damage,
-    history: () => router.history.figures(clusterClock.now()),
+    history: () => router.history.stats(clusterClock.now()),
     eviction: router.eviction,
     tasks: () => taskStatuses(router),
     scrubbedAt: () => scrub.endedAt,

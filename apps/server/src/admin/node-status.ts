@@ -33,8 +33,8 @@ export async function nodeStatus(node: ReportedNode): Promise<object> {
     residentMemoryBytes: process.memoryUsage.rss(),
     store: { ...storeStats(store, node.partitions), keysEstimate: await inTurns(router.runtime, estimatedKeys(store)) },
     backup: backups.target.reported,
-    history: router.history.figures(clusterClock.now()),
-    eviction: router.eviction.figures,
+    history: router.history.stats(clusterClock.now()),
+    eviction: router.eviction.stats,
     tasks: taskStatuses(router),
   }
 }

@@ -36,6 +36,6 @@ export interface RespFigures {
 export interface HttpFigures {
   readonly counters: HttpCounters
   connections(): Promise<number>
-  readonly bodies: { readonly used: number; readonly cuts: number }
-  readonly answers: { readonly used: number; readonly cuts: number }
+  readonly bodyBudget: { readonly used: number; readonly abortedCount: number }
+  readonly responseBudget: { readonly used: number; readonly abortedCount: number }
 }

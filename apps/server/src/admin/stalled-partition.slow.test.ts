@@ -2,7 +2,7 @@ import { PeerTransport } from '@caskade/cluster/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createTestCluster } from '../test-cluster/index.js'
 import { caskade } from '../testing/caskade-process.js'
-import { patiently } from '../testing/fixed-nodes.js'
+import { pollOptions } from '../testing/fixed-nodes.js'
 import { redisClient } from '../testing/redis-client.js'
 import type { ClusterReport } from './cluster-schema.js'
 import { ClusterHistory } from './live/cluster-history.js'
@@ -23,15 +23,15 @@ test('a partition that commits nothing, although all nodes are alive, shows in t
   const status = async () => (await caskade(['status', '--url', url])).out
   const written = (await redisClient(leader.server)).last(`SET a ${'x'.repeat(50_000)}`)
   written.catch(() => {})
-  await expect.poll(metrics, { ...patiently, interval: 500 }).toContain('caskade_cluster_partitions_stalled 1')
+  await expect.poll(metrics, { ...pollOptions, interval: 500 }).toContain('caskade_cluster_partitions_stalled 1')
   const sentence = `Partition 0 is stalled: it commits nothing, although writes wait at node ${leader.number}.`
-  await expect.poll(status, patiently).toContain(sentence)
+  await expect.poll(status, pollOptions).toContain(sentence)
   const report = (await (await fetch(`${url}/api/v1/cluster`)).json()) as ClusterReport
   expect(new ClusterHistory().next(report, [], 0).health).toEqual({
     level: 'bad',
     sentences: expect.arrayContaining([sentence]),
   })
   lossy.mockRestore()
-  await expect.poll(metrics, patiently).toContain('caskade_cluster_partitions_stalled 0')
-  await expect.poll(status, patiently).toContain('Every partition has a leader and 3 copies.')
+  await expect.poll(metrics, pollOptions).toContain('caskade_cluster_partitions_stalled 0')
+  await expect.poll(status, pollOptions).toContain('Every partition has a leader and 3 copies.')
 })

@@ -16,11 +16,11 @@ import { type BucketBlocks, bucketFileOf, writeBucketFile } from './bucket-file.
 /* A backup, and what a restore makes of it: a checkpoint, with the file of the buckets if there are any. */
 
 /** The file that a checkpoint has until it is complete: see docs/engine/durability.md. */
-export const unfinishedMark = 'UNFINISHED'
+export const unfinishedMarker = 'UNFINISHED'
 
-const workOf = (path: string) => join(path, 'copying')
+const workDirectoryOf = (path: string) => join(path, 'copying')
 /** An empty store. Its lock tells other processes that this one is writing the directory. */
-const lockOf = (path: string) => join(workOf(path), 'lock')
+const lockStoreOf = (path: string) => join(workDirectoryOf(path), 'lock')
 
 /** `path` is new, empty or unfinished. It is unfinished until it has everything, and after a failure nothing of it is left. */
 export async function writeBackup(
@@ -29,31 +29,31 @@ export async function writeBackup(
   buckets: BucketBlocks | undefined,
   encryption?: EncryptionOptions,
 ): Promise<void> {
-  const mark = join(path, unfinishedMark)
-  if (existsSync(mark) && (buckets !== undefined || [workOf(path), bucketFileOf(path)].some(existsSync)))
+  const markerPath = join(path, unfinishedMarker)
+  if (existsSync(markerPath) && (buckets !== undefined || [workDirectoryOf(path), bucketFileOf(path)].some(existsSync)))
     await removeFiles(path)
   if (buckets === undefined) return checkpoint(path)
   const isNew = (await mkdir(path, { recursive: true, mode: 0o700 })) !== undefined
   const content = firstContentOf(await readdir(path))
   if (content !== undefined) throw new CaskadeError('CASKADE_IO', `${path} is not empty: it contains ${content}`)
   try {
-    await writeFile(mark, 'A backup or a restore has not ended. Run it again, or remove this directory.\n')
-    await using _ = await openStore(lockOf(path), { memtableBytes: 1 << 20 })
+    await writeFile(markerPath, 'A backup or a restore has not ended. Run it again, or remove this directory.\n')
+    await using _ = await openStore(lockStoreOf(path), { memtableBytes: 1 << 20 })
     await syncDirectory(path)
     await writeBucketFile(path, buckets, encryption)
     // A checkpoint takes only an empty directory.
-    const store = join(workOf(path), 'store')
+    const store = join(workDirectoryOf(path), 'store')
     await checkpoint(store)
     for (const name of await readdir(store)) await rename(join(store, name), join(path, name))
     await syncDirectory(path)
-    await rm(mark)
+    await rm(markerPath)
     await syncDirectory(path)
     if (isNew) await syncDirectory(dirname(path))
   } catch (error) {
     await (isNew ? destroyBackup(path) : removeFiles(path)).catch(() => {})
     throw error instanceof Error && 'syscall' in error ? storageError('write', path, error) : error
   }
-  await rm(workOf(path), { recursive: true })
+  await rm(workDirectoryOf(path), { recursive: true })
 }
 
 /** Throws `LockedError`, and removes nothing, if another process reads or writes it. Files of others stay. */
@@ -63,11 +63,11 @@ export async function destroyBackup(path: string): Promise<void> {
 }
 
 async function removeFiles(path: string): Promise<void> {
-  if (existsSync(lockOf(path))) await destroyStore(lockOf(path))
+  if (existsSync(lockStoreOf(path))) await destroyStore(lockStoreOf(path))
   await destroyStore(path).catch((error: unknown) => {
     // Otherwise only the directory itself has stayed, as a mount point does.
-    if (error instanceof LockedError || ['CURRENT', unfinishedMark].some((name) => existsSync(join(path, name))))
+    if (error instanceof LockedError || ['CURRENT', unfinishedMarker].some((name) => existsSync(join(path, name))))
       throw error
   })
-  for (const each of [bucketFileOf(path), workOf(path)]) await rm(each, { recursive: true, force: true })
+  for (const each of [bucketFileOf(path), workDirectoryOf(path)]) await rm(each, { recursive: true, force: true })
 }

@@ -2,14 +2,14 @@ import { lstat, readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { type AbortOptions, type EncryptionOptions, LockedError, type Store } from '@caskade/engine'
 import { RequestError } from '../keyspace/request-error.js'
-import { destroyBackup, unfinishedMark, writeBackup } from './backup-directory.js'
+import { destroyBackup, unfinishedMarker, writeBackup } from './backup-directory.js'
 import { type BucketBlocks, bucketBlocksIn } from './bucket-file.js'
 import { TargetState } from './target-state.js'
 
 /** Begins with a letter or a digit and has no slash, so it is never a path, a hidden file or a flag. */
-const plainName = /^[a-z0-9][a-z0-9._-]{0,99}$/i
+const validNamePattern = /^[a-z0-9][a-z0-9._-]{0,99}$/i
 /** The names that `datedName` makes. They sort by time. */
-const dated = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d-\d{3}Z$/
+const datedNamePattern = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d-\d{3}Z$/
 /** No colons: `scp` and `rsync` would take what is before one for a host. */
 const datedName = (ms: number) => new Date(ms).toISOString().replace(/[:.]/g, '-')
 
@@ -62,7 +62,7 @@ export class Backups {
   /** The store's writes when the latest complete backup began. */
   #writesSaved: number
   /** How long the latest one took; -1: there was none. */
-  latestMs = -1
+  lastDurationMs = -1
   latestFailed = false
   completed = 0
 
@@ -102,7 +102,7 @@ export class Backups {
   async make(request: BackupRequest = {}): Promise<Backup> {
     const startedAt = this.#clock()
     const { name = datedName(startedAt), keep = Number.POSITIVE_INFINITY } = request
-    if (!plainName.test(name))
+    if (!validNamePattern.test(name))
       throw new RequestError(
         'CASKADE_BAD_REQUEST',
         `a backup has a name, not a path: up to 100 letters, digits, ".", "_" and "-", not ${JSON.stringify(name)}`,
@@ -115,7 +115,7 @@ export class Backups {
     this.runningSince = startedAt
     try {
       const path = join(this.directory, name)
-      await this.#requireFree(name, path)
+      await this.#requireUnusedName(name, path)
       // What a killed process left may take the space that this backup needs. If it cannot be removed, the call below tells.
       await this.#removeOld(name, Number.POSITIVE_INFINITY).catch(() => {})
       await this.#checkpoint(path, startedAt, request)
@@ -142,13 +142,13 @@ export class Backups {
     this.completed++
     this.#writesSaved = writes
     this.completedAt = this.#clock()
-    this.latestMs = this.completedAt - startedAt
+    this.lastDurationMs = this.completedAt - startedAt
   }
 
-  async #requireFree(name: string, path: string): Promise<void> {
-    const found = await lstat(path).catch(ignoreMissing)
+  async #requireUnusedName(name: string, path: string): Promise<void> {
+    const existing = await lstat(path).catch(ignoreMissing)
     // An unfinished one is made anew.
-    if (found === undefined || (found.isDirectory() && (await readdir(path)).includes(unfinishedMark))) return
+    if (existing === undefined || (existing.isDirectory() && (await readdir(path)).includes(unfinishedMarker))) return
     throw new RequestError(
       'CASKADE_BACKUP_EXISTS',
       `there is already a ${name} in ${this.directory}: choose another name, or none for one with the date`,
@@ -157,24 +157,24 @@ export class Backups {
 
   /**
    * Removes dated backups that are not whole, and the oldest of the others beyond `keep`. Returns the names of the latter.
-   * `made` stays, whatever the clock said when it was made.
+   * `currentName` stays, whatever the clock said when it was made.
    */
-  async #removeOld(made: string, keep: number): Promise<string[]> {
+  async #removeOld(currentName: string, keep: number): Promise<string[]> {
     const entries = (await readdir(this.directory, { withFileTypes: true }).catch(ignoreMissing)) ?? []
     const names = entries
-      .filter((entry) => entry.isDirectory() && dated.test(entry.name) && entry.name !== made)
+      .filter((entry) => entry.isDirectory() && datedNamePattern.test(entry.name) && entry.name !== currentName)
       .map(({ name }) => name)
     const removed: string[] = []
-    let whole = dated.test(made) ? 1 : 0
+    let completeCount = datedNamePattern.test(currentName) ? 1 : 0
     for (const name of names.sort().reverse()) {
       const path = join(this.directory, name)
       const files = await readdir(path)
       // `destroyBackup` removes CURRENT first.
-      const isWhole = files.includes('CURRENT') && !files.includes(unfinishedMark)
-      if (isWhole && ++whole <= keep) continue
+      const isComplete = files.includes('CURRENT') && !files.includes(unfinishedMarker)
+      if (isComplete && ++completeCount <= keep) continue
       try {
         await destroyBackup(path)
-        if (isWhole) removed.push(name)
+        if (isComplete) removed.push(name)
       } catch (error) {
         // Somebody reads it, or another process is writing it. The next backup tries again.
         if (!(error instanceof LockedError)) throw error

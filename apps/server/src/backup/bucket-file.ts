@@ -25,17 +25,20 @@ import {
 export type BucketBlocks = AsyncIterable<Uint8Array>
 
 const headerBytes = 8
-const name = 'BUCKETS'
+const fileName = 'BUCKETS'
 
-type Keys = EncryptionOptions | undefined
+type OptionalEncryption = EncryptionOptions | undefined
 
-export const bucketFileOf = (directory: string): string => join(directory, name)
+export const bucketFileOf = (directory: string): string => join(directory, fileName)
 
 /** Of a block with its header. */
 const checksumOf = (block: Buffer) => crc32(block.subarray(4))
 
-export const writeBucketFile = (directory: string, blocks: BucketBlocks, encryption?: Keys): Promise<void> =>
-  writeBlocks(bucketFileOf(directory), encryptBlocks(blocks, name, encryption))
+export const writeBucketFile = (
+  directory: string,
+  blocks: BucketBlocks,
+  encryption?: OptionalEncryption,
+): Promise<void> => writeBlocks(bucketFileOf(directory), encryptBlocks(blocks, fileName, encryption))
 
 async function writeBlocks(path: string, blocks: BucketBlocks): Promise<void> {
   await using file = await open(path, 'wx', 0o600)
@@ -51,11 +54,11 @@ async function writeBlocks(path: string, blocks: BucketBlocks): Promise<void> {
 }
 
 /** `undefined`: the directory has no such file. Reading throws a `CorruptionError` at a block that is cut or changed. */
-export const bucketBlocksIn = (directory: string, encryption?: Keys): BucketBlocks | undefined =>
-  existsSync(bucketFileOf(directory)) ? plainBlocks(bucketFileOf(directory), encryption) : undefined
+export const bucketBlocksIn = (directory: string, encryption?: OptionalEncryption): BucketBlocks | undefined =>
+  existsSync(bucketFileOf(directory)) ? decryptedBlocks(bucketFileOf(directory), encryption) : undefined
 
-const plainBlocks = (path: string, encryption: Keys): BucketBlocks =>
-  decryptBlocks(readBlocks(path), name, encryption, path)
+const decryptedBlocks = (path: string, encryption: OptionalEncryption): BucketBlocks =>
+  decryptBlocks(readBlocks(path), fileName, encryption, path)
 
 async function* readBlocks(path: string): BucketBlocks {
   await using file = await open(path)
@@ -75,7 +78,10 @@ async function* readBlocks(path: string): BucketBlocks {
 }
 
 /** The first damage in the file, if the directory has one. */
-export async function bucketFileErrors(directory: string, encryption?: Keys): Promise<VerifyReport['errors']> {
+export async function bucketFileErrors(
+  directory: string,
+  encryption?: OptionalEncryption,
+): Promise<VerifyReport['errors']> {
   try {
     for await (const _ of bucketBlocksIn(directory, encryption) ?? []);
     return []
@@ -99,9 +105,9 @@ export async function bucketFileKeys(directory: string): Promise<FileKey[]> {
 /** Encrypts it with the first key. After a crash it is the old file or the new one. */
 export async function rewriteBucketFile(file: FileKey, encryption: EncryptionOptions): Promise<FileKey> {
   const temporary = `${file.path}.tmp`
-  const blocks = plainBlocks(file.path, file.keyId === undefined ? undefined : encryption)
+  const blocks = decryptedBlocks(file.path, file.keyId === undefined ? undefined : encryption)
   await rm(temporary, { force: true })
-  await writeBlocks(temporary, encryptBlocks(blocks, name, encryption))
+  await writeBlocks(temporary, encryptBlocks(blocks, fileName, encryption))
   await rename(temporary, file.path)
   await syncDirectory(dirname(file.path))
   return file

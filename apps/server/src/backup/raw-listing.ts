@@ -5,8 +5,8 @@ import { tagIs } from '@caskade/engine/internal'
 import { comparePrefix, type MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { entryAt } from '../keyspace/passed-command-format.js'
 import type { EntryPage } from '../routing/buckets/bucket-listing.js'
-import type { FoundKey } from '../routing/buckets/bucket-pages.js'
-import type { BucketAnswer } from '../routing/buckets/bucket-schema.js'
+import type { ListedKey } from '../routing/buckets/bucket-pages.js'
+import type { BucketResponse } from '../routing/buckets/bucket-schema.js'
 import { describeBucket } from '../routing/buckets/bucket-settings.js'
 import type { ListedRange, Partitions } from '../routing/partitions.js'
 import { rangeUnder } from '../routing/ranges/key-selection.js'
@@ -46,9 +46,15 @@ const noBytes = new Uint8Array()
 export async function partitionsPage(
   partitions: Partitions,
   after: Uint8Array,
-  wanted: ReadonlySet<number>,
+  selected: ReadonlySet<number>,
 ): Promise<DumpPage> {
-  const page = await partitions.list({ after, partitions: wanted, keysOnly: false, limit: 10_000, bytesMax: pageBytes })
+  const page = await partitions.list({
+    after,
+    partitions: selected,
+    keysOnly: false,
+    limit: 10_000,
+    bytesMax: pageBytes,
+  })
   const cursor = new WriteCursor()
   let bytes = 0
   for (cursor.begin(page.records); cursor.next(); ) if (tagIs.copied(cursor.tag)) bytes += bytesOfPut(cursor)
@@ -65,13 +71,13 @@ export async function bucketPage(
   partitions: Partitions,
   after: Uint8Array,
   prefix: Uint8Array,
-  wanted: readonly number[],
+  selected: readonly number[],
 ): Promise<DumpPage> {
   const bucket = bucketWith(partitions, prefix)
   const { found, last } = await partitions.bucketPages.next(bucket, {
     ...rangeUnder(prefix),
     ...bucketPageLimits,
-    partitions: wanted,
+    partitions: selected,
     after: startIn(prefix, after),
   })
   return { records: encodeSiblings(found), last }
@@ -86,7 +92,7 @@ function bucketWith(partitions: Partitions, prefix: Uint8Array): MultiMasterBuck
 const startIn = (prefix: Uint8Array, after: Uint8Array): Uint8Array | undefined =>
   comparePrefix(after, 0, after.length, prefix) === 0 ? after : undefined
 
-function encodeSiblings(found: readonly FoundKey[]): Uint8Array {
+function encodeSiblings(found: readonly ListedKey[]): Uint8Array {
   const records: ReturnType<typeof recordOf>[] = []
   for (const { key, result } of found)
     if (result?.status === 'ok')
@@ -121,7 +127,7 @@ export async function siblingsPage(partitions: Partitions, after: Uint8Array, li
   return { records: encodeSiblings(found), last }
 }
 
-export function bucketSettingsOf({ partitions }: Router): Omit<BucketAnswer, 'state'>[] {
+export function bucketSettingsOf({ partitions }: Router): Omit<BucketResponse, 'state'>[] {
   const buckets = partitions?.buckets?.all.filter(({ state }) => state !== 'creating') ?? []
   return buckets.map(describeBucket).map(({ state: _, ...settings }) => settings)
 }

@@ -2,14 +2,14 @@ import { isOfCollection, isPageKey } from '@caskade/engine'
 import { kindOf } from '@caskade/engine/internal'
 import type { Operation } from '../keyspace/operations.js'
 import { admitCollections } from '../routing/collection-gate.js'
-import type { SessionAsker } from '../routing/route.js'
+import type { Requester } from '../routing/route.js'
 import type { Router } from '../routing/router.js'
-import { orInHalves, WriteSteps } from '../routing/write-steps.js'
+import { WriteSteps, writeOrSplit } from '../routing/write-steps.js'
 
 /** Well below the number of multi-master requests that a node keeps open. */
-const keysAtOnce = 2048
+const keysPerBatch = 2048
 
-const nobody: SessionAsker = { session: undefined, context: undefined, sawSession() {}, sawContext() {} }
+const noRequester: Requester = { session: undefined, context: undefined, setSession() {}, setContext() {} }
 
 export const putOf = (key: Buffer, value: Buffer, tag: number, expiresAt: number): Operation => ({
   type: 'put',
@@ -39,10 +39,10 @@ export async function loadRecords(router: Router, puts: readonly Operation[]): P
       operations.push({ ...put, siblings })
     }
   }
-  const write = (some: readonly Operation[]) => router.writeParts(some, {}, nobody, 'restore')
+  const write = (batch: readonly Operation[]) => router.writePerPartition(batch, {}, noRequester, 'restore')
   // A restore creates its indexes last, but the database may have some already.
   const isIndexed = (router.env.catalog?.indexes?.length ?? 0) > 0
-  if (isIndexed) return new WriteSteps(router.runtime, keysAtOnce).run(operations, write)
-  for (let at = 0; at < operations.length; at += keysAtOnce)
-    await orInHalves(operations.slice(at, at + keysAtOnce), write)
+  if (isIndexed) return new WriteSteps(router.runtime, keysPerBatch).run(operations, write)
+  for (let at = 0; at < operations.length; at += keysPerBatch)
+    await writeOrSplit(operations.slice(at, at + keysPerBatch), write)
 }

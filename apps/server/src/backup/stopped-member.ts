@@ -1,6 +1,6 @@
 import { presentMembers, readStoredMember } from '@caskade/cluster'
 import type { EncryptionOptions } from '@caskade/engine'
-import { partitionsOwned } from './own-copy.js'
+import { countPartitionsHeld } from './local-replica-backup.js'
 
 /** What a copy of the records of a stopped member lacks, as parts of a sentence. */
 export interface MemberGaps {
@@ -15,8 +15,9 @@ export async function examineMember(directory: string, encryption?: EncryptionOp
   if (stored === undefined) return { missingKeys: ['it cannot tell which partitions it has'], caveats: [] }
   const { topology, member } = stored
   const [missingKeys, caveats]: [string[], string[]] = [[], []]
-  const owned = partitionsOwned(topology, member)
-  if (owned < topology.partitions) missingKeys.push(`it has only ${owned} of the ${topology.partitions} partitions`)
+  const heldCount = countPartitionsHeld(topology, member)
+  if (heldCount < topology.partitions)
+    missingKeys.push(`it has only ${heldCount} of the ${topology.partitions} partitions`)
   for (const { prefix, multiMaster } of topology.prefixes ?? [])
     if (multiMaster === '') caveats.push(`the settings of the bucket ${prefix} are left out`)
     else missingKeys.push(`the multi-master bucket ${prefix} is left out`)

@@ -7,8 +7,8 @@ export type TargetReport = Pick<BackupState, 'restorableAt' | 'provenAt'> & Part
 const problemsMax = 10
 const reasonLengthMax = 1000
 
-const reasonOf = (given: unknown): string => String(given).slice(0, reasonLengthMax)
-const isTime = (given: unknown): boolean => typeof given === 'number' && !Number.isNaN(new Date(given).getTime())
+const reasonOf = (value: unknown): string => String(value).slice(0, reasonLengthMax)
+const isTime = (value: unknown): boolean => typeof value === 'number' && !Number.isNaN(new Date(value).getTime())
 
 /** What `caskade backup run` has reported to any node. It reports every few seconds, so a node keeps it only in memory. */
 export class TargetState {
@@ -17,7 +17,7 @@ export class TargetState {
 
   constructor(partitions?: Partitions) {
     this.#partitions = partitions
-    partitions?.topics.set('backup-target', (report: TargetReport) => this.#adopt(report))
+    partitions?.requestHandlers.set('backup-target', (report: TargetReport) => this.#adopt(report))
   }
 
   /** Throws a `RangeError` if a client has sent something else. */
@@ -30,7 +30,7 @@ export class TargetState {
       failures >= 0
     if (!isValid) throw new RangeError('this is not the report of a backup')
     this.#adopt(report)
-    await this.#partitions?.askOthers({ about: 'backup-target', ...this.reported })
+    await this.#partitions?.callOthers({ about: 'backup-target', ...this.reported })
   }
 
   #adopt({ restorableAt, provenAt, multiMasterAt, problems = [], failures = 0, lastFailure }: TargetReport): true {

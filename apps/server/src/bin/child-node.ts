@@ -30,9 +30,9 @@ async function disconnected(): Promise<void> {
 
 const parent: Parent = {
   stopped: disconnected(),
-  ready(facts) {
+  ready(info) {
     isReady = true
-    send({ ready: facts })
+    send({ ready: info })
   },
   removed: () => send({ isRemoved: true }),
   ...(isDemo && { killDemoNode: (node) => send({ kill: node }) }),

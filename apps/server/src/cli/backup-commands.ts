@@ -12,7 +12,7 @@ import {
   storeExists,
   storeKind,
 } from '@caskade/engine'
-import { unfinishedMark, writeBackup } from '../backup/backup-directory.js'
+import { unfinishedMarker, writeBackup } from '../backup/backup-directory.js'
 import { type Backup, type BackupRequest, Backups } from '../backup/backups.js'
 import { bucketBlocksIn, bucketFileErrors } from '../backup/bucket-file.js'
 import { encryptionFrom } from '../config/encryption-config.js'
@@ -128,7 +128,7 @@ export const restore: Command = async (context) => {
   // The store checks it again. This is for those who would wait for the verification first.
   const present: string[] = await readdir(to).catch(() => [])
   const content = firstContentOf(present)
-  if (content !== undefined && !present.includes(unfinishedMark))
+  if (content !== undefined && !present.includes(unfinishedMarker))
     throw new CliError(
       exitCode.failed,
       `${to} is not empty: it contains ${content}. Name another directory with --data-dir, or move this one away`,

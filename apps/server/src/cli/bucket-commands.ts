@@ -1,5 +1,5 @@
 import { percentEncode } from '../keyspace/percent-bytes.js'
-import type { BucketAnswer } from '../routing/buckets/bucket-schema.js'
+import type { BucketResponse } from '../routing/buckets/bucket-schema.js'
 import type { Command, CommandContext } from './command-context.js'
 import { exitCode } from './exit-code.js'
 import { type Ask, NodeClient } from './node-client.js'
@@ -19,7 +19,7 @@ async function askAndPrint<Answer>({ config, out }: CommandContext, ask: Ask, fo
   }
 }
 
-function bucketTable(buckets: readonly BucketAnswer[]): string {
+function bucketTable(buckets: readonly BucketResponse[]): string {
   const columns = ['PREFIX', 'KIND', 'N', 'R', 'W', 'RULE', 'EXPIRY'].map((title) => ({ title }))
   const table = new Table(columns, Number.POSITIVE_INFINITY)
   const rows = buckets.map(({ prefix, kind, state, n, r, w, rule = '-', siblingsMax, ttlSeconds }) => [
@@ -34,7 +34,7 @@ function bucketTable(buckets: readonly BucketAnswer[]): string {
 }
 
 export const list: Command = (context) =>
-  askAndPrint(context, { path: '/api/v1/buckets' }, ({ buckets }: { buckets: BucketAnswer[] }) =>
+  askAndPrint(context, { path: '/api/v1/buckets' }, ({ buckets }: { buckets: BucketResponse[] }) =>
     bucketTable([...buckets, { prefix: '(default)', kind: 'strong', state: 'active' }]),
   )
 
@@ -50,7 +50,7 @@ export const put: Command = (context) => {
     ttlSeconds: config.optionalNumber('ttl-seconds'),
   })
   const headers = { 'content-type': 'application/json' }
-  return askAndPrint(context, { method: 'PUT', path: pathOf(context), headers, body }, (bucket: BucketAnswer) =>
+  return askAndPrint(context, { method: 'PUT', path: pathOf(context), headers, body }, (bucket: BucketResponse) =>
     bucketTable([bucket]),
   )
 }

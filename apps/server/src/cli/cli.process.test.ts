@@ -6,12 +6,12 @@ import { describe, expect, test } from 'vitest'
 import { caskade, nodeWithCommands, startCaskade, startServer } from '../testing/caskade-process.js'
 import { pollMetric, untilClosing } from '../testing/port-waits.js'
 import { redisClient } from '../testing/redis-client.js'
-import { places, temporaryDirectory } from '../testing/test-node.js'
+import { deployments, temporaryDirectory } from '../testing/test-node.js'
 import { version } from '../version.js'
 import { commandDefinitions } from './commands.js'
 import { withCommand } from './main.js'
 
-describe.each(places)('records $where', ({ testNode }) => {
+describe.each(deployments)('records $where', ({ testNode }) => {
   test('are written, read, listed and deleted, as text and as JSON', async () => {
     const server = await nodeWithCommands(testNode)
     const stored = await server.caskade('put', 'greeting', 'hello')
@@ -121,7 +121,7 @@ describe.each(places)('records $where', ({ testNode }) => {
   })
 })
 
-describe.each(places)('files $where', ({ testNode }) => {
+describe.each(deployments)('files $where', ({ testNode }) => {
   test('an export has all Redis databases, and an import restores them', async () => {
     const directory = await temporaryDirectory()
     const server = await nodeWithCommands(testNode)

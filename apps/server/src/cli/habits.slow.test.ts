@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { caskade, nodeWithCommands } from '../testing/caskade-process.js'
-import { places, testNode } from '../testing/test-node.js'
+import { deployments, testNode } from '../testing/test-node.js'
 import { version } from '../version.js'
 import { withCommand } from './main.js'
 
@@ -68,7 +68,7 @@ describe('--url', () => {
 })
 
 describe('del --prefix', () => {
-  test.each(places)('deletes all keys with the prefix and no others, $where', async ({ testNode }) => {
+  test.each(deployments)('deletes all keys with the prefix and no others, $where', async ({ testNode }) => {
     const server = await nodeWithCommands(testNode)
     const keys = [...Array.from({ length: 1100 }, (_, i) => `user:${i}`), 'user', 'user;']
     const long = Array.from({ length: 20 }, (_, i) => `user:${'x'.repeat(60_000)}${i}`)

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { IndexStatus } from '@caskade/engine'
-import { asJson } from '../keyspace/json-word.js'
+import { asJson } from '../keyspace/json-argument.js'
 import { countOf, countText } from '../number-text.js'
 import type { Command, CommandContext } from './command-context.js'
 import { CliError, type ExitCode, exitCode } from './exit-code.js'

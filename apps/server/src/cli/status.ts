@@ -3,8 +3,8 @@ import type { ClusterReport, TaskReport } from '../admin/cluster-schema.js'
 import { layoutSentences } from '../admin/redundancy-summary.js'
 import type { TargetReport } from '../backup/target-state.js'
 import { bytesText, countOf, countText, evictionText, historyText } from '../number-text.js'
-import type { EvictionFigures } from '../routing/node-eviction.js'
-import type { HistoryFigures } from '../routing/node-history.js'
+import type { EvictionStats } from '../routing/node-eviction.js'
+import type { NodeHistoryStats } from '../routing/node-history.js'
 import { type Command, type Output, write } from './command-context.js'
 import { ConnectionError, exitCode } from './exit-code.js'
 import { multiMasterAgeText } from './multi-master-age.js'
@@ -28,8 +28,8 @@ interface Status {
   residentMemoryBytes: number
   /** Earlier releases have none. */
   backup?: TargetReport
-  history?: HistoryFigures
-  eviction?: EvictionFigures
+  history?: NodeHistoryStats
+  eviction?: EvictionStats
   tasks?: TaskReport[]
   clockMs: number
   store: {

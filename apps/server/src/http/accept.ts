@@ -15,17 +15,17 @@ export function preferredType<T extends string>(accept: string | undefined, offe
   return best
 }
 
-const rememberedMax = 64
+const cachedMax = 64
 
 /** `preferredType` with a cache. A client sends the same header with every request, and parsing it takes longer than a read. */
 export function typeChooser<const T extends string>(offered: readonly [T, ...T[]]): (accept: string | undefined) => T {
-  const chosen = new Map<string | undefined, T>()
+  const cache = new Map<string | undefined, T>()
   return (accept) => {
-    let type = chosen.get(accept)
+    let type = cache.get(accept)
     if (type !== undefined) return type
     type = preferredType(accept, offered)
-    if (chosen.size === rememberedMax) chosen.clear()
-    chosen.set(accept, type)
+    if (cache.size === cachedMax) cache.clear()
+    cache.set(accept, type)
     return type
   }
 }

@@ -3,7 +3,7 @@ import { startNode } from '../node.js'
 import { redisClient } from '../testing/redis-client.js'
 import { temporaryDirectory, testNode } from '../testing/test-node.js'
 import { withOwnSecret } from '../testing/user-clients.js'
-import { AcceptedHeaders } from './accepted-headers.js'
+import { AuthHeaderCache } from './auth-header-cache.js'
 
 test.each(['correct horse', ' a\tb ', 'voilà: "x"', 'пароль 🔑'])(
   'the password %j works in every way',
@@ -50,7 +50,7 @@ test('a header that was accepted before is checked again after each change of us
 })
 
 test('only the latest accepted headers are found, and only by all their characters', () => {
-  const accepted = new AcceptedHeaders<number>()
+  const accepted = new AuthHeaderCache<number>()
   const headers = Array.from({ length: 20 }, (_, i) => `Bearer ${'x'.repeat(20 - i)}`)
   for (const [i, header] of headers.entries()) accepted.add(header, i)
   expect(headers.map((header) => accepted.find(header))).toEqual(headers.map((_, i) => (i < 12 ? undefined : i)))

@@ -5,23 +5,25 @@ import type { RequestHead } from './request-head.js'
 const digest = (text: string) => createHash('sha256').update(text).digest()
 
 /** The time of a comparison does not depend on the password. */
-const isSame = (text: string, wanted: Buffer): boolean => timingSafeEqual(digest(text), wanted)
+const matchesDigest = (text: string, expected: Buffer): boolean => timingSafeEqual(digest(text), expected)
 
 /** Checks an `Authorization` header: `Bearer <password>`, or `Basic` with any user name. */
 export function passwordChecker(password: string): (header: string | undefined) => boolean {
-  const whole = digest(password)
+  const exact = digest(password)
   // A header loses the blanks at its ends.
   const trimmed = digest(password.replace(/^[ \t]+|[ \t]+$/g, ''))
   return (header) => {
-    const [, scheme, given] = /^(bearer|basic)[ \t]+([^ \t](?:.*[^ \t])?)[ \t]*$/is.exec(header ?? '') ?? []
-    if (given === undefined) return false
+    const [, scheme, credential] = /^(bearer|basic)[ \t]+([^ \t](?:.*[^ \t])?)[ \t]*$/is.exec(header ?? '') ?? []
+    if (credential === undefined) return false
     // Node decodes headers as latin1. That is what `fetch` and Python send, while curl and haproxy send UTF-8.
     if (scheme!.toLowerCase() === 'bearer')
-      return isSame(given, trimmed) || isSame(Buffer.from(given, 'latin1').toString(), trimmed)
-    const pair = Buffer.from(given, 'base64')
+      return matchesDigest(credential, trimmed) || matchesDigest(Buffer.from(credential, 'latin1').toString(), trimmed)
+    const pair = Buffer.from(credential, 'base64')
     const colon = pair.indexOf(':')
     if (colon === -1) return false
-    return isSame(pair.toString('utf8', colon + 1), whole) || isSame(pair.toString('latin1', colon + 1), whole)
+    return (
+      matchesDigest(pair.toString('utf8', colon + 1), exact) || matchesDigest(pair.toString('latin1', colon + 1), exact)
+    )
   }
 }
 
@@ -30,10 +32,10 @@ export function basicLogin(header: string | undefined): { name: string; password
   const pair = Buffer.from(/^basic[ \t]+(.*)/is.exec(header ?? '')?.[1] ?? '', 'base64')
   const colon = pair.indexOf(':')
   if (colon === -1) return undefined
-  const given = pair.subarray(colon + 1)
+  const passwordBytes = pair.subarray(colon + 1)
   return {
     name: pair.toString('latin1', 0, colon),
-    password: isUtf8(given) ? given : Buffer.from(given.toString('latin1')),
+    password: isUtf8(passwordBytes) ? passwordBytes : Buffer.from(passwordBytes.toString('latin1')),
   }
 }
 
@@ -63,7 +65,7 @@ export function isFromOtherSite({ headers }: RequestHead): boolean {
 }
 
 /** Whether a request needs no password. A probe that comes with one is checked, and then gets more details. */
-export function isOpen(config: object, isLocal: boolean, authorization: string | undefined): boolean {
+export function isPublic(config: object, isLocal: boolean, authorization: string | undefined): boolean {
   const { openOnLoopback, isProbe } = config as { openOnLoopback?: boolean; isProbe?: boolean }
   return (openOnLoopback === true && isLocal) || (isProbe === true && authorization === undefined)
 }

@@ -1,21 +1,21 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
-import { answerBytesMax } from '../routing/answer-limits.js'
 import { transactionKeysMax } from '../routing/partitions.js'
-import { readBatch, runTransaction, writeBatch } from './batch-answers.js'
+import { responseBytesMax } from '../routing/response-limits.js'
+import { readBatch, runTransaction, writeBatch } from './batch-handlers.js'
 import type { KvContext } from './kv-context.js'
 import {
-  answers,
-  BatchAnswer,
   BatchBody,
   BatchReadQuery,
-  BatchWrittenAnswer,
+  BatchReadResponse,
+  BatchWriteResponse,
   batchKeysMax,
   batchOperationsMax,
   NoQuery,
   Operation as OperationSchema,
+  responseSchemas,
   SessionHeader,
-  TransactionAnswer,
   TransactionBody,
+  TransactionResponse,
   WriteBody,
   WriteHeaders,
   WriteQuery,
@@ -29,11 +29,11 @@ export function batchRoutes(context: KvContext): FastifyPluginAsyncTypebox {
       {
         schema: {
           summary: 'Read many records',
-          description: `Up to ${batchKeysMax} keys, and ${answerBytesMax} bytes of values. In a cluster, up to ${transactionKeysMax} keys are read in a transaction, unless atomic is false.`,
+          description: `Up to ${batchKeysMax} keys, and ${responseBytesMax} bytes of values. In a cluster, up to ${transactionKeysMax} keys are read in a transaction, unless atomic is false.`,
           headers: SessionHeader,
           querystring: BatchReadQuery,
           body: { content: { 'application/json': { schema: BatchBody } } },
-          response: answers(BatchAnswer, [400, 413, 415, 503]),
+          response: responseSchemas(BatchReadResponse, [400, 413, 415, 503]),
         },
       },
       (request, reply) => readBatch(context, request.query, request.body as Buffer | undefined, reply),
@@ -54,7 +54,7 @@ export function batchRoutes(context: KvContext): FastifyPluginAsyncTypebox {
           body: {
             content: { 'application/json': { schema: WriteBody }, 'application/x-ndjson': { schema: OperationSchema } },
           },
-          response: answers(BatchWrittenAnswer, [400, 408, 409, 412, 413, 415, 503, 507]),
+          response: responseSchemas(BatchWriteResponse, [400, 408, 409, 412, 413, 415, 503, 507]),
         },
       },
       (request, reply) => writeBatch(context, request.query, request.body as Buffer | undefined, reply),
@@ -71,7 +71,7 @@ export function batchRoutes(context: KvContext): FastifyPluginAsyncTypebox {
           headers: WriteHeaders,
           querystring: NoQuery,
           body: { content: { 'application/json': { schema: TransactionBody } } },
-          response: answers(TransactionAnswer, [400, 408, 409, 412, 413, 415, 503, 507]),
+          response: responseSchemas(TransactionResponse, [400, 408, 409, 412, 413, 415, 503, 507]),
         },
       },
       (request, reply) => runTransaction(context, request.query, request.body as Buffer | undefined, reply),

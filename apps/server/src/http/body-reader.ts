@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import { pushChunk } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'
-import type { ByteBudget, Holding } from './byte-budget.js'
+import type { ByteBudget, Reservation } from './byte-budget.js'
 import { checkCharset } from './request-headers.js'
 import { jsonBytesMaxOf } from './write-decoder.js'
 
@@ -73,10 +73,10 @@ function readBody(
       request.pause()
       reject(error)
     }
-    const holding: Holding = {
+    const reservation: Reservation = {
       bytes: 0,
-      since: 0,
-      cut: () =>
+      sinceMs: 0,
+      abort: () =>
         stop(
           new RequestError(
             'CASKADE_OVERLOADED',
@@ -90,10 +90,10 @@ function readBody(
       length += chunk.length
       if (length > bytesMax) return tooLarge(length)
       pushChunk(chunks, chunk)
-      budget.take(holding, chunk.length)
+      budget.reserve(reservation, chunk.length)
     }
     const onEnd = () => {
-      holding.cut = undefined
+      reservation.abort = undefined
       resolve(chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks, length))
       chunks.length = 0
     }
@@ -108,7 +108,7 @@ function readBody(
     request.on('close', onClose)
     request.on('error', stop)
     response.on('close', () => {
-      budget.give(holding)
+      budget.release(reservation)
       onClose()
     })
   })

@@ -1,22 +1,22 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
-import { revealKey } from '../keyspace/percent-bytes.js'
+import { decodePathKey } from '../keyspace/percent-bytes.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { noSuchBucket } from '../routing/buckets/bucket-changes.js'
-import { BucketAnswer, BucketSettings } from '../routing/buckets/bucket-schema.js'
+import { BucketResponse, BucketSettings } from '../routing/buckets/bucket-schema.js'
 import { checkPrefix, describeBucket } from '../routing/buckets/bucket-settings.js'
 import type { Partitions } from '../routing/partitions.js'
 import { Type } from '../schema-type.js'
 import { jsonBody, readJsonBody } from './json-body.js'
 import { jsonType } from './kv-context.js'
-import { answers, NoQuery } from './kv-schema.js'
+import { NoQuery, responseSchemas } from './kv-schema.js'
 
 const path = '/api/v1/buckets/:prefix'
-const ofOne = {
+const itemSchema = {
   params: Type.Object({ prefix: Type.String({ description: 'What the keys begin with, percent-encoded.' }) }),
   querystring: NoQuery,
 }
 
-const prefixOf = (segment: string): string => checkPrefix(revealKey(segment))
+const prefixOf = (segment: string): string => checkPrefix(decodePathKey(segment))
 
 /** `/api/v1/buckets`. `partitions` is absent if the node can have no others. */
 export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginAsyncTypebox {
@@ -36,7 +36,7 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
           summary: 'List the buckets',
           description: 'All other keys are in the default bucket, which is strong.',
           querystring: NoQuery,
-          response: answers(Type.Object({ buckets: Type.Array(BucketAnswer) }), []),
+          response: responseSchemas(Type.Object({ buckets: Type.Array(BucketResponse) }), []),
         },
       },
       async (_request, reply) =>
@@ -45,7 +45,13 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
 
     app.get(
       path,
-      { schema: { ...ofOne, summary: 'The settings of a bucket', response: answers(BucketAnswer, [400, 404]) } },
+      {
+        schema: {
+          ...itemSchema,
+          summary: 'The settings of a bucket',
+          response: responseSchemas(BucketResponse, [400, 404]),
+        },
+      },
       async (request, reply) => {
         const prefix = prefixOf(request.params.prefix)
         const bucket = partitions?.buckets?.named(prefix)
@@ -58,13 +64,13 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
       path,
       {
         schema: {
-          ...ofOne,
+          ...itemSchema,
           summary: 'Create a bucket, or change its settings',
           description:
             'A new bucket needs "kind", and a multi-master one a prefix without keys. Later, n, r, w and ttlSeconds can ' +
             'change; what the body does not name stays. Strong buckets have only ttlSeconds.',
           body: jsonBody(BucketSettings),
-          response: answers(BucketAnswer, [400, 409, 415, 503]),
+          response: responseSchemas(BucketResponse, [400, 409, 415, 503]),
         },
       },
       async (request, reply) => {
@@ -78,10 +84,10 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
       path,
       {
         schema: {
-          ...ofOne,
+          ...itemSchema,
           summary: 'Delete a bucket',
           description: 'The keys of a strong bucket stay. A multi-master bucket must be empty, and all nodes alive.',
-          response: answers(Type.Object({ success: Type.Literal(true) }), [400, 404, 409, 503]),
+          response: responseSchemas(Type.Object({ success: Type.Literal(true) }), [400, 404, 409, 503]),
         },
       },
       async (request, reply) => {

@@ -1,10 +1,10 @@
 /** Bytes that the node keeps in memory for one client. */
-export interface Holding {
+export interface Reservation {
   bytes: number
   /** When `bytes` last became more than 0, in milliseconds of the budget's clock. */
-  since: number
+  sinceMs: number
   /** Frees the bytes by ending the request or the connection. `undefined`: the request must not be ended any more. */
-  cut: (() => void) | undefined
+  abort: (() => void) | undefined
 }
 
 /**
@@ -14,10 +14,10 @@ export interface Holding {
 export class ByteBudget {
   readonly #limit: number
   readonly #now: () => number
-  readonly #holdings = new Set<Holding>()
+  readonly #reservations = new Set<Reservation>()
   #used = 0
   /** Clients cut so far. */
-  cuts = 0
+  abortedCount = 0
 
   /** `now` is in milliseconds and never goes back. */
   constructor(limit: number, now: () => number = () => performance.now()) {
@@ -33,38 +33,38 @@ export class ByteBudget {
     return this.#used >= this.#limit
   }
 
-  take(holding: Holding, bytes: number): void {
-    if (holding.bytes === 0) {
-      holding.since = this.#now()
-      this.#holdings.add(holding)
+  reserve(reservation: Reservation, bytes: number): void {
+    if (reservation.bytes === 0) {
+      reservation.sinceMs = this.#now()
+      this.#reservations.add(reservation)
     }
-    holding.bytes += bytes
+    reservation.bytes += bytes
     this.#used += bytes
-    while (this.#used > this.#limit && this.#cutOne());
+    while (this.#used > this.#limit && this.#abortOne());
   }
 
   /** Does nothing for a client that was cut, as its bytes no longer count. */
-  give(holding: Holding, bytes: number = holding.bytes): void {
-    if (!this.#holdings.has(holding)) return
-    holding.bytes -= bytes
+  release(reservation: Reservation, bytes: number = reservation.bytes): void {
+    if (!this.#reservations.has(reservation)) return
+    reservation.bytes -= bytes
     this.#used -= bytes
-    if (holding.bytes === 0) this.#holdings.delete(holding)
+    if (reservation.bytes === 0) this.#reservations.delete(reservation)
   }
 
-  #cutOne(): boolean {
+  #abortOne(): boolean {
     const now = this.#now()
-    let worst: Holding | undefined
+    let worst: Reservation | undefined
     let worstProduct = -1
-    for (const holding of this.#holdings) {
-      const product = holding.bytes * (now - holding.since)
-      if (holding.cut === undefined || product <= worstProduct) continue
-      worst = holding
+    for (const reservation of this.#reservations) {
+      const product = reservation.bytes * (now - reservation.sinceMs)
+      if (reservation.abort === undefined || product <= worstProduct) continue
+      worst = reservation
       worstProduct = product
     }
-    if (worst?.cut === undefined) return false
-    this.give(worst)
-    this.cuts++
-    worst.cut()
+    if (worst?.abort === undefined) return false
+    this.release(worst)
+    this.abortedCount++
+    worst.abort()
     return true
   }
 }

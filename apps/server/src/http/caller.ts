@@ -8,7 +8,7 @@ import type { Users } from '../redis/users/users.js'
 import type { RequestHead } from './request-head.js'
 
 /** An operation needs the rights of this Redis command for its key. */
-const operationRights = {
+const operationPermissions = {
   get: ['get', keyPermission.read],
   check: ['exists', keyPermission.any],
   put: ['set', keyPermission.write],
@@ -22,8 +22,8 @@ export function originOf({ socket }: RequestHead): Origin {
 }
 
 /** A key as the store has it. One that begins with a zero byte may be of another database, which no pattern names. */
-export const storedKeyUse = (name: Uint8Array, right: number): AclCheck =>
-  name[0] === 0 ? allKeys(right) : { kind: 'key', name, permission: right }
+export const storedKeyCheck = (name: Uint8Array, permission: number): AclCheck =>
+  name[0] === 0 ? allKeys(permission) : { kind: 'key', name, permission }
 
 /** The user of one request. Rights are named by Redis commands. */
 export class Caller {
@@ -42,15 +42,15 @@ export class Caller {
     return this.user.isRestricted || !this.user.stored.isOn
   }
 
-  may(command: string, uses: readonly AclCheck[] = noAclChecks): boolean {
-    return this.user.stored.isOn && this.user.denial(this.#users.commands.named(command)!, uses) === undefined
+  may(command: string, aclChecks: readonly AclCheck[] = noAclChecks): boolean {
+    return this.user.stored.isOn && this.user.denial(this.#users.commands.named(command)!, aclChecks) === undefined
   }
 
   /** @throws RequestError */
-  check(command: string, uses: readonly AclCheck[] = noAclChecks): void {
+  check(command: string, aclChecks: readonly AclCheck[] = noAclChecks): void {
     const { user } = this
     if (!user.stored.isOn) throw new RequestError('CASKADE_FORBIDDEN', `the user ${user.name} is switched off`)
-    const denial = user.denial(this.#users.commands.named(command)!, uses)
+    const denial = user.denial(this.#users.commands.named(command)!, aclChecks)
     if (denial === undefined) return
     this.#users.log.refused(user.name, denial, originOf(this.#request))
     const message = `the user ${user.name} ${describeDenial(denial)}`
@@ -59,17 +59,17 @@ export class Caller {
 
   checkOperations(operations: readonly RecordOperation[]): void {
     for (const { type, key } of operations) {
-      const [command, right] = operationRights[type]
-      this.check(command, [storedKeyUse(key, right)])
+      const [command, permission] = operationPermissions[type]
+      this.check(command, [storedKeyCheck(key, permission)])
     }
   }
 
   /** Throws unless the user may read the key with at least one of these commands. */
   checkRead(commands: readonly string[], key: Uint8Array): void {
-    const uses = [storedKeyUse(key, keyPermission.read)]
-    if (commands.some((command) => this.may(command, uses))) return
+    const aclChecks = [storedKeyCheck(key, keyPermission.read)]
+    if (commands.some((command) => this.may(command, aclChecks))) return
     // With a command that the user has, the refusal names the key.
-    this.check(commands.find((command) => this.may(command)) ?? commands[0]!, uses)
+    this.check(commands.find((command) => this.may(command)) ?? commands[0]!, aclChecks)
   }
 
   audit(action: string): void {
@@ -77,13 +77,13 @@ export class Caller {
   }
 
   /** Cuts an answer that does not end by itself, when the user loses this right. */
-  cutWithout(command: string, uses: readonly AclCheck[], response: ServerResponse): void {
+  abortIfRevoked(command: string, aclChecks: readonly AclCheck[], response: ServerResponse): void {
     const { listeners } = this.#users
-    const look = () => {
-      if (!this.may(command, uses)) response.destroy()
+    const recheck = () => {
+      if (!this.may(command, aclChecks)) response.destroy()
     }
     if (response.closed) return
-    listeners.add(look)
-    response.once('close', () => listeners.delete(look))
+    listeners.add(recheck)
+    response.once('close', () => listeners.delete(recheck))
   }
 }

@@ -4,7 +4,7 @@ import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
 import { jsonBody, readJsonBody } from './json-body.js'
 import { jsonType } from './kv-context.js'
-import { answers, NoQuery } from './kv-schema.js'
+import { NoQuery, responseSchemas } from './kv-schema.js'
 
 const CheckpointBody = Type.Object(
   {
@@ -21,7 +21,7 @@ const CheckpointBody = Type.Object(
   { additionalProperties: false },
 )
 
-const CheckpointAnswer = Type.Object({
+const CheckpointResponse = Type.Object({
   name: Type.String(),
   path: Type.String({ description: 'On the machine of the node.' }),
   removed: Type.Array(Type.String(), { description: 'Names of old backups that were removed.' }),
@@ -46,20 +46,20 @@ export function checkpointRoute(backups: Backups): FastifyPluginAsyncTypebox {
             'of it is left.',
           querystring: NoQuery,
           body: jsonBody(CheckpointBody),
-          response: answers(CheckpointAnswer, [400, 409, 415, 503, 507]),
+          response: responseSchemas(CheckpointResponse, [400, 409, 415, 503, 507]),
         },
       },
       async (request, reply) => {
-        const wanted = readJsonBody(request, CheckpointBody)
-        const gone = new AbortController()
+        const options = readJsonBody(request, CheckpointBody)
+        const disconnected = new AbortController()
         reply.raw.once('close', () =>
-          gone.abort(
+          disconnected.abort(
             new RequestError('CASKADE_BAD_REQUEST', 'the client closed the connection before the backup was complete'),
           ),
         )
         // Where files must be copied, nothing is sent for longer than other requests may take.
         request.socket.setTimeout(0)
-        const backup = await backups.make({ ...wanted, signal: gone.signal })
+        const backup = await backups.make({ ...options, signal: disconnected.signal })
         return reply.type(jsonType).send(JSON.stringify(backup))
       },
     )

@@ -2,11 +2,11 @@ import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { keyProblem } from '../keyspace/keys.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
-import type { OnFailure } from './answer-rules.js'
-import { errorAnswer } from './http-error.js'
+import { errorResponse } from './http-error.js'
 import type { HttpPort } from './http-port.js'
 import { type KvContext, ndjsonType } from './kv-context.js'
-import { answers, DeleteQuery } from './kv-schema.js'
+import { DeleteQuery, responseSchemas } from './kv-schema.js'
+import type { OnFailure } from './response-rules.js'
 
 const route = '/api/v1/kv/batch/clear'
 const progressEveryMs = 500
@@ -41,7 +41,7 @@ export function clearRoute(
             'The answer has a line of progress twice a second. Its last line has "isDone": true, or an error. ' +
             'If the client closes the connection, the work stops.',
           querystring: ClearQuery,
-          response: answers(ClearLine, [400, 503]),
+          response: responseSchemas(ClearLine, [400, 503]),
         },
       },
       async (request, reply) => {
@@ -71,7 +71,7 @@ export function clearRoute(
           write({ isDone: true })
         } catch (error) {
           if (!response.headersSent && deleted === 0) throw error
-          const { status, code, message } = errorAnswer(error)
+          const { status, code, message } = errorResponse(error)
           if (status === 500) onFailure(error, code, { method: 'POST', route })
           write({ error: { code, message } })
         } finally {

@@ -1,9 +1,9 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { ClusterAnswer, ExplainAnswer, SlotsAnswer } from '../admin/cluster-schema.js'
 import type { ClusterView } from '../admin/cluster-view.js'
-import { revealKey } from '../keyspace/percent-bytes.js'
+import { decodePathKey } from '../keyspace/percent-bytes.js'
 import { jsonType } from './kv-context.js'
-import { answers, KeyParams, NoQuery } from './kv-schema.js'
+import { KeyParams, NoQuery, responseSchemas } from './kv-schema.js'
 import { checkKey } from './write-decoder.js'
 
 /** `/api/v1/cluster` and `/api/v1/explain/{key}`. */
@@ -15,7 +15,7 @@ export function clusterRoutes(cluster: ClusterView): FastifyPluginAsyncTypebox {
         schema: {
           summary: 'The nodes, and how safe the data is',
           description: 'As this node sees it. It asks the others only for what they alone know.',
-          response: answers(ClusterAnswer, []),
+          response: responseSchemas(ClusterAnswer, []),
         },
       },
       async ({ socket }, reply) => reply.type(jsonType).send(JSON.stringify(await cluster.report(socket.localAddress))),
@@ -27,7 +27,7 @@ export function clusterRoutes(cluster: ClusterView): FastifyPluginAsyncTypebox {
         schema: {
           summary: 'Which node leads which keys',
           description: 'A request is faster at the leader of its key. Any other node passes it on.',
-          response: answers(SlotsAnswer, []),
+          response: responseSchemas(SlotsAnswer, []),
         },
       },
       async ({ socket }, reply) => reply.type(jsonType).send(JSON.stringify(cluster.slots(socket.localAddress))),
@@ -40,11 +40,11 @@ export function clusterRoutes(cluster: ClusterView): FastifyPluginAsyncTypebox {
           summary: 'Which nodes have a record, and why a read answers as it does',
           params: KeyParams,
           querystring: NoQuery,
-          response: answers(ExplainAnswer, [400]),
+          response: responseSchemas(ExplainAnswer, [400]),
         },
       },
       async (request, reply) => {
-        const key = revealKey(request.params.key)
+        const key = decodePathKey(request.params.key)
         checkKey(key)
         return reply.type(jsonType).send(JSON.stringify(await cluster.explain(key)))
       },

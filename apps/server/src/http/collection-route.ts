@@ -6,7 +6,7 @@ import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
 import { bodyOf, jsonBody } from './json-body.js'
 import { jsonType, type KvContext } from './kv-context.js'
-import { answers, Key } from './kv-schema.js'
+import { Key, responseSchemas } from './kv-schema.js'
 import { readKey, unknownMember } from './write-decoder.js'
 
 const limitDefault = 50
@@ -90,7 +90,7 @@ export function collectionRoute({ router }: KvContext): FastifyPluginAsyncTypebo
             '"limit". Each page is a consistent read, and writes between two pages are visible.',
           querystring: Query,
           body: jsonBody(Type.Object({ key: Key }, { additionalProperties: false })),
-          response: answers(Page, [400, 403, 404, 409, 415, 503]),
+          response: responseSchemas(Page, [400, 403, 404, 409, 415, 503]),
         },
       },
       async ({ body, headers, query, caller }, reply) => {

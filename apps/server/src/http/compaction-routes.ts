@@ -2,7 +2,7 @@ import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { CompactionAnswer } from '../admin/compaction/compaction-schema.js'
 import type { ManualCompaction } from '../admin/compaction/manual-compaction.js'
 import { Type } from '../schema-type.js'
-import { answers } from './kv-schema.js'
+import { responseSchemas } from './kv-schema.js'
 
 const path = '/api/v1/cluster/compaction'
 
@@ -21,7 +21,7 @@ export function compactionRoutes(compaction: Pick<ManualCompaction, 'ask'>): Fas
           summary: 'Rewrite the files of one node without overwritten, deleted and expired records',
           description: 'It answers at once, and the compaction goes on. If one is running, it reports that one.',
           querystring: NodeQuery,
-          response: answers(CompactionAnswer, [400, 503]),
+          response: responseSchemas(CompactionAnswer, [400, 503]),
         },
       },
       ({ query }) => compaction.ask(query.node, true),
@@ -33,7 +33,7 @@ export function compactionRoutes(compaction: Pick<ManualCompaction, 'ask'>): Fas
         schema: {
           summary: 'The progress or the result of the last compaction that was requested for a node',
           querystring: NodeQuery,
-          response: answers(CompactionAnswer, [400, 404, 503]),
+          response: responseSchemas(CompactionAnswer, [400, 404, 503]),
         },
       },
       ({ query }) => compaction.ask(query.node, false),

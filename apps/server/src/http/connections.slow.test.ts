@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from '../node.js'
-import { metric, pollMetric, soon, untilClosing } from '../testing/port-waits.js'
+import { fastPollOptions, metric, pollMetric, untilClosing } from '../testing/port-waits.js'
 import { redisClient } from '../testing/redis-client.js'
-import { places, rawExchange, temporaryDirectory } from '../testing/test-node.js'
+import { deployments, rawExchange, temporaryDirectory } from '../testing/test-node.js'
 
 const value = Buffer.alloc(1024 * 1024, 'x')
 const getBig = 'GET /api/v1/kv/big HTTP/1.1\r\nhost: localhost\r\naccept: application/octet-stream\r\n\r\n'
@@ -39,7 +39,7 @@ async function putBig({ resp }: Node, length: number): Promise<void> {
   expect(reply).toBe(`:${length}`)
 }
 
-describe.each(places)('$where', ({ testNode }) => {
+describe.each(deployments)('$where', ({ testNode }) => {
   describe('a client that does not read its answers', () => {
     test('has one answer in memory, however many it asked for, and others can write', async () => {
       const { node, url } = await testNode({ valueBytesMax: value.length, httpLimits: { bytesInFlightMax: 8_000_000 } })
@@ -51,7 +51,7 @@ describe.each(places)('$where', ({ testNode }) => {
         const bytes = await inMemory()
         expect(bytes).toBeGreaterThan(value.length)
         expect(await inMemory()).toBe(bytes)
-      }, soon)
+      }, fastPollOptions)
       expect(await inMemory()).toBeLessThan(4 * value.length)
       const body = new Uint8Array(value.length)
       const written = await fetch(`${url}/api/v1/kv/other`, {
@@ -97,9 +97,12 @@ describe.each(places)('$where', ({ testNode }) => {
       for (let i = 0; i < 10 && (await evicted()) === 0; i++) {
         stuckClient(node.http.port, getBig)
         const inMemory = () => metric(node.http.port, 'caskade_http_answer_bytes')
-        await vi.waitUntil(async () => (await inMemory()) >= (i + 1) * 6 * 1024 * 1024 || (await evicted()) > 0, soon)
-        const answer = await fetch(`${url}/api/v1/kv/big`, { headers: { accept: 'application/octet-stream' } })
-        expect((await answer.arrayBuffer()).byteLength).toBe(6 * 1024 * 1024)
+        await vi.waitUntil(
+          async () => (await inMemory()) >= (i + 1) * 6 * 1024 * 1024 || (await evicted()) > 0,
+          fastPollOptions,
+        )
+        const response = await fetch(`${url}/api/v1/kv/big`, { headers: { accept: 'application/octet-stream' } })
+        expect((await response.arrayBuffer()).byteLength).toBe(6 * 1024 * 1024)
       }
       expect(await evicted()).toBeGreaterThan(0)
     })
@@ -135,7 +138,7 @@ describe.each(places)('$where', ({ testNode }) => {
     const arrivedOrRefused = async () =>
       (await metric(node.http.port, 'caskade_http_clients_evicted_total')) * value.length +
       (await metric(node.http.port, 'caskade_http_body_bytes'))
-    await expect.poll(arrivedOrRefused, soon).toBeGreaterThanOrEqual(slow.length * (value.length - 1))
+    await expect.poll(arrivedOrRefused, fastPollOptions).toBeGreaterThanOrEqual(slow.length * (value.length - 1))
     for (let i = 0; i < 3; i++) {
       const written = await fetch(`${url}/api/v1/kv/fast${i}`, {
         method: 'PUT',
@@ -144,7 +147,7 @@ describe.each(places)('$where', ({ testNode }) => {
       })
       expect(written.status).toBe(200)
     }
-    const answers = slow.map((socket) => {
+    const responses = slow.map((socket) => {
       let received = ''
       socket.on('data', (chunk) => {
         received += chunk
@@ -152,9 +155,9 @@ describe.each(places)('$where', ({ testNode }) => {
       socket.resume()
       return () => received
     })
-    while (answers.every((answer) => answer() === '')) await sleep(5)
-    for (const answer of answers.map((received) => received()).filter((received) => received !== ''))
-      expect(answer).toMatch(/^HTTP\/1.1 503 [\s\S]*retry-after: 1[\s\S]*CASKADE_OVERLOADED/)
+    while (responses.every((response) => response() === '')) await sleep(5)
+    for (const response of responses.map((received) => received()).filter((received) => received !== ''))
+      expect(response).toMatch(/^HTTP\/1.1 503 [\s\S]*retry-after: 1[\s\S]*CASKADE_OVERLOADED/)
   })
 
   describe('pipelined requests', () => {

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import type { HttpCounters } from '../admin/metrics/http-counters.js'
 import type { HttpLimits } from '../config/http-limits.js'
 import type { RequestErrorCode } from '../keyspace/request-error.js'
-import type { ByteBudget, Holding } from './byte-budget.js'
+import type { ByteBudget, Reservation } from './byte-budget.js'
 import { errorBody, errorStatus } from './http-error.js'
 import { jsonType } from './kv-context.js'
 import { closeLingering } from './lingering-close.js'
@@ -25,7 +25,7 @@ interface Connection {
   /** A malformed request came, or the connection is closing: later requests are ignored. */
   failed: boolean
   /** Unsent answers and waiting requests. */
-  holding: Holding
+  reservation: Reservation
 }
 
 const methods = new Set(METHODS)
@@ -37,31 +37,31 @@ const methods = new Set(METHODS)
  */
 export class Connections {
   readonly #open = new Map<Socket, Connection>()
-  readonly #answers: ByteBudget
+  readonly #responseBudget: ByteBudget
   readonly #counters: HttpCounters
   readonly #limits: HttpLimits
   #closing = false
 
-  constructor(answers: ByteBudget, counters: HttpCounters, limits: HttpLimits) {
+  constructor(responseBudget: ByteBudget, counters: HttpCounters, limits: HttpLimits) {
     this.#limits = limits
-    this.#answers = answers
+    this.#responseBudget = responseBudget
     this.#counters = counters
   }
 
   add(socket: Socket): void {
-    const holding = { bytes: 0, since: 0, cut: () => void socket.destroy() }
+    const reservation = { bytes: 0, sinceMs: 0, abort: () => void socket.destroy() }
     const connection: Connection = {
       latest: undefined,
       isBusy: false,
       waiting: 0,
       bytesRead: 0,
       failed: false,
-      holding,
+      reservation,
     }
     this.#open.set(socket, connection)
     socket.once('close', () => {
       this.#open.delete(socket)
-      this.#answers.give(holding)
+      this.#responseBudget.release(reservation)
     })
     // Node resumes the socket at the end of every request.
     const resume = socket.resume.bind(socket)
@@ -84,7 +84,7 @@ export class Connections {
     const { socket } = request
     const connection = this.#open.get(socket)
     if (connection === undefined || connection.failed) return
-    const before = connection.isBusy ? connection.latest : undefined
+    const previous = connection.isBusy ? connection.latest : undefined
     connection.latest = response
     connection.isBusy = true
     response.on('close', () => {
@@ -98,29 +98,29 @@ export class Connections {
       this.fail(socket, undefined)
       return
     }
-    if (before === undefined) {
+    if (previous === undefined) {
       run()
       return
     }
     connection.waiting++
-    this.#answers.take(connection.holding, waitingRequestBytes)
+    this.#responseBudget.reserve(connection.reservation, waitingRequestBytes)
     socket.pause()
     const next = () => {
       connection.waiting--
-      this.#answers.give(connection.holding, waitingRequestBytes)
+      this.#responseBudget.release(connection.reservation, waitingRequestBytes)
       if (connection.waiting === 0) socket.resume()
       if (socket.writable && !response.writableEnded) run()
     }
     // One request per turn of the event loop: other connections must not wait for a long pipeline.
-    before.once('close', () => setImmediate(next))
+    previous.once('close', () => setImmediate(next))
   }
 
   /** Counts the bytes of an answer until it is sent. */
-  countAnswer(response: ServerResponse, bytes: number): void {
+  countResponse(response: ServerResponse, bytes: number): void {
     const connection = response.socket === null ? undefined : this.#open.get(response.socket)
     if (connection === undefined) return
-    this.#answers.take(connection.holding, bytes)
-    response.once('close', () => this.#answers.give(connection.holding, bytes))
+    this.#responseBudget.reserve(connection.reservation, bytes)
+    response.once('close', () => this.#responseBudget.release(connection.reservation, bytes))
   }
 
   /** Answers a malformed or late request, after the requests before it, and closes the connection. */
@@ -138,13 +138,13 @@ export class Connections {
     const { latest } = connection
     const [status, body] = failure(code)
     const headers = { 'content-type': jsonType, 'content-length': Buffer.byteLength(body), connection: 'close' }
-    const answerBare = () => {
+    const respondRaw = () => {
       const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`)
       if (socket.writable) socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines.join('')}\r\n${body}`)
       socket.destroySoon()
     }
-    if (latest === undefined || !connection.isBusy) answerBare()
-    else if (latest.req.complete) latest.once('close', answerBare)
+    if (latest === undefined || !connection.isBusy) respondRaw()
+    else if (latest.req.complete) latest.once('close', respondRaw)
     else if (latest.headersSent) latest.once('close', () => socket.destroySoon())
     else latest.writeHead(status, headers).end(body)
   }
@@ -158,20 +158,20 @@ export class Connections {
 }
 
 function failure(code: string | undefined): [status: number, body: string] {
-  const answer = (known: RequestErrorCode, message: string): [number, string] => [
-    errorStatus[known],
-    errorBody({ status: errorStatus[known], code: known, message, version: undefined }),
+  const errorOf = (errorCode: RequestErrorCode, message: string): [number, string] => [
+    errorStatus[errorCode],
+    errorBody({ status: errorStatus[errorCode], code: errorCode, message, version: undefined }),
   ]
   switch (code) {
     case 'HPE_HEADER_OVERFLOW':
-      return answer(
+      return errorOf(
         'CASKADE_HEADERS_TOO_LARGE',
         `request line and headers have at most ${headerBytesMax} bytes: a longer key goes into the body ` +
           'of POST /api/v1/kv/batch or batch/write',
       )
     case 'ERR_HTTP_REQUEST_TIMEOUT':
-      return answer('CASKADE_TIMEOUT', 'the request took too long to arrive')
+      return errorOf('CASKADE_TIMEOUT', 'the request took too long to arrive')
     default:
-      return answer('CASKADE_BAD_REQUEST', 'this is not a well-formed HTTP/1.1 request')
+      return errorOf('CASKADE_BAD_REQUEST', 'this is not a well-formed HTTP/1.1 request')
   }
 }

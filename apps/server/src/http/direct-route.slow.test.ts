@@ -18,7 +18,7 @@ type Script = { after: number; pieces: string[] }[]
 /** The requests of one connection. The last one shows where the node thinks that the one before it ends. */
 function randomScript(random: SeededRandom): Script {
   const requests = [randomRequest(random)]
-  while (requests.at(-1)!.isWhole && random.chance(0.6)) {
+  while (requests.at(-1)!.isComplete && random.chance(0.6)) {
     const request = randomRequest(random)
     // Node finds a bad encoding only after the headers. On any path, the request then counts for its route only if it has not
     // waited for the one before it.
@@ -26,7 +26,7 @@ function randomScript(random: SeededRandom): Script {
   }
   const texts = [...requests.map(({ text }) => text), last]
   if (random.chance(0.15)) return [{ after: 0, pieces: cutAtRandom(texts.join(''), random) }]
-  return texts.map((text, i) => ({ after: requests[i - 1]?.isWhole ? i : 0, pieces: cutAtRandom(text, random) }))
+  return texts.map((text, i) => ({ after: requests[i - 1]?.isComplete ? i : 0, pieces: cutAtRandom(text, random) }))
 }
 
 async function play({ node }: TestNode, script: Script, ca: string | undefined): Promise<RawHttpClient> {

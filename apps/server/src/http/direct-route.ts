@@ -3,20 +3,20 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { performance } from 'node:perf_hooks'
 import type { TSchema } from 'typebox'
 import { percentDecode } from '../keyspace/percent-bytes.js'
-import { type AnswerRules, countedAnswerBytes } from './answer-rules.js'
-import { readBatch, runTransaction, writeBatch } from './batch-answers.js'
+import { readBatch, runTransaction, writeBatch } from './batch-handlers.js'
 import { type BodyReader, type BodyType, bodyTypes } from './body-reader.js'
 import type { Caller } from './caller.js'
 import type { KvContext, Reply } from './kv-context.js'
 import { BatchReadQuery, DeleteQuery, NoQuery, PutQuery, ReadQuery, WriteQuery } from './kv-schema.js'
 import type { Logins } from './logins.js'
 import { queryValidator } from './query-validator.js'
-import { deleteRecord, getRecord, putRecord } from './record-answers.js'
+import { deleteRecord, getRecord, putRecord } from './record-handlers.js'
 import type { RequestChecks } from './request-checks.js'
 import type { RequestHead } from './request-head.js'
 import { recordRoute } from './request-headers.js'
+import { countedResponseBytesMin, type ResponseRules } from './response-rules.js'
 
-type AnswerBody = string | Buffer | undefined
+type ResponseBody = string | Buffer | undefined
 /** `query` has passed the endpoint's schema. */
 type Handler = (
   context: KvContext,
@@ -24,7 +24,7 @@ type Handler = (
   query: never,
   body: Buffer | undefined,
   reply: Reply,
-) => Promise<AnswerBody>
+) => Promise<ResponseBody>
 
 interface Endpoint {
   readonly route: string
@@ -63,7 +63,7 @@ const noKey = Buffer.alloc(0)
 const noQuery = { value: {} }
 
 /** The usual spellings of `Content-Type`. Fastify parses the others. */
-const usualTypes = new Map<string | undefined, BodyType>(
+const commonTypes = new Map<string | undefined, BodyType>(
   bodyTypes.flatMap((type) =>
     ['', '; charset=utf-8', ';charset=utf-8', '; charset=UTF-8', ';charset=UTF-8'].map(
       (charset): [string, BodyType] => [type + charset, type],
@@ -84,14 +84,14 @@ export class DirectCall implements Reply {
   status = 200
   /** Names and values of the response's headers, in turn. */
   readonly headers: (string | number)[] = []
-  body: AnswerBody = undefined
+  body: ResponseBody = undefined
   /** The response has `connection: close`. */
   closes = false
 
-  constructor(head: RequestHead, caller: Caller, found: Endpoint, key: Buffer, query: unknown, type?: BodyType) {
+  constructor(head: RequestHead, caller: Caller, matched: Endpoint, key: Buffer, query: unknown, type?: BodyType) {
     this.head = head
     this.request = { headers: head.headers, caller }
-    this.endpoint = found
+    this.endpoint = matched
     this.key = key
     this.query = query
     this.bodyType = type
@@ -120,64 +120,70 @@ export class DirectRoute {
   readonly #checks: RequestChecks
   readonly #logins: Logins
   readonly #bodies: BodyReader
-  readonly #answers: AnswerRules
+  readonly #responseRules: ResponseRules
   #turn: Promise<void> | undefined
 
-  constructor(context: KvContext, checks: RequestChecks, logins: Logins, bodies: BodyReader, answers: AnswerRules) {
+  constructor(
+    context: KvContext,
+    checks: RequestChecks,
+    logins: Logins,
+    bodies: BodyReader,
+    responseRules: ResponseRules,
+  ) {
     this.#context = context
     this.#checks = checks
     this.#logins = logins
     this.#bodies = bodies
-    this.#answers = answers
+    this.#responseRules = responseRules
   }
 
   /** Has no effect. Returns the call, or the reason why the request is for Fastify. */
   match(head: RequestHead): DirectCall | 'route' | 'syntax' | 'checks' {
     const { method, url = '', headers } = head
-    const mark = url.indexOf('?')
-    const path = mark === -1 ? url : url.slice(0, mark)
-    const isOfRecord = method !== 'POST' && path.startsWith(recordPath)
-    const found = isOfRecord ? recordEndpoints.get(method) : method === 'POST' ? postEndpoints.get(path) : undefined
-    if (found === undefined) return 'route'
+    const queryStart = url.indexOf('?')
+    const path = queryStart === -1 ? url : url.slice(0, queryStart)
+    const isRecordPath = method !== 'POST' && path.startsWith(recordPath)
+    const matched = isRecordPath ? recordEndpoints.get(method) : method === 'POST' ? postEndpoints.get(path) : undefined
+    if (matched === undefined) return 'route'
     if (headers['transfer-encoding'] !== undefined || headers.expect !== undefined) return 'syntax'
     const length = headers['content-length'] ?? '0'
     const declaredType = method === 'GET' ? undefined : headers['content-type']
-    const type = usualTypes.get(declaredType)
+    const type = commonTypes.get(declaredType)
     if (type === undefined && (declaredType !== undefined || length !== '0')) return 'syntax'
     if (type !== undefined && Number(length) > this.#bodies.bytesMax(type)) return 'checks'
-    const query = mark === -1 ? noQuery : found.parseQuery({ text: url.slice(mark + 1) })
+    const query = queryStart === -1 ? noQuery : matched.parseQuery({ text: url.slice(queryStart + 1) })
     if ('error' in query) return 'checks'
     let key: Buffer = noKey
     try {
-      this.#checks.checkAccess(head, url, found.route)
-      this.#checks.checkUse(head, found.route)
-      if (isOfRecord) key = percentDecode(path.slice(keyStart))
+      this.#checks.checkAccess(head, url, matched.route)
+      this.#checks.checkSupported(head, matched.route)
+      if (isRecordPath) key = percentDecode(path.slice(keyStart))
     } catch {
       return 'checks'
     }
-    const caller = this.#logins.atOnce(head)
-    return caller === undefined ? 'checks' : new DirectCall(head, caller, found, key, query.value, type)
+    const caller = this.#logins.authenticateSync(head)
+    return caller === undefined ? 'checks' : new DirectCall(head, caller, matched, key, query.value, type)
   }
 
-  /** Runs the handler, and leaves the response in `call`. `given`: the request's body, or a promise of it. Never rejects. */
-  async answer(call: DirectCall, given: Buffer | Promise<Buffer> | undefined): Promise<void> {
-    const { head, bodyType, endpoint: found } = call
+  /** Runs the handler, and leaves the response in `call`. `bodySource`: the request's body, or a promise of it. Never rejects. */
+  async handle(call: DirectCall, bodySource: Buffer | Promise<Buffer> | undefined): Promise<void> {
+    const { head, bodyType, endpoint: matched } = call
     let isRead = false
-    let body: AnswerBody
+    let body: ResponseBody
     try {
-      const bytes = given instanceof Promise ? await given : given
+      const bytes = bodySource instanceof Promise ? await bodySource : bodySource
       if (bodyType !== undefined) this.#bodies.check(bytes!, head.headers, bodyType)
       isRead = true
-      body = await found.handle(this.#context, call.key, call.query as never, bodyType && bytes, call)
+      body = await matched.handle(this.#context, call.key, call.query as never, bodyType && bytes, call)
     } catch (error) {
       // Fastify does the same after a body that it could not read.
       if (!isRead) call.header('connection', 'close')
-      body = this.#answers.failed(error, head, found.route, call)
+      body = this.#responseRules.renderError(error, head, matched.route, call)
     }
     call.body = body
     if (body !== undefined) call.header('content-length', Buffer.byteLength(body))
     // Long answers must not pile up before they are counted.
-    if (body === undefined || body.length < countedAnswerBytes) await this.#endOfTurn()
+    if (body === undefined || body.length < countedResponseBytesMin) await this.#endOfTurn()
   }
 
   /** Answers that are written one after the other take less time than with a request between each two. */
@@ -192,22 +198,22 @@ export class DirectRoute {
   }
 
   /** Counts a call whose response is sent. Returns the milliseconds that it took. */
-  sent(call: DirectCall, status = call.status): number {
-    const tookMs = performance.now() - call.startMs
-    this.#answers.sent(call.head.method!, call.endpoint.route, status, tookMs)
-    return tookMs
+  recordSent(call: DirectCall, status = call.status): number {
+    const elapsedMs = performance.now() - call.startMs
+    this.#responseRules.recordSent(call.head.method!, call.endpoint.route, status, elapsedMs)
+    return elapsedMs
   }
 
   /** Serves a request that node:http has parsed. False: nothing has happened, and the request is for Fastify. */
-  takes(request: IncomingMessage, response: ServerResponse): boolean {
+  tryServe(request: IncomingMessage, response: ServerResponse): boolean {
     const call = this.match(request)
     if (typeof call === 'string') return false
-    response.on('finish', () => this.sent(call, response.statusCode))
+    response.on('finish', () => this.recordSent(call, response.statusCode))
     const body = call.bodyType && this.#bodies.receive(request, response, call.bodyType)
-    void this.answer(call, body).then(() => {
+    void this.handle(call, body).then(() => {
       // The port has answered that the body is late or malformed.
       if (response.headersSent) return
-      this.#answers.beforeSend(request, response, call, call.body)
+      this.#responseRules.beforeSend(request, response, call, call.body)
       response.writeHead(call.status, call.headers as string[]).end(call.body)
     })
     return true

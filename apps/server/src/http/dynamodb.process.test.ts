@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { freePort } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { clientOf } from '../testing/api-client.js'
-import { places } from '../testing/test-node.js'
+import { deployments } from '../testing/test-node.js'
 
 describe('the same as DynamoDB', () => {
   let moto: ChildProcess | undefined
@@ -60,7 +60,7 @@ describe('the same as DynamoDB', () => {
     },
   })
 
-  describe.each(places)('$where', ({ testNode }) => {
+  describe.each(deployments)('$where', ({ testNode }) => {
     test('which conditions fail, and what is written', async (context) => {
       if (moto === undefined) return context.skip('moto is not installed here')
       const client = clientOf((await testNode()).node)

@@ -1,19 +1,19 @@
 import { expect, test } from 'vitest'
 import { viewersMax } from '../admin/live/live-view.js'
-import { fixedNodes, untilWhole } from '../testing/fixed-nodes.js'
+import { fixedNodes, untilHealthy } from '../testing/fixed-nodes.js'
 import { testNode } from '../testing/test-node.js'
 
 const streams = ['/api/v1/changes?prefix=a', '/page/events']
-const ofEventSource = { accept: 'text/event-stream', 'cache-control': 'no-cache' }
+const eventSourceHeaders = { accept: 'text/event-stream', 'cache-control': 'no-cache' }
 
-async function answerTo(url: string, headers: Record<string, string> = ofEventSource): Promise<string> {
-  const answer = await fetch(url, { headers })
-  return `${answer.status} ${answer.headers.get('content-type')} ${await answer.text()}`
+async function responseTo(url: string, headers: Record<string, string> = eventSourceHeaders): Promise<string> {
+  const response = await fetch(url, { headers })
+  return `${response.status} ${response.headers.get('content-type')} ${await response.text()}`
 }
 
 async function expectRetry(url: string, code: string): Promise<void> {
-  expect(await answerTo(url)).toMatch(new RegExp(`^200 text/event-stream retry: 1000\n: .*${code}.*\n$`))
-  for (const accept of ['*/*', 'text/event-stream']) expect(await answerTo(url, { accept })).toMatch(/^503 /)
+  expect(await responseTo(url)).toMatch(new RegExp(`^200 text/event-stream retry: 1000\n: .*${code}.*\n$`))
+  for (const accept of ['*/*', 'text/event-stream']) expect(await responseTo(url, { accept })).toMatch(/^503 /)
 }
 
 test('a node that starts tells an EventSource to try again, and answers others with 503', async () => {
@@ -21,7 +21,7 @@ test('a node that starts tells an EventSource to try again, and answers others w
   void start(0, { join: [peer(1)] })
   await untilProbe(0, 'starting')
   for (const path of streams) await expectRetry(url(0) + path, 'CASKADE_UNAVAILABLE')
-  expect(await answerTo(`${url(0)}/readyz`)).toMatch(/^503 /)
+  expect(await responseTo(`${url(0)}/readyz`)).toMatch(/^503 /)
 })
 
 test('so does a node with too many viewers', async () => {
@@ -35,7 +35,7 @@ test('so does a node that has lost its data', async () => {
   const { start, peer, url, empty, untilProbe } = await fixedNodes()
   const join = [0, 1, 2].map(peer)
   const nodes = await Promise.all([0, 1, 2].map((i) => start(i, { join })))
-  for (const node of nodes) await untilWhole(node, [1, 2, 3])
+  for (const node of nodes) await untilHealthy(node, [1, 2, 3])
   await nodes[1]!.halt()
   empty(1)
   await start(1)
@@ -44,6 +44,6 @@ test('so does a node that has lost its data', async () => {
 })
 
 test('a refusal that does not pass keeps its status', async () => {
-  expect(await answerTo((await testNode()).url + streams[0])).toMatch(/^409 .*CASKADE_HISTORY_OFF/)
-  expect(await answerTo((await testNode({ password: 'secret' })).url + streams[0])).toMatch(/^401 /)
+  expect(await responseTo((await testNode()).url + streams[0])).toMatch(/^409 .*CASKADE_HISTORY_OFF/)
+  expect(await responseTo((await testNode({ password: 'secret' })).url + streams[0])).toMatch(/^401 /)
 })

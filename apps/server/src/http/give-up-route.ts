@@ -4,7 +4,7 @@ import { GiveUpAnswer } from '../admin/members/member-schema.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
 import { jsonType } from './kv-context.js'
-import { answers } from './kv-schema.js'
+import { responseSchemas } from './kv-schema.js'
 
 const GiveUpQuery = Type.Object(
   {
@@ -24,7 +24,7 @@ export function giveUpRoute(givingUp: GivingUp | undefined): FastifyPluginAsyncT
           summary: 'Go on without nodes that are lost for good, even if they were a majority',
           description: 'This may lose acknowledged writes, and cannot be undone.',
           querystring: GiveUpQuery,
-          response: answers(GiveUpAnswer, [400, 503]),
+          response: responseSchemas(GiveUpAnswer, [400, 503]),
         },
       },
       async ({ query: { nodes, acceptLoss = false } }, reply) => {

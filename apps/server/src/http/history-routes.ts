@@ -4,40 +4,40 @@ import { collectionTypeOf, followHistory, type ListedRecord, type StreamEvent } 
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { RequestError } from '../keyspace/request-error.js'
 import { historyChangeChecks } from '../redis/acl-checks.js'
-import { pageBytesMax } from '../routing/answer-limits.js'
 import type { EntryPage } from '../routing/buckets/bucket-listing.js'
+import { pageBytesMax } from '../routing/response-limits.js'
 import type { Router } from '../routing/router.js'
 import { Type } from '../schema-type.js'
 import { preferredType } from './accept.js'
-import type { OnFailure } from './answer-rules.js'
 import { eventsType } from './event-source.js'
-import { errorAnswer } from './http-error.js'
+import { errorResponse } from './http-error.js'
 import type { HttpPort } from './http-port.js'
 import { jsonBody, readJsonBody } from './json-body.js'
 import { type JsonWriter, jsonBytes } from './json-writer.js'
 import { jsonType, ndjsonType } from './kv-context.js'
-import { answers, NoQuery } from './kv-schema.js'
+import { NoQuery, responseSchemas } from './kv-schema.js'
 import { writeKey, writeValue } from './record-json.js'
+import type { OnFailure } from './response-rules.js'
 
 const changesPath = '/api/v1/changes'
 const historyPath = '/api/v1/history'
 
 const text = (description: string) => Type.Optional(Type.String({ description }))
-const whole = (minimum: number, description: string) =>
+const integer = (minimum: number, description: string) =>
   Type.Optional(Type.Integer({ minimum, maximum: Number.MAX_SAFE_INTEGER, description }))
 
 const settings = {
-  keepMs: whole(1000, 'Older changes are removed. At first one day.'),
-  bytesMax: whole(1 << 20, 'The oldest changes are removed when the history takes more of one disk. At first 4 GiB.'),
+  keepMs: integer(1000, 'Older changes are removed. At first one day.'),
+  bytesMax: integer(1 << 20, 'The oldest changes are removed when the history takes more of one disk. At first 4 GiB.'),
 }
 const HistorySettings = Type.Object(settings, { additionalProperties: false })
-const HistoryAnswer = Type.Object({
+const HistoryResponse = Type.Object({
   isOn: Type.Boolean(),
   ...settings,
   oldest: text('The oldest cursor from which changes can be read.'),
   newest: text('The cursor from which only future changes come.'),
-  keptMs: whole(0, 'The span that is really kept.'),
-  bytes: whole(0, 'About so much disk space it takes at this node.'),
+  keptMs: integer(0, 'The span that is really kept.'),
+  bytes: integer(0, 'About so much disk space it takes at this node.'),
 })
 const ChangesQuery = Type.Object(
   {
@@ -65,7 +65,7 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
   const { history, env } = router
   const status = async () => JSON.stringify(await history.status())
   return async (app) => {
-    const schema = { querystring: NoQuery, response: answers(HistoryAnswer, [400, 503]) }
+    const schema = { querystring: NoQuery, response: responseSchemas(HistoryResponse, [400, 503]) }
     app.get(historyPath, { schema: { ...schema, summary: 'What the history keeps' } }, async (_request, reply) =>
       reply.type(jsonType).send(await status()),
     )
@@ -77,7 +77,7 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
           description: 'What the body does not name stays.',
           querystring: NoQuery,
           body: jsonBody(HistorySettings),
-          response: answers(HistoryAnswer, [400, 409, 415, 503]),
+          response: responseSchemas(HistoryResponse, [400, 409, 415, 503]),
         },
       },
       async (request, reply) => {
@@ -106,7 +106,7 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
             `The answer does not end. It has one change per line, or with "Accept: ${eventsType}" one per event. ` +
             'The header Last-Event-ID takes the place of "since".',
           querystring: ChangesQuery,
-          response: answers(ChangeLine, [400, 406, 409, 410]),
+          response: responseSchemas(ChangeLine, [400, 406, 409, 410]),
         },
       },
       async (request, reply) => {
@@ -114,19 +114,19 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
         const since = (request.headers['last-event-id'] as string | undefined) || request.query.since
         const prefix = Buffer.from(request.query.prefix ?? '', 'latin1')
         const response = reply.raw
-        const ending = new AbortController()
-        const { signal } = ending
-        port.endless.add(ending)
+        const controller = new AbortController()
+        const { signal } = controller
+        port.openStreams.add(controller)
         response.once('close', () => {
-          port.endless.delete(ending)
-          ending.abort()
+          port.openStreams.delete(controller)
+          controller.abort()
         })
-        if (port.isClosing || response.destroyed) ending.abort()
+        if (port.isClosing || response.destroyed) controller.abort()
         const records = () => strongRecords(router, prefix)
         const batches = followHistory(history, { since, prefix, database: 0, signal, records }, env.runtime)
         try {
           // So a refusal has its status, and "now" is before the client sees the headers.
-          const first = since === undefined ? (await batches.next()).value : await check(router, since, prefix)
+          const first = since === undefined ? (await batches.next()).value : await checkCanStream(router, since, prefix)
           reply.hijack()
           const type = isEvents ? eventsType : ndjsonType
           // Without the last header, nginx holds changes back.
@@ -138,7 +138,7 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
           if (!response.headersSent && !signal.aborted) throw error
           if (!response.headersSent) reply.hijack().raw.destroy()
           if (!signal.aborted) {
-            const { status, code, message } = errorAnswer(error)
+            const { status, code, message } = errorResponse(error)
             if (status === 500) onFailure(error, code, { method: 'GET', route: changesPath })
             const json = JSON.stringify({ type: 'error', error: { code, message } })
             response.write(isEvents ? `data: ${json}\n\n` : `${json}\n`)
@@ -153,7 +153,7 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
 }
 
 /** Throws if the stream cannot begin. It can while a partition has no leader, and waits then. */
-async function check({ history }: Router, since: string, prefix: Uint8Array): Promise<undefined> {
+async function checkCanStream({ history }: Router, since: string, prefix: Uint8Array): Promise<undefined> {
   const request = { since: since === 'snapshot' ? undefined : since, prefix, limit: 1, waitMs: 1 }
   await history.read(request).catch((error: RequestError) => {
     if (error.code !== 'CASKADE_UNAVAILABLE') throw error
@@ -180,9 +180,9 @@ async function* strongRecords(router: Router, prefix: Uint8Array): AsyncGenerato
 /** Resolves when there is room for more. Until then the bytes count as an unsent answer. */
 async function send(port: HttpPort, response: ServerResponse, bytes: Buffer, signal: AbortSignal): Promise<void> {
   if (response.write(bytes)) return
-  const holding = { bytes: 0, since: 0, cut: () => void response.destroy() }
-  port.answers.take(holding, bytes.length)
-  await once(response, 'drain', { signal }).finally(() => port.answers.give(holding))
+  const reservation = { bytes: 0, sinceMs: 0, abort: () => void response.destroy() }
+  port.responseBudget.reserve(reservation, bytes.length)
+  await once(response, 'drain', { signal }).finally(() => port.responseBudget.release(reservation))
 }
 
 function bytesOf(events: readonly StreamEvent[], isEvents: boolean): Buffer {

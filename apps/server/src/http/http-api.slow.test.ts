@@ -25,12 +25,12 @@ async function clusterApi() {
   return clientOf(node)
 }
 
-const places = [
-  { where: 'at a node alone', api, isAlone: true },
-  { where: 'at a node that leads nothing', api: clusterApi, isAlone: false },
+const deployments = [
+  { where: 'at a node alone', api, isStandalone: true },
+  { where: 'at a node that leads nothing', api: clusterApi, isStandalone: false },
 ]
 
-describe.each(places)('one record $where', ({ api, isAlone }) => {
+describe.each(deployments)('one record $where', ({ api, isStandalone }) => {
   test('is written, read, replaced and deleted', async () => {
     const { put, get, ask } = await api()
     const first = await put('greeting', '{"value": "hello"}')
@@ -54,7 +54,7 @@ describe.each(places)('one record $where', ({ api, isAlone }) => {
     expect((await ask('DELETE', '/api/v1/kv/greeting')).status).toBe(200)
   })
 
-  if (isAlone)
+  if (isStandalone)
     test('has the version that it was given in the store', async () => {
       const { node, get, put } = await api()
       const version = Number.MAX_SAFE_INTEGER - 1
@@ -177,7 +177,7 @@ describe.each(places)('one record $where', ({ api, isAlone }) => {
     expect((await ask('GET', '/api/v1/kv/text')).status).toBe(404)
   })
 
-  if (isAlone)
+  if (isStandalone)
     test('expires after ttlSeconds, in body or query, or at expiresAt', async () => {
       let now = 1_700_000_000_000
       const { put, get, ask } = await api({ clock: () => now })
@@ -204,7 +204,7 @@ describe.each(places)('one record $where', ({ api, isAlone }) => {
     })
 })
 
-describe.each(places)('conditions $where', ({ api }) => {
+describe.each(deployments)('conditions $where', ({ api }) => {
   test('are taken from the body and from headers, and a 412 has the present version', async () => {
     const { put, get, ask } = await api()
     const { version } = (await put('k', '{"value": 1, "condition": "ifNotExists"}')).body
@@ -296,7 +296,7 @@ describe('the timestamp', () => {
   test('is the time of the last write, over HTTP and Redis', async () => {
     let now = 1_700_000_000_000
     const { node, put, get, ask, batch, write } = await api({ clock: () => now })
-    const resp = (...words: string[]) => redis(node.resp.port, ...words)
+    const resp = (...args: string[]) => redis(node.resp.port, ...args)
     const timestamp = async (key: string) => {
       const each = (await get(key)).body.timestamp
       const [item] = (await batch(key)).body.items
@@ -329,10 +329,10 @@ describe('the timestamp', () => {
       ['g', 'COPY', 'e', 'g'],
       ['e', 'SETBIT', 'e', '0', '1'],
     ]
-    for (const [key, ...words] of changes) {
+    for (const [key, ...args] of changes) {
       now += 10
-      expect(await resp(...words)).not.toMatch(/^-/)
-      expect([words[0], await timestamp(key)]).toEqual([words[0], now])
+      expect(await resp(...args)).not.toMatch(/^-/)
+      expect([args[0], await timestamp(key)]).toEqual([args[0], now])
     }
   })
 
@@ -345,7 +345,7 @@ describe('the timestamp', () => {
   })
 })
 
-describe.each(places)('batches $where', ({ api, isAlone }) => {
+describe.each(deployments)('batches $where', ({ api, isStandalone }) => {
   test('read in the order of the keys', async () => {
     const { put, batch } = await api()
     await put('a', '{"value": "A"}')
@@ -375,7 +375,7 @@ describe.each(places)('batches $where', ({ api, isAlone }) => {
       { type: 'delete', key: '{t}old', condition: { ifVersion: version } },
       { key: '{t}a', value: 2, condition: 'ifNotExists' },
     )
-    expect(done.body).toEqual({ success: true, count: 4, version: isAlone ? version + 4 : expect.any(Number) })
+    expect(done.body).toEqual({ success: true, count: 4, version: isStandalone ? version + 4 : expect.any(Number) })
     expect((await get('{t}a')).body.value).toBe(2)
     expect((await get('{t}old')).status).toBe(404)
     const refused = await write({ key: '{t}c', value: 1 }, { key: '{t}a', value: 9, condition: 'ifNotExists' })
@@ -408,7 +408,9 @@ describe.each(places)('batches $where', ({ api, isAlone }) => {
     const found = async () =>
       (await batch(...keys.slice(0, 3))).body.items.map((item: { found: boolean }) => item.found)
     const long = await write(...puts)
-    expect([long.status, await found()]).toEqual(isAlone ? [200, [true, true, true]] : [413, [false, false, false]])
+    expect([long.status, await found()]).toEqual(
+      isStandalone ? [200, [true, true, true]] : [413, [false, false, false]],
+    )
     const conflict = { key: 'other', value: 1, condition: 'ifExists' }
     const refused = await write(...puts.slice(3), conflict, { ...conflict, key: 'another' })
     expect([refused.status, refused.body.failed]).toEqual([
@@ -419,7 +421,7 @@ describe.each(places)('batches $where', ({ api, isAlone }) => {
       ],
     ])
     const done = await write(...puts.slice(2), { type: 'delete', key: keys[2] })
-    expect([done.status, await found()]).toEqual([200, [isAlone, isAlone, false]])
+    expect([done.status, await found()]).toEqual([200, [isStandalone, isStandalone, false]])
     const apart = (operations: unknown[]) =>
       ask('POST', '/api/v1/kv/batch/write?atomic=false', JSON.stringify({ operations }))
     expect([(await apart(puts)).status, await found()]).toEqual([200, [true, true, true]])
@@ -446,7 +448,7 @@ describe.each(places)('batches $where', ({ api, isAlone }) => {
   })
 })
 
-describe.each(places)('listing $where', ({ api, isAlone }) => {
+describe.each(deployments)('listing $where', ({ api, isStandalone }) => {
   test('pages in key order, by prefix, with and without values', async () => {
     const { ask, put } = await api()
     for (let i = 0; i < 25; i++) await put(`p/${String(i).padStart(2, '0')}`, `{"value": ${i}}`)
@@ -476,7 +478,7 @@ describe.each(places)('listing $where', ({ api, isAlone }) => {
       expect((await ask('GET', `/api/v1/kv?${query}`)).status, query).toBe(400)
   })
 
-  if (isAlone)
+  if (isStandalone)
     test('as NDJSON is valid input for batch/write', async () => {
       const { ask, write, put } = await api()
       const lines =
@@ -516,7 +518,10 @@ describe.each(places)('listing $where', ({ api, isAlone }) => {
 describe('errors', () => {
   test('have a status and a code', async () => {
     const { ask, put, get } = await api()
-    const codes = async (answer: ReturnType<typeof ask>) => [(await answer).status, (await answer).body.error.code]
+    const codes = async (response: ReturnType<typeof ask>) => [
+      (await response).status,
+      (await response).body.error.code,
+    ]
     expect(await codes(ask('GET', '/nope'))).toEqual([404, 'CASKADE_NO_ROUTE'])
     const wrong = await ask('POST', '/api/v1/kv/a', '{}')
     expect([wrong.status, wrong.body.error.code, wrong.headers.get('allow')]).toEqual([
@@ -646,9 +651,9 @@ describe('with a password', () => {
       ['GET', '/metrics/'],
       ['GET', '/METRICS'],
     ] as const) {
-      const answer = await ask(method, path)
-      expect([answer.status, answer.body.error.code], path).toEqual([401, 'CASKADE_UNAUTHORIZED'])
-      expect(answer.headers.get('www-authenticate')).toContain('Bearer')
+      const response = await ask(method, path)
+      expect([response.status, response.body.error.code], path).toEqual([401, 'CASKADE_UNAUTHORIZED'])
+      expect(response.headers.get('www-authenticate')).toContain('Bearer')
     }
     for (const path of ['/livez', '/readyz', '/metrics']) expect((await ask('GET', path)).status, path).toBe(200)
     const bearer = { authorization: 'Bearer secret' }

@@ -49,7 +49,7 @@ export const errorStatus = {
   CASKADE_DISK_FULL: 507,
 } as const satisfies Record<RequestErrorCode, number>
 
-export interface ErrorAnswer {
+export interface ErrorResponse {
   status: number
   code: RequestErrorCode
   message: string
@@ -72,7 +72,7 @@ const fastifyCodes = new Map<unknown, RequestErrorCode>(
  * The answer to a failed request. Unexpected errors get a fixed message, since their own may contain data; they are
  * logged.
  */
-export function errorAnswer(error: unknown): ErrorAnswer {
+export function errorResponse(error: unknown): ErrorResponse {
   const code: unknown = typeof error === 'object' && error !== null && 'code' in error ? error.code : undefined
   const message = error instanceof Error ? error.message : String(error)
   if (isKnown(code)) {
@@ -104,5 +104,5 @@ export function errorAnswer(error: unknown): ErrorAnswer {
   }
 }
 
-export const errorBody = ({ code, message, version, failed }: ErrorAnswer): string =>
+export const errorBody = ({ code, message, version, failed }: ErrorResponse): string =>
   JSON.stringify({ error: { code, message }, version, failed })

@@ -3,17 +3,17 @@ import { keyBytesMax } from '@caskade/engine'
 import { describe, expect, test } from 'vitest'
 import type { Node } from '../node.js'
 import { pollMetric } from '../testing/port-waits.js'
-import { places, rawExchange } from '../testing/test-node.js'
+import { deployments, rawExchange } from '../testing/test-node.js'
 
 const put = (path: string, type: string, length: number) =>
   `PUT ${path} HTTP/1.1\r\nhost: localhost\r\ncontent-type: ${type}\r\ncontent-length: ${length}\r\n\r\n`
-const status = (answer: string) => answer.slice(0, 12)
+const status = (response: string) => response.slice(0, 12)
 
 async function expectNothingWritten({ http }: Node): Promise<void> {
   expect((await fetch(`http://127.0.0.1:${http.port}/api/v1/kv/a`)).status).toBe(404)
 }
 
-describe.each(places)('sizes $where', ({ testNode }) => {
+describe.each(deployments)('sizes $where', ({ testNode }) => {
   test('a body with too large a content-length is refused before it is sent', async () => {
     const { node } = await testNode({ valueBytesMax: 100_000 })
     const { port } = node.http
@@ -22,21 +22,21 @@ describe.each(places)('sizes $where', ({ testNode }) => {
       ['application/octet-stream', Number.MAX_SAFE_INTEGER],
       ['application/json', 10_000_000],
     ] as const) {
-      const answer = await rawExchange(port, put('/api/v1/kv/a', type, length))
-      expect(answer).toMatch(/^HTTP\/1.1 413 [\s\S]*connection: close[\s\S]*CASKADE_TOO_LARGE/i)
+      const response = await rawExchange(port, put('/api/v1/kv/a', type, length))
+      expect(response).toMatch(/^HTTP\/1.1 413 [\s\S]*connection: close[\s\S]*CASKADE_TOO_LARGE/i)
     }
   })
 
   test('a chunked body is refused when it exceeds the limit', async () => {
     const { node } = await testNode({ valueBytesMax: 100_000 })
     const chunk = `${(64 * 1024).toString(16)}\r\n${'x'.repeat(64 * 1024)}\r\n`
-    const answer = await rawExchange(
+    const response = await rawExchange(
       node.http.port,
       'PUT /api/v1/kv/a HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/octet-stream\r\n' +
         'transfer-encoding: chunked\r\n\r\n',
       chunk.repeat(50),
     )
-    expect(answer).toMatch(/^HTTP\/1.1 413 [\s\S]*CASKADE_TOO_LARGE/)
+    expect(response).toMatch(/^HTTP\/1.1 413 [\s\S]*CASKADE_TOO_LARGE/)
     await expectNothingWritten(node)
   })
 
@@ -71,11 +71,11 @@ describe.each(places)('sizes $where', ({ testNode }) => {
 
   test('too long headers are refused with advice for long keys', async () => {
     const { node } = await testNode()
-    const answer = await rawExchange(
+    const response = await rawExchange(
       node.http.port,
       `GET /api/v1/kv/${'k'.repeat(20_000)} HTTP/1.1\r\nhost: localhost\r\n\r\n`,
     )
-    expect(answer).toMatch(/^HTTP\/1.1 431 [\s\S]*CASKADE_HEADERS_TOO_LARGE[\s\S]*api\/v1\/kv\/batch/)
+    expect(response).toMatch(/^HTTP\/1.1 431 [\s\S]*CASKADE_HEADERS_TOO_LARGE[\s\S]*api\/v1\/kv\/batch/)
     expect(
       await rawExchange(node.http.port, `GET /livez HTTP/1.1\r\nhost: localhost\r\nx: ${'y'.repeat(20_000)}\r\n\r\n`),
     ).toMatch(/^HTTP\/1.1 431/)
@@ -113,7 +113,7 @@ describe.each(places)('sizes $where', ({ testNode }) => {
   })
 })
 
-describe.each(places)('time $where', ({ testNode }) => {
+describe.each(deployments)('time $where', ({ testNode }) => {
   const httpLimits = { headersTimeoutMs: 150, requestTimeoutMs: 300, checkIntervalMs: 20, idleTimeoutMs: 1000 }
 
   test('slow headers, slow bodies and silent connections time out', async () => {
@@ -158,7 +158,7 @@ describe.each(places)('time $where', ({ testNode }) => {
   })
 })
 
-describe.each(places)('malformed requests are refused once $where', ({ testNode }) => {
+describe.each(deployments)('malformed requests are refused once $where', ({ testNode }) => {
   test.each([
     ['two lengths', 'PUT /api/v1/kv/a HTTP/1.1\r\nhost: localhost\r\ncontent-length: 1\r\ncontent-length: 2\r\n\r\nx'],
     [
@@ -182,9 +182,9 @@ describe.each(places)('malformed requests are refused once $where', ({ testNode 
     ['Redis', '*1\r\n$4\r\nPING\r\n'],
   ])('%s', async (_what, request) => {
     const { node } = await testNode()
-    const answer = await rawExchange(node.http.port, request)
-    expect(status(answer)).toBe('HTTP/1.1 400')
-    expect(answer.match(/^HTTP\/1\.1 /gm)).toHaveLength(1)
+    const response = await rawExchange(node.http.port, request)
+    expect(status(response)).toBe('HTTP/1.1 400')
+    expect(response.match(/^HTTP\/1\.1 /gm)).toHaveLength(1)
     await expectNothingWritten(node)
   })
 })

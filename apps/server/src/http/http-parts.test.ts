@@ -6,7 +6,7 @@ import { Type } from '../schema-type.js'
 import { preferredType, typeChooser } from './accept.js'
 import { passwordChecker } from './authorization.js'
 import { ByteBudget } from './byte-budget.js'
-import { errorAnswer } from './http-error.js'
+import { errorResponse } from './http-error.js'
 import { ListQuery, PutQuery, ReadQuery } from './kv-schema.js'
 import { decodeCursor, encodeCursor } from './list-cursor.js'
 import { queryValidator } from './query-validator.js'
@@ -74,35 +74,42 @@ describe('authorization', () => {
 test('a byte budget cuts the client with the greatest product of bytes and time', () => {
   let now = 0
   const budget = new ByteBudget(100, () => now)
-  const cut: string[] = []
-  const holding = (name: string) => ({ bytes: 0, since: 0, cut: () => void cut.push(name) })
-  const [old, large, finished, small] = [holding('old'), holding('large'), holding('finished'), holding('small')]
-  budget.take(old, 30)
-  budget.take(finished, 30)
-  Object.assign(finished, { cut: undefined })
+  const aborted: string[] = []
+  const reservation = (name: string) => ({ bytes: 0, sinceMs: 0, abort: () => void aborted.push(name) })
+  const [old, large, finished, small] = [
+    reservation('old'),
+    reservation('large'),
+    reservation('finished'),
+    reservation('small'),
+  ]
+  budget.reserve(old, 30)
+  budget.reserve(finished, 30)
+  Object.assign(finished, { abort: undefined })
   now = 100
-  budget.take(large, 40)
+  budget.reserve(large, 40)
   now = 110
-  budget.take(small, 1)
-  expect([cut, budget.used]).toEqual([['old'], 71])
-  budget.give(old, 30)
-  budget.give(small, 1)
-  budget.take(small, 60)
-  expect([cut, budget.used]).toEqual([['old', 'large'], 90])
-  budget.take(small, 20)
-  expect([cut, budget.used, budget.cuts]).toEqual([['old', 'large', 'small'], 30, 3])
+  budget.reserve(small, 1)
+  expect([aborted, budget.used]).toEqual([['old'], 71])
+  budget.release(old, 30)
+  budget.release(small, 1)
+  budget.reserve(small, 60)
+  expect([aborted, budget.used]).toEqual([['old', 'large'], 90])
+  budget.reserve(small, 20)
+  expect([aborted, budget.used, budget.abortedCount]).toEqual([['old', 'large', 'small'], 30, 3])
 })
 
 describe('errors', () => {
   test('have known codes; messages of unexpected ones are hidden', () => {
-    expect(errorAnswer(new RequestError('CASKADE_NOT_FOUND', 'no'))).toMatchObject({ status: 404, message: 'no' })
-    expect(errorAnswer(Object.assign(new Error('full'), { code: 'CASKADE_DISK_FULL' }))).toMatchObject({ status: 507 })
-    expect(errorAnswer(Object.assign(new Error('x'), { code: 'FST_ERR_CTP_INVALID_MEDIA_TYPE' }))).toMatchObject({
+    expect(errorResponse(new RequestError('CASKADE_NOT_FOUND', 'no'))).toMatchObject({ status: 404, message: 'no' })
+    expect(errorResponse(Object.assign(new Error('full'), { code: 'CASKADE_DISK_FULL' }))).toMatchObject({
+      status: 507,
+    })
+    expect(errorResponse(Object.assign(new Error('x'), { code: 'FST_ERR_CTP_INVALID_MEDIA_TYPE' }))).toMatchObject({
       status: 415,
     })
-    expect(errorAnswer(new TypeError('secret inside'))).toMatchObject({ status: 500, code: 'CASKADE_INTERNAL' })
-    expect(JSON.stringify(errorAnswer(new TypeError('secret inside')))).not.toContain('secret')
-    expect(errorAnswer(Object.assign(new Error('x'), { code: 'toString' }))).toMatchObject({ status: 500 })
+    expect(errorResponse(new TypeError('secret inside'))).toMatchObject({ status: 500, code: 'CASKADE_INTERNAL' })
+    expect(JSON.stringify(errorResponse(new TypeError('secret inside')))).not.toContain('secret')
+    expect(errorResponse(Object.assign(new Error('x'), { code: 'toString' }))).toMatchObject({ status: 500 })
   })
 })
 

@@ -35,11 +35,11 @@ export interface HttpPortOptions {
 export class HttpPort {
   readonly counters = new HttpCounters()
   /** Request bodies and answers in memory. */
-  readonly bodies: ByteBudget
-  readonly answers: ByteBudget
-  readonly open: Connections
+  readonly bodyBudget: ByteBudget
+  readonly responseBudget: ByteBudget
+  readonly openConnections: Connections
   /** Of answers that never end by themselves. `close` aborts them. */
-  readonly endless = new Set<AbortController>()
+  readonly openStreams = new Set<AbortController>()
   /** `undefined` until `prepare` is done. */
   direct: DirectRoute | undefined
   readonly #options: HttpPortOptions
@@ -55,9 +55,9 @@ export class HttpPort {
     const lingerBytes = Math.max(httpLimits.lingerBytes, 2 * options.bodyBytesMax)
     const limits = { ...httpLimits, lingerBytes, ...options.limits }
     const bytesInFlightMax = Math.max(limits.bytesInFlightMax, 2 * options.bodyBytesMax)
-    this.bodies = new ByteBudget(bytesInFlightMax)
-    this.answers = new ByteBudget(bytesInFlightMax)
-    this.open = new Connections(this.answers, this.counters, limits)
+    this.bodyBudget = new ByteBudget(bytesInFlightMax)
+    this.responseBudget = new ByteBudget(bytesInFlightMax)
+    this.openConnections = new Connections(this.responseBudget, this.counters, limits)
     this.#limits = limits
   }
 
@@ -65,9 +65,9 @@ export class HttpPort {
     const limits = this.#limits
     const onRequest: RequestListener = (request, response) => {
       const { socket } = request
-      this.open.queue(request, response, () => this.#route(request, response))
+      this.openConnections.queue(request, response, () => this.#route(request, response))
       if (!(socket instanceof SocketBridge)) return
-      if (socket.request !== undefined) this.counters.handOvers.pipelined++
+      if (socket.request !== undefined) this.counters.delegations.pipelined++
       socket.track(request, response)
     }
     const options = {
@@ -91,13 +91,15 @@ export class HttpPort {
     const hasSocketPath = isNode && limits.hasDirectRoute !== false && limits.hasSocketPath !== false
     const socketPath = hasSocketPath ? new SocketPath(server, event, this, limits) : undefined
     if (socketPath !== undefined) this.#socketPaths.push(socketPath)
-    else server.on(event, (socket: Socket) => socket.destroyed || this.open.add(socket))
-    server.on('clientError', ({ code }: NodeJS.ErrnoException, socket) => this.open.fail(socket as Socket, code ?? ''))
+    else server.on(event, (socket: Socket) => socket.destroyed || this.openConnections.add(socket))
+    server.on('clientError', ({ code }: NodeJS.ErrnoException, socket) =>
+      this.openConnections.fail(socket as Socket, code ?? ''),
+    )
     server.on('drop', () => this.counters.connectionsDropped++)
     // Node's own version cuts answers that are half sent, and keeps connections that never sent a byte.
     server.closeIdleConnections = () => {
       socketPath?.closeIdle()
-      this.open.closeIdle()
+      this.openConnections.closeIdle()
     }
     server.setTimeout(limits.idleTimeoutMs)
     server.maxConnections = limits.connectionsMax
@@ -108,7 +110,7 @@ export class HttpPort {
   prepare(): Promise<void> {
     this.#prepared ??= this.#options.createRouter().then(({ routing, direct }) => {
       this.direct = direct
-      this.#route = (request, response) => direct?.takes(request, response) || routing(request, response)
+      this.#route = (request, response) => direct?.tryServe(request, response) || routing(request, response)
     })
     return this.#prepared
   }
@@ -136,16 +138,16 @@ export class HttpPort {
    * closes all at once.
    */
   async close(drainMs: number): Promise<void> {
-    const cutAll = () => {
+    const closeAll = () => {
       for (const server of this.#servers) server.closeAllConnections()
       for (const socketPath of this.#socketPaths) socketPath.closeAll()
     }
     this.#options.onClose()
-    for (const answer of this.endless) answer.abort()
-    if (this.isClosing && drainMs === 0) cutAll()
-    const cut = setTimeout(cutAll, drainMs)
+    for (const stream of this.openStreams) stream.abort()
+    if (this.isClosing && drainMs === 0) closeAll()
+    const drainTimer = setTimeout(closeAll, drainMs)
     this.#closed ??= Promise.all(this.#servers.map((server) => new Promise((resolve) => server.close(resolve))))
     await this.#closed
-    clearTimeout(cut)
+    clearTimeout(drainTimer)
   }
 }

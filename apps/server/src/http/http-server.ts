@@ -9,12 +9,11 @@ import type { Scrub } from '../admin/scrub/scrub.js'
 import type { Backups } from '../backup/backups.js'
 import type { HttpLimits } from '../config/http-limits.js'
 import { isLoopback } from '../config/loopback.js'
-import { hideKeyInPath } from '../keyspace/percent-bytes.js'
+import { encodePathKey } from '../keyspace/percent-bytes.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { Users } from '../redis/users/users.js'
 import type { Router } from '../routing/router.js'
-import { AnswerRules, type OnFailure } from './answer-rules.js'
-import { isOpen } from './authorization.js'
+import { isPublic } from './authorization.js'
 import { batchRoutes } from './batch-routes.js'
 import { BodyReader, bodyTypes } from './body-reader.js'
 import { bucketRoutes } from './bucket-routes.js'
@@ -28,7 +27,7 @@ import { headerBytesMax } from './connections.js'
 import { DirectRoute } from './direct-route.js'
 import { giveUpRoute } from './give-up-route.js'
 import { historyRoutes } from './history-routes.js'
-import { errorAnswer, errorBody } from './http-error.js'
+import { errorBody, errorResponse } from './http-error.js'
 import { HttpPort, type HttpRouter } from './http-port.js'
 import { indexRoutes } from './index-routes.js'
 import { jsonType } from './kv-context.js'
@@ -36,13 +35,14 @@ import { listRoute } from './list-route.js'
 import { Logins } from './logins.js'
 import { memberRoutes } from './member-routes.js'
 import { nodeRoutes } from './node-routes.js'
-import { isLeaving, type PageOptions, pageRoutes } from './page-routes.js'
+import { isSwitchingUser, type PageOptions, pageRoutes } from './page-routes.js'
 import { schemaController } from './query-validator.js'
 import { recordRoutes } from './record-routes.js'
 import { type CheckOptions, RequestChecks } from './request-checks.js'
-import { rightOf } from './route-rights.js'
+import { type OnFailure, ResponseRules } from './response-rules.js'
+import { routePermissionOf } from './route-permissions.js'
 import { scrubRoutes } from './scrub-routes.js'
-import { checkUnreadInput, closeQuery } from './unread-input.js'
+import { checkUnreadInput, forbidUndeclaredQuery } from './unread-input.js'
 import { upgradeRoutes } from './upgrade-routes.js'
 import { userRoutes } from './user-routes.js'
 import { jsonBytesMaxOf } from './write-decoder.js'
@@ -85,24 +85,24 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
 async function createRouter(options: HttpServerOptions, port: HttpPort, jsonBytesMax: number): Promise<HttpRouter> {
   const checks = new RequestChecks(options, port)
   const logins = new Logins(options.users, options.password)
-  const bodies = new BodyReader(options.valueBytesMax, port.bodies)
-  const answers = new AnswerRules(port, options.router.traffic, options.onFailure)
+  const bodies = new BodyReader(options.valueBytesMax, port.bodyBudget)
+  const responseRules = new ResponseRules(port, options.router.traffic, options.onFailure)
 
   const app = fastify({
     bodyLimit: jsonBytesMax,
     routerOptions: {
-      // `hideKeyInPath` makes keys longer by a third.
+      // `encodePathKey` makes keys longer by a third.
       maxParamLength: 2 * headerBytesMax,
       // `queryValidator` parses it. An exception here would end the process.
       querystringParser: (text) => ({ text }),
     },
     schemaController,
-    rewriteUrl: (request) => hideKeyInPath(request.url ?? '/', request.method !== 'POST'),
+    rewriteUrl: (request) => encodePathKey(request.url ?? '/', request.method !== 'POST'),
     frameworkErrors(error, request, reply: FastifyReply) {
-      const answer = errorAnswer(error)
+      const failure = errorResponse(error)
       // No hook runs for these.
-      answers.beforeSend(request.raw, reply.raw, reply, undefined)
-      void reply.code(answer.status).type(jsonType).send(errorBody(answer))
+      responseRules.beforeSend(request.raw, reply.raw, reply, undefined)
+      void reply.code(failure.status).type(jsonType).send(errorBody(failure))
     },
   }).withTypeProvider<TypeBoxTypeProvider>()
 
@@ -115,7 +115,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     )
 
   const routes: { pattern: string; methods: string[] }[] = []
-  app.addHook('onRoute', closeQuery)
+  app.addHook('onRoute', forbidUndeclaredQuery)
   app.addHook('onRoute', ({ url, method }) => {
     routes.push({ pattern: url, methods: [method].flat() })
   })
@@ -134,9 +134,9 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
   async function callerOf(request: FastifyRequest): Promise<Caller | null> {
     const { raw, headers, routeOptions } = request
     checks.checkAccess(raw, request.originalUrl, routeOf(request))
-    if (isOpen(routeOptions.config, isLoopback(raw.socket.remoteAddress ?? ''), headers.authorization)) return null
-    const caller = logins.atOnce(raw) ?? (await logins.logIn(raw))
-    if (routeOf(request) === '/' && isLeaving(request.url, caller.user.name))
+    if (isPublic(routeOptions.config, isLoopback(raw.socket.remoteAddress ?? ''), headers.authorization)) return null
+    const caller = logins.authenticateSync(raw) ?? (await logins.logIn(raw))
+    if (routeOf(request) === '/' && isSwitchingUser(request.url, caller.user.name))
       throw new RequestError('CASKADE_UNAUTHORIZED', 'log in as another user')
     return caller
   }
@@ -153,7 +153,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
       throw error
     }
     if (request.is404) refuseRoute(request, reply)
-    checks.checkUse(request.raw, routeOf(request))
+    checks.checkSupported(request.raw, routeOf(request))
     request.setDecorator('response', reply.raw)
   })
 
@@ -165,26 +165,26 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
   // After the body, which may take long to come.
   app.addHook('preHandler', (request, reply, done) => {
     const { caller, method } = request
-    const { command, uses, isAudited, isEndless } = rightOf(method, routeOf(request))
+    const { command, aclChecks, isAudited, isStreaming } = routePermissionOf(method, routeOf(request))
     if (caller === null || command === undefined) return done()
-    const used = uses?.(request, options.router) ?? []
-    caller.check(command, used)
+    const required = aclChecks?.(request, options.router) ?? []
+    caller.check(command, required)
     if (isAudited === true) caller.audit(`${method} ${routeOf(request)}`)
-    if (isEndless === true) caller.cutWithout(command, used, reply.raw)
+    if (isStreaming === true) caller.abortIfRevoked(command, required, reply.raw)
     done()
   })
 
   app.addHook('onSend', async (request, reply, payload) => {
-    answers.beforeSend(request.raw, reply.raw, reply, payload)
+    responseRules.beforeSend(request.raw, reply.raw, reply, payload)
     return payload
   })
 
   app.addHook('onResponse', async (request, reply) =>
-    answers.sent(request.method, routeOf(request), reply.statusCode, reply.elapsedTime),
+    responseRules.recordSent(request.method, routeOf(request), reply.statusCode, reply.elapsedTime),
   )
 
   app.setErrorHandler((error, request, reply) =>
-    reply.send(answers.failed(error, request.raw, routeOf(request), reply)),
+    reply.send(responseRules.renderError(error, request.raw, routeOf(request), reply)),
   )
 
   const documented = [
@@ -219,6 +219,6 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
   })
   await app.ready()
 
-  const direct = new DirectRoute(options, checks, logins, bodies, answers)
+  const direct = new DirectRoute(options, checks, logins, bodies, responseRules)
   return { routing: app.routing, direct: options.limits?.hasDirectRoute === false ? undefined : direct }
 }

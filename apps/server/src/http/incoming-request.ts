@@ -12,9 +12,9 @@ export class IncomingRequest extends IncomingMessage {
   #unreadChunks = 0
   #joined: Buffer[] | undefined
 
-  override push(given: Buffer | null): boolean {
+  override push(input: Buffer | null): boolean {
     // The parser may read from a buffer that is reused. Node copies each chunk out of it, but does not promise that.
-    const chunk = given !== null && given.length < given.buffer.byteLength ? Buffer.from(given) : given
+    const chunk = input !== null && input.length < input.buffer.byteLength ? Buffer.from(input) : input
     if (chunk === null) this.#pushJoined()
     else if (this.#joined !== undefined || (!this.readableFlowing && ++this.#unreadChunks > unreadChunksMax)) {
       if (this.#joined === undefined) setImmediate(() => this.#pushJoined())

@@ -8,7 +8,7 @@ import { Type } from '../schema-type.js'
 import { preferredType } from './accept.js'
 import { jsonBody, readJsonBody } from './json-body.js'
 import { jsonType, ndjsonType } from './kv-context.js'
-import { answers, ListAnswer, listLimitDefault, listLimitMax, NoQuery } from './kv-schema.js'
+import { ListResponse, listLimitDefault, listLimitMax, NoQuery, responseSchemas } from './kv-schema.js'
 import { keyJson, pageJson, pageLines } from './record-json.js'
 
 const path = '/api/v1/indexes/:name'
@@ -39,7 +39,7 @@ const Status = Type.Object({
   hint: text('Why it has no entries, although there are records under its prefix.'),
 })
 
-const bound = (words: string) => text(`As JSON: the value at the path after those of "eq" is ${words} this.`)
+const bound = (relation: string) => text(`As JSON: the value at the path after those of "eq" is ${relation} this.`)
 const RecordsQuery = Type.Object({
   eq: text('As JSON: the value at the first path, or an array of those at the first paths.'),
   gt: bound('greater than'),
@@ -56,13 +56,13 @@ const RecordsQuery = Type.Object({
     Type.Boolean({ description: 'Look for a "hint", which takes some more queries. Not for NDJSON.' }),
   ),
 })
-const RecordsAnswer = Type.Object({
-  ...ListAnswer.properties,
+const RecordsResponse = Type.Object({
+  ...ListResponse.properties,
   hint: text('With "explain": the index is empty, or has values of another type than the query.'),
 })
 
 const Keys = (description: string) => Type.Array(Type.Unknown(), { description })
-const CheckAnswer = Type.Object({
+const CheckResponse = Type.Object({
   records: count('Looked at in this step.'),
   entries: count('Looked at in this step.'),
   missing: Keys('Keys of records that lack an entry.'),
@@ -101,7 +101,7 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
         schema: {
           summary: 'List the indexes',
           querystring: NoQuery,
-          response: answers(Type.Object({ indexes: Type.Array(Status) }), [409, 503]),
+          response: responseSchemas(Type.Object({ indexes: Type.Array(Status) }), [409, 503]),
         },
       },
       async (_request, reply) => reply.type(jsonType).send(JSON.stringify({ indexes: await indexes.list() })),
@@ -114,7 +114,7 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
           summary: 'The definition and the progress of an index',
           params,
           querystring: NoQuery,
-          response: answers(Status, [404, 503]),
+          response: responseSchemas(Status, [404, 503]),
         },
       },
       async (request, reply) => reply.type(jsonType).send(await statusJson(nameOf(request))),
@@ -130,7 +130,7 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
           params,
           querystring: NoQuery,
           body: jsonBody(Definition),
-          response: answers(Status, [400, 409, 415, 503]),
+          response: responseSchemas(Status, [400, 409, 415, 503]),
         },
       },
       async (request, reply) => {
@@ -146,7 +146,7 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
           summary: 'Drop an index',
           params,
           querystring: NoQuery,
-          response: answers(Type.Object({ success: Type.Literal(true) }), [400, 404, 503]),
+          response: responseSchemas(Type.Object({ success: Type.Literal(true) }), [400, 404, 503]),
         },
       },
       async (request, reply) => {
@@ -165,7 +165,7 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
             'one record per line, and the cursor is in the header caskade-cursor.',
           params,
           querystring: RecordsQuery,
-          response: answers(RecordsAnswer, [400, 404, 406, 409, 503]),
+          response: responseSchemas(RecordsResponse, [400, 404, 406, 409, 503]),
         },
       },
       async (request, reply) => {
@@ -190,7 +190,7 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
           description: 'It changes nothing, and writes may go on meanwhile.',
           params,
           querystring: Type.Object({ cursor: text('From the previous step.') }),
-          response: answers(CheckAnswer, [400, 404, 409, 503]),
+          response: responseSchemas(CheckResponse, [400, 404, 409, 503]),
         },
       },
       async (request, reply) => {

@@ -2,7 +2,7 @@ import type { FastifyRequest } from 'fastify'
 import type { Static, TSchema } from 'typebox'
 import { JsonScanner } from '../keyspace/json-scanner.js'
 import { RequestError } from '../keyspace/request-error.js'
-import { allowed, isAllowed, type Property } from './query-validator.js'
+import { describeAllowed, isAllowed, type Property } from './query-validator.js'
 
 interface Schema extends Property {
   readonly items?: Schema
@@ -83,5 +83,5 @@ function check(value: unknown, schema: Schema, name: string): void {
       if (!Object.hasOwn(properties, field)) throw refusal(`may only have ${Object.keys(properties).join(', ')}`)
       check(each, properties[field]!, `"${field}"`)
     }
-  } else if (!isAllowed(value, schema)) throw refusal(`must be ${allowed(schema)}`)
+  } else if (!isAllowed(value, schema)) throw refusal(`must be ${describeAllowed(schema)}`)
 }

@@ -33,18 +33,18 @@ export function escapedLength(text: Uint8Array): number {
   return length
 }
 
-/** Writes JSON into one reused chunk, without an allocation for each value. Use it through `jsonBytes` or `jsonAnswer`. */
+/** Writes JSON into one reused chunk, without an allocation for each value. Use it through `jsonBytes` or `jsonResponse`. */
 class JsonWriter {
   readonly #chunk = Buffer.allocUnsafeSlow(chunkBytes)
   readonly #view = new DataView(this.#chunk.buffer)
   #at = 0
   /** What was written before the present contents of the chunk. Only long answers have any. */
-  readonly #pieces: Uint8Array[] = []
-  #piecesBytes = 0
+  readonly #flushed: Uint8Array[] = []
+  #flushedBytes = 0
 
   /** Number of bytes written. */
   get length(): number {
-    return this.#piecesBytes + this.#at
+    return this.#flushedBytes + this.#at
   }
 
   /** Appends short ASCII text, such as a member name with its punctuation. */
@@ -57,7 +57,7 @@ class JsonWriter {
 
   /** Appends any text as it is. */
   text(text: string): void {
-    if (text.length > sliceBytes) this.#addPiece(Buffer.from(text))
+    if (text.length > sliceBytes) this.#appendUnbuffered(Buffer.from(text))
     else {
       const at = this.#reserve(3 * text.length)
       this.#at = at + this.#chunk.write(text, at)
@@ -66,7 +66,7 @@ class JsonWriter {
 
   /** Appends bytes as they are. They must not change until the answer is taken. */
   bytes(bytes: Uint8Array): void {
-    if (bytes.length > sliceBytes) this.#addPiece(bytes)
+    if (bytes.length > sliceBytes) this.#appendUnbuffered(bytes)
     else this.#at = copyBytes(bytes, 0, bytes.length, this.#chunk, this.#reserve(bytes.length))
   }
 
@@ -122,11 +122,11 @@ class JsonWriter {
 
   /** Returns a copy of all that was written. */
   toBuffer(): Buffer {
-    return Buffer.concat([...this.#pieces, this.#chunk.subarray(0, this.#at)], this.length)
+    return Buffer.concat([...this.#flushed, this.#chunk.subarray(0, this.#at)], this.length)
   }
 
   /** As `toBuffer`, but a string if it is short. */
-  toAnswer(): string | Buffer {
+  toResponseBody(): string | Buffer {
     if (this.length > textBytesMax) return this.toBuffer()
     const text = this.#chunk.toString('utf8', 0, this.#at)
     // A program that embeds the engine can store bytes that are not UTF-8 as JSON. Decoding would replace them.
@@ -135,7 +135,7 @@ class JsonWriter {
 
   clear(): void {
     this.#at = 0
-    if (this.#piecesBytes > 0) this.#pieces.length = this.#piecesBytes = 0
+    if (this.#flushedBytes > 0) this.#flushed.length = this.#flushedBytes = 0
   }
 
   /** Makes room for so many bytes in the chunk, and returns where to write them. */
@@ -145,15 +145,15 @@ class JsonWriter {
   }
 
   #flush(): void {
-    this.#pieces.push(Buffer.from(this.#chunk.subarray(0, this.#at)))
-    this.#piecesBytes += this.#at
+    this.#flushed.push(Buffer.from(this.#chunk.subarray(0, this.#at)))
+    this.#flushedBytes += this.#at
     this.#at = 0
   }
 
-  #addPiece(bytes: Uint8Array): void {
+  #appendUnbuffered(bytes: Uint8Array): void {
     this.#flush()
-    this.#pieces.push(bytes)
-    this.#piecesBytes += bytes.length
+    this.#flushed.push(bytes)
+    this.#flushedBytes += bytes.length
   }
 
   #quote(): void {
@@ -206,10 +206,10 @@ export function jsonBytes(write: (json: JsonWriter) => void): Buffer {
 }
 
 /** As `jsonBytes`, but a short answer is a string. */
-export function jsonAnswer(write: (json: JsonWriter) => void): string | Buffer {
+export function jsonResponse(write: (json: JsonWriter) => void): string | Buffer {
   try {
     write(shared)
-    return shared.toAnswer()
+    return shared.toResponseBody()
   } finally {
     shared.clear()
   }

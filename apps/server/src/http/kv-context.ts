@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { RecordOperation } from '../keyspace/operations.js'
 import { contextHeader } from '../routing/context-text.js'
-import type { SessionAsker } from '../routing/route.js'
+import type { Requester } from '../routing/route.js'
 import type { Router } from '../routing/router.js'
 import type { Caller } from './caller.js'
 
@@ -28,7 +28,7 @@ export interface Reply {
 }
 
 /** The session and the context of a request are in its headers, and those of its answer get the new ones. */
-class HttpAsker implements SessionAsker {
+class HttpRequester implements Requester {
   readonly session: string | undefined
   readonly context: string | undefined
   readonly #reply: Reply
@@ -40,21 +40,21 @@ class HttpAsker implements SessionAsker {
     this.#reply = reply
   }
 
-  sawSession(session: string): void {
+  setSession(session: string): void {
     this.#reply.header('caskade-session', session)
   }
 
-  sawContext(context: string): void {
+  setContext(context: string): void {
     this.#reply.header(contextHeader, context)
   }
 
-  checkRights(operations: readonly RecordOperation[]): void {
+  checkPermissions(operations: readonly RecordOperation[]): void {
     const caller = this.#reply.request.caller!
     if (caller.isLimited) caller.checkOperations(operations)
   }
 }
 
-export const askerOf = (reply: Reply): SessionAsker => new HttpAsker(reply)
+export const requesterOf = (reply: Reply): Requester => new HttpRequester(reply)
 
 export const jsonType = 'application/json; charset=utf-8'
 export const ndjsonType = 'application/x-ndjson; charset=utf-8'

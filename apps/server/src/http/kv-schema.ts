@@ -160,7 +160,7 @@ const recordMembers = {
   expiresAt: Type.Optional(ExpiresAt),
   ...multiMasterMembers,
 }
-export const RecordAnswer = Type.Object(recordMembers)
+export const RecordResponse = Type.Object(recordMembers)
 const Items = Type.Array(
   Type.Union([
     Type.Object({ found: Type.Literal(true), ...recordMembers }),
@@ -168,14 +168,14 @@ const Items = Type.Array(
   ]),
   { description: 'One per key that was to be read, in the order of the request.' },
 )
-export const BatchAnswer = Type.Object({ items: Items })
-export const ListAnswer = Type.Object({
+export const BatchReadResponse = Type.Object({ items: Items })
+export const ListResponse = Type.Object({
   items: Type.Array(Type.Object(recordMembers), {
     description: 'In bytewise order of the keys, except within a multi-master bucket.',
   }),
   cursor: Type.Optional(Type.String({ description: 'Pass it to get the next page. Absent on the last page.' })),
 })
-export const WrittenAnswer = Type.Object({
+export const PutResponse = Type.Object({
   success: Type.Literal(true),
   version: Version,
   warning,
@@ -188,19 +188,19 @@ const LastVersion = Type.Optional(
     description: 'Of the last write. Absent if the keys, or the token, are in several partitions of a cluster.',
   }),
 )
-export const BatchWrittenAnswer = Type.Object({
+export const BatchWriteResponse = Type.Object({
   success: Type.Literal(true),
   count: Type.Integer(),
   version: LastVersion,
   warning,
 })
-export const TransactionAnswer = Type.Object({
+export const TransactionResponse = Type.Object({
   success: Type.Literal(true),
   items: Items,
   version: LastVersion,
   warning,
 })
-export const DeletedAnswer = Type.Object({
+export const DeleteResponse = Type.Object({
   success: Type.Literal(true),
   version: Type.Optional(Version),
   timestamp: recordMembers.timestamp,
@@ -265,10 +265,10 @@ const consistency = Type.Optional(
     },
   ),
 )
-const owners = Type.Optional(
+const replicaCount = Type.Optional(
   Type.Integer({ minimum: 1, description: 'In a multi-master bucket: so many owners must answer.' }),
 )
-export const ReadQuery = Type.Object({ consistency, r: owners }, { additionalProperties: false })
+export const ReadQuery = Type.Object({ consistency, r: replicaCount }, { additionalProperties: false })
 export const BatchReadQuery = Type.Object(
   {
     ...ReadQuery.properties,
@@ -281,7 +281,7 @@ export const BatchReadQuery = Type.Object(
   },
   { additionalProperties: false },
 )
-export const DeleteQuery = Type.Object({ consistency, w: owners }, { additionalProperties: false })
+export const DeleteQuery = Type.Object({ consistency, w: replicaCount }, { additionalProperties: false })
 export const PutQuery = Type.Object(
   {
     ...DeleteQuery.properties,
@@ -339,7 +339,7 @@ export const WriteQuery = Type.Object(
 export const NoQuery = Type.Object({}, { additionalProperties: false })
 
 /** Response schemas of a route: `ok` for status 200, the error body for `statuses`. */
-export function answers(
+export function responseSchemas(
   ok: TSchema,
   statuses: readonly number[],
   more: Record<number, TSchema> = {},

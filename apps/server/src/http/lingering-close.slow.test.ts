@@ -3,7 +3,7 @@ import { freePort } from '@caskade/loadgen/testing'
 import { pino } from 'pino'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { resolveNodeConfig } from '../config/node-config.js'
-import { metric, pollMetric, soon } from '../testing/port-waits.js'
+import { fastPollOptions, metric, pollMetric } from '../testing/port-waits.js'
 import { RawHttpClient } from '../testing/raw-http-client.js'
 import { testCertificates } from '../testing/test-certificates.js'
 import { testNode } from '../testing/test-node.js'
@@ -17,7 +17,7 @@ const sized = `content-length: ${upload.length}`
 const head = (start: string, ...fields: string[]) => `${start} HTTP/1.1\r\nhost: a\r\n${fields.join('\r\n')}\r\n\r\n`
 const put = (...fields: string[]) => head('PUT /api/v1/kv/a', ...fields)
 const tooLarge = put(login, octets, `content-length: ${2 ** 40}`)
-const patient = { lingerMs: 600_000, lingerIdleMs: 600_000 }
+const longTimeouts = { lingerMs: 600_000, lingerIdleMs: 600_000 }
 
 const refusals: [string, number, string][] = [
   ['too large a value', 413, put(login, octets, sized)],
@@ -60,7 +60,7 @@ describe.each([
   async function start(limits: object, drainMs = 500) {
     const certificates = isTls ? await testCertificates() : undefined
     const config = { password: 'secret', valueBytesMax: 1 << 20, tls: certificates?.files, drainMs }
-    const { node } = await testNode({ ...config, httpLimits: { ...httpLimits, ...patient, ...limits } })
+    const { node } = await testNode({ ...config, httpLimits: { ...httpLimits, ...longTimeouts, ...limits } })
     const port = node.tlsPorts?.http ?? node.http.port
     return { node, connect: () => RawHttpClient.connect(port, { ca: certificates?.ca, allowHalfOpen: true }) }
   }
@@ -129,6 +129,6 @@ test('the refusal of a node that is starting reaches a client that is still send
   const httpPort = await freePort()
   const probes = new StartProbes(resolveNodeConfig({ httpPort, join: ['127.0.0.1:1'] }), pino({ enabled: false }))
   onTestFinished(() => probes.close())
-  const client = await vi.waitFor(() => RawHttpClient.connect(httpPort, { allowHalfOpen: true }), soon)
+  const client = await vi.waitFor(() => RawHttpClient.connect(httpPort, { allowHalfOpen: true }), fastPollOptions)
   expect(await sendThenRead(client, put(octets, sized))).toBe(503)
 })

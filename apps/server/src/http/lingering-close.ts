@@ -15,8 +15,8 @@ export function closeLingering(
   request?: Readable,
 ): void {
   if (socket.destroyed) return
-  const cut = () => socket.destroy()
-  const total = setTimeout(cut, lingerMs).unref()
+  const destroy = () => socket.destroy()
+  const total = setTimeout(destroy, lingerMs).unref()
   let idle: NodeJS.Timeout | undefined
   let discarded = 0
   socket.once('close', () => {
@@ -24,11 +24,11 @@ export function closeLingering(
     clearTimeout(idle)
   })
   socket.end(() => {
-    if (!socket.destroyed) idle = setTimeout(cut, lingerIdleMs).unref()
+    if (!socket.destroyed) idle = setTimeout(destroy, lingerIdleMs).unref()
   })
   const discard = (chunk: Buffer) => {
     discarded += chunk.length
-    if (discarded > lingerBytes) cut()
+    if (discarded > lingerBytes) destroy()
     else idle?.refresh()
   }
   // Bun and Deno give the input of an HTTP connection only to its request.

@@ -20,14 +20,14 @@ export function decodeCursor(cursor: string): Buffer {
 }
 
 /** A cursor must fit into the headers of a request. */
-const wholeKeyBytesMax = 8192
+const inlineKeyBytesMax = 8192
 const hashBytes = 32
 
 /** For a longer key, the cursor is the letter `b`, and in base64url the start of the key and its SHA-256. */
 export function cursorAfter(key: Uint8Array): string {
-  if (key.length <= wholeKeyBytesMax) return encodeCursor(key)
+  if (key.length <= inlineKeyBytesMax) return encodeCursor(key)
   const hash = createHash('sha256').update(key).digest()
-  return `b${Buffer.concat([key.subarray(0, wholeKeyBytesMax), hash]).toString('base64url')}`
+  return `b${Buffer.concat([key.subarray(0, inlineKeyBytesMax), hash]).toString('base64url')}`
 }
 
 /** `visitKeys` calls `visit` for the keys with a prefix, until that returns false. */
@@ -36,9 +36,9 @@ export async function keyOfCursor(
   visitKeys: (prefix: Uint8Array, visit: (entry: { key: Uint8Array }) => boolean) => Promise<void>,
 ): Promise<Uint8Array> {
   const bytes = cursor.startsWith('b') ? Buffer.from(cursor.slice(1), 'base64url') : undefined
-  if (bytes?.length !== wholeKeyBytesMax + hashBytes) return decodeCursor(cursor)
+  if (bytes?.length !== inlineKeyBytesMax + hashBytes) return decodeCursor(cursor)
   let found: Uint8Array | undefined
-  await visitKeys(bytes.subarray(0, wholeKeyBytesMax), ({ key }) => {
+  await visitKeys(bytes.subarray(0, inlineKeyBytesMax), ({ key }) => {
     if (cursorAfter(key) === cursor) found = key
     return found === undefined
   })

@@ -1,12 +1,12 @@
 import { slotCount } from '@caskade/engine'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { RequestError } from '../keyspace/request-error.js'
-import { pageBytesMax } from '../routing/answer-limits.js'
 import { type BucketEntry, valueBytesOf } from '../routing/buckets/multi-master.js'
+import { pageBytesMax } from '../routing/response-limits.js'
 import type { Router } from '../routing/router.js'
 import { preferredType } from './accept.js'
 import { jsonType, type KvContext, ndjsonType } from './kv-context.js'
-import { answers, ListAnswer, ListQuery, listLimitDefault } from './kv-schema.js'
+import { ListQuery, ListResponse, listLimitDefault, responseSchemas } from './kv-schema.js'
 import { cursorAfter, keyOfCursor } from './list-cursor.js'
 import { pageJson, pageLines } from './record-json.js'
 
@@ -38,7 +38,7 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
             'application/x-ndjson" it has one record per line, as exports do, and the cursor is in the ' +
             'header caskade-cursor. Writes between two pages are visible: a listing is not a snapshot.',
           querystring: ListQuery,
-          response: answers(ListAnswer, [400, 406, 503]),
+          response: responseSchemas(ListResponse, [400, 406, 503]),
         },
       },
       async (request, reply) => {

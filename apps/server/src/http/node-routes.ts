@@ -8,16 +8,16 @@ import { readsAllKeys } from '../redis/acl-checks.js'
 import { withoutPrefixes } from '../redis/partition-notes/partition-notes.js'
 import { Type } from '../schema-type.js'
 import { jsonType } from './kv-context.js'
-import { readiness } from './probe-answers.js'
+import { readiness } from './readiness-response.js'
 
 /** What tells about a node, and makes it join a cluster. */
-const withoutData =
+const dataFreeRoutes =
   /^\/(?:|livez|readyz|metrics|page\/.*|openapi\.json|api\/v1\/(?:status|checkup|cluster(?:\/join|\/moves)?))$/
 
 /** @throws RequestError if the node must not serve this route */
-export function checkServes(probes: NodeProbes, route: string): void {
+export function checkCanServe(probes: NodeProbes, route: string): void {
   const refusal = probes.refusal()
-  if (refusal !== undefined && !withoutData.test(route)) throw new RequestError('CASKADE_UNAVAILABLE', refusal)
+  if (refusal !== undefined && !dataFreeRoutes.test(route)) throw new RequestError('CASKADE_UNAVAILABLE', refusal)
 }
 
 /** `/livez`, `/readyz`, `/metrics`, `/api/v1/status` and `/api/v1/checkup`. */
@@ -82,10 +82,10 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
         checkup ??= probes.checkup().finally(() => {
           checkup = undefined
         })
-        const found = { ...(await checkup) }
-        if (found.partitionNotes !== undefined && !caller!.may('scan', readsAllKeys()))
-          found.partitionNotes = { ...found.partitionNotes, notes: withoutPrefixes(found.partitionNotes.notes) }
-        return reply.type(jsonType).send(JSON.stringify(found))
+        const result = { ...(await checkup) }
+        if (result.partitionNotes !== undefined && !caller!.may('scan', readsAllKeys()))
+          result.partitionNotes = { ...result.partitionNotes, notes: withoutPrefixes(result.partitionNotes.notes) }
+        return reply.type(jsonType).send(JSON.stringify(result))
       },
     )
   }

@@ -7,7 +7,7 @@ import { Traffic } from '../routing/traffic.js'
 import { createTestCluster } from '../testing/test-cluster.js'
 import { rawExchange, testNode } from '../testing/test-node.js'
 
-const patiently = { timeout: 60_000 }
+const pollOptions = { timeout: 60_000 }
 const files = ['/', '/page/index.js', '/page/index.css', '/page/icon.svg']
 
 function watch(port: number) {
@@ -22,14 +22,14 @@ test('the files of the page have at most 150 KB compressed, and a strict content
   const { url } = await testNode()
   let bytes = 0
   for (const path of files) {
-    const answer = await fetch(url + path)
-    expect(answer.headers.get('content-security-policy')).toMatch(
+    const response = await fetch(url + path)
+    expect(response.headers.get('content-security-policy')).toMatch(
       /^default-src 'none'(?!.*unsafe).*frame-ancestors 'none'/,
     )
     const plain = await fetch(url + path, { headers: { 'accept-encoding': 'identity' } })
-    expect([answer, plain].map(({ headers }) => headers.get('content-encoding'))).toEqual(['gzip', null])
-    expect(await answer.text()).toBe(await plain.text())
-    bytes += Number(answer.headers.get('content-length'))
+    expect([response, plain].map(({ headers }) => headers.get('content-encoding'))).toEqual(['gzip', null])
+    expect(await response.text()).toBe(await plain.text())
+    bytes += Number(response.headers.get('content-length'))
   }
   expect(bytes).toBeLessThan(150_000)
 })
@@ -54,22 +54,22 @@ test('other sites can only link to the page, and only the demo kills nodes', asy
 
 test('viewers are limited, and a node that stops does not wait for them', async () => {
   const { url, node } = await testNode({ drainMs: 3_600_000 })
-  const answers = await Promise.all(Array.from({ length: viewersMax + 1 }, () => fetch(`${url}/page/events`)))
-  expect(answers.map(({ status }) => status).filter((status) => status !== 200)).toEqual([503])
+  const responses = await Promise.all(Array.from({ length: viewersMax + 1 }, () => fetch(`${url}/page/events`)))
+  expect(responses.map(({ status }) => status).filter((status) => status !== 200)).toEqual([503])
   await node.close()
-  await Promise.all(answers.map((answer) => answer.text()))
+  await Promise.all(responses.map((response) => response.text()))
 })
 
 test('one node shows the operations, errors and keys of the others, which measure only meanwhile', async () => {
   const cluster = await createTestCluster()
   onTestFinished(() => cluster.close())
-  const wantsKey = vi.spyOn(Traffic.prototype, 'wantsKey')
-  onTestFinished(() => wantsKey.mockRestore())
+  const shouldSample = vi.spyOn(Traffic.prototype, 'shouldSample')
+  onTestFinished(() => shouldSample.mockRestore())
   const isSampled = async () => {
-    wantsKey.mockClear()
+    shouldSample.mockClear()
     await rawExchange(cluster.nodes[0]!.resp.port, 'SET hot text\r\nINCR hot\r\nQUIT\r\n')
     await (await fetch(`http://127.0.0.1:${cluster.nodes[1]!.http.port}/api/v1/kv/hot`)).text()
-    return wantsKey.mock.calls.length > 0
+    return shouldSample.mock.calls.length > 0
   }
   expect(await isSampled()).toBe(false)
   const { updates, stop } = watch(cluster.nodes[2]!.http.port)
@@ -80,8 +80,8 @@ test('one node shows the operations, errors and keys of the others, which measur
     expect(used).toEqual([kind.redisWrite, kind.redisOther, kind.httpRead])
     expect(errorsPerSecond).toBeGreaterThan(0)
     expect([hotKeys[0]?.key, bigKeys, ring]).toEqual(['hot', [{ key: 'hot', amount: 4 }], undefined])
-  }, patiently)
+  }, pollOptions)
   expect(updates[0]!.ring!.owners).toHaveLength(2)
   stop.abort()
-  await expect.poll(isSampled, { ...patiently, interval: 300 }).toBe(false)
+  await expect.poll(isSampled, { ...pollOptions, interval: 300 }).toBe(false)
 })

@@ -33,7 +33,7 @@ const headers = {
 }
 
 /** A browser asks for another login only if its present one is refused. So the page links to `/?not=NAME`. */
-export const isLeaving = (url: string, name: string): boolean =>
+export const isSwitchingUser = (url: string, name: string): boolean =>
   new URLSearchParams(url.slice(url.indexOf('?') + 1)).get('not') === name
 
 /** The admin page at `/`, and what it needs below `/page/`. These paths are no part of the API. */
@@ -41,12 +41,12 @@ export function pageRoutes({ live, users, killDemoNode }: PageOptions): FastifyP
   return async (app) => {
     for (const [path, name, type] of files)
       app.get(path, async (request, reply) => {
-        const takesGzip = /\bgzip\b(?!; ?q=0(\.0*)?(,|$))/.test(request.headers['accept-encoding'] ?? '')
-        const bytes = await readFile(new URL(takesGzip ? `${name}.gz` : name, directory)).catch((error) => {
+        const acceptsGzip = /\bgzip\b(?!; ?q=0(\.0*)?(,|$))/.test(request.headers['accept-encoding'] ?? '')
+        const bytes = await readFile(new URL(acceptsGzip ? `${name}.gz` : name, directory)).catch((error) => {
           if (error.code !== 'ENOENT') throw error
           throw new RequestError('CASKADE_NO_ROUTE', 'the admin page is not built: run "npm run build"')
         })
-        if (takesGzip) reply.header('content-encoding', 'gzip')
+        if (acceptsGzip) reply.header('content-encoding', 'gzip')
         return reply.headers(headers).type(`${type}; charset=utf-8`).send(bytes)
       })
 

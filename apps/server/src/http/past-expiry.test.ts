@@ -5,9 +5,9 @@ test('the answer to a write names an expiry that is long past', async () => {
   const { url } = await testNode()
   const warningOf = async (method: string, path: string, body: object) => {
     const headers = { 'content-type': 'application/json' }
-    const answer = await fetch(`${url}/api/v1/${path}`, { method, headers, body: JSON.stringify(body) })
-    expect(answer.status).toBe(200)
-    return ((await answer.json()) as { warning?: string }).warning
+    const response = await fetch(`${url}/api/v1/${path}`, { method, headers, body: JSON.stringify(body) })
+    expect(response.status).toBe(200)
+    return ((await response.json()) as { warning?: string }).warning
   }
   const warnings = async (expiresAt: number) => {
     const operations = [

@@ -25,7 +25,7 @@ export function isAllowed(value: unknown, { type, anyOf, ...limits }: Property):
 }
 
 /** In words. */
-export function allowed({ type, anyOf, minimum, maximum, exclusiveMinimum }: Property): string {
+export function describeAllowed({ type, anyOf, minimum, maximum, exclusiveMinimum }: Property): string {
   if (anyOf !== undefined) return anyOf.map((each) => each.const).join(' or ')
   if (type === 'boolean') return 'true or false'
   if (type === 'string') return 'a string'
@@ -69,7 +69,7 @@ export function queryValidator(schema: TSchema): (query: { text: string }) => { 
         const property = properties[name]!
         const converted = convert(value, property.type)
         if (!isAllowed(converted, property))
-          throw new RequestError('CASKADE_BAD_REQUEST', `query parameter ${name}: must be ${allowed(property)}`)
+          throw new RequestError('CASKADE_BAD_REQUEST', `query parameter ${name}: must be ${describeAllowed(property)}`)
         parsed[name] = converted
       }
       return { value: parsed }

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { type Entry, valueTag } from '@caskade/engine'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { answerBytesMax } from '../routing/answer-limits.js'
 import type { BucketEntry } from '../routing/buckets/multi-master.js'
+import { responseBytesMax } from '../routing/response-limits.js'
 import { itemsJson, pageJson, pageLines, recordJson, writtenJson } from './record-json.js'
 
 /* The expected answers are plain objects, and `JSON.stringify` gives their bytes. */
@@ -67,8 +67,8 @@ const recordOf = (entry: BucketEntry) => ({
   ...timesOf(entry),
   ...siblingsOf(entry),
 })
-const assertJson = (answer: string | Buffer, expected: object) =>
-  assert.ok(Buffer.from(answer).equals(Buffer.from(JSON.stringify(expected))), String(answer).slice(0, 1000))
+const assertJson = (response: string | Buffer, expected: object) =>
+  assert.ok(Buffer.from(response).equals(Buffer.from(JSON.stringify(expected))), String(response).slice(0, 1000))
 
 test('the answers for one key have the bytes of JSON.stringify', () => {
   for (const entry of pages.flat()) {
@@ -80,7 +80,7 @@ test('the answers for one key have the bytes of JSON.stringify', () => {
 })
 
 test('so have batches and listings, which stay unchanged when later answers are written', () => {
-  const answers = pages.flatMap((page): [string | Buffer, object][] => {
+  const responses = pages.flatMap((page): [string | Buffer, object][] => {
     const keys = page.map(({ key }) => key)
     const found = page.map((entry, i) => (i % 3 === 1 ? undefined : entry))
     const items = found.map((entry, i) =>
@@ -94,8 +94,8 @@ test('so have batches and listings, which stay unchanged when later answers are 
       [pageJson(page, false, { cursor: 'é' }), { items: heads, cursor: 'é' }],
     ]
   })
-  for (const [answer, expected] of answers) assertJson(answer, expected)
-  expect(answers.filter(([answer]) => answer.length > 256 << 10).length).toBeGreaterThan(3)
+  for (const [response, expected] of responses) assertJson(response, expected)
+  expect(responses.filter(([response]) => response.length > 256 << 10).length).toBeGreaterThan(3)
 })
 
 test('each line of an export parses to its record', () => {
@@ -126,12 +126,12 @@ test.each([1, 100_000])('JSON with %i line breaks is unchanged in an answer, and
 })
 
 test('JSON that a program has stored is unchanged even if it is not UTF-8', () => {
-  const answer = recordJson(entryWith(Buffer.from('"\xff"', 'latin1'), valueTag.json))
-  expect(Buffer.from(answer).toString('latin1')).toBe('{"key":"k","value":"\xff","version":1}')
+  const response = recordJson(entryWith(Buffer.from('"\xff"', 'latin1'), valueTag.json))
+  expect(Buffer.from(response).toString('latin1')).toBe('{"key":"k","value":"\xff","version":1}')
 })
 
 test('an answer that is refused as too long leaves nothing in the next one', () => {
-  const entries = Array<Entry>(64).fill(entryWith(Buffer.alloc(answerBytesMax / 64, '1'), valueTag.json))
+  const entries = Array<Entry>(64).fill(entryWith(Buffer.alloc(responseBytesMax / 64, '1'), valueTag.json))
   const keys = entries.map(({ key }) => key)
   expect(() => itemsJson('{', keys, entries)).toThrow('ask for fewer keys')
   expect(itemsJson('{', [], [])).toBe('{"items":[]}')

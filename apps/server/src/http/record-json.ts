@@ -1,10 +1,10 @@
 import { type Buffer, isUtf8 } from 'node:buffer'
 import { collectionTypeOf, decodeHead, type Entry, valueTag } from '@caskade/engine'
-import { answerBytesMax, answerTooLarge } from '../routing/answer-limits.js'
 import type { BucketEntry } from '../routing/buckets/multi-master.js'
 import { contextText } from '../routing/context-text.js'
-import type { Written } from '../routing/multi-master-route.js'
-import { escapedLength, type JsonWriter, jsonAnswer, jsonBytes } from './json-writer.js'
+import type { WriteResult } from '../routing/multi-master-route.js'
+import { responseBytesMax, responseTooLarge } from '../routing/response-limits.js'
+import { escapedLength, type JsonWriter, jsonBytes, jsonResponse } from './json-writer.js'
 
 /* Records as JSON: docs/server/http.md#values. */
 
@@ -27,12 +27,12 @@ export function writeKey(json: JsonWriter, key: Uint8Array): void {
   }
 }
 
-export const keyJson = (key: Uint8Array): string => jsonAnswer((json) => writeKey(json, key)).toString()
+export const keyJson = (key: Uint8Array): string => jsonResponse((json) => writeKey(json, key)).toString()
 
 type Encoding = 'base64' | 'base64-text' | undefined
 
 /** JSON has six bytes for a control character. Text whose escapes take more than `escapedBytesMax` becomes base64. */
-export function encodingOf(value: Uint8Array, tag: number, escapedBytesMax = answerBytesMax): Encoding {
+export function encodingOf(value: Uint8Array, tag: number, escapedBytesMax = responseBytesMax): Encoding {
   if (tag === valueTag.json) return undefined
   if (tag === valueTag.binary || !isText(value)) return 'base64'
   const fits =
@@ -119,14 +119,17 @@ function writeRecord(json: JsonWriter, entry: BucketEntry, detail: Detail): void
 
 /** The answer to a read of one key. */
 export const recordJson = (entry: BucketEntry): string | Buffer =>
-  jsonAnswer((json) => {
+  jsonResponse((json) => {
     json.ascii('{')
     writeRecord(json, entry, 'members')
   })
 
 /** The answer to a write of one key. */
-export const writtenJson = ({ version, timestamp, context, siblings }: Written, warning?: string): string | Buffer =>
-  jsonAnswer((json) => {
+export const writtenJson = (
+  { version, timestamp, context, siblings }: WriteResult,
+  warning?: string,
+): string | Buffer =>
+  jsonResponse((json) => {
     writeNumber(json, '{"success":true,"version":', version)
     if (warning !== undefined) json.text(`,"warning":${JSON.stringify(warning)}`)
     if (timestamp !== undefined) writeNumber(json, ',"timestamp":', timestamp)
@@ -148,7 +151,7 @@ export const itemsJson = (
   entries: readonly (BucketEntry | undefined)[],
   rest?: object,
 ): string | Buffer =>
-  jsonAnswer((json) => {
+  jsonResponse((json) => {
     json.ascii(start)
     json.ascii('"items":[')
     let recordsBytes = 0
@@ -165,7 +168,7 @@ export const itemsJson = (
       const before = json.length
       writeRecord(json, entry, 'values')
       recordsBytes += json.length - before
-      if (recordsBytes > answerBytesMax) throw answerTooLarge()
+      if (recordsBytes > responseBytesMax) throw responseTooLarge()
     }
     endItems(json, rest)
   })
@@ -205,12 +208,12 @@ function writeLineMembers(json: JsonWriter, entry: BucketEntry): void {
   }
   const { siblings } = entry
   // Siblings share the room for escapes, so that an import can read their line.
-  const room = siblings && answerBytesMax / 2 / (siblings.length + 1)
-  writeLineValue(json, ', "value": ', entry, room)
+  const escapeBudget = siblings && responseBytesMax / 2 / (siblings.length + 1)
+  writeLineValue(json, ', "value": ', entry, escapeBudget)
   if (siblings === undefined) return
   json.ascii(', "siblings": [')
   for (const [index, sibling] of siblings.entries()) {
-    writeLineValue(json, index === 0 ? '{"value": ' : ', {"value": ', sibling, room)
+    writeLineValue(json, index === 0 ? '{"value": ' : ', {"value": ', sibling, escapeBudget)
     json.ascii('}')
   }
   json.ascii(']')

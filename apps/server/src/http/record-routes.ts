@@ -1,21 +1,21 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
-import { revealKey } from '../keyspace/percent-bytes.js'
+import { decodePathKey } from '../keyspace/percent-bytes.js'
 import { bytesType, type KvContext } from './kv-context.js'
 import {
-  answers,
   ConditionHeaders,
   DeleteBody,
-  DeletedAnswer,
   DeleteQuery,
+  DeleteResponse,
   KeyParams,
   PutBody,
   PutQuery,
+  PutResponse,
   ReadQuery,
-  RecordAnswer,
+  RecordResponse,
   RecordWriteHeaders,
-  WrittenAnswer,
+  responseSchemas,
 } from './kv-schema.js'
-import { deleteRecord, getRecord, putRecord } from './record-answers.js'
+import { deleteRecord, getRecord, putRecord } from './record-handlers.js'
 import { recordRoute } from './request-headers.js'
 
 const octets = { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } }
@@ -42,19 +42,19 @@ export function recordRoutes(context: KvContext): FastifyPluginAsyncTypebox {
           params: KeyParams,
           headers: ConditionHeaders,
           querystring: ReadQuery,
-          response: answers(RecordAnswer, [400, 404, 406, 412, 503], {
+          response: responseSchemas(RecordResponse, [400, 404, 406, 412, 503], {
             200: {
               description: 'The record',
               headers: { ETag, ...timeHeaders },
-              content: { 'application/json': { schema: RecordAnswer }, ...octets },
+              content: { 'application/json': { schema: RecordResponse }, ...octets },
             },
-            300: RecordAnswer,
+            300: RecordResponse,
             304: { description: 'If-None-Match names the version', type: 'null', headers: { ETag } },
           }),
         },
       },
       async ({ params, query }, reply) =>
-        reply.send((await getRecord(context, revealKey(params.key), query, reply)) as never),
+        reply.send((await getRecord(context, decodePathKey(params.key), query, reply)) as never),
     )
 
     app.put(
@@ -68,12 +68,12 @@ export function recordRoutes(context: KvContext): FastifyPluginAsyncTypebox {
           headers: RecordWriteHeaders,
           querystring: PutQuery,
           body: { content: { 'application/json': { schema: PutBody }, ...octets } },
-          response: answers({ ...WrittenAnswer, headers: { ETag } }, [400, 408, 409, 412, 413, 415, 503, 507]),
+          response: responseSchemas({ ...PutResponse, headers: { ETag } }, [400, 408, 409, 412, 413, 415, 503, 507]),
         },
       },
       async ({ params, query, body }, reply) =>
         reply.send(
-          (await putRecord(context, revealKey(params.key), query, body as Buffer | undefined, reply)) as never,
+          (await putRecord(context, decodePathKey(params.key), query, body as Buffer | undefined, reply)) as never,
         ),
     )
 
@@ -88,12 +88,12 @@ export function recordRoutes(context: KvContext): FastifyPluginAsyncTypebox {
           headers: RecordWriteHeaders,
           querystring: DeleteQuery,
           body: { content: { 'application/json': { schema: DeleteBody } } },
-          response: answers(DeletedAnswer, [400, 408, 412, 413, 415, 503, 507]),
+          response: responseSchemas(DeleteResponse, [400, 408, 412, 413, 415, 503, 507]),
         },
       },
       async ({ params, query, body }, reply) =>
         reply.send(
-          (await deleteRecord(context, revealKey(params.key), query, body as Buffer | undefined, reply)) as never,
+          (await deleteRecord(context, decodePathKey(params.key), query, body as Buffer | undefined, reply)) as never,
         ),
     )
   }

@@ -2,7 +2,7 @@ import type { NodeProbes } from '../admin/node-probes.js'
 import { isLoopback } from '../config/loopback.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { isFromOtherSite, requestedHost } from './authorization.js'
-import { checkServes } from './node-routes.js'
+import { checkCanServe } from './node-routes.js'
 import type { RequestHead } from './request-head.js'
 import { checkWriteHeaders } from './request-headers.js'
 
@@ -39,8 +39,8 @@ export class RequestChecks {
   }
 
   /** Whether the route can do what the headers ask for. */
-  checkUse({ method, headers, rawHeaders }: RequestHead, route: string): void {
-    checkServes(this.#options.probes, route)
+  checkSupported({ method, headers, rawHeaders }: RequestHead, route: string): void {
+    checkCanServe(this.#options.probes, route)
     const { expect } = headers
     if (expect !== undefined && expect.toLowerCase() !== '100-continue')
       throw new RequestError(

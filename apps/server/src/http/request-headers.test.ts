@@ -30,8 +30,8 @@ test('a header that would change the meaning of a write is refused, and nothing 
       ['Caskade-Expires-At', '4102444800000'],
       ...(method === 'POST' ? ['If-Match', 'If-None-Match'].map((each) => [each, '"999"'] as const) : []),
     ] as const) {
-      const { status, text: answer } = await ask(method, path, body, { [name]: text })
-      expect([status, answer], `${method} ${path}`).toEqual([400, expect.stringContaining(`the header ${name} `)])
+      const { status, text: response } = await ask(method, path, body, { [name]: text })
+      expect([status, response], `${method} ${path}`).toEqual([400, expect.stringContaining(`the header ${name} `)])
     }
   const packed = await ask('PUT', '/api/v1/kv/k', gzipSync('hello'), { ...bytes, 'content-encoding': 'gzip' })
   expect([packed.status, packed.headers.get('accept-encoding')]).toEqual([415, 'identity'])
@@ -79,8 +79,8 @@ test('the OpenAPI document lists what the routes answer', async () => {
   const { paths } = (await (await withRecord()).ask('GET', '/openapi.json')).body
   const { get, put } = paths['/api/v1/kv/{key}']
   expect(Object.keys(get.responses[200].content)).toEqual(['application/json', 'application/octet-stream'])
-  for (const answer of [get.responses[200], get.responses[304], put.responses[200]])
-    expect(answer.headers).toHaveProperty('ETag')
+  for (const response of [get.responses[200], get.responses[304], put.responses[200]])
+    expect(response.headers).toHaveProperty('ETag')
   expect(put.responses).toHaveProperty('500')
 })
 

@@ -6,25 +6,25 @@ import type { Router } from '../routing/router.js'
 
 export const recordRoute = '/api/v1/kv/:key'
 /** These take POST because their keys are in the body. */
-const readingRoutes = new Set(['/api/v1/kv/batch', '/api/v1/collections/members'])
+const readOnlyRoutes = new Set(['/api/v1/kv/batch', '/api/v1/collections/members'])
 
 /** Whether a request may change something. */
-export const isChange = (method: string, route: string): boolean =>
-  method !== 'GET' && method !== 'HEAD' && !readingRoutes.has(route)
+export const isMutation = (method: string, route: string): boolean =>
+  method !== 'GET' && method !== 'HEAD' && !readOnlyRoutes.has(route)
 
-const wholeValue = 'a write replaces or deletes the whole value'
-const oneMethod = 'send the request with that method'
+const wholeValueAdvice = 'a write replaces or deletes the whole value'
+const methodAdvice = 'send the request with that method'
 
 /** Headers that would change the meaning of a write, and that no route obeys. With each: what to do instead. */
-const refused = new Map(
+const unsupportedHeaders = new Map(
   Object.entries({
-    'Content-Range': wholeValue,
-    Range: wholeValue,
+    'Content-Range': wholeValueAdvice,
+    Range: wholeValueAdvice,
     If: 'send If-Match with the ETag of the record',
-    'If-Range': wholeValue,
-    'X-HTTP-Method-Override': oneMethod,
-    'X-HTTP-Method': oneMethod,
-    'X-Method-Override': oneMethod,
+    'If-Range': wholeValueAdvice,
+    'X-HTTP-Method-Override': methodAdvice,
+    'X-HTTP-Method': methodAdvice,
+    'X-Method-Override': methodAdvice,
     'Idempotency-Key': 'POST /api/v1/transactions runs only once if its body has a "token"',
     'Caskade-Expires-At': 'give ?ttlSeconds=, or "expiresAt" in a JSON body',
     'Caskade-Timestamp': 'the node sets the time of a write',
@@ -55,21 +55,21 @@ const unsupported = (name: string, advice: string): RequestError =>
 
 /** For all methods but GET and HEAD. @throws RequestError */
 export function checkWriteHeaders(headers: IncomingHttpHeaders, rawHeaders: readonly string[], route: string): void {
-  const isOfOneKey = route === recordRoute
+  const isSingleKey = route === recordRoute
   let count = 0
   for (const field in headers) {
     count++
-    const refusal = refused.get(field)
+    const refusal = unsupportedHeaders.get(field)
     if (refusal !== undefined) throw unsupported(refusal.name, refusal.advice)
-    if (isLimiting(field) && !knownLimiting.has(field) && !readingRoutes.has(route))
+    if (isLimiting(field) && !knownLimiting.has(field) && !readOnlyRoutes.has(route))
       throw unsupported(field, '/openapi.json lists what each request takes')
   }
   checkFieldCount(rawHeaders)
   if (2 * count < rawHeaders.length) checkRepeated(headers, rawHeaders)
-  if (!isOfOneKey && headers['caskade-context'] && !readingRoutes.has(route))
+  if (!isSingleKey && headers['caskade-context'] && !readOnlyRoutes.has(route))
     throw unsupported('Caskade-Context', 'it is for /api/v1/kv/{key}. In a batch, give an operation a "context"')
   const { 'if-match': ifMatch, 'content-encoding': coding, 'transfer-encoding': transfer } = headers
-  if (!isOfOneKey && (ifMatch ?? headers['if-none-match']) !== undefined)
+  if (!isSingleKey && (ifMatch ?? headers['if-none-match']) !== undefined)
     throw unsupported(
       ifMatch === undefined ? 'If-None-Match' : 'If-Match',
       'it is for /api/v1/kv/{key}. In a batch or a transaction, give an operation a "condition"',
@@ -104,7 +104,12 @@ export function checkTrailers(raw: readonly string[]): void {
   checkFieldCount(raw)
   for (let i = 0; i < raw.length; i += 2) {
     const field = raw[i]!.toLowerCase()
-    if (isLimiting(field) || refused.has(field) || singleFields.includes(field) || field === 'content-encoding')
+    if (
+      isLimiting(field) ||
+      unsupportedHeaders.has(field) ||
+      singleFields.includes(field) ||
+      field === 'content-encoding'
+    )
       throw new RequestError(
         'CASKADE_BAD_REQUEST',
         `${raw[i]} is not supported as a trailer, and nothing was changed: send it as a header`,

@@ -9,7 +9,7 @@ import type { Logger } from '../log.js'
 import type { NodeCertificate } from '../tls/node-certificate.js'
 import { eventsType, isEventSource, retryStream } from './event-source.js'
 import { closeLingering } from './lingering-close.js'
-import { readiness } from './probe-answers.js'
+import { readiness } from './readiness-response.js'
 import { hasBody } from './request-headers.js'
 
 /** A start that is shorter needs no probes. Until then, an open port means that the node serves. */
@@ -35,7 +35,7 @@ export class StartProbes {
     if (config.join.length > 0) this.#listen()
   }
 
-  waits(reason: string): void {
+  reportWaiting(reason: string): void {
     if (reason !== this.#reason) this.#log.info({ event: 'waiting' }, reason)
     this.#reason = reason
   }
@@ -50,12 +50,12 @@ export class StartProbes {
   #listenAt(port: number, server: Server): void {
     this.#servers.push(server)
     server.maxConnections = this.#config.maxClients
-    server.on('request', (request, response) => this.#answer(request, response))
+    server.on('request', (request, response) => this.#respond(request, response))
     // The node reports a port that it cannot have when it opens it.
     server.on('error', () => {}).listen(port, this.#config.httpHost)
   }
 
-  #answer(request: IncomingMessage, response: ServerResponse): void {
+  #respond(request: IncomingMessage, response: ServerResponse): void {
     const { url = '', socket } = request
     const { password } = this.#config
     const isTrusted = password === undefined || isLoopback(socket.remoteAddress ?? '')

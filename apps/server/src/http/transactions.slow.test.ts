@@ -25,7 +25,7 @@ async function clusterApi() {
   return cluster.nodes.map(clientOf).reverse()
 }
 
-const places = [
+const deployments = [
   { where: 'at a node alone', api: async () => [clientOf((await testNode()).node)] },
   { where: 'in a cluster', api: clusterApi },
 ]
@@ -43,7 +43,7 @@ const valuesOf = async ({ transact }: Client, ...keys: string[]): Promise<unknow
 /** In both partitions of the cluster. */
 const keys = ['a', 'b', 'c', 'd'] as const
 
-describe.each(places)('transactions $where', ({ api }) => {
+describe.each(deployments)('transactions $where', ({ api }) => {
   test('read records as they were before, and write others', async () => {
     const [client] = await api()
     const { transact, get: read } = client!
@@ -223,24 +223,24 @@ describe('if one partition of a batch with atomic=false fails at once', () => {
     const submit = requests.submit.bind(requests)
     const spy = vi.spyOn(requests, 'submit')
     onTestFinished(() => spy.mockRestore())
-    spy.mockImplementationOnce((asker, place) => asker.answered(place, 'unavailable', new Uint8Array(), 0))
-    spy.mockImplementationOnce((asker, place, ...rest) =>
+    spy.mockImplementationOnce((asker, replySlot) => asker.answered(replySlot, 'unavailable', new Uint8Array(), 0))
+    spy.mockImplementationOnce((asker, replySlot, ...rest) =>
       setTimeout(
-        () => (outcome ? asker.answered(place, outcome, new Uint8Array(), 0) : submit(asker, place, ...rest)),
+        () => (outcome ? asker.answered(replySlot, outcome, new Uint8Array(), 0) : submit(asker, replySlot, ...rest)),
         50,
       ),
     )
     const operations = keys.map((key) => put(key, 1))
-    const answer = await ask('POST', '/api/v1/kv/batch/write?atomic=false', JSON.stringify({ operations }))
-    return { answer, items: (await batch(...keys)).body.items as Item[] }
+    const response = await ask('POST', '/api/v1/kv/batch/write?atomic=false', JSON.stringify({ operations }))
+    return { answer: response, items: (await batch(...keys)).body.items as Item[] }
   }
 
   test('the answer waits for the other one, and its session has that write', async () => {
-    const { answer, items } = await writeWith()
-    expect(answer.body.error.code).toBe('CASKADE_UNAVAILABLE')
+    const { answer: response, items } = await writeWith()
+    expect(response.body.error.code).toBe('CASKADE_UNAVAILABLE')
     const versions = items.flatMap(({ version }) => version ?? [])
     expect([0, keys.length]).not.toContain(versions.length)
-    const session = new SessionToken(answer.headers.get('caskade-session')!)
+    const session = new SessionToken(response.headers.get('caskade-session')!)
     expect(Math.max(session.of(0), session.of(1))).toBeGreaterThanOrEqual(Math.max(...versions))
   })
 

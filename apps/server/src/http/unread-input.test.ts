@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest'
 import { clientOf } from '../testing/api-client.js'
 import { rawExchange, testNode } from '../testing/test-node.js'
-import { isChange } from './request-headers.js'
-import { routeRights } from './route-rights.js'
+import { isMutation } from './request-headers.js'
+import { routePermissions } from './route-permissions.js'
 
 const json = 'content-type: application/json'
 const bodyTypes = ['application/json', 'application/x-ndjson', 'application/octet-stream']
@@ -25,14 +25,14 @@ const bodies: Record<string, object> = {
   'POST /api/v1/cluster/join': { members: [] },
 }
 
-/** route-rights.slow.test.ts checks that the table has every route. */
-const changes = Object.keys(routeRights)
+/** route-permissions.slow.test.ts checks that the table has every route. */
+const changes = Object.keys(routePermissions)
   .map((route) => {
     const [method, pattern] = route.split(' ') as [string, string]
     const start = `${method} ${pattern.replace(/:.*?(?=\/|$)/, '1')}?${queries[pattern] ?? ''}`
     return { route, method, pattern, start, body: JSON.stringify(bodies[route] ?? {}) }
   })
-  .filter(({ method, pattern }) => isChange(method, pattern))
+  .filter(({ method, pattern }) => isMutation(method, pattern))
 
 async function withRecord() {
   const killDemoNode = vi.fn()
@@ -44,8 +44,8 @@ async function withRecord() {
     const head = [`${start} HTTP/1.1`, 'host: localhost', 'connection: close', framing, ...headers, '', ''].join('\r\n')
     const chunk = body === '' ? '' : `${body.length.toString(16)}\r\n${body}\r\n`
     const rest = trailers === undefined ? body : chunk + ['0', ...trailers, '', ''].join('\r\n')
-    const answer = await rawExchange(client.node.http.port, head + rest)
-    return `${answer.slice(9, 12)} ${answer.slice(answer.indexOf('\r\n\r\n') + 4)}`
+    const response = await rawExchange(client.node.http.port, head + rest)
+    return `${response.slice(9, 12)} ${response.slice(response.indexOf('\r\n\r\n') + 4)}`
   }
   const state = async () => [
     killDemoNode.mock.calls.length,

@@ -3,7 +3,7 @@ import { RequestError } from '../keyspace/request-error.js'
 import type { Router } from '../routing/router.js'
 import { isEmptyBody } from './json-body.js'
 import { NoQuery } from './kv-schema.js'
-import { checkDeadline, checkTrailers, isChange, recordRoute } from './request-headers.js'
+import { checkDeadline, checkTrailers, isMutation, recordRoute } from './request-headers.js'
 
 /*
  * A route that changes something gets only the input that its schema declares: a part of a request that nobody reads may
@@ -11,19 +11,19 @@ import { checkDeadline, checkTrailers, isChange, recordRoute } from './request-h
  */
 
 /** Their handlers check the deadline themselves, after they have parsed the body. */
-const checkingDeadline = new Set([recordRoute, '/api/v1/kv/batch/write', '/api/v1/transactions'])
+const routesCheckingDeadline = new Set([recordRoute, '/api/v1/kv/batch/write', '/api/v1/transactions'])
 
 /** A route without a schema for its query takes no parameters. */
-export function closeQuery(route: RouteOptions): void {
-  if ([route.method].flat().some((method) => isChange(method, route.url)))
+export function forbidUndeclaredQuery(route: RouteOptions): void {
+  if ([route.method].flat().some((method) => isMutation(method, route.url)))
     route.schema = { querystring: NoQuery, ...route.schema }
 }
 
 /** Call it when the body has arrived. A route without a schema for its body takes only an empty one. @throws RequestError */
 export function checkUnreadInput(request: FastifyRequest, route: string, router: Router): void {
-  if (!isChange(request.method, route)) return
+  if (!isMutation(request.method, route)) return
   checkTrailers(request.raw.rawTrailers)
-  if (!checkingDeadline.has(route)) checkDeadline(request.headers, router)
+  if (!routesCheckingDeadline.has(route)) checkDeadline(request.headers, router)
   const { body, querystring } = request.routeOptions.schema!
   if (body !== undefined || isEmptyBody(request.body as Buffer | undefined)) return
   const names = Object.keys((querystring as typeof NoQuery).properties)

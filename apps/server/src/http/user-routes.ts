@@ -1,5 +1,5 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
-import { revealKey } from '../keyspace/percent-bytes.js'
+import { decodePathKey } from '../keyspace/percent-bytes.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { describePermissions } from '../redis/users/rules.js'
 import type { User } from '../redis/users/user.js'
@@ -7,7 +7,7 @@ import type { Users } from '../redis/users/users.js'
 import { Type } from '../schema-type.js'
 import { jsonBody, readJsonBody } from './json-body.js'
 import { jsonType } from './kv-context.js'
-import { answers, NoQuery } from './kv-schema.js'
+import { NoQuery, responseSchemas } from './kv-schema.js'
 
 const path = '/api/v1/users/:user'
 const params = Type.Object({ user: Type.String({ description: 'The name, percent-encoded.' }) })
@@ -20,7 +20,7 @@ const UserBody = Type.Object(
   { additionalProperties: false },
 )
 
-const UserAnswer = Type.Object({
+const UserResponse = Type.Object({
   name: Type.String(),
   isOn: Type.Boolean(),
   passwords: Type.Integer({ description: 'How many it has.' }),
@@ -28,7 +28,7 @@ const UserAnswer = Type.Object({
   rules: Type.String({ description: 'Its rights.' }),
 })
 
-const nameIn = (request: { params: { user: string } }) => revealKey(request.params.user).toString('latin1')
+const nameIn = (request: { params: { user: string } }) => decodePathKey(request.params.user).toString('latin1')
 const notFound = () => new RequestError('CASKADE_NOT_FOUND', 'there is no user with this name')
 
 function asBadRequest(error: unknown): never {
@@ -38,7 +38,7 @@ function asBadRequest(error: unknown): never {
 
 /** `/api/v1/users` */
 export function userRoutes(users: Users): FastifyPluginAsyncTypebox {
-  function answerOf(user: User | undefined) {
+  function describeUser(user: User | undefined) {
     if (user === undefined) throw notFound()
     const { name, isOn, passwords } = user.stored
     return {
@@ -51,46 +51,48 @@ export function userRoutes(users: Users): FastifyPluginAsyncTypebox {
   }
 
   return async (app) => {
-    const ofOne = { params, querystring: NoQuery }
+    const itemSchema = { params, querystring: NoQuery }
     app.get(
       '/api/v1/users',
       {
         schema: {
           summary: 'List the users',
           querystring: NoQuery,
-          response: answers(Type.Object({ users: Type.Array(UserAnswer) }), [400]),
+          response: responseSchemas(Type.Object({ users: Type.Array(UserResponse) }), [400]),
         },
       },
-      async (_request, reply) => reply.type(jsonType).send(JSON.stringify({ users: users.all.map(answerOf) })),
+      async (_request, reply) => reply.type(jsonType).send(JSON.stringify({ users: users.all.map(describeUser) })),
     )
 
     app.get(
       path,
-      { schema: { ...ofOne, summary: 'The rights of a user', response: answers(UserAnswer, [400, 404]) } },
-      async (request, reply) => reply.type(jsonType).send(JSON.stringify(answerOf(users.named(nameIn(request))))),
+      {
+        schema: { ...itemSchema, summary: 'The rights of a user', response: responseSchemas(UserResponse, [400, 404]) },
+      },
+      async (request, reply) => reply.type(jsonType).send(JSON.stringify(describeUser(users.named(nameIn(request))))),
     )
 
     app.put(
       path,
       {
         schema: {
-          ...ofOne,
+          ...itemSchema,
           summary: 'Create a user, or replace its rights',
           description: 'The user is on, unless the rules have "off". Answers when all living nodes have the change.',
           body: jsonBody(UserBody),
-          response: answers(UserAnswer, [400, 409, 415, 500, 503]),
+          response: responseSchemas(UserResponse, [400, 409, 415, 500, 503]),
         },
       },
       async (request, reply) => {
         const { rules, password } = readJsonBody(request, UserBody)
         if (password === '') throw new RequestError('CASKADE_BAD_REQUEST', 'the password is empty')
-        const words = [
+        const ruleArgs = [
           ...['on', 'resetkeys', 'resetchannels', 'nocommands', 'clearselectors'],
           ...(password === undefined ? [] : ['resetpass', `>${password}`]),
           ...rules.split(/[ \t\r\n]+/).filter(Boolean),
-        ].map((word) => Buffer.from(word).toString('latin1'))
-        await users.set(request.caller!.user, nameIn(request), words).catch(asBadRequest)
-        return reply.type(jsonType).send(JSON.stringify(answerOf(users.named(nameIn(request)))))
+        ].map((rule) => Buffer.from(rule).toString('latin1'))
+        await users.set(request.caller!.user, nameIn(request), ruleArgs).catch(asBadRequest)
+        return reply.type(jsonType).send(JSON.stringify(describeUser(users.named(nameIn(request)))))
       },
     )
 
@@ -98,9 +100,9 @@ export function userRoutes(users: Users): FastifyPluginAsyncTypebox {
       path,
       {
         schema: {
-          ...ofOne,
+          ...itemSchema,
           summary: 'Delete a user, and close its connections',
-          response: answers(Type.Object({ success: Type.Literal(true) }), [400, 404, 409, 500, 503]),
+          response: responseSchemas(Type.Object({ success: Type.Literal(true) }), [400, 404, 409, 500, 503]),
         },
       },
       async (request, reply) => {

@@ -67,10 +67,10 @@ export function comparePrefix(key: Uint8Array, start: number, end: number, prefi
 /** Whether some key has both. */
 export const prefixesOverlap = (a: string, b: string): boolean => a.startsWith(b) || b.startsWith(a)
 
-export const nameOf = ({ prefix }: Pick<KeyBucket, 'prefix'>): string => `bucket ${JSON.stringify(prefix)}`
+export const bucketLabel = ({ prefix }: Pick<KeyBucket, 'prefix'>): string => `bucket ${JSON.stringify(prefix)}`
 
-export const needsStrong = (what: string, bucket: KeyBucket): string =>
-  `${what} needs a strong bucket, and the key is in the multi-master ${nameOf(bucket)}`
+export const needsStrongMessage = (what: string, bucket: KeyBucket): string =>
+  `${what} needs a strong bucket, and the key is in the multi-master ${bucketLabel(bucket)}`
 
-export const changingError = (bucket: Pick<KeyBucket, 'prefix'>): RequestError =>
-  new RequestError('CASKADE_UNAVAILABLE', `the ${nameOf(bucket)} is being created or deleted: try again`)
+export const bucketChangingError = (bucket: Pick<KeyBucket, 'prefix'>): RequestError =>
+  new RequestError('CASKADE_UNAVAILABLE', `the ${bucketLabel(bucket)} is being created or deleted: try again`)

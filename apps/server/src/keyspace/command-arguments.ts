@@ -1,7 +1,7 @@
 import { sameSlices } from '@caskade/engine'
 
-const none = Buffer.alloc(0)
-const keptOffsetsMax = 1024
+const empty = Buffer.alloc(0)
+const retainedOffsetsMax = 1024
 
 /** Lower case of each ASCII byte. */
 export const lowerCase = Uint8Array.from({ length: 256 }, (_, byte) => (byte >= 65 && byte <= 90 ? byte + 32 : byte))
@@ -11,7 +11,7 @@ export const lowerCase = Uint8Array.from({ length: 256 }, (_, byte) => (byte >= 
  * reused for later commands: what is needed longer must be copied.
  */
 export class CommandArguments {
-  bytes: Buffer = none
+  bytes: Buffer = empty
   /** Argument `i` is `bytes[offsets[2 * i], offsets[2 * i + 1])`. */
   offsets: Int32Array = new Int32Array(16)
   count = 0
@@ -44,19 +44,19 @@ export class CommandArguments {
   }
 
   /** For error messages: as in Redis, it ends at the first NUL byte and is shortened. */
-  shown(index: number, lengthMax = 1024): string {
+  printable(index: number, lengthMax = 1024): string {
     const start = this.start(index)
     const text = this.bytes.toString('latin1', start, Math.min(this.end(index), start + lengthMax))
     const zero = text.indexOf('\0')
     return zero < 0 ? text : text.slice(0, zero)
   }
 
-  /** Ignores case. `word` is lower-case ASCII. */
-  is(index: number, word: string): boolean {
+  /** Ignores case. `keyword` is lower-case ASCII. */
+  is(index: number, keyword: string): boolean {
     const start = this.start(index)
-    if (this.end(index) - start !== word.length) return false
-    for (let i = 0; i < word.length; i++) {
-      if (lowerCase[this.bytes[start + i]!] !== word.charCodeAt(i)) return false
+    if (this.end(index) - start !== keyword.length) return false
+    for (let i = 0; i < keyword.length; i++) {
+      if (lowerCase[this.bytes[start + i]!] !== keyword.charCodeAt(i)) return false
     }
     return true
   }
@@ -80,10 +80,10 @@ export class CommandArguments {
 
   /** Lets go of the received bytes, which no limit counts any more. A command that is being parsed keeps its offsets. */
   release(isParsing: boolean): void {
-    this.bytes = none
+    this.bytes = empty
     if (isParsing) return
     this.count = 0
-    if (this.offsets.length > keptOffsetsMax) this.offsets = new Int32Array(16)
+    if (this.offsets.length > retainedOffsetsMax) this.offsets = new Int32Array(16)
   }
 
   /** The bytes have moved towards the beginning by `distance`. */
@@ -92,7 +92,7 @@ export class CommandArguments {
   }
 
   /** A copy with its own bytes. */
-  own(): CommandArguments {
+  clone(): CommandArguments {
     let size = 0
     for (let i = 0; i < this.count; i++) size += this.length(i)
     const copy = new CommandArguments()
@@ -108,8 +108,8 @@ export class CommandArguments {
   }
 }
 
-export function argumentsOf(words: readonly (Uint8Array | string)[]): CommandArguments {
-  const parts = words.map((word) => (typeof word === 'string' ? Buffer.from(word, 'latin1') : word))
+export function argumentsOf(values: readonly (Uint8Array | string)[]): CommandArguments {
+  const parts = values.map((value) => (typeof value === 'string' ? Buffer.from(value, 'latin1') : value))
   const args = new CommandArguments()
   args.bytes = Buffer.concat(parts)
   let at = 0

@@ -53,7 +53,7 @@ export function checkConditions(
 }
 
 /** JSON and bytes are two representations, so they need two tags (RFC 9110, section 8.8.1). Both read as the same number. */
-export const entityTag = (version: number, isOfBytes = false): string => `"${isOfBytes ? 0 : ''}${version}"`
+export const entityTag = (version: number, isRaw = false): string => `"${isRaw ? 0 : ''}${version}"`
 
 /** Apache, Caddy, Jetty and others append the name of the coding when they compress. */
 const versionTag = /^(0?[1-9]\d*)(?:(?:--?|[;+_])(?:gzip|br|zstd|deflate))*$/i

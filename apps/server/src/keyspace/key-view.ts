@@ -7,10 +7,10 @@ import {
   type WriteOptions,
 } from '@caskade/engine'
 import { type Batches, prefetchPrefixed, tagIs } from '@caskade/engine/internal'
-import { type BucketTable, changingError } from './bucket-table.js'
+import { type BucketTable, bucketChangingError } from './bucket-table.js'
 import { keyName, storedKey } from './keys.js'
 
-export interface KeyUse {
+export interface KeyAccess {
   /** As stored, latin1. */
   readonly key: string
   /** `miss`: a read has found no record. `create`: a put of a key that is known to have had none. */
@@ -22,10 +22,10 @@ export interface KeyUse {
 }
 
 /** What a body has done, for keyspace events. */
-export interface KeyNotes {
-  readonly uses: KeyUse[]
+export interface KeyAccessRecorder {
+  readonly accesses: KeyAccess[]
   /** Tells `create` from `put`, which costs a read. */
-  readonly looksBeforePut: boolean
+  readonly readsBeforePut: boolean
 }
 
 export interface WriteCounter {
@@ -44,15 +44,15 @@ class KeyView implements PartitionStore {
   database = 0
   buckets: BucketTable | undefined
   counter: WriteCounter | undefined
-  notes: KeyNotes | undefined
+  recorder: KeyAccessRecorder | undefined
 
-  constructor(below: CommandStore) {
-    this.store = storeBelow(below)
-    if (!(below instanceof KeyView)) return
-    this.database = below.database
-    this.buckets = below.buckets
-    this.counter = below.counter
-    this.notes = below.notes
+  constructor(base: CommandStore) {
+    this.store = baseStoreOf(base)
+    if (!(base instanceof KeyView)) return
+    this.database = base.database
+    this.buckets = base.buckets
+    this.counter = base.counter
+    this.recorder = base.recorder
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
@@ -65,7 +65,7 @@ class KeyView implements PartitionStore {
   #borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
     this.#checkBucket(source, start, end)
     const record = this.store.borrow(source, start, end)
-    if (record === undefined) this.#note('miss', source, start, end)
+    if (record === undefined) this.#recordAccess('miss', source, start, end)
     return record
   }
 
@@ -98,9 +98,9 @@ class KeyView implements PartitionStore {
     const keyEnd = key === source ? end : key.length
     const ttlMs = this.#checkBucket(key, keyStart, keyEnd)
     if (this.counter !== undefined) this.counter.writtenBytes += writeBytes + keyEnd - keyStart + valueEnd - valueStart
-    if (this.notes !== undefined && tagIs.listed(tag)) {
-      const isNew = this.notes.looksBeforePut && this.#isMissing(key, keyStart, keyEnd)
-      this.#note(isNew ? 'create' : 'put', key, keyStart, keyEnd, expiresAt)
+    if (this.recorder !== undefined && tagIs.listed(tag)) {
+      const isNew = this.recorder.readsBeforePut && this.#isMissing(key, keyStart, keyEnd)
+      this.#recordAccess(isNew ? 'create' : 'put', key, keyStart, keyEnd, expiresAt)
     }
     const expiry = expiresAt === 0 && ttlMs !== 0 ? this.nowMs + ttlMs : expiresAt
     return this.store.putFrom(key, keyStart, keyEnd, value, valueStart, valueEnd, expiry, tag, stamp)
@@ -119,7 +119,8 @@ class KeyView implements PartitionStore {
   #delete(source: Uint8Array, start: number, end: number): number {
     this.#checkBucket(source, start, end)
     if (this.counter !== undefined) this.counter.writtenBytes += writeBytes + end - start
-    if (this.notes !== undefined && !this.#isMissing(source, start, end)) this.#note('delete', source, start, end)
+    if (this.recorder !== undefined && !this.#isMissing(source, start, end))
+      this.#recordAccess('delete', source, start, end)
     return this.store.deleteFrom(source, start, end)
   }
 
@@ -159,12 +160,12 @@ class KeyView implements PartitionStore {
   /** Returns the time to live that the bucket of the key gives its records, or 0. */
   #checkBucket(source: Uint8Array, start: number, end: number): number {
     const bucket = this.buckets?.of(source, start, end)
-    if (bucket?.replication !== undefined) throw changingError(bucket)
+    if (bucket?.replication !== undefined) throw bucketChangingError(bucket)
     return bucket?.ttlMs ?? 0
   }
 
-  #note(kind: KeyUse['kind'], source: Uint8Array, start: number, end: number, expiresAt = 0): void {
-    this.notes?.uses.push({ key: keyName(source, start, end), kind, expiresAt })
+  #recordAccess(kind: KeyAccess['kind'], source: Uint8Array, start: number, end: number, expiresAt = 0): void {
+    this.recorder?.accesses.push({ key: keyName(source, start, end), kind, expiresAt })
   }
 
   #isMissing(source: Uint8Array, start: number, end: number): boolean {
@@ -178,10 +179,10 @@ class KeyView implements PartitionStore {
 }
 
 /** The store of a view, or the store itself. */
-export const storeBelow = (store: CommandStore): CommandStore => (store instanceof KeyView ? store.store : store)
+export const baseStoreOf = (store: CommandStore): CommandStore => (store instanceof KeyView ? store.store : store)
 
 /** Each view answers that the empty key has no record. A store would throw. */
-export const viewed = (store: CommandStore): CommandStore => (store instanceof KeyView ? store : new KeyView(store))
+export const asView = (store: CommandStore): CommandStore => (store instanceof KeyView ? store : new KeyView(store))
 
 /** Which database the store shows. */
 export const databaseOf = (store: CommandStore): number => (store instanceof KeyView ? store.database : 0)
@@ -206,14 +207,14 @@ export function inBuckets(store: PartitionStore, buckets: BucketTable | undefine
 }
 
 /** For the pages of collections: their keys have no database and no bucket, and nobody hears of them. */
-export function hiddenIn(store: CommandStore): CommandStore {
+export function hiddenViewOf(store: CommandStore): CommandStore {
   if (!(store instanceof KeyView)) return store
-  return store.counter === undefined ? store.store : counting(store.store, store.counter)
+  return store.counter === undefined ? store.store : withWriteCounter(store.store, store.counter)
 }
 
-export function noteEvent(store: CommandStore, letter: string, name: string, key: Uint8Array): void {
+export function recordEvent(store: CommandStore, letter: string, name: string, key: Uint8Array): void {
   if (!(store instanceof KeyView)) return
-  store.notes?.uses.push({
+  store.recorder?.accesses.push({
     key: keyName(storedKey(store.database, key)),
     kind: 'event',
     event: [letter, name],
@@ -221,14 +222,14 @@ export function noteEvent(store: CommandStore, letter: string, name: string, key
   })
 }
 
-export function counting(store: CommandStore, counter: WriteCounter): CommandStore {
+export function withWriteCounter(store: CommandStore, counter: WriteCounter): CommandStore {
   const view = new KeyView(store)
   view.counter = counter
   return view
 }
 
-export function noting(store: CommandStore, notes: KeyNotes): CommandStore {
+export function withRecorder(store: CommandStore, recorder: KeyAccessRecorder): CommandStore {
   const view = new KeyView(store)
-  view.notes = notes
+  view.recorder = recorder
   return view
 }

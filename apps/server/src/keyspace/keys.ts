@@ -35,8 +35,8 @@ export function keyProblem(
   end: number,
 ): string | undefined {
   const length = end - start
-  const most = database ? keyBytesMax - databasePrefixes[database]!.length : keyBytesMax
-  if (length === 0 || length > most) return `a key has 1 to ${most} bytes, not ${length}`
+  const bytesMax = database ? keyBytesMax - databasePrefixes[database]!.length : keyBytesMax
+  if (length === 0 || length > bytesMax) return `a key has 1 to ${bytesMax} bytes, not ${length}`
   if (source[start] !== 0) return undefined
   const prefixed = databaseOfKey(source, start, end)
   const isReserved = isReservedKey(source, start, end) || (database === undefined ? prefixed < 0 : prefixed !== 0)
@@ -73,7 +73,7 @@ const afterDatabases = Uint8Array.of(...databaseKeys.gte, 255)
 export const keysOf = (database: number): ListRange => ({ purpose: 'listed', database, keysOnly: true })
 
 /** A key of the store as the clients of its database know it. */
-export const plainKey = (database: number, key: Uint8Array): Uint8Array =>
+export const withoutDatabasePrefix = (database: number, key: Uint8Array): Uint8Array =>
   database === 0 ? key : key.subarray(databasePrefixes[database]!.length)
 
 /** Where a listing in key order goes on after this key. That of database 0 jumps over the other databases, and hidden keys. */

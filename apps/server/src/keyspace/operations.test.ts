@@ -1,7 +1,13 @@
 import { SinglePartition } from '@caskade/cluster/testing'
 import { MemoryStore, valueTag, versionOf } from '@caskade/engine'
 import { expect, test } from 'vitest'
-import { type Outcome, type RecordOperation, runOperations, runRecordCommand, withoutValue } from './operations.js'
+import {
+  type OperationsOutcome,
+  type RecordOperation,
+  runOperations,
+  runRecordCommand,
+  withoutValue,
+} from './operations.js'
 import { decodeEntries, decodeOutcome, encodeOperations, encodeReads } from './passed-command-format.js'
 
 const bytes = (text: string) => Buffer.from(text)
@@ -19,7 +25,7 @@ const remove = (key: string) => withoutValue('delete', bytes(key))
 const get = (key: string) => withoutValue('get', bytes(key))
 
 /** Those in a cluster are others. */
-const withoutVersions = ({ failed, version, records }: Outcome) => ({
+const withoutVersions = ({ failed, version, records }: OperationsOutcome) => ({
   failed: failed.map(({ operation, version }) => [operation, version === 0]),
   wrote: version !== 0,
   records: records.map((record) => record && { ...record, sequence: 0, version: 0 }),
@@ -28,7 +34,7 @@ const withoutVersions = ({ failed, version, records }: Outcome) => ({
 test('operations do the same in a partition of a cluster as in the store of a node alone', () => {
   let nowMs = Date.UTC(2030, 0)
   const clock = () => nowMs
-  const alone = new MemoryStore({ clock })
+  const standalone = new MemoryStore({ clock })
   const records = new MemoryStore({ clock })
   const partition = new SinglePartition(records, clock)
   const inPartition = (command: Uint8Array) => {
@@ -59,14 +65,14 @@ test('operations do the same in a partition of a cluster as in the store of a no
   ]
   for (const batch of batches) {
     const expected = runOperations(
-      alone,
-      batch((key) => versionIn(alone, key)),
+      standalone,
+      batch((key) => versionIn(standalone, key)),
       nowMs,
     )
     const command = encodeOperations(batch((key) => versionIn(records, key)))
     const done = decodeOutcome(inPartition(command), command)
     expect(withoutVersions(done)).toEqual(withoutVersions(expected))
-    expect(content(records)).toEqual(content(alone))
+    expect(content(records)).toEqual(content(standalone))
     nowMs += 100
   }
   const [a, absent, d] = read('a', 'absent', 'd')

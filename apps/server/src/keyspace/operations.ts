@@ -61,7 +61,7 @@ export interface FailedCondition {
   readonly version: number
 }
 
-export interface Outcome {
+export interface OperationsOutcome {
   /** If there are any, nothing was written. */
   readonly failed: readonly FailedCondition[]
   /** Of the last write. 0: there was nothing to do. */
@@ -197,9 +197,9 @@ export function failedConditions(store: RecordView, reader: OperationReader): Fa
 
 /**
  * Makes the puts and deletions in their order, and returns the version of the last; 0: there was nothing to do.
- * `looksFirst`: the deletion of a missing record is no write.
+ * `skipsMissing`: the deletion of a missing record is no write.
  */
-export function applyWrites(store: CommandStore, reader: OperationReader, now: number, looksFirst: boolean): number {
+export function applyWrites(store: CommandStore, reader: OperationReader, now: number, skipsMissing: boolean): number {
   let version = 0
   for (let i = 0; i < reader.keyCount; i++) {
     const type = reader.typeOf(i)
@@ -213,7 +213,7 @@ export function applyWrites(store: CommandStore, reader: OperationReader, now: n
       // A restore writes pages apart from their heads.
       if (kindOf(tag) === 'page') store.batches?.invalidateAll()
       version = store.putFrom(key, start, end, value, reader.valueStart(i), reader.valueEnd(i), expiresAt, tag, now)
-    } else if (type === 'delete' && (!looksFirst || store.borrow(key, start, end) !== undefined))
+    } else if (type === 'delete' && (!skipsMissing || store.borrow(key, start, end) !== undefined))
       version = store.deleteFrom(key, start, end)
   }
   return version
@@ -221,20 +221,20 @@ export function applyWrites(store: CommandStore, reader: OperationReader, now: n
 
 /**
  * Does all operations, or none if a condition does not hold. Conditions and reads are for the records as they were before;
- * writes are made in their order. `isOnce`: a deletion is a write even if there is no record.
+ * writes are made in their order. `hasToken`: a deletion is a write even if there is no record.
  */
 export function runOperations(
   store: CommandStore,
   operations: readonly RecordOperation[],
   now: number,
-  isOnce = false,
-): Outcome {
+  hasToken = false,
+): OperationsOutcome {
   const list = new OperationList(operations)
   const failed = failedConditions(store, list)
   if (failed !== undefined) return { failed, version: 0, records: [] }
   const records = readAll(store, operations)
   // In a transaction, the records that are deleted may be in other partitions, which have not sent them.
-  const apply = () => applyWrites(store, list, now, operations.length === 1 && !isOnce)
+  const apply = () => applyWrites(store, list, now, operations.length === 1 && !hasToken)
   return { failed: [], version: writeCount(operations) > 1 ? store.atomic(apply) : apply(), records }
 }
 

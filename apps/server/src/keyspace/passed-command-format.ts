@@ -23,7 +23,7 @@ import {
 import { decodeMemberCursor, encodeMemberCursor, type MemberCursor, type MemberPage } from '@caskade/engine/internal'
 import type { CommandArguments } from './command-arguments.js'
 import type { Condition } from './condition.js'
-import type { FailedCondition, Outcome, RecordOperation, WatchedKey } from './operations.js'
+import type { FailedCondition, OperationsOutcome, RecordOperation, WatchedKey } from './operations.js'
 import { RequestError } from './request-error.js'
 
 /* docs/server/internals.md#passed-command-format */
@@ -62,7 +62,7 @@ function sharedWriter(): ByteWriter {
 }
 
 /** Returns a copy of what was written. The writer gives up its buffer if that has become large. */
-function take(writer: ByteWriter): Uint8Array {
+function takeBytes(writer: ByteWriter): Uint8Array {
   const bytes = writer.copy()
   writer.clear()
   return bytes
@@ -120,19 +120,19 @@ export const isRedisCommand = ({ bytes, start, end }: EncodedCommand): boolean =
 let source: Uint8Array | undefined
 let sourceOffset = 0
 let memory: ArrayBufferLike | undefined
-let whole = Buffer.alloc(0) as Buffer
+let memoryBuffer = Buffer.alloc(0) as Buffer
 
 /** Makes `args` the arguments of the command that begins at `at`, without a copy. Returns its database. */
 export function readRedisCommand(bytes: Uint8Array, args: CommandArguments, at = 0): number {
   // The commands of a message lie in the same memory, so they need only one Buffer, and can be prefetched together.
   if (bytes !== source) {
     const { buffer } = bytes
-    if (buffer !== memory) whole = Buffer.from(buffer)
+    if (buffer !== memory) memoryBuffer = Buffer.from(buffer)
     memory = buffer
     source = bytes
     sourceOffset = bytes.byteOffset
   }
-  args.bytes = whole
+  args.bytes = memoryBuffer
   args.count = 0
   const count = readU32(bytes, at + 2)
   let start = sourceOffset + at + headerBytes + lengthBytes * count
@@ -157,18 +157,18 @@ export function encodeStoredVersionsRequest(keys: readonly Uint8Array[]): Uint8A
   writer.u32(keys.length)
   for (const { length } of keys) writer.u32(length)
   for (const key of keys) writer.bytes(key)
-  return take(writer)
+  return takeBytes(writer)
 }
 
 export function encodeVersions(versions: readonly number[]): Uint8Array {
   const writer = sharedWriter()
   writer.u8(replyKind.done)
   for (const version of versions) writer.varint(version)
-  return take(writer)
+  return takeBytes(writer)
 }
 
 export function decodeVersions(reply: Uint8Array): number[] {
-  const reader = doneReader(reply)
+  const reader = successReader(reply)
   const versions: number[] = []
   while (reader.remaining > 0) versions.push(reader.varint())
   return versions
@@ -187,7 +187,7 @@ export function encodeTransaction(watched: ReadonlyMap<string, number>, commands
   return writer.buffer.subarray(0, writer.length)
 }
 
-const together = new ByteWriter()
+const groupWriter = new ByteWriter()
 
 /** As `encodeTransaction` without watched keys, for `count` commands from `first` on. */
 export function encodeCommands(
@@ -197,23 +197,23 @@ export function encodeCommands(
   first: number,
   count: number,
 ): EncodedCommand {
-  together.clear()
-  together.u8(commandKind.transaction)
-  together.varint(0)
+  groupWriter.clear()
+  groupWriter.u8(commandKind.transaction)
+  groupWriter.varint(0)
   for (let i = first; i < first + count; i++) {
     const { bytes, start, end } = encodeArguments(protocol, database, commands[i]!)
-    together.u32(end - start)
-    together.slice(bytes, start, end)
+    groupWriter.u32(end - start)
+    groupWriter.slice(bytes, start, end)
   }
-  return { bytes: commandMemory.copy(together.buffer, 0, together.length), start: 0, end: together.length }
+  return { bytes: commandMemory.copy(groupWriter.buffer, 0, groupWriter.length), start: 0, end: groupWriter.length }
 }
 
-export interface PassedTransaction {
+export interface ForwardedTransaction {
   readonly watched: readonly WatchedKey[]
   readonly commands: readonly Uint8Array[]
 }
 
-export function decodeTransaction(command: Uint8Array): PassedTransaction {
+export function decodeTransaction(command: Uint8Array): ForwardedTransaction {
   const reader = readerOf(command)
   const watched: WatchedKey[] = []
   for (let count = reader.varint(); count > 0; count--)
@@ -233,7 +233,7 @@ export function encodeReplies(replies: readonly Uint8Array[] | undefined): Uint8
 }
 
 export function decodeReplies(reply: Uint8Array): Uint8Array[] | undefined {
-  const reader = doneReader(reply)
+  const reader = successReader(reply)
   if (reader.u8() === 0) return undefined
   const replies: Uint8Array[] = []
   while (reader.remaining > 0) replies.push(reader.longBytes())
@@ -268,7 +268,7 @@ export function encodeFence(epoch: number): Uint8Array {
   const writer = sharedWriter()
   writer.u8(commandKind.fence)
   writer.varint(epoch)
-  return take(writer)
+  return takeBytes(writer)
 }
 
 export const decodeFence = (command: Uint8Array): number => readerOf(command).varint()
@@ -277,7 +277,7 @@ export const decodeFence = (command: Uint8Array): number => readerOf(command).va
 
 function writeKeys(writer: ByteWriter, keys: readonly Uint8Array[]): Uint8Array {
   for (const key of keys) writer.shortBytes(key)
-  return take(writer)
+  return takeBytes(writer)
 }
 
 function readKeys(reader: ByteReader): Uint8Array[] {
@@ -295,12 +295,12 @@ export function encodeDeletions(keys: readonly Uint8Array[]): Uint8Array {
 
 export const decodeDeletions = (command: Uint8Array): Uint8Array[] => readKeys(readerOf(command))
 
-export interface PassedIndexWork extends Pick<IndexWork, 'action' | 'keys'> {
+export interface ForwardedIndexWork extends Pick<IndexWork, 'action' | 'keys'> {
   readonly index?: { readonly number: number } | undefined
 }
 
 /** It takes as many of the keys as fit into 1 MiB. The index is known by its number. */
-export function encodeIndexWork({ action, index, keys }: PassedIndexWork): Uint8Array {
+export function encodeIndexWork({ action, index, keys }: ForwardedIndexWork): Uint8Array {
   const writer = sharedWriter()
   writer.u8(commandKind.indexWork)
   writer.u8(indexActions.indexOf(action))
@@ -325,7 +325,7 @@ export function encodeIndexWorkDone({ count, found }: IndexWorkDone): Uint8Array
 }
 
 export function decodeIndexWorkDone(reply: Uint8Array): IndexWorkDone {
-  const reader = doneReader(reply)
+  const reader = successReader(reply)
   return { count: reader.varint(), found: readKeys(reader) }
 }
 
@@ -342,7 +342,7 @@ export function encodeReads(keys: readonly Uint8Array[], bytesMax: number): Uint
   writer.u8(commandKind.reads)
   writer.varint(bytesMax)
   for (const key of keys) writer.shortBytes(key)
-  return take(writer)
+  return takeBytes(writer)
 }
 
 export function decodeReads(command: Uint8Array): { keys: Uint8Array[]; bytesMax: number } {
@@ -353,10 +353,10 @@ export function decodeReads(command: Uint8Array): { keys: Uint8Array[]; bytesMax
   return { keys, bytesMax }
 }
 
-/** `isOnce`: for a transaction with a token. The command has a fingerprint then. */
-export function encodeOperations(operations: readonly RecordOperation[], isOnce = false): Uint8Array {
+/** `hasToken`: for a transaction with a token. The command has a fingerprint then. */
+export function encodeOperations(operations: readonly RecordOperation[], hasToken = false): Uint8Array {
   const writer = sharedWriter()
-  const fingerprint = isOnce ? new Uint8Array(fingerprintBytes) : noFingerprint
+  const fingerprint = hasToken ? new Uint8Array(fingerprintBytes) : noFingerprint
   writer.u8(commandKind.operations)
   writer.u8(fingerprint.length)
   writer.bytes(fingerprint)
@@ -375,8 +375,8 @@ export function encodeOperations(operations: readonly RecordOperation[], isOnce 
     writer.shortBytes(key)
     writer.longBytes(value)
   }
-  const command = take(writer)
-  if (isOnce) command.set(createHash('sha256').update(command.subarray(start)).digest(), start - fingerprintBytes)
+  const command = takeBytes(writer)
+  if (hasToken) command.set(createHash('sha256').update(command.subarray(start)).digest(), start - fingerprintBytes)
   return command
 }
 
@@ -426,13 +426,13 @@ export function encodeFailure({ code, message }: { readonly code: string; readon
   return Buffer.concat([Uint8Array.of(replyKind.failed), Buffer.from(JSON.stringify({ code, message }))])
 }
 
-function doneReader(reply: Uint8Array): ByteReader {
-  checkDone(reply)
+function successReader(reply: Uint8Array): ByteReader {
+  throwIfFailed(reply)
   return readerOf(reply)
 }
 
 /** Throws the error of the leader's store, if that is the reply. */
-function checkDone(reply: Uint8Array): void {
+function throwIfFailed(reply: Uint8Array): void {
   if (reply[0] === replyKind.done) return
   const { code, message } = JSON.parse(Buffer.from(reply.subarray(1)).toString()) as CaskadeError
   throw new CaskadeError(code, message)
@@ -461,7 +461,7 @@ export function encodeEntries(keys: readonly Uint8Array[], entries: readonly (En
 
 export function decodeEntries(reply: Uint8Array): (Entry | undefined)[] {
   const entries: (Entry | undefined)[] = []
-  checkDone(reply)
+  throwIfFailed(reply)
   for (const cursor = new WriteCursor().begin(reply, 1); cursor.next(); )
     entries.push(cursor.isDelete ? undefined : entryAt(cursor))
   return entries
@@ -475,7 +475,7 @@ export function entryAt(cursor: WriteCursor): Entry {
 }
 
 /** The reply to operations. */
-export function encodeOutcome({ failed, version, records }: Outcome, fingerprint: Uint8Array): Uint8Array {
+export function encodeOutcome({ failed, version, records }: OperationsOutcome, fingerprint: Uint8Array): Uint8Array {
   const writer = sharedWriter()
   writer.u8(replyKind.done)
   writer.u8(fingerprint.length)
@@ -495,11 +495,11 @@ export function encodeOutcome({ failed, version, records }: Outcome, fingerprint
     writer.shortBytes(record.key)
     writer.longBytes(record.value)
   }
-  return take(writer)
+  return takeBytes(writer)
 }
 
-export function decodeOutcome(reply: Uint8Array, command: Uint8Array): Outcome {
-  const reader = doneReader(reply)
+export function decodeOutcome(reply: Uint8Array, command: Uint8Array): OperationsOutcome {
+  const reader = successReader(reply)
   const hasFingerprint = reply[1] !== 0 || command[1] !== 0
   if (hasFingerprint && Buffer.compare(fingerprintOf(reply), fingerprintOf(command)) !== 0)
     throw new RequestError(
@@ -554,4 +554,4 @@ export const encodeMemberPage = (page: MemberPage | undefined): Uint8Array =>
   Buffer.concat([Uint8Array.of(replyKind.done), Buffer.from(JSON.stringify(page ?? null))])
 
 export const decodeMemberPage = (reply: Uint8Array): MemberPage | undefined =>
-  JSON.parse(Buffer.from(reply).toString('utf8', doneReader(reply).position)) ?? undefined
+  JSON.parse(Buffer.from(reply).toString('utf8', successReader(reply).position)) ?? undefined

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { hideKeyInPath, parseQuery, percentDecode, percentEncode, revealKey } from './percent-bytes.js'
+import { decodePathKey, encodePathKey, parseQuery, percentDecode, percentEncode } from './percent-bytes.js'
 import { RequestError } from './request-error.js'
 
-const keyOf = (url: string) => revealKey(hideKeyInPath(url).slice('/api/v1/kv/'.length)).toString('latin1')
+const keyOf = (url: string) => decodePathKey(encodePathKey(url).slice('/api/v1/kv/'.length)).toString('latin1')
 
 describe('percent-encoded bytes', () => {
   test('decode to the bytes that were encoded', () => {
@@ -36,13 +36,13 @@ describe('keys in paths', () => {
   })
 
   test('the query, other paths and invalid encodings are not changed', () => {
-    expect(hideKeyInPath('/api/v1/kv/a?ttlSeconds=5')).toBe('/api/v1/kv/~YQ?ttlSeconds=5')
+    expect(encodePathKey('/api/v1/kv/a?ttlSeconds=5')).toBe('/api/v1/kv/~YQ?ttlSeconds=5')
     for (const url of ['/api/v1/kv?prefix=a', '/metrics', '/API/v1/kv/a', '//api/v1/kv/a', '/api/v1/kv/%zz'])
-      expect(hideKeyInPath(url)).toBe(url)
-    expect(hideKeyInPath('/api/v1/explain/a/b')).toBe('/api/v1/explain/~YS9i')
-    expect(hideKeyInPath('/api/v1/kv/batch', false)).toBe('/api/v1/kv/batch')
-    for (const url of ['/api/v1/%6bv/a', '/%6detrics', '/..%2fmetrics?a=%41']) expect(hideKeyInPath(url)).toBe('/-')
-    expect(hideKeyInPath('/api/v1/kv/%62atch', false)).toBe('/-')
+      expect(encodePathKey(url)).toBe(url)
+    expect(encodePathKey('/api/v1/explain/a/b')).toBe('/api/v1/explain/~YS9i')
+    expect(encodePathKey('/api/v1/kv/batch', false)).toBe('/api/v1/kv/batch')
+    for (const url of ['/api/v1/%6bv/a', '/%6detrics', '/..%2fmetrics?a=%41']) expect(encodePathKey(url)).toBe('/-')
+    expect(encodePathKey('/api/v1/kv/%62atch', false)).toBe('/-')
   })
 })
 

@@ -53,7 +53,7 @@ const noPath = '/-'
  * after `/api/v1/kv/` or `/api/v1/explain/`, is replaced by its base64url before routing. A path with invalid percent-encoding stays as it is
  * and has no route. `keyed`: requests with this method have a key in the path.
  */
-export function hideKeyInPath(target: string, keyed = true): string {
+export function encodePathKey(target: string, keyed = true): string {
   // Proxies send absolute URLs.
   const url = target.replace(/^https?:\/\/[^/?]*/i, '')
   const query = url.indexOf('?')
@@ -67,7 +67,7 @@ export function hideKeyInPath(target: string, keyed = true): string {
   return `${prefix}~${percentDecode(path.slice(prefix.length)).toString('base64url')}${search}`
 }
 
-export function revealKey(segment: string): Buffer {
+export function decodePathKey(segment: string): Buffer {
   return Buffer.from(segment.slice(1), 'base64url')
 }
 

@@ -3,7 +3,7 @@ import type { ListableStore } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import type { Effects } from '../keyspace/effects.js'
 import type { Partitions } from '../routing/partitions.js'
-import type { Message } from '../routing/published-message-format.js'
+import type { PublishedMessage } from '../routing/published-message-format.js'
 import type { CollectionDeps } from './collections/collection-deps.js'
 import type { ReplyWriter } from './reply-writer.js'
 import type { ScanCursors } from './scan-cursors.js'
@@ -83,8 +83,8 @@ export interface KeylessNode {
   readonly effects: Effects
   readonly pubsub: {
     readonly isFull: boolean
-    readonly channels: { receivers(message: Message): number }
-    publish(message: Message): number
+    readonly channels: { receivers(message: PublishedMessage): number }
+    publish(message: PublishedMessage): number
   }
   readonly router: { readonly route: { readonly messageBytesMax: number } }
   /** Undefined if this node cannot join a cluster. */

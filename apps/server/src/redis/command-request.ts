@@ -1,9 +1,9 @@
 import { crc32 } from 'node:zlib'
 import type { Transaction } from '@caskade/cluster'
-import { type MultiMasterBucket, nameOf, needsStrong } from '../keyspace/bucket-table.js'
+import { bucketLabel, type MultiMasterBucket, needsStrongMessage } from '../keyspace/bucket-table.js'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { storedKey } from '../keyspace/keys.js'
-import type { Access } from '../routing/buckets/quorum-run.js'
+import type { QuorumAccess } from '../routing/buckets/quorum-run.js'
 import type { Request } from '../routing/request.js'
 import type { Router } from '../routing/router.js'
 import { type Command, firstScriptKey, keyIndexes, type QueuedCommand, scriptKeyCount } from './command.js'
@@ -84,7 +84,7 @@ export class CommandRequest implements Request {
     return mayUseOtherKeys(this)
   }
 
-  get takesEmptyKey(): boolean {
+  get allowsEmptyKey(): boolean {
     const { command } = this
     if (command.runOnKeys === undefined || command.recordSpec !== undefined || this.#node.router.mayHaveOldLeaders)
       return false
@@ -97,7 +97,7 @@ export class CommandRequest implements Request {
   }
 
   /** `undefined`: its result is only right if a leader orders all commands. */
-  get access(): Access | undefined {
+  get access(): QuorumAccess | undefined {
     const { runOnKeys, script, isWrite, access, emitsOwnEvents } = this.command
     // The pages of a collection could not be merged.
     if (runOnKeys === undefined || script !== undefined || emitsOwnEvents === true) return undefined
@@ -109,14 +109,14 @@ export class CommandRequest implements Request {
     const { name, group, script, recordSpec, merge } = this.command
     // Their arguments are channels.
     if (group === 'pubsub') return undefined
-    if (this.#isQueued) return needsStrong('MULTI', bucket)
-    if (this.#isFromScript || script !== undefined) return needsStrong('A script', bucket)
+    if (this.#isQueued) return needsStrongMessage('MULTI', bucket)
+    if (this.#isFromScript || script !== undefined) return needsStrongMessage('A script', bucket)
     // It refuses what it cannot do with the error codes of the client.
     if (recordSpec !== undefined) return undefined
     if (this.access === undefined)
-      return needsStrong(name === 'set' ? 'SET with NX, XX or GET' : name.toUpperCase(), bucket)
+      return needsStrongMessage(name === 'set' ? 'SET with NX, XX or GET' : name.toUpperCase(), bucket)
     if (!hasStrongKeys || merge !== undefined) return undefined
-    return `${name.toUpperCase()} has keys of a strong bucket and of the multi-master ${nameOf(bucket)}: split it`
+    return `${name.toUpperCase()} has keys of a strong bucket and of the multi-master ${bucketLabel(bucket)}: split it`
   }
 
   lockedKeys(): Transaction['keys'] {

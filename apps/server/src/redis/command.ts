@@ -1,7 +1,7 @@
 import type { CommandStore } from '@caskade/cluster'
 import type { CollectionType, RecordLoader } from '@caskade/engine'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
-import type { Access, QuorumRequest } from '../routing/buckets/quorum-run.js'
+import type { QuorumAccess, QuorumRequest } from '../routing/buckets/quorum-run.js'
 import type { Router } from '../routing/router.js'
 import type { AclCheck } from './acl-checks.js'
 import type { CommandContext, KeylessContext, ScriptKind } from './command-context.js'
@@ -126,7 +126,7 @@ export interface KeyCommandFields {
   /** Over several partitions it may run in parts, whose replies become one in this way. */
   merge?: Merge
   /** Of a command that writes. Absent or `undefined`: its result is only right if a leader orders all commands. */
-  access?: Access | ((args: CommandArguments) => Access | undefined)
+  access?: QuorumAccess | ((args: CommandArguments) => QuorumAccess | undefined)
   /** Whether it never looks at the records that it overwrites. Absent: if their `keyFlags` are `OW update`. */
   overwrites?: (args: CommandArguments) => boolean
   /** The database to which it writes its last key, if its arguments name one. */
@@ -135,7 +135,7 @@ export interface KeyCommandFields {
   event?: PutEvent
   /** Whether it reads keys that are not among its arguments. */
   usesOtherKeys?: (args: CommandArguments) => boolean
-  /** It has no other events than those that it gives to `noteEvent`. */
+  /** It has no other events than those that it gives to `recordEvent`. */
   emitsOwnEvents?: boolean
   /** It is a command over collections. */
   usesPages?: boolean

@@ -5,8 +5,8 @@ import { encodeCommand } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ReplyWriter } from '../redis/reply-writer.js'
 import { createTestCluster } from '../test-cluster/index.js'
-import { spyOnTimeouts } from '../testing/given-timeouts.js'
 import { redisClient } from '../testing/redis-client.js'
+import { spyOnTimeouts } from '../testing/timeout-spy.js'
 import { RespServer, type RespServerOptions } from './resp-server.js'
 
 const mib = 2 ** 20

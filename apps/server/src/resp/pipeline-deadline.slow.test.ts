@@ -2,8 +2,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { encodeCommand } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createTestCluster } from '../test-cluster/index.js'
-import { spyOnTimeouts } from '../testing/given-timeouts.js'
 import { redisClient } from '../testing/redis-client.js'
+import { spyOnTimeouts } from '../testing/timeout-spy.js'
 import { Arrivals } from './arrivals.js'
 
 /** A client of a node whose cluster has lost its majority, and the times that its commands are given. */

@@ -142,12 +142,12 @@ const routes = [
   {
     route: 'replica read',
     at: follower,
-    via: [StrongRoute, 'readCopy'] as const,
+    via: [StrongRoute, 'readLocalReplica'] as const,
     good: ['CASKADE.READ a eventual '],
     bad: 'CASKADE.READ a eventual ',
     fault: failRead,
   },
-  { route: 'forwarded', at: follower, via: [Partitions, 'pass'] as const, good: ['INCR a'], bad: 'INCR {a}list' },
+  { route: 'forwarded', at: follower, via: [Partitions, 'forward'] as const, good: ['INCR a'], bad: 'INCR {a}list' },
   {
     route: 'script in a lane',
     at: follower,
@@ -284,7 +284,7 @@ test('commands behind a slow one have the wait in their latency, but are not in 
 
 test('a command that is read during a wait counts from then, and one whose client has gone counts until then', async () => {
   const { client, admin, clock, stats, slowLog } = await observe(follower())
-  const pass = vi.spyOn(Partitions.prototype, 'pass').mockImplementation(() => {})
+  const pass = vi.spyOn(Partitions.prototype, 'forward').mockImplementation(() => {})
   const forwarded = (times: number) => vi.waitFor(() => expect(pass).toHaveBeenCalledTimes(times), 30_000)
   client.raw.send(encodeCommand(['INCR', 'a']))
   await forwarded(1)

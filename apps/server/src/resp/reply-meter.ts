@@ -306,7 +306,7 @@ export class ReplyMeter {
     replyStatistics.addLatency(number, ms, count)
     const watched = traffic.isWatched && latencyKindOf(commands.numbered[number])
     if (watched === 'read' || watched === 'write')
-      traffic.waits.add(watched === 'read' ? kind.redisRead : kind.redisWrite, ms * 1000, count)
+      traffic.latencies.add(watched === 'read' ? kind.redisRead : kind.redisWrite, ms * 1000, count)
   }
 
   /** Commands without a reply count with their time so far. Otherwise client timeouts would hide the slowest ones. */

@@ -204,7 +204,7 @@ export class RespConnection implements SessionLink {
     this.session.lastSeenAt = now
     this.#redirects?.recordChunk(length, !this.#waiting && this.#received.end === 0)
     const { partitions } = this.#node
-    const arrivedAt = partitions?.areShared === true ? now - partitions.unreadMs(now) : now
+    const arrivedAt = partitions?.areShared === true ? now - partitions.queuedMs(now) : now
     if (this.#waiting && this.#received.end > 0) {
       this.#arrivals.add(length, arrivedAt)
       this.#meter.reads.append(length, now)
@@ -346,7 +346,7 @@ export class RespConnection implements SessionLink {
     const partitions = this.#node.partitions!
     const { now } = partitions
     partitions.waitedMs = Math.floor(this.#node.lastMonotonicMs - arrivals.oldestAtMs)
-    partitions.hasWaitedInVain = arrivals.hasTimedOutAgain
+    partitions.hasTimedOutAgain = arrivals.hasTimedOutAgain
     out.protocol = session.protocol
     this.#node.now = this.#node.clock()
     this.#replies ??= new PartitionReplies(session.id, this.#node, out, this.#onComplete)

@@ -41,7 +41,7 @@ import { RespCounters } from '../redis/statistics/resp-counters.js'
 import { SlowLog } from '../redis/statistics/slow-log.js'
 import { Users, type UsersOptions } from '../redis/users/users.js'
 import { CommandStatistics } from '../routing/command-statistics.js'
-import { KeyWaits } from '../routing/key-waits.js'
+import { KeySubscriptions } from '../routing/key-subscriptions.js'
 import { kind } from '../routing/operation-kinds.js'
 import type { Partitions } from '../routing/partitions.js'
 import { Router } from '../routing/router.js'
@@ -162,7 +162,7 @@ export class RespServer {
       random,
       limits,
       users,
-      waiters: new Waiters(() => this.#node, new KeyWaits(partitions)),
+      waiters: new Waiters(() => this.#node, new KeySubscriptions(partitions)),
       commands,
       statistics: new CommandStatistics(commands.numbered.length),
       traffic: router.traffic,
@@ -219,7 +219,7 @@ export class RespServer {
 
   #servePeers(partitions: Partitions): void {
     const { pubsub, notifications, scripts } = this.#node
-    partitions.topics
+    partitions.requestHandlers
       .set('scripts', (request: ScriptPeerRequest) => handleScriptRequest(scripts, request))
       .set('garbage', () => this.#node.router.garbage.wake())
       .set('clients', (request: ClientListRequest) => handleClientListRequest(this.#node, request))

@@ -11,9 +11,9 @@ test.each<[Partial<NodeConfig>, string]>([
   [{ ...any, peerHost: '10.0.0.1' }, '10.0.0.1:1 10.0.0.1:2 10.0.0.1:3'],
   [{ ...any, advertise: 'a:9', advertiseResp: 'r' }, 'r:1 a:2 r:3'],
   [{ advertiseResp: 'r:8', advertiseHttp: '[::2]' }, 'r:8 [::2]:2 r:8'],
-])('with %j, a client that asks at 10.0.0.9 is told %s', (config, told) => {
+])('with %j, a client that asks at 10.0.0.9 is told %s', (config, expected) => {
   const addresses = advertisedToClients(resolveNodeConfig(config), { resp: 1, http: 2, clusterClient: 3 })
-  expect(Object.values(asSeenAt('::ffff:10.0.0.9', addresses)).join(' ')).toBe(told)
+  expect(Object.values(asSeenAt('::ffff:10.0.0.9', addresses)).join(' ')).toBe(expected)
 })
 
 test('a node that listens on all addresses tells other nodes one of them', () => {

@@ -13,10 +13,10 @@ export function advertisedToPeers({ advertise, peerHost, peerPort = 0 }: NodeCon
 
 /** The first one that other machines may reach. IPv4 goes first. */
 function addressOfMachine(anyHost: string): string {
-  const outer = Object.values(networkInterfaces())
+  const external = Object.values(networkInterfaces())
     .flatMap((addresses = []) => addresses)
     .filter(({ internal, scopeid, family }) => !internal && !scopeid && (family === 'IPv4' || anyHost === '::'))
-  return (outer.find(({ family }) => family === 'IPv4') ?? outer[0])?.address ?? '127.0.0.1'
+  return (external.find(({ family }) => family === 'IPv4') ?? external[0])?.address ?? '127.0.0.1'
 }
 
 /**
@@ -40,12 +40,12 @@ const eachPort = (of: (name: keyof ClientPorts) => string): ClientPorts => ({
   clusterClient: of('clusterClient'),
 })
 
-type Advertise = Pick<NodeConfig, 'advertiseResp' | 'advertiseHttp' | 'advertiseClusterClient'>
+type AdvertiseSettings = Pick<NodeConfig, 'advertiseResp' | 'advertiseHttp' | 'advertiseClusterClient'>
 
 /** `suffix`: of the names of the settings. */
-function advertised(given: Advertise, suffix: string, hosts: ClientPorts, ports: OpenedPorts): ClientPorts {
+function advertised(advertise: AdvertiseSettings, suffix: string, hosts: ClientPorts, ports: OpenedPorts): ClientPorts {
   // If `advertise-resp` has a port, that may be the only one that clients can reach.
-  const { advertiseResp, advertiseHttp, advertiseClusterClient = advertiseResp } = given
+  const { advertiseResp, advertiseHttp, advertiseClusterClient = advertiseResp } = advertise
   const settings = {
     resp: ['advertise-resp', advertiseResp],
     http: ['advertise-http', advertiseHttp],

@@ -21,7 +21,7 @@ import {
 import { loadKeys, loadOperations } from '../keyspace/key-loading.js'
 import type { KeyRange } from '../keyspace/keys.js'
 import {
-  type Outcome,
+  type OperationsOutcome,
   type RecordOperation,
   readRecords,
   runEncoded,
@@ -29,13 +29,13 @@ import {
   withoutValue,
 } from '../keyspace/operations.js'
 import { decodeOutcome, encodeOperations } from '../keyspace/passed-command-format.js'
-import { answerBytesMax, pageBytesMax } from './answer-limits.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import type { ListedRange } from './partitions.js'
 import { type CountedKeys, type KeySelection, type RangeWatcher, reportTo } from './ranges/key-selection.js'
 import { OperationsRequest } from './request.js'
-import type { Consistency, Done, KeyObserver, Route, SessionAsker } from './route.js'
-import { orInHalves } from './write-steps.js'
+import { pageBytesMax, responseBytesMax } from './response-limits.js'
+import type { Consistency, KeyObserver, OperationsResult, Requester, Route } from './route.js'
+import { writeOrSplit } from './write-steps.js'
 
 /** Number of keys in a step of `deleteKeys`. */
 const keysPerStep = 1000
@@ -43,7 +43,7 @@ const keysPerStep = 1000
 /** The store of this node has all records, and bodies run on it directly. */
 export class AloneRoute implements Route {
   readonly epoch = 0
-  readonly partHere = 1
+  readonly localFraction = 1
   readonly runMsMax = Number.POSITIVE_INFINITY
   readonly messageBytesMax = Number.POSITIVE_INFINITY
   readonly #store: Store
@@ -71,39 +71,39 @@ export class AloneRoute implements Route {
   async read(
     keys: readonly Buffer[],
     consistency: Consistency,
-    asker: SessionAsker,
+    requester: Requester,
     isAtomic: boolean,
   ): Promise<(Entry | undefined)[]> {
     const loading = loadKeys(this.#store.loader, keys)
     if (loading !== undefined) {
       await loading
-      return this.#route().read(keys, consistency, asker, isAtomic)
+      return this.#route().read(keys, consistency, requester, isAtomic)
     }
-    return readRecords(this.#store, keys, keys.length === 1 ? undefined : answerBytesMax)
+    return readRecords(this.#store, keys, keys.length === 1 ? undefined : responseBytesMax)
   }
 
-  run(request: OperationsRequest, asker: SessionAsker): Promise<Done> {
+  run(request: OperationsRequest, requester: Requester): Promise<OperationsResult> {
     const loading = loadOperations(this.#store.loader, request)
-    return loading === undefined ? this.#run(request) : loading.then(() => this.#route().run(request, asker))
+    return loading === undefined ? this.#run(request) : loading.then(() => this.#route().run(request, requester))
   }
 
-  async #run({ operations, token }: OperationsRequest): Promise<Done> {
+  async #run({ operations, token }: OperationsRequest): Promise<OperationsResult> {
     const store = this.#store
     const outcome = this.#observer().observe(store, (view) =>
       token === undefined
         ? runOperations(view, operations, store.clock.now())
         : this.#runOnce(view, operations, this.#tokenKey(token)),
     )
-    if (outcome.version !== 0) await acknowledged(store)
+    if (outcome.version !== 0) await waitUntilDurable(store)
     return outcome
   }
 
   /** As the home of a transaction does it in a cluster. */
-  #runOnce(view: CommandStore, operations: readonly RecordOperation[], tokenKey: Uint8Array): Outcome {
+  #runOnce(view: CommandStore, operations: readonly RecordOperation[], tokenKey: Uint8Array): OperationsOutcome {
     const store = this.#store
     const command = encodeOperations(operations, true)
-    const known = store.getSync(tokenKey)
-    if (known !== undefined) return decodeOutcome(known, command)
+    const storedReply = store.getSync(tokenKey)
+    if (storedReply !== undefined) return decodeOutcome(storedReply, command)
     return store.atomic(() => {
       const now = store.clock.now()
       const reply = runEncoded(view, command, now)
@@ -114,12 +114,16 @@ export class AloneRoute implements Route {
   }
 
   /** A node alone has no buckets, so all operations are chosen. */
-  runParts(operations: readonly RecordOperation[], chosen: readonly number[], asker: SessionAsker): Promise<Done> {
+  runPerPartition(
+    operations: readonly RecordOperation[],
+    selected: readonly number[],
+    requester: Requester,
+  ): Promise<OperationsResult> {
     const request = new OperationsRequest(operations)
     const loading = loadOperations(this.#store.loader, request)
     return loading === undefined
       ? this.#run(request)
-      : loading.then(() => this.#route().runParts(operations, chosen, asker))
+      : loading.then(() => this.#route().runPerPartition(operations, selected, requester))
   }
 
   async list(range: ListedRange): Promise<EntryPage> {
@@ -152,7 +156,7 @@ export class AloneRoute implements Route {
     }
     for (let after: Uint8Array | undefined; ; await this.#runtime.nextTurn()) {
       const { entries, last }: EntryPage = await this.list({ ...keys, ...(after && { after }), limit: keysPerStep })
-      if (entries.length > 0) await orInHalves(entries, remove)
+      if (entries.length > 0) await writeOrSplit(entries, remove)
       if (this.#route() !== this) return this.#route().deleteKeys(keys, watcher)
       after = last
       if (after === undefined) return
@@ -162,14 +166,14 @@ export class AloneRoute implements Route {
   async clear(database: number | undefined): Promise<void> {
     const store = this.#store
     const { ordered } = store.capabilities
-    let aloneAt = database === 0 && ordered ? inTurns(this.#runtime, onlyDatabaseZeroAt(store)) : undefined
-    if (aloneAt instanceof Promise) {
-      aloneAt = await aloneAt
+    let soleDatabaseAt = database === 0 && ordered ? inTurns(this.#runtime, onlyDatabaseZeroAt(store)) : undefined
+    if (soleDatabaseAt instanceof Promise) {
+      soleDatabaseAt = await soleDatabaseAt
       if (this.#route() !== this) return this.#route().clear(database)
     }
     this.#observer().flushed(database)
     // `clear` also frees the disk space at once.
-    if (database === undefined || aloneAt === store.stats().sequence) await store.clear()
+    if (database === undefined || soleDatabaseAt === store.stats().sequence) await store.clear()
     else if (ordered) deleteRanges(store, database)
     else
       await this.visit({ database }, ({ key }) => {
@@ -198,7 +202,7 @@ export class AloneRoute implements Route {
     return 'self'
   }
 
-  async isGone(): Promise<boolean> {
+  async confirmExpired(): Promise<boolean> {
     return true
   }
 }
@@ -227,7 +231,7 @@ const listRangeOf = ({
 function* onlyDatabaseZeroAt(store: Store): Steps<number | undefined> {
   let sequence: number | undefined
   // After a long first look, the second one sorts only what was written meanwhile.
-  for (let looks = 0; looks < 3 && sequence !== store.stats().sequence; looks++) {
+  for (let attempts = 0; attempts < 3 && sequence !== store.stats().sequence; attempts++) {
     sequence = store.stats().sequence
     if ((yield* firstIn(store, databaseKeys)) !== undefined) return undefined
   }
@@ -247,7 +251,7 @@ function deleteRanges(store: Store, database: number): void {
  * Waits until the latest write is as durable as the setting `durability` promises, and while the store slows writers
  * down.
  */
-async function acknowledged(store: Store): Promise<void> {
+async function waitUntilDurable(store: Store): Promise<void> {
   const durable = store.durable()
   if (durable !== undefined) await durable
   const backpressure = store.backpressure()

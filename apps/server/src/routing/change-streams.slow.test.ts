@@ -7,7 +7,7 @@ import { RespClient, stringsIn } from '@caskade/loadgen/testing'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createTestCluster, type TestClusterOptions } from '../test-cluster/index.js'
 import { caskade } from '../testing/caskade-process.js'
-import { places, testNode } from '../testing/test-node.js'
+import { deployments, testNode } from '../testing/test-node.js'
 
 interface Line {
   type: string
@@ -17,7 +17,7 @@ interface Line {
   last: boolean
 }
 
-const patience = { timeout: 60_000, interval: 50 }
+const pollOptions = { timeout: 60_000, interval: 50 }
 const json = { 'content-type': 'application/json' }
 const put = (url: string, body: object) => fetch(url, { method: 'PUT', headers: json, body: JSON.stringify(body) })
 const switchOn = async (url: string, settings = {}) =>
@@ -67,12 +67,12 @@ const read = async (url: string, query: string, count: number): Promise<Line[]> 
   (await (await follow(url, query))(count)).map((line) => JSON.parse(line))
 
 async function refusal(url: string, query: string) {
-  const answer = await fetch(`${url}/api/v1/changes?${query}`)
-  const { error } = (await answer.json()) as { error: { code: string; message: string } }
-  return `${answer.status} ${error.code} ${error.message}`
+  const response = await fetch(`${url}/api/v1/changes?${query}`)
+  const { error } = (await response.json()) as { error: { code: string; message: string } }
+  return `${response.status} ${error.code} ${error.message}`
 }
 
-describe.each(places)('$where', ({ testNode }) => {
+describe.each(deployments)('$where', ({ testNode }) => {
   async function start() {
     const { node, url } = await testNode()
     const { oldest } = await switchOn(url)
@@ -114,8 +114,8 @@ describe.each(places)('$where', ({ testNode }) => {
     const { node, redis } = await start()
     await redis.call('MSET', '{a}1', 'x', '{a}2', 'y')
     await redis.call('DEL', '{a}1')
-    const idsOf = async (...words: string[]) =>
-      stringsIn(await redis.call(...words)).filter((text) => /^\d+-\d+$/.test(text!)) as string[]
+    const idsOf = async (...args: string[]) =>
+      stringsIn(await redis.call(...args)).filter((text) => /^\d+-\d+$/.test(text!)) as string[]
     const stream = '__changes__:{a}'
     const ids = await idsOf('XREAD', 'STREAMS', stream, '0')
     const [a, b, c] = ids as [string, string, string]
@@ -139,14 +139,14 @@ describe.each(places)('$where', ({ testNode }) => {
     await redis.call('HELLO', '3')
     let reply: string | undefined
     void redis.call('XREAD', 'BLOCK', '0', 'STREAMS', stream, '__changes__:b', '$', '$').then((text) => (reply = text))
-    await vi.waitUntil(async () => (await writer.call('SET', 'b1', 'z')) && reply, patience)
+    await vi.waitUntil(async () => (await writer.call('SET', 'b1', 'z')) && reply, pollOptions)
     expect(reply).toMatch(/^%1\r\n/)
     expect(stringsIn(reply!).join(' ')).toMatch(/^__changes__:b \S+ type put key b1 value z /)
   })
 
   test('the command line, the status and the metrics show it', async () => {
     const { url, redis } = await start()
-    const run = (...words: string[]) => caskade([...words, '--url', url])
+    const run = (...args: string[]) => caskade([...args, '--url', url])
     await redis.call('SET', 'a', 'x\x1b')
     await redis.call('DEL', 'a')
     expect((await run('watch', '--since', '10m', '--limit', '2')).out).toMatch(
@@ -166,7 +166,7 @@ test('caskade watch goes on without a gap after its node has restarted', async (
   const { oldest } = await switchOn(cluster.url)
   const watching = caskade(['watch', '--since', oldest, '--limit', '2', '--url', cluster.url])
   await put(`${cluster.url}/api/v1/kv/a`, { value: 1 })
-  await vi.waitUntil(async () => (await metricOf(cluster.url, 'history_readers')) === 1, patience)
+  await vi.waitUntil(async () => (await metricOf(cluster.url, 'history_readers')) === 1, pollOptions)
   await cluster.restart(1)
   await (await redisAt(cluster.port)).call('SET', 'b', '2')
   expect((await watching).out).toMatch(/^\S+ {2}put {2}a .*\n\S+ {2}put {2}b {2}2\n$/)
@@ -240,7 +240,7 @@ test('a cluster removes what is older than keepMs at every node', async () => {
   cluster.advance(7_200_000)
   await redis.call('SET', 'new', 'y')
   for (const { url } of cluster.nodes) {
-    await vi.waitUntil(async () => (await statusOf(url)).oldest !== oldest, patience)
+    await vi.waitUntil(async () => (await statusOf(url)).oldest !== oldest, pollOptions)
     expect(await refusal(url, `since=${oldest}`)).toMatch(/^410/)
     expect(await read(url, `since=${(await statusOf(url)).oldest}`, 1)).toMatchObject([{ key: 'new' }])
   }
@@ -253,7 +253,7 @@ test('a reader that has stalled holds one page, keeps no history, and does not d
   const redis = await redisAt(node.resp.port)
   const value = crypto.getRandomValues(new Uint8Array(1 << 16))
   for (let i = 0; i < 1500; i++) await redis.call('SET', 'key', value)
-  await vi.waitUntil(async () => (await statusOf(url)).oldest !== oldest, patience)
+  await vi.waitUntil(async () => (await statusOf(url)).oldest !== oldest, pollOptions)
   const held = await metricOf(url, 'http_answer_bytes')
   expect(held).toBeGreaterThan(0)
   expect(held).toBeLessThan(1 << 20)

@@ -14,12 +14,12 @@ import type {
 import { encodeGarbageStep } from '../keyspace/garbage-step.js'
 import { decodeVersions, encodeStoredVersionsRequest, entryAt } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
-import { becomingMember } from './partition-error.js'
+import { becomingMemberError } from './partition-error.js'
 import type { Partitions } from './partitions.js'
 import { selectedRanges } from './ranges/key-selection.js'
 import { workOnIndexIn } from './ranges/partition-writes.js'
 import { RangeJobs, type RangeProgress } from './ranges/range-jobs.js'
-import { answerAboutCopies, WriteCopies } from './write-copies.js'
+import { ReplicationTracker, registerReplicationHandlers } from './replication-tracker.js'
 
 /** Of all partitions together, in one step of the background. */
 const keysPerStep = 4000
@@ -39,7 +39,7 @@ export class ClusterEnv implements DatabaseEnv {
     this.runtime = partitions.runtime
     this.tasks = tasks
     this.jobs = new RangeJobs(partitions, tasks)
-    answerAboutCopies(partitions)
+    registerReplicationHandlers(partitions)
   }
 
   get history(): ClusterHistory {
@@ -52,7 +52,7 @@ export class ClusterEnv implements DatabaseEnv {
   }
 
   admit(): void {
-    if (this.#partitions.node.strong === undefined) throw becomingMember()
+    if (this.#partitions.node.strong === undefined) throw becomingMemberError()
   }
 
   get catalog(): Catalog | undefined {
@@ -107,13 +107,15 @@ export class ClusterEnv implements DatabaseEnv {
   }
 
   async has(key: Uint8Array): Promise<boolean> {
-    const { reply } = await this.#partitions.ask(this.#partitionOf(key), encodeStoredVersionsRequest([key]), false)
+    const { reply } = await this.#partitions.execute(this.#partitionOf(key), encodeStoredVersionsRequest([key]), false)
     return decodeVersions(reply)[0] !== 0
   }
 
   async work(work: IndexWork): Promise<Uint8Array[]> {
-    const parts = sortedByPartition(work.keys, (key) => this.#partitionOf(key))
-    const found = parts.map(([partition, keys]) => workOnIndexIn(this.#partitions, partition, { ...work, keys }))
+    const keysByPartition = sortedByPartition(work.keys, (key) => this.#partitionOf(key))
+    const found = keysByPartition.map(([partition, keys]) =>
+      workOnIndexIn(this.#partitions, partition, { ...work, keys }),
+    )
     return (await Promise.all(found)).flat()
   }
 
@@ -122,7 +124,7 @@ export class ClusterEnv implements DatabaseEnv {
   }
 
   async collect(step: GarbageStep): Promise<number> {
-    const { reply } = await this.#partitions.ask(this.#partitionOf(step.ownerKey), encodeGarbageStep(step), true)
+    const { reply } = await this.#partitions.execute(this.#partitionOf(step.ownerKey), encodeGarbageStep(step), true)
     return decodeVersions(reply)[0]!
   }
 
@@ -134,13 +136,13 @@ export class ClusterEnv implements DatabaseEnv {
   /** The topology is on disk before it counts. So must be what it says has been done, at a majority of each partition. */
   async sync(): Promise<void> {
     const partitions = this.#partitions
-    const copies = new WriteCopies(partitions, Array(partitions.count).keys(), true)
-    const cancelTimer = this.runtime.after(syncMs, () => (copies.isEnded = true))
+    const tracker = new ReplicationTracker(partitions, Array(partitions.count).keys(), true)
+    const cancelTimer = this.runtime.after(syncMs, () => (tracker.isEnded = true))
     try {
-      for (; !copies.isEnded && !partitions.isClosed; await this.runtime.sleep(20)) {
-        await copies.update()
-        const [leaders, others] = copies.counts
-        if (leaders === 1 && others >= partitions.otherCopies) return
+      for (; !tracker.isEnded && !partitions.isClosed; await this.runtime.sleep(20)) {
+        await tracker.update()
+        const [leaders, others] = tracker.counts
+        if (leaders === 1 && others >= partitions.guaranteedFollowers) return
       }
     } finally {
       cancelTimer()

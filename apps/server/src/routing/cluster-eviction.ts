@@ -30,13 +30,13 @@ export interface EvictingNode extends Pick<WalkScope, 'reads' | 'onGarbage'> {
 }
 
 /** Asks how many bytes a store has taken since its start, and tells the last count. */
-interface WritesQuestion {
+interface WritesRequest {
   readonly about: 'eviction-writes'
   readonly bytes: number | undefined
 }
 
 /** The first one with its id begins a walk, and ends the earlier walk for that asker. */
-interface WalkQuestion {
+interface RemoteWalkRequest {
   readonly about: 'eviction-walk'
   readonly asker: number
   readonly id: string
@@ -45,7 +45,7 @@ interface WalkQuestion {
 }
 
 /** Empty while the walk goes on. */
-interface WalkAnswer {
+interface WalkResponse {
   census?: Census
   error?: string
 }
@@ -64,7 +64,7 @@ export class ClusterEviction implements EvictionTarget {
   readonly #writtenByMember = new Map<number, number>()
   #writtenBytes = 0
   /** By asker. */
-  readonly #walks = new Map<number, { id: string; answer: WalkAnswer; stopping: AbortController }>()
+  readonly #walks = new Map<number, { id: string; response: WalkResponse; controller: AbortController }>()
 
   constructor(env: DatabaseEnv, partitions: Partitions, node: EvictingNode) {
     this.#env = env
@@ -72,9 +72,9 @@ export class ClusterEviction implements EvictionTarget {
     this.#node = node
     this.#steps = new WriteSteps(env.runtime)
     partitions.runEvictionStep = (store, command) => this.#runStep(store, command)
-    partitions.topics
-      .set('eviction-walk', (question: WalkQuestion) => this.#answerWalk(question))
-      .set('eviction-writes', ({ bytes }: WritesQuestion) => {
+    partitions.requestHandlers
+      .set('eviction-walk', (request: RemoteWalkRequest) => this.#handleWalkRequest(request))
+      .set('eviction-writes', ({ bytes }: WritesRequest) => {
         node.bytes = bytes
         return env.store.logged!.bytesWritten
       })
@@ -96,14 +96,14 @@ export class ClusterEviction implements EvictionTarget {
 
   async writtenBytes(): Promise<number> {
     const { node, livingOthers } = this.#partitions
-    const copies = node.topology!.rows[0]!.at(-1)!.owners.length
+    const replicaCount = node.topology!.rows[0]!.at(-1)!.owners.length
     const add = async (member: number) => {
-      const question: WritesQuestion = { about: 'eviction-writes', bytes: this.#node.bytes }
-      const total = await this.#partitions.askMember<number>(member, question)
+      const request: WritesRequest = { about: 'eviction-writes', bytes: this.#node.bytes }
+      const total = await this.#partitions.callMember<number>(member, request)
       if (total === undefined) return
       // A member that starts again counts from 0, and what it took before that is not known.
       const added = total - (this.#writtenByMember.get(member) ?? 0)
-      this.#writtenBytes += added < 0 ? this.#node.settings.maxmemory : added / copies
+      this.#writtenBytes += added < 0 ? this.#node.settings.maxmemory : added / replicaCount
       this.#writtenByMember.set(member, total)
     }
     await Promise.all([node.member, ...livingOthers].map(add))
@@ -116,12 +116,12 @@ export class ClusterEviction implements EvictionTarget {
     const id = runtime.uniqueName()
     const beganMs = runtime.nowMs()
     const walkAt = async ([leader, partitions]: [number, number[]]): Promise<(Census | Error)[]> => {
-      const question: WalkQuestion = { about: 'eviction-walk', asker: node.member, id, order, partitions }
+      const request: RemoteWalkRequest = { about: 'eviction-walk', asker: node.member, id, order, partitions }
       const isAlive = () => leader === node.member || this.#partitions.livingOthers.includes(leader)
-      for (let heardAtMs = beganMs; isAlive() && runtime.nowMs() < heardAtMs + silenceMsMax; ) {
-        const answer = await this.#partitions.askMember<WalkAnswer>(leader, question)
-        if (answer !== undefined) heardAtMs = runtime.nowMs()
-        const { census, error } = answer ?? {}
+      for (let respondedAtMs = beganMs; isAlive() && runtime.nowMs() < respondedAtMs + silenceMsMax; ) {
+        const response = await this.#partitions.callMember<WalkResponse>(leader, request)
+        if (response !== undefined) respondedAtMs = runtime.nowMs()
+        const { census, error } = response ?? {}
         const results = [census ?? [], error === undefined ? [] : unavailable(`node ${leader}: ${error}`)].flat()
         if (results.length > 0) return results
         await runtime.sleep(Math.min(2 + (runtime.nowMs() - beganMs) / 8, pollMsMax))
@@ -138,66 +138,66 @@ export class ClusterEviction implements EvictionTarget {
   // At each leader
 
   stopWalks(): void {
-    for (const { stopping } of this.#walks.values()) stopping.abort()
+    for (const { controller } of this.#walks.values()) controller.abort()
   }
 
   /** `undefined`: the two nodes have different settings. One of them will get the newer ones. */
-  #answerWalk(question: WalkQuestion): WalkAnswer | undefined {
-    const earlier = this.#walks.get(question.asker)
-    if (earlier?.id === question.id) return earlier.answer
-    earlier?.stopping.abort()
-    if (!areSameSettings(question.order.settings, this.#node.settings)) return undefined
+  #handleWalkRequest(request: RemoteWalkRequest): WalkResponse | undefined {
+    const earlier = this.#walks.get(request.asker)
+    if (earlier?.id === request.id) return earlier.response
+    earlier?.controller.abort()
+    if (!areSameSettings(request.order.settings, this.#node.settings)) return undefined
     // Until an upgrade is finished, every policy runs as LRU.
-    if (question.order.ranking === undefined) this.#node.reads.start(this.#node.settings.maxmemory)
-    const answer: WalkAnswer = {}
-    const stopping = new AbortController()
-    this.#walks.set(question.asker, { id: question.id, answer, stopping })
-    const run = async (round: TaskRound) => void Object.assign(answer, await this.#walkHere(question, round))
+    if (request.order.ranking === undefined) this.#node.reads.start(this.#node.settings.maxmemory)
+    const response: WalkResponse = {}
+    const controller = new AbortController()
+    this.#walks.set(request.asker, { id: request.id, response, controller })
+    const run = async (round: TaskRound) => void Object.assign(response, await this.#walkLocally(request, round))
     this.#env.tasks
-      .runOnce(evictorName, 'shared', run, stopping.signal)
-      .catch(({ message }: Error) => (answer.error = message))
-    return answer
+      .runOnce(evictorName, 'shared', run, controller.signal)
+      .catch(({ message }: Error) => (response.error = message))
+    return response
   }
 
-  async #walkHere({ order, partitions: asked }: WalkQuestion, round: TaskRound): Promise<WalkAnswer> {
+  async #walkLocally({ order, partitions: requested }: RemoteWalkRequest, round: TaskRound): Promise<WalkResponse> {
     const partitions = this.#partitions
     // The walk must not submit commands while the node handles a message.
     await round.pause(0)
     // The copy of a follower may be behind, and have keys that are gone.
-    const led = new Set(asked.filter((partition) => this.#leads(partition)))
-    let error = led.size < asked.length ? 'some partitions are changing their leader' : undefined
+    const ledPartitions = new Set(requested.filter((partition) => this.#leads(partition)))
+    let error = ledPartitions.size < requested.length ? 'some partitions are changing their leader' : undefined
     const partitionOf = (key: Uint8Array) => partitions.of(key, 0, key.length)
     const evictIn = async (partition: number, victims: readonly Victim[]) => {
-      if (!led.has(partition)) return
+      if (!ledPartitions.has(partition)) return
       try {
-        decodeVersions((await partitions.ask(partition, encodeEvictionStep({ ...order, victims }), true)).reply)
+        decodeVersions((await partitions.execute(partition, encodeEvictionStep({ ...order, victims }), true)).reply)
       } catch (failure) {
         if ((failure as RequestError).code === 'CASKADE_TOO_LARGE') throw failure
         // The other partitions go on.
-        led.delete(partition)
+        ledPartitions.delete(partition)
         error = (failure as Error).message
       }
     }
-    const evictSome = (victims: readonly Victim[]) => {
-      const parts = byPartition(victims.keys(), (i) => partitionOf(victims[i]!.key))
+    const evictBatch = (victims: readonly Victim[]) => {
+      const indexesByPartition = byPartition(victims.keys(), (i) => partitionOf(victims[i]!.key))
       return Promise.all(
-        Array.from(parts, ([partition, chosen]) =>
+        Array.from(indexesByPartition, ([partition, indexes]) =>
           evictIn(
             partition,
-            chosen.map((i) => victims[i]!),
+            indexes.map((i) => victims[i]!),
           ),
         ),
       )
     }
-    const part: WalkScope = {
+    const scope: WalkScope = {
       reads: this.#node.reads,
       onGarbage: this.#node.onGarbage,
       timeOf: sharedVersionOf,
       victimsPerStep: order.isUrgent ? 8192 : 512,
-      has: (key) => led.has(partitionOf(key)),
-      evict: (victims) => this.#steps.run(victims, evictSome),
+      has: (key) => ledPartitions.has(partitionOf(key)),
+      evict: (victims) => this.#steps.run(victims, evictBatch),
     }
-    return { census: await walk(this.#env, part, order, round), ...(error !== undefined && { error }) }
+    return { census: await walk(this.#env, scope, order, round), ...(error !== undefined && { error }) }
   }
 
   #runStep(store: PartitionStore, command: Uint8Array): Uint8Array {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { clientOf } from '../testing/api-client.js'
 import { redisClient } from '../testing/redis-client.js'
-import { places } from '../testing/test-node.js'
+import { deployments } from '../testing/test-node.js'
 
 // Each condition of a request counts, wherever it stands. And what is said or sent twice has the effect of once, or of twice.
 
@@ -14,7 +14,7 @@ const keys = ['a', 'b', 'c']
 /** In the year 2200. */
 const far = 7_258_118_400_000
 
-describe.each(places)('$where', ({ testNode }) => {
+describe.each(deployments)('$where', ({ testNode }) => {
   async function start() {
     const { node } = await testNode()
     const http = clientOf(node)
@@ -77,8 +77,8 @@ describe.each(places)('$where', ({ testNode }) => {
           const failed = versions.flatMap((version, operation) => (holds[operation] ? [] : [{ operation, version }]))
           const operations = names.map((key, i) => ({ key, value: 'new', condition: { ifVersion: wanted[i] } }))
           if (way === 'client') {
-            const words = names.map((key, i) => `${key} 1 new 0 ${wanted[i]}`).join(' ')
-            expect((await redis.last(`CASKADE.WRITE ${words}    0 0`)) === ':-1').toBe(failed.length > 0)
+            const args = names.map((key, i) => `${key} 1 new 0 ${wanted[i]}`).join(' ')
+            expect((await redis.last(`CASKADE.WRITE ${args}    0 0`)) === ':-1').toBe(failed.length > 0)
           } else {
             const { status, body } = await (way === 'batch' ? write(...operations) : transact(operations))
             expect([status, body.failed ?? []]).toEqual([failed.length > 0 ? 412 : 200, failed])
@@ -90,9 +90,9 @@ describe.each(places)('$where', ({ testNode }) => {
 
   test('the options of SET count together, in any order and also twice', async () => {
     const { redis } = await start()
-    const words = ['NX', 'XX', 'GET', 'KEEPTTL', `PXAT ${far + 1}`, `PXAT ${far + 2}`]
+    const args = ['NX', 'XX', 'GET', 'KEEPTTL', `PXAT ${far + 1}`, `PXAT ${far + 2}`]
     for (const exists of [true, false])
-      for (const options of listsOf(words, 3)) {
+      for (const options of listsOf(args, 3)) {
         const has = (word: string) => options.includes(word)
         const expiry = options.findLast((word) => word.startsWith('PXAT'))?.slice(5)
         const isWrong = (has('NX') && has('XX')) || (has('KEEPTTL') && expiry !== undefined)
@@ -171,9 +171,9 @@ describe.each(places)('$where', ({ testNode }) => {
     const { redis, transact, set, valuesOf } = await start()
     for (const names of [['a'], keys]) {
       const operations = names.map((key) => ({ key, value: 'new' }))
-      const words = names.map((key) => `${key} 1 new 0 `).join(' ')
+      const args = names.map((key) => `${key} 1 new 0 `).join(' ')
       const byLane = (serial: number, again: number) =>
-        redis.last(`CASKADE.WRITE ${words}   lane${names.length} ${serial} ${again}`)
+        redis.last(`CASKADE.WRITE ${args}   lane${names.length} ${serial} ${again}`)
       const byToken = async () => (await transact(operations, `token ${names}`)).text
       for (const [first, again] of [
         [byToken, byToken],
@@ -181,10 +181,10 @@ describe.each(places)('$where', ({ testNode }) => {
         // The first copy may be the late one.
         [() => byLane(3, 1), () => byLane(3, 0)],
       ] as const) {
-        const answer = await first()
+        const response = await first()
         expect(await valuesOf(names)).toEqual(names.map(() => 'new'))
         for (const key of names) await set(key, 'later')
-        expect([await again(), await again()]).toEqual([answer, answer])
+        expect([await again(), await again()]).toEqual([response, response])
         expect(await valuesOf(names)).toEqual(names.map(() => 'later'))
       }
       expect(await byLane(2, 1)).toContain('this lane has had a later write')

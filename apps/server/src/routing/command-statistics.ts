@@ -20,7 +20,7 @@ export class CommandStatistics {
   }
 
   reset(): void {
-    for (const figures of [this.calls, this.microseconds]) figures.fill(0)
+    for (const counts of [this.calls, this.microseconds]) counts.fill(0)
     this.#histograms.fill(0)
   }
 

@@ -5,7 +5,7 @@ import { cells } from '@caskade/engine/testing'
 import { expect, test, vi } from 'vitest'
 import { copyDirectory } from '../test-cluster/directories.js'
 import { caskade } from '../testing/caskade-process.js'
-import { fixedNodes, patiently, untilWhole } from '../testing/fixed-nodes.js'
+import { fixedNodes, pollOptions, untilHealthy } from '../testing/fixed-nodes.js'
 
 /** The first node has no `--join`. Its directory is as after `kill -9`, with a table and a log in its state. */
 async function withEndedFirst() {
@@ -13,20 +13,20 @@ async function withEndedFirst() {
   let first = await nodes.start(0)
   const startOthers = () => Promise.all([1, 2].map((i) => nodes.start(i, { join: [nodes.peer(0)] })))
   const others = await startOthers()
-  await untilWhole(first, [1, 2, 3])
+  await untilHealthy(first, [1, 2, 3])
   await nodes.run(first, 'SET lock A')
   await first.close()
   const data = nodes.dataDir(0)
-  const notePath = join(data, 'cluster/MEMBER')
-  const before = readFileSync(notePath, 'utf8')
+  const memberFilePath = join(data, 'cluster/MEMBER')
+  const before = readFileSync(memberFilePath, 'utf8')
   first = await nodes.start(0)
-  await untilWhole(first, [1, 2, 3])
-  await vi.waitFor(() => expect(readFileSync(notePath, 'utf8')).not.toBe(before), patiently)
+  await untilHealthy(first, [1, 2, 3])
+  await vi.waitFor(() => expect(readFileSync(memberFilePath, 'utf8')).not.toBe(before), pollOptions)
   copyDirectory(data, `${data}-killed`)
   await first.halt()
   nodes.empty(0)
   renameSync(`${data}-killed`, data)
-  return { ...nodes, others, startOthers, data, notePath, state: join(data, 'cluster/node') }
+  return { ...nodes, others, startOthers, data, notePath: memberFilePath, state: join(data, 'cluster/node') }
 }
 
 function change(directory: string, pattern: RegExp, how: (bytes: Buffer) => Buffer): void {
@@ -37,15 +37,15 @@ function change(directory: string, pattern: RegExp, how: (bytes: Buffer) => Buff
 
 /** In a log, that is in the first frame after its header page. */
 const middleOf = (bytes: Buffer) => (bytes.length > 1 << 16 ? 4096 + 10 : bytes.length >> 1)
-const harms = {
+const faults = {
   'a flipped bit': (bytes: Buffer) => bytes.fill(bytes[middleOf(bytes)]! ^ 4, middleOf(bytes), middleOf(bytes) + 1),
   'a lost tail': (bytes: Buffer) => bytes.subarray(0, middleOf(bytes)),
 }
 const damages: [string, (state: string) => void][] = [
-  ...Object.entries(harms).flatMap(([name, harm]) =>
+  ...Object.entries(faults).flatMap(([name, fault]) =>
     ['CURRENT', 'MANIFEST', '.sst', '.log'].map((file): [string, (state: string) => void] => [
       `${name} in ${file}`,
-      (state) => change(state, new RegExp(file), harm),
+      (state) => change(state, new RegExp(file), fault),
     ]),
   ),
   ['no directory', (state) => rmSync(state, { recursive: true })],
@@ -60,17 +60,17 @@ test.each(cells(damages, 1, 2, 7))(
     writeFileSync(join(data, 'lost/member/earlier'), '')
     const again = await start(0)
     expect(await run(again, 'SET lock B NX GET')).toBe('A')
-    await untilWhole(again, [2, 3, 4])
+    await untilHealthy(again, [2, 3, 4])
     expect(readdirSync(join(data, 'lost/member'))).toContain('CURRENT')
     const earlier = readdirSync(join(data, 'lost')).filter((name) => name.startsWith('member-'))
     expect(earlier.map((name) => readdirSync(join(data, 'lost', name)))).toEqual([['earlier']])
     await again.close()
-    await untilWhole(await start(0), [2, 3, 4])
+    await untilHealthy(await start(0), [2, 3, 4])
   },
 )
 
 test('it moves no file while its cluster does not work, and goes on after a crash among the moves', async () => {
-  const { start, run, data, state, notePath, others, startOthers, untilProbe } = await withEndedFirst()
+  const { start, run, data, state, notePath: memberFilePath, others, startOthers, untilProbe } = await withEndedFirst()
   await Promise.all(others.map((node) => node.closeWithCluster()))
   rmSync(state, { recursive: true })
   const stopping = new AbortController()
@@ -81,8 +81,8 @@ test('it moves no file while its cluster does not work, and goes on after a cras
   await expect(waiting).rejects.toBe(stopping.signal.reason)
   expect(existsSync(join(data, 'lost'))).toBe(false)
 
-  const json = JSON.stringify({ ...JSON.parse(readFileSync(notePath, 'utf8').split('\n')[0]!), step: 'moving' })
-  writeFileSync(notePath, `${json}\n${crc32(json).toString(16).padStart(8, '0')}\n`)
+  const json = JSON.stringify({ ...JSON.parse(readFileSync(memberFilePath, 'utf8').split('\n')[0]!), step: 'moving' })
+  writeFileSync(memberFilePath, `${json}\n${crc32(json).toString(16).padStart(8, '0')}\n`)
   mkdirSync(join(data, 'lost/member'), { recursive: true })
   renameSync(join(data, 'CURRENT'), join(data, 'lost/member/CURRENT'))
   const starting = start(0)
@@ -109,14 +109,14 @@ test('a member that has no others starts after a repair of its state, and at eac
   const only = await start(0)
   const bucket = ['bucket', 'put', 'cart:', '--kind', 'multi-master', '--rule', 'lww', '--url', url(0)]
   expect(await caskade(bucket)).toMatchObject({ code: 0 })
-  await vi.waitFor(async () => expect(await run(only, 'SET cart:1 apple')).toBe('+OK'), patiently)
+  await vi.waitFor(async () => expect(await run(only, 'SET cart:1 apple')).toBe('+OK'), pollOptions)
   await only.close()
   const state = join(dataDir(0), 'cluster/node')
   rmSync(join(state, 'CURRENT'))
   expect(await caskade(['repair', state])).toMatchObject({ code: 0 })
   for (let round = 0; round < 2; round++) {
     const node = await start(0)
-    await vi.waitFor(async () => expect(await run(node, 'GET cart:1')).toBe('apple'), patiently)
+    await vi.waitFor(async () => expect(await run(node, 'GET cart:1')).toBe('apple'), pollOptions)
     await node.close()
   }
 })

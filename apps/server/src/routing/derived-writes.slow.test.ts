@@ -4,7 +4,7 @@ import { hiddenPrefix, hiddenSpace } from '@caskade/engine'
 import { expect, onTestFinished, test } from 'vitest'
 import { createTestCluster } from '../test-cluster/index.js'
 import { caskade } from '../testing/caskade-process.js'
-import { patiently } from '../testing/fixed-nodes.js'
+import { pollOptions } from '../testing/fixed-nodes.js'
 import { redisClient } from '../testing/redis-client.js'
 import { testNode } from '../testing/test-node.js'
 
@@ -28,10 +28,10 @@ async function threeNodes(partitions: number) {
     ask,
     redis: await redisClient(server),
     createIndex: () => ask('PUT', 'indexes/tags', { prefix: 'post:', paths: ['tags'] }),
-    untilIndexed: () => expect.poll(() => ask('GET', 'indexes/tags'), patiently).toMatchObject({ isReady: true }),
+    untilIndexed: () => expect.poll(() => ask('GET', 'indexes/tags'), pollOptions).toMatchObject({ isReady: true }),
     untilEntries: (count: number) =>
       expect
-        .poll(() => [...server.store.borrowRange({ prefix: hiddenPrefix(hiddenSpace.index) })].length, patiently)
+        .poll(() => [...server.store.borrowRange({ prefix: hiddenPrefix(hiddenSpace.index) })].length, pollOptions)
         .toBe(count),
   }
 }
@@ -69,7 +69,7 @@ test('FLUSHDB at a node alone empties an index of all keys with a few writes, be
   const { store } = node
   const redis = await redisClient(node)
   await store.catalog!.indexes.create('tags', { paths: ['tags'] })
-  await expect.poll(() => store.catalog!.indexes.list(), patiently).toMatchObject([{ isReady: true }])
+  await expect.poll(() => store.catalog!.indexes.list(), pollOptions).toMatchObject([{ isReady: true }])
   await redis.all('SELECT 1', 'SET other 1', 'SELECT 0', ...times(10, (i) => `SET ${i} ${tagged(0)}`))
   const entries = () => [...store.borrowRange({ prefix: hiddenPrefix(hiddenSpace.index) })].length
   expect(entries()).toBe(600)

@@ -3,9 +3,9 @@ import { foundTogether } from '@caskade/cluster'
 import { describe, expect, test, vi } from 'vitest'
 import type { NodeConfig } from '../config/node-config.js'
 import type { Node } from '../node.js'
-import { fixedNodes, patiently, untilWhole } from '../testing/fixed-nodes.js'
+import { fixedNodes, pollOptions, untilHealthy } from '../testing/fixed-nodes.js'
 import { redisClient } from '../testing/redis-client.js'
-import { places, temporaryDirectory, testNode } from '../testing/test-node.js'
+import { deployments, temporaryDirectory, testNode } from '../testing/test-node.js'
 import { loggedIn, withOwnSecret } from '../testing/user-clients.js'
 
 /** With its key, a record has 100 bytes. */
@@ -17,10 +17,10 @@ const shown = 'CONFIG GET maxmemory maxmemory-policy'
 
 async function untilSize(node: Node, keys: number): Promise<void> {
   const { last } = await redisClient(node)
-  await vi.waitFor(async () => expect(await last('DBSIZE')).toBe(`:${keys}`), patiently)
+  await vi.waitFor(async () => expect(await last('DBSIZE')).toBe(`:${keys}`), pollOptions)
 }
 
-describe.each(places)('$where', ({ testNode }) => {
+describe.each(deployments)('$where', ({ testNode }) => {
   test('reads of all kinds keep their keys, and events and figures tell of the others', async () => {
     const { node, url } = await testNode({ keyspaceEvents: 'Ee' })
     const [{ all, last }, listener] = [await redisClient(node), await redisClient(node)]
@@ -34,7 +34,7 @@ describe.each(places)('$where', ({ testNode }) => {
     const kept = (await last('KEYS *')).split(' ').slice(1).sort()
     expect(kept.slice(0, 10)).toEqual(names(0, 10))
     expect([...kept, ...(await listener.read(200)).map((event) => event.slice(-4))].sort()).toEqual(names(0, 300))
-    await vi.waitFor(async () => expect(await last('INFO memory')).toContain('used_memory:10000 '), patiently)
+    await vi.waitFor(async () => expect(await last('INFO memory')).toContain('used_memory:10000 '), pollOptions)
     expect(await (await fetch(`${url}/api/v1/status`)).json()).toMatchObject({
       eviction: { maxmemory: 10_000, policy: 'allkeys-lru', bytes: 10_000 },
     })
@@ -73,7 +73,7 @@ test.each(['lsm', 'bitcask'] as const)('%s keeps the settings, and a flag counts
   const { all, last } = await redisClient(node)
   await all('SELECT 3', ...sets(0, 30), 'SELECT 0', ...sets(0, 100))
   await untilSize(node, 70)
-  await vi.waitFor(async () => expect(await last('INFO stats')).toContain('evicted_keys:60 '), patiently)
+  await vi.waitFor(async () => expect(await last('INFO stats')).toContain('evicted_keys:60 '), pollOptions)
   expect(await (await fetch(`${url}/metrics`)).text()).toContain('caskade_evicted_keys_total 60')
 })
 
@@ -109,7 +109,7 @@ test('the limit holds while a node alone becomes a cluster, and after the first 
   const first = await nodes.start(0)
   await (await redisClient(first)).all(switchOn, 'HSET hash a 1', ...sets(0, 90))
   const [second] = await Promise.all([1, 2].map((i) => nodes.start(i, { join: [nodes.peer(0)] })))
-  await untilWhole(second!, [1, 2, 3])
+  await untilHealthy(second!, [1, 2, 3])
   const { all, last } = await redisClient(second!)
   await all(...sets(100, 300))
   await untilSize(second!, 100)

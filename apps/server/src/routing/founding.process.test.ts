@@ -4,7 +4,7 @@ import { EtcdProcess, hasEtcd } from '@caskade/cluster/testing'
 import { expect, test, vi } from 'vitest'
 import { clientOf } from '../testing/api-client.js'
 import { startCaskade } from '../testing/caskade-process.js'
-import { fixedNodes, patiently, untilWhole } from '../testing/fixed-nodes.js'
+import { fixedNodes, pollOptions, untilHealthy } from '../testing/fixed-nodes.js'
 
 const three = [0, 1, 2]
 const bearer = { authorization: 'Bearer secret' }
@@ -13,7 +13,7 @@ async function founded() {
   const nodes = await fixedNodes({ password: 'secret' })
   const settings = { join: three.map(nodes.peer) }
   const running = await Promise.all(three.map((i) => nodes.start(i, settings)))
-  await untilWhole(running[0]!, [1, 2, 3])
+  await untilHealthy(running[0]!, [1, 2, 3])
   expect(await nodes.run(running[0]!, 'SET lock A')).toBe('+OK')
   return { ...nodes, settings, running }
 }
@@ -27,9 +27,9 @@ test('new nodes with the same --join wait for each other, say so, and found one 
   expect(await probe(0)).toMatch(/^503 /)
   expect(await probe(0, '/api/v1/kv/lock')).toMatch(/^503 .*CASKADE_UNAVAILABLE/)
   const nodes = await Promise.all([...starting, start(2, { join })])
-  for (const node of nodes) await untilWhole(node, [1, 2, 3])
+  for (const node of nodes) await untilHealthy(node, [1, 2, 3])
   for (const [i, node] of nodes.entries()) expect(await run(node, 'INCR count')).toBe(`:${i + 1}`)
-  await untilWhole(await start(3, { join }), [1, 2, 3, 4])
+  await untilHealthy(await start(3, { join }), [1, 2, 3, 4])
 })
 
 test('new nodes found a cluster only with the same --replicas, and the default equals 3', async () => {
@@ -58,7 +58,7 @@ test('an emptied node founds nothing while the others are down, and then takes t
   await start(2, settings)
   const again = await starting
   expect(await run(again, 'SET lock B NX GET')).toBe('A')
-  await untilWhole(
+  await untilHealthy(
     again,
     [1, 2, 3, 4].filter((number) => number !== former),
   )
@@ -70,11 +70,11 @@ test('new nodes at all addresses of --join found no second cluster after its fir
   const first = await Promise.all([0, 1].map((i) => start(i, settings)))
   expect(await run(first[0]!, 'SET lock A')).toBe('+OK')
   const third = await start(2, settings)
-  await untilWhole(third, [1, 2, 3])
+  await untilHealthy(third, [1, 2, 3])
   const fourth = await start(3, settings)
-  await untilWhole(fourth, [1, 2, 3, 4])
+  await untilHealthy(fourth, [1, 2, 3, 4])
   expect((await clientOf(third).ask('POST', '/api/v1/cluster/changes', '{"remove":[1,2]}', bearer)).status).toBe(200)
-  await untilWhole(third, [3, 4])
+  await untilHealthy(third, [3, 4])
   await Promise.all(first.map((node) => node.close()))
   for (const i of [0, 1]) empty(i)
   for (const node of await Promise.all([0, 1].map((i) => start(i, settings))))
@@ -83,9 +83,9 @@ test('new nodes at all addresses of --join found no second cluster after its fir
 
 test('a directory with records and no identity is refused with what to do, also while no member answers', async () => {
   const { start, peer, run, dataDir } = await fixedNodes()
-  const alone = await start(0)
-  await run(alone, 'SET a 1')
-  await alone.close()
+  const standalone = await start(0)
+  await run(standalone, 'SET a 1')
+  await standalone.close()
   await expect(start(0, { join: three.map(peer) })).rejects.toThrow(/restored backup.*once without --join/)
   expect(existsSync(join(dataDir(0), 'cluster'))).toBe(false)
   expect(await run(await start(0), 'GET a')).toBe('1')
@@ -94,16 +94,18 @@ test('a directory with records and no identity is refused with what to do, also 
 test('members find each other at new addresses, and at those of each other', async () => {
   const { start, peer, peerPort, run, running } = await founded()
   let nodes = running
-  for (const places of [
+  for (const portIndexes of [
     [3, 4, 5],
     [4, 5, 3],
   ]) {
     await Promise.all(nodes.map((node) => node.closeWithCluster()))
-    nodes = await Promise.all(places.map((place, i) => start(i, { peerPort: peerPort(place), join: places.map(peer) })))
+    nodes = await Promise.all(
+      portIndexes.map((portIndex, i) => start(i, { peerPort: peerPort(portIndex), join: portIndexes.map(peer) })),
+    )
     for (const node of nodes) expect(await run(node, 'GET lock')).toBe('A')
     const addresses = () =>
       nodes.map(({ partitions }) => nodes[0]!.partitions!.node.topology!.members[partitions!.node.member - 1]!.address)
-    await vi.waitFor(() => expect(addresses()).toEqual(places.map(peer)), patiently)
+    await vi.waitFor(() => expect(addresses()).toEqual(portIndexes.map(peer)), pollOptions)
     expect(nodes.map(({ refusal }) => refusal)).toEqual([undefined, undefined, undefined])
   }
 })
@@ -140,7 +142,7 @@ test.skipIf(!hasEtcd())('nodes found a cluster that keeps its topology in etcd',
   await using etcd = await new EtcdProcess().start()
   const { start, peer, run } = await fixedNodes({ etcd: { endpoints: [etcd.url], prefix: '/founded' } })
   const nodes = await Promise.all(three.map((i) => start(i, { join: three.map(peer) })))
-  await untilWhole(nodes[0]!, [1, 2, 3])
+  await untilHealthy(nodes[0]!, [1, 2, 3])
   await nodes[0]!.close()
   expect(await run(nodes[1]!, 'MSET a 1 b 2 c 3 d 4')).toBe('+OK')
   expect(await etcd.etcdctl('get', '--prefix', '--keys-only', '/founded')).toContain('/founded/')

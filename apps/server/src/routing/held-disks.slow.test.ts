@@ -7,7 +7,7 @@ import { bucketClient } from '../testing/bucket-client.js'
 
 // A node confirms nothing before it is on its disk. Here the syncs of real nodes wait, and so must whoever needs those nodes.
 
-const patience = { timeout: 60_000, interval: 10 }
+const pollOptions = { timeout: 60_000, interval: 10 }
 /** The directories of a member's three stores. */
 const stores = { records: '.', journal: 'cluster/journal', state: 'cluster/node' }
 
@@ -20,7 +20,7 @@ async function start(nodes: number, config: TestNodeConfig) {
 /** From now on, the syncs of this store of these nodes wait for `release`. */
 function holdSyncs(nodes: readonly TestClusterNode[], store: keyof typeof stores) {
   const directories = nodes.map((node) => join(dataDirectoryOf(node), stores[store]))
-  const held: [directory: string, goOn: () => void][] = []
+  const held: [directory: string, resume: () => void][] = []
   const { fdatasync } = fs
   const spy = vi.spyOn(fs, 'fdatasync').mockImplementation((fd, done) => {
     const directory = join(fs.readlinkSync(`/proc/self/fd/${fd}`), '..')
@@ -29,7 +29,7 @@ function holdSyncs(nodes: readonly TestClusterNode[], store: keyof typeof stores
   })
   const release = () => {
     spy.mockRestore()
-    for (const [, goOn] of held.splice(0)) goOn()
+    for (const [, resume] of held.splice(0)) resume()
   }
   onTestFinished(release)
   return { release, areAllWaiting: () => directories.every((each) => held.some(([directory]) => directory === each)) }
@@ -50,12 +50,12 @@ async function waitsFor(
   request: Promise<{ status: number }>,
 ): Promise<void> {
   let status: number | undefined
-  const answered = request.then((answer) => (status = answer.status))
-  await vi.waitFor(() => expect(status !== undefined || disks.areAllWaiting()).toBe(true), patience)
+  const responded = request.then((response) => (status = response.status))
+  await vi.waitFor(() => expect(status !== undefined || disks.areAllWaiting()).toBe(true), pollOptions)
   await exchangeMessages(nodes)
   expect(status).toBeUndefined()
   disks.release()
-  expect(await answered).toBeLessThan(300)
+  expect(await responded).toBeLessThan(300)
 }
 
 describe.runIf(process.platform === 'linux')('while syncs wait', () => {
@@ -106,7 +106,7 @@ describe.runIf(process.platform === 'linux')('while syncs wait', () => {
     const moved = async () => {
       await vi.waitFor(
         async () => expect((await client.ask('GET', '/api/v1/cluster/moves')).body.done).toBe(true),
-        patience,
+        pollOptions,
       )
       return { status: 200 }
     }
@@ -117,7 +117,7 @@ describe.runIf(process.platform === 'linux')('while syncs wait', () => {
     for (let i = 0; i < 80; i++) await client.set(`key${i}`, 'value')
     const disks = holdSyncs([added], 'records')
     await change({ add: [added.number], drain: [third.number] })
-    await vi.waitFor(() => expect(added.server.store.getEntry(Buffer.from('key0'))).toBeDefined(), patience)
+    await vi.waitFor(() => expect(added.server.store.getEntry(Buffer.from('key0'))).toBeDefined(), pollOptions)
     await exchangeMessages([first, second, added])
     const { rows } = first.server.partitions!.node.topology!
     expect(rows.flat().filter(({ owners }) => owners.includes(added.number))).toEqual([])

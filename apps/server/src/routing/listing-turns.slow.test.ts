@@ -43,12 +43,12 @@ function countWork(store: Store): { all: number; mostInTurn: number } {
 }
 
 /** Nothing is sorted yet, and many expired records come before the first live one. */
-async function filledNode(place: string) {
+async function filledNode(deployment: string) {
   const { node, url } = await testNode({
     requestTimeoutMs: 60_000,
-    ...(place === 'bitcask' ? { store: 'bitcask' } : { peerPort: 0, partitions: 2, memtableBytes: 64 << 20 }),
+    ...(deployment === 'bitcask' ? { store: 'bitcask' } : { peerPort: 0, partitions: 2, memtableBytes: 64 << 20 }),
   })
-  if (place === 'leader') await node.partitions!.node.beginCluster()
+  if (deployment === 'leader') await node.partitions!.node.beginCluster()
   const redis = await redisClient(node)
   await redis.all('SELECT 1', `RPUSH one ${'member '.repeat(2000).trim()}`, 'SELECT 0')
   const value = Buffer.from('v')
@@ -65,7 +65,7 @@ async function filledNode(place: string) {
   return { work, ask }
 }
 
-const requests: [request: string, answer: RegExp, places?: string[]][] = [
+const requests: [request: string, response: RegExp, places?: string[]][] = [
   ['INFO', /db1:keys=1,/, ['alone', 'leader']],
   ['RANDOMKEY', /^k\d+$/, ['alone', 'leader']],
   ['DBSIZE', /^:32000$/],
@@ -81,13 +81,13 @@ const requests: [request: string, answer: RegExp, places?: string[]][] = [
   ['PUT /buckets/k {"kind":"multi-master"}', /would hide it/, ['alone', 'leader']],
 ]
 
-describe.each(['alone', 'leader', 'bitcask'])('%s', (place) => {
-  const here = requests.filter(([, , places]) => places?.includes(place) ?? true)
-  test.each(place === 'alone' ? here : here.slice(0, rounds(here.length, 3)))(
+describe.each(['alone', 'leader', 'bitcask'])('%s', (deployment) => {
+  const here = requests.filter(([, , places]) => places?.includes(deployment) ?? true)
+  test.each(deployment === 'alone' ? here : here.slice(0, rounds(here.length, 3)))(
     '%s does little work in each turn',
-    async (request, answer) => {
-      const { work, ask } = await filledNode(place)
-      expect(await ask(request)).toMatch(answer)
+    async (request, response) => {
+      const { work, ask } = await filledNode(deployment)
+      expect(await ask(request)).toMatch(response)
       expect(work.all).toBeGreaterThan(0)
       expect(work.mostInTurn).toBeLessThan(workMax)
     },

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from '../node.js'
 import { createTestCluster } from '../test-cluster/index.js'
 import { caskade } from '../testing/caskade-process.js'
-import { fixedNodes, patiently, untilWhole } from '../testing/fixed-nodes.js'
+import { fixedNodes, pollOptions, untilHealthy } from '../testing/fixed-nodes.js'
 
 const MiB = 1 << 20
 const recordBytesMax = 12 * MiB - 256
@@ -41,7 +41,7 @@ test('no node joins one that has a value of 40 MiB, until the key that the refus
   expect(await run(first, 'DEL video')).toBe(':1')
   await start(1, { join: [peer(0)] })
   expect((await add()).code).toBe(0)
-  await untilWhole(first, [1, 2, 3])
+  await untilHealthy(first, [1, 2, 3])
 })
 
 test('a long value that is written after the search is found too, and the refused node can join later', async () => {
@@ -54,11 +54,11 @@ test('a long value that is written after the search is found too, and the refuse
     return begin()
   })
   await expect(start(1, { join: [peer(0)] })).rejects.toThrow('the key "late"')
-  await vi.waitFor(() => expect(node.isAlone).toBe(true), patiently)
+  await vi.waitFor(() => expect(node.isAlone).toBe(true), pollOptions)
   expect(await run(first, 'DEL late')).toBe(':1')
   await first.close()
   await start(0)
-  await untilWhole(await start(1, { join: [peer(0)] }), [1, 2])
+  await untilHealthy(await start(1, { join: [peer(0)] }), [1, 2])
 })
 
 /** Two nodes. The first has a record of 33 MiB. */
@@ -78,17 +78,17 @@ async function clusterWithLongRecord() {
 
 test('a cluster that has such a record already copies it', async () => {
   const { second } = await clusterWithLongRecord()
-  await expect.poll(() => second.store.getSync(Buffer.from('video'))?.length, patiently).toBe(33 * MiB)
+  await expect.poll(() => second.store.getSync(Buffer.from('video'))?.length, pollOptions).toBe(33 * MiB)
 })
 
 test('with protocol 6 it names its key, and makes its copies once it is deleted', async () => {
-  const spoken = vi.spyOn(PeerTransport.prototype, 'highestProtocolOf').mockReturnValue(6)
-  onTestFinished(() => spoken.mockRestore())
+  const protocolSpy = vi.spyOn(PeerTransport.prototype, 'highestProtocolOf').mockReturnValue(6)
+  onTestFinished(() => protocolSpy.mockRestore())
   const { first, second, run, logFile } = await clusterWithLongRecord()
-  await vi.waitFor(() => expect(readFileSync(logFile, 'utf8')).toMatch(/video.*record-not-copied/), patiently)
+  await vi.waitFor(() => expect(readFileSync(logFile, 'utf8')).toMatch(/video.*record-not-copied/), pollOptions)
   expect(await run(first, 'DEL video')).toBe(':1')
   await run(first, 'SET {video}later 1')
-  await vi.waitFor(() => expect(second.store.getEntry(Buffer.from('{video}later'))).toBeDefined(), patiently)
+  await vi.waitFor(() => expect(second.store.getEntry(Buffer.from('{video}later'))).toBeDefined(), pollOptions)
 })
 
 test('the longest key and the longest record reach all nodes, and each node reads, lists and changes them', async () => {
@@ -103,7 +103,7 @@ test('the longest key and the longest record reach all nodes, and each node read
     ['b', value],
   ])
   const nodes = [await start(0), await start(1, { join: [peer(0)] }), await start(2, { join: [peer(0)] })]
-  await untilWhole(nodes[0]!, [1, 2, 3])
+  await untilHealthy(nodes[0]!, [1, 2, 3])
   for (const [i, node] of nodes.entries()) {
     expect(await run(node, `GET ${key}`)).toBe('of the long key')
     expect(await run(node, 'EXPIRE a 1000')).toBe(':1')
@@ -120,25 +120,25 @@ test('the longest siblings of three owners that were cut off reach each other', 
   const cluster = await createTestCluster({ nodes: 3, config: { requestTimeoutMs: 30_000 } })
   onTestFinished(() => cluster.close())
   const nodes = cluster.nodes.map(({ server }) => server)
-  const words = 'bucket put cart: --kind multi-master --rule siblings --siblings-max 1'.split(' ')
-  expect((await caskade([...words, '--url', cluster.url])).code).toBe(0)
+  const args = 'bucket put cart: --kind multi-master --rule siblings --siblings-max 1'.split(' ')
+  expect((await caskade([...args, '--url', cluster.url])).code).toBe(0)
   expect((await put(nodes[0]!, 'cart:a', randomBytes(4 * MiB + 1))).status).toBe(413)
   cluster.partition(1)
   cluster.partition(2)
   for (const node of nodes)
     await vi.waitFor(async () => {
-      const answer = await put(node, 'cart:a?consistency=one', randomBytes(4 * MiB))
-      expect(answer.ok, await answer.text()).toBe(true)
-    }, patiently)
+      const response = await put(node, 'cart:a?consistency=one', randomBytes(4 * MiB))
+      expect(response.ok, await response.text()).toBe(true)
+    }, pollOptions)
   cluster.heal()
   for (const consistency of ['all', 'one'])
     for (const node of nodes)
       await vi.waitFor(async () => {
-        const answer = (await (await fetch(urlOf(node, `cart:a?consistency=${consistency}`))).json()) as {
+        const response = (await (await fetch(urlOf(node, `cart:a?consistency=${consistency}`))).json()) as {
           siblings?: unknown[]
         }
-        expect(answer.siblings?.length, JSON.stringify(answer).slice(0, 300)).toBe(3)
-      }, patiently)
+        expect(response.siblings?.length, JSON.stringify(response).slice(0, 300)).toBe(3)
+      }, pollOptions)
 })
 
 test('a refusal names the history or the collection that has the long record', async () => {
@@ -155,5 +155,5 @@ test('a refusal names the history or the collection that has the long record', a
   expect(await run(first, `HSET film a 1 ${'f'.repeat(7 * MiB)} ${'v'.repeat(7 * MiB)}`)).toBe(':2')
   await expect(join()).rejects.toThrow('the collection "film"')
   expect(await run(first, 'DEL film')).toBe(':1')
-  await untilWhole(await join(), [1, 2])
+  await untilHealthy(await join(), [1, 2])
 })

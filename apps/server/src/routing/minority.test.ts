@@ -13,7 +13,7 @@ test.each([
   ['123 234 341 412', '12', false],
   ['123 234 345 451 512', '12', true],
   ['123 234 345 451 512', '345', false],
-])('with the owners %s, the nodes %s are a minority: %s', (owners, nodes, expected) => {
-  const rows = owners.split(' ').map((word) => [{ owners: [9] }, { owners: Array.from(word, Number) }])
+])('with the owners %s, the nodes %s are a minority: %s', (replicaSets, nodes, expected) => {
+  const rows = replicaSets.split(' ').map((word) => [{ owners: [9] }, { owners: Array.from(word, Number) }])
   expect(isMinority({ rows } as unknown as Topology, Array.from(nodes, Number))).toBe(expected)
 })

@@ -1,31 +1,31 @@
 import { type CommandStore, joinContexts, type KeyResult, type Level, protocolOf } from '@caskade/cluster'
 import { gates, type RecordCopy } from '@caskade/cluster/internal'
 import type { Entry } from '@caskade/engine'
-import { type MultiMasterBucket, needsStrong } from '../keyspace/bucket-table.js'
+import { type MultiMasterBucket, needsStrongMessage } from '../keyspace/bucket-table.js'
 import { checkConditions } from '../keyspace/condition.js'
 import type { KeyList } from '../keyspace/keys.js'
 import { applyWrites, type Operation, OperationList, withoutValue } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
-import type { FoundKey } from './buckets/bucket-pages.js'
+import type { ListedKey } from './buckets/bucket-pages.js'
 import { FetchedStore } from './buckets/fetched-store.js'
 import {
   type BucketEntry,
   checkValueBytes,
   entryOf,
   errorOf,
-  type Success,
+  type SuccessResult,
   siblingsOf,
   withTag,
 } from './buckets/multi-master.js'
 import { type QuorumRequest, QuorumRun } from './buckets/quorum-run.js'
 import { badContext, contextFrom, contextText } from './context-text.js'
-import { partlyCleared } from './partition-error.js'
+import { throwPartialClear } from './partition-error.js'
 import type { Partitions } from './partitions.js'
 import { requireGate } from './protocol-gate.js'
 import { type CountedKeys, type KeySelection, type RangeWatcher, rangeInBucket } from './ranges/key-selection.js'
 import type { ClearQuorum } from './ranges/range-job-format.js'
 import type { RangeJob, RangeJobs } from './ranges/range-jobs.js'
-import type { KeyObserver, SessionAsker } from './route.js'
+import type { KeyObserver, Requester } from './route.js'
 
 /** How many owners must take part. */
 export interface Quorum {
@@ -34,7 +34,7 @@ export interface Quorum {
   readonly w?: number
 }
 
-export interface Written {
+export interface WriteResult {
   readonly version: number
   /** The rest is only of multi-master buckets. */
   readonly timestamp?: number
@@ -52,7 +52,7 @@ export interface QuorumWrite {
   /** A put without a context reads the key, and replaces the siblings that it finds. */
   readonly readsFirst?: boolean
   /** Written instead of the value of `operation`. */
-  readonly copy?: RecordCopy
+  readonly restoredRecord?: RecordCopy
 }
 
 /** What a batch writes to one key. */
@@ -100,41 +100,41 @@ export class MultiMasterRoute {
     bucket: MultiMasterBucket,
     key: Buffer,
     quorum: Quorum,
-    asker: SessionAsker,
+    requester: Requester,
   ): Promise<BucketEntry | undefined> {
-    const context = quorum.consistency === 'session' ? joinedContexts(asker.context ?? '') : undefined
+    const context = quorum.consistency === 'session' ? joinedContexts(requester.context ?? '') : undefined
     const result = await this.#partitions.multiMaster.read(bucket, key, {
       level: levelOf(quorum, bucket),
       r: quorum.r,
       context,
     })
-    if (result.context.length > 0) asker.sawContext(contextText(result.context))
+    if (result.context.length > 0) requester.setContext(contextText(result.context))
     return entryOf(key, result)
   }
 
-  /** Reads the keys of a batch, except those without a bucket. Calls `take` with the index of each key and its record. */
+  /** Reads the keys of a batch, except those without a bucket. Calls `onEntry` with the index of each key and its record. */
   readEach(
     keys: readonly Buffer[],
     buckets: readonly (MultiMasterBucket | undefined)[],
     quorum: Quorum,
-    take: (index: number, entry: BucketEntry | undefined) => void,
+    onEntry: (index: number, entry: BucketEntry | undefined) => void,
   ): Promise<void> {
     const { multiMaster } = this.#partitions
     const { deadlineMs } = multiMaster
     return new Promise((resolve, reject) => {
-      let missing = 0
+      let pendingCount = 0
       buckets.forEach((bucket, index) => {
         if (bucket === undefined) return
         // A batch has no context. A quorum has all that a session has written.
         const level = quorum.consistency === 'session' ? undefined : levelOf(quorum, bucket)
-        missing++
+        pendingCount++
         multiMaster.submitRead(bucket, keys[index]!, { level, r: quorum.r }, deadlineMs, (result) => {
           if (result.status === 'error') return reject(errorOf(result))
-          take(index, entryOf(keys[index]!, result))
-          if (--missing === 0) resolve()
+          onEntry(index, entryOf(keys[index]!, result))
+          if (--pendingCount === 0) resolve()
         })
       })
-      if (missing === 0) resolve()
+      if (pendingCount === 0) resolve()
     })
   }
 
@@ -142,8 +142,8 @@ export class MultiMasterRoute {
     bucket: MultiMasterBucket,
     operation: Operation,
     quorum: Quorum,
-    asker: SessionAsker,
-  ): Promise<Written> {
+    requester: Requester,
+  ): Promise<WriteResult> {
     const { type, key, conditions } = operation
     // This is the only condition that needs no leader: it tells the client whether there was something to delete.
     const mustExist = type === 'delete' && conditions.length === 1 && conditions[0]!.kind === 'exists'
@@ -151,7 +151,7 @@ export class MultiMasterRoute {
     const result = await this.write(bucket, key, write!, mustExist)
     if (result.status === 'notFound') checkConditions(conditions, 0)
     const { version, context } = result
-    asker.sawContext(contextText(context))
+    requester.setContext(contextText(context))
     const siblings = result.status === 'ok' && result.values.length > 0 ? siblingsOf(key, result) : undefined
     const timestamp = result.status === 'ok' ? result.timestampMs : undefined
     return { version, timestamp, context, siblings }
@@ -167,10 +167,10 @@ export class MultiMasterRoute {
   }
 
   /** The writes for an operation of a batch, in their order. Throws if the bucket cannot take them. */
-  batchWrites(whole: Operation, bucket: MultiMasterBucket, quorum: Quorum, mode: PutMode): QuorumWrite[] {
+  batchWrites(original: Operation, bucket: MultiMasterBucket, quorum: Quorum, mode: PutMode): QuorumWrite[] {
     const { resolution } = bucket.replication
-    const { siblings } = whole
-    if (resolution.rule === 'lww') return checkedWrites(whole, bucket, quorum)
+    const { siblings } = original
+    if (resolution.rule === 'lww') return checkedWrites(original, bucket, quorum)
     if (siblings !== undefined && protocolOf(this.#partitions.node.topology!) >= gates.recordCopies.protocol) {
       if (siblings.some(hasConditions)) throw needsStrongError('a condition', bucket)
       const now = this.#partitions.node.records.clock.now()
@@ -179,9 +179,9 @@ export class MultiMasterRoute {
         expiresAt: ttlMs === 0 ? expiresAt : now + ttlMs,
       }))
       // This put only causes the keyspace events.
-      const [write] = checkedWrites({ ...whole, value: noValue, siblings: undefined }, bucket, quorum)
+      const [write] = checkedWrites({ ...original, value: noValue, siblings: undefined }, bucket, quorum)
       const replaces = mode !== 'add' && write!.context === undefined
-      return [{ ...write!, readsFirst: mode === 'replace', copy: { values, replaces } }]
+      return [{ ...write!, readsFirst: mode === 'replace', restoredRecord: { values, replaces } }]
     }
     if (siblings !== undefined && siblings.length > resolution.siblingsMax)
       requireGate(
@@ -189,16 +189,17 @@ export class MultiMasterRoute {
         gates.recordCopies,
         `copies of keys with more than ${resolution.siblingsMax} siblings`,
       )
-    const [first, ...others] = checkedWrites(whole, bucket, quorum)
+    const [first, ...others] = checkedWrites(original, bucket, quorum)
     return [{ ...first!, readsFirst: mode !== 'add' }, ...others]
   }
 
   /** `mustExist`: the deletion of a missing key is no write. Its result is then that of the read. */
-  write(bucket: MultiMasterBucket, key: Buffer, given: QuorumWrite, mustExist = false): Promise<Success> {
-    const { operation, context, level, w, readsFirst, copy } = given
+  write(bucket: MultiMasterBucket, key: Buffer, quorumWrite: QuorumWrite, mustExist = false): Promise<SuccessResult> {
+    const { operation, context, level, w, readsFirst, restoredRecord } = quorumWrite
     const isPut = operation.type === 'put'
     // A deletion without a context would replace no sibling. So it deletes those that a read finds.
-    const looksFirst = mustExist || (!isPut && context === undefined && bucket.replication.resolution.rule !== 'lww')
+    const readsBeforeDelete =
+      mustExist || (!isPut && context === undefined && bucket.replication.resolution.rule !== 'lww')
     const operations = new OperationList([operation.key === key ? operation : { ...operation, key }])
     const observer = this.#observer()
     const { clock } = this.#partitions.node.records
@@ -206,12 +207,12 @@ export class MultiMasterRoute {
     store.add(bucket, key)
     return new Promise((resolve, reject) => {
       new QuorumRun(this.#partitions, observer, store, {
-        access: looksFirst ? 'replace' : 'overwrite',
+        access: readsBeforeDelete ? 'replace' : 'overwrite',
         read: { level: level === 'session' ? 'quorum' : level, r: w },
-        write: { level, w, context, copy },
+        write: { level, w, context, restoredRecord },
         addsSibling: isPut && !readsFirst,
         body(fetched: CommandStore) {
-          observer.observe(fetched, (view) => applyWrites(view, operations, clock.now(), looksFirst))
+          observer.observe(fetched, (view) => applyWrites(view, operations, clock.now(), readsBeforeDelete))
           return true
         },
         succeeded: ([fetched]) => resolve(fetched!.result!),
@@ -228,19 +229,19 @@ export class MultiMasterRoute {
   /** Deletes the selected keys in all multi-master buckets. */
   async clear(keys: KeySelection, { consistency, w }: Quorum, watcher: RangeWatcher): Promise<void> {
     const quorum = { level: consistency === 'strong' ? undefined : consistency, w }
-    await this.#runJobs(keys, { action: { name: 'clear' }, quorum }, watcher).catch(partlyCleared)
+    await this.#runJobs(keys, { action: { name: 'clear' }, quorum }, watcher).catch(throwPartialClear)
   }
 
   async #runJobs(
     keys: KeySelection,
     job: Omit<RangeJob, 'ranges'>,
-    { onProgress, ...asker }: RangeWatcher,
+    { onProgress, ...controls }: RangeWatcher,
   ): Promise<number> {
     const name = job.action.name === 'count' ? 'count' : 'clear'
     let total = 0
     for (const bucket of this.#partitions.listing.bucketsIn(keys)) {
       const ranges = [rangeInBucket(keys, bucket.bytes)!]
-      total += await this.#jobs.total(name, { ...job, ...asker, bucket, ranges }, onProgress)
+      total += await this.#jobs.total(name, { ...job, ...controls, bucket, ranges }, onProgress)
     }
     return total
   }
@@ -251,7 +252,7 @@ export class MultiMasterRoute {
    */
   async deleteListed(
     bucket: MultiMasterBucket,
-    { key: listed, result }: FoundKey,
+    { key: listed, result }: ListedKey,
     { level, w }: ClearQuorum,
   ): Promise<'deleted' | 'absent' | 'changed'> {
     const key = Buffer.from(listed)
@@ -285,7 +286,7 @@ export class MultiMasterRoute {
 const hasConditions = ({ conditions }: Operation): boolean => conditions.length > 0
 
 const needsStrongError = (what: string, bucket: MultiMasterBucket) =>
-  new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrong(what, bucket))
+  new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage(what, bucket))
 
 function levelOf({ consistency }: Quorum, bucket: MultiMasterBucket): Level | undefined {
   if (consistency === 'strong') throw needsStrongError('consistency=strong', bucket)
@@ -293,10 +294,10 @@ function levelOf({ consistency }: Quorum, bucket: MultiMasterBucket): Level | un
 }
 
 /** One write, or one for each sibling of an exported record, the latest last. Throws if the bucket cannot take them. */
-export function checkedWrites(whole: Operation, bucket: MultiMasterBucket, quorum: Quorum): QuorumWrite[] {
-  const { context, siblings } = whole
-  if (hasConditions(whole) || siblings?.some(hasConditions)) throw needsStrongError('a condition', bucket)
-  return (siblings?.toReversed() ?? [whole]).map((operation) => {
+export function checkedWrites(original: Operation, bucket: MultiMasterBucket, quorum: Quorum): QuorumWrite[] {
+  const { context, siblings } = original
+  if (hasConditions(original) || siblings?.some(hasConditions)) throw needsStrongError('a condition', bucket)
+  return (siblings?.toReversed() ?? [original]).map((operation) => {
     checkValueBytes(bucket, operation.value.length)
     return { operation, context: context?.length ? context : undefined, level: levelOf(quorum, bucket), w: quorum.w }
   })

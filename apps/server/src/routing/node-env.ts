@@ -24,8 +24,8 @@ export function asRequestError(error: unknown): never {
     throw new RequestError('CASKADE_UNAVAILABLE', 'this node is stopping: ask another one')
   if (error instanceof CaskadeError && requestCodes.has(error.code))
     throw new RequestError(error.code as RequestErrorCode, error.message)
-  const isOfArguments = error instanceof RangeError || error instanceof TypeError
-  throw isOfArguments ? new RequestError('CASKADE_BAD_REQUEST', error.message) : error
+  const isArgumentError = error instanceof RangeError || error instanceof TypeError
+  throw isArgumentError ? new RequestError('CASKADE_BAD_REQUEST', error.message) : error
 }
 
 /** The ground of the store while the node is alone, then that of the cluster. It may switch between any two calls. */
@@ -35,58 +35,58 @@ export class NodeEnv implements DatabaseEnv {
   readonly store: Store
   /** Absent: this node can have no others. */
   readonly cluster: ClusterEnv | undefined
-  readonly #alone: DatabaseEnv
+  readonly #standalone: DatabaseEnv
   readonly #partitions: Partitions | undefined
 
   constructor(store: Store, partitions: Partitions | undefined, runtime: Runtime) {
     this.store = store
     this.runtime = runtime
     this.#partitions = partitions
-    this.#alone = envOf(store, runtime)
-    this.tasks = this.#alone.tasks
+    this.#standalone = envOf(store, runtime)
+    this.tasks = this.#standalone.tasks
     this.cluster = partitions && new ClusterEnv(store, partitions, this.tasks)
   }
 
-  get #present(): DatabaseEnv {
-    return this.#partitions?.areShared === true ? this.cluster! : this.#alone
+  get #current(): DatabaseEnv {
+    return this.#partitions?.areShared === true ? this.cluster! : this.#standalone
   }
 
   /** The first topology takes over the catalog of the store. */
   get catalog(): Catalog | undefined {
-    return (this.#partitions?.node.topology === undefined ? this.#alone : this.cluster!).catalog
+    return (this.#partitions?.node.topology === undefined ? this.#standalone : this.cluster!).catalog
   }
 
   get history(): StoreHistory {
-    return this.#present === this.#alone ? historyOf(this.store) : this.cluster!.history
+    return this.#current === this.#standalone ? historyOf(this.store) : this.cluster!.history
   }
 
   readonly onChange: DatabaseEnv['onChange'] = (listener) => {
     // The store of a member has only a late copy of the catalog.
-    this.#alone.onChange((catalog) => this.#present === this.#alone && listener(catalog))
+    this.#standalone.onChange((catalog) => this.#current === this.#standalone && listener(catalog))
     this.cluster?.onChange(listener)
   }
 
-  readonly leads: DatabaseEnv['leads'] = (key) => this.#present.leads(key)
-  readonly admit: DatabaseEnv['admit'] = () => this.#present.admit()
-  readonly catchUp: DatabaseEnv['catchUp'] = () => this.#present.catchUp()
-  readonly change: DatabaseEnv['change'] = (edit, isBare) => this.#present.change(edit, isBare)
-  readonly announce: DatabaseEnv['announce'] = () => this.#present.announce()
-  readonly spread: DatabaseEnv['spread'] = () => this.#present.spread()
-  readonly has: DatabaseEnv['has'] = (key) => this.#present.has(key)
-  readonly collect: DatabaseEnv['collect'] = (step) => this.#present.collect(step)
-  readonly sync: DatabaseEnv['sync'] = () => this.#present.sync()
-  readonly list: DatabaseEnv['list'] = (range) => this.#repeatable((env) => env.list(range))
-  readonly work: DatabaseEnv['work'] = (work) => this.#repeatable((env) => env.work(work))
-  readonly remove: DatabaseEnv['remove'] = (range, round) => this.#repeatable((env) => env.remove(range, round))
+  readonly leads: DatabaseEnv['leads'] = (key) => this.#current.leads(key)
+  readonly admit: DatabaseEnv['admit'] = () => this.#current.admit()
+  readonly catchUp: DatabaseEnv['catchUp'] = () => this.#current.catchUp()
+  readonly change: DatabaseEnv['change'] = (edit, isBare) => this.#current.change(edit, isBare)
+  readonly announce: DatabaseEnv['announce'] = () => this.#current.announce()
+  readonly spread: DatabaseEnv['spread'] = () => this.#current.spread()
+  readonly has: DatabaseEnv['has'] = (key) => this.#current.has(key)
+  readonly collect: DatabaseEnv['collect'] = (step) => this.#current.collect(step)
+  readonly sync: DatabaseEnv['sync'] = () => this.#current.sync()
+  readonly list: DatabaseEnv['list'] = (range) => this.#retryAfterSwitch((env) => env.list(range))
+  readonly work: DatabaseEnv['work'] = (work) => this.#retryAfterSwitch((env) => env.work(work))
+  readonly remove: DatabaseEnv['remove'] = (range, round) => this.#retryAfterSwitch((env) => env.remove(range, round))
 
   /** These take several turns, and the store refuses the rest when the cluster has taken it over. */
-  async #repeatable<T>(call: (env: DatabaseEnv) => Promise<T>): Promise<T> {
-    const env = this.#present
+  async #retryAfterSwitch<T>(call: (env: DatabaseEnv) => Promise<T>): Promise<T> {
+    const env = this.#current
     try {
       return await call(env)
     } catch (error) {
-      if (env === this.#present) throw error
-      return call(this.#present)
+      if (env === this.#current) throw error
+      return call(this.#current)
     }
   }
 }

@@ -17,11 +17,11 @@ import {
 import { RequestError } from '../keyspace/request-error.js'
 import { ClusterEviction, type EvictingNode } from './cluster-eviction.js'
 import { asRequestError } from './node-env.js'
-import { becomingMember } from './partition-error.js'
+import { becomingMemberError } from './partition-error.js'
 import type { Partitions } from './partitions.js'
 import type { KeyObserver } from './route.js'
 
-export interface EvictionFigures extends EvictionSettings {
+export interface EvictionStats extends EvictionSettings {
   /** Of live keys and values in the whole database, at the last count. */
   readonly bytes?: number | undefined
 }
@@ -59,30 +59,30 @@ export class NodeEviction implements EvictingNode {
     this.onGarbage = hooks.onGarbage
     // A read comes after all writes of its millisecond.
     this.reads = new RecentReads(store, () =>
-      this.#isShared ? hybridTimeOf(partitions!.clock() + 1) : store.logged!.sequence,
+      this.#isClustered ? hybridTimeOf(partitions!.clock() + 1) : store.logged!.sequence,
     )
     this.#cluster = partitions && new ClusterEviction(env, partitions, this)
     env.onChange((catalog) => this.#adopt(catalog))
     this.#adopt(env.catalog)
   }
 
-  get #isShared(): boolean {
+  get #isClustered(): boolean {
     return this.#partitions?.areShared === true
   }
 
   /** `undefined`: there is no limit. */
-  get figures(): EvictionFigures | undefined {
+  get stats(): EvictionStats | undefined {
     return this.settings.maxmemory === 0 ? undefined : { ...this.settings, bytes: this.bytes }
   }
 
   readonly onEvicted = (key: Uint8Array): void => {
     this.evictedKeys++
-    this.#hooks.observer().evicted?.(key, !this.#isShared)
+    this.#hooks.observer().evicted?.(key, !this.#isClustered)
   }
 
   /** Resolves when the result is on disk, and in force at all living nodes. */
   set(change: Partial<EvictionSettings>): Promise<void> {
-    this.#dropFlags()
+    this.#cancelStoringFlags()
     return this.#change((stored) => ({ ...stored, ...change })).catch(asRequestError)
   }
 
@@ -90,7 +90,7 @@ export class NodeEviction implements EvictingNode {
    * Stores the flags of this node if they are new or switch eviction off. So a restart never undoes a CONFIG SET that has switched
    * it off. A member must start also without the others, so it stores them in the background.
    */
-  async takeFlags(change: Partial<EvictionSettings>): Promise<void> {
+  async applyFlags(change: Partial<EvictionSettings>): Promise<void> {
     const flags = JSON.stringify(change)
     if (flags === '{}') return
     const edit = (stored: StoredSettings): StoredSettings => {
@@ -98,18 +98,18 @@ export class NodeEviction implements EvictingNode {
       if (change.maxmemory === 0 || change.policy === 'noeviction') return next
       return stored.flags === flags ? stored : { ...next, flags }
     }
-    const run = () => this.#change(edit).then(() => this.#dropFlags())
+    const run = () => this.#change(edit).then(() => this.#cancelStoringFlags())
     const onError = (error: Error) => {
       // At a start, the other members may not be there yet.
       if ((error as RequestError).code !== 'CASKADE_UNAVAILABLE') this.#hooks.onError(error)
     }
     this.#storingFlags = this.#env.tasks.add({ name: evictorName, run, onError })
     // If it fails, the task tries again and reports the error.
-    if (!this.#isShared) await run().catch(() => {})
+    if (!this.#isClustered) await run().catch(() => {})
     this.#storingFlags?.wake()
   }
 
-  #dropFlags(): void {
+  #cancelStoringFlags(): void {
     this.#storingFlags?.stop()
     this.#storingFlags = undefined
   }
@@ -152,16 +152,16 @@ export class NodeEviction implements EvictingNode {
     const { tasks } = this.#env
     const { reads, onGarbage, onEvicted } = this
     const admit = () => {
-      if (this.#isShared) throw becomingMember()
+      if (this.#isClustered) throw becomingMemberError()
     }
-    const rules = { onError: this.#hooks.onError, onCounted: (bytes: number) => (this.bytes = bytes) }
+    const options = { onError: this.#hooks.onError, onCounted: (bytes: number) => (this.bytes = bytes) }
     // The times of a directory and of a cluster cannot be compared, so each has its own evictor.
-    const alone = storeEvictionTarget(this.#env, { reads, onGarbage, onEvicted, admit })
+    const standalone = storeEvictionTarget(this.#env, { reads, onGarbage, onEvicted, admit })
     const cluster = this.#cluster
-    this.#evictors = [new Evictor(tasks, settings, alone, { ...rules, isWanted: () => !this.#isShared })]
+    this.#evictors = [new Evictor(tasks, settings, standalone, { ...options, isWanted: () => !this.#isClustered })]
     if (cluster === undefined) return
     // The flags may raise the limit.
-    const isWanted = () => this.#isShared && this.#storingFlags === undefined && cluster.runsEvictor
-    this.#evictors.push(new Evictor(tasks, settings, cluster, { ...rules, isWanted }))
+    const isWanted = () => this.#isClustered && this.#storingFlags === undefined && cluster.runsEvictor
+    this.#evictors.push(new Evictor(tasks, settings, cluster, { ...options, isWanted }))
   }
 }

@@ -6,12 +6,12 @@ import {
   type StoreHistory,
   wallMsOf,
 } from '@caskade/engine'
-import { needsStrong } from '../keyspace/bucket-table.js'
+import { needsStrongMessage } from '../keyspace/bucket-table.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { asRequestError, type NodeEnv } from './node-env.js'
 import type { Partitions } from './partitions.js'
 
-export interface HistoryFigures extends HistorySettings {
+export interface NodeHistoryStats extends HistorySettings {
   /** The span that is really kept. */
   readonly keptMs: number
   /** At this node. */
@@ -30,7 +30,7 @@ export class NodeHistory implements StoreHistory {
   }
 
   /** For metrics and the page. It asks no other node. `undefined`: history is off. */
-  figures(nowMs: number): HistoryFigures | undefined {
+  stats(nowMs: number): NodeHistoryStats | undefined {
     const history = this.#env.catalog?.history
     if (!history?.since) return undefined
     const { bytes, readers } = (this.#partitions?.node.history ?? this.#env.store.catalog)!.figures
@@ -49,7 +49,7 @@ export class NodeHistory implements StoreHistory {
   async read(request: HistoryRequest): Promise<HistoryPage> {
     const bucket = request.prefix && this.#partitions?.buckets?.multiMasterOf(request.prefix)
     if (bucket !== undefined)
-      throw new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrong('a change stream', bucket))
+      throw new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage('a change stream', bucket))
     return this.#env.history.read(request).catch(asRequestError)
   }
 }

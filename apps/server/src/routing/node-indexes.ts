@@ -10,13 +10,13 @@ import {
   type StoreIndexes,
 } from '@caskade/engine'
 import { buildProblem } from '@caskade/engine/internal'
-import { nameOf, prefixesOverlap } from '../keyspace/bucket-table.js'
+import { bucketLabel, prefixesOverlap } from '../keyspace/bucket-table.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { asRequestError, type NodeEnv } from './node-env.js'
 import type { Partitions } from './partitions.js'
 
 /** Each note of progress is a new topology. */
-const noteEveryMs = 5000
+const saveProgressEveryMs = 5000
 
 /** The indexes, for all ports. */
 export class NodeIndexes implements StoreIndexes {
@@ -29,7 +29,7 @@ export class NodeIndexes implements StoreIndexes {
     if (partitions === undefined) return
     // While the node is alone, its store builds. Then the leader of the first partition has all leaders build.
     const isWanted = () => partitions.node.topology?.rows[0]?.at(-1)?.leader === partitions.node.member
-    const builder = new IndexBuilder(env.cluster!, { isWanted, onError, noteEveryMs })
+    const builder = new IndexBuilder(env.cluster!, { isWanted, onError, noteEveryMs: saveProgressEveryMs })
     env.onChange(() => queueMicrotask(() => builder.wake()))
     builder.wake()
   }
@@ -41,7 +41,7 @@ export class NodeIndexes implements StoreIndexes {
     if (bucket !== undefined)
       throw new RequestError(
         'CASKADE_WRONG_BUCKET_KIND',
-        `an index needs strong buckets, and its prefix has keys of the multi-master ${nameOf(bucket)}`,
+        `an index needs strong buckets, and its prefix has keys of the multi-master ${bucketLabel(bucket)}`,
       )
     return this.#indexes.create(name, definition).catch(asRequestError)
   }

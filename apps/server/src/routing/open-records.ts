@@ -20,7 +20,7 @@ export interface OpenRecords {
   closeStore(): Promise<void>
 }
 
-export interface Start {
+export interface StartupDeps {
   readonly stranger: StrangerMark
   /** The source of `config.clock`. */
   readonly clusterClock: ClusterClock
@@ -33,7 +33,7 @@ export async function openRecords(
   config: NodeConfig,
   directory: string,
   log: Logger,
-  start: Start,
+  deps: StartupDeps,
 ): Promise<OpenRecords> {
   let member: RunningNode | undefined
   // The other nodes count on what a member has stored, so it ends. A node alone still serves reads.
@@ -52,13 +52,13 @@ export async function openRecords(
       readOnly: false,
       uniqueVersions: true,
       onEvent(event) {
-        if (isWaitForTime(event, start.clusterClock)) return
+        if (isWaitForTime(event, deps.clusterClock)) return
         log[event.level]({ component: 'store', event: event.name, ...event.details })
         onFilesLost(event)
       },
       ...options,
     })
-  const alone = async () => {
+  const openStandalone = async () => {
     const store = await open({})
     const { readOnlyReason } = store.stats()
     if (hasOthers && readOnlyReason !== undefined) {
@@ -80,9 +80,9 @@ export async function openRecords(
     checkEncryption(each, config.encryption)
   if (config.store === 'bitcask' && hasOthers)
     throw new ConfigError('a node of a cluster needs its keys in order: use --store lsm')
-  if (config.store === 'bitcask' || config.peerPort === undefined) return alone()
+  if (config.store === 'bitcask' || config.peerPort === undefined) return openStandalone()
   try {
-    const partitions = await openPartitions(config, clusterDirectory, open, onFilesLost, log, start)
+    const partitions = await openPartitions(config, clusterDirectory, open, onFilesLost, log, deps)
     member = partitions.node
     // After a power cut the store keeps only what the journals have, so its own syncs are not enough.
     const syncJournals = () => partitions.node.strong?.syncJournals()
@@ -99,8 +99,8 @@ export async function openRecords(
     if (error instanceof RangeError) throw new ConfigError(error.message)
     if (hasOthers || (error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
     log.warn({ event: 'peer-port-taken', port: config.peerPort }, 'other nodes cannot join this one')
-    const opened = await alone()
-    return ownsPeerPort(config) ? watchingPeerPort(opened, config, start, log) : opened
+    const opened = await openStandalone()
+    return ownsPeerPort(config) ? watchingPeerPort(opened, config, deps, log) : opened
   }
 }
 
@@ -128,14 +128,21 @@ function commonOptions(config: NodeConfig): OpenOptions {
 
 /** Otherwise it is a second node on its machine that has the default port by chance, and the port belongs to the first. */
 function ownsPeerPort({ peerHost, peerPort, respPort }: NodeConfig): boolean {
-  const usual = resolveNodeConfig({})
+  const defaults = resolveNodeConfig({})
   return (
-    respPort === usual.respPort || peerHost !== usual.peerHost || peerPort !== settingNamed.get('peer-port')!.default
+    respPort === defaults.respPort ||
+    peerHost !== defaults.peerHost ||
+    peerPort !== settingNamed.get('peer-port')!.default
   )
 }
 
 /** The port may be held by the member that ran here, while it ends. The calls of its cluster must then reach this node. */
-function watchingPeerPort(opened: OpenRecords, config: NodeConfig, { stranger }: Start, log: Logger): OpenRecords {
+function watchingPeerPort(
+  opened: OpenRecords,
+  config: NodeConfig,
+  { stranger }: StartupDeps,
+  log: Logger,
+): OpenRecords {
   const peerLog = limitRepeats(log.child({ component: 'cluster' }))
   const closing = new AbortController()
   const watching = watchPeerPort(
@@ -159,7 +166,7 @@ function watchingPeerPort(opened: OpenRecords, config: NodeConfig, { stranger }:
 }
 
 /** Events of the cluster that an operator should act on. */
-const warnings = [
+const warningEvents = [
   'called-by-other-cluster',
   'cluster-not-begun',
   'peer-tls-refused',
@@ -195,7 +202,7 @@ async function openPartitions(
   open: (options: OpenOptions) => Promise<Store>,
   onEvent: (event: StoreEvent) => void,
   log: Logger,
-  { stranger, clusterClock, waits }: Start,
+  { stranger, clusterClock, waits }: StartupDeps,
 ): Promise<Partitions> {
   const partitions = new Partitions(config.partitions, config.requestTimeoutMs, config.clock, config.runtime)
   const peerLog = limitRepeats(log.child({ component: 'cluster' }))
@@ -233,12 +240,12 @@ async function openPartitions(
       repairIntervalMs: 1000 * config.repairIntervalSeconds,
       ...(Number.isFinite(config.moveBytesPerSecond) && { repairBytesPerSecond: config.moveBytesPerSecond }),
     },
-    run: partitions.runHere,
+    run: partitions.runLocally,
     runInPlace: partitions.runInPlace,
     largeRunner: partitions.largeRunner,
-    prefetch: partitions.prefetchHere,
+    prefetch: partitions.prefetch,
     compilePattern: partitions.compilePattern,
-    tell: partitions.answer,
+    tell: partitions.handlePeerRequest,
     stateOptions: { ...commonOptions(config), onEvent },
     sink: {
       waits,
@@ -253,7 +260,7 @@ async function openPartitions(
         // The first topology comes before the node is open.
         if (isAboutToLeave(topology, partitions.node?.member)) partitions.departure.emit('soon')
       },
-      event: (name, details) => peerLog(warnings.includes(name) ? 'warn' : 'info', details, name),
+      event: (name, details) => peerLog(warningEvents.includes(name) ? 'warn' : 'info', details, name),
       removed: () => partitions.departure.emit('removed'),
       failed: (error) => endMember(log, error),
     },

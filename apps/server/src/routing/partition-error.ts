@@ -5,7 +5,7 @@ import { RequestError } from '../keyspace/request-error.js'
 export const tooLongMessage =
   'in a cluster, a command may write at most 12 MiB of keys and values, and use about 1 GiB of collections, so nothing was written: split it'
 
-const answers = {
+const errorsByOutcome = {
   unavailable: [
     'CASKADE_UNAVAILABLE',
     'nothing was done in a partition, because it had no leader, a key was locked for too long, or a node was too busy: try again',
@@ -20,21 +20,21 @@ const answers = {
 
 /** The reverse of `partitionError`. Any other error leaves open what was written. */
 export const outcomeOf = (error: unknown): Exclude<CommandOutcome, 'ok'> =>
-  (Object.keys(answers) as (keyof typeof answers)[]).find(
-    (outcome) => answers[outcome][0] === (error as RequestError).code,
+  (Object.keys(errorsByOutcome) as (keyof typeof errorsByOutcome)[]).find(
+    (outcome) => errorsByOutcome[outcome][0] === (error as RequestError).code,
   ) ?? 'uncertain'
 
 /** A command for a partition has no reply. */
 export function partitionError(outcome: Exclude<CommandOutcome, 'ok'>): RequestError {
-  const [code, message] = answers[outcome]
+  const [code, message] = errorsByOutcome[outcome]
   return new RequestError(code, message)
 }
 
-export const becomingMember = (): RequestError =>
+export const becomingMemberError = (): RequestError =>
   new RequestError('CASKADE_UNAVAILABLE', 'this node is becoming a member of a cluster: try again')
 
 /** Throws the error of a clear that has begun. It must not say that nothing was done. */
-export function partlyCleared(error: RequestError): never {
+export function throwPartialClear(error: RequestError): never {
   if (error.code !== 'CASKADE_UNAVAILABLE' && error.code !== 'CASKADE_UNCERTAIN') throw error
   const message =
     'a partition did not answer, so only some of the keys may have been deleted: repeat the command for the rest'

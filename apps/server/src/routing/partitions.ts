@@ -43,7 +43,7 @@ import { batchVersion } from './published-message-format.js'
 import { ReplyLanes } from './reply-lanes.js'
 import type { KeyObserver } from './route.js'
 
-export interface Answer {
+export interface LeaderResponse {
   readonly reply: Uint8Array
   /** The client has seen the partition up to this version. */
   readonly version: number
@@ -57,7 +57,7 @@ export interface ListedRange extends Partial<PageRange> {
 }
 
 /** What the Redis commands do for the requests of all ports and for other nodes. They are built above the router. */
-export interface Services {
+export interface CommandServices {
   /** Runs Redis commands at a leader. */
   readonly run: RunCommand
   /** The same for a single one. */
@@ -72,7 +72,7 @@ export interface Services {
 }
 
 /** Other nodes have so long to answer a question. */
-const askMs = 1000
+const peerTimeoutMs = 1000
 /**
  * Operations in a transaction, and in a batch whose keys are in several partitions of a cluster. If another transaction has
  * locked one of the keys, the partitions are asked one after another. With 1,000 keys this can take 20 seconds.
@@ -80,10 +80,10 @@ const askMs = 1000
 export const transactionKeysMax = 100
 
 const noBytes = new Uint8Array()
-const everything: PageRange = { after: noBytes, prefix: noBytes, limit: 10_000, bytesMax: 1 << 20, keysOnly: true }
+const fullRange: PageRange = { after: noBytes, prefix: noBytes, limit: 10_000, bytesMax: 1 << 20, keysOnly: true }
 
 /** The promise for what `submit` submits. It may fail with a `RequestError`. */
-export const answerTo = (submit: (asker: Asker) => void): Promise<Answer> =>
+export const responseTo = (submit: (asker: Asker) => void): Promise<LeaderResponse> =>
   new Promise((resolve, reject) => {
     submit({
       answered: (_, outcome, reply, version) =>
@@ -96,8 +96,8 @@ export class Partitions {
   /** Set it before the node gets commands. */
   node!: RunningNode
   /** What other nodes may ask, by the field `about` of the question: what gives the answer. */
-  readonly topics = new Map<string, (question: never) => unknown>()
-  #services: Services | undefined
+  readonly requestHandlers = new Map<string, (request: never) => unknown>()
+  #services: CommandServices | undefined
   /** Transactions also fetch the records that they only overwrite. */
   fetchesAllKeys = false
   /** Those of a command wait until its writes are committed. */
@@ -119,14 +119,14 @@ export class Partitions {
   /** While a connection submits commands: for how long they have waited since their arrival. */
   waitedMs: number | undefined
   /** While a connection submits commands: an overdue one before them has got more time, and still no answer. */
-  hasWaitedInVain = false
+  hasTimedOutAgain = false
   readonly requestTimeoutMs: number
   /** Called with the catalog of each new topology, before the node has it. */
   readonly catalogListeners: ((catalog: Catalog | undefined) => void)[] = []
   /** Called when this node, which has been alone, begins to join others. */
   onJoining: (() => void) | undefined
-  /** What the command sees that `runHere` is running. */
-  running: PartitionStore | undefined
+  /** What the command sees that `runLocally` is running. */
+  runningStore: PartitionStore | undefined
   runEvictionStep!: (store: PartitionStore, command: Uint8Array) => Uint8Array
   runLeased!: RunCommand
   isClosed = false
@@ -141,7 +141,7 @@ export class Partitions {
   }
 
   /** Call it before the node gets commands. Until then, it answers no question of another node. */
-  serve(services: Services): void {
+  serve(services: CommandServices): void {
     this.#services = services
   }
 
@@ -152,12 +152,12 @@ export class Partitions {
   }
 
   /** Has other nodes lead the partitions of this one. `undefined`: there are no others. */
-  handOver(timeoutMs: number, signal: AbortSignal): Promise<void> | undefined {
+  transferLeadership(timeoutMs: number, signal: AbortSignal): Promise<void> | undefined {
     return this.areShared ? this.node.handOver(timeoutMs, signal) : undefined
   }
 
   /** For how long a request that is read now may have waited already: at most half of its time. */
-  unreadMs(nowMs: number): number {
+  queuedMs(nowMs: number): number {
     return Math.floor(Math.min(this.node.heldUpMs(nowMs), this.requestTimeoutMs / 2))
   }
 
@@ -168,7 +168,7 @@ export class Partitions {
 
   /** For a command that is submitted now. */
   get timeoutMs(): number {
-    const waitedMs = this.waitedMs ?? this.unreadMs(this.runtime.nowMs())
+    const waitedMs = this.waitedMs ?? this.queuedMs(this.runtime.nowMs())
     return Math.max(this.requestTimeoutMs - waitedMs, this.timeoutMsMin)
   }
 
@@ -179,13 +179,13 @@ export class Partitions {
 
   /** Whether a command would wait in vain for this partition. If it is overdue, it is refused at once. */
   isDown(partition: number): boolean {
-    return this.hasWaitedInVain || this.node.strong?.works(partition) !== true
+    return this.hasTimedOutAgain || this.node.strong?.works(partition) !== true
   }
 
   /** For the node: it has a new topology. */
   adopt(topology: Topology): void {
     this.buckets = topology.prefixes && new BucketTable(topology)
-    this.bucketChanges.adopted()
+    this.bucketChanges.onTopology()
     for (const listener of this.catalogListeners) listener(topology.catalog?.value)
   }
 
@@ -224,13 +224,13 @@ export class Partitions {
     return partitionOfSlot(slotOfKey(key, start, end), this.count)
   }
 
-  submit(asker: Asker, place: number, partition: number, command: Uint8Array, writes: boolean): void {
-    this.node.submit(asker, place, partition, command, writes, this.#timeoutMsFor(partition))
+  submit(asker: Asker, replySlot: number, partition: number, command: Uint8Array, writes: boolean): void {
+    this.node.submit(asker, replySlot, partition, command, writes, this.#timeoutMsFor(partition))
   }
 
   /** See `StrongPartitions.pass`. */
-  pass(asker: Asker, place: number, partition: number, command: EncodedCommand, writes: boolean): void {
-    this.node.pass(asker, place, partition, command, writes, this.#timeoutMsFor(partition))
+  forward(asker: Asker, replySlot: number, partition: number, command: EncodedCommand, writes: boolean): void {
+    this.node.pass(asker, replySlot, partition, command, writes, this.#timeoutMsFor(partition))
   }
 
   #timeoutMsFor(partition: number): number {
@@ -239,61 +239,61 @@ export class Partitions {
 
   /** See `StrongPartitions.beginHere`. `now` must be read after the command has arrived. */
   beginHere(partition: number, now: Now): PartitionStore | undefined {
-    const whole = this.isOverdue ? undefined : this.node.strong?.beginHere(partition, now)
-    return whole && this.#enter(whole)
+    const partitionStore = this.isOverdue ? undefined : this.node.strong?.beginHere(partition, now)
+    return partitionStore && this.#enterCommand(partitionStore)
   }
 
-  #enter(whole: PartitionStore): PartitionStore {
+  #enterCommand(partitionStore: PartitionStore): PartitionStore {
     this.effects.hold()
-    return inBuckets(whole, this.buckets)
+    return inBuckets(partitionStore, this.buckets)
   }
 
   /** Call it when the command has run, also if it has thrown. */
-  leave(store: PartitionStore): void {
+  leaveCommand(store: PartitionStore): void {
     const effect = this.effects.release()
     if (effect !== undefined) store.afterCommit(effect)
   }
 
   /** See `StrongPartitions.endHere`. */
-  endHere(asker: Asker, place: number, command: EncodedCommand, writes: boolean): HereOutcome {
-    return this.node.endHere(asker, place, command, writes, this.timeoutMs)
+  endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean): HereOutcome {
+    return this.node.endHere(asker, replySlot, command, writes, this.timeoutMs)
   }
 
   /** As `submit`, with a promise. It may fail with a `RequestError`. */
-  ask(partition: number, command: Uint8Array, writes: boolean): Promise<Answer> {
-    return answerTo((asker) => this.submit(asker, 0, partition, command, writes))
+  execute(partition: number, command: Uint8Array, writes: boolean): Promise<LeaderResponse> {
+    return responseTo((asker) => this.submit(asker, 0, partition, command, writes))
   }
 
   /**
-   * Submits one command to each of these partitions, and calls `take` with each reply. `take` must not submit commands. The
+   * Submits one command to each of these partitions, and calls `onReply` with each reply. `onReply` must not submit commands. The
    * promise settles when all are answered, so that after a failure none of them is still waiting to run. An uncertain outcome
    * has precedence over other errors, which would claim that nothing was written.
    */
-  askEach(
+  executeEach(
     commands: ReadonlyMap<number, Uint8Array>,
     writes: boolean,
-    take: (partition: number, reply: Uint8Array, version: number) => void,
+    onReply: (partition: number, reply: Uint8Array, version: number) => void,
   ): Promise<void> {
     return new Promise((resolve, reject) => {
-      let missing = commands.size
+      let pendingCount = commands.size
       let error: unknown
       let isUncertain = false
       const asker: Asker = {
         answered(partition, outcome, reply, version) {
           try {
-            if (outcome === 'ok') take(partition, reply, version)
+            if (outcome === 'ok') onReply(partition, reply, version)
             else if (outcome === 'uncertain') isUncertain = true
             else error ??= partitionError(outcome)
           } catch (thrown) {
             error ??= thrown
           }
-          if (--missing > 0) return
+          if (--pendingCount > 0) return
           if (isUncertain) reject(partitionError('uncertain'))
           else if (error !== undefined) reject(error)
           else resolve()
         },
       }
-      if (missing === 0) resolve()
+      if (pendingCount === 0) resolve()
       for (const [partition, command] of commands) this.submit(asker, partition, partition, command, writes)
     })
   }
@@ -305,30 +305,30 @@ export class Partitions {
     this.node.transact({ ...transaction, keys }, isRefused ? 0 : this.timeoutMs)
   }
 
-  /** The same with a promise, as `ask`. */
-  transact(transaction: Omit<Transaction, 'asker' | 'place' | 'deadlineMs'>): Promise<Answer> {
-    return answerTo((asker) => this.submitTransaction({ ...transaction, asker, place: 0 }))
+  /** The same with a promise, as `execute`. */
+  transact(transaction: Omit<Transaction, 'asker' | 'place' | 'deadlineMs'>): Promise<LeaderResponse> {
+    return responseTo((asker) => this.submitTransaction({ ...transaction, asker, place: 0 }))
   }
 
   /** Question and answer are sent as JSON. `undefined`: there is no answer. */
-  async askNode<Facts>(
+  async callNode<Result>(
     node: number,
-    question: { readonly about: string },
-    timeoutMs = askMs,
-  ): Promise<Facts | undefined> {
-    const answer = await this.node.ask(node, Buffer.from(JSON.stringify(question)), timeoutMs)
-    return answer === undefined || answer.length === 0 ? undefined : JSON.parse(Buffer.from(answer).toString())
+    request: { readonly about: string },
+    timeoutMs = peerTimeoutMs,
+  ): Promise<Result | undefined> {
+    const response = await this.node.ask(node, Buffer.from(JSON.stringify(request)), timeoutMs)
+    return response === undefined || response.length === 0 ? undefined : JSON.parse(Buffer.from(response).toString())
   }
 
-  /** As `askNode`, also for this node itself. */
-  async askMember<Facts>(
+  /** As `callNode`, also for this node itself. */
+  async callMember<Result>(
     member: number,
-    question: { readonly about: string },
-    timeoutMs = askMs,
-  ): Promise<Facts | undefined> {
+    request: { readonly about: string },
+    timeoutMs = peerTimeoutMs,
+  ): Promise<Result | undefined> {
     return member === this.node.member
-      ? (this.topics.get(question.about)!(question as never) as Facts)
-      : this.askNode<Facts>(member, question, timeoutMs)
+      ? (this.requestHandlers.get(request.about)!(request as never) as Result)
+      : this.callNode<Result>(member, request, timeoutMs)
   }
 
   /** The other nodes that are not considered dead. */
@@ -354,9 +354,11 @@ export class Partitions {
   }
 
   /** The answers of all other living nodes that give one. */
-  async askOthers<Facts>(question: { readonly about: string }, timeoutMs = askMs): Promise<Facts[]> {
-    const answers = await Promise.all(this.livingOthers.map((node) => this.askNode<Facts>(node, question, timeoutMs)))
-    return answers.filter((answer) => answer !== undefined)
+  async callOthers<Result>(request: { readonly about: string }, timeoutMs = peerTimeoutMs): Promise<Result[]> {
+    const responses = await Promise.all(
+      this.livingOthers.map((node) => this.callNode<Result>(node, request, timeoutMs)),
+    )
+    return responses.filter((response) => response !== undefined)
   }
 
   /** For reads of the own copy. `undefined`: they have met damage, and another owner must answer. */
@@ -375,22 +377,22 @@ export class Partitions {
     const strong = () => this.#strongPage(range)
     return this.buckets === undefined || range.database
       ? strong()
-      : this.listing.page({ ...everything, ...range }, strong)
+      : this.listing.page({ ...fullRange, ...range }, strong)
   }
 
   async #strongPage(range: ListedRange): Promise<EntryPage> {
     const { records, last } = await this.list(range)
     const entries: Entry[] = []
     for (const cursor = new WriteCursor().begin(records); cursor.next(); ) entries.push(entryAt(cursor))
-    const wanted = { purpose: range.purpose ?? 'listed', database: range.database }
-    return { entries: entries.filter((entry) => isListedIn(wanted, entry)), last }
+    const selection = { purpose: range.purpose ?? 'listed', database: range.database }
+    return { entries: entries.filter((entry) => isListedIn(selection, entry)), last }
   }
 
   /** Only of strong buckets, and without an object for each record. A page of database 0 may also have records of others. */
   async list({ database, filter, ...range }: ListedRange): Promise<ListedPage> {
     const page = await this.node.list(
       {
-        ...everything,
+        ...fullRange,
         prefix: databasePrefixes[database ?? 0]!,
         ...range,
         ...(filter && this.hasRangeJobs && { filter }),
@@ -407,71 +409,75 @@ export class Partitions {
   }
 
   /** How many nodes besides the leader surely have each write that was answered: a majority of its owners has it. */
-  get otherCopies(): number {
+  get guaranteedFollowers(): number {
     const { topology } = this.node
     if (!this.areShared || topology === undefined) return 0
-    let copies = Number.POSITIVE_INFINITY
-    for (const configs of topology.rows) for (const { owners } of configs) copies = Math.min(copies, owners.length >> 1)
-    return copies
+    let followers = Number.POSITIVE_INFINITY
+    for (const configs of topology.rows)
+      for (const { owners } of configs) followers = Math.min(followers, owners.length >> 1)
+    return followers
   }
 
   /** For the node: runs a command that this or another node has submitted. */
-  readonly runHere = (whole: PartitionStore, command: Uint8Array, partition: number): Uint8Array => {
+  readonly runLocally = (partitionStore: PartitionStore, command: Uint8Array, partition: number): Uint8Array => {
     if (command[0] === commandKind.fence) {
-      writeNothing(whole)
+      writeNothing(partitionStore)
       return Uint8Array.of(Number(this.node.topology!.epoch >= decodeFence(command)))
     }
-    if (command[0] === commandKind.indexWork) return runIndexWork(whole, command, this.node.topology!.catalog?.value)
-    if (command[0] === commandKind.members) return runMembersRead(whole, command)
-    if (command[0] === commandKind.memberPage) return runMemberPageRead(whole, command)
-    if (command[0] === commandKind.garbageStep) return runEncodedGarbageStep(whole, command)
-    if (command[0] === commandKind.evictionStep) return this.runEvictionStep(whole, command)
-    if (command[0] === commandKind.leased) return this.runLeased(whole, command, partition)
+    if (command[0] === commandKind.indexWork)
+      return runIndexWork(partitionStore, command, this.node.topology!.catalog?.value)
+    if (command[0] === commandKind.members) return runMembersRead(partitionStore, command)
+    if (command[0] === commandKind.memberPage) return runMemberPageRead(partitionStore, command)
+    if (command[0] === commandKind.garbageStep) return runEncodedGarbageStep(partitionStore, command)
+    if (command[0] === commandKind.evictionStep) return this.runEvictionStep(partitionStore, command)
+    if (command[0] === commandKind.leased) return this.runLeased(partitionStore, command, partition)
     if (command[0] === commandKind.inLane)
-      return this.lanes.run(whole, command, partition, (inner) => this.runHere(whole, inner, partition))
-    const store = this.#enter(whole)
-    this.running = whole
+      return this.lanes.run(partitionStore, command, partition, (inner) =>
+        this.runLocally(partitionStore, inner, partition),
+      )
+    const store = this.#enterCommand(partitionStore)
+    this.runningStore = partitionStore
     try {
       return command[0]! < commandKind.reads
         ? this.#services!.run(store, command, partition)
         : runRecordCommand(store, command, this.#services!.observer.observe)
     } finally {
-      this.running = undefined
-      this.leave(store)
+      this.runningStore = undefined
+      this.leaveCommand(store)
     }
   }
 
   /** For the node: the same for a single Redis command of another node. */
-  readonly runInPlace: RunInPlace = (whole, command, partition) => {
+  readonly runInPlace: RunInPlace = (partitionStore, command, partition) => {
     if (!isRedisCommand(command)) return undefined
-    const store = this.#enter(whole)
-    this.running = whole
+    const store = this.#enterCommand(partitionStore)
+    this.runningStore = partitionStore
     try {
       return this.#services!.runInPlace(store, command, partition)
     } finally {
-      this.running = undefined
-      this.leave(store)
+      this.runningStore = undefined
+      this.leaveCommand(store)
     }
   }
 
   /** For the node. */
   readonly largeRunner: LargeRunner = {
     keysOf: (command) => this.#services?.largeRunner.keysOf(command),
-    begin: (job, tell) => this.#services!.largeRunner.begin(job, tell),
+    begin: (job, notify) => this.#services!.largeRunner.begin(job, notify),
   }
 
   /** For the node. */
-  readonly prefetchHere: PrefetchCommands = (commands) => this.#services?.prefetch(commands)
+  readonly prefetch: PrefetchCommands = (commands) => this.#services?.prefetch(commands)
 
   /** For the node. */
   readonly compilePattern: CompilePattern = (pattern) => this.#services?.compilePattern(pattern)
 
   /** For the node: answers a question of another one. Nodes of a later release may ask for more, and get an empty answer. */
-  readonly answer = (bytes: Uint8Array): Uint8Array => {
+  readonly handlePeerRequest = (bytes: Uint8Array): Uint8Array => {
     if (this.#services === undefined) return noBytes
     if (bytes[0] === batchVersion) return this.#services.deliver(bytes)
-    const question = JSON.parse(Buffer.from(bytes).toString()) as { about: string }
-    const answer = this.topics.get(question.about)?.(question as never)
-    return answer === undefined ? noBytes : Buffer.from(JSON.stringify(answer))
+    const request = JSON.parse(Buffer.from(bytes).toString()) as { about: string }
+    const response = this.requestHandlers.get(request.about)?.(request as never)
+    return response === undefined ? noBytes : Buffer.from(JSON.stringify(response))
   }
 }

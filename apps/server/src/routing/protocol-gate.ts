@@ -1,11 +1,11 @@
 import { protocolOf } from '@caskade/cluster'
 import { RequestError } from '../keyspace/request-error.js'
-import { becomingMember } from './partition-error.js'
+import { becomingMemberError } from './partition-error.js'
 import type { Partitions } from './partitions.js'
 
 /** Throws unless the cluster has reached the protocol of the gate. `features`: a plural, for the message. */
 export function requireGate({ node }: Partitions, { protocol }: { readonly protocol: number }, features: string): void {
-  if (node.topology === undefined) throw becomingMember()
+  if (node.topology === undefined) throw becomingMemberError()
   if (protocolOf(node.topology) < protocol)
     throw new RequestError(
       'CASKADE_UPGRADE_NEEDED',

@@ -2,7 +2,7 @@ import { ByteReader, ByteWriter } from '@caskade/cluster'
 
 /* docs/server/internals.md#published-message-format */
 
-export interface Message {
+export interface PublishedMessage {
   /** Of SPUBLISH. Its channels have nothing to do with others of the same name. */
   readonly isSharded: boolean
   readonly channel: Uint8Array
@@ -12,7 +12,7 @@ export interface Message {
 /** The first byte of a batch. Other questions between nodes are JSON objects. */
 export const batchVersion = 1
 
-export const messageBytes = ({ channel, payload }: Message): number => 9 + channel.length + payload.length
+export const messageBytes = ({ channel, payload }: PublishedMessage): number => 9 + channel.length + payload.length
 
 export function beginBatch(): ByteWriter {
   const batch = new ByteWriter()
@@ -20,26 +20,26 @@ export function beginBatch(): ByteWriter {
   return batch
 }
 
-export function writeMessage(batch: ByteWriter, { isSharded, channel, payload }: Message): void {
+export function writeMessage(batch: ByteWriter, { isSharded, channel, payload }: PublishedMessage): void {
   batch.u8(Number(isSharded))
   batch.longBytes(channel)
   batch.longBytes(payload)
 }
 
 /** `deliver` gets each message of the batch, and returns the number of its receivers. */
-export function answerBatch(batch: Uint8Array, deliver: (message: Message) => number): Uint8Array {
+export function deliverBatch(batch: Uint8Array, deliver: (message: PublishedMessage) => number): Uint8Array {
   const reader = new ByteReader()
-  const answer = new ByteWriter(64)
+  const response = new ByteWriter(64)
   reader.reset(batch, 1)
   while (reader.remaining > 0)
-    answer.varint(deliver({ isSharded: reader.u8() === 1, channel: reader.longBytes(), payload: reader.longBytes() }))
-  return answer.copy()
+    response.varint(deliver({ isSharded: reader.u8() === 1, channel: reader.longBytes(), payload: reader.longBytes() }))
+  return response.copy()
 }
 
-export function readReceivers(answer: Uint8Array): number[] {
+export function readReceivers(response: Uint8Array): number[] {
   const reader = new ByteReader()
   const receivers: number[] = []
-  reader.reset(answer)
+  reader.reset(response)
   while (reader.remaining > 0) receivers.push(reader.varint())
   return receivers
 }

@@ -7,7 +7,7 @@ import { redisClient } from '../testing/redis-client.js'
 
 // A record has a type, an expiry, a version and a time besides its value. None of them may be lost on any way between nodes.
 
-const patience = { timeout: 60_000, interval: 50 }
+const pollOptions = { timeout: 60_000, interval: 50 }
 /** In the year 2200. */
 const expiresAt = 7_258_118_400_000
 /** Without its type, each would be read as another string. */
@@ -40,7 +40,7 @@ const getEach = (node: TestClusterNode, records: readonly { key: string }[], que
 
 describe('in strong partitions', () => {
   /** What the store of the node has. */
-  const ownCopies = ({ server }: TestClusterNode) =>
+  const localReplicas = ({ server }: TestClusterNode) =>
     Array.from(server.store.scan())
       .filter(({ tag }) => tag !== valueTag.hidden)
       .map(({ key, value, sequence: _, ...attributes }) => ({
@@ -90,9 +90,9 @@ describe('in strong partitions', () => {
       expect((await client.ask('GET', '/api/v1/kv')).body.items).toEqual(items)
       await vi.waitFor(
         async () => expect(await getEach(node, written, '?consistency=eventual')).toEqual(items),
-        patience,
+        pollOptions,
       )
-      await vi.waitFor(() => expect(ownCopies(node)).toEqual(ownCopies(first)), patience)
+      await vi.waitFor(() => expect(localReplicas(node)).toEqual(localReplicas(first)), pollOptions)
       const redis = await redisClient(node.server)
       expect(await redis.all(...keys.map((key) => `PEXPIRETIME ${key}`))).toEqual(
         items.map((item) => `:${item.expiresAt}`),
@@ -137,7 +137,7 @@ describe('in strong partitions', () => {
     const items = [...before, ...(await getEach(cluster.node(1), late))]
     expect(items).toEqual([...early, ...late].map((record) => ({ ...record, ...fresh })))
     for (const node of [added, cluster.node(2)]) {
-      await vi.waitFor(() => expect(ownCopies(node)).toEqual(ownCopies(cluster.node(1))), patience)
+      await vi.waitFor(() => expect(localReplicas(node)).toEqual(localReplicas(cluster.node(1))), pollOptions)
       expect(await getEach(node, items, '?consistency=eventual')).toEqual(items)
     }
   })
@@ -145,11 +145,11 @@ describe('in strong partitions', () => {
 
 describe('in a multi-master bucket', () => {
   /** The records that the node has itself, as HTTP tells their attributes. */
-  function ownCopies({ server }: TestClusterNode, records: readonly { key: string }[]) {
+  function localReplicas({ server }: TestClusterNode, records: readonly { key: string }[]) {
     const { buckets, bucketKeys, clock } = server.partitions!
     return records.map(({ key }) => {
       const bytes = Buffer.from(key)
-      return bucketKeys.recordsHere(buckets!.multiMasterOf(bytes)!).read(bytes, clock())
+      return bucketKeys.localRecords(buckets!.multiMasterOf(bytes)!).read(bytes, clock())
     })
   }
 
@@ -179,7 +179,7 @@ describe('in a multi-master bucket', () => {
     expect((await bucketClient(first).ask('GET', '/api/v1/kv?prefix=m:')).body.items).toEqual(
       expect.arrayContaining(written.map((record) => expect.objectContaining({ ...record, ...fresh }))),
     )
-    const copies = ownCopies(first, written)
+    const copies = localReplicas(first, written)
 
     if (way === 'repair')
       for (const { server } of [first, second]) {
@@ -187,11 +187,11 @@ describe('in a multi-master bucket', () => {
         for (const { name } of store.scanMeta('hint/', undefined, 1000)) store.removeMeta(name)
       }
     await cluster.restart(3)
-    await vi.waitFor(() => expect(ownCopies(cluster.node(3), written)).toEqual(copies), patience)
+    await vi.waitFor(() => expect(localReplicas(cluster.node(3), written)).toEqual(copies), pollOptions)
 
     const added = await cluster.add()
     const change = JSON.stringify({ drain: [1] })
     expect((await bucketClient(added).ask('POST', '/api/v1/cluster/changes', change)).status).toBe(200)
-    await vi.waitFor(() => expect(ownCopies(added, written)).toEqual(copies), patience)
+    await vi.waitFor(() => expect(localReplicas(added, written)).toEqual(copies), pollOptions)
   })
 })

@@ -14,11 +14,11 @@ import { decodeLaneCommand, type LaneToken } from '../keyspace/passed-command-fo
 export const laneState = { notRun: 0, done: 1, unknown: 2 } as const
 
 /** A longer reply is not kept, because it goes to the disks of all owners. */
-const keptReplyBytesMax = 64 << 10
+const storedReplyBytesMax = 64 << 10
 /** Free lanes of a partition. */
 const freeMax = 1024
 const serialBytes = 8
-const tooLate = Buffer.from('-ERR its node has given up this command\r\n')
+const tooLateReply = Buffer.from('-ERR its node has given up this command\r\n')
 
 export class ReplyLanes {
   readonly #name = randomBytes(12).toString('base64url')
@@ -32,7 +32,7 @@ export class ReplyLanes {
     this.#keyOf = tokenKeys(partitions)
   }
 
-  take(partition: number): LaneToken {
+  acquire(partition: number): LaneToken {
     const lane = this.#free[partition]?.pop() ?? Buffer.from(this.#name + (this.#lanes++).toString(36))
     return { lane, serial: ++this.#serial }
   }
@@ -54,7 +54,7 @@ export class ReplyLanes {
     const key = this.#keyOf(lane, partition)
     const latest = store.borrow(key, 0, key.length)
     const latestSerial = latest === undefined ? 0 : viewOf(latest.bytes).getFloat64(latest.valueStart, true)
-    const keep = (state: number, reply: Uint8Array = new Uint8Array()) => {
+    const saveState = (state: number, reply: Uint8Array = new Uint8Array()) => {
       const value = Buffer.allocUnsafe(serialBytes + 1 + reply.length)
       value.writeDoubleLE(serial)
       value[serialBytes] = state
@@ -62,18 +62,18 @@ export class ReplyLanes {
       store.putSync(key, value, { expiresAt: store.nowMs + tokenMs, tag: valueTag.hidden })
     }
     if (command.length > 0) {
-      if (latestSerial >= serial) return tooLate
+      if (latestSerial >= serial) return tooLateReply
       const reply = run(command)
       if (!hasEffect(store)) return reply
-      if (reply.length > keptReplyBytesMax) keep(laneState.unknown)
-      else keep(laneState.done, reply)
+      if (reply.length > storedReplyBytesMax) saveState(laneState.unknown)
+      else saveState(laneState.done, reply)
       return reply
     }
     if (latestSerial > serial) return Uint8Array.of(laneState.unknown)
     if (latestSerial === serial)
       return Uint8Array.from(latest!.bytes.subarray(latest!.valueStart + serialBytes, latest!.valueEnd))
     // From now on the command does nothing if it still arrives.
-    keep(laneState.notRun)
+    saveState(laneState.notRun)
     return Uint8Array.of(laneState.notRun)
   }
 }

@@ -13,7 +13,7 @@ export function refusalOf(request: Request, buckets: BucketTable | undefined): R
   for (let i = 0; i < keyCount; i++) {
     const problem = keyProblem(database, request.keyBytes(i), request.keyStart(i), request.keyEnd(i))
     if (problem === undefined || request.isPage?.(i) === true) continue
-    if (!isEmpty(request, i) || request.takesEmptyKey !== true) return new RequestError('CASKADE_INVALID_KEY', problem)
+    if (!isEmpty(request, i) || request.allowsEmptyKey !== true) return new RequestError('CASKADE_INVALID_KEY', problem)
   }
   return undefined
 }

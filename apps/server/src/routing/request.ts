@@ -1,6 +1,6 @@
 import type { Transaction } from '@caskade/cluster'
 import { kindOf } from '@caskade/engine/internal'
-import { type MultiMasterBucket, needsStrong } from '../keyspace/bucket-table.js'
+import { type MultiMasterBucket, needsStrongMessage } from '../keyspace/bucket-table.js'
 import { type KeyList, keyName } from '../keyspace/keys.js'
 import { isWrite, OperationList, type RecordOperation } from '../keyspace/operations.js'
 
@@ -14,7 +14,7 @@ export interface Request extends KeyList {
   /** See `Transaction.hasOtherKeys`. */
   readonly hasOtherKeys?: boolean
   /** It may name the empty key, which never has a record. */
-  readonly takesEmptyKey?: boolean
+  readonly allowsEmptyKey?: boolean
   /** With it, the request runs at most once. */
   readonly token?: Uint8Array | undefined
   /** Whether it writes a page of a collection to this key, as only a restore does. */
@@ -54,7 +54,7 @@ export class OperationsRequest extends OperationList implements Request {
   }
 
   bucketProblem(bucket: MultiMasterBucket): string | undefined {
-    return this.#isAtomic ? needsStrong('a transaction, or a batch without atomic=false,', bucket) : undefined
+    return this.#isAtomic ? needsStrongMessage('a transaction, or a batch without atomic=false,', bucket) : undefined
   }
 
   lockedKeys(): Transaction['keys'] {

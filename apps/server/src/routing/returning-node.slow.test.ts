@@ -6,7 +6,7 @@ import { createTestCluster } from '../test-cluster/index.js'
 import { bucketClient } from '../testing/bucket-client.js'
 import { redisClient } from '../testing/redis-client.js'
 
-const patiently = { timeout: 90_000, interval: 100 }
+const pollOptions = { timeout: 90_000, interval: 100 }
 const value = 'secret'.repeat(10_000)
 const hotWrites = 4000
 
@@ -18,14 +18,14 @@ test('a node that has missed more than the journals keep gets only that, from en
     config: { requestTimeoutMs: 60_000, encryption },
   })
   const client = await redisClient(cluster.node(1).server)
-  const set = async (count: number, words: (i: number) => string) => {
-    const replies = await client.all(...Array.from({ length: count }, (_, i) => `SET ${words(i)}`))
+  const set = async (count: number, args: (i: number) => string) => {
+    const replies = await client.all(...Array.from({ length: count }, (_, i) => `SET ${args(i)}`))
     expect(replies.filter((reply) => reply.startsWith('-'))).toEqual([])
   }
   const storeOf = (node: number) => cluster.node(node).server.store
   const backlogs = [1, 2].map((node) => join(storeOf(node).directory, 'cluster/backlog'))
   await set(10_000, (i) => `cold:${i} ${i}`)
-  await expect.poll(() => storeOf(3).stats().sequence, patiently).toBeGreaterThanOrEqual(10_000)
+  await expect.poll(() => storeOf(3).stats().sequence, pollOptions).toBeGreaterThanOrEqual(10_000)
   const before = storeOf(3).stats().sequence
   await bucketClient(cluster.node(1)).create('m:')
   await set(300, (i) => `m:${i} old`)
@@ -41,7 +41,7 @@ test('a node that has missed more than the journals keep gets only that, from en
           await (await fetch(`${cluster.node(node).url}/metrics`)).text(),
         )![1],
       )
-    await expect.poll(backlogBytes, patiently).toBeGreaterThan(32 << 20)
+    await expect.poll(backlogBytes, pollOptions).toBeGreaterThan(32 << 20)
     await cluster.stop(node)
     const directory = backlogs[node - 1]!
     expect(
@@ -51,7 +51,7 @@ test('a node that has missed more than the journals keep gets only that, from en
   }
 
   await cluster.restart(3)
-  await expect.poll(async () => (await fetch(`${cluster.node(3).url}/readyz`)).status, patiently).toBe(200)
+  await expect.poll(async () => (await fetch(`${cluster.node(3).url}/readyz`)).status, pollOptions).toBe(200)
   for (let i = 0; i < 20; i++)
     expect(
       Buffer.from(storeOf(3).getEntry(Buffer.from(`hot:${i}`))!.value)
@@ -61,11 +61,11 @@ test('a node that has missed more than the journals keep gets only that, from en
   // Hints bring the multi-master writes. They have survived the restarts too.
   const bucketValues = async () => {
     const body = JSON.stringify({ keys: Array.from({ length: 300 }, (_, i) => `m:${i}`) })
-    const answer = await bucketClient(cluster.node(3)).ask('POST', '/api/v1/kv/batch?consistency=eventual', body)
-    return answer.body.items.flatMap((item: { value?: string }) => item.value ?? [])
+    const response = await bucketClient(cluster.node(3)).ask('POST', '/api/v1/kv/batch?consistency=eventual', body)
+    return response.body.items.flatMap((item: { value?: string }) => item.value ?? [])
   }
-  await expect.poll(bucketValues, patiently).toEqual(Array(200).fill('new'))
+  await expect.poll(bucketValues, pollOptions).toEqual(Array(200).fill('new'))
   // A snapshot would erase and write all cold keys. A start applies the entries since the last checkpoint at most once more.
   expect(storeOf(3).stats().sequence - before).toBeLessThan(hotWrites + 11_000)
-  await expect.poll(() => backlogs.filter((path) => existsSync(path)), patiently).toEqual([])
+  await expect.poll(() => backlogs.filter((path) => existsSync(path)), pollOptions).toEqual([])
 })

@@ -1,6 +1,6 @@
 import type { Entry } from '@caskade/engine'
 import type { KeyRange } from '../keyspace/keys.js'
-import type { Observe, Outcome, RecordOperation } from '../keyspace/operations.js'
+import type { Observe, OperationsOutcome, RecordOperation } from '../keyspace/operations.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import type { ListedRange } from './partitions.js'
 import type { CountedKeys, KeySelection, RangeWatcher } from './ranges/key-selection.js'
@@ -14,21 +14,21 @@ import type { OperationsRequest } from './request.js'
 export type Consistency = 'strong' | 'session' | 'eventual'
 
 /** `version`: `undefined` if the last write was in another partition than the command. */
-export interface Done extends Omit<Outcome, 'version'> {
+export interface OperationsResult extends Omit<OperationsOutcome, 'version'> {
   readonly version: number | undefined
 }
 
 /** A client that passes on what earlier answers have told it. Both are text, as the client has them. */
-export interface SessionAsker {
+export interface Requester {
   /** See `SessionToken`. */
   readonly session: string | undefined
   /** Of a key in a multi-master bucket. */
   readonly context: string | undefined
   /** These two are results, also of a request that fails afterwards. */
-  sawSession(session: string): void
-  sawContext(context: string): void
+  setSession(session: string): void
+  setContext(context: string): void
   /** Throws unless the client has the rights for these. Absent: it has all rights. */
-  readonly checkRights?: ((operations: readonly RecordOperation[]) => void) | undefined
+  readonly checkPermissions?: ((operations: readonly RecordOperation[]) => void) | undefined
 }
 
 /** Makes keyspace events of what bodies do. */
@@ -46,25 +46,29 @@ export interface Route {
   /** Of the topology. 0: there is none. `undefined`: the node is joining its cluster. */
   readonly epoch: number | undefined
   /** Of which part of all records this node has a copy. */
-  readonly partHere: number
+  readonly localFraction: number
   /** No body may run longer. */
   readonly runMsMax: number
   /** No published message may be longer. */
   readonly messageBytesMax: number
   /**
-   * Fewer than there are keys: they have more than `answerBytesMax` bytes. `isAtomic`: a strong read of up to
+   * Fewer than there are keys: they have more than `responseBytesMax` bytes. `isAtomic`: a strong read of up to
    * `transactionKeysMax` keys sees all of another transaction or nothing of it. Otherwise that holds within each partition.
    */
   read(
     keys: readonly Buffer[],
     consistency: Consistency,
-    asker: SessionAsker,
+    requester: Requester,
     isAtomic: boolean,
   ): Promise<(Entry | undefined)[]>
   /** Does all operations, or none if a condition fails. */
-  run(request: OperationsRequest, asker: SessionAsker): Promise<Done>
-  /** Does the `chosen` operations. Those of one partition are done together or not at all. */
-  runParts(operations: readonly RecordOperation[], chosen: readonly number[], asker: SessionAsker): Promise<Done>
+  run(request: OperationsRequest, requester: Requester): Promise<OperationsResult>
+  /** Does the `selected` operations. Those of one partition are done together or not at all. */
+  runPerPartition(
+    operations: readonly RecordOperation[],
+    selected: readonly number[],
+    requester: Requester,
+  ): Promise<OperationsResult>
   list(range: ListedRange): Promise<EntryPage>
   visit(range: ListedRange, visit: (entry: Entry) => boolean): Promise<void>
   count(keys: CountedKeys, watcher: RangeWatcher): Promise<number>
@@ -77,5 +81,5 @@ export interface Route {
   /** Who orders the writes of this stored key. */
   leaderOf(key: Uint8Array): 'self' | 'other' | 'none'
   /** For a key whose record has expired in the store of this node: whether no earlier write can still give it more time. */
-  isGone(key: Uint8Array): Promise<boolean>
+  confirmExpired(key: Uint8Array): Promise<boolean>
 }

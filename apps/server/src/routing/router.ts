@@ -16,7 +16,6 @@ import {
 } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { AloneRoute } from './alone-route.js'
-import { answerBytesMax, answerTooLarge } from './answer-limits.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import { type BucketEntry, valueBytesOf } from './buckets/multi-master.js'
 import { contextFrom } from './context-text.js'
@@ -26,18 +25,19 @@ import {
   MultiMasterRoute,
   type PutMode,
   type Quorum,
-  type Written,
+  type WriteResult,
 } from './multi-master-route.js'
 import { NodeEnv } from './node-env.js'
 import { NodeEviction } from './node-eviction.js'
 import { NodeHistory } from './node-history.js'
 import { NodeIndexes } from './node-indexes.js'
-import type { ListedRange, Partitions, Services } from './partitions.js'
+import type { CommandServices, ListedRange, Partitions } from './partitions.js'
 import { requireGate } from './protocol-gate.js'
 import type { CountedKeys, RangeWatcher } from './ranges/key-selection.js'
 import { atQuorum, OperationsRequest, type Request } from './request.js'
 import { bucketAt, refusalOf } from './request-refusal.js'
-import type { Consistency, Done, KeyObserver, Route, SessionAsker } from './route.js'
+import { responseBytesMax, responseTooLarge } from './response-limits.js'
+import type { Consistency, KeyObserver, OperationsResult, Requester, Route } from './route.js'
 import { SessionToken } from './session-token.js'
 import { StrongRoute } from './strong-route.js'
 import { Traffic } from './traffic.js'
@@ -55,7 +55,7 @@ export interface RouterOptions {
 }
 
 /** What a level means for a read in a strong bucket: it promises at least as much. */
-const strongReads: Record<Level | 'strong', Consistency> = {
+const strongConsistencyByLevel: Record<Level | 'strong', Consistency> = {
   strong: 'strong',
   all: 'strong',
   quorum: 'strong',
@@ -64,7 +64,7 @@ const strongReads: Record<Level | 'strong', Consistency> = {
   eventual: 'eventual',
 }
 /** Keys of a batch. Their size is not known before. */
-const readAtOnce = 64
+const concurrentReadsMax = 64
 
 /** Checks the requests of all ports, and chooses their routes: docs/server/internals.md#the-way-of-a-request. */
 export class Router {
@@ -81,7 +81,7 @@ export class Router {
   /** These two are absent if this node can have no others. */
   readonly strong: StrongRoute | undefined
   readonly multiMaster: MultiMasterRoute | undefined
-  readonly #alone: AloneRoute
+  readonly #standalone: AloneRoute
   #observer: KeyObserver = { isOn: false, observe: unobserved, flushed() {} }
 
   constructor({ store, partitions, partitionCount = 1, runtime, onWarning }: RouterOptions) {
@@ -100,7 +100,7 @@ export class Router {
     })
     this.effects = partitions?.effects ?? new Effects()
     this.history = new NodeHistory(this.env, partitions)
-    this.#alone = new AloneRoute(store, this.runtime, partitionCount, observer, () => this.route)
+    this.#standalone = new AloneRoute(store, this.runtime, partitionCount, observer, () => this.route)
     this.indexes = new NodeIndexes(this.env, partitions, (error) => onWarning?.('index-not-built', error))
     const jobs = this.env.cluster?.jobs
     if (jobs !== undefined) jobs.collect = (ownerKeys, round) => this.garbage.collect(ownerKeys, round)
@@ -109,19 +109,19 @@ export class Router {
   }
 
   /** Call it once, before the first request. */
-  serve(services: Services): void {
+  serve(services: CommandServices): void {
     this.#observer = services.observer
     this.partitions?.serve(services)
   }
 
   /** A scan outlives its store. So without this, a count of a billion keys would keep a stopped node running for minutes. */
   stopListings(): void {
-    this.#alone.isStopped = true
+    this.#standalone.isStopped = true
   }
 
   /** For the keys outside of multi-master buckets. It changes once, when another node joins or a bucket is created. */
   get route(): Route {
-    return this.partitions?.areShared === true ? this.strong! : this.#alone
+    return this.partitions?.areShared === true ? this.strong! : this.#standalone
   }
 
   /** Whether a leader may be of the release before, which knows neither HyperLogLogs nor the empty key. */
@@ -157,26 +157,26 @@ export class Router {
   }
 
   /** Throws if it is refused. Counts the uses of its keys for the admin page. */
-  #admit(request: OperationsRequest, asker: SessionAsker): void {
-    asker.checkRights?.(request.operations)
+  #admit(request: OperationsRequest, requester: Requester): void {
+    requester.checkPermissions?.(request.operations)
     const refusal = this.refusal(request)
     if (refusal !== undefined) throw refusal
     const { traffic } = this
-    if (traffic.isWatched) for (const { key } of request.operations) if (traffic.wantsKey()) traffic.sample(key)
+    if (traffic.isWatched) for (const { key } of request.operations) if (traffic.shouldSample()) traffic.sample(key)
   }
 
-  async read(key: Buffer, quorum: Quorum, asker: SessionAsker): Promise<BucketEntry | undefined> {
-    this.#admit(new OperationsRequest([withoutValue('get', key)]), asker)
+  async read(key: Buffer, quorum: Quorum, requester: Requester): Promise<BucketEntry | undefined> {
+    this.#admit(new OperationsRequest([withoutValue('get', key)]), requester)
     const bucket = this.multiMasterOf(key)
-    if (bucket !== undefined) return this.multiMaster!.read(bucket, key, quorum, asker)
-    return (await this.#readStrong([key], quorum, asker, false))[0]
+    if (bucket !== undefined) return this.multiMaster!.read(bucket, key, quorum, requester)
+    return (await this.#readStrong([key], quorum, requester, false))[0]
   }
 
   /** After `read` has found a collection: reads the key again, see `readWithMembers`. */
   async readMembers(key: Buffer): Promise<Entry | undefined> {
     const { partitions } = this
     if (partitions?.areShared !== true) return readWithMembers(this.store, key)
-    const { reply } = await partitions.ask(partitions.of(key, 0, key.length), encodeMembersRead(key), false)
+    const { reply } = await partitions.execute(partitions.of(key, 0, key.length), encodeMembersRead(key), false)
     return decodeEntries(reply)[0]
   }
 
@@ -189,7 +189,7 @@ export class Router {
     if (partitions?.areShared !== true) return memberPageIn(this.store, read)
     if (this.multiMasterOf(key) !== undefined) return undefined
     requireGate(partitions, gates.memberPages, 'pages of members')
-    const { reply } = await partitions.ask(partitions.of(key, 0, key.length), encodeMemberPageRead(read), false)
+    const { reply } = await partitions.execute(partitions.of(key, 0, key.length), encodeMemberPageRead(read), false)
     return decodeMemberPage(reply)
   }
 
@@ -197,24 +197,24 @@ export class Router {
   async readMany(
     keys: readonly Buffer[],
     quorum: Quorum,
-    asker: SessionAsker,
+    requester: Requester,
     isAtomic: boolean,
   ): Promise<(BucketEntry | undefined)[]> {
-    this.#admit(new OperationsRequest(keys.map((key) => withoutValue('get', key))), asker)
+    this.#admit(new OperationsRequest(keys.map((key) => withoutValue('get', key))), requester)
     const buckets = keys.map((key) => this.multiMasterOf(key))
     const strongKeys = keys.filter((_, i) => buckets[i] === undefined)
-    if (strongKeys.length === keys.length) return this.#readStrong(keys, quorum, asker, isAtomic)
-    const strong = strongKeys.length === 0 ? [] : await this.#readStrong(strongKeys, quorum, asker, isAtomic)
+    if (strongKeys.length === keys.length) return this.#readStrong(keys, quorum, requester, isAtomic)
+    const strong = strongKeys.length === 0 ? [] : await this.#readStrong(strongKeys, quorum, requester, isAtomic)
     const found: (BucketEntry | undefined)[] = buckets.map((bucket) =>
       bucket === undefined ? strong.shift() : undefined,
     )
-    for (let start = 0, bytes = 0; start < keys.length; start += readAtOnce) {
-      const end = Math.min(start + readAtOnce, keys.length)
+    for (let start = 0, bytes = 0; start < keys.length; start += concurrentReadsMax) {
+      const end = Math.min(start + concurrentReadsMax, keys.length)
       await this.multiMaster!.readEach(keys.slice(start, end), buckets.slice(start, end), quorum, (i, entry) => {
         found[start + i] = entry
       })
       for (const entry of found.slice(start, end)) bytes += entry === undefined ? 0 : valueBytesOf(entry)
-      if (bytes > answerBytesMax) throw answerTooLarge()
+      if (bytes > responseBytesMax) throw responseTooLarge()
     }
     return found
   }
@@ -222,24 +222,24 @@ export class Router {
   async #readStrong(
     keys: readonly Buffer[],
     { consistency = 'strong', r }: Quorum,
-    asker: SessionAsker,
+    requester: Requester,
     isAtomic: boolean,
   ) {
     if (r !== undefined) throw needsMultiMaster('r')
-    const found = await this.route.read(keys, strongReads[consistency], asker, isAtomic)
-    if (found.length !== keys.length) throw answerTooLarge()
+    const found = await this.route.read(keys, strongConsistencyByLevel[consistency], requester, isAtomic)
+    if (found.length !== keys.length) throw responseTooLarge()
     return found
   }
 
   /** Does one put or deletion. */
-  async write(given: Operation, quorum: Quorum, asker: SessionAsker): Promise<Written> {
-    const operation = asker.context === undefined ? given : { ...given, context: contextFrom(asker.context) }
+  async write(input: Operation, quorum: Quorum, requester: Requester): Promise<WriteResult> {
+    const operation = requester.context === undefined ? input : { ...input, context: contextFrom(requester.context) }
     const request = new OperationsRequest([operation])
-    this.#admit(request, asker)
+    this.#admit(request, requester)
     const bucket = this.multiMasterOf(operation.key)
-    if (bucket !== undefined) return this.multiMaster!.writeOne(bucket, operation, quorum, asker)
+    if (bucket !== undefined) return this.multiMaster!.writeOne(bucket, operation, quorum, requester)
     checkStrong(operation, quorum)
-    const { failed, version = 0 } = await this.route.run(request, asker)
+    const { failed, version = 0 } = await this.route.run(request, requester)
     for (const { version: found } of failed) checkConditions(operation.conditions, found)
     return { version }
   }
@@ -248,25 +248,30 @@ export class Router {
    * Does all operations or none. If it has written anything, the same operations with the same token get the same result for
    * `tokenMs`, and do nothing.
    */
-  async transact(operations: readonly Operation[], quorum: Quorum, asker: SessionAsker, token?: Buffer): Promise<Done> {
+  async transact(
+    operations: readonly Operation[],
+    quorum: Quorum,
+    requester: Requester,
+    token?: Buffer,
+  ): Promise<OperationsResult> {
     if (operations.length === 0) return { failed: [], version: 0, records: [] }
     const request = new OperationsRequest(operations, true, token)
-    this.#admit(request, asker)
+    this.#admit(request, requester)
     for (const operation of operations) checkStrong(operation, quorum)
-    return refuseFailed(operations, await this.route.run(request, asker))
+    return throwIfConditionFailed(operations, await this.route.run(request, requester))
   }
 
   /**
    * Writes many records, without a promise for all of them together: each partition does all its operations or none, and so
    * does each key of a multi-master bucket. With keys of many partitions, this takes much less time than `transact`.
    */
-  async writeParts(
+  async writePerPartition(
     operations: readonly Operation[],
     quorum: Quorum,
-    asker: SessionAsker,
+    requester: Requester,
     mode: PutMode = 'add',
-  ): Promise<Done> {
-    this.#admit(new OperationsRequest(operations), asker)
+  ): Promise<OperationsResult> {
+    this.#admit(new OperationsRequest(operations), requester)
     const strong: number[] = []
     const byKey = new Map<string, KeyWrites>()
     for (let index = 0; index < operations.length; index++) {
@@ -286,10 +291,10 @@ export class Router {
     }
     if (byKey.size > 0) {
       // A malformed token must be refused before the first write.
-      void new SessionToken(asker.session)
+      void new SessionToken(requester.session)
       await this.multiMaster!.writeEach([...byKey.values()])
     }
-    return refuseFailed(operations, await this.route.runParts(operations, strong, asker))
+    return throwIfConditionFailed(operations, await this.route.runPerPartition(operations, strong, requester))
   }
 
   /** The next page of records, with their stored keys. It may be empty although others follow. */
@@ -344,7 +349,7 @@ function checkStrong({ context, siblings }: Operation, { consistency, w }: Quoru
   if (siblings !== undefined) throw needsMultiMaster('a record with siblings')
 }
 
-function refuseFailed(operations: readonly Operation[], done: Done): Done {
+function throwIfConditionFailed(operations: readonly Operation[], done: OperationsResult): OperationsResult {
   const { failed } = done
   for (const { operation, version } of failed)
     checkConditions(operations[operation]!.conditions, version, `the key of operation ${operation}`, failed)

@@ -8,14 +8,14 @@ import type { Partitions } from './partitions.js'
 const tags = new Map<number, Map<number, string>>()
 
 function tagOf(partitions: Partitions, partition: number): string {
-  const known = tags.get(partitions.count) ?? new Map<number, string>()
-  tags.set(partitions.count, known)
-  for (let i = 0; !known.has(partition); i++) {
+  const tagByPartition = tags.get(partitions.count) ?? new Map<number, string>()
+  tags.set(partitions.count, tagByPartition)
+  for (let i = 0; !tagByPartition.has(partition); i++) {
     const tag = Buffer.from(`{${i}}`)
     const found = partitions.of(tag, 0, tag.length)
-    if (!known.has(found)) known.set(found, tag.toString())
+    if (!tagByPartition.has(found)) tagByPartition.set(found, tag.toString())
   }
-  return known.get(partition)!
+  return tagByPartition.get(partition)!
 }
 
 /** A node that is cut off waits for so many request timeouts to learn the outcome of a command. */
@@ -25,7 +25,7 @@ const hasCode = (error: unknown, ...codes: string[]) => error instanceof Request
 
 /**
  * Runs a Redis command that writes, and finds out its reply also if its leader dies. `CASKADE_UNAVAILABLE`: it has written
- * nothing, and never will. `CASKADE_UNCERTAIN` comes only if no leader answers for minutes, after `isGivenUp`, or
+ * nothing, and never will. `CASKADE_UNCERTAIN` comes only if no leader answers for minutes, after `shouldGiveUp`, or
  * if this node stays cut off, so that the client can move to another one.
  * A script may use other keys, and is sent again if its leader has died before it could run.
  */
@@ -33,7 +33,7 @@ export async function runOnce(
   partitions: Partitions,
   keys: Transaction['keys'],
   command: Uint8Array,
-  isGivenUp: () => boolean,
+  shouldGiveUp: () => boolean,
   isScript = false,
 ): Promise<Uint8Array> {
   const { runtime } = partitions
@@ -52,21 +52,21 @@ export async function runOnce(
   let connectedAtMs = runtime.nowMs()
   // With the same token, a fence gets the reply of the command if that has written. Otherwise it takes the token, so that the
   // command does nothing if it still arrives.
-  while (runtime.nowMs() < deadlineMs && !isGivenUp() && !partitions.isClosed) {
+  while (runtime.nowMs() < deadlineMs && !shouldGiveUp() && !partitions.isClosed) {
     if (!partitions.isInMinority) connectedAtMs = runtime.nowMs()
     else if (runtime.nowMs() - connectedAtMs >= cutOffTimeoutsMax * partitions.requestTimeoutMs) break
-    const answer = await partitions
+    const response = await partitions
       .transact({ keys: [], command: encodeFence(0), writes: true, token })
       .catch((error) => {
         if (!hasCode(error, 'CASKADE_UNCERTAIN', 'CASKADE_UNAVAILABLE', 'CASKADE_DISK_FULL')) throw error
         return runtime.sleep(50)
       })
-    if (answer === undefined) continue
+    if (response === undefined) continue
     // It has run, and its reply was too long to keep.
-    if (answer.reply.length === 0) break
+    if (response.reply.length === 0) break
     // No reply of Redis is as short as that of a fence.
-    if (answer.reply.length > 1) return Uint8Array.from(answer.reply)
-    if (isScript && !isGivenUp()) return runOnce(partitions, keys, command, isGivenUp, true)
+    if (response.reply.length > 1) return Uint8Array.from(response.reply)
+    if (isScript && !shouldGiveUp()) return runOnce(partitions, keys, command, shouldGiveUp, true)
     throw partitionError('unavailable')
   }
   throw partitionError('uncertain')

@@ -8,7 +8,7 @@ test('a token knows what was seen of each partition, or more, and stays short', 
     const partition = (i * 7) % 50
     const version = 2 ** 48 + i
     const token = new SessionToken(text)
-    token.saw(partition, version)
+    token.observe(partition, version)
     text = token.toString()
     seen.set(partition, version)
     expect(token.of(partition)).toBe(version)
@@ -22,7 +22,7 @@ test('a token knows what was seen of each partition, or more, and stays short', 
 test('after a batch, a token has the 16 newest versions, and the next one for all other partitions', () => {
   const token = new SessionToken('5,2s-6')
   const versionOf = (partition: number) => Number.MAX_SAFE_INTEGER - ((partition * 37) % 100) * 2 ** 40
-  for (let partition = 0; partition < 100; partition++) token.saw(partition, versionOf(partition))
+  for (let partition = 0; partition < 100; partition++) token.observe(partition, versionOf(partition))
   const others = Number.MAX_SAFE_INTEGER - 16 * 2 ** 40
   const newest = [...Array(100).keys()].filter((partition) => versionOf(partition) > others)
   const parts = newest.map((partition) => `${partition.toString(36)}-${versionOf(partition).toString(36)}`)
@@ -32,8 +32,8 @@ test('after a batch, a token has the 16 newest versions, and the next one for al
 
 test('a token goes back to no lower version', () => {
   const token = new SessionToken('0')
-  token.saw(1, 10)
-  token.saw(1, 5)
+  token.observe(1, 10)
+  token.observe(1, 5)
   expect(token.of(1)).toBe(10)
 })
 

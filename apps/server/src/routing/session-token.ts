@@ -21,7 +21,7 @@ export class SessionToken {
       const start = end + 1
       const dash = endOf(text, '-', start)
       end = endOf(text, ',', start)
-      this.saw(numberIn(text, start, dash), numberIn(text, dash + 1, end))
+      this.observe(numberIn(text, start, dash), numberIn(text, dash + 1, end))
     }
   }
 
@@ -30,7 +30,7 @@ export class SessionToken {
     return Math.max(this.#others, this.#versions.get(partition) ?? 0)
   }
 
-  saw(partition: number, version: number): void {
+  observe(partition: number, version: number): void {
     if (version > this.of(partition)) this.#versions.set(partition, version)
   }
 

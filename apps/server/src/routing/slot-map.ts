@@ -29,9 +29,13 @@ export const idOf = ({ number }: Pick<SlotNode, 'number'>): string =>
   createHash('sha1').update(`node ${number}`).digest('hex')
 
 /** The map as this node, which has these addresses, sees it now. `isTls`: for a client that can use only one kind of port. */
-export function currentSlotMap(partitions: Partitions | undefined, own: ClientAddresses, isTls?: boolean): SlotMap {
+export function currentSlotMap(
+  partitions: Partitions | undefined,
+  localAddresses: ClientAddresses,
+  isTls?: boolean,
+): SlotMap {
   const usable = (all: ClientAddresses) => (isTls === undefined ? all : portsFor(all, isTls))
-  const addresses = usable(own) ?? own
+  const addresses = usable(localAddresses) ?? localAddresses
   const topology = partitions?.node.topology
   if (topology !== undefined)
     return slotMapOf(topology, partitions!.node.member, addresses, partitions!.livingOthers, usable)
@@ -47,19 +51,19 @@ export function currentSlotMap(partitions: Partitions | undefined, own: ClientAd
 export function slotMapOf(
   { epoch, members, rows }: Pick<Topology, 'epoch' | 'members' | 'rows'>,
   self: number,
-  own: ClientAddresses,
+  localAddresses: ClientAddresses,
   livingOthers: readonly number[],
   usable = (all: ClientAddresses): ClientAddresses | undefined => all,
 ): SlotMap {
   const nodes = members.flatMap(({ number, state, address: peers, clientAddresses }): SlotNode[] => {
-    if (number === self) return [{ number, addresses: own, peers, isAlive: true, slots: [] }]
+    if (number === self) return [{ number, addresses: localAddresses, peers, isAlive: true, slots: [] }]
     const addresses = clientAddresses && usable(clientAddresses)
     if (state === 'removed' || addresses === undefined) return []
     return [{ number, addresses, peers, isAlive: livingOthers.includes(number), slots: [] }]
   })
   const living = new Map(nodes.filter(({ isAlive }) => isAlive).map((node) => [node.number, node]))
-  const [standIn] = living.values()
-  const byPartition = rows.map((each) => living.get(each.at(-1)!.leader) ?? standIn!)
+  const [substitute] = living.values()
+  const byPartition = rows.map((each) => living.get(each.at(-1)!.leader) ?? substitute!)
   const width = slotCount / rows.length
   for (const [partition, node] of byPartition.entries()) {
     if (node === byPartition[partition - 1]) node.slots.at(-1)![1] += width

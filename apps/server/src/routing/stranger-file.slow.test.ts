@@ -7,21 +7,21 @@ import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import type { Node } from '../node.js'
 import { caskade } from '../testing/caskade-process.js'
-import { fixedNodes, patiently, untilWhole } from '../testing/fixed-nodes.js'
+import { fixedNodes, pollOptions, untilHealthy } from '../testing/fixed-nodes.js'
 
 const password = 'secret'
-const untilStopped = (node: Node) => vi.waitFor(() => expect(node.refusal).toContain('serves no client'), patiently)
+const untilStopped = (node: Node) => vi.waitFor(() => expect(node.refusal).toContain('serves no client'), pollOptions)
 
 /** The first node has no `--join`. It has ended, and lost its directory. */
 async function withoutFirst() {
   const nodes = await fixedNodes({ password })
   const first = await nodes.start(0)
   const others = await Promise.all([1, 2].map((i) => nodes.start(i, { join: [nodes.peer(0)] })))
-  await untilWhole(first, [1, 2, 3])
+  await untilHealthy(first, [1, 2, 3])
   await nodes.run(first, 'SET lock A')
   await first.halt()
   nodes.empty(0)
-  const command = (i: number, ...words: string[]) => caskade([...words, '--url', nodes.url(i), '--password', password])
+  const command = (i: number, ...args: string[]) => caskade([...args, '--url', nodes.url(i), '--password', password])
   return { ...nodes, others, command }
 }
 
@@ -29,14 +29,14 @@ test('the first node comes back empty: it serves nothing, also after a restart, 
   const { start, run, probe, command, others, dataDir } = await withoutFirst()
   const stranger = await start(0)
   await untilStopped(stranger)
-  for (const words of ['SET lock B NX', 'GET lock', 'DBSIZE', 'PUBLISH a b', 'EVAL return(1) 0', 'BGSAVE', 'PING'])
-    expect(await run(stranger, words), words).toMatch(/^-MISCONF .*empty data directory and --join/)
+  for (const args of ['SET lock B NX', 'GET lock', 'DBSIZE', 'PUBLISH a b', 'EVAL return(1) 0', 'BGSAVE', 'PING'])
+    expect(await run(stranger, args), args).toMatch(/^-MISCONF .*empty data directory and --join/)
   expect(await probe(0)).toMatch(/^503 .*not the member/)
   expect(await probe(0, '/livez')).toMatch(/^200 /)
-  for (const words of ['get lock', 'put lock B', 'scan', 'backup', 'status', 'doctor']) {
-    const { code, out, err } = await command(0, ...words.split(' '))
-    expect([code, out + err], words).toEqual([1, expect.stringContaining('empty data directory and --join')])
-    expect(out, words).not.toContain('Others join it')
+  for (const args of ['get lock', 'put lock B', 'scan', 'backup', 'status', 'doctor']) {
+    const { code, out, err } = await command(0, ...args.split(' '))
+    expect([code, out + err], args).toEqual([1, expect.stringContaining('empty data directory and --join')])
+    expect(out, args).not.toContain('Others join it')
   }
   await Promise.all([stranger, ...others].map((node) => node.closeWithCluster()))
   const again = await start(0)
@@ -54,7 +54,7 @@ test.each(['--join', 'node replace'])('a stranger becomes the member that was th
     await node.close()
     node = await start(0, { join: [0, 1, 2].map(peer) })
   } else expect(await command(1, 'node', 'replace', '1', url(0))).toMatchObject({ code: 0 })
-  await untilWhole(node, [2, 3, 4])
+  await untilHealthy(node, [2, 3, 4])
   expect(await run(node, 'GET lock')).toBe('A')
   expect(existsSync(join(dataDir(0), 'STRANGER'))).toBe(false)
 })
@@ -85,7 +85,10 @@ test('a cluster with another password does not stop a node', async () => {
   const { start, run, dataDir } = await withoutFirst()
   const logFile = `${dataDir(0)}.log`
   const node = await start(0, { password: 'another', logLevel: 'info', logFile })
-  await vi.waitFor(async () => expect(await readFile(logFile, 'utf8')).toContain('not have the same secret'), patiently)
+  await vi.waitFor(
+    async () => expect(await readFile(logFile, 'utf8')).toContain('not have the same secret'),
+    pollOptions,
+  )
   expect(await run(node, 'SET a 1')).toBe('+OK')
 })
 
@@ -95,8 +98,8 @@ async function callWithProtocol5(port: number, purpose: 'commands' | 'question',
   const hello = Buffer.concat([head, Buffer.alloc(20, 7), randomBytes(16)])
   const socket = connect(port, '127.0.0.1')
   socket.write(hello)
-  const [answer] = await once(socket, 'data')
-  const proof = createHmac('sha256', secret).update('caller').update(hello).update(answer).digest()
+  const [response] = await once(socket, 'data')
+  const proof = createHmac('sha256', secret).update('caller').update(hello).update(response).digest()
   await once(socket.end(purpose === 'question' ? proof : '').resume(), 'close')
 }
 

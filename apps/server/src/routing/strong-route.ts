@@ -13,10 +13,9 @@ import {
   encodeStoredVersionsRequest,
 } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
-import { answerBytesMax } from './answer-limits.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
-import { partlyCleared } from './partition-error.js'
-import { type Answer, answerTo, type ListedRange, type Partitions, transactionKeysMax } from './partitions.js'
+import { throwPartialClear } from './partition-error.js'
+import { type LeaderResponse, type ListedRange, type Partitions, responseTo, transactionKeysMax } from './partitions.js'
 import { relayedBytesMax } from './published-message-format.js'
 import {
   type CountedKeys,
@@ -28,15 +27,16 @@ import {
 import { LeasedWork } from './ranges/leased-work.js'
 import type { RangeJobs } from './ranges/range-jobs.js'
 import { OperationsRequest, type Request, severalPartitions } from './request.js'
-import type { Consistency, Done, Route, SessionAsker } from './route.js'
+import { responseBytesMax } from './response-limits.js'
+import type { Consistency, OperationsResult, Requester, Route } from './route.js'
 import { SessionToken } from './session-token.js'
 
 /** So many bytes of values come at once. Longer ones are then fetched one by one. */
-const bytesAtOnce = 4 * 1024 * 1024
+const batchBytesMax = 4 * 1024 * 1024
 const ownerKeys = rangeUnder(hiddenPrefix(hiddenSpace.owner))
 
 /** The progress of a read in which each partition answers on its own. */
-interface PartsRead {
+interface ScatterRead {
   readonly keys: readonly Buffer[]
   readonly consistency: Consistency
   readonly session: SessionToken
@@ -49,12 +49,12 @@ interface PartsRead {
 }
 
 /** `entries`: for the first of the keys with these indexes. */
-function addEntries(read: PartsRead, indexes: readonly number[], entries: readonly (Entry | undefined)[]): void {
-  for (let place = 0; place < entries.length; place++) {
-    read.found[indexes[place]!] = entries[place]
-    read.bytes += entries[place]?.value.length ?? 0
+function addEntries(read: ScatterRead, indexes: readonly number[], entries: readonly (Entry | undefined)[]): void {
+  for (let i = 0; i < entries.length; i++) {
+    read.found[indexes[i]!] = entries[i]
+    read.bytes += entries[i]?.value.length ?? 0
   }
-  for (let place = entries.length; place < indexes.length; place++) read.missing.push(indexes[place]!)
+  for (let i = entries.length; i < indexes.length; i++) read.missing.push(indexes[i]!)
 }
 
 /** In a cluster, a body runs at the leader of its keys, or as a transaction if they have several. */
@@ -79,12 +79,12 @@ export class StrongRoute implements Route {
     return strong && topology?.epoch
   }
 
-  get partHere(): number {
+  get localFraction(): number {
     const { count, node } = this.#partitions
-    let here = 0
+    let localCount = 0
     for (let partition = 0; partition < count; partition++)
-      if (node.strong?.status(partition)?.partial === false) here++
-    return here / count
+      if (node.strong?.status(partition)?.partial === false) localCount++
+    return localCount / count
   }
 
   /** A body has met damage in the store of this node. Another owner must run it again. */
@@ -105,13 +105,14 @@ export class StrongRoute implements Route {
   }
 
   /** `command`: the encoded body. The asker gets its reply with `place`. */
-  submit(request: Request, site: number, command: Uint8Array, asker: Asker, place: number): void {
+  submit(request: Request, destination: number, command: Uint8Array, asker: Asker, replySlot: number): void {
     const { writes, token } = request
-    if (site !== severalPartitions && token === undefined) this.#partitions.submit(asker, place, site, command, writes)
+    if (destination !== severalPartitions && token === undefined)
+      this.#partitions.submit(asker, replySlot, destination, command, writes)
     else
       this.#partitions.submitTransaction({
         asker,
-        place,
+        place: replySlot,
         keys: request.lockedKeys(),
         hasOtherKeys: request.hasOtherKeys === true,
         command,
@@ -121,7 +122,7 @@ export class StrongRoute implements Route {
   }
 
   /** For a body that is always a transaction, such as EXEC with its watched keys. */
-  transact(transaction: Parameters<Partitions['transact']>[0]): Promise<Answer> {
+  transact(transaction: Parameters<Partitions['transact']>[0]): Promise<LeaderResponse> {
     return this.#partitions.transact(transaction)
   }
 
@@ -134,7 +135,7 @@ export class StrongRoute implements Route {
    * Reads the copy of this node, if that has the partition up to the version `since`. The client has then seen it up to
    * `version`. `undefined`: the leader must answer.
    */
-  readCopy<T>(
+  readLocalReplica<T>(
     partition: number,
     since: number,
     read: (records: RecordView) => T,
@@ -151,136 +152,142 @@ export class StrongRoute implements Route {
   async read(
     keys: readonly Buffer[],
     consistency: Consistency,
-    asker: SessionAsker,
+    requester: Requester,
     isAtomic: boolean,
   ): Promise<(Entry | undefined)[]> {
-    const parts = byPartition(keys.keys(), (index) => this.#of(keys[index]!))
-    if (isAtomic && consistency === 'strong' && parts.size > 1 && keys.length <= transactionKeysMax) {
-      const together = await this.#readTogether(keys, asker)
-      if (together !== undefined) return together
+    const indexesByPartition = byPartition(keys.keys(), (index) => this.#partitionOfKey(keys[index]!))
+    if (isAtomic && consistency === 'strong' && indexesByPartition.size > 1 && keys.length <= transactionKeysMax) {
+      const entries = await this.#readAtomically(keys, requester)
+      if (entries !== undefined) return entries
     }
-    const session = new SessionToken(asker.session)
-    const read: PartsRead = { keys, consistency, session, found: new Array(keys.length), missing: [], bytes: 0 }
-    await this.#readParts(read, parts, Math.ceil(bytesAtOnce / parts.size))
+    const session = new SessionToken(requester.session)
+    const read: ScatterRead = { keys, consistency, session, found: new Array(keys.length), missing: [], bytes: 0 }
+    await this.#readPartitions(read, indexesByPartition, Math.ceil(batchBytesMax / indexesByPartition.size))
     for (const index of read.missing.splice(0)) {
-      if (read.bytes > answerBytesMax) return []
-      await this.#readParts(read, new Map([[this.#of(keys[index]!), [index]]]), answerBytesMax)
+      if (read.bytes > responseBytesMax) return []
+      await this.#readPartitions(read, new Map([[this.#partitionOfKey(keys[index]!), [index]]]), responseBytesMax)
     }
-    asker.sawSession(session.toString())
+    requester.setSession(session.toString())
     return read.missing.length === 0 ? read.found : []
   }
 
-  /** `parts`: the indexes of the keys, by partition. `bytesMax`: for each partition. */
-  #readParts(read: PartsRead, parts: ReadonlyMap<number, readonly number[]>, bytesMax: number): Promise<void> {
+  /** `indexesByPartition`: the indexes of the keys, by partition. `bytesMax`: for each partition. */
+  #readPartitions(
+    read: ScatterRead,
+    indexesByPartition: ReadonlyMap<number, readonly number[]>,
+    bytesMax: number,
+  ): Promise<void> {
     const { keys, consistency, session } = read
     const commands = new Map<number, Uint8Array>()
-    for (const [partition, indexes] of parts) {
-      const wanted = indexes.map((index) => keys[index]!)
+    for (const [partition, indexes] of indexesByPartition) {
+      const partitionKeys = indexes.map((index) => keys[index]!)
       const since = consistency === 'session' ? session.of(partition) : 0
-      const here =
-        consistency === 'strong' || loadKeys(this.#partitions.node.records.loader, wanted) !== undefined
+      const local =
+        consistency === 'strong' || loadKeys(this.#partitions.node.records.loader, partitionKeys) !== undefined
           ? undefined
-          : this.readCopy(partition, since, (records) => readRecords(records, wanted, bytesMax))
-      if (here === undefined) commands.set(partition, encodeReads(wanted, bytesMax))
+          : this.readLocalReplica(partition, since, (records) => readRecords(records, partitionKeys, bytesMax))
+      if (local === undefined) commands.set(partition, encodeReads(partitionKeys, bytesMax))
       else {
-        session.saw(partition, here.version)
-        addEntries(read, indexes, here.result)
+        session.observe(partition, local.version)
+        addEntries(read, indexes, local.result)
       }
     }
-    return this.#partitions.askEach(commands, false, (partition, reply, version) => {
-      session.saw(partition, version)
-      addEntries(read, parts.get(partition)!, decodeEntries(reply))
+    return this.#partitions.executeEach(commands, false, (partition, reply, version) => {
+      session.observe(partition, version)
+      addEntries(read, indexesByPartition.get(partition)!, decodeEntries(reply))
     })
   }
 
   /** As a transaction. `undefined`: the records are too long for one. */
-  async #readTogether(keys: readonly Buffer[], asker: SessionAsker): Promise<(Entry | undefined)[] | undefined> {
+  async #readAtomically(keys: readonly Buffer[], requester: Requester): Promise<(Entry | undefined)[] | undefined> {
     try {
-      return [...(await this.run(new OperationsRequest(keys.map((key) => withoutValue('get', key))), asker)).records]
+      return [
+        ...(await this.run(new OperationsRequest(keys.map((key) => withoutValue('get', key))), requester)).records,
+      ]
     } catch (error) {
       if ((error as RequestError).code === 'CASKADE_TOO_LARGE') return undefined
       throw error
     }
   }
 
-  async runParts(
+  async runPerPartition(
     operations: readonly RecordOperation[],
-    chosen: readonly number[],
-    asker: SessionAsker,
-  ): Promise<Done> {
-    const session = new SessionToken(asker.session)
-    const parts = byPartition(chosen, (index) => this.#of(operations[index]!.key))
+    selected: readonly number[],
+    requester: Requester,
+  ): Promise<OperationsResult> {
+    const session = new SessionToken(requester.session)
+    const indexesByPartition = byPartition(selected, (index) => this.#partitionOfKey(operations[index]!.key))
     const commands = new Map<number, Uint8Array>()
-    for (const [partition, indexes] of parts)
+    for (const [partition, indexes] of indexesByPartition)
       commands.set(partition, encodeOperations(indexes.map((index) => operations[index]!)))
     const failed: FailedCondition[] = []
     try {
-      await this.#partitions.askEach(commands, true, (partition, reply, version) => {
-        session.saw(partition, version)
+      await this.#partitions.executeEach(commands, true, (partition, reply, version) => {
+        session.observe(partition, version)
         for (const each of decodeOutcome(reply, commands.get(partition)!).failed)
-          failed.push({ operation: parts.get(partition)![each.operation]!, version: each.version })
+          failed.push({ operation: indexesByPartition.get(partition)![each.operation]!, version: each.version })
       })
     } finally {
       // If one partition has failed, the session must still cover what the others have written.
-      asker.sawSession(session.toString())
+      requester.setSession(session.toString())
     }
     if (commands.size > 0) await this.#partitions.node.records.backpressure()
     return { failed: failed.sort((a, b) => a.operation - b.operation), version: undefined, records: [] }
   }
 
-  async run(request: OperationsRequest, asker: SessionAsker): Promise<Done> {
-    const session = new SessionToken(asker.session)
+  async run(request: OperationsRequest, requester: Requester): Promise<OperationsResult> {
+    const session = new SessionToken(requester.session)
     const { operations, token } = request
-    const site = this.locate(request)
-    if (site === severalPartitions && operations.length > transactionKeysMax)
+    const destination = this.locate(request)
+    if (destination === severalPartitions && operations.length > transactionKeysMax)
       throw new RequestError(
         'CASKADE_TOO_LARGE',
         `a batch whose keys are in several partitions of the cluster has at most ${transactionKeysMax} operations: split it, ` +
           'or give the keys a common {tag}',
       )
     const command = encodeOperations(operations, token !== undefined)
-    const { reply, version } = await answerTo((asker) => this.submit(request, site, command, asker, 0))
+    const { reply, version } = await responseTo((asker) => this.submit(request, destination, command, asker, 0))
     const pause = request.writes ? this.#partitions.node.records.backpressure() : undefined
     if (pause !== undefined) await pause
-    if (site !== severalPartitions) session.saw(site, version)
-    else for (const { key } of operations) session.saw(this.#of(key), version)
+    if (destination !== severalPartitions) session.observe(destination, version)
+    else for (const { key } of operations) session.observe(this.#partitionOfKey(key), version)
     const outcome = decodeOutcome(reply, command)
-    asker.sawSession(session.toString())
-    const home = token === undefined ? site : this.#of(token)
-    return site !== severalPartitions && home === site ? outcome : { ...outcome, version: undefined }
+    requester.setSession(session.toString())
+    const home = token === undefined ? destination : this.#partitionOfKey(token)
+    return destination !== severalPartitions && home === destination ? outcome : { ...outcome, version: undefined }
   }
 
   /** For WATCH: the versions of stored keys, by `keyName`. A key without a record brings its mark along: that tells if it has had one in between. */
   async watch(keys: readonly Uint8Array[]): Promise<Map<string, number>> {
     const versions = new Map<string, number>()
-    const ask = async (partition: number, asked: readonly Uint8Array[]) => {
-      const found = await this.#versions(partition, asked)
-      for (const [at, key] of asked.entries()) versions.set(keyName(key), found[at]!)
+    const fetchVersions = async (partition: number, requested: readonly Uint8Array[]) => {
+      const found = await this.#versions(partition, requested)
+      for (const [at, key] of requested.entries()) versions.set(keyName(key), found[at]!)
       return found
     }
-    const parts = byPartition(keys.keys(), (index) => this.#of(keys[index]!))
+    const indexesByPartition = byPartition(keys.keys(), (index) => this.#partitionOfKey(keys[index]!))
     await Promise.all(
-      Array.from(parts, async ([partition, indexes]) => {
-        const part = indexes.map((index) => keys[index]!)
-        const found = await ask(partition, part)
+      Array.from(indexesByPartition, async ([partition, indexes]) => {
+        const partitionKeys = indexes.map((index) => keys[index]!)
+        const found = await fetchVersions(partition, partitionKeys)
         // Only now, because each mark makes the leader look at all later writes. WATCH has not answered yet, so it may begin here.
-        const missing = part.filter((_, at) => found[at] === 0)
+        const missing = partitionKeys.filter((_, at) => found[at] === 0)
         if (missing.length === 0) return
         this.#markKey ??= markKeys(this.#partitions.count)
-        await ask(partition, [...missing, ...missing.map((key) => this.#markKey!(key, partition))])
+        await fetchVersions(partition, [...missing, ...missing.map((key) => this.#markKey!(key, partition))])
       }),
     )
     return versions
   }
 
   async #versions(partition: number, keys: readonly Uint8Array[]): Promise<number[]> {
-    return decodeVersions((await this.#partitions.ask(partition, encodeStoredVersionsRequest(keys), false)).reply)
+    return decodeVersions((await this.#partitions.execute(partition, encodeStoredVersionsRequest(keys), false)).reply)
   }
 
   /** Whether the store of this node gets all writes of the key. */
-  owns(key: Uint8Array): boolean {
+  isReplicaOf(key: Uint8Array): boolean {
     const { topology, member } = this.#partitions.node
-    return (topology?.rows[this.#of(key)] ?? []).every(({ owners }) => owners.includes(member))
+    return (topology?.rows[this.#partitionOfKey(key)] ?? []).every(({ owners }) => owners.includes(member))
   }
 
   list(range: ListedRange): Promise<EntryPage> {
@@ -311,14 +318,14 @@ export class StrongRoute implements Route {
     const ranges = selectedRanges(keys)
     await this.#jobs
       .total('clear', { action: { name: 'clear' }, ranges, isWanted, confirm }, onProgress)
-      .catch(partlyCleared)
+      .catch(throwPartialClear)
   }
 
   /** For one database, it leaves the pages of large collections to the collector. */
   async clear(database: number | undefined): Promise<void> {
     await this.deleteKeys({ database }, {})
     if (database === undefined)
-      await this.#jobs.total('clear', { action: { name: 'collect' }, ranges: [ownerKeys] }).catch(partlyCleared)
+      await this.#jobs.total('clear', { action: { name: 'collect' }, ranges: [ownerKeys] }).catch(throwPartialClear)
   }
 
   clearRanges(): boolean {
@@ -327,7 +334,7 @@ export class StrongRoute implements Route {
 
   leaderOf(key: Uint8Array): 'self' | 'other' | 'none' {
     const { node } = this.#partitions
-    const partition = this.#of(key)
+    const partition = this.#partitionOfKey(key)
     if (node.strong?.status(partition)?.leads === true) return 'self'
     return this.#partitions.livingOthers.includes(node.topology?.rows[partition]?.at(-1)?.leader ?? 0)
       ? 'other'
@@ -335,14 +342,14 @@ export class StrongRoute implements Route {
   }
 
   /** A read waits for writes that are not committed yet. */
-  isGone(key: Uint8Array): Promise<boolean> {
-    return this.#versions(this.#of(key), [key]).then(
+  confirmExpired(key: Uint8Array): Promise<boolean> {
+    return this.#versions(this.#partitionOfKey(key), [key]).then(
       ([version]) => version === 0,
       () => false,
     )
   }
 
-  #of(key: Uint8Array): number {
+  #partitionOfKey(key: Uint8Array): number {
     return this.#partitions.of(key, 0, key.length)
   }
 }

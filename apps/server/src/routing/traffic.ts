@@ -9,18 +9,18 @@ export interface KeySample {
 }
 
 /** About so many keys are sampled between two calls of `takeKeys`. */
-const samplesWanted = 64
+const samplesTarget = 64
 export const sampledKeyBytesMax = 512
 
 /** What the ports note while somebody watches the node. Callers check `isWatched` first: that is all it costs otherwise. */
 export class Traffic {
   isWatched = false
   /** By kind: how long clients have waited. */
-  readonly waits = new CommandStatistics(kindNames.length)
+  readonly latencies = new CommandStatistics(kindNames.length)
   httpErrors = 0
   #keys: KeySample[] = []
   /** On average one of so many keys is sampled. */
-  #gap = 1
+  #interval = 1
   #untilSample = 1
   /** Since `takeKeys`, as the samples tell. */
   #operations = 0
@@ -31,27 +31,27 @@ export class Traffic {
   }
 
   /** Counts an operation. True: pass its key to `sample`. */
-  wantsKey(): boolean {
+  shouldSample(): boolean {
     return --this.#untilSample <= 0
   }
 
   /** `undefined`: the operation has no key. */
   sample(key: Uint8Array | undefined): void {
     if (key !== undefined && key.length <= sampledKeyBytesMax)
-      this.#keys.push({ key: Buffer.from(key), weight: this.#gap })
-    this.#operations += this.#gap
+      this.#keys.push({ key: Buffer.from(key), weight: this.#interval })
+    this.#operations += this.#interval
     // The load has risen.
-    if (this.#operations >= 2 * samplesWanted * this.#gap) this.#gap *= 4
+    if (this.#operations >= 2 * samplesTarget * this.#interval) this.#interval *= 4
     this.#skip()
   }
 
   /** A fixed distance would always hit the same key of a client that repeats its commands. */
   #skip(): void {
-    this.#untilSample = (1 + this.#runtime.random() * (2 * this.#gap - 1)) | 0
+    this.#untilSample = (1 + this.#runtime.random() * (2 * this.#interval - 1)) | 0
   }
 
   takeKeys(): KeySample[] {
-    this.#gap = Math.max(1, Math.round(this.#operations / samplesWanted))
+    this.#interval = Math.max(1, Math.round(this.#operations / samplesTarget))
     this.#operations = 0
     this.#skip()
     return this.#keys.splice(0)

@@ -12,7 +12,7 @@ export const sharedSecretProblem =
   'a cluster with users needs a secret that its clients do not know, or they could join it as nodes: ' +
   'start all nodes with --cluster-secret-file, and without --peer-tls optional'
 
-const whileJoining: CatalogUser = {
+const defaultUserWhileJoining: CatalogUser = {
   name: 'default',
   id: '',
   isOn: true,
@@ -20,7 +20,7 @@ const whileJoining: CatalogUser = {
   selectors: [{ keys: [], channels: [], commands: ['+@connection', '-@admin', '+info', '+config|get', '+cluster'] }],
 }
 
-export type Edit = (users: readonly CatalogUser[]) => readonly CatalogUser[]
+export type UsersEdit = (users: readonly CatalogUser[]) => readonly CatalogUser[]
 
 /** The users in the catalog. */
 export class UserCatalog {
@@ -41,7 +41,7 @@ export class UserCatalog {
 
   /** Commands would wait until the node has joined, and then run with rights that the cluster may not give. */
   async #join(partitions: Partitions): Promise<void> {
-    this.#onChange([whileJoining])
+    this.#onChange([defaultUserWhileJoining])
     while (partitions.areShared && partitions.node.topology === undefined && !partitions.isClosed)
       await partitions.runtime.sleep(100)
     if (!partitions.areShared) this.#onChange(this.users)
@@ -61,12 +61,12 @@ export class UserCatalog {
   }
 
   /** Resolves when the result is on disk, and in force at all living nodes. `edit` is called several times. */
-  async change(edit: Edit): Promise<void> {
+  async change(edit: UsersEdit): Promise<void> {
     const { env, partitions } = this.#router
-    const isShared = partitions?.areShared === true
+    const isClustered = partitions?.areShared === true
     // Before the first catalog is written, which earlier releases cannot read.
-    const tried = this.#checked(edit, this.users)
-    if (tried.length === 0 && this.users.length === 0 && !isShared) return
+    const preview = this.#checked(edit, this.users)
+    if (preview.length === 0 && this.users.length === 0 && !isClustered) return
     // Always a change: the copy of this node may be behind, so it decides nothing.
     const editCatalog = (catalog: Catalog): Catalog => ({
       ...catalog,
@@ -76,7 +76,7 @@ export class UserCatalog {
     await env.change(editCatalog, true).then(env.spread).catch(asRequestError)
   }
 
-  #checked(edit: Edit, before: readonly CatalogUser[]): readonly CatalogUser[] {
+  #checked(edit: UsersEdit, before: readonly CatalogUser[]): readonly CatalogUser[] {
     const users = edit(before)
     const refusal = (message: string) => new RequestError('CASKADE_BAD_REQUEST', message)
     if (users.length > before.length && this.#admitsClientsAsNodes) throw refusal(sharedSecretProblem)

@@ -4,7 +4,7 @@ import { RespClient } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test } from 'vitest'
 import { createTestCluster } from '../test-cluster/index.js'
 
-const patience = { timeout: 30_000 }
+const pollOptions = { timeout: 30_000 }
 
 test.skipIf(process.platform === 'win32')(
   'a warming node is ready, and leads when it is warm or another one stops',
@@ -19,15 +19,15 @@ test.skipIf(process.platform === 'win32')(
     const { member } = cluster.node(1).server.partitions!.node
     const leads = () =>
       cluster.node(3).server.partitions!.node.overview!.members.find(({ number }) => number === member)!.leads
-    await expect.poll(() => cluster.node(1).server.store.stats().keysEstimate, patience).toBeGreaterThanOrEqual(48)
+    await expect.poll(() => cluster.node(1).server.store.stats().keysEstimate, pollOptions).toBeGreaterThanOrEqual(48)
 
     async function restartCold(whileWarming: () => Promise<void>) {
       await cluster.stop(1)
       using _ = holdWarmup()
       await cluster.restart(1)
-      await expect.poll(async () => (await get(1, 'readyz')).status, patience).toBe(200)
+      await expect.poll(async () => (await get(1, 'readyz')).status, pollOptions).toBe(200)
       await expect
-        .poll(() => text(3, 'api/v1/cluster'), patience)
+        .poll(() => text(3, 'api/v1/cluster'), pollOptions)
         .toMatch(RegExp(`Any node may end.*Node ${member} is warming up`))
       await whileWarming()
     }
@@ -36,15 +36,15 @@ test.skipIf(process.platform === 'win32')(
       expect(await text(1, 'metrics')).toMatch(/^caskade_store_lsm_warmup_bytes_left [1-9]/m)
       // A warm node has its partitions back by then.
       const endMs = cluster.now() + 5000
-      await expect.poll(() => leads() > 0 || cluster.now() > endMs, patience).toBe(true)
+      await expect.poll(() => leads() > 0 || cluster.now() > endMs, pollOptions).toBe(true)
       expect(leads()).toBe(0)
     })
-    await expect.poll(leads, patience).toBeGreaterThanOrEqual(2)
+    await expect.poll(leads, pollOptions).toBeGreaterThanOrEqual(2)
     expect(await text(3, 'api/v1/cluster')).not.toContain('warming')
 
     await restartCold(async () => {
       await cluster.stop(2)
-      await expect.poll(leads, patience).toBe(4)
+      await expect.poll(leads, pollOptions).toBe(4)
     })
   },
 )

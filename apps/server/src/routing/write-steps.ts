@@ -21,37 +21,37 @@ export class WriteSteps {
     this.#runtime = runtime
   }
 
-  /** `write`: see `orInHalves`. `pause` is called after each step. */
+  /** `write`: see `writeOrSplit`. `pause` is called after each step. */
   async run<T>(
     items: readonly T[],
-    write: (some: readonly T[]) => Promise<unknown>,
+    write: (batch: readonly T[]) => Promise<unknown>,
     pause?: () => Promise<void>,
   ): Promise<void> {
     for (let at = 0; at < items.length; ) {
-      const some = items.slice(at, at + Math.min(this.#count, this.#countMax))
+      const batch = items.slice(at, at + Math.min(this.#count, this.#countMax))
       const startMs = this.#runtime.nowMs()
-      await orInHalves(some, write)
-      const tookMs = this.#runtime.nowMs() - startMs
-      this.#quickestMs = Math.min(this.#quickestMs, tookMs)
-      const ms = tookMs - this.#quickestMs
-      if (ms > 2 * stepMs) this.#count = Math.max(firstCount, some.length >> 1)
-      else if (ms < stepMs) this.#count = Math.max(this.#count, 2 * some.length)
-      at += some.length
+      await writeOrSplit(batch, write)
+      const elapsedMs = this.#runtime.nowMs() - startMs
+      this.#quickestMs = Math.min(this.#quickestMs, elapsedMs)
+      const ms = elapsedMs - this.#quickestMs
+      if (ms > 2 * stepMs) this.#count = Math.max(firstCount, batch.length >> 1)
+      else if (ms < stepMs) this.#count = Math.max(this.#count, 2 * batch.length)
+      at += batch.length
       if (pause !== undefined) await pause()
     }
   }
 }
 
 /** Writes all items, in halves if they are too large together. Other partitions may have taken theirs, so a repetition must do no harm. */
-export async function orInHalves<T>(
+export async function writeOrSplit<T>(
   items: readonly T[],
-  write: (some: readonly T[]) => Promise<unknown>,
+  write: (batch: readonly T[]) => Promise<unknown>,
 ): Promise<void> {
   try {
     await write(items)
   } catch (error) {
     if ((error as RequestError).code !== 'CASKADE_TOO_LARGE' || items.length < 2) throw error
-    await orInHalves(items.slice(0, items.length >> 1), write)
-    await orInHalves(items.slice(items.length >> 1), write)
+    await writeOrSplit(items.slice(0, items.length >> 1), write)
+    await writeOrSplit(items.slice(items.length >> 1), write)
   }
 }

@@ -12,7 +12,7 @@ export class Network {
   /** The caller's end of each connection. `to` is a port. */
   readonly #connections = new Map<Socket, { from: Endpoint; to: number }>()
   /** Connections that neither send nor receive. */
-  readonly #held = new WeakSet<Socket>()
+  readonly #stalled = new WeakSet<Socket>()
   readonly #unplugged = new Set<Endpoint>()
   #splits: { group: readonly Endpoint[]; isSilent: boolean }[] = []
 
@@ -20,7 +20,7 @@ export class Network {
     this.#nodes = nodes
   }
 
-  areTogether(a: Endpoint, b: Endpoint): boolean {
+  areConnected(a: Endpoint, b: Endpoint): boolean {
     return this.#splitBetween(a, b) === undefined
   }
 
@@ -29,11 +29,11 @@ export class Network {
   }
 
   connect(from: Endpoint, address: Address): Socket {
-    const way = this.#way(from, address.port)
-    const socket = way === 'open' ? connect({ ...address, noDelay: true }) : new Socket()
+    const state = this.#linkState(from, address.port)
+    const socket = state === 'open' ? connect({ ...address, noDelay: true }) : new Socket()
     this.#connections.set(socket, { from, to: address.port })
     socket.on('close', () => this.#connections.delete(socket))
-    this.#apply(socket, way)
+    this.#apply(socket, state)
     return socket
   }
 
@@ -58,7 +58,7 @@ export class Network {
     this.#unplugged.delete(node)
   }
 
-  #way(from: Endpoint, port: number): Way {
+  #linkState(from: Endpoint, port: number): LinkState {
     const to = this.#nodes.find(({ peerPort }) => peerPort === port) ?? from
     if (this.#unplugged.has(from) || this.#unplugged.has(to)) return 'refused'
     const split = this.#splitBetween(from, to)
@@ -67,21 +67,21 @@ export class Network {
 
   #applyToAll(): void {
     for (const [socket, { from, to }] of this.#connections) {
-      const way = this.#way(from, to)
+      const state = this.#linkState(from, to)
       // A handshake reads from a paused socket too. It has to begin again.
-      const isChanged = this.#held.has(socket) !== (way === 'silent')
+      const isChanged = this.#stalled.has(socket) !== (state === 'silent')
       if (isChanged && socket.listenerCount('data') === 0) socket.destroy(new Error('the network has changed'))
-      else this.#apply(socket, way)
+      else this.#apply(socket, state)
     }
   }
 
-  #apply(socket: Socket, way: Way): void {
-    if (way === 'refused') socket.destroy(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }))
-    else if (way === 'silent' && !this.#held.has(socket)) {
-      this.#held.add(socket)
+  #apply(socket: Socket, state: LinkState): void {
+    if (state === 'refused') socket.destroy(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }))
+    else if (state === 'silent' && !this.#stalled.has(socket)) {
+      this.#stalled.add(socket)
       socket.pause().cork()
-    } else if (way === 'open' && this.#held.delete(socket)) socket.resume().uncork()
+    } else if (state === 'open' && this.#stalled.delete(socket)) socket.resume().uncork()
   }
 }
 
-type Way = 'open' | 'refused' | 'silent'
+type LinkState = 'open' | 'refused' | 'silent'

@@ -3,7 +3,7 @@ import { slotCount } from '@caskade/engine'
 import type { NodeConfig } from '../config/node-config.js'
 
 /** The cluster chooses these for each node. */
-const ownSettings = [
+const reservedSettings = [
   'dataDir',
   'respHost',
   'respPort',
@@ -19,7 +19,7 @@ const ownSettings = [
   'testCluster',
 ] as const satisfies (keyof NodeConfig)[]
 
-export type TestNodeConfig = Partial<Omit<NodeConfig, (typeof ownSettings)[number]>>
+export type TestNodeConfig = Partial<Omit<NodeConfig, (typeof reservedSettings)[number]>>
 
 export interface TestClusterOptions {
   /** Default 1. With 3, one may fail. */
@@ -49,11 +49,12 @@ export function resolveOptions(options: TestClusterOptions) {
   const refusal = replicas === undefined ? undefined : replicationFactorRefusal(replicas)
   if (refusal !== undefined) throw new RangeError(refusal)
   const configOf = (node: number): TestNodeConfig => {
-    const given = typeof config === 'function' ? config(node) : config
-    const own = ownSettings.find((name) => name in given)
-    if (own !== undefined) throw new TypeError(`config cannot have ${own}: a test cluster sets that itself`)
-    if (given.store === 'bitcask' && nodes > 1) throw new RangeError('several nodes need the store lsm, not bitcask')
-    return given
+    const nodeConfig = typeof config === 'function' ? config(node) : config
+    const reserved = reservedSettings.find((name) => name in nodeConfig)
+    if (reserved !== undefined) throw new TypeError(`config cannot have ${reserved}: a test cluster sets that itself`)
+    if (nodeConfig.store === 'bitcask' && nodes > 1)
+      throw new RangeError('several nodes need the store lsm, not bitcask')
+    return nodeConfig
   }
   return { nodes, partitions, replicas, configOf }
 }

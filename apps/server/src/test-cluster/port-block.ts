@@ -15,24 +15,24 @@ const triesMax = 200
 export class PortBlock {
   /** The seven that can be used. */
   readonly ports: readonly number[]
-  readonly #mark: Server
+  readonly #marker: Server
 
-  private constructor(mark: Server, ports: readonly number[]) {
-    this.#mark = mark
+  private constructor(marker: Server, ports: readonly number[]) {
+    this.#marker = marker
     this.ports = ports
   }
 
-  static async take(host: string): Promise<PortBlock> {
+  static async acquire(host: string): Promise<PortBlock> {
     for (let tries = 1; ; tries++) {
       const first = firstPort + blockLength * randomInt(blockCount)
       const ports = Array.from({ length: blockLength - 1 }, (_, i) => first + 1 + i)
-      let mark: Server | undefined
+      let marker: Server | undefined
       try {
-        mark = await holdPort(first, host)
+        marker = await holdPort(first, host)
         for (const port of ports) await listenOnce(port, host)
-        return new PortBlock(mark, ports)
+        return new PortBlock(marker, ports)
       } catch (error) {
-        if (mark !== undefined) await close(mark)
+        if (marker !== undefined) await close(marker)
         // Windows says EACCES for the ranges that it has reserved.
         const isTaken = ['EADDRINUSE', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')
         if (!isTaken || tries === triesMax) throw error
@@ -41,7 +41,7 @@ export class PortBlock {
   }
 
   release(): Promise<void> {
-    return close(this.#mark)
+    return close(this.#marker)
   }
 }
 

@@ -63,10 +63,10 @@ export class NodeRunner implements TestClusterNode {
   }
 
   start(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialized(async () => {
       if (this.isRunning) return
       this.#network.plug(this)
-      this.#block ??= await PortBlock.take(this.host)
+      this.#block ??= await PortBlock.acquire(this.host)
       const { ports } = this.#block
       const clientPorts = (first: number) => ({
         respPort: ports[first]!,
@@ -128,14 +128,14 @@ export class NodeRunner implements TestClusterNode {
   }
 
   #end(end: (server: Node) => Promise<void>): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialized(async () => {
       const server = this.#server
       this.#server = undefined
       if (server !== undefined) await end(server)
     })
   }
 
-  #inTurn(call: () => Promise<void>): Promise<void> {
+  #serialized(call: () => Promise<void>): Promise<void> {
     const result = this.#lastCall.then(call)
     this.#lastCall = result.catch(() => {})
     return result

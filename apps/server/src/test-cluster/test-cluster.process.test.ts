@@ -8,7 +8,7 @@ import { temporaryDirectory } from '../testing/test-node.js'
 import { createTestCluster, type TestClusterNode, type TestClusterOptions } from './index.js'
 import { PortBlock } from './port-block.js'
 
-const patiently = { timeout: 60_000 }
+const pollOptions = { timeout: 60_000 }
 const keys = Array.from({ length: 50 }, (_, i) => `key${i}`)
 const clientOf = (node: TestClusterNode) => redisClient(node.server)
 const run = async (node: TestClusterNode, ...commands: string[]) => (await clientOf(node)).last(...commands)
@@ -59,7 +59,7 @@ test.each([1, 3])('%i nodes that are killed during writes have all acknowledged 
   const writing = (async () => {
     while ((await last('INCR n')).startsWith(':')) acknowledged++
   })().catch(() => {})
-  await vi.waitFor(() => expect(acknowledged).toBeGreaterThan(20), patiently)
+  await vi.waitFor(() => expect(acknowledged).toBeGreaterThan(20), pollOptions)
   await Promise.all([writing, ...cluster.nodes.map((node) => cluster.kill(node))])
   await Promise.all(cluster.nodes.map((node) => cluster.restart(node)))
   await cluster.ready()
@@ -77,7 +77,7 @@ test('another node leads after a kill, and the killed one catches up', async () 
   await cluster.ready()
   await vi.waitFor(
     () => expect(String(Buffer.from(leader.server.store.getEntry(Buffer.from('a'))!.value))).toBe('2'),
-    patiently,
+    pollOptions,
   )
 })
 
@@ -90,7 +90,7 @@ test('in a partition the majority goes on, and the old leader gives no stale ans
   expect(await run(cluster.leaderOf('a'), 'INCR a')).toBe(':2')
   const read = run(leader, 'GET a')
   cluster.partition(cluster.leaderOf('a'))
-  await vi.waitFor(() => expect(cluster.ready(0)).rejects.toThrow('has no leader'), patiently)
+  await vi.waitFor(() => expect(cluster.ready(0)).rejects.toThrow('has no leader'), pollOptions)
   cluster.heal()
   expect(await read).toBe('2')
   await cluster.ready()
@@ -146,7 +146,7 @@ test('a closed cluster leaves no timer, descriptor, listener or file; an open on
 test('a stopped node keeps its ports from the system and from other test clusters', async () => {
   const cluster = await clusterOf({ nodes: 1 })
   await cluster.stop(1)
-  const blocks = await Promise.all(Array.from({ length: 200 }, () => PortBlock.take(cluster.host)))
+  const blocks = await Promise.all(Array.from({ length: 200 }, () => PortBlock.acquire(cluster.host)))
   await Promise.all(blocks.map((block) => block.release()))
   expect(cluster.port).toBeLessThan(32_768)
   expect(new Set([cluster.port, ...blocks.flatMap(({ ports }) => ports)]).size).toBe(1 + 200 * 7)

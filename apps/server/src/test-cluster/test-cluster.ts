@@ -10,7 +10,7 @@ import { resolveOptions, type TestClusterOptions, type TestNodeConfig } from './
 import { NodeRunner, type TestClusterNode } from './test-cluster-node.js'
 
 /** A node, or its number. */
-type Which = TestClusterNode | number
+type NodeRef = TestClusterNode | number
 
 /** Versions of records contain the time. They end in the year 2089. */
 const lastYear = new Date(wallMsOf(versionMax)).getUTCFullYear() - 1
@@ -92,17 +92,17 @@ export class TestCluster implements AsyncDisposable {
   // Nodes
 
   /** As `kill -9`: the node answers nothing more, tells no other node, and leaves its files as they are. */
-  async kill(node: Which = 1): Promise<void> {
+  async kill(node: NodeRef = 1): Promise<void> {
     await this.#runner(node).kill()
   }
 
   /** As SIGTERM. */
-  async stop(node: Which = 1): Promise<void> {
+  async stop(node: NodeRef = 1): Promise<void> {
     await this.#runner(node).stop()
   }
 
   /** Starts the node again, with its data and its ports. If it runs, it is stopped first. */
-  async restart(node: Which = 1): Promise<void> {
+  async restart(node: NodeRef = 1): Promise<void> {
     this.#checkOpen()
     const runner = this.#runner(node)
     await Promise.all([runner.stop(), runner.start()])
@@ -120,7 +120,7 @@ export class TestCluster implements AsyncDisposable {
     const members = this.#largestGroup().filter(({ peerPort }) => peerPort !== 0)
     const node = this.#newNode({ join: members.map(({ host, peerPort }) => `${host}:${peerPort}`) })
     try {
-      if (!members.some((member) => this.#network.areTogether(member, node)))
+      if (!members.some((member) => this.#network.areConnected(member, node)))
         throw new Error('a new node could not join: that needs the store lsm, and a network without a partition')
       await node.start()
     } catch (error) {
@@ -137,7 +137,7 @@ export class TestCluster implements AsyncDisposable {
    * Cuts these nodes off from all others. They still reach each other, and clients reach all. Connections between the
    * sides are refused, which the nodes notice at once. With `silent` nothing arrives, which they notice after seconds.
    */
-  partition(nodes: Which | readonly Which[], { silent = false }: { silent?: boolean } = {}): void {
+  partition(nodes: NodeRef | readonly NodeRef[], { silent = false }: { silent?: boolean } = {}): void {
     this.#network.split(
       [nodes].flat().map((node) => this.#runner(node)),
       silent,
@@ -194,18 +194,22 @@ export class TestCluster implements AsyncDisposable {
     return this.close()
   }
 
-  #newNode(own: Partial<NodeConfig>): NodeRunner {
+  #newNode(overrides: Partial<NodeConfig>): NodeRunner {
     const number = this.#nodes.length + 1
-    const given = this.#configOf(number)
+    const userConfig = this.#configOf(number)
     const config = {
       machine: `node-${number}`,
       drainMs: 500,
-      ...given,
-      ...own,
+      ...userConfig,
+      ...overrides,
       dataDir: join(this.directory, `node-${number}`),
       partitions: this.#partitions,
-      clock: () => (given.clock?.() ?? Date.now()) + this.#aheadMs,
-      testCluster: { ...own.testCluster, ignoresCrashes: true, allWallsMs: () => this.#clocks.map((clock) => clock()) },
+      clock: () => (userConfig.clock?.() ?? Date.now()) + this.#aheadMs,
+      testCluster: {
+        ...overrides.testCluster,
+        ignoresCrashes: true,
+        allWallsMs: () => this.#clocks.map((clock) => clock()),
+      },
     }
     this.#clocks.push(config.clock)
     const node = new NodeRunner(number, config, this.#network)
@@ -213,17 +217,19 @@ export class TestCluster implements AsyncDisposable {
     return node
   }
 
-  #runner(which: Which): NodeRunner {
-    const node = this.#nodes.find((each) => each === which || each.number === which)
+  #runner(ref: NodeRef): NodeRunner {
+    const node = this.#nodes.find((each) => each === ref || each.number === ref)
     if (node !== undefined) return node
-    const given = typeof which === 'object' ? 'such node' : `node ${which}`
-    throw new RangeError(`this test cluster has no ${given}: its nodes have the numbers 1 to ${this.#nodes.length}`)
+    const description = typeof ref === 'object' ? 'such node' : `node ${ref}`
+    throw new RangeError(
+      `this test cluster has no ${description}: its nodes have the numbers 1 to ${this.#nodes.length}`,
+    )
   }
 
   /** Of the running nodes that reach each other. */
   #largestGroup(): NodeRunner[] {
     const running = this.#nodes.filter(({ isRunning }) => isRunning)
-    const groups = running.map((node) => running.filter((other) => this.#network.areTogether(node, other)))
+    const groups = running.map((node) => running.filter((other) => this.#network.areConnected(node, other)))
     return groups.sort((a, b) => b.length - a.length)[0] ?? []
   }
 

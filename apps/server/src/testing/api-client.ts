@@ -3,7 +3,7 @@ import type { Node } from '../node.js'
 
 const json = { 'content-type': 'application/json' }
 
-export interface Answer {
+export interface ApiResponse {
   status: number
   text: string
   headers: Response['headers']
@@ -19,7 +19,7 @@ export function clientOf(node: Node) {
     path: string,
     body?: string | Uint8Array,
     headers: Record<string, string> = {},
-  ): Promise<Answer> => {
+  ): Promise<ApiResponse> => {
     const response = await fetch(`${url}${path}`, {
       method,
       headers: { ...(body === undefined ? {} : json), ...headers },
@@ -27,8 +27,8 @@ export function clientOf(node: Node) {
     })
     const text = await response.text()
     const isJson = response.headers.get('content-type')?.startsWith('application/json')
-    const answer = isJson && text !== '' ? JSON.parse(text) : undefined
-    return { status: response.status, text, headers: response.headers, body: answer }
+    const parsed = isJson && text !== '' ? JSON.parse(text) : undefined
+    return { status: response.status, text, headers: response.headers, body: parsed }
   }
   const put = (key: string, body: string, headers?: Record<string, string>) =>
     ask('PUT', `/api/v1/kv/${key}`, body, headers)
@@ -41,7 +41,7 @@ export function clientOf(node: Node) {
 }
 
 /** What a Redis client gets for these words, as latin1 text. */
-export function redis(port: number, ...words: (string | Buffer)[]): Promise<string> {
+export function redis(port: number, ...args: (string | Buffer)[]): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect(port, '127.0.0.1')
     socket.on('error', reject)
@@ -49,9 +49,9 @@ export function redis(port: number, ...words: (string | Buffer)[]): Promise<stri
       socket.destroy()
       resolve(chunk.toString('latin1'))
     })
-    const parts: Buffer[] = [Buffer.from(`*${words.length}\r\n`)]
-    for (const word of words)
-      parts.push(Buffer.from(`$${Buffer.byteLength(word)}\r\n`), Buffer.from(word), Buffer.from('\r\n'))
+    const parts: Buffer[] = [Buffer.from(`*${args.length}\r\n`)]
+    for (const arg of args)
+      parts.push(Buffer.from(`$${Buffer.byteLength(arg)}\r\n`), Buffer.from(arg), Buffer.from('\r\n'))
     socket.write(Buffer.concat(parts))
   })
 }

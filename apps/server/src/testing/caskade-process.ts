@@ -8,7 +8,7 @@ import { testNode } from './test-node.js'
 // Without CASKADE_* variables of the user who runs the tests.
 const environment = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('CASKADE_')))
 
-export interface Run {
+export interface CommandResult {
   code: number | null
   out: string
   err: string
@@ -24,15 +24,15 @@ interface RunOptions {
 }
 
 /** Runs `caskade` with these arguments until it ends: a node in its own process, other commands in this one. */
-export async function caskade(args: readonly string[], options: RunOptions = {}): Promise<Run> {
-  const words = withCommand(args)
-  if (words[0] === 'server') return startCaskade(words, options).ended
+export async function caskade(args: readonly string[], options: RunOptions = {}): Promise<CommandResult> {
+  const argv = withCommand(args)
+  if (argv[0] === 'server') return startCaskade(argv, options).ended
   const [out, err] = [new PassThrough(), new PassThrough()]
   if (options.isTerminal) for (const stream of [out, err]) Object.assign(stream, { isTTY: true, columns: 200 })
   const written = Promise.all([buffer(out), buffer(err)])
   const input = Readable.from([Buffer.from(options.input ?? options.answer ?? '')])
   if (options.answer !== undefined) Object.assign(input, { isTTY: true })
-  const code = await main(words, { out, err, input }, { ...environment, ...options.env })
+  const code = await main(argv, { out, err, input }, { ...environment, ...options.env })
   out.end()
   err.end()
   const [outBytes, errBytes] = await written
@@ -50,7 +50,7 @@ export function startCaskade(args: readonly string[], { env }: RunOptions = {}) 
     program,
     child,
     out,
-    ended: program.ended.then((): Run => ({ code: child.exitCode, out: out(), err: err() })),
+    ended: program.ended.then((): CommandResult => ({ code: child.exitCode, out: out(), err: err() })),
   }
 }
 
@@ -62,8 +62,8 @@ function textOf(stream: Readable): () => string {
 
 const commandsFor =
   (url: string) =>
-  (...words: string[]) =>
-    caskade([...words, '--url', url])
+  (...argv: string[]) =>
+    caskade([...argv, '--url', url])
 
 /** A node in the process of the test, which starts much faster, and commands for it. */
 export async function nodeWithCommands(start = testNode) {

@@ -12,7 +12,7 @@ const irregular: Record<string, string> = {
  * The shortest form of a command, and which of its words are keys. One with any number of keys has two or more. Other arguments
  * look like keys too, so they may be wrong.
  */
-export function shortestForm(command: Command, wordAt: (place: number) => string): { words: string[]; keys: number[] } {
+export function shortestForm(command: Command, wordAt: (index: number) => string): { words: string[]; keys: number[] } {
   const { fullName, arity, firstKey, lastKey, keyStep, keyCountAt, script } = command
   const words = fullName.split('|')
   const fill = (length: number) => {

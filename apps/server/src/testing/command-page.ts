@@ -22,14 +22,14 @@ const table = (head: string, rows: readonly string[][]) =>
   [head, '|---|---|', ...rows.map((row) => `| ${row.join(' | ')} |`)].join('\n')
 
 /** The generated part of docs/server/resp.md. */
-export function commandPage({ all, numbered }: CommandTable, ofRedis: CommandDocs): string {
+export function commandPage({ all, numbered }: CommandTable, redisDocs: CommandDocs): string {
   const namesOf = (commands: readonly Command[] = []) => commands.map(({ fullName }) => fullName)
   const known = new Set(namesOf(numbered))
   const working = joined(all.map(({ group, name, children }) => [group, withSubcommands(name, namesOf(children?.all))]))
   const differing = joined(
     numbered.flatMap(({ differs, fullName }) => (differs ? [[differs, code(fullName)] as const] : [])),
   )
-  const missing = Object.entries(ofRedis).flatMap(([name, { group, subcommands = {} }]): [string, string][] => {
+  const missing = Object.entries(redisDocs).flatMap(([name, { group, subcommands = {} }]): [string, string][] => {
     if (!known.has(name)) return [[group, code(name)]]
     const unknown = Object.keys(subcommands).filter((full) => !known.has(full))
     return unknown.length === 0 ? [] : [[group, withSubcommands(name, unknown.sort())]]

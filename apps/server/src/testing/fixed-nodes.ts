@@ -7,7 +7,7 @@ import { type Node, startNode } from '../node.js'
 import { redisClient } from './redis-client.js'
 import { temporaryDirectory } from './test-node.js'
 
-export const patiently = { timeout: 90_000, interval: 50 }
+export const pollOptions = { timeout: 90_000, interval: 50 }
 
 /**
  * Nodes in this process that keep their addresses and directories when they start again. Node `i` has the address `peer(i)`,
@@ -27,16 +27,16 @@ export async function fixedNodes(common: Partial<NodeConfig> = {}) {
   const httpPort = (i: number) => ports[10 + i]!
   const peer = (i: number) => `127.0.0.1:${peerPort(i)}`
   function start(i: number, config: Partial<NodeConfig> = {}): Promise<Node> {
-    const own = { dataDir: dataDir(i), machine: `machine-${i}`, peerPort: peerPort(i), httpPort: httpPort(i) }
-    const usual = { respPort: 0, partitions: 16, requestTimeoutMs: 60_000, signal: stopping.signal }
-    const starting = startNode({ ...usual, ...common, ...own, ...config })
+    const perNode = { dataDir: dataDir(i), machine: `machine-${i}`, peerPort: peerPort(i), httpPort: httpPort(i) }
+    const defaults = { respPort: 0, partitions: 16, requestTimeoutMs: 60_000, signal: stopping.signal }
+    const starting = startNode({ ...defaults, ...common, ...perNode, ...config })
     starting.catch(() => {})
     started.push(starting)
     return starting
   }
   async function probe(i: number, path = '/readyz'): Promise<string> {
-    const answer = await fetch(`http://127.0.0.1:${httpPort(i)}${path}`, { headers: { connection: 'close' } })
-    return `${answer.status} ${await answer.text()}`
+    const response = await fetch(`http://127.0.0.1:${httpPort(i)}${path}`, { headers: { connection: 'close' } })
+    return `${response.status} ${await response.text()}`
   }
   return {
     dataDir,
@@ -46,7 +46,8 @@ export async function fixedNodes(common: Partial<NodeConfig> = {}) {
     probe,
     url: (i: number) => `http://127.0.0.1:${httpPort(i)}`,
     empty: (i: number) => rmSync(dataDir(i), { recursive: true }),
-    untilProbe: (i: number, text: string) => vi.waitFor(async () => expect(await probe(i)).toContain(text), patiently),
+    untilProbe: (i: number, text: string) =>
+      vi.waitFor(async () => expect(await probe(i)).toContain(text), pollOptions),
     async run(node: Node, command: string): Promise<string> {
       const auth = node.config.password === undefined ? [] : [`AUTH ${node.config.password}`]
       return (await redisClient(node)).last(...auth, command)
@@ -55,7 +56,7 @@ export async function fixedNodes(common: Partial<NodeConfig> = {}) {
 }
 
 /** Until the node has these members, all alive and with all their copies. */
-export function untilWhole(node: Node, numbers: readonly number[]): Promise<void> {
+export function untilHealthy(node: Node, numbers: readonly number[]): Promise<void> {
   return vi.waitFor(() => {
     const { members, withoutLeader, withFewerCopies } = node.partitions!.node.overview!
     const present = members.filter(({ state }) => state !== 'removed')
@@ -63,5 +64,5 @@ export function untilWhole(node: Node, numbers: readonly number[]): Promise<void
       numbers.map((number) => [number, 'up', undefined]),
     )
     expect([withoutLeader, withFewerCopies]).toEqual([0, 0])
-  }, patiently)
+  }, pollOptions)
 }

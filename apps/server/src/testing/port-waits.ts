@@ -2,7 +2,7 @@
 import { expect } from 'vitest'
 import { rawExchange } from './test-node.js'
 
-export const soon = { timeout: 60_000, interval: 5 }
+export const fastPollOptions = { timeout: 60_000, interval: 5 }
 
 /** Asks on a new connection, which the node accepts after all earlier ones. */
 const get = (httpPort: number, path: string): Promise<string> =>
@@ -15,9 +15,9 @@ export async function metric(httpPort: number, name: string): Promise<number> {
 
 /** For `await pollMetric(port, name).toBe(0)`. */
 export const pollMetric = (httpPort: number, name: string): ReturnType<typeof expect.poll<Promise<number>>> =>
-  expect.poll(() => metric(httpPort, name), soon)
+  expect.poll(() => metric(httpPort, name), fastPollOptions)
 
 /** Resolves when the node has begun to close its connections: it accepts no new ones then. */
 export async function untilClosing(httpPort: number): Promise<void> {
-  await expect.poll(() => get(httpPort, '/livez').catch(({ code }) => code), soon).toBe('ECONNREFUSED')
+  await expect.poll(() => get(httpPort, '/livez').catch(({ code }) => code), fastPollOptions).toBe('ECONNREFUSED')
 }

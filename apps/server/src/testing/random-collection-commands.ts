@@ -88,9 +88,9 @@ export class RandomCollectionCommands {
   }
 
   next(): string[] {
-    const words = this.#expand('$command').split(' ').filter(Boolean)
-    const mayBeCut = words.length > 1 && !/RAND|SPOP/.test(words[0]!)
-    return mayBeCut && this.#random.chance(0.02) ? words.slice(0, -1) : words
+    const args = this.#expand('$command').split(' ').filter(Boolean)
+    const mayBeCut = args.length > 1 && !/RAND|SPOP/.test(args[0]!)
+    return mayBeCut && this.#random.chance(0.02) ? args.slice(0, -1) : args
   }
 
   #expand(form: string): string {

@@ -1,8 +1,19 @@
 import type { SeededRandom } from '@caskade/engine/testing'
 
-export type Words = (string | Buffer)[]
+export type CommandArgs = (string | Buffer)[]
 
-const usualKeys = ['a', 'b', 'c', 'key:1', 'key:2', 'key:3', 'other', Buffer.from([0, 255, 13, 10]), 'h[a]llo', 'x\\y']
+const defaultKeys = [
+  'a',
+  'b',
+  'c',
+  'key:1',
+  'key:2',
+  'key:3',
+  'other',
+  Buffer.from([0, 255, 13, 10]),
+  'h[a]llo',
+  'x\\y',
+]
 const values = [
   '',
   '0',
@@ -89,9 +100,9 @@ type Make = () => string | Buffer
 export class RandomCommands {
   readonly random: SeededRandom
   readonly key: () => string | Buffer
-  readonly #shapes: [name: string, ...make: (Make | readonly (() => Words)[])[]][]
+  readonly #shapes: [name: string, ...make: (Make | readonly (() => CommandArgs)[])[]][]
 
-  constructor(random: SeededRandom, keys: readonly (string | Buffer)[] = usualKeys) {
+  constructor(random: SeededRandom, keys: readonly (string | Buffer)[] = defaultKeys) {
     this.random = random
     this.key = () => random.pick(keys)
     const pick = <T>(choices: readonly T[]) => random.pick(choices)
@@ -112,24 +123,24 @@ export class RandomCommands {
       random.next() < 0.8 ? String(4e9 + random.below(1e9)) : pick(['0', '-1', '1', 'x', '9223372036854775807'])
     const unixMilliseconds = () =>
       random.next() < 0.8 ? String(4e12 + random.below(1e12)) : pick(['0', '-1', '1', 'x'])
-    const word = (...words: string[]) => words.map((one) => () => [this.anyCase(one)])
+    const keyword = (...keywords: string[]) => keywords.map((one) => () => [this.anyCase(one)])
     const expiry = [
       () => ['EX', seconds()],
       () => ['PX', milliseconds()],
       () => ['EXAT', unixSeconds()],
       () => ['pxat', unixMilliseconds()],
     ]
-    const conditions = word('NX', 'XX', 'GT', 'LT', 'junk')
+    const conditions = keyword('NX', 'XX', 'GT', 'LT', 'junk')
     this.#shapes = [
       ['GET', key],
       ['SET', key, value],
-      ['SET', key, value, [...expiry, ...word('NX', 'XX', 'GET', 'KEEPTTL', 'junk')]],
+      ['SET', key, value, [...expiry, ...keyword('NX', 'XX', 'GET', 'KEEPTTL', 'junk')]],
       ['SETNX', key, value],
       ['SETEX', key, seconds, value],
       ['PSETEX', key, milliseconds, value],
       ['GETSET', key, value],
       ['GETDEL', key],
-      ['GETEX', key, [...expiry, ...word('PERSIST', 'junk')]],
+      ['GETEX', key, [...expiry, ...keyword('PERSIST', 'junk')]],
       ['MGET', key, key, key],
       ['MSET', key, value, key, value],
       ['MSETNX', key, value, key, value],
@@ -153,7 +164,7 @@ export class RandomCommands {
       ['INCRBY', key, integer],
       ['DECRBY', key, integer],
       ['INCRBYFLOAT', key, float],
-      ['LCS', key, key, [...word('IDX', 'LEN', 'WITHMATCHLEN', 'junk'), () => ['MINMATCHLEN', integer()]]],
+      ['LCS', key, key, [...keyword('IDX', 'LEN', 'WITHMATCHLEN', 'junk'), () => ['MINMATCHLEN', integer()]]],
       ['GETBIT', key, integer],
       [
         'SETBIT',
@@ -162,10 +173,10 @@ export class RandomCommands {
         () => pick(['0', '1', '1', '2', 'x']),
       ],
       ['BITCOUNT', key],
-      ['BITCOUNT', key, integer, integer, word('BYTE', 'BIT', 'junk')],
+      ['BITCOUNT', key, integer, integer, keyword('BYTE', 'BIT', 'junk')],
       ['BITPOS', key, () => pick(['0', '1', '2', 'x'])],
       ['BITPOS', key, () => pick(['0', '1']), integer],
-      ['BITPOS', key, () => pick(['0', '1']), integer, integer, word('BYTE', 'BIT', 'junk')],
+      ['BITPOS', key, () => pick(['0', '1']), integer, integer, keyword('BYTE', 'BIT', 'junk')],
       ['BITOP', () => pick(['AND', 'or', 'XOR', 'NOT', 'junk']), key, key, [() => [key()]]],
       ['EXPIRE', key, seconds, conditions],
       ['PEXPIRE', key, milliseconds, conditions],
@@ -178,7 +189,7 @@ export class RandomCommands {
       ['PERSIST', key],
       ['RENAME', key, key],
       ['RENAMENX', key, key],
-      ['COPY', key, key, [...word('REPLACE', 'junk'), () => ['DB', database()]]],
+      ['COPY', key, key, [...keyword('REPLACE', 'junk'), () => ['DB', database()]]],
       ['OBJECT', () => pick(['FREQ', 'junk', 'HELP', 'refcount']), () => 'missing-key'],
       ['KEYS', glob],
       [
@@ -186,7 +197,7 @@ export class RandomCommands {
         () => '0',
         () => 'COUNT',
         () => '1000',
-        [() => ['MATCH', glob()], () => ['TYPE', pick(['string', 'STRING', 'list', 'junk'])], ...word('junk')],
+        [() => ['MATCH', glob()], () => ['TYPE', pick(['string', 'STRING', 'list', 'junk'])], ...keyword('junk')],
       ],
       ['SCAN', () => pick(['x', '-', '99999999999999999999'])],
       ['SCAN', () => '0', () => 'COUNT', () => pick(['0', '-1', 'x'])],
@@ -214,10 +225,10 @@ export class RandomCommands {
       ['SLOWLOG', () => 'GET', () => pick(['-2', 'x'])],
       ['LATENCY', () => pick(['RESET', 'LATEST', 'junk'])],
       ['LATENCY', () => 'HISTORY', () => 'command'],
-      ['MEMORY', () => 'USAGE', () => 'missing-key', [() => ['SAMPLES', pick(['0', '-1', 'x'])], ...word('junk')]],
-      ['FUNCTION', () => 'FLUSH', word('SYNC', 'ASYNC', 'junk')],
+      ['MEMORY', () => 'USAGE', () => 'missing-key', [() => ['SAMPLES', pick(['0', '-1', 'x'])], ...keyword('junk')]],
+      ['FUNCTION', () => 'FLUSH', keyword('SYNC', 'ASYNC', 'junk')],
       ['WAIT', () => pick(['0', 'x']), () => pick(['0', '-1', 'x'])],
-      ['FLUSHDB', word('junk')],
+      ['FLUSHDB', keyword('junk')],
       ['COMMAND', () => 'GETKEYS', () => pick(['GET', 'MSET', 'PING', 'COPY', 'nothing', 'OBJECT']), value, value],
       ['COMMAND', () => pick(['INFO', 'DOCS']), () => 'nothing'],
       ['COMMAND', () => 'LIST', () => pick(['junk', 'FILTERBY'])],
@@ -234,26 +245,26 @@ export class RandomCommands {
   }
 
   /** Mostly correct commands. */
-  next(): Words {
+  next(): CommandArgs {
     const [name, ...makes] = this.random.pick(this.#shapes)
-    let words: Words = [this.anyCase(name)]
+    let args: CommandArgs = [this.anyCase(name)]
     for (const make of makes) {
-      if (typeof make === 'function') words.push(make())
-      else for (let count = this.random.below(3); count > 0; count--) words.push(...this.random.pick(make)())
+      if (typeof make === 'function') args.push(make())
+      else for (let count = this.random.below(3); count > 0; count--) args.push(...this.random.pick(make)())
     }
     const twist = this.random.next()
-    if (twist < 0.04) words = words.slice(0, 1 + this.random.below(words.length))
+    if (twist < 0.04) args = args.slice(0, 1 + this.random.below(args.length))
     // Not the empty value: as a key it is a documented difference.
-    else if (twist < 0.08) words.push(this.random.pick(values.slice(1)))
-    return words
+    else if (twist < 0.08) args.push(this.random.pick(values.slice(1)))
+    return args
   }
 
   /** Without commands whose replies are random. */
-  transaction(): Words[] {
-    const commands: Words[] = [['MULTI']]
+  transaction(): CommandArgs[] {
+    const commands: CommandArgs[] = [['MULTI']]
     for (let count = this.random.below(6); count > 0; count--) {
-      const words = this.next()
-      if (!notInTransactions.test(String(words[0]))) commands.push(words)
+      const args = this.next()
+      if (!notInTransactions.test(String(args[0]))) commands.push(args)
     }
     commands.push([this.random.next() < 0.9 ? 'EXEC' : 'DISCARD'])
     return commands

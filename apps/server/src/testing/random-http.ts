@@ -94,11 +94,12 @@ const strayBytes = [...'\0\t\n\r :,;"%\x7f\x80\xffxX1', '\r\n', '']
 export interface RandomRequest {
   text: string
   /** Its length is stated correctly, so it gets an answer without further bytes. */
-  isWhole: boolean
+  isComplete: boolean
 }
 
 export function randomRequest(random: SeededRandom): RandomRequest {
-  const mostly = <T>(right: readonly T[], wrong: readonly T[]): T => random.pick(random.chance(0.95) ? right : wrong)
+  const mostly = <T>(valid: readonly T[], invalid: readonly T[]): T =>
+    random.pick(random.chance(0.95) ? valid : invalid)
   const method = mostly(['GET', 'GET', 'PUT', 'PUT', 'DELETE', 'POST'], ['HEAD', 'PATCH', 'OPTIONS', 'get', 'PLAY'])
   const post = method === 'POST' ? mostly(posts, otherPosts) : undefined
   const path = `/api/v1/${post?.[0] ?? `kv/${mostly(keys, badKeys)}`}`
@@ -113,16 +114,16 @@ export function randomRequest(random: SeededRandom): RandomRequest {
   while (random.chance(0.35)) lines.push(random.pick(random.chance(0.8) ? headers : badHeaders))
   const hasBody = post !== undefined || random.chance(method === 'PUT' ? 0.98 : method === 'DELETE' ? 0.5 : 0.03)
   const body = hasBody ? mostly(post ? [post[1]] : method === 'DELETE' ? deleteBodies : putBodies, badBodies) : ''
-  const rightTypes = post?.[2] ? [post[2]] : method === 'PUT' ? [...json, 'application/octet-stream'] : json
-  if (hasBody || random.chance(0.05)) lines.push(`Content-Type: ${mostly(rightTypes, otherTypes)}`)
+  const validTypes = post?.[2] ? [post[2]] : method === 'PUT' ? [...json, 'application/octet-stream'] : json
+  if (hasBody || random.chance(0.05)) lines.push(`Content-Type: ${mostly(validTypes, otherTypes)}`)
 
   const isDamaged = random.chance(0.08)
   const head = isDamaged ? withStrayByte(lines.join('\r\n'), random) : lines.join('\r\n')
-  const isWhole = !isDamaged
-  if (!hasBody) return { text: `${head}${random.chance(0.1) ? '\r\nContent-Length: 0' : ''}\r\n\r\n`, isWhole }
-  if (random.chance(0.04) && isWhole) {
+  const isComplete = !isDamaged
+  if (!hasBody) return { text: `${head}${random.chance(0.1) ? '\r\nContent-Length: 0' : ''}\r\n\r\n`, isComplete }
+  if (random.chance(0.04) && isComplete) {
     const chunks = cutAtRandom(body, random).map((chunk) => `${chunk.length.toString(16)}\r\n${chunk}\r\n`)
-    return { text: `${head}\r\nTransfer-Encoding: chunked\r\n\r\n${chunks.join('')}0\r\n\r\n`, isWhole }
+    return { text: `${head}\r\nTransfer-Encoding: chunked\r\n\r\n${chunks.join('')}0\r\n\r\n`, isComplete }
   }
   const { length } = body
   const wrongLengths = [
@@ -136,7 +137,10 @@ export function randomRequest(random: SeededRandom): RandomRequest {
     '',
   ]
   const declared = mostly<number | string>([length], wrongLengths)
-  return { text: `${head}\r\nContent-Length: ${declared}\r\n\r\n${body}`, isWhole: isWhole && declared === length }
+  return {
+    text: `${head}\r\nContent-Length: ${declared}\r\n\r\n${body}`,
+    isComplete: isComplete && declared === length,
+  }
 }
 
 /** Inserts a byte, or replaces or removes one. */
@@ -152,6 +156,6 @@ export function cutAtRandom(text: string, random: SeededRandom): string[] {
     const distance = random.below(Math.min(text.length, random.pick([5, 200, Infinity])))
     cuts.add(random.chance(0.5) ? distance : text.length - distance)
   }
-  const places = [...cuts].sort((a, b) => a - b)
-  return places.slice(1).map((end, i) => text.slice(places[i], end))
+  const offsets = [...cuts].sort((a, b) => a - b)
+  return offsets.slice(1).map((end, i) => text.slice(offsets[i], end))
 }

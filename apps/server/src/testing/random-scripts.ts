@@ -1,6 +1,6 @@
 import type { SeededRandom } from '@caskade/engine/testing'
 import { sha1Of } from '../redis/scripts/script-cache.js'
-import { RandomCommands, type Words } from './random-commands.js'
+import { type CommandArgs, RandomCommands } from './random-commands.js'
 
 const keys = ['a', 'b', 'c', 'key:1']
 /** Commands over keys whose replies do not depend on the time. */
@@ -76,17 +76,17 @@ export class RandomScripts {
   }
 
   /** A command for ARGV that uses only declared keys, and lets none expire. */
-  #command(): Words {
+  #command(): CommandArgs {
     for (;;) {
-      const words = this.#commands.next()
-      const [name, ...rest] = words.map(String)
+      const args = this.#commands.next()
+      const [name, ...rest] = args.map(String)
       const step = /^mset$/i.test(name!) ? 2 : /^(mget|del|exists)$/i.test(name!) ? 1 : rest.length
       const isUsable = rest.every((word, i) => (i % step === 0 ? keys.includes(word) : !/^[ep]x|^\d{7}/i.test(word)))
-      if (called.test(name!) && isUsable) return words
+      if (called.test(name!) && isUsable) return args
     }
   }
 
-  next(): Words {
+  next(): CommandArgs {
     const random = this.#random
     const count = random.chance(0.97) ? String(keys.length) : random.pick(['-1', '99', 'x'])
     const rest = [count, ...keys, ...this.#command()]

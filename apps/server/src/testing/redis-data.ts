@@ -13,11 +13,11 @@ import { cachedRedis, majorOf, RedisProcess, type RedisSettings, redisMajor, val
 
 export const hasRedis: boolean = redisMajor() === 7
 
-export const redis8 = { name: 'Redis 8', program: cachedRedis('8'), isThere: majorOf(cachedRedis('8')) === 8 }
-export const valkey = { name: 'Valkey', program: 'valkey-server', isThere: valkeyMajor() >= 9 }
+export const redis8 = { name: 'Redis 8', program: cachedRedis('8'), isInstalled: majorOf(cachedRedis('8')) === 8 }
+export const valkey = { name: 'Valkey', program: 'valkey-server', isInstalled: valkeyMajor() >= 9 }
 
 /** For `describe.for`. */
-export const sourcePrograms = [{ name: 'Redis 7', program: 'redis-server', isThere: hasRedis }, redis8, valkey]
+export const sourcePrograms = [{ name: 'Redis 7', program: 'redis-server', isInstalled: hasRedis }, redis8, valkey]
 
 export const redisFixture = (name: string): string =>
   fileURLToPath(new URL(`../../../../test/fixtures/redis/${name}`, import.meta.url))
@@ -83,18 +83,18 @@ export class RandomWrites {
   }
 
   next(count: number): Argument[][] {
-    return Array.from({ length: count }, () => (this.#random.chance(0.6) ? [this.#ofCollection()] : this.#other()))
+    return Array.from({ length: count }, () => (this.#random.chance(0.6) ? [this.#collectionCommand()] : this.#other()))
       .flat()
-      .filter((words) => !hasLongIndex(words))
+      .filter((args) => !hasLongIndex(args))
   }
 
-  #ofCollection(): Argument[] {
-    const words = this.#collections.next()
+  #collectionCommand(): Argument[] {
+    const args = this.#collections.next()
     // Only Redis 7.0 lets the id go back behind a deleted entry.
-    if (words[0] === 'XSETID') words[2] = `${this.#collections.newest}`
+    if (args[0] === 'XSETID') args[2] = `${this.#collections.newest}`
     // An import lowers a larger counter, with a warning: rdb-files.process.test.ts has that case.
-    if (words[3] === 'ENTRIESADDED' && Number(words[4]) > counterMax) words[4] = `${counterMax / 2}`
-    return words
+    if (args[3] === 'ENTRIESADDED' && Number(args[4]) > counterMax) args[4] = `${counterMax / 2}`
+    return args
   }
 
   #other(): Argument[][] {
@@ -132,12 +132,12 @@ export class RandomWrites {
   }
 }
 
-const plain = (answer: Answer | undefined): unknown =>
-  Array.isArray(answer) ? answer.map(plain) : Buffer.isBuffer(answer) ? answer.toString('latin1') : answer
+const plain = (reply: Answer | undefined): unknown =>
+  Array.isArray(reply) ? reply.map(plain) : Buffer.isBuffer(reply) ? reply.toString('latin1') : reply
 const pairsOf = (items: unknown[]) => items.flatMap((item, i) => (i % 2 === 0 ? [[item, items[i + 1]]] : []))
 
-function streamIn(answer: Answer, isExact: boolean): unknown {
-  const stream = factsIn(answer)
+function streamIn(reply: Answer, isExact: boolean): unknown {
+  const stream = factsIn(reply)
   const groups = (stream.groups as Answer[]).map(factsIn).map((group) => ({
     name: plain(group.name),
     last: plain(group['last-delivered-id']),

@@ -97,7 +97,7 @@ function engineOver(store: ModelStrongStore, runtime: Runtime): Store {
   const { records } = store
   // With `keysOnly` the model does not count the records as work of the protocols.
   const borrowRange = (range: ScanOptions) => records.borrowRange({ keysOnly: false, ...range })
-  const parts = {
+  const methods = {
     isFormatRaised: true,
     capabilities: { ordered: true },
     clock: { now: runtime.wallMs, hasExpired: (expiresAt: number) => expiresAt <= runtime.wallMs() },
@@ -118,5 +118,5 @@ function engineOver(store: ModelStrongStore, runtime: Runtime): Store {
     backpressure() {},
     async compactRange() {},
   }
-  return parts as unknown as Store
+  return methods as unknown as Store
 }

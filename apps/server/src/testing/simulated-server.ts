@@ -29,7 +29,7 @@ import { noConnection, type RespNode, Session } from '../redis/sessions/session.
 import { LatencyEvents } from '../redis/statistics/latency-events.js'
 import { RespCounters } from '../redis/statistics/resp-counters.js'
 import { CommandStatistics } from '../routing/command-statistics.js'
-import { KeyWaits } from '../routing/key-waits.js'
+import { KeySubscriptions } from '../routing/key-subscriptions.js'
 import { Partitions } from '../routing/partitions.js'
 import { Router } from '../routing/router.js'
 import { type ProcessHost, SimulatedMember } from './simulated-member.js'
@@ -61,7 +61,7 @@ export class SimulatedServer {
   readonly #partitions: Partitions
   readonly #node: RespNode
   /** These end the calls that have no answer. */
-  readonly #open = new Set<(nothing?: undefined) => void>()
+  readonly #pendingCalls = new Set<(nothing?: undefined) => void>()
 
   constructor(options: SimulatedServerOptions) {
     const { host, store, random, pageBytes } = options
@@ -72,8 +72,8 @@ export class SimulatedServer {
     const partitions = new Partitions(options.partitions, requestTimeoutMs, clock, runtime)
     partitions.node = member as unknown as RunningNode
     const router = new Router({ store: records, partitions, onWarning: (_, error) => this.#check(error) })
-    const kept = { records, derivedBytes: 0, removeRange: store.removeRange.bind(store) }
-    member.history = new ClusterHistory(member, kept, router.env.tasks, (error) => this.#check(error))
+    const historyStore = { records, derivedBytes: 0, removeRange: store.removeRange.bind(store) }
+    member.history = new ClusterHistory(member, historyStore, router.env.tasks, (error) => this.#check(error))
     // Short subtasks, so that faults come between them.
     router.env.cluster!.jobs.limits = { ms: 100, keys: 60, batchKeys: 25, batchBytes: 2000 }
     this.member = member
@@ -110,7 +110,7 @@ export class SimulatedServer {
       notifications: { isOn: false },
       onEvent() {},
     } as unknown as RespNode
-    const waiters = new Waiters(() => node, new KeyWaits(partitions))
+    const waiters = new Waiters(() => node, new KeySubscriptions(partitions))
     this.#node = Object.assign(node, { leaderContext: new LeaderContext(node), waiters })
     const observer = { isOn: false, observe: unobserved, flushed() {} }
     partitions.serve({
@@ -147,14 +147,14 @@ export class SimulatedServer {
   /** For the node's strong partitions. */
   get strong() {
     const { history, progress } = this.member
-    const { runHere: run, runInPlace, largeRunner, answer } = this.#partitions
+    const { runLocally: run, runInPlace, largeRunner, handlePeerRequest } = this.#partitions
     return {
       run,
       runInPlace,
       largeRunner,
       compilePattern,
       told: progress.told,
-      tell: (question: Uint8Array) => history!.answer(question) ?? answer(question),
+      tell: (request: Uint8Array) => history!.answer(request) ?? handlePeerRequest(request),
     }
   }
 
@@ -165,22 +165,22 @@ export class SimulatedServer {
 
   /** Runs a call in this process. `ended` gets nothing if the process ends before. */
   use<T>(call: (router: Router) => Promise<T>, ended: (result?: T, error?: RequestError) => void = () => {}): void {
-    const end = (result?: T, error?: RequestError) => this.#open.delete(end) && ended(result, error)
-    this.#open.add(end)
+    const end = (result?: T, error?: RequestError) => this.#pendingCalls.delete(end) && ended(result, error)
+    this.#pendingCalls.add(end)
     this.#host.act(() => call(this.router).then(end, (error) => end(undefined, this.#check(error))))
   }
 
-  /** `answered` gets the reply in RESP2, as latin1, or `undefined` if the process ends before. */
-  call(words: readonly string[], answered: (reply: string | undefined) => void): void {
+  /** `onReply` gets the reply in RESP2, as latin1, or `undefined` if the process ends before. */
+  call(argv: readonly string[], onReply: (reply: string | undefined) => void): void {
     this.use(
-      () => this.#reply(words),
-      (reply, error) => answered(error === undefined ? reply : `-${errorReply(error)}`),
+      () => this.#reply(argv),
+      (reply, error) => onReply(error === undefined ? reply : `-${errorReply(error)}`),
     )
   }
 
   /** Runs CASKADE.DUMP or CASKADE.LOAD, and resolves to the reply in RESP2. */
-  async backupCommand(words: readonly Uint8Array[]): Promise<Uint8Array> {
-    const args = argumentsOf(words)
+  async backupCommand(argv: readonly Uint8Array[]): Promise<Uint8Array> {
+    const args = argumentsOf(argv)
     const reply = await (args.is(0, 'caskade.dump') ? dump : load)(new Session(0, this.#node, noConnection), args)
     const out = new ReplyWriter(defaultLimits.outputBytesMax)
     reply(out)
@@ -201,7 +201,7 @@ export class SimulatedServer {
 
   /** The process has ended. */
   end(): void {
-    for (const end of this.#open) end()
+    for (const end of this.#pendingCalls) end()
     this.router.env.tasks.close()
     this.member.progress.closed()
     this.member.core = undefined
@@ -214,8 +214,8 @@ export class SimulatedServer {
     return error
   }
 
-  async #reply(words: readonly string[]): Promise<string> {
-    const args = argumentsOf(words)
+  async #reply(argv: readonly string[]): Promise<string> {
+    const args = argumentsOf(argv)
     const command = findCommand(this.#node, args)!
     const timeoutMs = blockingMs(command, args)
     if (timeoutMs === undefined) {

@@ -41,18 +41,18 @@ async function nodeThatLeadsNothing(config: Partial<NodeConfig> = {}): Promise<T
 }
 
 /** For `describe.each`. */
-export const places = [
+export const deployments = [
   { where: 'at a node alone', testNode },
   { where: 'at a node that leads nothing', testNode: nodeThatLeadsNothing },
 ]
 
 /** Sends the pieces and resolves to everything that the node sends until it closes the connection. */
-export function rawExchange(port: number, ...pieces: (string | Buffer)[]): Promise<string> {
+export function rawExchange(port: number, ...chunks: (string | Buffer)[]): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect(port, '127.0.0.1')
     const received: Buffer[] = []
     socket.on('connect', () => {
-      for (const piece of pieces) socket.write(piece)
+      for (const chunk of chunks) socket.write(chunk)
     })
     socket.on('data', (chunk) => received.push(chunk))
     socket.on('error', (error: NodeJS.ErrnoException) => {

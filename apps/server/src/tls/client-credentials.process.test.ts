@@ -14,7 +14,7 @@ import { redisClient } from '../testing/redis-client.js'
 import { testCertificates } from '../testing/test-certificates.js'
 import { temporaryDirectory, testNode } from '../testing/test-node.js'
 
-const patience = { timeout: 50_000, interval: 200 }
+const pollOptions = { timeout: 50_000, interval: 200 }
 const hasOpenssl = spawnSync('openssl', ['version']).status === 0
 
 test('commands go on after their certificate, its authority and their password were replaced', async () => {
@@ -46,10 +46,10 @@ test('commands go on after their certificate, its authority and their password w
   const http = await NodeClient.from(config)
   const [source] = await RedisSource.all(`rediss://backup@127.0.0.1:${respPort}`, config)
   for (const each of [http, source!]) onTestFinished(() => each.close())
-  const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
-  startCaskade(['backup', 'run', target, '--key-file', keyFile, ...words])
+  const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
+  startCaskade(['backup', 'run', target, '--key-file', keyFile, ...args])
   const restorableMs = async () => (await listBackup(target, { key: restoreKey })).spans.at(-1)?.to.getTime() ?? 0
-  await expect.poll(restorableMs, patience).toBeGreaterThan(0)
+  await expect.poll(restorableMs, pollOptions).toBeGreaterThan(0)
 
   const next = await testCertificates()
   const renewed = await next.issue(['127.0.0.1'])
@@ -63,7 +63,7 @@ test('commands go on after their certificate, its authority and their password w
   await admin.last('SET after 1')
   expect((await http.ask({ path: '/api/v1/kv/after' })).status).toBe(200)
   expect(String(await source!.call('GET', 'after'))).toBe('1')
-  await expect.poll(restorableMs, patience).toBeGreaterThan(cutAtMs)
+  await expect.poll(restorableMs, pollOptions).toBeGreaterThan(cutAtMs)
 })
 
 test('a command keeps its certificate while the new files are of no use', async () => {
@@ -117,5 +117,5 @@ test.skipIf(!hasOpenssl)('clients trust an intermediate authority alone, and a n
   redis.close()
   expect((await put(sibling)).err).toContain('not from a trusted')
   await put(caFile, '--tls-cert-file', certFile, '--tls-key-file', keyFile)
-  await expect.poll(() => readFileSync(logFile, 'utf8'), patience).toContain('add its root to --tls-ca-file')
+  await expect.poll(() => readFileSync(logFile, 'utf8'), pollOptions).toContain('add its root to --tls-ca-file')
 })

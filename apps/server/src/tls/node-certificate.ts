@@ -10,7 +10,7 @@ import { expiryWarning } from './transit-warnings.js'
 
 const handshakeMs = 10_000
 /** So often the files are compared with those in use. Kubernetes replaces them without a signal. */
-const lookMs = 60_000
+const reloadEveryMs = 60_000
 const remindMs = 24 * 3600_000
 
 /** The certificate of a node, and the authorities of its clients. All TLS ports follow when the files change. */
@@ -37,7 +37,7 @@ export class NodeCertificate {
     this.#logRefusal = limitRepeats(log)
     this.#pems = readPems(this.#config)
     this.#timers = [
-      every(node.runtime, lookMs, () => this.reload(false)),
+      every(node.runtime, reloadEveryMs, () => this.reload(false)),
       every(node.runtime, remindMs, () => this.#remind()),
     ]
   }
@@ -66,7 +66,7 @@ export class NodeCertificate {
   }
 
   /** Makes the server of a TLS port. `create` passes the options on to `node:tls` or `node:https`. */
-  serve<Made extends Server>(create: (options: TlsOptions) => Made): Made {
+  serve<CreatedServer extends Server>(create: (options: TlsOptions) => CreatedServer): CreatedServer {
     const server = create(this.#options)
     this.#servers.add(server)
     server.once('close', () => this.#servers.delete(server))
@@ -77,22 +77,22 @@ export class NodeCertificate {
   }
 
   /**
-   * Reads the files again, for new connections. If they are of no use, the old ones stay. Unless `isAsked`, only a change
+   * Reads the files again, for new connections. If they are of no use, the old ones stay. Unless `isRequested`, only a change
    * is logged.
    */
-  reload(isAsked = true): void {
+  reload(isRequested = true): void {
     try {
       const pems = readPems(this.#config)
       const isSame = JSON.stringify(pems) === JSON.stringify(this.#pems)
       checkRenewal(this.#pems, pems, this.#config, this.#clock())
       this.#failure = ''
-      if (isSame && !isAsked) return
+      if (isSame && !isRequested) return
       this.#pems = pems
       for (const server of this.#servers) server.setSecureContext(this.#options)
       this.#log.info({ event: 'certificate-reloaded', expiresAt: new Date(this.expiresAt).toISOString() })
     } catch (error) {
       const reason = (error as Error).message
-      if (isAsked || reason !== this.#failure)
+      if (isRequested || reason !== this.#failure)
         this.#log.error({ event: 'certificate-not-reloaded', reason }, 'the old certificate stays in use')
       this.#failure = reason
     }

@@ -21,7 +21,7 @@ import { testCertificates } from '../testing/test-certificates.js'
 import { rawExchange, temporaryDirectory, testNode } from '../testing/test-node.js'
 import { transitWarnings } from './transit-warnings.js'
 
-const patience = { timeout: 60_000 }
+const pollOptions = { timeout: 60_000 }
 
 async function tlsNode(tls: Partial<TlsConfig> = {}, config: Partial<NodeConfig> = {}) {
   const certificates = await testCertificates()
@@ -46,13 +46,13 @@ async function tlsNode(tls: Partial<TlsConfig> = {}, config: Partial<NodeConfig>
 }
 
 /** All that the port answers to a request that suits each of them. */
-function answerOf(port: number, isHttp: boolean, options: ConnectionOptions): Promise<string> {
+function responseOf(port: number, isHttp: boolean, options: ConnectionOptions): Promise<string> {
   return new Promise((resolve) => {
-    let answer = ''
+    let response = ''
     const socket = connect({ host: '127.0.0.1', port, ...options })
     socket.write(isHttp ? 'GET /livez HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n' : 'QUIT\r\n')
-    socket.on('data', (chunk) => (answer += chunk)).on('error', () => {})
-    socket.on('close', () => resolve(answer))
+    socket.on('data', (chunk) => (response += chunk)).on('error', () => {})
+    socket.on('close', () => resolve(response))
   })
 }
 
@@ -61,7 +61,7 @@ describe.each(['resp', 'clusterClient', 'http'] as const)('the TLS port %s', (na
     'with %s certificates refuses wrong ones, and says why',
     async (clients) => {
       const { ca, ports, issue, logged } = await tlsNode({ clients })
-      const ask = (own: ConnectionOptions) => answerOf(ports[name], name === 'http', { ca, ...own })
+      const ask = (own: ConnectionOptions) => responseOf(ports[name], name === 'http', { ca, ...own })
       const foreign = await (await testCertificates()).issue()
       const refusals: [ConnectionOptions, string][] = [
         [await issue([], -10, -1), 'the certificate of the client has expired'],
@@ -77,7 +77,7 @@ describe.each(['resp', 'clusterClient', 'http'] as const)('the TLS port %s', (na
           const before = logged('tls-refused').length
           expect(await ask({ ...own, maxVersion })).toBe('')
           await expect
-            .poll(() => logged('tls-refused').slice(before), patience)
+            .poll(() => logged('tls-refused').slice(before), pollOptions)
             .toMatchObject([{ msg, level: 'warn', address: '127.0.0.1', port: ports[name] }])
         }
       }
@@ -90,7 +90,7 @@ describe.each(['resp', 'clusterClient', 'http'] as const)('the TLS port %s', (na
     const request = name === 'http' ? 'GET / HTTP/1.1\r\n\r\n' : '*1\r\n$4\r\nPING\r\n'
     for (let i = 0; i < 15; i++) expect(await rawExchange(ports[name], request)).not.toMatch(/PONG|HTTP/)
     await expect
-      .poll(() => logged('tls-refused').map(({ msg }) => msg), patience)
+      .poll(() => logged('tls-refused').map(({ msg }) => msg), pollOptions)
       .toEqual(Array(10).fill('the client has sent plain text to a TLS port'))
   })
 })
@@ -136,7 +136,7 @@ test('new files count for new connections, and wrong ones change nothing', async
   node.reloadCertificate()
   expect(await shown()).toEqual(wanted)
 
-  for (const [spoil, reason] of [
+  for (const [corrupt, reason] of [
     [async () => install({ ...renewed, key: own.key }), 'is not the key of the certificate'],
     [async () => install(await issue(['127.0.0.1'], -10, -1)), 'has expired'],
     [async () => install(await issue(['127.0.0.1'], 1, 10)), 'is not valid yet'],
@@ -151,7 +151,7 @@ test('new files count for new connections, and wrong ones change nothing', async
     [async () => install({ ...renewed, cert: '' }), 'has no certificate'],
     [async () => rmSync(files.certFile), 'cannot read --tls-cert-file'],
   ] as const) {
-    await spoil()
+    await corrupt()
     node.reloadCertificate()
     expect(logged('certificate-not-reloaded').at(-1)?.reason).toContain(reason)
     expect(await shown()).toEqual(wanted)
@@ -161,8 +161,8 @@ test('new files count for new connections, and wrong ones change nothing', async
   install(renewed)
   writeFileSync(files.caFile, other.ca)
   node.reloadCertificate()
-  expect(await answerOf(ports.resp, false, { ca, ...own })).toBe('')
-  expect(await answerOf(ports.resp, false, { ca, ...(await other.issue()) })).toBe('+OK\r\n')
+  expect(await responseOf(ports.resp, false, { ca, ...own })).toBe('')
+  expect(await responseOf(ports.resp, false, { ca, ...(await other.issue()) })).toBe('+OK\r\n')
   expect(await open.call('PING')).toBe('+PONG\r\n')
 })
 
@@ -175,9 +175,9 @@ test('handshakes that never end are bounded, and do not hold up a stop', async (
   }
   const sockets = [await silent(ports.resp), await silent(ports.resp), await silent(ports.http)]
   expect(await (await client()).call('PING')).toBe('+PONG\r\n')
-  await expect.poll(() => sockets[0]!.closed, patience).toBe(true)
+  await expect.poll(() => sockets[0]!.closed, pollOptions).toBe(true)
   await node.close()
-  await expect.poll(() => sockets.map(({ closed }) => closed), patience).toEqual([true, true, true])
+  await expect.poll(() => sockets.map(({ closed }) => closed), pollOptions).toEqual([true, true, true])
 })
 
 test('closed plain ports stay closed, also while the node waits for its cluster', async () => {
@@ -197,7 +197,7 @@ test('closed plain ports stay closed, also while the node waits for its cluster'
   const stop = new AbortController()
   const waiting = { peerPort: 0, join: [`127.0.0.1:${respPort}`], signal: stop.signal }
   const starting = startNode({ ...config, ...waiting, dataDir: await temporaryDirectory() }).catch(() => 'stopped')
-  await expect.poll(readiness, patience).toBe(503)
+  await expect.poll(readiness, pollOptions).toBe(503)
   await expectClosed()
   stop.abort()
   expect(await starting).toBe('stopped')
@@ -209,7 +209,7 @@ test('closed plain ports stay closed, also while the node waits for its cluster'
 
 test('clients send no password to a node with an expired, foreign or misnamed certificate', async () => {
   const { ca, files, issue } = await testCertificates()
-  for (const [shown, ofCommand, ofClient] of [
+  for (const [shown, commandError, clientError] of [
     [await issue(['127.0.0.1'], -10, -1), 'its certificate has expired', 'certificate has expired'],
     [await (await testCertificates()).issue(['127.0.0.1']), 'not from a trusted authority', 'unable to verify'],
     [await issue(['db.example']), 'its certificate is for another host', 'does not match'],
@@ -219,15 +219,15 @@ test('clients send no password to a node with an expired, foreign or misnamed ce
       socket.on('data', (chunk) => (received += chunk)).on('error', () => {}),
     )
     await once(server.listen(0, '127.0.0.1'), 'listening')
-    const place = `:password@127.0.0.1:${(server.address() as { port: number }).port}`
-    await expect(connectClient(`caskades://${place}`, { tls: { ca } })).rejects.toThrow(ofClient)
+    const authority = `:password@127.0.0.1:${(server.address() as { port: number }).port}`
+    await expect(connectClient(`caskades://${authority}`, { tls: { ca } })).rejects.toThrow(clientError)
     for (const scheme of ['https', 'caskades'])
-      expect(await caskade(['get', 'a', '--url', `${scheme}://${place}`, '--tls-ca-file', files.caFile])).toMatchObject(
-        {
-          code: 3,
-          err: expect.stringContaining(ofCommand),
-        },
-      )
+      expect(
+        await caskade(['get', 'a', '--url', `${scheme}://${authority}`, '--tls-ca-file', files.caFile]),
+      ).toMatchObject({
+        code: 3,
+        err: expect.stringContaining(commandError),
+      })
     await once(server.close(), 'close')
     expect(received).toBe('')
   }
@@ -241,24 +241,26 @@ test('a node says nothing to a peer that shows a certificate in place of the sec
   )
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const { url } = await testNode({ peerPort: 0, clusterSecret: { secrets: ['secret'] } })
-  const answer = await fetch(`${url}/api/v1/cluster/join`, {
+  const response = await fetch(`${url}/api/v1/cluster/join`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ members: [`127.0.0.1:${(server.address() as { port: number }).port}`] }),
   })
-  expect(await answer.text()).toContain('no TLS connection')
+  expect(await response.text()).toContain('no TLS connection')
   await once(server.close(), 'close')
   expect(received).toBe('')
 })
 
 test('a client that is set up wrongly is told so', async () => {
   const { node, ports, ca, files } = await tlsNode({ clients: 'required' })
-  const told = async (url: string, ...flags: string[]) => (await caskade(['status', '--url', url, ...flags])).err
+  const errorOf = async (url: string, ...flags: string[]) => (await caskade(['status', '--url', url, ...flags])).err
   const trust = ['--tls-ca-file', files.caFile]
-  expect(await told(`https://127.0.0.1:${ports.http}`, ...trust)).toMatch(/wants a certificate|refuse the certificate/)
-  expect(await told(`https://127.0.0.1:${node.http.port}`, ...trust)).toContain('this port does not speak TLS')
-  expect(await told(`http://127.0.0.1:${ports.http}`)).toContain('want TLS at this port')
-  expect(await told(`http://127.0.0.1:${node.http.port}`, ...trust)).toContain('would not use --tls-ca-file')
+  expect(await errorOf(`https://127.0.0.1:${ports.http}`, ...trust)).toMatch(
+    /wants a certificate|refuse the certificate/,
+  )
+  expect(await errorOf(`https://127.0.0.1:${node.http.port}`, ...trust)).toContain('this port does not speak TLS')
+  expect(await errorOf(`http://127.0.0.1:${ports.http}`)).toContain('want TLS at this port')
+  expect(await errorOf(`http://127.0.0.1:${node.http.port}`, ...trust)).toContain('would not use --tls-ca-file')
   await expect(connectClient('caskade://127.0.0.1:1', { tls: { ca } })).rejects.toThrow('needs a URL that begins with')
   for (const wrong of ['', files.caFile, []])
     await expect(connectClient('caskades://127.0.0.1:1', { tls: { ca: wrong } })).rejects.toThrow(
@@ -300,12 +302,12 @@ test('certificates stand in for the password only if no port does without them',
 
 test('TLS ports are advertised at the hosts of the plain ones, and each node of a machine has its own', async () => {
   const ports = { resp: 1, http: 2, clusterClient: 3, tls: { resp: 4, http: 5, clusterClient: 6 } }
-  const told = (tls: Partial<TlsConfig>) =>
+  const errorOf = (tls: Partial<TlsConfig>) =>
     advertisedToClients(resolveNodeConfig({ advertiseResp: 'r:8', tls: { ...someFiles, ...tls } }), ports)
   const usual = { resp: 'r:4', http: '127.0.0.1:5', clusterClient: 'r:6' }
-  expect(told({})).toEqual({ resp: 'r:8', http: '127.0.0.1:2', clusterClient: 'r:8', tls: usual })
-  expect(told({ closesPlainPorts: true })).toEqual({ ...usual, tls: usual })
-  expect(told({ advertiseResp: 's:9', advertiseHttp: 'h' }).tls).toEqual({
+  expect(errorOf({})).toEqual({ resp: 'r:8', http: '127.0.0.1:2', clusterClient: 'r:8', tls: usual })
+  expect(errorOf({ closesPlainPorts: true })).toEqual({ ...usual, tls: usual })
+  expect(errorOf({ advertiseResp: 's:9', advertiseHttp: 'h' }).tls).toEqual({
     resp: 's:9',
     http: 'h:5',
     clusterClient: 's:9',
@@ -353,14 +355,14 @@ test('the log and the doctor tell of a certificate that expires, has expired, or
 
 test('cert init keeps an authority that is there, and cert issue checks its words', async () => {
   const directory = await temporaryDirectory()
-  const cert = (...words: string[]) => caskade(['cert', ...words, '--cert-dir', directory])
+  const cert = (...args: string[]) => caskade(['cert', ...args, '--cert-dir', directory])
   const read = (name: string) => readFileSync(join(directory, name), 'utf8')
   expect((await cert('issue', 'node')).err).toContain('has no authority')
   expect((await cert('init', '--valid-days', '100')).code).toBe(0)
   const key = read('ca.key')
   expect([(await cert('init')).code, read('ca.key')]).toEqual([1, key])
-  for (const words of [['ca'], ['../node'], ['node', 'db:7379'], ['node', '0.0.0.0'], ['node', '10.0.0']])
-    expect((await cert('issue', ...words)).code).toBe(2)
+  for (const args of [['ca'], ['../node'], ['node', 'db:7379'], ['node', '0.0.0.0'], ['node', '10.0.0']])
+    expect((await cert('issue', ...args)).code).toBe(2)
 
   expect((await cert('issue', 'node', '*.db.example', '::1', '10.0.0.1')).code).toBe(0)
   const [authority, node] = [new X509Certificate(read('ca.crt')), new X509Certificate(read('node.crt'))]

@@ -35,14 +35,14 @@ export function transitWarnings(
   tls: { certificate: X509Certificate; advertised: ClientPorts } | undefined,
 ): TransitWarning[] {
   return [
-    ofPlainPorts(config),
-    ofPeers(config),
+    plainPortsWarning(config),
+    peersWarning(config),
     tls && expiryWarning(tls.certificate, config.clock()),
-    tls && ofNames(tls.certificate, tls.advertised),
+    tls && hostNamesWarning(tls.certificate, tls.advertised),
   ].filter((each) => each !== undefined)
 }
 
-function ofPlainPorts({ respHost, httpHost, tls }: NodeConfig): TransitWarning | undefined {
+function plainPortsWarning({ respHost, httpHost, tls }: NodeConfig): TransitWarning | undefined {
   if (tls?.closesPlainPorts === true || (isLoopback(respHost) && isLoopback(httpHost))) return undefined
   const unchecked = tls?.clients === 'required' ? ', and without a certificate' : ''
   return warning(
@@ -53,7 +53,7 @@ function ofPlainPorts({ respHost, httpHost, tls }: NodeConfig): TransitWarning |
   )
 }
 
-function ofPeers({ peerHost, peerPort, store, clusterSecret }: NodeConfig): TransitWarning | undefined {
+function peersWarning({ peerHost, peerPort, store, clusterSecret }: NodeConfig): TransitWarning | undefined {
   if (peerPort === undefined || store === 'bitcask') return undefined
   if (clusterSecret?.tls === 'optional')
     return warning(
@@ -76,7 +76,7 @@ function ofPeers({ peerHost, peerPort, store, clusterSecret }: NodeConfig): Tran
 }
 
 /** Clients that follow the map of the cluster check the certificate against these hosts. */
-function ofNames(certificate: X509Certificate, advertised: ClientPorts): TransitWarning | undefined {
+function hostNamesWarning(certificate: X509Certificate, advertised: ClientPorts): TransitWarning | undefined {
   const hosts = new Set(Object.values(advertised).map((address) => addressFrom(address)!.host))
   const isNamed = (host: string) => (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined
   const missing = [...hosts].filter((host) => !isAnyHost(host) && !isNamed(host))

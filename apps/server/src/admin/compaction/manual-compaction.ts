@@ -27,7 +27,7 @@ export class ManualCompaction {
     this.#store = store
     this.#partitions = partitions
     this.#tasks = tasks
-    partitions?.topics.set('compaction', (question: Question) => this.#answer(question))
+    partitions?.requestHandlers.set('compaction', (question: Question) => this.#answer(question))
   }
 
   /** The node's last compaction. `begins`: it first starts one, unless one is running. */
@@ -46,7 +46,7 @@ export class ManualCompaction {
     if (node === (members === undefined ? 1 : cluster!.node.member)) return this.#answer(question)
     if (members?.some(({ number, state }) => number === node && state !== 'removed') !== true)
       throw new RequestError('CASKADE_BAD_REQUEST', `there is no node ${node}`)
-    return cluster!.livingOthers.includes(node) ? cluster!.askNode(node, question, answerMs) : undefined
+    return cluster!.livingOthers.includes(node) ? cluster!.callNode(node, question, answerMs) : undefined
   }
 
   #answer({ begins }: Question): Answer {

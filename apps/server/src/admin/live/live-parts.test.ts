@@ -23,7 +23,7 @@ test('few samples find the hot key among many others, and it is forgotten later'
   const [traffic, hotKeys] = [new Traffic(), new HotKeys()]
   const second = () => {
     for (let i = 0; i < 64_000; i++)
-      if (traffic.wantsKey()) traffic.sample(Buffer.from(i % 2 === 0 ? 'hot key' : `key${i}`))
+      if (traffic.shouldSample()) traffic.sample(Buffer.from(i % 2 === 0 ? 'hot key' : `key${i}`))
     const samples = traffic.takeKeys()
     expect(samples.length).toBeLessThan(1000)
     return hotKeys.add(samples, 1)

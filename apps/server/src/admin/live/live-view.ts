@@ -24,7 +24,7 @@ export interface LiveSources {
   traffic: Traffic
   warnings: RecentWarnings
   backups: Pick<Backups, 'target'>
-  eviction: Pick<NodeEviction, 'figures'>
+  eviction: Pick<NodeEviction, 'stats'>
   log: Logger
 }
 
@@ -89,7 +89,7 @@ export class LiveView {
 
   async #send(builder: UpdateBuilder): Promise<void> {
     const { ring, ...built } = await builder.next()
-    const rest = { ...built, backup: this.#sources.backups.target.reported, eviction: this.#sources.eviction.figures }
+    const rest = { ...built, backup: this.#sources.backups.target.reported, eviction: this.#sources.eviction.stats }
     const event = (data: object) => Buffer.from(`data: ${JSON.stringify(data)}\n\n`)
     const short = event(rest)
     let whole: Buffer | undefined

@@ -95,7 +95,7 @@ interface Totals {
 }
 
 function totalsOf({ env, resp, traffic }: LiveSources): Totals {
-  const waited = (of: number) => traffic.waits.addBuckets(of, [])
+  const waited = (of: number) => traffic.latencies.addBuckets(of, [])
   const runs = [...resp.bucketsByKind(), waited(kind.httpRead), waited(kind.httpWrite)]
   const waits = [waited(kind.redisRead), waited(kind.redisWrite), ...runs.slice(2)]
   return {

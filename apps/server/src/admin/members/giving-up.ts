@@ -39,7 +39,7 @@ export class GivingUp {
   constructor(partitions: Partitions, onGivenUp: (report: GiveUpReport) => void) {
     this.#partitions = partitions
     this.#onGivenUp = onGivenUp
-    partitions.topics.set('give-up', (question: Question) => this.#answer(question))
+    partitions.requestHandlers.set('give-up', (question: Question) => this.#answer(question))
   }
 
   /** Without `acceptsLoss` it only tells what would be lost. */
@@ -97,7 +97,7 @@ export class GivingUp {
     const partitions = this.#partitions
     return member === partitions.node.strong?.self
       ? this.#answer(question)
-      : partitions.askNode(member, question, stepMs)
+      : partitions.callNode(member, question, stepMs)
   }
 
   #answer({ refuse }: Question): Survivor {

@@ -6,10 +6,10 @@ import { until } from '@caskade/engine/internal'
 import { replicationFactorOf } from '../../config/replication-factor.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { bytesText, countText } from '../../number-text.js'
-import { becomingMember } from '../../routing/partition-error.js'
+import { type DeferrableRequest, whenSorted } from '../../routing/deferrable-request.js'
+import { becomingMemberError } from '../../routing/partition-error.js'
 import type { Partitions } from '../../routing/partitions.js'
 import { requireGate } from '../../routing/protocol-gate.js'
-import { type SortingQuestion, whenSorted } from '../../routing/sorting-question.js'
 import { pairSentences } from '../cluster-summary.js'
 import { maintenanceSentence } from '../recopy-summary.js'
 import type {
@@ -36,7 +36,7 @@ const changeMs = 15_000
 const maintenanceMaxMs = 30 * 86_400_000
 const sampledRecords = 200
 
-interface SizeQuestion extends SortingQuestion {
+interface SizeQuestion extends DeferrableRequest {
   readonly about: 'size'
 }
 
@@ -53,8 +53,10 @@ export class Members {
     this.#given = partitions
     this.#place = place
     this.upgrade = new Upgrade(partitions)
-    partitions?.topics.set('copying', () => partitions.copying)
-    partitions?.topics.set('size', (question: SizeQuestion) => estimatedBytes(partitions.node.records, question))
+    partitions?.requestHandlers.set('copying', () => partitions.copying)
+    partitions?.requestHandlers.set('size', (question: SizeQuestion) =>
+      estimatedBytes(partitions.node.records, question),
+    )
   }
 
   get #partitions(): Partitions {
@@ -90,7 +92,7 @@ export class Members {
       const replicas = this.#configuredReplicas
       return { summary: [factorSentence(replicas), standaloneSentence], replicas, copies: 1 }
     }
-    if (node.topology === undefined) throw becomingMember()
+    if (node.topology === undefined) throw becomingMemberError()
     const [{ replicas }, copies] = [node.settings, node.topology.target[0]!.length]
     return { summary: [factorSentence(replicas), ...fewerNodesSentences(replicas, copies)], replicas, copies }
   }
@@ -175,7 +177,7 @@ export class Members {
     const partitions = this.#partitions
     return whenSorted(partitions.runtime, async (canWait) => {
       const question: SizeQuestion = { about: 'size', canWait }
-      const others = await partitions.askOthers<number | null>(question)
+      const others = await partitions.callOthers<number | null>(question)
       const all = [estimatedBytes(partitions.node.records, question), ...others]
       return all.every((bytes) => bytes !== null) ? sum(all) : null
     })
@@ -186,7 +188,7 @@ export class Members {
     if (partitions?.node.topology === undefined)
       return { done: partitions?.areShared !== true, copiesLeft: 0, waitsFor: [], sentBytes: 0 }
     const { copiesLeft, hasWantedOwners } = await import('@caskade/cluster/changes')
-    const leaders = [partitions.copying, ...(await partitions.askOthers<Copying>({ about: 'copying' }))]
+    const leaders = [partitions.copying, ...(await partitions.callOthers<Copying>({ about: 'copying' }))]
     const { topology } = partitions.node
     const left = copiesLeft(topology, leaders)
     const surplusCopies = sum(

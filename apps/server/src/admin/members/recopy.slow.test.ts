@@ -3,7 +3,7 @@ import type { NodeConfig } from '../../config/node-config.js'
 import type { Node } from '../../node.js'
 import { bucketClient } from '../../testing/bucket-client.js'
 import { caskade } from '../../testing/caskade-process.js'
-import { fixedNodes, patiently, untilWhole } from '../../testing/fixed-nodes.js'
+import { fixedNodes, pollOptions, untilHealthy } from '../../testing/fixed-nodes.js'
 import { redisClient } from '../../testing/redis-client.js'
 
 async function clusterOf(count: number, config: Partial<NodeConfig> = {}) {
@@ -14,7 +14,7 @@ async function clusterOf(count: number, config: Partial<NodeConfig> = {}) {
     nodes[i] = await fixed.start(i, { join: i === 1 ? [] : [fixed.peer(1)], ...own })
   }
   for (const i of numbers) await start(i)
-  await untilWhole(nodes[1]!, numbers)
+  await untilHealthy(nodes[1]!, numbers)
   const client = bucketClient({ server: nodes[1]! })
   const run = (line: string) => caskade([...line.split(' '), '--url', client.url])
   return {
@@ -31,7 +31,7 @@ async function clusterOf(count: number, config: Partial<NodeConfig> = {}) {
     says: (text: string) =>
       vi.waitFor(
         async () => expect((await client.ask('GET', '/api/v1/cluster')).body.summary.join(' ')).toContain(text),
-        patiently,
+        pollOptions,
       ),
   }
 }
@@ -46,7 +46,7 @@ test('five machines lose two, one after the other, with all features on. One ret
   const keys = Array.from({ length: 40 }, (_, i) => [`order:${i}`, `cart:${i}`]).flat()
   const write = async (round: number) => {
     for (const key of keys)
-      await vi.waitFor(async () => expect((await client.set(key, { round })).status).toBeLessThan(300), patiently)
+      await vi.waitFor(async () => expect((await client.set(key, { round })).status).toBeLessThan(300), pollOptions)
   }
   await write(1)
 
@@ -74,7 +74,7 @@ test('five machines lose two, one after the other, with all features on. One ret
   for (const key of keys) expect((await returned.get(`${key}?consistency=eventual`)).body.value.round).not.toBe(1)
   empty(4)
   await start(4)
-  await untilWhole(nodes[1]!, [1, 2, 3, 5, 6])
+  await untilHealthy(nodes[1]!, [1, 2, 3, 5, 6])
   await ok('node add --wait')
   expect(nodes[1]!.partitions!.node.topology!.voters).toEqual([1, 2, 3, 5, 6])
   expect(await redis.last('SCARD large')).toBe(':5000')
@@ -104,7 +104,7 @@ test('maintenance holds the copies off until it is ended, and the metrics say so
   await says('Others have taken over the partitions of node 4.')
   expect((await run('node maintenance 4 --for 1h')).err).toContain('given to others already')
   await ok('node remove 4 --wait')
-  await untilWhole(nodes[1]!, [1, 2, 3])
+  await untilHealthy(nodes[1]!, [1, 2, 3])
 })
 
 test('a disk that is too full gets no copies', async () => {

@@ -1,4 +1,4 @@
-import { type MultiMasterBucket, nameOf } from '../../keyspace/bucket-table.js'
+import { bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { countOf } from '../../number-text.js'
 
 export const standaloneSentence =
@@ -20,7 +20,7 @@ export function fewerNodesSentences(replicas: number, copies: number): string[] 
 export const smallerBucketSentences = (replicas: number, buckets: readonly MultiMasterBucket[]): string[] =>
   buckets
     .filter(({ replication }) => replication.n < replicas)
-    .map((bucket) => `The ${nameOf(bucket)} keeps n=${bucket.replication.n}: "caskade bucket put" changes that.`)
+    .map((bucket) => `The ${bucketLabel(bucket)} keeps n=${bucket.replication.n}: "caskade bucket put" changes that.`)
 
 /** `holders`: the number of nodes with partitions after a change. */
 export function copiesAfterSentence(copies: number, holders: number): string {

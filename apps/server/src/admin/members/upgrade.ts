@@ -49,7 +49,7 @@ export class Upgrade {
   /** Without `partitions`, the node can have no others. */
   constructor(partitions: Partitions | undefined) {
     this.#partitions = partitions
-    partitions?.topics.set('protocol', (question: ProtocolQuestion) => this.#answer(question))
+    partitions?.requestHandlers.set('protocol', (question: ProtocolQuestion) => this.#answer(question))
   }
 
   async status(): Promise<UpgradeReport> {
@@ -114,7 +114,7 @@ export class Upgrade {
     const question = Buffer.from(JSON.stringify({ about: 'protocol' } satisfies ProtocolQuestion))
     for (let tries = 0; tries < askTries; tries++) {
       // An old program gives an empty answer to a question that it does not know, and any program does so while it starts.
-      if ((await partitions.askNode(node, { about: 'copying' }, askMs)) === undefined) continue
+      if ((await partitions.callNode(node, { about: 'copying' }, askMs)) === undefined) continue
       const answer = await partitions.node.ask(node, question, askMs)
       if (answer?.length === 0) return lowestProtocol
       if (answer !== undefined) return (JSON.parse(Buffer.from(answer).toString()) as ProtocolFacts).highest
@@ -146,7 +146,7 @@ export class Upgrade {
     const { runtime } = this.#partitions!
     for (const untilMs = runtime.nowMs() + timeoutMs; runtime.nowMs() < untilMs; await runtime.sleep(pollMs)) {
       const isSelf = node === partitions.node.member
-      const facts = isSelf ? this.#answer(question) : await partitions.askNode<ProtocolFacts>(node, question, askMs)
+      const facts = isSelf ? this.#answer(question) : await partitions.callNode<ProtocolFacts>(node, question, askMs)
       if (facts !== undefined && isAwaited(facts)) return facts
     }
     return undefined

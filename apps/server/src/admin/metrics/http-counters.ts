@@ -12,7 +12,7 @@ export interface RouteCounter {
 }
 
 /** Why the socket path left a request to node:http: docs/operations/monitoring.md#metrics. */
-export type HandOverReason = 'route' | 'checks' | 'syntax' | 'size' | 'pipelined' | 'slow' | 'fallback'
+export type DelegationReason = 'route' | 'checks' | 'syntax' | 'size' | 'pipelined' | 'slow' | 'fallback'
 
 export class HttpCounters {
   readonly routes = new Map<string, RouteCounter>()
@@ -24,7 +24,7 @@ export class HttpCounters {
   clientErrors = 0
   /** Requests served straight from the socket. */
   directRequests = 0
-  readonly handOvers: Record<HandOverReason, number> = {
+  readonly delegations: Record<DelegationReason, number> = {
     route: 0,
     checks: 0,
     syntax: 0,

@@ -6,7 +6,7 @@ import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client'
 import type { Backups } from '../../backup/backups.js'
 import type { RespCounters } from '../../redis/statistics/resp-counters.js'
 import type { NodeEviction } from '../../routing/node-eviction.js'
-import type { HistoryFigures } from '../../routing/node-history.js'
+import type { NodeHistoryStats } from '../../routing/node-history.js'
 import type { CommandFigures, HttpFigures, RespFigures } from '../port-figures.js'
 import { clusterGauges, damageGauges, recopyLabels } from './cluster-gauges.js'
 import { histogramText, type Series } from './histogram-text.js'
@@ -57,7 +57,7 @@ export interface MetricSources {
   /** Milliseconds since the epoch. 0: the node has no certificate. */
   certificateExpiresAt: () => number
   /** `undefined`: history is off. */
-  history: () => HistoryFigures | undefined
+  history: () => NodeHistoryStats | undefined
   eviction: Pick<NodeEviction, 'settings' | 'bytes' | 'evictedKeys'>
 }
 
@@ -303,15 +303,19 @@ export function createMetrics(sources: MetricSources): Metrics {
     registers,
     collect() {
       this.reset()
-      for (const [reason, count] of Object.entries(sources.http.counters.handOvers)) this.inc({ reason }, count)
+      for (const [reason, count] of Object.entries(sources.http.counters.delegations)) this.inc({ reason }, count)
     },
   })
-  gauge('caskade_http_body_bytes', 'Bytes of HTTP request bodies in memory.', () => sources.http.bodies.used)
-  gauge('caskade_http_answer_bytes', 'Bytes of HTTP answers that are not sent yet.', () => sources.http.answers.used)
+  gauge('caskade_http_body_bytes', 'Bytes of HTTP request bodies in memory.', () => sources.http.bodyBudget.used)
+  gauge(
+    'caskade_http_answer_bytes',
+    'Bytes of HTTP answers that are not sent yet.',
+    () => sources.http.responseBudget.used,
+  )
   counter(
     'caskade_http_clients_evicted_total',
     'HTTP clients refused or disconnected because the limit of bytes in memory was reached.',
-    () => sources.http.bodies.cuts + sources.http.answers.cuts,
+    () => sources.http.bodyBudget.abortedCount + sources.http.responseBudget.abortedCount,
   )
 
   gauge('caskade_resp_connections', 'Open connections on the Redis port.', () => sources.resp.connections)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { Node } from '../../node.js'
 import { caskade } from '../../testing/caskade-process.js'
-import { fixedNodes, patiently, untilWhole } from '../../testing/fixed-nodes.js'
+import { fixedNodes, pollOptions, untilHealthy } from '../../testing/fixed-nodes.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { temporaryDirectory, testNode } from '../../testing/test-node.js'
 
@@ -34,7 +34,7 @@ test('two encrypted nodes with corrupt journals save the writes that the third l
   const status = async () => (await caskade(['status', '--url', nodes.url(1)])).out.replaceAll(/\s+/g, ' ')
   const first = await start(0)
   const [second, third] = await Promise.all([start(1), start(2)])
-  await untilWhole(first, [1, 2, 3])
+  await untilHealthy(first, [1, 2, 3])
   await third.close()
   const client = await redisClient(first)
   for (const each of keys) expect(await client.last(`SET ${each} value-of-${each}`)).toBe('+OK')
@@ -48,10 +48,10 @@ test('two encrypted nodes with corrupt journals save the writes that the third l
   writeFileSync(join(lost, 'records-interrupted/UNFINISHED'), '')
 
   const starting = Promise.all([0, 1, 2].map(start))
-  await expect.poll(status, patiently).toContain('it must save its records before they are replaced, and cannot')
+  await expect.poll(status, pollOptions).toContain('it must save its records before they are replaced, and cannot')
   rmSync(blocked)
   const [node] = await starting
-  await untilWhole(node!, [1, 2, 3])
+  await untilHealthy(node!, [1, 2, 3])
   expect(await valuesAt(node!)).not.toEqual(written)
   const names = readdirSync(lost)
   expect(names).toEqual([expect.stringMatching(/^records-\d{8}T\d{9}Z$/)])

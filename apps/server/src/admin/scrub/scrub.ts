@@ -44,7 +44,7 @@ export class Scrub {
     this.#options = options
     this.#answers = new ScrubAnswers(store, partitions, tasks, options.encryption)
     this.#schedule = new ScrubSchedule(scrubNotesOf(store.directory), intervalMs, options.encryption === undefined)
-    partitions?.topics.set('scrub', ({ topic, question }: Question) => this.#answer(topic, question))
+    partitions?.requestHandlers.set('scrub', ({ topic, question }: Question) => this.#answer(topic, question))
     const onCompared = (upTo: string) => this.#schedule.compared(upTo)
     this.#background = tasks.add({
       name,
@@ -139,7 +139,7 @@ export class Scrub {
     const cluster = this.#cluster
     if (cluster !== undefined && node !== cluster.node.member) {
       const asked = { about: 'scrub', topic, question }
-      return cluster.livingOthers.includes(node) ? cluster.askNode(node, asked, answerMs) : undefined
+      return cluster.livingOthers.includes(node) ? cluster.callNode(node, asked, answerMs) : undefined
     }
     // Clients have a turn between two steps.
     await this.#options.tasks.runtime.nextTurn()

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { RespClient } from '@caskade/loadgen/testing'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { caskade } from '../../testing/caskade-process.js'
-import { places, temporaryDirectory, testNode } from '../../testing/test-node.js'
+import { deployments, temporaryDirectory, testNode } from '../../testing/test-node.js'
 
 const many = (count: number, words: (i: number) => string[]) => Array.from({ length: count }, (_, i) => words(i)).flat()
 const binary = Buffer.of(0xff, 0, 0x22)
@@ -66,7 +66,7 @@ async function opened(start = testNode) {
   }
 }
 
-describe.each(places)('$where', (place) => {
+describe.each(deployments)('$where', (place) => {
   test('an export of all types is imported with the same content, also twice and over other records', async () => {
     const [source, target] = [await opened(place.testNode), await opened()]
     await source.call(filling)

@@ -1,7 +1,7 @@
 import { slotCount } from '@caskade/engine'
 import { cursorAfter, decodeCursor } from '../../http/list-cursor.js'
 import { comparePrefix } from '../../keyspace/bucket-table.js'
-import type { BucketAnswer } from '../../routing/buckets/bucket-schema.js'
+import type { BucketResponse } from '../../routing/buckets/bucket-schema.js'
 import type { Answer } from '../node-client.js'
 import { linesOf, listPath, pageRecords } from '../record-pages.js'
 import type { Failover } from './failover.js'
@@ -116,7 +116,7 @@ export class ExportPages {
 
   async #multiMasterPrefixes(): Promise<string[]> {
     const { status, body } = await this.#failover.read({ path: '/api/v1/buckets', accept: [403, 404] })
-    const buckets: BucketAnswer[] = status === 200 ? JSON.parse(body.toString()).buckets : []
+    const buckets: BucketResponse[] = status === 200 ? JSON.parse(body.toString()).buckets : []
     return buckets.filter(({ kind }) => kind === 'multi-master').map(({ prefix }) => prefix)
   }
 

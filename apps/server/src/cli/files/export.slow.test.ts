@@ -11,7 +11,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { encodingOf } from '../../http/record-json.js'
 import { caskade, nodeWithCommands } from '../../testing/caskade-process.js'
 import { redisClient } from '../../testing/redis-client.js'
-import { places, temporaryDirectory, testNode } from '../../testing/test-node.js'
+import { deployments, temporaryDirectory, testNode } from '../../testing/test-node.js'
 import { CliError, exitCode } from '../exit-code.js'
 import { ExportPages } from './export-pages.js'
 
@@ -79,7 +79,7 @@ const risky = [
 const harmless = ['user:1', 'Ada', '17', 'a;b', 'a,"b"', 'one\r\ntwo\rthree\n', 'é😀\ufffd', 'x ', 'key']
 
 describe('every export can be imported', () => {
-  test.each(places)('with all kinds of keys and values, $where', async ({ testNode }) => {
+  test.each(deployments)('with all kinds of keys and values, $where', async ({ testNode }) => {
     const records = [
       ...[...risky, ...harmless, '\ufeffa', 'a\0b', '\x1b[31m', ' '].map((text) => ({ key: text, value: text })),
       { key: { base64: '/w==' }, value: '+/+/', encoding: 'base64' },

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { caskade, nodeWithCommands } from '../../testing/caskade-process.js'
-import { places, temporaryDirectory, testNode } from '../../testing/test-node.js'
+import { deployments, temporaryDirectory, testNode } from '../../testing/test-node.js'
 
 const utf16 = (text: string) => Buffer.from(text, 'utf16le')
 const latin1 = (text: string) => Buffer.from(text, 'latin1')
@@ -260,7 +260,7 @@ describe('bad lines', () => {
     )
   })
 
-  test.each(places)('also those that only the node can judge, $where', async ({ testNode }) => {
+  test.each(deployments)('also those that only the node can judge, $where', async ({ testNode }) => {
     const { run } = await importer(testNode)
     await run('in.ndjson', ab)
     const text = ['c', 'a', 'd'].map((key) => `\n{"key": "${key}", "value": 2, "condition": "ifNotExists"}`).join('')
@@ -271,7 +271,7 @@ describe('bad lines', () => {
   })
 })
 
-test.each(places)('an import keeps an index in step, $where', async ({ testNode }) => {
+test.each(deployments)('an import keeps an index in step, $where', async ({ testNode }) => {
   const { run, caskade } = await importer(testNode)
   const lines = (...values: unknown[]) =>
     values.map((n, i) => `${JSON.stringify({ key: `r${i}`, value: { n } })}\n`).join('')

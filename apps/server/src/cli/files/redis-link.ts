@@ -1,7 +1,7 @@
 import { RespClient } from '@caskade/client/internal'
 import { databaseOfKey } from '@caskade/engine'
 import type { Config } from '../../config/resolve-config.js'
-import { plainKey } from '../../keyspace/keys.js'
+import { withoutDatabasePrefix } from '../../keyspace/keys.js'
 import { CliError, exitCode } from '../exit-code.js'
 import { connectionError, hostOf, type NodeAccess } from '../node-address.js'
 import type { NodeClient } from '../node-client.js'
@@ -29,7 +29,7 @@ export class RedisLink extends RedisConnection {
     const database = Math.max(0, databaseOfKey(stored))
     if (database !== this.#database) await this.call('SELECT', `${database}`)
     this.#database = database
-    return plainKey(database, stored)
+    return withoutDatabasePrefix(database, stored)
   }
 
   /** Whether its HTTP port answers. */

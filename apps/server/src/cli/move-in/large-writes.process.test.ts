@@ -11,7 +11,7 @@ async function followIntoCluster() {
   onTestFinished(() => cluster.close())
   const source = await startSource({ 'repl-backlog-size': '200mb', 'proto-max-bulk-len': '512mb' })
   const run = follow(source.url, cluster.url)
-  await run.says('in step with the source')
+  await run.waitForOutput('in step with the source')
   return { ...source, cluster, run }
 }
 
@@ -53,13 +53,13 @@ describe.skipIf(!hasRedis)('an import that follows into a cluster', () => {
       err: expect.stringContaining('cannot keep SETRANGE "sparse" in database 2'),
     })
     const skipping = follow(url, cluster.url, '--skip')
-    await skipping.says('going on where the import was')
-    await skipping.says('left out: SETRANGE "sparse" in database 2')
-    await skipping.says('left out: XADD "wide" in database 2')
+    await skipping.waitForOutput('going on where the import was')
+    await skipping.waitForOutput('left out: SETRANGE "sparse" in database 2')
+    await skipping.waitForOutput('left out: XADD "wide" in database 2')
     await link.call('SET', 'long', 'x'.repeat(9 << 20))
-    await skipping.says('left out: SET "long" in database 2')
+    await skipping.waitForOutput('left out: SET "long" in database 2')
     await link.call('BITOP', 'NOT', '', 'before')
-    await skipping.says('left out: BITOP "", "before" in database 2')
+    await skipping.waitForOutput('left out: BITOP "", "before" in database 2')
     expect(await skipping.stop()).toMatchObject({ code: 0, out: expect.stringContaining('4 left out') })
     expect(`${await new TestLink(cluster.port).run('SELECT 2', 'MGET before after', 'DBSIZE')}`).toBe('OK,1,1,2')
   })

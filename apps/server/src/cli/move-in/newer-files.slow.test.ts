@@ -6,7 +6,7 @@ import { keyWarning } from '../../rdb/rdb-format.js'
 import { encodeStreamMetadata, encodeStreamNode } from '../../rdb/rdb-writer.js'
 import { nodeWithCommands } from '../../testing/caskade-process.js'
 import { contentOf, redisFixture, TestLink } from '../../testing/redis-data.js'
-import { places, temporaryDirectory, testNode } from '../../testing/test-node.js'
+import { deployments, temporaryDirectory, testNode } from '../../testing/test-node.js'
 
 function withChecksum(text: string): Buffer {
   const bytes = Buffer.from(text, 'latin1')
@@ -109,7 +109,7 @@ test('an odd key stops no file', async () => {
 })
 
 test('--skip leaves out the whole of a key that only the node refuses', async () => {
-  const { load, link } = await importing(places[1]!.testNode)
+  const { load, link } = await importing(deployments[1]!.testNode)
   const wide = stream([2n], 2, 2n, Array(14).fill(Buffer.alloc(1 << 20)))
   const first = encodeStreamNode([{ id: 1n, fields: [Buffer.from('a'), Buffer.from('b')] }]).toString('latin1')
   expect(await load(`REDIS0010\x13\x01s\x02${first}${wide.slice(1)}\0\x04last\x011`, '--skip')).toMatchObject({

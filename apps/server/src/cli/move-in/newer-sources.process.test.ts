@@ -6,13 +6,13 @@ import { keyWarning } from '../../rdb/rdb-format.js'
 import { nodeWithCommands } from '../../testing/caskade-process.js'
 import { follow } from '../../testing/following-import.js'
 import { contentOf, RandomWrites, redis8, startSource, TestLink, valkey } from '../../testing/redis-data.js'
-import { places } from '../../testing/test-node.js'
+import { deployments } from '../../testing/test-node.js'
 
 async function following(program: string, place = 0, ...flags: string[]) {
   const source = await startSource({ 'stream-node-max-entries': 3 }, program)
-  const node = await nodeWithCommands(places[place]!.testNode)
+  const node = await nodeWithCommands(deployments[place]!.testNode)
   const run = follow(source.url, node.url, ...flags)
-  await run.says('in step with the source')
+  await run.waitForOutput('in step with the source')
   const end = async () => {
     const { code, err } = await run.stop()
     expect(code, err).toBe(0)
@@ -89,14 +89,14 @@ async function comparable(port: number): Promise<unknown> {
   return content
 }
 
-test.skipIf(!valkey.isThere)('the new writes of Valkey are applied', async () => {
+test.skipIf(!valkey.isInstalled)('the new writes of Valkey are applied', async () => {
   const { link, redis, node, end } = await following(valkey.program)
   await link.run(...commandsOf([...ofBoth, 'SET # 1; DELIFEQ # 1', 'HSETEX # NX FIELDS 1 a 1']))
   await end()
   expect(await contentOf(node.respPort)).toEqual(await contentOf(redis.port))
 })
 
-describe.skipIf(!redis8.isThere)('from Redis 8', () => {
+describe.skipIf(!redis8.isInstalled)('from Redis 8', () => {
   test.for([0, 1])('its new writes are applied, alone and in a cluster: %i', async (place) => {
     const { link, redis, node, url, end } = await following(redis8.program, place)
     const random = new SeededRandom(place)

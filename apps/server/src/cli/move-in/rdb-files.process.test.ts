@@ -15,7 +15,7 @@ import {
   valkey,
 } from '../../testing/redis-data.js'
 import type { RedisSettings } from '../../testing/redis-process.js'
-import { places, temporaryDirectory, testNode } from '../../testing/test-node.js'
+import { deployments, temporaryDirectory, testNode } from '../../testing/test-node.js'
 
 vi.setConfig({ testTimeout: 180_000 })
 
@@ -71,8 +71,8 @@ async function addLargeCollections(link: TestLink) {
   ])
 }
 
-describe.for(sourcePrograms)('$name', ({ name: server, program, isThere }) => {
-  test.skipIf(!isThere).for(Object.keys(encodings))(
+describe.for(sourcePrograms)('$name', ({ name: server, program, isInstalled }) => {
+  test.skipIf(!isInstalled).for(Object.keys(encodings))(
     'a file of random commands arrives equal, and so does its export: %s',
     async (name) => {
       const { redis, link, save, url } = await startSource(encodings[name], program)
@@ -82,7 +82,7 @@ describe.for(sourcePrograms)('$name', ({ name: server, program, isThere }) => {
       await addLargeCollections(link)
       const expected = await contentOf(redis.port)
       expect(Object.keys(expected).length).toBeGreaterThan(100)
-      const { caskade, respPort } = await nodeWithCommands(places[Number(name === 'usual')]!.testNode)
+      const { caskade, respPort } = await nodeWithCommands(deployments[Number(name === 'usual')]!.testNode)
       expect(await caskade('import', await save())).toMatchObject({
         code: 0,
         out: expect.stringMatching(/^imported \d+ keys/),
@@ -96,7 +96,7 @@ describe.for(sourcePrograms)('$name', ({ name: server, program, isThere }) => {
     },
   )
 
-  test.skipIf(!isThere)('a stream whose counter has overflowed keeps its entries, with a warning', async () => {
+  test.skipIf(!isInstalled)('a stream whose counter has overflowed keeps its entries, with a warning', async () => {
     const { link, save } = await startSource({}, program)
     await link.run('XADD s 1-0 a b', 'XSETID s 1-0 ENTRIESADDED 9223372036854775807', 'XADD s 2-0 c d')
     const { caskade, respPort } = await nodeWithCommands()
@@ -111,7 +111,7 @@ describe.for(sourcePrograms)('$name', ({ name: server, program, isThere }) => {
     expect((await contentOf(respPort))['0 s']).toHaveProperty('value', [entries, '2-0', 2 ** 52, '0-0', []])
   })
 
-  test.skipIf(!isThere)('what it dumps is restored by a node, and the other way round', async () => {
+  test.skipIf(!isInstalled)('what it dumps is restored by a node, and the other way round', async () => {
     const { redis, link } = await startSource({ 'sanitize-dump-payload': 'yes' }, program)
     await link.answers(new RandomWrites(5).next(2000).filter(([name]) => name !== 'SELECT'))
     await addLargeCollections(link)
@@ -177,8 +177,8 @@ test.skipIf(!hasRedis)('RESTORE has the replies and the events of Redis', async 
 
 test.for(sourcePrograms)(
   'an element of 16,378 bytes, which they pack in different ways, arrives from $name',
-  async ({ program, isThere }, { skip }) => {
-    skip(!isThere)
+  async ({ program, isInstalled }, { skip }) => {
+    skip(!isInstalled)
     const { redis, link, save } = await startSource({}, program)
     for (const length of [16_377, 16_378, 16_379, 2_097_146])
       await link.call('XADD', 'stream', '*', 'f', 'x'.repeat(length))
@@ -228,7 +228,7 @@ test.skipIf(!hasRedis)('the encodings of Redis 2 give the same as in redis-serve
   expect(await contentOf(respPort)).toEqual(await contentOf((await startWith(file)).redis.port))
 })
 
-test.skipIf(!valkey.isThere)(
+test.skipIf(!valkey.isInstalled)(
   'what does not fit is named before anything is written, and --skip leaves it out',
   async () => {
     const { link, save } = await startSource({ databases: 20 }, 'valkey-server')
@@ -280,7 +280,7 @@ test.skipIf(!hasRedis)('for each part of an append-only file, the message names 
 })
 
 test('an export with a prefix has the keys of multi-master buckets and the values of HTTP', async () => {
-  const { caskade, respPort } = await nodeWithCommands(places[1]!.testNode)
+  const { caskade, respPort } = await nodeWithCommands(deployments[1]!.testNode)
   expect((await caskade('bucket', 'put', 'a*:cart:', '--kind', 'multi-master')).code).toBe(0)
   expect((await caskade('put', 'a*:json', '{"a":1}', '--type', 'json')).code).toBe(0)
   await new TestLink(respPort).run('SET a*:cart:1 tea PXAT 4000000000000', 'SET ab 1')

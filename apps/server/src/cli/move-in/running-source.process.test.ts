@@ -8,7 +8,7 @@ import { nodeWithCommands, startServer } from '../../testing/caskade-process.js'
 import { follow } from '../../testing/following-import.js'
 import { contentOf, hasRedis, RandomWrites, sourcePrograms, startSource, TestLink } from '../../testing/redis-data.js'
 import { testCertificates } from '../../testing/test-certificates.js'
-import { places, temporaryDirectory } from '../../testing/test-node.js'
+import { deployments, temporaryDirectory } from '../../testing/test-node.js'
 
 vi.setConfig({ testTimeout: 180_000 })
 
@@ -34,8 +34,8 @@ function startLoad(port: number) {
   }
 }
 
-describe.for(cells(sourcePrograms, -1))('$name', ({ program, isThere }) => {
-  test.skipIf(!isThere)(
+describe.for(cells(sourcePrograms, -1))('$name', ({ program, isInstalled }) => {
+  test.skipIf(!isInstalled)(
     'under load, nothing is lost or applied twice when the import, the connection or the node is killed',
     async () => {
       const diskless = program === 'redis-server' ? 'yes' : 'no'
@@ -54,20 +54,20 @@ describe.for(cells(sourcePrograms, -1))('$name', ({ program, isThere }) => {
       const load = startLoad(redis.port)
       await load.some()
       let run = follow(url, node.url)
-      await run.says('following the source')
+      await run.waitForOutput('following the source')
       for (let round = rounds(3, 1); round > 0; round--) {
         await load.some()
         await run.stop('SIGKILL')
         run = follow(url, node.url)
-        await run.says('going on where the import was')
+        await run.waitForOutput('going on where the import was')
         await load.some()
         await link.run('CLIENT KILL TYPE replica')
-        await run.says('going on where the import was')
+        await run.waitForOutput('going on where the import was')
         await load.some()
         node.child.kill('SIGKILL')
         await node.ended
         node = await startServer(...start)
-        await run.says('going on where the import was')
+        await run.waitForOutput('going on where the import was')
       }
       await load.some()
       await load.stop()
@@ -82,11 +82,11 @@ describe.for(cells(sourcePrograms, -1))('$name', ({ program, isThere }) => {
 describe.skipIf(!hasRedis)('from redis-server', () => {
   test('a cluster follows a source under load, and loads it again if it cannot go on', async () => {
     const { redis, link, url } = await startSource({ 'repl-backlog-size': '200mb' })
-    const node = await nodeWithCommands(places[1]!.testNode)
+    const node = await nodeWithCommands(deployments[1]!.testNode)
     const load = startLoad(redis.port)
     await link.run('SET gone 1')
     let run = follow(url, node.url)
-    await run.says('following the source')
+    await run.waitForOutput('following the source')
     await load.some()
     await run.stop('SIGKILL')
     // It begins a new history.
@@ -98,8 +98,8 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
       'REPLICAOF NO ONE',
     )
     run = follow(url, node.url)
-    await run.says('everything is loaded again')
-    await run.says('following the source')
+    await run.waitForOutput('everything is loaded again')
+    await run.waitForOutput('following the source')
     await load.some()
     await link.run('FLUSHDB')
     await load.some()
@@ -117,7 +117,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     await link.run('SELECT 3', 'SET first 1', 'WAIT 1 60000')
     const node = await nodeWithCommands()
     const run = follow(replica.url, node.url)
-    await run.says('in step with the source')
+    await run.waitForOutput('in step with the source')
     // Here the time passes before the node hears of the renewal.
     await link.run(
       'DEBUG SET-ACTIVE-EXPIRE 0',
@@ -149,7 +149,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     const [{ link, url }, empty, node] = [await startSource(), await startSource(), await nodeWithCommands()]
     await link.run('SET only 1')
     const run = follow(url, node.url)
-    await run.says('in step with the source')
+    await run.waitForOutput('in step with the source')
     await run.stop('SIGKILL')
     expect(await follow(empty.url, node.url).ended).toMatchObject({
       code: 1,
@@ -157,7 +157,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     })
     expect(await contentOf(node.respPort)).toHaveProperty(['0 only'])
     const again = follow(empty.url, node.url, '--restart')
-    await again.says('in step with the source')
+    await again.waitForOutput('in step with the source')
     expect((await again.stop()).code).toBe(0)
     expect(await contentOf(node.respPort)).toEqual({})
   })
@@ -166,7 +166,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     const { link, url } = await startSource()
     const node = await nodeWithCommands()
     const run = follow(url, node.url)
-    await run.says('in step with the source')
+    await run.waitForOutput('in step with the source')
     await link.run(
       'ZADD all 1 ada',
       'GEOSEARCHSTORE visitors all FROMMEMBER ada BYRADIUS 1 km',
@@ -184,7 +184,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
       err: 'does not fit: the command GEOSEARCHSTORE: clients of the source have used it, and Caskade lacks it\n',
     })
     const skipping = follow(url, node.url, '--skip')
-    await skipping.says('left out: GEOSEARCHSTORE "visitors"')
+    await skipping.waitForOutput('left out: GEOSEARCHSTORE "visitors"')
     expect((await skipping.stop()).code).toBe(0)
     expect(Object.keys(await contentOf(node.respPort))).toEqual(['0 after'])
   })
@@ -248,15 +248,15 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     await new TestLink(respPort).run('FLUSHALL')
 
     const run = follow(a.url, url)
-    await run.says('in step with the source')
+    await run.waitForOutput('in step with the source')
     await write()
     await b.link.run('SET foo 1')
     const [idOfA, idOfB] = [await a.link.call('CLUSTER', 'MYID'), await b.link.call('CLUSTER', 'MYID')]
     await a.link.run(`CLUSTER SETSLOT 12182 IMPORTING ${idOfB}`)
     await b.link.run(`CLUSTER SETSLOT 12182 MIGRATING ${idOfA}`, `MIGRATE 127.0.0.1 ${a.redis.port} foo 0 60000`)
     for (const { link } of masters) await link.run(`CLUSTER SETSLOT 12182 NODE ${idOfA}`)
-    await run.says('everything is loaded again')
-    await run.says('in step with the source')
+    await run.waitForOutput('everything is loaded again')
+    await run.waitForOutput('in step with the source')
     await write()
     expect((await run.stop()).code).toBe(0)
     expect(await contentOf(respPort)).toEqual(await expected())

@@ -47,9 +47,9 @@ export class ResponseWriter {
     return sent === length ? undefined : [Buffer.from(outgoing.subarray(sent, length))]
   }
 
-  queue(socket: Socket, pieces: (string | Buffer)[], done: (error?: Error | null) => void): void {
+  queue(socket: Socket, chunks: (string | Buffer)[], done: (error?: Error | null) => void): void {
     socket.cork()
-    for (let i = 0; i < pieces.length; i++) socket.write(pieces[i]!, i === pieces.length - 1 ? done : undefined)
+    for (let i = 0; i < chunks.length; i++) socket.write(chunks[i]!, i === chunks.length - 1 ? done : undefined)
     socket.uncork()
   }
 }

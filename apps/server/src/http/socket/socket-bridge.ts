@@ -7,11 +7,11 @@ import { Duplex } from 'node:stream'
  * Longest piece of input, except within a body of known length. node:http cannot pause within a piece, and makes objects of
  * 50 times the size of the shortest pipelined requests.
  */
-const pieceBytesMax = 2048
+const sliceBytesMax = 2048
 /** The same within a chunked body, and at the end of any other. */
-const bodyPieceBytesMax = 8192
+const bodySliceBytesMax = 8192
 
-type Done = (error?: Error | null) => void
+type WriteCallback = (error?: Error | null) => void
 
 /**
  * Stands in for a socket while node:http serves it. node:http never gives a socket back, so it gets this stream instead,
@@ -51,7 +51,7 @@ export class SocketBridge extends Duplex {
   attach(accept: (socket: Duplex) => void): void {
     accept(this)
     // This listener runs after that of node:http.
-    this.on('data', (piece: Buffer) => this.#afterParsing(piece.length))
+    this.on('data', (slice: Buffer) => this.#afterParsing(slice.length))
   }
 
   /** Takes the socket again after `onIdle`. */
@@ -68,18 +68,18 @@ export class SocketBridge extends Duplex {
     const offset = this.bytesRead
     this.bytesRead += bytes.length
     for (let start = 0, end = 0; start < last; start = end) {
-      const bytesMax = this.request?.complete === false ? bodyPieceBytesMax : pieceBytesMax
+      const bytesMax = this.request?.complete === false ? bodySliceBytesMax : sliceBytesMax
       end = Math.min(last, Math.max(start + bytesMax, this.#bodyEnd - offset))
-      this.#pass(bytes.subarray(start, end))
+      this.#deliver(bytes.subarray(start, end))
     }
-    this.#pass(bytes.subarray(last))
+    this.#deliver(bytes.subarray(last))
     if (this.readableLength > 0) this.#socket.pause()
   }
 
   /** Only a piece that must wait is copied. */
-  #pass(piece: Buffer): void {
-    if (this.readableFlowing && this.readableLength === 0 && !this.destroyed) this.emit('data', piece)
-    else this.push(Buffer.from(piece))
+  #deliver(slice: Buffer): void {
+    if (this.readableFlowing && this.readableLength === 0 && !this.destroyed) this.emit('data', slice)
+    else this.push(Buffer.from(slice))
   }
 
   /** To be called for each request that node:http has parsed from this bridge. */
@@ -95,16 +95,16 @@ export class SocketBridge extends Duplex {
     })
   }
 
-  #afterParsing(pieceBytes: number): void {
+  #afterParsing(sliceBytes: number): void {
     const { request } = this
-    this.#bytesParsed += pieceBytes
+    this.#bytesParsed += sliceBytes
     const hasJustCompleted = request?.complete === true && request !== this.#completed
-    this.#isBetweenRequests = hasJustCompleted && pieceBytes === 1
+    this.#isBetweenRequests = hasJustCompleted && sliceBytes === 1
     if (!hasJustCompleted) return
     this.#completed = request
     this.hasCompleteRequest = true
     // node:http drops the rest of a piece after a request for an upgrade, so later responses would not match their requests.
-    if (pieceBytes > 1 && /upgrade/i.test(request.headers.connection ?? '') && 'upgrade' in request.headers)
+    if (sliceBytes > 1 && /upgrade/i.test(request.headers.connection ?? '') && 'upgrade' in request.headers)
       this.#latestResponse!.shouldKeepAlive = false
     this.#releaseIfIdle()
   }
@@ -121,7 +121,7 @@ export class SocketBridge extends Duplex {
     if (!this.#isIdle) this.#socket.resume()
   }
 
-  override _writev(chunks: { chunk: string | Buffer; encoding: BufferEncoding }[], done: Done): void {
+  override _writev(chunks: { chunk: string | Buffer; encoding: BufferEncoding }[], done: WriteCallback): void {
     const socket = this.#socket
     socket.cork()
     for (const [index, { chunk, encoding }] of chunks.entries())
@@ -129,11 +129,11 @@ export class SocketBridge extends Duplex {
     socket.uncork()
   }
 
-  override _final(done: Done): void {
+  override _final(done: WriteCallback): void {
     this.#socket.end(() => done())
   }
 
-  override _destroy(error: Error | null, done: Done): void {
+  override _destroy(error: Error | null, done: WriteCallback): void {
     if (!this.#isIdle) this.#socket.destroy()
     done(error)
   }

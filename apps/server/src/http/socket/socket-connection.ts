@@ -2,11 +2,11 @@ import { Buffer } from 'node:buffer'
 import type { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { receiveInto } from '@caskade/cluster'
-import type { HandOverReason } from '../../admin/metrics/http-counters.js'
-import { countedAnswerBytes } from '../answer-rules.js'
-import type { Holding } from '../byte-budget.js'
+import type { DelegationReason } from '../../admin/metrics/http-counters.js'
+import type { Reservation } from '../byte-budget.js'
 import type { DirectCall, DirectRoute } from '../direct-route.js'
 import { closeLingering } from '../lingering-close.js'
+import { countedResponseBytesMin } from '../response-rules.js'
 import type { ParsedRequest } from './llhttp.js'
 import { SocketBridge } from './socket-bridge.js'
 import type { SocketPath } from './socket-path.js'
@@ -33,19 +33,19 @@ export class SocketConnection {
   /** The pending request, once its headers have passed the checks. As in node:http, they are not checked again. */
   #admitted: DirectCall | undefined
   /** Since when the connection waits for the rest of a request, or for its first one. */
-  #waitsSinceMs: number | undefined = performance.now()
+  #waitingSinceMs: number | undefined = performance.now()
   /** A request is running, or waits for the routes to be built. */
   #isBusy = false
   /** `#pending` and the running request's body, in the budget of bodies. */
-  readonly #received: Holding = { bytes: 0, since: 0, cut: undefined }
-  readonly #unsent: Holding = { bytes: 0, since: 0, cut: () => this.destroy() }
+  readonly #received: Reservation = { bytes: 0, sinceMs: 0, abort: undefined }
+  readonly #unsent: Reservation = { bytes: 0, sinceMs: 0, abort: () => this.destroy() }
 
   constructor(path: SocketPath, socket: Socket) {
     this.#path = path
     this.#socket = socket
     const { port } = path
     socket.on('error', (error: NodeJS.ErrnoException) => {
-      if (this.#bridge === undefined) port.open.fail(socket, error.code)
+      if (this.#bridge === undefined) port.openConnections.fail(socket, error.code)
       else this.#bridge.destroy(error)
     })
     socket.on('end', () => {
@@ -56,8 +56,8 @@ export class SocketConnection {
     socket.once('close', () => {
       this.#bridge?.destroy()
       this.#idleBridge?.destroy()
-      port.bodies.give(this.#received)
-      port.answers.give(this.#unsent)
+      port.bodyBudget.release(this.#received)
+      port.responseBudget.release(this.#unsent)
     })
     this.#restartIdleTimer()
     receiveInto(socket, path.parser.input, (bytes, length) => this.#receive(bytes, length))
@@ -71,23 +71,23 @@ export class SocketConnection {
     if (this.#bridge !== undefined) this.#bridge.feed(bytes.subarray(0, length))
     else if (bytes === this.#path.parser.input && this.#pending === undefined && !this.#isBusy) this.#serve(length)
     else {
-      this.#keep(bytes.subarray(0, length))
+      this.#buffer(bytes.subarray(0, length))
       if (this.#isBusy) this.#socket.pause()
       else this.#continue()
     }
   }
 
-  #keep(bytes: Buffer): void {
+  #buffer(bytes: Buffer): void {
     this.#pending = Buffer.concat(this.#pending === undefined ? [bytes] : [this.#pending, bytes])
     this.#reads++
-    this.#path.port.bodies.take(this.#received, bytes.length)
+    this.#path.port.bodyBudget.reserve(this.#received, bytes.length)
   }
 
   #takePending(): Buffer | undefined {
     const pending = this.#pending
     this.#pending = this.#admitted = undefined
     this.#reads = 0
-    if (pending !== undefined) this.#path.port.bodies.give(this.#received, pending.length)
+    if (pending !== undefined) this.#path.port.bodyBudget.release(this.#received, pending.length)
     return pending
   }
 
@@ -100,7 +100,7 @@ export class SocketConnection {
     const { parser, port } = this.#path
     if (pending === undefined) {
       if (socket.readableEnded || port.isClosing) socket.destroySoon()
-    } else if (pending.length > parser.input.length) this.#handOver('size')
+    } else if (pending.length > parser.input.length) this.#delegate('size')
     else this.#serve(pending.copy(parser.input))
   }
 
@@ -119,10 +119,10 @@ export class SocketConnection {
       this.#run(direct!, request as ParsedRequest, call)
       return
     }
-    if (this.#pending === undefined) this.#keep(parser.input.subarray(0, length))
+    if (this.#pending === undefined) this.#buffer(parser.input.subarray(0, length))
     if (call === 'starting') this.#waitForRoutes()
     else if (call === 'partial') this.#waitForRest(undefined)
-    else if (typeof call === 'string') this.#handOver(call)
+    else if (typeof call === 'string') this.#delegate(call)
     else this.#waitForRest(call)
   }
 
@@ -136,23 +136,23 @@ export class SocketConnection {
 
   #waitForRest(admitted: DirectCall | undefined): void {
     this.#admitted = admitted
-    if (this.#reads === 1 || this.#waitsSinceMs === undefined) this.#waitsSinceMs = performance.now()
-    if (this.#socket.readableEnded) this.#handOver('syntax')
-    else if (this.#reads >= readsMax) this.#handOver('slow')
+    if (this.#reads === 1 || this.#waitingSinceMs === undefined) this.#waitingSinceMs = performance.now()
+    if (this.#socket.readableEnded) this.#delegate('syntax')
+    else if (this.#reads >= readsMax) this.#delegate('slow')
     // Only a body that node:http reads can be refused to make room.
-    else if (this.#path.port.bodies.isFull) this.#handOver('size')
+    else if (this.#path.port.bodyBudget.isFull) this.#delegate('size')
   }
 
   #run(direct: DirectRoute, request: ParsedRequest, call: DirectCall): void {
     const body = request.body!
     this.#isBusy = true
-    this.#waitsSinceMs = undefined
+    this.#waitingSinceMs = undefined
     this.#takePending()
     const { port } = this.#path
     port.counters.directRequests++
-    if (body.length > 0) port.bodies.take(this.#received, body.length)
-    void direct.answer(call, body).then(() => {
-      if (body.length > 0) port.bodies.give(this.#received, body.length)
+    if (body.length > 0) port.bodyBudget.reserve(this.#received, body.length)
+    void direct.handle(call, body).then(() => {
+      if (body.length > 0) port.bodyBudget.release(this.#received, body.length)
       this.#send(direct, request, call)
     })
   }
@@ -170,18 +170,18 @@ export class SocketConnection {
       return
     }
     const bodyBytes = reply.body?.length ?? 0
-    if (bodyBytes >= countedAnswerBytes) port.answers.take(this.#unsent, bodyBytes)
+    if (bodyBytes >= countedResponseBytesMin) port.responseBudget.reserve(this.#unsent, bodyBytes)
     responses.queue(this.#socket, rest, (error) => {
-      port.answers.give(this.#unsent)
+      port.responseBudget.release(this.#unsent)
       if (!error) this.#finish(direct, request, reply)
     })
   }
 
   #finish(direct: DirectRoute, { keepsAlive }: ParsedRequest, reply: DirectCall): void {
-    const tookMs = direct.sent(reply)
+    const elapsedMs = direct.recordSent(reply)
     if (keepsAlive && !reply.closes) {
       // The idle timer runs since the request arrived, because a direct write does not restart it.
-      if (tookMs > keepAliveMarginMs / 2) this.#restartIdleTimer()
+      if (elapsedMs > keepAliveMarginMs / 2) this.#restartIdleTimer()
       this.#isBusy = false
       this.#continue()
     } else if (this.#pending !== undefined || (keepsAlive && !this.#path.port.isClosing)) {
@@ -193,7 +193,7 @@ export class SocketConnection {
   #newBridge(): SocketBridge {
     const bridge = new SocketBridge(this.#socket, () => {
       this.#idleBridge = bridge
-      this.#bridge = this.#waitsSinceMs = undefined
+      this.#bridge = this.#waitingSinceMs = undefined
       this.#continue()
     })
     // node:http stops listening for errors after a CONNECT.
@@ -207,11 +207,11 @@ export class SocketConnection {
     return bridge
   }
 
-  #handOver(reason: HandOverReason): void {
+  #delegate(reason: DelegationReason): void {
     const { port, accept } = this.#path
-    port.counters.handOvers[reason]++
+    port.counters.delegations[reason]++
     // A request that arrived in one read has not waited, whatever the age of its connection.
-    if (this.#reads === 1 && reason !== 'slow') this.#waitsSinceMs = undefined
+    if (this.#reads === 1 && reason !== 'slow') this.#waitingSinceMs = undefined
     const idle = this.#idleBridge
     this.#idleBridge = undefined
     // A stopping node destroys idle bridges.
@@ -224,17 +224,17 @@ export class SocketConnection {
 
   /** Hands a slow request over. Its timeouts count from its first byte, while those of node:http begin only then. */
   checkTimeouts(nowMs: number): void {
-    if (this.#waitsSinceMs === undefined || this.#isBusy) return
+    if (this.#waitingSinceMs === undefined || this.#isBusy) return
     const { limits, port } = this.#path
     // While the node stops, node:http would refuse a request that is already admitted.
     if (port.isClosing && this.#admitted !== undefined) return
-    const waitedMs = nowMs - this.#waitsSinceMs
-    const handOverMs = this.#pending === undefined ? limits.headersTimeoutMs : limits.checkIntervalMs
-    if (this.#bridge === undefined && waitedMs >= handOverMs) this.#handOver('slow')
+    const waitedMs = nowMs - this.#waitingSinceMs
+    const delegateAfterMs = this.#pending === undefined ? limits.headersTimeoutMs : limits.checkIntervalMs
+    if (this.#bridge === undefined && waitedMs >= delegateAfterMs) this.#delegate('slow')
     const bridge = this.#bridge
     if (bridge === undefined || bridge.hasCompleteRequest || bridge.readableLength > 0) return
     if (waitedMs >= (bridge.request === undefined ? limits.headersTimeoutMs : limits.requestTimeoutMs))
-      port.open.fail(bridge as unknown as Socket, 'ERR_HTTP_REQUEST_TIMEOUT')
+      port.openConnections.fail(bridge as unknown as Socket, 'ERR_HTTP_REQUEST_TIMEOUT')
   }
 
   /** Does nothing while node:http serves the connection, which `Connections` then closes. */

@@ -12,7 +12,7 @@ const octets = 'content-type: application/octet-stream'
 const putHead = (length: number) => head('PUT /api/v1/kv/a', octets, `content-length: ${length}`)
 const put = (length: number) => putHead(length) + 'x'.repeat(length)
 const offeringUpgrade = (text: string) => text.replace('\r\n', '\r\nconnection: upgrade\r\nupgrade: h2c\r\n')
-const patient = { checkIntervalMs: 600_000 }
+const longTimeouts = { checkIntervalMs: 600_000 }
 
 /** Requests served from the socket, and hand-overs by reason, except those for other routes such as this one. */
 async function counts({ http }: Node): Promise<Record<string, number>> {
@@ -43,7 +43,7 @@ describe.each([false, true])('with TLS: %s', (isTls) => {
     ],
   ])('a connection is on the socket path after %s', async (_, pieces, statuses, wanted) => {
     const certificates = isTls ? await testCertificates() : undefined
-    const { node } = await testNode({ tls: certificates?.files, httpLimits: patient })
+    const { node } = await testNode({ tls: certificates?.files, httpLimits: longTimeouts })
     const client = await RawHttpClient.connect(node.tlsPorts?.http ?? node.http.port, { ca: certificates?.ca })
     await client.send(put(1))
     await client.responses(1)
@@ -58,7 +58,7 @@ describe.each([false, true])('with TLS: %s', (isTls) => {
 })
 
 test('a connection changes between the paths any number of times, and a stop finishes its request', async () => {
-  const { node } = await testNode({ drainMs: 3_600_000, httpLimits: patient })
+  const { node } = await testNode({ drainMs: 3_600_000, httpLimits: longTimeouts })
   const client = await RawHttpClient.connect(node.http.port)
   for (const [index, request] of [put(1), get + get, put(100_000), get, head('GET /livez'), get].entries()) {
     await client.send(request)
@@ -82,7 +82,7 @@ test('HTTP/1.0 without keep-alive is served from the socket', async () => {
 })
 
 test('the start of a request that came with the end of another stays with node:http', async () => {
-  const { node } = await testNode({ httpLimits: patient })
+  const { node } = await testNode({ httpLimits: longTimeouts })
   const client = await RawHttpClient.connect(node.http.port)
   // Without the first bytes, the rest would be a well-formed DELETE.
   await client.send(`${put(1)}X`)
@@ -139,7 +139,7 @@ describe.each([true, false])('with the socket path: %s', (hasSocketPath) => {
   test('small bodies that stall count in the limit of bytes', async () => {
     const { node } = await testNode({
       valueBytesMax: 65_536,
-      httpLimits: { ...patient, hasSocketPath, bytesInFlightMax: 1 },
+      httpLimits: { ...longTimeouts, hasSocketPath, bytesInFlightMax: 1 },
     })
     // The limit is twice the longest body: 2.3 MB.
     for (let i = 0; i < 50; i++) await (await RawHttpClient.connect(node.http.port)).send(put(60_000).slice(0, -1))
@@ -157,7 +157,7 @@ describe.each([true, false])('with the socket path: %s', (hasSocketPath) => {
   })
 
   test('a node that stops finishes an upload that it has admitted', async () => {
-    const { node } = await testNode({ drainMs: hour, httpLimits: { ...patient, hasSocketPath } })
+    const { node } = await testNode({ drainMs: hour, httpLimits: { ...longTimeouts, hasSocketPath } })
     const client = await RawHttpClient.connect(node.http.port)
     await client.send(putHead(2), 'x')
     await pollMetric(node.http.port, 'caskade_http_body_bytes').toBeGreaterThan(0)
@@ -169,7 +169,7 @@ describe.each([true, false])('with the socket path: %s', (hasSocketPath) => {
   })
 
   test('a node that stops closes idle connections, and answers a request that has begun', async () => {
-    const { node } = await testNode({ drainMs: hour, httpLimits: { ...patient, hasSocketPath } })
+    const { node } = await testNode({ drainMs: hour, httpLimits: { ...longTimeouts, hasSocketPath } })
     const [silent, idle, begun] = await Promise.all([0, 1, 2].map(() => RawHttpClient.connect(node.http.port)))
     await idle!.send(get)
     await idle!.responses(1)

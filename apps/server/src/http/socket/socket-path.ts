@@ -26,7 +26,7 @@ export class SocketPath {
     const listener = server.listeners(event).at(-1) as (socket: Duplex) => void
     this.accept = (socket) => {
       listener.call(server, socket)
-      port.open.add(socket as Socket)
+      port.openConnections.add(socket as Socket)
     }
     server.off(event, listener).on(event, (socket: Socket) => {
       if (socket.destroyed) return

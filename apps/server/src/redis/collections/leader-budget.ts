@@ -1,7 +1,7 @@
 import { type CommandStore, protocolOf } from '@caskade/cluster'
 import { deferAsLarge, gates } from '@caskade/cluster/internal'
 import { LimitError } from '@caskade/engine'
-import { storeBelow } from '../../keyspace/key-view.js'
+import { baseStoreOf } from '../../keyspace/key-view.js'
 import type { Router } from '../../routing/router.js'
 
 /** Other nodes would take a leader for dead that works for much longer. */
@@ -60,7 +60,7 @@ export class LeaderBudget {
 
   /** Throw the result. */
   offload(): OffloadError {
-    deferAsLarge(storeBelow(this.#store!))
+    deferAsLarge(baseStoreOf(this.#store!))
     return new OffloadError('the command is too large for its leader')
   }
 

@@ -1,6 +1,6 @@
 import type { CommandStore } from '@caskade/cluster'
 import { noPage, type Store } from '@caskade/engine'
-import { storeBelow } from '../../keyspace/key-view.js'
+import { baseStoreOf } from '../../keyspace/key-view.js'
 import type { CollectionPool, OpenCollection } from './collection-pool.js'
 
 /** A group is full with so many collections, or so many changed bytes. */
@@ -12,7 +12,7 @@ export function mayGroup(
   { notifications }: { readonly notifications: { readonly isOn: boolean } },
   store: CommandStore,
 ): boolean {
-  const base: Partial<Store> & { hasHistory?: boolean } = storeBelow(store)
+  const base: Partial<Store> & { hasHistory?: boolean } = baseStoreOf(store)
   if (base.batches === undefined || notifications.isOn) return false
   return !(base.hasHistory ?? base.catalog?.value?.history !== undefined)
 }

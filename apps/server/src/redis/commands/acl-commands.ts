@@ -12,7 +12,7 @@ import { describeDenial, type User } from '../users/user.js'
 import type { CommandSpec, SessionCommandSpec } from './command-spec.js'
 
 const subcommandArityError = (args: CommandArguments) =>
-  `ERR unknown subcommand or wrong number of arguments for '${args.shown(1)}'. Try ACL HELP.`
+  `ERR unknown subcommand or wrong number of arguments for '${args.printable(1)}'. Try ACL HELP.`
 
 function writeTexts(out: ReplyWriter, texts: readonly string[]): void {
   out.array(texts.length)
@@ -85,7 +85,7 @@ function cat({ node }: Session, args: CommandArguments, out: ReplyWriter): void 
   if (args.count > 3) return void out.error(subcommandArityError(args))
   if (args.count === 2) return void writeTexts(out, categories)
   const named = commandsNamed(`@${args.text(2).toLowerCase()}`, node.commands)
-  if (named === undefined) return void out.error(`ERR Unknown category '${args.shown(2, 128)}'`)
+  if (named === undefined) return void out.error(`ERR Unknown category '${args.printable(2, 128)}'`)
   writeTexts(
     out,
     named.commands.map(({ fullName }) => fullName),
@@ -109,12 +109,12 @@ function generatePassword(_: Session, args: CommandArguments, out: ReplyWriter):
 
 function dryRun(session: Session, args: CommandArguments, out: ReplyWriter): void {
   const user = session.node.users.named(args.text(2))
-  if (user === undefined) return void out.error(`ERR User '${args.shown(2)}' not found`)
+  if (user === undefined) return void out.error(`ERR User '${args.printable(2)}' not found`)
   const triedArgs = new CommandArguments()
   triedArgs.bytes = args.bytes
   for (let i = 3; i < args.count; i++) triedArgs.add(args.start(i), args.end(i))
   const command = findCommand(session.node, triedArgs)
-  if (command === undefined) return void out.error(`ERR Command '${args.shown(3)}' not found`)
+  if (command === undefined) return void out.error(`ERR Command '${args.printable(3)}' not found`)
   if (!hasArity(command, triedArgs.count)) return void out.error(wrongArity(command.fullName))
   const denial = denialOf(user, session, command, triedArgs)
   if (denial === undefined) out.ok()

@@ -11,9 +11,9 @@ import {
 } from '@caskade/engine'
 import { cursorAfter, isCursorOf, isEndOfTime } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { plainKey, storedKey } from '../../keyspace/keys.js'
+import { storedKey, withoutDatabasePrefix } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import { answerBytesMax } from '../../routing/answer-limits.js'
+import { responseBytesMax } from '../../routing/response-limits.js'
 import { type AclCheck, keysUnder, readsAllKeys } from '../acl-checks.js'
 import type { Reply } from '../command.js'
 import { readInteger } from '../integer-text.js'
@@ -144,21 +144,22 @@ async function xrange(session: Session, args: CommandArguments): Promise<Reply> 
       bytes += entryBytes + change.key.length + change.value.length
     }
     if (page.isNewest || comparePositions(page.end, last) >= 0) break
-    if (bytes > answerBytesMax)
-      throw new RequestError('CASKADE_TOO_LARGE', `the reply has more than ${answerBytesMax} bytes: use COUNT`)
+    if (bytes > responseBytesMax)
+      throw new RequestError('CASKADE_TOO_LARGE', `the reply has more than ${responseBytesMax} bytes: use COUNT`)
     since = endOf(page)
   }
   return (out) => writeEntries(out, session.database, id, changes)
 }
 
 function writeEntries(out: ReplyWriter, database: number, id: string, changes: readonly HistoryChange[]): void {
-  const bound = (key: Uint8Array) => (database === 0 || databaseOfKey(key) === database ? plainKey(database, key) : '')
+  const bound = (key: Uint8Array) =>
+    database === 0 || databaseOfKey(key) === database ? withoutDatabasePrefix(database, key) : ''
   out.array(changes.length)
   for (const change of changes) {
     const { type, key, value, version, expiresAt, last } = change
     const fields: (string | Uint8Array)[] = ['type', typeNames[type]]
     if (type === 'deleteRange') fields.push('gte', bound(key), 'lt', bound(value))
-    else if (type !== 'reset') fields.push('key', plainKey(database, key))
+    else if (type !== 'reset') fields.push('key', withoutDatabasePrefix(database, key))
     const collection = collectionTypeOf(change.tag)
     if (type === 'put') fields.push(collection === undefined ? 'value' : 'collection', collection ?? value)
     if (type !== 'reset') fields.push('version', `${version}`)

@@ -65,7 +65,7 @@ function hello(session: Session, args: CommandArguments, out: ReplyWriter): Prom
       name = args.text(++i)
       if (!printable(name)) return void out.error(`ERR ${badName}`)
     } else {
-      return void out.error(`ERR Syntax error in HELLO option '${args.shown(i)}'`)
+      return void out.error(`ERR Syntax error in HELLO option '${args.printable(i)}'`)
     }
   }
   const greet: Reply = (writer) => greeting(session, version, name, writer)
@@ -117,7 +117,7 @@ function clientGetname(session: Session, _: CommandArguments, out: ReplyWriter):
 function clientSetinfo(session: Session, args: CommandArguments, out: ReplyWriter): void {
   const value = args.text(3)
   if (!args.is(2, 'lib-name') && !args.is(2, 'lib-ver')) {
-    out.error(`ERR Unrecognized option '${args.shown(2)}'`)
+    out.error(`ERR Unrecognized option '${args.printable(2)}'`)
   } else if (!printable(value)) {
     out.error(`ERR ${args.text(2)} cannot contain spaces, newlines or special characters.`)
   } else {
@@ -133,7 +133,7 @@ const clientTypes = ['normal', 'master', 'replica', 'slave', 'pubsub']
 function clientType(args: CommandArguments, index: number, out: ReplyWriter): string | undefined {
   const type = args.text(index).toLowerCase()
   if (clientTypes.includes(type)) return type
-  out.error(`ERR Unknown client type '${args.shown(index)}'`)
+  out.error(`ERR Unknown client type '${args.printable(index)}'`)
   return undefined
 }
 
@@ -164,7 +164,7 @@ function clientList(session: Session, args: CommandArguments, out: ReplyWriter, 
 function clientListInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const type = args.count === 4 && args.is(2, 'type') ? args.text(3).toLowerCase() : undefined
   if (session.isClusterClient || (args.count > 2 && type === undefined)) return void clientList(session, args, out)
-  const responses = session.node.partitions!.askOthers<string>({ about: 'clients', ...{ type } })
+  const responses = session.node.partitions!.callOthers<string>({ about: 'clients', ...{ type } })
   return responses.then((lines) => (later) => clientList(session, args, later, lines.join('')))
 }
 
@@ -210,7 +210,7 @@ function killFilter({ node }: Session, args: CommandArguments, out: ReplyWriter)
     } else if (args.is(i, 'user')) {
       filter.user = value
       if (node.users.named(value) === undefined) {
-        out.error(`ERR No such user '${args.shown(i + 1)}'`)
+        out.error(`ERR No such user '${args.printable(i + 1)}'`)
         return undefined
       }
     } else if (args.is(i, 'skipme') && (args.is(i + 1, 'yes') || args.is(i + 1, 'no'))) {

@@ -22,7 +22,7 @@ function expireConditions(args: CommandArguments, out: ReplyWriter): Conditions 
     else if (args.is(i, 'gt')) conditions.gt = true
     else if (args.is(i, 'lt')) conditions.lt = true
     else {
-      out.error(`ERR Unsupported option ${args.shown(i)}`)
+      out.error(`ERR Unsupported option ${args.printable(i)}`)
       return undefined
     }
   }

@@ -6,7 +6,7 @@ import { SeededRandom } from '@caskade/engine/testing'
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { RespServer } from '../../resp/resp-server.js'
-import { RandomCommands, type Words } from '../../testing/random-commands.js'
+import { type CommandArgs, RandomCommands } from '../../testing/random-commands.js'
 import type { RedisProcess } from '../../testing/redis-process.js'
 import { hasReference, startReference } from '../../testing/reference-redis.js'
 import { createTestCluster, type TestCluster } from '../../testing/test-cluster.js'
@@ -37,7 +37,7 @@ function sameTimes(a: string, b: string): boolean {
 }
 
 /** Differences that `docs/server/resp.md` explains. */
-function documented(words: Words, theirs: string, ours: string): boolean {
+function documented(words: CommandArgs, theirs: string, ours: string): boolean {
   const name = String(words[0]).toLowerCase()
   const sub = String(words[1] ?? '').toLowerCase()
   // Expiry after the year 287396.
@@ -56,7 +56,7 @@ function documented(words: Words, theirs: string, ours: string): boolean {
   return false
 }
 
-function same(words: Words, theirs: string, ours: string): boolean {
+function same(words: CommandArgs, theirs: string, ours: string): boolean {
   if (theirs === ours) return true
   const name = String(words[0])
   if (anyOrder.test(name) && sortedLines(theirs) === sortedLines(ours)) return true
@@ -65,7 +65,7 @@ function same(words: Words, theirs: string, ours: string): boolean {
 }
 
 /** Inside MULTI, a cluster of several nodes refuses it or answers something else: docs/server/resp.md. */
-const differsInCluster = (words: Words) => /^(keys|scan|dbsize|randomkey|flush|wait)/i.test(String(words[0]))
+const differsInCluster = (words: CommandArgs) => /^(keys|scan|dbsize|randomkey|flush|wait)/i.test(String(words[0]))
 
 // `for` would not skip them.
 describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%s against redis-server 7', (kind) => {
@@ -109,7 +109,7 @@ describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%
         })),
       )
       const differences: string[] = []
-      const run = async (client: number, all: Words[]) => {
+      const run = async (client: number, all: CommandArgs[]) => {
         const { theirs, ours } = pairs[client]!
         // On a busy machine a cluster needs seconds for a value of 8 MiB. Others do not wait so long for its key.
         const short = isCluster ? all.filter((words) => !words.includes('8388600')) : all
@@ -131,7 +131,7 @@ describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%
       for (const client of [0, 1]) await run(client, [['HELLO', protocol]])
       await run(0, [['FLUSHALL']])
       for (let done = 0; done < commandsPerSeed && differences.length < 10; ) {
-        const batch: Words[] = []
+        const batch: CommandArgs[] = []
         const client = commands.random.chance(0.2) ? 1 : 0
         if (commands.random.chance(0.1)) {
           const key = commands.key()

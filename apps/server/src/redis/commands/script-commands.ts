@@ -1,5 +1,5 @@
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { becomingMember } from '../../routing/partition-error.js'
+import { becomingMemberError } from '../../routing/partition-error.js'
 import { firstScriptKey, type Reply } from '../command.js'
 import type { CommandContext, ScriptKind } from '../command-context.js'
 import { helpReply, integerArgument } from '../command-replies.js'
@@ -91,7 +91,7 @@ function exists({ node }: Session, args: CommandArguments): SubcommandResult {
 function flush({ node }: Session, args: CommandArguments): SubcommandResult {
   if (args.count > 3 || (args.count === 3 && !args.is(2, 'sync') && !args.is(2, 'async')))
     throw new RangeError('SCRIPT FLUSH only support SYNC|ASYNC option')
-  if (node.partitions?.isStartingMember) throw becomingMember()
+  if (node.partitions?.isStartingMember) throw becomingMemberError()
   node.scripts.flush()
   const reply: Reply = (out) => out.ok()
   return { reply, clusterReply: broadcastRequest(node, { to: 'flush' }).then(() => reply) }

@@ -1,6 +1,6 @@
 import { valueTag } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import type { Access } from '../../routing/buckets/quorum-run.js'
+import type { QuorumAccess } from '../../routing/buckets/quorum-run.js'
 import { keyPermission } from '../acl-checks.js'
 import { limitReply, redisValueBytesMax } from '../caskade-limits.js'
 import { type KeyCommandSpec, writesWholeValue } from '../command.js'
@@ -481,7 +481,7 @@ function hasOption(args: CommandArguments, option: string): boolean {
   return false
 }
 
-function accessOfSet(args: CommandArguments): Access | undefined {
+function accessOfSet(args: CommandArguments): QuorumAccess | undefined {
   if (hasOption(args, 'nx') || hasOption(args, 'xx') || hasOption(args, 'get')) return undefined
   return hasOption(args, 'keepttl') ? 'replace' : 'overwrite'
 }

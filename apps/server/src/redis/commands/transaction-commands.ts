@@ -105,7 +105,7 @@ function resolveLocalMarks({ watched, node }: Session): boolean {
   for (const [name, version] of watched) {
     if (version >= 0) continue
     const key = Buffer.from(name, 'latin1')
-    if (!node.router.strong!.owns(key) || watchedVersionIn(node.store, key) !== version) return true
+    if (!node.router.strong!.isReplicaOf(key) || watchedVersionIn(node.store, key) !== version) return true
     watched.set(name, 0)
   }
   return false

@@ -255,8 +255,8 @@ describe('in a cluster', () => {
     let answer = () => {}
     const partitions = {
       areShared: true,
-      topics: new Map(),
-      unreadMs: () => 0,
+      requestHandlers: new Map(),
+      queuedMs: () => 0,
       of: () => 0,
       transact: () =>
         new Promise((resolve) => {
@@ -286,8 +286,8 @@ describe('in a cluster', () => {
     async (outcome, reply) => {
       const partitions = {
         areShared: true,
-        topics: new Map(),
-        unreadMs: () => 0,
+        requestHandlers: new Map(),
+        queuedMs: () => 0,
         of: () => 0,
         ask: () => Promise.resolve({ reply: Buffer.from([0, 7]), version: 1 }),
         transact: () => Promise.reject(partitionError(outcome)),

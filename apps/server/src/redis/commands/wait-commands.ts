@@ -1,5 +1,5 @@
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { WriteCopies } from '../../routing/write-copies.js'
+import { ReplicationTracker } from '../../routing/replication-tracker.js'
 import type { Reply } from '../command.js'
 import { integerArgument } from '../command-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
@@ -35,7 +35,8 @@ function parseWait(args: CommandArguments, out: ReplyWriter): WaitRequest | unde
 }
 
 /** A write is answered when a majority of its owners has it. So that many copies are known without a question. */
-const knownReplicas = ({ node }: Session, { onDisk }: WaitRequest) => (onDisk ? 0 : (node.partitions?.otherCopies ?? 0))
+const knownReplicas = ({ node }: Session, { onDisk }: WaitRequest) =>
+  onDisk ? 0 : (node.partitions?.guaranteedFollowers ?? 0)
 
 const replyOf =
   (session: Session, request: WaitRequest, numLocal = 0, numReplicas = 0): Reply =>
@@ -82,7 +83,7 @@ async function waitForReplicas(session: Session, request: WaitRequest): Promise<
   const reached = request.onDisk ? writeState.synced : writeState.replicated
   const written = [...writeStates.keys()].filter((partition) => writeStates[partition]! > reached)
   // Without writes, any partition tells how many copies there are.
-  const acks = new WriteCopies(node.partitions!, written.length > 0 ? written : [0], request.onDisk)
+  const acks = new ReplicationTracker(node.partitions!, written.length > 0 ? written : [0], request.onDisk)
   const isEnough = ([numLocal, numReplicas]: [number, number]) =>
     numLocal >= request.numLocal && numReplicas >= request.numReplicas
   const poll = async () => {

@@ -105,7 +105,7 @@ function failure({ node }: Session, { fullName }: Command, error: unknown): Repl
 
 const block = (session: Session, command: Command, args: CommandArguments, timeoutMs: number): Promise<Reply> =>
   session.node.waiters
-    .wait(session, command, args.own(), timeoutMs)
+    .wait(session, command, args.clone(), timeoutMs)
     .catch((error: unknown) => failure(session, command, error))
 
 /** While a command of a pipeline waits for the disk, the keys of a later one can be loaded too. */
@@ -137,7 +137,7 @@ function enqueue(session: Session, command: ServerCommand, args: CommandArgument
     return reject(session, command, 'ERR Command not allowed inside a transaction', out)
   }
   if (!transaction.isAborted) {
-    const own = args.own()
+    const own = args.clone()
     const bytes = own.bytes.length + own.offsets.byteLength + queuedCommandBytes
     if (transaction.bytes + bytes > node.limits.transactionBytesMax) {
       const max = node.limits.transactionBytesMax
@@ -164,7 +164,7 @@ function runAsync(
   const { node } = session
   const started = node.monotonic()
   const start = out.length
-  const own = args.own()
+  const own = args.clone()
   if (command.isWrite) session.wrote = true
   audit(session, command)
   const fail = (error: unknown): Reply => failure(session, command, error)
@@ -205,11 +205,11 @@ const echoedMax = 128
 function unknownCommand(args: CommandArguments): string {
   let shown = ''
   for (let i = 1; i < args.count && shown.length < echoedMax; i++) {
-    shown += `'${args.shown(i, echoedMax - shown.length)}' `
+    shown += `'${args.printable(i, echoedMax - shown.length)}' `
   }
-  return `ERR unknown command '${args.shown(0, echoedMax)}', with args beginning with: ${shown}`
+  return `ERR unknown command '${args.printable(0, echoedMax)}', with args beginning with: ${shown}`
 }
 
 function unknownSubcommand(args: CommandArguments): string {
-  return `ERR unknown subcommand '${args.shown(1, echoedMax)}'. Try ${args.text(0).toUpperCase()} HELP.`
+  return `ERR unknown subcommand '${args.printable(1, echoedMax)}'. Try ${args.text(0).toUpperCase()} HELP.`
 }

@@ -97,7 +97,7 @@ test('a lane tells the reply of its latest command, and a command that is asked 
   const send = async (serial: number, ...words: string[]) => {
     const command = words.length === 0 ? new Uint8Array() : encodeRedisCommand(2, 0, argumentsOf(words))
     const bytes = encodeLaneCommand({ lane: Buffer.from('lane'), serial }, command)
-    return Buffer.from((await partitions.ask(partitions.of(Buffer.from('a'), 0, 1), bytes, true)).reply)
+    return Buffer.from((await partitions.execute(partitions.of(Buffer.from('a'), 0, 1), bytes, true)).reply)
   }
   expect(`${await send(1, 'INCR', 'a')}`).toBe(':1\r\n')
   expect(await send(1)).toEqual(Buffer.from([laneState.done, ...Buffer.from(':1\r\n')]))

@@ -46,7 +46,7 @@ export class InFlightScripts implements Asker {
   /** As `Partitions.submit`. */
   submit(asker: Asker, slot: number, partition: number, command: Uint8Array): void {
     const partitions = this.#partitions
-    const token = partitions.lanes.take(partition)
+    const token = partitions.lanes.acquire(partition)
     const deadlineMs = this.#partitions.runtime.nowMs() + partitions.timeoutMs
     const script: InFlightScript = {
       asker,
@@ -102,7 +102,7 @@ export class InFlightScripts implements Asker {
       next = scripts.filter(({ state }) => state !== 'over')
       for (const script of next) {
         this.#partitions.lanes.release(script.partition, script.token)
-        script.token = this.#partitions.lanes.take(script.partition)
+        script.token = this.#partitions.lanes.acquire(script.partition)
         script.state = 'sent'
       }
     }

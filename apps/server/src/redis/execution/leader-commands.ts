@@ -16,7 +16,7 @@ import {
   readRedisCommand,
 } from '../../keyspace/passed-command-format.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Services } from '../../routing/partitions.js'
+import type { CommandServices } from '../../routing/partitions.js'
 import { allOrNothing, limitReply } from '../caskade-limits.js'
 import { findCommand } from '../command.js'
 import { hasFirstKey, PipelinePrefetch } from '../command-prefetch.js'
@@ -40,7 +40,7 @@ export interface LeaderHost extends CommandHost {
 }
 
 /** Runs Redis commands and transactions at the leader. With `fetches`, it asks other nodes for scripts that it lacks. */
-export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<Services, 'run' | 'runInPlace'> {
+export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<CommandServices, 'run' | 'runInPlace'> {
   const args = new CommandArguments()
   const out = new ReplyWriter(node.limits.outputBytesMax)
   const { scripts, leaderContext: context } = node
@@ -57,7 +57,10 @@ export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<S
     }
     if (command !== undefined && listsAtLeader(node, command)) listAtLeader(node, command, database, args, out)
     else if (command?.runOnKeys === undefined)
-      limitReply(out, `ERR the leader of this key does not know the command '${args.shown(0, 128)}': update all nodes`)
+      limitReply(
+        out,
+        `ERR the leader of this key does not know the command '${args.printable(0, 128)}': update all nodes`,
+      )
     else runLoaded(node, command, database, args, out)
   }
   const versions = (bytes: Uint8Array) => {
@@ -127,7 +130,7 @@ export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<S
 }
 
 /** What a node does with the commands for the partitions that it leads. */
-export function leaderServices(node: RespNode): Pick<Services, 'run' | 'runInPlace' | 'prefetch'> {
+export function leaderServices(node: RespNode): Pick<CommandServices, 'run' | 'runInPlace' | 'prefetch'> {
   const args = new CommandArguments()
   const pipeline = new PipelinePrefetch()
   const prefetch: PrefetchCommands = (commands) => {

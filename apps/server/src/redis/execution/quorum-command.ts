@@ -2,7 +2,7 @@ import type { CommandStore } from '@caskade/cluster'
 import { ownedCopy } from '@caskade/engine'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { readRedisCommand } from '../../keyspace/passed-command-format.js'
-import type { Access, QuorumRequest, QuorumRun } from '../../routing/buckets/quorum-run.js'
+import type { QuorumAccess, QuorumRequest, QuorumRun } from '../../routing/buckets/quorum-run.js'
 import type { Command } from '../command.js'
 import { CommandRequest } from '../command-request.js'
 import { failureMessage } from '../error-replies.js'
@@ -46,7 +46,7 @@ export function prepareAtQuorum(
 
 /** A Redis command runs with the same code as in a strong bucket. */
 class QuorumCommand implements QuorumRequest {
-  readonly access: Access
+  readonly access: QuorumAccess
   readonly #node: RespNode
   readonly #command: Command
   readonly #bytes: Buffer
@@ -57,7 +57,7 @@ class QuorumCommand implements QuorumRequest {
   constructor(
     node: RespNode,
     command: Command,
-    access: Access,
+    access: QuorumAccess,
     bytes: Buffer,
     replies: PartitionReplies,
     slot: number,

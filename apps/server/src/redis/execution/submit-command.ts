@@ -77,7 +77,7 @@ export function submitCommand(
   const isRedirected = !isSilent && session.redirects?.shouldRedirect(command, destination) === true
   if (isPlain && !isRedirected) {
     const encoded = encodeArguments(session.protocol, request.database, args)
-    node.partitions!.pass(
+    node.partitions!.forward(
       replies,
       replies.add(encoded.end - encoded.start, false),
       destination,
@@ -179,7 +179,7 @@ function runAtLeader(
     node.leaderContext.enter(store, partition)
     runLoaded(node, command, database, args, out, node.lastMonotonicMs)
   } finally {
-    partitions.leave(store)
+    partitions.leaveCommand(store)
   }
   const encoded = encodeArguments(protocol, database, args)
   const outcome = partitions.endHere(replies, replies.nextSlot, encoded, writes)
@@ -203,7 +203,7 @@ function readLocalReplica(
   if (since === undefined) return false
   const { loader } = node.store
   if (loader?.isNeeded === true && loadCommand(loader, command, database, args) !== undefined) return false
-  const read = node.router.strong!.readCopy(partition, since, (records) => {
+  const read = node.router.strong!.readLocalReplica(partition, since, (records) => {
     const { clock, now, valueBytesMax, counters, scripts, collections } = node
     // The command only reads.
     const store = records as CommandStore
@@ -239,7 +239,7 @@ function submitMultiPartition(session: Session, request: CommandRequest, replies
   const asker =
     command.merge === undefined
       ? askerOf(request, replies)
-      : splitIfTooLong(session, new CommandRequest().reset(session, command, args.own()), replies, isSilent)
+      : splitIfTooLong(session, new CommandRequest().reset(session, command, args.clone()), replies, isSilent)
   const slot = replies.add(bytes.length, isSilent)
   if (command.script === undefined) router.strong!.submit(request, severalPartitions, bytes, asker, slot)
   else submitAsTransaction(session, request, bytes, asker, slot)

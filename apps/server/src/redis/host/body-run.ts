@@ -1,7 +1,7 @@
 import { notLent, type PartitionStore } from '@caskade/cluster'
 import { pageNotLoaded, reads } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { inDatabase, viewed } from '../../keyspace/key-view.js'
+import { asView, inDatabase } from '../../keyspace/key-view.js'
 import { isCaskadeFailure } from '../caskade-limits.js'
 import { OffloadError } from '../collections/leader-budget.js'
 import { type Command, keyIndexes, postponed } from '../command.js'
@@ -24,7 +24,7 @@ export function runInDatabase(
   const { waiters, traffic } = node
   if (waiters !== undefined && waiters.standaloneCount !== 0 && command.isWrite)
     waiters.signalKeysAsReady(command, args, database)
-  if (database === 0 && traffic?.isWatched === true && traffic.wantsKey()) sampleKey(node, command, args)
+  if (database === 0 && traffic?.isWatched === true && traffic.shouldSample()) sampleKey(node, command, args)
   const listed = keyListLength(command, args)
   if (listed > 1)
     prefetchArguments(inDatabase(context.store, database), args, command.firstKey, command.firstKey + listed)
@@ -61,7 +61,7 @@ function runInView(
   const run = (fullStore: CommandContext['store']) =>
     command.runOnKeys!(
       {
-        store: viewed(inDatabase(fullStore, database)),
+        store: asView(inDatabase(fullStore, database)),
         clock,
         now,
         valueBytesMax,

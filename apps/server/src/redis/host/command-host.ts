@@ -31,7 +31,7 @@ export interface CommandHost extends KeylessNode, EventLog, Omit<CommandContext,
     readonly strong?: { readonly isHealing: boolean } | undefined
   }
   readonly partitions:
-    | (Pick<Partitions, 'count' | 'of' | 'running' | 'isStartingMember'> & {
+    | (Pick<Partitions, 'count' | 'of' | 'runningStore' | 'isStartingMember'> & {
         readonly node: { readonly topology: Pick<Topology, 'protocol'> | undefined }
       })
     | undefined

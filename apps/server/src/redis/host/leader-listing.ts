@@ -37,7 +37,7 @@ export function listAtLeader(
   out: ReplyWriter,
 ): void {
   const { capabilities } = node.store
-  const store = { capabilities, scan: scanWithPendingWrites(node, node.partitions!.running!) }
+  const store = { capabilities, scan: scanWithPendingWrites(node, node.partitions!.runningStore!) }
   runKeyless(node, command, { node: { ...node, store }, database, inExecOrScript: true }, args, out)
 }
 

@@ -1,4 +1,4 @@
-import type { Message } from '../../routing/published-message-format.js'
+import type { PublishedMessage } from '../../routing/published-message-format.js'
 import { Glob } from '../glob.js'
 import { ReplyWriter } from '../reply-writer.js'
 
@@ -47,12 +47,12 @@ export class Channels {
   }
 
   /** Returns the number of receivers. A client counts once for each subscription that matches. */
-  deliver(message: Message): number {
+  deliver(message: PublishedMessage): number {
     return this.receivers(message, (subscribers, pattern) => this.send(message, subscribers, pattern))
   }
 
   /** `pattern`: by which they have subscribed. */
-  send(message: Message, subscribers: Iterable<Receiver>, pattern?: string): void {
+  send(message: PublishedMessage, subscribers: Iterable<Receiver>, pattern?: string): void {
     const out = this.#out
     out.array(pattern === undefined ? 3 : 4)
     if (pattern === undefined) out.bulkText(message.isSharded ? 'smessage' : 'message')
@@ -65,7 +65,10 @@ export class Channels {
   }
 
   /** Counts them. `visit` gets those of the channel, then those of each pattern that matches. */
-  receivers({ isSharded, channel }: Message, visit?: (subscribers: Set<Receiver>, pattern?: string) => void): number {
+  receivers(
+    { isSharded, channel }: PublishedMessage,
+    visit?: (subscribers: Set<Receiver>, pattern?: string) => void,
+  ): number {
     const name = latin1(channel)
     if (name === switchChannel) return 0
     const direct = this.subscribers[isSharded ? 'shard' : 'channel'].get(name)

@@ -1,8 +1,8 @@
 import type { ByteWriter } from '@caskade/cluster'
 import {
   beginBatch,
-  type Message,
   messageBytes,
+  type PublishedMessage,
   readReceivers,
   writeMessage,
 } from '../../routing/published-message-format.js'
@@ -39,7 +39,7 @@ export class MessageRelay {
     return this.#waitingBytes >= waitingBytesMax
   }
 
-  send(message: Message, confirm: Confirm): void {
+  send(message: PublishedMessage, confirm: Confirm): void {
     if (this.isFull) {
       confirm(undefined)
       return

@@ -1,7 +1,7 @@
 import { SeededRandom } from '@caskade/engine/testing'
 import { encodeCommand, type RespClient } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { RandomCommands, type Words } from '../../testing/random-commands.js'
+import { type CommandArgs, RandomCommands } from '../../testing/random-commands.js'
 import { redisClient } from '../../testing/redis-client.js'
 import type { RedisProcess } from '../../testing/redis-process.js'
 import { hasReference, startReference } from '../../testing/reference-redis.js'
@@ -10,7 +10,7 @@ import { testNode } from '../../testing/test-node.js'
 import { CommandTable } from '../commands/command-table.js'
 
 /** Sends the commands, and returns all replies and messages up to their end. */
-async function exchange(client: RespClient, commands: readonly Words[]): Promise<string[]> {
+async function exchange(client: RespClient, commands: readonly CommandArgs[]): Promise<string[]> {
   client.send(Buffer.concat([...commands, ['PING', 'the end']].map(encodeCommand)))
   const received: string[] = []
   do received.push((await client.replies(1))[0]!)
@@ -18,11 +18,11 @@ async function exchange(client: RespClient, commands: readonly Words[]): Promise
   return received
 }
 
-function randomCommand(random: SeededRandom): Words {
+function randomCommand(random: SeededRandom): CommandArgs {
   const channel = () => random.pick(['a', 'b', 'news.1', 'news.2', Buffer.from([0, 255, 13, 10])])
   const pattern = () => random.pick(['*', 'news.*', '[ab]', 'a', '?', 'news.[^1]'])
   const some = (make: () => string | Buffer) => Array.from({ length: random.below(3) }, make)
-  return random.pick<Words>([
+  return random.pick<CommandArgs>([
     [random.pick(['SUBSCRIBE', 'unsubscribe', 'UNSUBSCRIBE', 'SSUBSCRIBE', 'SUNSUBSCRIBE']), ...some(channel)],
     [random.pick(['PSUBSCRIBE', 'PUNSUBSCRIBE']), ...some(pattern)],
     ['PUBLISH', channel(), random.pick(['', 'text', channel()])],

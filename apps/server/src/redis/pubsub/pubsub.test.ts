@@ -2,7 +2,7 @@ import { MemoryStore, type Store } from '@caskade/engine'
 import { encodeCommand } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { RespServer } from '../../resp/resp-server.js'
-import { answerBatch } from '../../routing/published-message-format.js'
+import { deliverBatch } from '../../routing/published-message-format.js'
 import { redisClient } from '../../testing/redis-client.js'
 import type { RespLimits } from '../resp-limits.js'
 import { MessageRelay } from './message-relay.js'
@@ -85,7 +85,7 @@ test('messages for another node are sent together, as the page of the format des
   const batches: string[] = []
   const relay = new MessageRelay(async (batch) => {
     batches.push(Buffer.from(batch).toString('hex'))
-    return answerBatch(batch, ({ isSharded }) => (isSharded ? 300 : 0))
+    return deliverBatch(batch, ({ isSharded }) => (isSharded ? 300 : 0))
   })
   const send = (isSharded: boolean) =>
     new Promise((resolve) => relay.send({ isSharded, channel: Buffer.from('a'), payload: Buffer.from('bc') }, resolve))

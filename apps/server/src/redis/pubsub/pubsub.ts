@@ -1,5 +1,5 @@
 import type { Partitions } from '../../routing/partitions.js'
-import { answerBatch, type Message } from '../../routing/published-message-format.js'
+import { deliverBatch, type PublishedMessage } from '../../routing/published-message-format.js'
 import { Channels } from './channels.js'
 import { MessageRelay } from './message-relay.js'
 
@@ -17,7 +17,7 @@ export class PubSub {
   }
 
   /** Takes a batch of messages that were published at another node, and answers it. */
-  readonly deliver = (batch: Uint8Array): Uint8Array => answerBatch(batch, (message) => this.channels.deliver(message))
+  readonly deliver = (batch: Uint8Array): Uint8Array => deliverBatch(batch, (message) => this.channels.deliver(message))
 
   /** Too many messages wait for another node. */
   get isFull(): boolean {
@@ -29,7 +29,7 @@ export class PubSub {
    * Returns the number of receivers at this node. `done` gets the number at all nodes, when each has confirmed the message
    * or is given up.
    */
-  publish(message: Message, done?: (receivers: number) => void): number {
+  publish(message: PublishedMessage, done?: (receivers: number) => void): number {
     const localCount = this.channels.deliver(message)
     const aliveNodes = this.#partitions?.livingOthers ?? []
     let receivers = localCount

@@ -49,7 +49,7 @@ export function handleScriptRequest(scripts: Scripts, request: ScriptPeerRequest
 export const broadcastRequest = async <Result>(
   { partitions }: ScriptNode,
   request: ScriptPeerRequest,
-): Promise<Result[]> => (await partitions?.askOthers<Result>({ about: 'scripts', ...request })) ?? []
+): Promise<Result[]> => (await partitions?.callOthers<Result>({ about: 'scripts', ...request })) ?? []
 
 export const shareScript = (node: ScriptNode, script: Script, isLoaded: boolean): Promise<unknown> =>
   broadcastRequest(node, { to: 'add', source: base64Of(script), isLoaded })
@@ -132,7 +132,7 @@ export function encodeForLeader(
   if (command.script.bySha && scriptKeyCount(args) >= 0) sentInExec?.add(shaOf(args))
   const forwarded = sendsSha ? args : withSource(node, command, args)
   if (!user.isRestricted) return encodeRedisCommand(protocol, database, forwarded)
-  const named = forwarded.own()
+  const named = forwarded.clone()
   const { length } = named.bytes
   named.bytes = Buffer.concat([named.bytes, Buffer.from(user.name, 'latin1')])
   named.add(length, named.bytes.length)

@@ -1,7 +1,7 @@
 import { type PartitionStore, protocolOf } from '@caskade/cluster'
 import { gates } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { counting, databaseOf, inDatabase, storeBelow } from '../../keyspace/key-view.js'
+import { baseStoreOf, databaseOf, inDatabase, withWriteCounter } from '../../keyspace/key-view.js'
 import { luaBytesMax, ScriptLimitError } from '../../lua/lua.js'
 import { limitReply } from '../caskade-limits.js'
 import type { WriteGroup } from '../collections/write-group.js'
@@ -82,7 +82,7 @@ export class ScriptClient {
   /** A script begins. All its commands run at the time `now`. */
   begin(request: ScriptRequest, now: number): void {
     const { valueBytesMax, counters, scripts, collections, partition } = request.context
-    const store = counting(inDatabase(request.context.store, 0), this.#counter)
+    const store = withWriteCounter(inDatabase(request.context.store, 0), this.#counter)
     this.#counter.writtenBytes = 0
     const clock = this.#clock
     this.#request = request
@@ -158,11 +158,11 @@ export class ScriptClient {
     if (count === 1) return undefined
     // Nodes with protocol 5 cannot fetch a key for a script.
     const fetchesKeys = protocolOf(node.topology!) >= gates.undeclaredKeys.protocol
-    if (fetchesKeys && (storeBelow(this.#context.store) as PartitionStore).isSpanning === true) return undefined
+    if (fetchesKeys && (baseStoreOf(this.#context.store) as PartitionStore).isSpanning === true) return undefined
     const missing = this.#missingKey(command, args)
     if (missing === undefined && command.usesOtherKeys?.(args) !== true) return undefined
     this.needsTransaction = fetchesKeys
-    return `ERR Script attempted to access a non local key in a cluster node: pass '${args.shown(missing ?? 1, 128)}' in KEYS`
+    return `ERR Script attempted to access a non local key in a cluster node: pass '${args.printable(missing ?? 1, 128)}' in KEYS`
   }
 
   /** The index of the first key that would have to be fetched. */

@@ -3,7 +3,7 @@ import { rounds, SeededRandom } from '@caskade/engine/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from '../../node.js'
 import { createTestCluster } from '../../test-cluster/index.js'
-import { fixedNodes, untilWhole } from '../../testing/fixed-nodes.js'
+import { fixedNodes, untilHealthy } from '../../testing/fixed-nodes.js'
 import { redisClient } from '../../testing/redis-client.js'
 
 /** Random pipelines that count. Each reply tells how many commands with its key have run before. */
@@ -50,7 +50,7 @@ test('so it does with protocol 6', async () => {
   onTestFinished(() => protocolSpy.mockRestore())
   const { start, peer } = await fixedNodes()
   const nodes = [await start(0), await start(1, { join: [peer(0)] })]
-  await untilWhole(nodes[1]!, [1, 2])
+  await untilHealthy(nodes[1]!, [1, 2])
   expect(nodes[1]!.partitions!.node.topology!.protocol).toBe(6)
   await Promise.all(nodes.map((node, i) => expectOrder(node, i + 1)))
 })
@@ -60,7 +60,7 @@ test('so it does if the upgrade from protocol 5 is finished while the script is 
   onTestFinished(() => protocolSpy.mockRestore())
   const { start, peer, url } = await fixedNodes()
   const nodes = [await start(0), await start(1, { join: [peer(0)] })]
-  await untilWhole(nodes[1]!, [1, 2])
+  await untilHealthy(nodes[1]!, [1, 2])
   protocolSpy.mockRestore()
   const redis = await redisClient(nodes[0]!)
   const commands = ["EVAL return{redis.call('incr',KEYS[1]),redis.call('incr',ARGV[1])} 1 a b", 'INCR a', 'INCR b']
@@ -124,7 +124,7 @@ test('WAIT counts the copies of undeclared keys too', async () => {
   // Node 1 has to get this script from another node.
   const other = cluster.node(dead === 2 ? 3 : 2).server
   const sha = await (await redisClient(other)).last("SCRIPT LOAD return(redis.call('decr',ARGV[1]))")
-  await other.partitions!.askOthers({ about: 'scripts', ...{ to: 'flush' } })
+  await other.partitions!.callOthers({ about: 'scripts', ...{ to: 'flush' } })
   expect(await replies(`EVALSHA ${sha} 1 ${withThree} ${withTwo}`, 'WAIT 2 300')).toEqual([':3', ':1'])
 
   const declared = `EVAL return(redis.call('incr',KEYS[1])) 1 ${withThree}`

@@ -1,6 +1,6 @@
 import { type CommandStore, handBack } from '@caskade/cluster'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { storeBelow } from '../../keyspace/key-view.js'
+import { baseStoreOf } from '../../keyspace/key-view.js'
 import { type Command, type Commands, keyIndexes, type QueuedCommand } from '../command.js'
 import { ReplyError } from '../record-type.js'
 import { keyUseOf } from './declared-keys-policy.js'
@@ -19,7 +19,7 @@ export const needsTransactionReply: Buffer = Buffer.from(`-${needsTransaction}\r
 
 /** At the leader: hands the script back. Throw the result. */
 export function undeclaredKey(store: CommandStore): ReplyError {
-  handBack(storeBelow(store))
+  handBack(baseStoreOf(store))
   return new ReplyError(needsTransaction)
 }
 

@@ -1,9 +1,9 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { RespServer } from '../../resp/resp-server.js'
 import { createTestCluster } from '../../test-cluster/index.js'
-import { fixedNodes, untilWhole } from '../../testing/fixed-nodes.js'
+import { fixedNodes, untilHealthy } from '../../testing/fixed-nodes.js'
 import { redisClient } from '../../testing/redis-client.js'
-import { places, testNode } from '../../testing/test-node.js'
+import { deployments, testNode } from '../../testing/test-node.js'
 
 const getMasterAddress = 'SENTINEL GET-MASTER-ADDR-BY-NAME mymaster'
 const requests = [getMasterAddress, 'SENTINEL MASTERS', 'SENTINEL MASTER mymaster']
@@ -36,7 +36,7 @@ test('a node on all addresses names the one that was reached, to a user who may 
   expect(await redis.last('SUBSCRIBE +switch-master')).toMatch(/^-NOPERM /)
 })
 
-describe.each(places)('$where', ({ testNode }) => {
+describe.each(deployments)('$where', ({ testNode }) => {
   test('MULTI may ask, a script may not, and no client can announce a switch', async () => {
     const { node } = await testNode()
     const [redis, subscriber] = [await redisClient(node), await redisClient(node)]
@@ -132,7 +132,7 @@ test('a member that has lost its data names nobody', async () => {
   const { start, peer, empty } = await fixedNodes()
   const join = [0, 1, 2].map(peer)
   const nodes = await Promise.all([0, 1, 2].map((i) => start(i, { join })))
-  for (const node of nodes) await untilWhole(node, [1, 2, 3])
+  for (const node of nodes) await untilHealthy(node, [1, 2, 3])
   await nodes[1]!.halt()
   empty(1)
   const redis = await redisClient(await start(1))

@@ -1,12 +1,12 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { patiently } from '../../testing/fixed-nodes.js'
+import { pollOptions } from '../../testing/fixed-nodes.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { hasReference, startReference } from '../../testing/reference-redis.js'
 import { startRespServer } from '../../testing/resp-server-start.js'
 import { createTestCluster } from '../../testing/test-cluster.js'
-import { places, testNode } from '../../testing/test-node.js'
+import { deployments, testNode } from '../../testing/test-node.js'
 import { loggedIn, withOwnSecret } from '../../testing/user-clients.js'
 
 /** The lines for these commands, without their times and ports. */
@@ -36,7 +36,7 @@ test.skipIf(!hasReference)('the lines are those of Redis, alone and at each node
     expect(await linesFor(node, commands)).toEqual(expected.filter((line) => !line.includes(' lua]')))
 })
 
-describe.each(places)('$where', ({ testNode }) => {
+describe.each(deployments)('$where', ({ testNode }) => {
   test('no line has a password', async () => {
     const { node } = await testNode(withOwnSecret)
     const secret =
@@ -95,5 +95,5 @@ test('a reader that does not read is closed, and holds bounded memory until then
 test('INFO has the rate of commands and the memory of the machine', async () => {
   const { last } = await redisClient((await testNode()).node)
   const fields = /total_system_memory:[1-9].*instantaneous_ops_per_sec:[1-9]/
-  await vi.waitFor(async () => expect(await last('INFO')).toMatch(fields), patiently)
+  await vi.waitFor(async () => expect(await last('INFO')).toMatch(fields), pollOptions)
 })

@@ -59,7 +59,7 @@ export class Monitors {
       if (command.script === undefined) this.show(session, command, args)
       return pending
     }
-    const own = args.own()
+    const own = args.clone()
     return pending.then((reply) => (out) => {
       reply(out)
       this.show(session, command, own)

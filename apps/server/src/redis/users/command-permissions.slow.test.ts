@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { bucketClient } from '../../testing/bucket-client.js'
 import { shortestForm } from '../../testing/command-forms.js'
 import { redisClient } from '../../testing/redis-client.js'
-import { places, testNode as standaloneNode } from '../../testing/test-node.js'
+import { deployments, testNode as standaloneNode } from '../../testing/test-node.js'
 import { loggedIn, withOwnSecret } from '../../testing/user-clients.js'
 import type { Command } from '../command.js'
 import { CommandTable } from '../commands/command-table.js'
@@ -63,7 +63,7 @@ test('every command that reads or writes without naming its keys is tested, or s
   ])
 })
 
-describe.each(places)('$where', ({ testNode }) => {
+describe.each(deployments)('$where', ({ testNode }) => {
   async function start(rules: string) {
     const { node } = await testNode(withOwnSecret)
     const admin = await redisClient(node)

@@ -4,7 +4,7 @@ import { temporaryKeepMs } from '@caskade/backup/node-side'
 import { connect } from '@caskade/client'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { redisClient } from '../../testing/redis-client.js'
-import { places, testNode as standaloneNode, temporaryDirectory } from '../../testing/test-node.js'
+import { deployments, testNode as standaloneNode, temporaryDirectory } from '../../testing/test-node.js'
 import { httpAs, loggedIn, withOwnSecret } from '../../testing/user-clients.js'
 
 const runner = '%R~* +@read +info +caskade.backup +caskade.history|on'
@@ -30,7 +30,7 @@ const effects: [rules: string[], line: string, route?: string, body?: object][] 
   [['-config', '-@dangerous'], 'CASKADE.BACKUP BUCKET b: {}', 'PUT buckets/b:', { kind: 'none' }],
 ]
 
-describe.each(places)('$where', ({ testNode }) => {
+describe.each(deployments)('$where', ({ testNode }) => {
   async function start(rules: string) {
     const logFile = join(await temporaryDirectory(), 'log')
     const { node } = await testNode({ ...withOwnSecret, logLevel: 'info', logFile })

@@ -6,7 +6,7 @@ import { createTestCluster } from '../../test-cluster/index.js'
 import { clientOf } from '../../testing/api-client.js'
 import { bucketClient } from '../../testing/bucket-client.js'
 import { redisClient } from '../../testing/redis-client.js'
-import { places, temporaryDirectory, testNode } from '../../testing/test-node.js'
+import { deployments, temporaryDirectory, testNode } from '../../testing/test-node.js'
 import { httpAs, loggedIn, withOwnSecret } from '../../testing/user-clients.js'
 
 const wrongPassword = /^-WRONGPASS/
@@ -220,7 +220,7 @@ test('while wrong logins wait, writes are synced, others log in, and the queue s
   await Promise.all(guessing)
 })
 
-describe.each(places)('$where', ({ testNode }) => {
+describe.each(deployments)('$where', ({ testNode }) => {
   test.each([
     'ACL SETUSER ada resetkeys resetchannels',
     'ACL SETUSER ada -@all',

@@ -4,7 +4,7 @@ import type { Runtime } from '@caskade/engine/internal'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Logger } from '../../log.js'
 import type { Router } from '../../routing/router.js'
-import { type Edit, sharedSecretProblem, UserCatalog } from '../../routing/user-catalog.js'
+import { sharedSecretProblem, UserCatalog, type UsersEdit } from '../../routing/user-catalog.js'
 import { noAclChecks } from '../acl-checks.js'
 import type { Commands } from '../command.js'
 import { AccessLog } from './access-log.js'
@@ -185,7 +185,7 @@ export class Users {
   // Changes
 
   /** A change may wait for hashes and for other changes. `by` must still have the right when it is made. */
-  #change(by: User, command: string, edit: Edit): Promise<void> {
+  #change(by: User, command: string, edit: UsersEdit): Promise<void> {
     return this.#catalog.change((users) => {
       if (by.denial(this.commands.named(command)!, noAclChecks) === undefined) return edit(users)
       throw new RequestError('CASKADE_FORBIDDEN', `the user ${by.name} may no longer change users`)

@@ -32,7 +32,7 @@ export class SentinelAddressExchange {
   constructor(partitions: Partitions, runtime: Runtime, own: SentinelAddresses) {
     this.#partitions = partitions
     this.#own = own
-    partitions.topics.set(topic, ({ from, addresses }: AddressRequest) => {
+    partitions.requestHandlers.set(topic, ({ from, addresses }: AddressRequest) => {
       this.#known.set(from, addresses)
       return own
     })
@@ -56,7 +56,7 @@ export class SentinelAddressExchange {
     const partitions = this.#partitions
     const before = this.#known.get(node)
     const request: AddressRequest = { about: topic, from: partitions.node.member, addresses: this.#own }
-    const response = await partitions.askNode<SentinelAddresses>(node, request)
+    const response = await partitions.callNode<SentinelAddresses>(node, request)
     if (response !== undefined) this.#known.set(node, response)
     // A dead node stays listed, and so does one whose own greeting has arrived meanwhile.
     else if (partitions.livingOthers.includes(node) && this.#known.get(node) === before) this.#known.delete(node)

@@ -64,7 +64,7 @@ export class SentinelSession {
     else if (name === 'quit') {
       this.hasQuit = true
       out.ok()
-    } else out.error(`ERR unknown command '${args.shown(0, 128)}': this is the Sentinel port, which serves no data`)
+    } else out.error(`ERR unknown command '${args.printable(0, 128)}': this is the Sentinel port, which serves no data`)
   }
 
   /** Writes one message for each subscription that matches. */
@@ -93,7 +93,7 @@ export class SentinelSession {
   #sentinel(args: CommandArguments, out: ReplyWriter, view: SentinelView): void {
     if (args.count < 2) return void out.error(wrongArity('sentinel'))
     const subcommand = sentinelSubcommands.find(({ name }) => name === args.text(1).toLowerCase())
-    if (subcommand === undefined) out.error(`ERR unknown subcommand '${args.shown(1, 128)}'. Try SENTINEL HELP.`)
+    if (subcommand === undefined) out.error(`ERR unknown subcommand '${args.printable(1, 128)}'. Try SENTINEL HELP.`)
     else if (subcommand.arity !== args.count) out.error(wrongArity(`sentinel|${subcommand.name}`))
     else subcommand.handle(args, out, view, this.#context)
   }

@@ -5,7 +5,7 @@ import { createTestCluster } from '../../test-cluster/index.js'
 import { bucketClient } from '../../testing/bucket-client.js'
 
 const start = (nodes: number) => createTestCluster({ nodes, partitions: 4, config: { requestTimeoutMs: 20_000 } })
-const patiently = { timeout: 30_000 }
+const pollOptions = { timeout: 30_000 }
 
 test('a bucket of a node alone survives a restart, joins, and the end of that node', async () => {
   await using cluster = await start(1)
@@ -53,7 +53,7 @@ test('a write just after the first look for keys makes a creation or deletion fa
       expect((await b.set('x:2', 'refused')).status).toBe(503)
       const write = { ...withoutValue('get', Buffer.from('x:2')), type: 'put' as const }
       const partitions = b.node.partitions!
-      const { reply } = await partitions.ask(partitions.of(write.key, 0, 3), encodeOperations([write]), true)
+      const { reply } = await partitions.execute(partitions.of(write.key, 0, 3), encodeOperations([write]), true)
       expect(Buffer.from(reply).toString()).toContain('CASKADE_UNAVAILABLE')
       return change(...all)
     })
@@ -72,7 +72,7 @@ test('a change waits for a node that does not know it yet, and still takes write
     const known = vi.spyOn(partitions.node, 'topology', 'get').mockReturnValue(topology)
     const changing = act()
     // It is asked again and again.
-    await expect.poll(() => known.mock.calls.length, patiently).toBeGreaterThan(20)
+    await expect.poll(() => known.mock.calls.length, pollOptions).toBeGreaterThan(20)
     expect((await late.set('x:1', 'kept')).status).toBe(200)
     adopt.mockRestore()
     known.mockRestore()
@@ -107,9 +107,9 @@ test('other nodes complete a creation whose node has died', async () => {
     .server.partitions!.node.change({ type: 'prefix', step: 'create', prefix: 'x:', ttlMs: 0, options }, 20_000)
   const b = bucketClient(cluster.node(2))
   const state = async () => (await b.ask('GET', '/api/v1/buckets/x:')).body.state
-  await expect.poll(state, patiently).toBeDefined()
+  await expect.poll(state, pollOptions).toBeDefined()
   await cluster.kill(cluster.node(1))
-  await expect.poll(state, patiently).toBe('active')
+  await expect.poll(state, pollOptions).toBe('active')
   expect((await b.set('x:1', 1)).status).toBe(200)
 })
 
@@ -119,14 +119,14 @@ test('all nodes create the same bucket at once, and both sides of a cut network 
   for (const { status } of await Promise.all(clients.map(({ create }) => create('x:', { rule: 'siblings' }))))
     expect(status).toBe(200)
   const [a, b] = [clients[0]!, clients[1]!]
-  await expect.poll(() => a.node.partitions!.node.topology!.claim.flat().length, patiently).toBe(12)
+  await expect.poll(() => a.node.partitions!.node.topology!.claim.flat().length, pollOptions).toBe(12)
   cluster.partition(cluster.node(1))
-  await expect.poll(async () => (await a.set('x:1?consistency=one', 'a')).status, patiently).toBe(200)
-  await expect.poll(async () => (await b.set('x:1', 'b')).status, patiently).toBe(200)
+  await expect.poll(async () => (await a.set('x:1?consistency=one', 'a')).status, pollOptions).toBe(200)
+  await expect.poll(async () => (await b.set('x:1', 'b')).status, pollOptions).toBe(200)
   cluster.heal()
-  await expect.poll(async () => (await b.get('x:1?consistency=all')).body.siblings?.length, patiently).toBe(2)
+  await expect.poll(async () => (await b.get('x:1?consistency=all')).body.siblings?.length, pollOptions).toBe(2)
   expect((await a.create('x:', { r: 1, w: 3 })).body).toMatchObject({ r: 1, w: 3, rule: 'siblings' })
-  await expect.poll(async () => (await b.ask('GET', '/api/v1/buckets/x:')).body.state, patiently).toBe('active')
+  await expect.poll(async () => (await b.ask('GET', '/api/v1/buckets/x:')).body.state, pollOptions).toBe('active')
   expect((await b.get('x:1')).status).toBe(300)
   expect((await b.ask('GET', '/api/v1/cluster')).body.spareNodes).toBe(0)
 })

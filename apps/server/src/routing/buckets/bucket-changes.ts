@@ -1,11 +1,11 @@
 import { type PrefixStep, type TopologyChange, WriteCursor } from '@caskade/cluster'
 import { type Cancel, firstIn, inTurns } from '@caskade/engine/internal'
 import {
-  changingError,
+  bucketChangingError,
+  bucketLabel,
   isMultiMaster,
   type KeyBucket,
   type MultiMasterBucket,
-  nameOf,
   prefixesOverlap,
 } from '../../keyspace/bucket-table.js'
 import { encodeFence } from '../../keyspace/passed-command-format.js'
@@ -15,7 +15,7 @@ import type { BucketSettings } from './bucket-schema.js'
 import { changedSettings, replicationOf } from './bucket-settings.js'
 
 /** Has the node this topology or a later one, and no open writes to the bucket? */
-interface Question {
+interface AdoptionRequest {
   readonly about: 'bucket-known'
   readonly epoch: number
   readonly bucket?: string
@@ -33,7 +33,7 @@ const abandonedMs = 2000
 export class BucketChanges {
   readonly #partitions: Partitions
   /** By `since`: the changes that this node is ending. */
-  readonly #ending = new Map<number, Promise<void>>()
+  readonly #finishing = new Map<number, Promise<void>>()
   #cancelTimer: Cancel | undefined
   /** With it the latest topology was stored. */
   #adoptedLsn = 0
@@ -41,13 +41,13 @@ export class BucketChanges {
 
   constructor(partitions: Partitions) {
     this.#partitions = partitions
-    partitions.topics.set('bucket-known', (question: Question) => this.#knows(question))
+    partitions.requestHandlers.set('bucket-known', (request: AdoptionRequest) => this.#hasAdopted(request))
   }
 
   /** Creates the bucket, or alters it. */
   async put(prefix: string, settings: BucketSettings): Promise<KeyBucket> {
-    const present = await this.#settled(prefix)
-    if (present !== undefined) await this.#alter(present, settings)
+    const current = await this.#settled(prefix)
+    if (current !== undefined) await this.#alter(current, settings)
     else
       await this.#create(prefix, settings).catch(async (error: RequestError) => {
         // Several programs may create their bucket at the same time.
@@ -56,8 +56,8 @@ export class BucketChanges {
         await this.#alter(other, settings)
       })
     const bucket = this.#named(prefix)
-    if (bucket?.state !== 'active') throw changingError({ prefix })
-    await this.#spread()
+    if (bucket?.state !== 'active') throw bucketChangingError({ prefix })
+    await this.#awaitPropagation()
     return bucket
   }
 
@@ -67,20 +67,20 @@ export class BucketChanges {
     // Before requests are stopped, so that the usual refusals disturb nobody.
     if (isMultiMaster(bucket)) await this.#refuseMultiMasterKeys(bucket, true)
     await this.#step({ step: 'delete', prefix })
-    if ((await this.#settled(prefix)) !== undefined) throw changingError(bucket)
-    await this.#spread()
+    if ((await this.#settled(prefix)) !== undefined) throw bucketChangingError(bucket)
+    await this.#awaitPropagation()
   }
 
   /** There is a new topology. */
-  adopted(): void {
+  onTopology(): void {
     // The first one comes while the node is being opened, from its disk.
     this.#adoptedLsn = this.#partitions.node?.replicaStore?.ticket ?? 0
-    const open = this.#partitions.buckets?.multiMaster.filter(({ state }) => state !== 'active') ?? []
-    if (open.length === 0 || this.#isClosed) return
+    const pending = this.#partitions.buckets?.multiMaster.filter(({ state }) => state !== 'active') ?? []
+    if (pending.length === 0 || this.#isClosed) return
     this.#cancelTimer ??= this.#partitions.runtime.after(abandonedMs, async () => {
-      await Promise.allSettled(open.map(({ prefix }) => this.#settled(prefix)))
+      await Promise.allSettled(pending.map(({ prefix }) => this.#settled(prefix)))
       this.#cancelTimer = undefined
-      this.adopted()
+      this.onTopology()
     })
   }
 
@@ -117,11 +117,11 @@ export class BucketChanges {
     )
   }
 
-  async #alter(bucket: KeyBucket, wanted: BucketSettings): Promise<void> {
-    const settings = changedSettings(bucket, wanted)
+  async #alter(bucket: KeyBucket, requested: BucketSettings): Promise<void> {
+    const settings = changedSettings(bucket, requested)
     const options = replicationOf(settings, this.#partitions.node.settings.replicas)
-    const present = bucket.replication?.change ?? bucket.replication
-    if (options !== undefined && (['n', 'r', 'w'] as const).some((name) => options[name] !== present![name]))
+    const current = bucket.replication?.change ?? bucket.replication
+    if (options !== undefined && (['n', 'r', 'w'] as const).some((name) => options[name] !== current![name]))
       await this.#change({ type: 'alterBucket', name: bucket.multiMaster, options })
     const ttlMs = ttlMsOf(settings)
     if (ttlMs !== bucket.ttlMs) await this.#step({ step: 'expire', prefix: bucket.prefix, ttlMs })
@@ -132,13 +132,13 @@ export class BucketChanges {
     const bucket = this.#named(prefix)
     if (!isMultiMaster(bucket) || bucket.state === 'active') return bucket
     const { since } = bucket
-    const ending = this.#ending.get(since) ?? this.#end(bucket).finally(() => this.#ending.delete(since))
-    this.#ending.set(since, ending)
-    await ending
+    const finishing = this.#finishing.get(since) ?? this.#finish(bucket).finally(() => this.#finishing.delete(since))
+    this.#finishing.set(since, finishing)
+    await finishing
     return this.#named(prefix)
   }
 
-  async #end(bucket: MultiMasterBucket): Promise<void> {
+  async #finish(bucket: MultiMasterBucket): Promise<void> {
     const { prefix, since } = bucket
     const isNew = bucket.state === 'creating'
     try {
@@ -146,7 +146,7 @@ export class BucketChanges {
       else await this.#fenceMembers(bucket).then(() => this.#refuseMultiMasterKeys(bucket, false))
     } catch (error) {
       await this.#step({ step: 'end', prefix, since, stays: !isNew })
-      await this.#spread()
+      await this.#awaitPropagation()
       // Unless another node has completed the change meanwhile.
       if ((this.#named(prefix) === undefined) === isNew) throw error
       return
@@ -159,35 +159,35 @@ export class BucketChanges {
     const partitions = this.#partitions
     const command = encodeFence(epoch)
     const missing = new Set(Array(partitions.count).keys())
-    return this.#until('not all partitions have a leader', async () => {
-      const ask = async (partition: number) => {
-        if ((await partitions.ask(partition, command, true)).reply[0] === 1) missing.delete(partition)
+    return this.#waitUntil('not all partitions have a leader', async () => {
+      const fence = async (partition: number) => {
+        if ((await partitions.execute(partition, command, true)).reply[0] === 1) missing.delete(partition)
       }
-      await Promise.allSettled(Array.from(missing, ask))
+      await Promise.allSettled(Array.from(missing, fence))
       return missing.size === 0
     })
   }
 
   /** Afterwards no node acknowledges a write to the bucket. */
   #fenceMembers({ since: epoch, multiMaster: bucket }: MultiMasterBucket): Promise<void> {
-    return this.#until('not all nodes answer', async () => {
+    return this.#waitUntil('not all nodes answer', async () => {
       const others = this.#partitions.node.strong?.others
-      return others !== undefined && this.#allKnow(others, { about: 'bucket-known', epoch, bucket })
+      return others !== undefined && this.#haveAllAdopted(others, { about: 'bucket-known', epoch, bucket })
     })
   }
 
   /** So that the next request of the client may go to any node. One that does not answer learns it later. */
-  async #spread(): Promise<void> {
-    const question: Question = { about: 'bucket-known', epoch: this.#partitions.node.topology!.epoch }
-    await this.#until('', () => this.#allKnow(this.#partitions.livingOthers, question)).catch(() => {})
+  async #awaitPropagation(): Promise<void> {
+    const request: AdoptionRequest = { about: 'bucket-known', epoch: this.#partitions.node.topology!.epoch }
+    await this.#waitUntil('', () => this.#haveAllAdopted(this.#partitions.livingOthers, request)).catch(() => {})
   }
 
-  async #allKnow(others: readonly number[], question: Question): Promise<boolean> {
-    const answers = await Promise.all(others.map((other) => this.#partitions.askNode<boolean>(other, question)))
-    return this.#knows(question) && answers.every((answer) => answer === true)
+  async #haveAllAdopted(others: readonly number[], request: AdoptionRequest): Promise<boolean> {
+    const responses = await Promise.all(others.map((other) => this.#partitions.callNode<boolean>(other, request)))
+    return this.#hasAdopted(request) && responses.every((response) => response === true)
   }
 
-  #knows({ epoch, bucket }: Question): boolean {
+  #hasAdopted({ epoch, bucket }: AdoptionRequest): boolean {
     const { node } = this.#partitions
     if ((node.topology?.epoch ?? 0) < epoch) return false
     // A restart must not bring the earlier topology back.
@@ -220,11 +220,11 @@ export class BucketChanges {
   /** `repairs`: a read of all owners brings a deletion to those that have missed it. */
   async #refuseMultiMasterKeys(bucket: MultiMasterBucket, repairs: boolean): Promise<void> {
     const { bucketKeys, multiMaster, livingOthers, node } = this.#partitions
-    const away = node.strong?.others.find((other) => !livingOthers.includes(other))
-    if (away !== undefined)
+    const unreachable = node.strong?.others.find((other) => !livingOthers.includes(other))
+    if (unreachable !== undefined)
       throw new RequestError(
         'CASKADE_UNAVAILABLE',
-        `node ${away} is away, and may have keys of the ${nameOf(bucket)}: start it or remove it first`,
+        `node ${unreachable} is away, and may have keys of the ${bucketLabel(bucket)}: start it or remove it first`,
       )
     let keys: Uint8Array[] = []
     do {
@@ -243,16 +243,16 @@ export class BucketChanges {
     const { node, requestTimeoutMs } = this.#partitions
     const result = await node.change(change, requestTimeoutMs)
     if (result.status === 'ok')
-      return this.#until('the topology has not arrived', () => node.topology!.epoch >= result.epoch)
+      return this.#waitUntil('the topology has not arrived', () => node.topology!.epoch >= result.epoch)
     throw new RequestError(
       result.code === 'CASKADE_TOO_MANY' ? 'CASKADE_BAD_REQUEST' : (result.code as RequestErrorCode),
       result.message,
     )
   }
 
-  async #until(problem: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+  async #waitUntil(problem: string, predicate: () => boolean | Promise<boolean>): Promise<void> {
     const { deadlineMs } = this.#partitions.multiMaster
-    for (; !(await holds()); await this.#partitions.runtime.sleep(retryMs))
+    for (; !(await predicate()); await this.#partitions.runtime.sleep(retryMs))
       if (this.#isClosed || this.#partitions.runtime.nowMs() >= deadlineMs)
         throw new RequestError('CASKADE_UNAVAILABLE', `${problem}: try again`)
   }
@@ -262,7 +262,7 @@ const ttlMsOf = ({ ttlSeconds = 0 }: BucketSettings) =>
   ttlSeconds === 0 ? 0 : Math.max(1, Math.round(ttlSeconds * 1000))
 
 export const noSuchBucket = (prefix: string): RequestError =>
-  new RequestError('CASKADE_NO_SUCH_BUCKET', `there is no ${nameOf({ prefix })}`)
+  new RequestError('CASKADE_NO_SUCH_BUCKET', `there is no ${bucketLabel({ prefix })}`)
 
 const notEmpty = (key: Uint8Array, consequence: string) =>
   new RequestError(

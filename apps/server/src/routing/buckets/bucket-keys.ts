@@ -1,12 +1,12 @@
 import { BucketRecords, clientKeyOf, type KeyPage, storedKey } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'
-import { type MultiMasterBucket, nameOf } from '../../keyspace/bucket-table.js'
+import { bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
+import { type DeferrableRequest, whenSorted } from '../deferrable-request.js'
 import type { Partitions } from '../partitions.js'
-import { type SortingQuestion, whenSorted } from '../sorting-question.js'
 
 /** Keys are in base64. */
-interface Question extends SortingQuestion {
+interface BucketKeysRequest extends DeferrableRequest {
   readonly about: 'bucket-keys'
   /** Only a node with the same topology answers: it has the partitions that the asker expects. */
   readonly epoch: number
@@ -14,7 +14,7 @@ interface Question extends SortingQuestion {
   readonly after: string | undefined
   readonly limit: number
 }
-interface Answer {
+interface BucketKeysResponse {
   readonly keys: string[]
   readonly last: string | undefined
 }
@@ -24,8 +24,8 @@ const retryMs = 20
 const textOf = (key: Uint8Array) => Buffer.from(key).toString('base64')
 const keyOf = (text: string) => Buffer.from(text, 'base64')
 
-export const tooFewOwners = (bucket: MultiMasterBucket): RequestError =>
-  new RequestError('CASKADE_UNAVAILABLE', `too few owners answer to list the ${nameOf(bucket)}: try again`)
+export const tooFewReplicas = (bucket: MultiMasterBucket): RequestError =>
+  new RequestError('CASKADE_UNAVAILABLE', `too few owners answer to list the ${bucketLabel(bucket)}: try again`)
 
 /**
  * Asks every node, owner or not, for which keys of a multi-master bucket it has a value. This shows that a bucket is empty
@@ -36,7 +36,7 @@ export class BucketKeys {
 
   constructor(partitions: Partitions) {
     this.#partitions = partitions
-    partitions.topics.set('bucket-keys', (question: Question) => this.#answer(question))
+    partitions.requestHandlers.set('bucket-keys', (request: BucketKeysRequest) => this.#handleRequest(request))
   }
 
   /** The next keys that have a value on some node; none at the end. `r` owners of each partition must answer. */
@@ -49,7 +49,7 @@ export class BucketKeys {
   ): Promise<Uint8Array[]> {
     for (let from = after && storedKey(bucket.replication.number, after); ; ) {
       const range = { prefix: textOf(prefix), after: from && textOf(from), limit: Math.min(limit, pageKeysMax) }
-      const { keys, last } = await this.#askAll(bucket, range, r)
+      const { keys, last } = await this.#requestFromAll(bucket, range, r)
       if (keys.length > 0 || last === undefined) return keys.slice(0, limit).map(clientKeyOf)
       from = last
       // Other clients are served, also if there is no other node to wait for.
@@ -57,12 +57,16 @@ export class BucketKeys {
     }
   }
 
-  recordsHere({ replication }: MultiMasterBucket): BucketRecords {
+  localRecords({ replication }: MultiMasterBucket): BucketRecords {
     const { node } = this.#partitions
     return new BucketRecords(node.replicaStore!, node.topology!, replication)
   }
 
-  async #askAll(bucket: MultiMasterBucket, range: Omit<Question, 'about' | 'epoch'>, r: number): Promise<KeyPage> {
+  async #requestFromAll(
+    bucket: MultiMasterBucket,
+    range: Omit<BucketKeysRequest, 'about' | 'epoch'>,
+    r: number,
+  ): Promise<KeyPage> {
     const partitions = this.#partitions
     const { node } = partitions
     for (
@@ -70,34 +74,34 @@ export class BucketKeys {
       this.#partitions.runtime.nowMs() < deadlineMs;
       await this.#partitions.runtime.sleep(retryMs)
     ) {
-      const records = this.recordsHere(bucket)
-      const question: Question = { about: 'bucket-keys', epoch: node.topology!.epoch, ...range }
+      const records = this.localRecords(bucket)
+      const request: BucketKeysRequest = { about: 'bucket-keys', epoch: node.topology!.epoch, ...range }
       const others = partitions.livingOthers
-      const asked = others.map((other) =>
+      const remote = others.map((other) =>
         whenSorted(partitions.runtime, (canWait) =>
-          partitions.askNode<Answer | null>(other, { ...question, canWait } as Question),
+          partitions.callNode<BucketKeysResponse | null>(other, { ...request, canWait } as BucketKeysRequest),
         ),
       )
-      const own = whenSorted(partitions.runtime, (canWait) => this.#answer({ ...question, canWait }))
-      const answers = await Promise.all([...asked, own])
-      const answered = [...others, node.strong?.self].filter((_, i) => answers[i] !== undefined)
+      const local = whenSorted(partitions.runtime, (canWait) => this.#handleRequest({ ...request, canWait }))
+      const responses = await Promise.all([...remote, local])
+      const responders = [...others, node.strong?.self].filter((_, i) => responses[i] !== undefined)
       const isEnough = node.topology!.claim.every((_, partition) => {
         const readers = records.readers(partition)
-        return readers.filter((each) => answered.includes(each)).length >= Math.min(r, readers.length)
+        return readers.filter((each) => responders.includes(each)).length >= Math.min(r, readers.length)
       })
-      if (isEnough) return records.merge(answers.filter((each) => each !== undefined).map(pageOf))
+      if (isEnough) return records.merge(responses.filter((each) => each !== undefined).map(pageOf))
     }
-    throw tooFewOwners(bucket)
+    throw tooFewReplicas(bucket)
   }
 
-  #answer({ epoch, prefix, after, limit, canWait }: Question): Answer | null | undefined {
+  #handleRequest({ epoch, prefix, after, limit, canWait }: BucketKeysRequest): BucketKeysResponse | null | undefined {
     const bucket = this.#partitions.buckets?.multiMasterOf(keyOf(prefix))
     if (bucket === undefined || this.#partitions.node.topology?.epoch !== epoch) return undefined
     if (this.#partitions.node.repairState?.isRefetching) return undefined
     try {
       if (canWait && this.#partitions.node.replicaStore!.prepareScan?.() === false) return null
       const from = after === undefined ? undefined : keyOf(after)
-      const { keys, last } = this.recordsHere(bucket).page(
+      const { keys, last } = this.localRecords(bucket).page(
         keyOf(prefix),
         from,
         limit,
@@ -112,7 +116,7 @@ export class BucketKeys {
   }
 }
 
-const pageOf = ({ keys, last }: Answer): KeyPage => ({
+const pageOf = ({ keys, last }: BucketKeysResponse): KeyPage => ({
   keys: keys.map(keyOf),
   last: last === undefined ? undefined : keyOf(last),
 })

@@ -1,5 +1,5 @@
 import type { PageRange } from '@caskade/cluster'
-import { comparePrefix, type MultiMasterBucket, nameOf } from '../../keyspace/bucket-table.js'
+import { bucketLabel, comparePrefix, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../partitions.js'
 import { type KeySelection, rangeInBucket } from '../ranges/key-selection.js'
@@ -36,17 +36,17 @@ export class BucketListing {
       if (range.reverse)
         throw new RequestError(
           'CASKADE_WRONG_BUCKET_KIND',
-          `the keys of the multi-master ${nameOf(bucket)} have no order, so they cannot be listed in reverse`,
+          `the keys of the multi-master ${bucketLabel(bucket)} have no order, so they cannot be listed in reverse`,
         )
-      const place = orderOf(range.after, bytes)
-      if (place > 0) continue
-      if (place < 0) {
+      const order = orderOf(range.after, bytes)
+      if (order > 0) continue
+      if (order < 0) {
         strong ??= await listStrong()
         if (strong.last !== undefined && orderOf(strong.last, bytes) < 0) break
         const before = strong.entries.filter(({ key }) => orderOf(key, bytes) < 0)
         if (before.length > 0) return { entries: before, last: before.at(-1)!.key }
       }
-      const page = await this.#pageOf(bucket, range, place === 0 ? range.after : undefined)
+      const page = await this.#pageOf(bucket, range, order === 0 ? range.after : undefined)
       if (page.last !== undefined) return page
     }
     return strong ?? listStrong()

@@ -11,9 +11,9 @@ import type {
 } from '@caskade/cluster/internal'
 import { compareBytes, prefixSuccessor } from '@caskade/engine'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import { type DeferrableRequest, whenSorted } from '../deferrable-request.js'
 import type { Partitions } from '../partitions.js'
-import { type SortingQuestion, whenSorted } from '../sorting-question.js'
-import { tooFewOwners } from './bucket-keys.js'
+import { tooFewReplicas } from './bucket-keys.js'
 import type { ReadOptions } from './multi-master.js'
 
 export interface BucketRange extends Omit<QuorumScanRange, 'bucket'> {
@@ -22,25 +22,25 @@ export interface BucketRange extends Omit<QuorumScanRange, 'bucket'> {
 }
 
 /** With the detail `none`, `result` may be absent. */
-export type FoundKey = Pick<ScannedKey, 'key' | 'result'>
+export type ListedKey = Pick<ScannedKey, 'key' | 'result'>
 
 export interface BucketPage {
   /** The keys that have a value, by partition and then in the order of their hashes. There may be none, although others follow. */
-  readonly found: FoundKey[]
+  readonly found: ListedKey[]
   /** The next page begins after this key. `undefined`: nothing follows. */
   readonly last: Uint8Array | undefined
 }
 
-type Question = (ScanQuestion | CompareQuestion) & SortingQuestion
+type BucketScanRequest = (ScanQuestion | CompareQuestion) & DeferrableRequest
 
 /** Number of concurrent quorum reads. The size of their values is not known before. */
-const readAtOnce = 64
+const concurrentReadsMax = 64
 const retryMs = 20
-const askMsMin = 1000
+const timeoutMsMin = 1000
 /** For this long after a failed question, a member is asked only if no other one will do. */
 const avoidedMs = 5000
 /** While partitions turn out to be short, each scan takes up to this many times more of them. */
-const widening = 4
+const widthGrowthFactor = 4
 
 const valueBytesOf = (result: KeyResult | undefined): number =>
   result?.status === 'ok' ? result.values.reduce((sum, { value }) => sum + value.length, 0) : 0
@@ -54,20 +54,20 @@ export class BucketPages {
   constructor(partitions: Partitions) {
     this.#partitions = partitions
     for (const about of ['bucket-scan', 'bucket-compare'])
-      partitions.topics.set(about, (question: Question) => this.#answer(question))
+      partitions.requestHandlers.set(about, (request: BucketScanRequest) => this.#handleRequest(request))
   }
 
   async next(bucket: MultiMasterBucket, range: BucketRange): Promise<BucketPage> {
-    if (!this.#partitions.hasBucketJobs) return this.#nextOfAllNodes(bucket, range)
+    if (!this.#partitions.hasBucketJobs) return this.#nextFromAllNodes(bucket, range)
     const { after, limit, bytesMax } = range
     const first = after === undefined ? 0 : this.#partitions.of(after, 0, after.length)
-    const left = range.partitions.filter((partition) => partition >= first)
-    const found: FoundKey[] = []
+    const remaining = range.partitions.filter((partition) => partition >= first)
+    const found: ListedKey[] = []
     let bytes = 0
-    for (let width = 1, done = 0; left.length > 0; ) {
+    for (let width = 1, done = 0; remaining.length > 0; ) {
       const rest = {
         ...range,
-        partitions: left.splice(0, width),
+        partitions: remaining.splice(0, width),
         limit: limit - found.length,
         bytesMax: bytesMax - bytes,
       }
@@ -76,7 +76,7 @@ export class BucketPages {
       if (page.last !== undefined) return { found, last: page.last }
       bytes += page.bytes
       done += width
-      width = Math.min(widening * width, Math.ceil((done * (limit - found.length)) / found.length))
+      width = Math.min(widthGrowthFactor * width, Math.ceil((done * (limit - found.length)) / found.length))
     }
     return { found, last: undefined }
   }
@@ -88,14 +88,14 @@ export class BucketPages {
     { limit, bytesMax, detail, read }: Pick<BucketRange, 'limit' | 'bytesMax' | 'detail' | 'read'>,
   ): Promise<BucketPage & { readonly bytes: number }> {
     const differing = keys.filter(({ differs }) => differs)
-    const found: FoundKey[] = []
+    const found: ListedKey[] = []
     let results: KeyResult[] = []
     let bytes = 0
     for (const { key, differs, result: agreed } of keys) {
       if (differs && results.length === 0) {
-        const some = differing.splice(0, readAtOnce)
+        const batch = differing.splice(0, concurrentReadsMax)
         results = await Promise.all(
-          some.map(({ key, r }) => this.#partitions.multiMaster.read(bucket, key, { ...read, ...(r && { r }) })),
+          batch.map(({ key, r }) => this.#partitions.multiMaster.read(bucket, key, { ...read, ...(r && { r }) })),
         )
       }
       const result = differs ? results.shift() : agreed
@@ -108,7 +108,7 @@ export class BucketPages {
   }
 
   /** Before protocol 9, all nodes list their keys, and each key is read at a quorum. */
-  async #nextOfAllNodes(bucket: MultiMasterBucket, range: BucketRange): Promise<BucketPage> {
+  async #nextFromAllNodes(bucket: MultiMasterBucket, range: BucketRange): Promise<BucketPage> {
     const { after, gte, lt, limit } = range
     const partitions = new Set(range.partitions)
     const end = prefixSuccessor(gte)
@@ -133,34 +133,38 @@ export class BucketPages {
     await runtime.nextTurn()
     do {
       // An owner with a slow disk gets more time in each attempt.
-      const askMs = Math.max(askMsMin, runtime.nowMs() - beganMs)
-      const page = await this.#run(node.scans!.page(host, { ...range, bucket: bucket.replication.number }), askMs)
+      const timeoutMs = Math.max(timeoutMsMin, runtime.nowMs() - beganMs)
+      const page = await this.#run(node.scans!.page(host, { ...range, bucket: bucket.replication.number }), timeoutMs)
       if (page !== undefined) return page
       await runtime.sleep(retryMs)
     } while (runtime.nowMs() < deadlineMs && !node.isClosed)
-    throw tooFewOwners(bucket)
+    throw tooFewReplicas(bucket)
   }
 
-  async #run<Result>(rounds: ScanRounds<Result>, askMs: number): Promise<Result> {
+  async #run<Result>(rounds: ScanRounds<Result>, timeoutMs: number): Promise<Result> {
     for (let round = rounds.next(); ; round = rounds.next()) {
       if (round.done) return round.value
-      await Promise.all(round.value.map((request) => this.#ask(request, askMs)))
+      await Promise.all(round.value.map((request) => this.#send(request, timeoutMs)))
     }
   }
 
-  async #ask({ member, question, onAnswer }: ScanRequest, askMs: number): Promise<void> {
+  async #send({ member, question, onAnswer }: ScanRequest, timeoutMs: number): Promise<void> {
     const partitions = this.#partitions
-    const answer = await whenSorted(partitions.runtime, (canWait) =>
-      partitions.askMember<Parameters<typeof onAnswer>[0] | null>(member, { ...question, canWait } as Question, askMs),
+    const response = await whenSorted(partitions.runtime, (canWait) =>
+      partitions.callMember<Parameters<typeof onAnswer>[0] | null>(
+        member,
+        { ...question, canWait } as BucketScanRequest,
+        timeoutMs,
+      ),
     )
-    if (answer === undefined) this.#failedAtMs.set(member, partitions.runtime.nowMs())
-    else onAnswer(answer)
+    if (response === undefined) this.#failedAtMs.set(member, partitions.runtime.nowMs())
+    else onAnswer(response)
   }
 
-  #answer(question: Question): unknown {
+  #handleRequest(request: BucketScanRequest): unknown {
     const { node } = this.#partitions
     if (node.isClosed) return undefined
-    if (question.canWait && node.replicaStore?.prepareScan?.() === false) return null
-    return node.scans?.answer(question, node.records.clock.now())
+    if (request.canWait && node.replicaStore?.prepareScan?.() === false) return null
+    return node.scans?.answer(request, node.records.clock.now())
   }
 }

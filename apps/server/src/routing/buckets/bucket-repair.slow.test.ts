@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { bucketClient } from '../../testing/bucket-client.js'
 
-const patiently = { timeout: 60_000 }
+const pollOptions = { timeout: 60_000 }
 
 test('a bucket gets more copies; a node that stays away is reported, then removed', async () => {
   await using cluster = await createTestCluster({
@@ -18,12 +18,12 @@ test('a bucket gets more copies; a node that stays away is reported, then remove
   for (const key of keys) await client.set(key, key)
   const wanted = { n: 3, r: 2, w: 2 }
   expect((await client.create('x:', wanted)).body).toMatchObject(wanted)
-  await expect.poll(() => topology().buckets[0], patiently).toMatchObject(wanted)
+  await expect.poll(() => topology().buckets[0], pollOptions).toMatchObject(wanted)
   expect(await metrics()).toMatch(/^caskade_cluster_collection_stopped 0/m)
 
   await cluster.stop(cluster.node(4))
-  await expect.poll(metrics, patiently).toMatch(/^caskade_cluster_collection_stopped 1/m)
-  await expect.poll(() => topology().members[3]!.state, patiently).toBe('removed')
-  await expect.poll(metrics, patiently).toMatch(/^caskade_cluster_collection_stopped 0/m)
+  await expect.poll(metrics, pollOptions).toMatch(/^caskade_cluster_collection_stopped 1/m)
+  await expect.poll(() => topology().members[3]!.state, pollOptions).toBe('removed')
+  await expect.poll(metrics, pollOptions).toMatch(/^caskade_cluster_collection_stopped 0/m)
   for (const key of keys) expect((await client.get(key)).body.value).toBe(key)
 })

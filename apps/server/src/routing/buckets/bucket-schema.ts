@@ -29,7 +29,7 @@ export const BucketSettings = Type.Object(
 )
 export type BucketSettings = Static<typeof BucketSettings>
 
-export const BucketAnswer = Type.Object({
+export const BucketResponse = Type.Object({
   prefix: Type.String(),
   kind: Kind,
   state: Type.Union(
@@ -39,4 +39,4 @@ export const BucketAnswer = Type.Object({
   ...replicationMembers,
   ttlSeconds,
 })
-export type BucketAnswer = Static<typeof BucketAnswer>
+export type BucketResponse = Static<typeof BucketResponse>

@@ -1,10 +1,10 @@
 import { isUtf8 } from 'node:buffer'
 import type { BucketOptions } from '@caskade/cluster'
-import { type KeyBucket, nameOf } from '../../keyspace/bucket-table.js'
+import { bucketLabel, type KeyBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import { type BucketAnswer, type BucketSettings, replicationMembers, siblingsDefault } from './bucket-schema.js'
+import { type BucketResponse, type BucketSettings, replicationMembers, siblingsDefault } from './bucket-schema.js'
 
-export function describeBucket({ prefix, state, ttlMs, replication }: KeyBucket): BucketAnswer {
+export function describeBucket({ prefix, state, ttlMs, replication }: KeyBucket): BucketResponse {
   const expiry = ttlMs === 0 ? {} : { ttlSeconds: ttlMs / 1000 }
   if (replication === undefined) return { prefix, kind: 'strong', state, ...expiry }
   const { n, r, w, resolution } = { ...replication, ...replication.change }
@@ -33,15 +33,15 @@ export function checkPrefix(bytes: Buffer): string {
 }
 
 /** The settings of a bucket after a request. What the request does not name stays as it is. */
-export function changedSettings(bucket: KeyBucket, wanted: BucketSettings): BucketSettings {
-  const present = describeBucket(bucket)
+export function changedSettings(bucket: KeyBucket, requested: BucketSettings): BucketSettings {
+  const current = describeBucket(bucket)
   for (const name of ['kind', 'rule', 'siblingsMax'] as const)
-    if (present[name] !== undefined && (wanted[name] ?? present[name]) !== present[name])
+    if (current[name] !== undefined && (requested[name] ?? current[name]) !== current[name])
       throw new RequestError(
         'CASKADE_BUCKET_EXISTS',
-        `the ${nameOf(bucket)} has the ${name} ${present[name]}, which cannot change: delete the bucket first`,
+        `the ${bucketLabel(bucket)} has the ${name} ${current[name]}, which cannot change: delete the bucket first`,
       )
-  return { ...present, ...wanted }
+  return { ...current, ...requested }
 }
 
 /** The settings of a restored bucket. An `n` above the replication factor becomes the factor, with majorities as quorums. */
@@ -63,8 +63,8 @@ export function replicationOf(settings: BucketSettings, replicas: number): Bucke
     )
   }
   if (rule === 'lww' && siblingsMax !== undefined) throw refusal('siblingsMax is only for the rule siblings')
-  const beside = (other = n) => Math.max((n >> 1) + 1, n + 1 - other)
-  const { r = beside(settings.w), w = beside(settings.r) } = settings
+  const quorumFor = (other = n) => Math.max((n >> 1) + 1, n + 1 - other)
+  const { r = quorumFor(settings.w), w = quorumFor(settings.r) } = settings
   if (n > replicas || r > n || w > n || r + w <= n)
     throw refusal(`n=${n} r=${r} w=${w}: n is at most ${replicas}, r and w at most n, and r + w more than n`)
   return { n, r, w, resolution: rule === 'lww' ? { rule } : { rule, siblingsMax: siblingsMax ?? siblingsDefault } }

@@ -204,8 +204,8 @@ describe('on the Redis port', () => {
         '/api/v1/kv/batch/write?atomic=false&replace=true',
         JSON.stringify({ operations: [{ key: 'hot:c', value }] }),
       )
-    const answers = await Promise.all([...clients.keys()].flatMap((i) => [replacing(i), b.del('hot:c')]))
-    expect(answers.filter(({ status }) => status !== 200)).toEqual([])
+    const responses = await Promise.all([...clients.keys()].flatMap((i) => [replacing(i), b.del('hot:c')]))
+    expect(responses.filter(({ status }) => status !== 200)).toEqual([])
   })
 
   test('EXPIRE does not bring back the value that a SET has replaced meanwhile', async () => {

@@ -2,7 +2,7 @@ import type { CommandStore, ValueResult } from '@caskade/cluster'
 import type { BorrowedRecord, Entry, WriteOptions } from '@caskade/engine'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { keyName } from '../../keyspace/keys.js'
-import { entryOf, type Success, taggedValue } from './multi-master.js'
+import { entryOf, type SuccessResult, taggedValue } from './multi-master.js'
 
 /** A key of a command in a multi-master bucket. */
 export interface FetchedKey {
@@ -11,9 +11,9 @@ export interface FetchedKey {
   /** `undefined`: it has no value, or was not read. */
   found: ValueResult | undefined
   /** Of its write, or else of its read. */
-  result: Success | undefined
+  result: SuccessResult | undefined
   isWritten: boolean
-  /** This and `expiresAt`: see `Write`. */
+  /** This and `expiresAt`: see `MultiMasterWrite`. */
   value: Uint8Array | undefined
   expiresAt: number
 }

@@ -1,7 +1,7 @@
 import type { ErrorResult, KeyResult, Level, ValueResult } from '@caskade/cluster'
 import type { RecordCopy } from '@caskade/cluster/internal'
 import { copyBytes, type Entry, type StoreClock } from '@caskade/engine'
-import { changingError, type MultiMasterBucket, nameOf } from '../../keyspace/bucket-table.js'
+import { bucketChangingError, bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../partitions.js'
 
@@ -12,7 +12,7 @@ export interface ReadOptions {
   readonly context?: Uint8Array
 }
 
-export interface Write {
+export interface MultiMasterWrite {
   /** From `taggedValue`. `undefined`: a deletion. */
   readonly value: Uint8Array | undefined
   /** Absent or 0: as the bucket says. */
@@ -22,7 +22,7 @@ export interface Write {
   readonly w?: number
   readonly condition?: { readonly ifVersion: number }
   /** Written instead of `value`. */
-  readonly copy?: RecordCopy | undefined
+  readonly restoredRecord?: RecordCopy | undefined
 }
 
 /** A record of any bucket. Of several siblings it has the value of the latest one. */
@@ -33,8 +33,8 @@ export interface BucketEntry extends Entry {
   readonly siblings?: readonly Entry[]
 }
 
-type Done = (result: KeyResult) => void
-export type Success = Exclude<KeyResult, ErrorResult>
+type ResultCallback = (result: KeyResult) => void
+export type SuccessResult = Exclude<KeyResult, ErrorResult>
 
 /** All siblings of a key travel in one message, also after owners have taken them independently. */
 const valuesBytesMax = 4 << 20
@@ -53,7 +53,13 @@ export class MultiMaster {
   }
 
   /** `done` is called later. The key must not change until then. */
-  submitRead(bucket: MultiMasterBucket, key: Uint8Array, options: ReadOptions, deadlineMs: number, done: Done): void {
+  submitRead(
+    bucket: MultiMasterBucket,
+    key: Uint8Array,
+    options: ReadOptions,
+    deadlineMs: number,
+    done: ResultCallback,
+  ): void {
     if (!this.#admits(bucket, done)) return
     const { requests, records } = this.#partitions.node
     const { level, r, context: sessionContext } = options
@@ -64,16 +70,22 @@ export class MultiMaster {
     )
   }
 
-  submitWrite(bucket: MultiMasterBucket, key: Uint8Array, write: Write, deadlineMs: number, done: Done): void {
+  submitWrite(
+    bucket: MultiMasterBucket,
+    key: Uint8Array,
+    write: MultiMasterWrite,
+    deadlineMs: number,
+    done: ResultCallback,
+  ): void {
     if (!this.#admits(bucket, done)) return
     const { node } = this.#partitions
     const { requests, records } = node
     const name = bucket.multiMaster
     const { value, context, level, w, condition } = write
     const expiresAt = expiryIn(bucket, write.expiresAt, records.clock)
-    const copy = write.copy && {
-      ...write.copy,
-      values: write.copy.values.map((each) => ({
+    const restoredRecord = write.restoredRecord && {
+      ...write.restoredRecord,
+      values: write.restoredRecord.values.map((each) => ({
         ...each,
         expiresAt: expiryIn(bucket, each.expiresAt, records.clock),
       })),
@@ -82,7 +94,20 @@ export class MultiMaster {
     requests.submit(
       value === undefined
         ? { type: 'delete', id, bucket: name, key, context, level, w, condition, deadlineMs }
-        : { type: 'put', id, bucket: name, key, context, level, w, condition, deadlineMs, value, expiresAt, copy },
+        : {
+            type: 'put',
+            id,
+            bucket: name,
+            key,
+            context,
+            level,
+            w,
+            condition,
+            deadlineMs,
+            value,
+            expiresAt,
+            copy: restoredRecord,
+          },
       (result) => {
         const pause = node.files?.bucketBackpressure()
         if (pause === undefined) done(result)
@@ -92,21 +117,23 @@ export class MultiMaster {
   }
 
   /** Rejects with a `RequestError`. */
-  read(bucket: MultiMasterBucket, key: Uint8Array, options: ReadOptions = {}): Promise<Success> {
-    return promised((done) => this.submitRead(bucket, key, options, this.deadlineMs, done))
+  read(bucket: MultiMasterBucket, key: Uint8Array, options: ReadOptions = {}): Promise<SuccessResult> {
+    return asPromise((done) => this.submitRead(bucket, key, options, this.deadlineMs, done))
   }
 
   /** The caller may have found the bucket in an earlier topology. */
-  #admits(bucket: MultiMasterBucket, done: Done): boolean {
-    const present = this.#partitions.buckets?.of(bucket.bytes)
-    if (present?.state === 'active' && present.since === bucket.since) return true
-    queueMicrotask(() => done({ status: 'error', code: 'CASKADE_UNAVAILABLE', message: changingError(bucket).message }))
+  #admits(bucket: MultiMasterBucket, done: ResultCallback): boolean {
+    const current = this.#partitions.buckets?.of(bucket.bytes)
+    if (current?.state === 'active' && current.since === bucket.since) return true
+    queueMicrotask(() =>
+      done({ status: 'error', code: 'CASKADE_UNAVAILABLE', message: bucketChangingError(bucket).message }),
+    )
     return false
   }
 }
 
-function expiryIn({ ttlMs }: MultiMasterBucket, given: number | undefined, clock: StoreClock): number {
-  const expiresAt = given || (ttlMs && clock.now() + ttlMs)
+function expiryIn({ ttlMs }: MultiMasterBucket, requested: number | undefined, clock: StoreClock): number {
+  const expiresAt = requested || (ttlMs && clock.now() + ttlMs)
   // So that the node keeps its time for the next start.
   if (expiresAt) clock.hasExpired(expiresAt)
   return expiresAt
@@ -126,7 +153,7 @@ function withoutExpired(result: KeyResult, clock: StoreClock): KeyResult {
     : { status: 'ok', values, version, context, timestampMs }
 }
 
-const promised = (submit: (done: Done) => void): Promise<Success> =>
+const asPromise = (submit: (done: ResultCallback) => void): Promise<SuccessResult> =>
   new Promise((resolve, reject) => {
     submit((result) => (result.status === 'error' ? reject(errorOf(result)) : resolve(result)))
   })
@@ -136,11 +163,11 @@ export const errorOf = ({ code, message }: ErrorResult): RequestError =>
 
 export function checkValueBytes(bucket: MultiMasterBucket, bytes: number): void {
   const { resolution } = bucket.replication
-  const most = resolution.rule === 'lww' ? valuesBytesMax : Math.floor(valuesBytesMax / resolution.siblingsMax)
-  if (bytes > most)
+  const bytesMax = resolution.rule === 'lww' ? valuesBytesMax : Math.floor(valuesBytesMax / resolution.siblingsMax)
+  if (bytes > bytesMax)
     throw new RequestError(
       'CASKADE_TOO_LARGE',
-      `a value in the ${nameOf(bucket)} has at most ${most} bytes, not ${bytes}`,
+      `a value in the ${bucketLabel(bucket)} has at most ${bytesMax} bytes, not ${bytes}`,
     )
 }
 

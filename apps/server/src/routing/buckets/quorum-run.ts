@@ -13,11 +13,11 @@ import { errorOf, type ReadOptions } from './multi-master.js'
  * - `replace`: looks at it, but keeps nothing of its value.
  * - `rewrite`: writes the same value again, with another expiry.
  */
-export type Access = 'read' | 'overwrite' | 'replace' | 'rewrite'
+export type QuorumAccess = 'read' | 'overwrite' | 'replace' | 'rewrite'
 
 /** A request whose keys are all in multi-master buckets. */
 export interface QuorumRequest {
-  readonly access: Access
+  readonly access: QuorumAccess
   /** How its keys are read. Absent: as their buckets say. */
   readonly read?: ReadOptions
   /** How they are written. Without a context, a write replaces the siblings that the read has found. */
@@ -25,7 +25,7 @@ export interface QuorumRequest {
     readonly level?: Level
     readonly w?: number
     readonly context?: Uint8Array
-    readonly copy?: RecordCopy
+    readonly restoredRecord?: RecordCopy
   }
   /** Without a context, its write replaces no sibling. */
   readonly addsSibling?: boolean
@@ -44,7 +44,10 @@ const quorum: ReadOptions = {}
 
 const failure = (code: ErrorResult['code'], message: string): ErrorResult => ({ status: 'error', code, message })
 const tooLong = failure('CASKADE_BAD_REQUEST', 'in a cluster, a command reads at most 12 MiB: split it')
-const partly = failure('CASKADE_UNCERTAIN', 'The command may have run for some of its keys, and not for others.')
+const partialFailure = failure(
+  'CASKADE_UNCERTAIN',
+  'The command may have run for some of its keys, and not for others.',
+)
 const contended = failure('CASKADE_UNAVAILABLE', 'The command has not run: others keep writing the key.')
 const hasSiblings = failure(
   'CASKADE_BAD_REQUEST',
@@ -59,7 +62,7 @@ export class QuorumRun {
   readonly #store: FetchedStore
   readonly #deadlineMs: number
   /** Reads or writes without a result. */
-  #missing = 0
+  #pendingCount = 0
   #readBytes = 0
   #rewrites = 0
   #retries = 0
@@ -99,12 +102,12 @@ export class QuorumRun {
       const { bucket, key } = fetched
       // Siblings are replaced only with their context.
       if (isBlind && (!needsContext || bucket.replication.resolution.rule === 'lww')) continue
-      this.#missing++
+      this.#pendingCount++
       this.#partitions.multiMaster.submitRead(bucket, key, options, this.#deadlineMs, (result) =>
         this.#onRead(fetched, result),
       )
     }
-    if (this.#missing === 0) this.#run()
+    if (this.#pendingCount === 0) this.#run()
   }
 
   #onRead(fetched: FetchedKey, result: KeyResult): void {
@@ -115,7 +118,7 @@ export class QuorumRun {
     if (this.#readBytes > readBytesMax && this.#store.keys.length > 1) this.#error = tooLong
     fetched.found = result.status === 'ok' && this.#error === undefined ? result : undefined
     fetched.isWritten = false
-    if (--this.#missing > 0) return
+    if (--this.#pendingCount > 0) return
     if (this.#error !== undefined) this.#end()
     // Once some keys are written, the body must not run again: its reply and its writes to the other keys stand.
     else if (this.#hasWritten) for (const refused of this.#refused!.splice(0)) this.#write(refused)
@@ -136,12 +139,12 @@ export class QuorumRun {
     }
     this.#effect = effects.release()
     if (writes) for (const fetched of this.#store.keys) if (fetched.isWritten) this.#write(fetched)
-    if (this.#missing === 0) this.#end()
+    if (this.#pendingCount === 0) this.#end()
   }
 
   #write(fetched: FetchedKey): void {
     const { bucket, key, found, value, expiresAt } = fetched
-    const { access, write: given, addsSibling } = this.#request
+    const { access, write: options, addsSibling } = this.#request
     const isRewrite = access === 'rewrite' && value !== undefined
     if (isRewrite && found!.values.length > 1) {
       this.#error = hasSiblings
@@ -149,9 +152,17 @@ export class QuorumRun {
     }
     // The old value must not replace one that was written meanwhile.
     const condition = isRewrite ? { ifVersion: found!.version } : undefined
-    const context = given?.context ?? (addsSibling ? undefined : found?.context)
-    const write = { value, expiresAt, context, condition, level: given?.level, w: given?.w, copy: given?.copy }
-    this.#missing++
+    const context = options?.context ?? (addsSibling ? undefined : found?.context)
+    const write = {
+      value,
+      expiresAt,
+      context,
+      condition,
+      level: options?.level,
+      w: options?.w,
+      restoredRecord: options?.restoredRecord,
+    }
+    this.#pendingCount++
     this.#partitions.multiMaster.submitWrite(bucket, key, write, this.#deadlineMs, (result) =>
       this.#onWritten(fetched, result),
     )
@@ -165,7 +176,7 @@ export class QuorumRun {
       this.#refused ??= []
       this.#refused.push(fetched)
     } else if (this.#error?.code !== 'CASKADE_UNCERTAIN') this.#error = result
-    if (--this.#missing > 0) return
+    if (--this.#pendingCount > 0) return
     if (this.#error?.code === 'CASKADE_CONDITION') this.#rewrite()
     else if (this.#error === undefined && this.#refused?.length) this.#retry(this.#refused)
     else this.#end()
@@ -195,7 +206,7 @@ export class QuorumRun {
     else this.#end()
   }
 
-  #end(error: unknown = this.#error && errorOf(this.#hasWritten ? partly : this.#error)): void {
+  #end(error: unknown = this.#error && errorOf(this.#hasWritten ? partialFailure : this.#error)): void {
     this.#hasEnded = true
     if (error === undefined) {
       this.#effect?.()

@@ -4,10 +4,10 @@ import type { TaskRound } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { keyName } from '../../keyspace/keys.js'
 import type { RequestError } from '../../keyspace/request-error.js'
-import type { BucketPage, FoundKey } from '../buckets/bucket-pages.js'
+import type { BucketPage, ListedKey } from '../buckets/bucket-pages.js'
 import { partitionError } from '../partition-error.js'
 import type { Lease } from './leased-work.js'
-import type { SubtaskOrder, SubtaskResult } from './range-job-format.js'
+import type { SubtaskRequest, SubtaskResult } from './range-job-format.js'
 import { failedSubtask, type SubtaskHost } from './subtask-run.js'
 
 const pageKeysMax = 4096
@@ -22,13 +22,13 @@ const keyOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 /** One subtask of a range job in a multi-master bucket: counts or deletes the keys of some partitions, one after another. */
 export class BucketSubtask {
   readonly #host: SubtaskHost
-  readonly #order: SubtaskOrder
+  readonly #request: SubtaskRequest
   readonly #lease: Lease
   readonly #round: TaskRound
 
-  constructor(host: SubtaskHost, order: SubtaskOrder, lease: Lease, round: TaskRound) {
+  constructor(host: SubtaskHost, request: SubtaskRequest, lease: Lease, round: TaskRound) {
     this.#host = host
-    this.#order = order
+    this.#request = request
     this.#lease = lease
     this.#round = round
   }
@@ -36,14 +36,14 @@ export class BucketSubtask {
   async run(): Promise<SubtaskResult> {
     const { partitions, limits } = this.#host
     const { runtime, node } = partitions
-    const { action, bucket: ordered } = this.#order
-    const completed = this.#order.partitions
-    if ((node.topology?.epoch ?? 0) < ordered!.epoch) return failedSubtask(partitionError('unavailable'))
-    const bucket = partitions.buckets?.multiMaster.find(({ bytes }) => keyName(bytes) === ordered!.prefix)
+    const { action, bucket: bucketSpec } = this.#request
+    const completed = this.#request.partitions
+    if ((node.topology?.epoch ?? 0) < bucketSpec!.epoch) return failedSubtask(partitionError('unavailable'))
+    const bucket = partitions.buckets?.multiMaster.find(({ bytes }) => keyName(bytes) === bucketSpec!.prefix)
     // Only an empty bucket can be deleted.
     if (bucket === undefined) return { count: 0, completed }
     const endMs = runtime.nowMs() + limits.ms
-    let last: string | undefined = this.#order.after
+    let last: string | undefined = this.#request.after
     let error: SubtaskResult['error']
     try {
       for (let keys = 0; last !== undefined && keys < limits.keys && runtime.nowMs() < endMs; ) {
@@ -57,7 +57,7 @@ export class BucketSubtask {
       const isOverloaded = (thrown as RequestError).code === 'CASKADE_OVERLOADED'
       error = failedSubtask(isOverloaded ? partitionError('unavailable') : (thrown as Error)).error
     }
-    return { count: this.#round.done, completed: last === this.#order.after ? [] : completed, last, error }
+    return { count: this.#round.done, completed: last === this.#request.after ? [] : completed, last, error }
   }
 
   #cursorAt({ replication }: MultiMasterBucket, key: Uint8Array): string {
@@ -66,9 +66,9 @@ export class BucketSubtask {
   }
 
   #pageAfter(bucket: MultiMasterBucket, cursor: string): Promise<BucketPage> {
-    const { action, ranges, partitions, bucket: ordered } = this.#order
+    const { action, ranges, partitions, bucket: bucketSpec } = this.#request
     const { gte, lt } = ranges[0]!
-    const { level, w } = ordered!
+    const { level, w } = bucketSpec!
     return this.#host.partitions.bucketPages.next(bucket, {
       partitions: partitions.toSorted((a, b) => a - b),
       after: cursor === '' ? undefined : clientKeyOf(keyOf(cursor).subarray(partitionBytes)),
@@ -83,31 +83,31 @@ export class BucketSubtask {
     })
   }
 
-  #count(found: readonly FoundKey[], slot: number | undefined): void {
+  #count(found: readonly ListedKey[], slot: number | undefined): void {
     const counted = slot === undefined ? found : found.filter(({ key }) => slotOfKey(key, 0, key.length) === slot)
     this.#round.done += counted.length
   }
 
   /** A key that has changed since it was listed is deleted by a second attempt, which reads it again. */
-  async #delete(bucket: MultiMasterBucket, found: readonly FoundKey[]): Promise<void> {
-    for (let left = found; left.length > 0; ) {
+  async #delete(bucket: MultiMasterBucket, found: readonly ListedKey[]): Promise<void> {
+    for (let remaining = found; remaining.length > 0; ) {
       // A node that has woken from suspension has a lease that looks valid, and may have listed keys written after the clear.
       await this.#lease.confirm()
-      const changed: FoundKey[] = []
-      for (let at = 0; at < left.length; at += deletionsPerStep) {
+      const changed: ListedKey[] = []
+      for (let at = 0; at < remaining.length; at += deletionsPerStep) {
         if (!this.#lease.isValid()) throw partitionError('unavailable')
-        const some = left.slice(at, at + deletionsPerStep)
+        const batch = remaining.slice(at, at + deletionsPerStep)
         const results = await Promise.allSettled(
-          some.map((each) => this.#host.deleteListed(bucket, each, this.#order.bucket!)),
+          batch.map((each) => this.#host.deleteListed(bucket, each, this.#request.bucket!)),
         )
         const errors: RequestError[] = []
         for (const [index, result] of results.entries())
           if (result.status === 'rejected') errors.push(result.reason)
-          else if (result.value === 'changed') changed.push({ key: some[index]!.key })
+          else if (result.value === 'changed') changed.push({ key: batch[index]!.key })
           else if (result.value === 'deleted') this.#round.done++
         if (errors.length > 0) throw errors.find(({ code }) => code === 'CASKADE_UNCERTAIN') ?? errors[0]
       }
-      left = changed
+      remaining = changed
     }
   }
 }

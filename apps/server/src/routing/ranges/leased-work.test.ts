@@ -46,16 +46,16 @@ test('work that nobody polls is forgotten', async () => {
 test('only a handle from after the question confirms that the asker still waits', async () => {
   const { runtime, works, leases, handle } = start()
   const earlier = works.poll(handle)!.handle
-  const answers: boolean[] = []
-  const ask = () => void leases[0]!.confirm().then(() => answers.push(leases[0]!.isValid()))
+  const responses: boolean[] = []
+  const ask = () => void leases[0]!.confirm().then(() => responses.push(leases[0]!.isValid()))
   ask()
   await runtime.advance(1)
   const later = works.poll(earlier)!.handle
   await runtime.advance(1)
-  expect(answers).toEqual([])
+  expect(responses).toEqual([])
   works.poll(later)
   await runtime.advance(1)
   ask()
   await runtime.advance(leaseWaitMs + 1)
-  expect(answers).toEqual([true, false])
+  expect(responses).toEqual([true, false])
 })

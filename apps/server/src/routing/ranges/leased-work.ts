@@ -13,7 +13,7 @@ export interface Lease {
   readonly confirm: () => Promise<void>
 }
 
-interface Work<Result> {
+interface WorkEntry<Result> {
   readonly run: (lease: Lease) => Promise<Result>
   running?: Promise<void>
   result?: Result
@@ -24,7 +24,7 @@ interface Work<Result> {
   endLongPoll?: () => void
 }
 
-export interface Polled<Result> {
+export interface PollResponse<Result> {
   /** For the next poll. */
   readonly handle: string
   /** Absent while the work goes on. */
@@ -39,31 +39,31 @@ export interface Polled<Result> {
 export class LeasedWork<Result extends object> {
   readonly #runtime: Runtime
   /** By id, least recently polled first. */
-  readonly #works = new Map<string, Work<Result>>()
+  readonly #entries = new Map<string, WorkEntry<Result>>()
 
   constructor(runtime: Runtime) {
     this.#runtime = runtime
   }
 
   /** Returns the first handle. The first poll calls `run`, which must not reject. */
-  add(run: Work<Result>['run']): string {
+  add(run: WorkEntry<Result>['run']): string {
     const nowMs = this.#runtime.nowMs()
-    for (const [id, { polledAtMs }] of this.#works) {
+    for (const [id, { polledAtMs }] of this.#entries) {
       if (nowMs - polledAtMs < forgetMs) break
-      this.#works.delete(id)
+      this.#entries.delete(id)
     }
     const id = this.#runtime.uniqueName()
-    this.#works.set(id, { run, validUntilMs: nowMs + leaseMs, polledAtMs: nowMs, unconfirmed: new Map() })
+    this.#entries.set(id, { run, validUntilMs: nowMs + leaseMs, polledAtMs: nowMs, unconfirmed: new Map() })
     return `${id} ${nowMs}`
   }
 
   /** `undefined`: the handle is of another process, or its work is forgotten. A result is given only once. */
-  poll(handle: string): Polled<Result> | undefined {
+  poll(handle: string): PollResponse<Result> | undefined {
     const [id = '', issuedAt] = handle.split(' ')
-    const work = this.#works.get(id)
+    const work = this.#entries.get(id)
     if (work === undefined) return undefined
-    this.#works.delete(id)
-    if (work.result === undefined) this.#works.set(id, work)
+    this.#entries.delete(id)
+    if (work.result === undefined) this.#entries.set(id, work)
     work.polledAtMs = this.#runtime.nowMs()
     const untilMs = Math.min(Number(issuedAt), work.polledAtMs) + leaseMs
     if (this.isValid(id) && untilMs > work.validUntilMs) work.validUntilMs = untilMs
@@ -78,11 +78,11 @@ export class LeasedWork<Result extends object> {
   }
 
   /** As `poll`, but waits up to `ms` for the result. */
-  async longPoll(handle: string, ms: number): Promise<Polled<Result> | undefined> {
-    const polled = this.poll(handle)
-    if (polled === undefined || polled.result !== undefined) return polled
-    const work = this.#works.get(handle.split(' ')[0]!)!
-    if (work.unconfirmed.size > 0) return polled
+  async longPoll(handle: string, ms: number): Promise<PollResponse<Result> | undefined> {
+    const response = this.poll(handle)
+    if (response === undefined || response.result !== undefined) return response
+    const work = this.#entries.get(handle.split(' ')[0]!)!
+    if (work.unconfirmed.size > 0) return response
     let cancelTimer!: Cancel
     await new Promise<void>((resolve) => {
       cancelTimer = this.#runtime.after(ms, resolve)
@@ -92,7 +92,7 @@ export class LeasedWork<Result extends object> {
     return this.poll(handle)
   }
 
-  #confirm(work: Work<Result>): Promise<void> {
+  #confirm(work: WorkEntry<Result>): Promise<void> {
     return new Promise((resolve) => {
       const end = () => {
         cancelTimer()
@@ -107,7 +107,7 @@ export class LeasedWork<Result extends object> {
 
   /** Whether the work is still running here, and its lease has not expired. */
   isValid(id: string): boolean {
-    const work = this.#works.get(id)
+    const work = this.#entries.get(id)
     return work !== undefined && work.result === undefined && this.#runtime.nowMs() < work.validUntilMs
   }
 }

@@ -8,7 +8,7 @@ import {
   encodeIndexWork,
   encodeOperations,
   encodeRedisCommand,
-  type PassedIndexWork,
+  type ForwardedIndexWork,
 } from '../../keyspace/passed-command-format.js'
 import type { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../partitions.js'
@@ -17,7 +17,7 @@ import { encodeLeased } from './range-job-format.js'
 /* The commands of range jobs, each for the keys of one partition. Without `leaseId`, they use only what protocol 7 has. */
 
 /** The first byte of an integer reply. */
-const integerMark = 0x3a
+const integerPrefix = 0x3a
 
 export async function deleteKeys(
   partitions: Partitions,
@@ -26,13 +26,13 @@ export async function deleteKeys(
   leaseId: string | undefined,
 ): Promise<void> {
   if (leaseId !== undefined)
-    decodeVersions((await partitions.ask(partition, encodeLeased(leaseId, encodeDeletions(keys)), true)).reply)
+    decodeVersions((await partitions.execute(partition, encodeLeased(leaseId, encodeDeletions(keys)), true)).reply)
   else {
     const command = encodeOperations(
       keys.map((key) => withoutValue('delete', Buffer.from(key))),
       false,
     )
-    decodeOutcome((await partitions.ask(partition, command, true)).reply, command)
+    decodeOutcome((await partitions.execute(partition, command, true)).reply, command)
   }
 }
 
@@ -43,14 +43,14 @@ export async function deleteCollections(
   keys: readonly Uint8Array[],
   leaseId: string | undefined,
 ): Promise<void> {
-  const words = [Buffer.from('DEL'), ...keys]
+  const argv = [Buffer.from('DEL'), ...keys]
   const args = new CommandArguments()
-  args.bytes = Buffer.concat(words)
-  for (let i = 0, at = 0; i < words.length; at += words[i++]!.length) args.add(at, at + words[i]!.length)
+  args.bytes = Buffer.concat(argv)
+  for (let i = 0, at = 0; i < argv.length; at += argv[i++]!.length) args.add(at, at + argv[i]!.length)
   const command = encodeRedisCommand(2, 0, args)
   try {
-    const { reply } = await partitions.ask(partition, leaseId ? encodeLeased(leaseId, command) : command, true)
-    if (reply[0] === integerMark) return
+    const { reply } = await partitions.execute(partition, leaseId ? encodeLeased(leaseId, command) : command, true)
+    if (reply[0] === integerPrefix) return
   } catch (error) {
     if ((error as RequestError).code !== 'CASKADE_TOO_LARGE') throw error
   }
@@ -61,13 +61,13 @@ export async function deleteCollections(
 export async function workOnIndexIn(
   partitions: Partitions,
   partition: number,
-  work: PassedIndexWork,
+  work: ForwardedIndexWork,
 ): Promise<Uint8Array[]> {
   const writes = work.action === 'add' || work.action === 'remove'
   const found: Uint8Array[] = []
   for (let { keys } = work; keys.length > 0; ) {
     const done = decodeIndexWorkDone(
-      (await partitions.ask(partition, encodeIndexWork({ ...work, keys }), writes)).reply,
+      (await partitions.execute(partition, encodeIndexWork({ ...work, keys }), writes)).reply,
     )
     found.push(...done.found)
     keys = keys.slice(done.count)

@@ -45,13 +45,13 @@ export class RangeCursors {
   }
 
   /** Returns the longest time for which a partition of the subtask has been failing. */
-  end({ partitions }: SubtaskBounds, { completed, last, count }: SubtaskResult, tookMs: number): number {
+  end({ partitions }: SubtaskBounds, { completed, last, count }: SubtaskResult, elapsedMs: number): number {
     const isComplete = new Set(completed)
     let failedMs = 0
     for (const partition of partitions) {
       const cursor = this.#cursors.get(partition)!
       cursor.isRunning = false
-      cursor.failedMs = isComplete.has(partition) || count > 0 ? 0 : cursor.failedMs + tookMs
+      cursor.failedMs = isComplete.has(partition) || count > 0 ? 0 : cursor.failedMs + elapsedMs
       failedMs = Math.max(failedMs, cursor.failedMs)
       if (!isComplete.has(partition)) continue
       if (last === undefined) this.#cursors.delete(partition)

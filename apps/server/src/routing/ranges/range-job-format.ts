@@ -25,14 +25,14 @@ export interface ClearQuorum {
   readonly w?: number | undefined
 }
 
-export interface OrderedBucket extends ClearQuorum {
+export interface SubtaskBucket extends ClearQuorum {
   readonly prefix: string
   /** Of a topology that has the bucket. */
   readonly epoch: number
 }
 
 /** Asks a leader for about a second of work. The answer is a handle of `LeasedWork`. */
-export interface SubtaskOrder extends SubtaskBounds {
+export interface SubtaskRequest extends SubtaskBounds {
   readonly about: 'range-subtask'
   readonly action: RangeAction
   /** Ascending, without overlap. */
@@ -40,7 +40,7 @@ export interface SubtaskOrder extends SubtaskBounds {
   /** False before protocol 8: the asking node runs the subtask itself, with commands that all leaders know. */
   readonly isAtLeader: boolean
   /** The subtask counts or clears this multi-master bucket. Another node gets such an order only from protocol 9 on. */
-  readonly bucket?: OrderedBucket | undefined
+  readonly bucket?: SubtaskBucket | undefined
 }
 
 /** The answer is `Polled<SubtaskResult>`, or `null` for an unknown handle. */

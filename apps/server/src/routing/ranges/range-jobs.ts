@@ -10,17 +10,17 @@ import { partitionError } from '../partition-error.js'
 import type { Partitions } from '../partitions.js'
 import { BucketSubtask } from './bucket-subtask.js'
 import { asClientTask } from './client-task.js'
-import { type Lease, LeasedWork, leaseWaitMs, type Polled } from './leased-work.js'
+import { type Lease, LeasedWork, leaseWaitMs, type PollResponse } from './leased-work.js'
 import { RangeCursors } from './range-cursors.js'
 import {
   type ClearQuorum,
   decodeLeased,
   type RangeAction,
-  type SubtaskOrder,
   type SubtaskPoll,
+  type SubtaskRequest,
   type SubtaskResult,
 } from './range-job-format.js'
-import { failedSubtask, isRepeatable, type SubtaskHost, SubtaskRun, subtaskLimits } from './subtask-run.js'
+import { failedSubtask, isRetryable, type SubtaskHost, SubtaskRun, subtaskLimits } from './subtask-run.js'
 
 export interface RangeJob {
   readonly action: RangeAction
@@ -46,7 +46,7 @@ export interface RangeProgress {
 }
 
 /** What the subtasks of a job share at the asking node. */
-interface Run extends Pick<RangeJob, 'confirm'> {
+interface JobState extends Pick<RangeJob, 'confirm'> {
   readonly isWanted: () => boolean
   /** Until then, a subtask without a result may still have a valid lease. */
   leasedUntilMs: number
@@ -59,7 +59,7 @@ const silenceMsMax = 5000
 /** A job that writes waits this many request timeouts for a failing partition, and a count waits one. */
 const writeTimeouts = 6
 /** A long job waits as long as it has run, up to this time. */
-const patienceMsMax = 60_000
+const failureTimeoutMsMax = 60_000
 /** An owner of a multi-master bucket mints a forwarded write up to this long after its deadline. */
 const lateWriteMs = defaultNodeConfig.clockSkewMaxMs
 const unavailable = (): RequestError => partitionError('unavailable')
@@ -83,8 +83,8 @@ export class RangeJobs implements SubtaskHost {
     this.#tasks = tasks
     this.#subtasks = new LeasedWork(partitions.runtime)
     partitions.runLeased = (store, command, partition) => this.#runLeased(store, command, partition)
-    partitions.topics
-      .set('range-subtask', (order: SubtaskOrder) => this.#accept(order))
+    partitions.requestHandlers
+      .set('range-subtask', (request: SubtaskRequest) => this.#accept(request))
       .set('range-poll', ({ handle }: SubtaskPoll) => this.#subtasks.poll(handle) ?? null)
   }
 
@@ -112,7 +112,8 @@ export class RangeJobs implements SubtaskHost {
     const { action } = job
     const bucket = job.bucket && { prefix: keyName(job.bucket.bytes), epoch: node.topology!.epoch, ...job.quorum }
     const beganMs = runtime.nowMs()
-    const patienceMs = action.name === 'count' ? partitions.timeoutMs : writeTimeouts * partitions.requestTimeoutMs
+    const failureTimeoutMs =
+      action.name === 'count' ? partitions.timeoutMs : writeTimeouts * partitions.requestTimeoutMs
     const ranges = job.ranges.map(({ gte, lt }) => ({ gte: keyName(gte), lt: lt && keyName(lt) }))
     const cursors = new RangeCursors(
       job.partitions ?? Array(partitions.count).keys(),
@@ -120,49 +121,53 @@ export class RangeJobs implements SubtaskHost {
     )
     const running = new Map<number, Promise<void>>()
     let isEnded = false
-    const run: Run = {
+    const state: JobState = {
       isWanted: () => !isEnded && !node.isClosed && job.isWanted?.() !== false,
       confirm: job.confirm,
       leasedUntilMs: 0,
     }
     let count = 0
-    let settledAtMs = 0
+    let lateDeletionsEndMs = 0
     let failure: Error | undefined
 
-    const work = async (leader: number, order: SubtaskOrder) => {
+    const runSubtask = async (leader: number, request: SubtaskRequest) => {
       const startMs = runtime.nowMs()
-      const result = await this.#askFor(leader, order, run)
+      const result = await this.#dispatch(leader, request, state)
       const { error } = result
       if (bucket !== undefined && error?.code === 'CASKADE_UNCERTAIN')
-        settledAtMs = Math.max(runtime.nowMs(), run.leasedUntilMs) + this.lateDeletionMs
+        lateDeletionsEndMs = Math.max(runtime.nowMs(), state.leasedUntilMs) + this.lateDeletionMs
       if (error !== undefined) await runtime.sleep(retryMs)
       count += result.count
       // A long subtask has done useful work for most of its time.
-      const failedMs = cursors.end(order, result, Math.min(runtime.nowMs() - startMs, partitions.requestTimeoutMs))
-      const hasTime = failedMs < Math.max(patienceMs, Math.min(runtime.nowMs() - failedMs - beganMs, patienceMsMax))
-      if (error !== undefined && !(hasTime && isRepeatable(order, error.code))) failure ??= errorOf(error)
+      const failedMs = cursors.end(request, result, Math.min(runtime.nowMs() - startMs, partitions.requestTimeoutMs))
+      const hasTime =
+        failedMs < Math.max(failureTimeoutMs, Math.min(runtime.nowMs() - failedMs - beganMs, failureTimeoutMsMax))
+      if (error !== undefined && !(hasTime && isRetryable(request, error.code))) failure ??= errorOf(error)
       running.delete(leader)
     }
 
     try {
       for (let last: string | undefined = ''; last !== undefined; ) {
-        if (failure !== undefined || !run.isWanted()) throw failure ?? unavailable()
+        if (failure !== undefined || !state.isWanted()) throw failure ?? unavailable()
         const isAtLeader = bucket === undefined ? partitions.hasRangeJobs : partitions.hasBucketJobs
         const leaderOf = (partition: number) => (isAtLeader ? this.#workerOf(job, partition) : node.member)
         for (const [leader, bounds] of cursors.begin(leaderOf, (leader) => running.has(leader)))
-          running.set(leader, work(leader, { about: 'range-subtask', action, ranges, isAtLeader, bucket, ...bounds }))
+          running.set(
+            leader,
+            runSubtask(leader, { about: 'range-subtask', action, ranges, isAtLeader, bucket, ...bounds }),
+          )
         if (running.size > 0) await Promise.race(running.values())
         last = cursors.lowest
         const progress = { count, last: last === undefined ? undefined : Buffer.from(last, 'latin1') }
         count = 0
         yield progress
       }
-      if (settledAtMs > runtime.nowMs()) await runtime.sleep(settledAtMs - runtime.nowMs())
+      if (lateDeletionsEndMs > runtime.nowMs()) await runtime.sleep(lateDeletionsEndMs - runtime.nowMs())
     } finally {
       isEnded = true
       if (action.name === 'clear') {
         await Promise.all(running.values())
-        if (run.leasedUntilMs > runtime.nowMs()) await runtime.sleep(run.leasedUntilMs - runtime.nowMs())
+        if (state.leasedUntilMs > runtime.nowMs()) await runtime.sleep(state.leasedUntilMs - runtime.nowMs())
       }
     }
   }
@@ -174,68 +179,68 @@ export class RangeJobs implements SubtaskHost {
       : scans!.workerOf(bucket.replication.number, partition)
   }
 
-  async #askFor(leader: number, order: SubtaskOrder, run: Run): Promise<SubtaskResult> {
+  async #dispatch(leader: number, request: SubtaskRequest, state: JobState): Promise<SubtaskResult> {
     const { partitions } = this
     const { runtime, node } = partitions
-    const isHere = leader === node.member
-    const isAlive = () => isHere || partitions.livingOthers.includes(leader)
-    const first = isAlive() ? await partitions.askMember<string>(leader, order) : undefined
-    if (first === undefined) return failedSubtask(unavailable())
-    await run.confirm?.()
-    let handle = first
+    const isLocal = leader === node.member
+    const isAlive = () => isLocal || partitions.livingOthers.includes(leader)
+    const firstHandle = isAlive() ? await partitions.callMember<string>(leader, request) : undefined
+    if (firstHandle === undefined) return failedSubtask(unavailable())
+    await state.confirm?.()
+    let handle = firstHandle
     const beganMs = runtime.nowMs()
-    let heardAtMs = beganMs
-    while (run.isWanted() && isAlive() && runtime.nowMs() < heardAtMs + silenceMsMax) {
+    let respondedAtMs = beganMs
+    while (state.isWanted() && isAlive() && runtime.nowMs() < respondedAtMs + silenceMsMax) {
       const poll: SubtaskPoll = { about: 'range-poll', handle }
       const pauseMs = Math.min((runtime.nowMs() - beganMs) / 8, pollMsMax)
-      const polled = await (isHere
+      const response = await (isLocal
         ? this.#subtasks.longPoll(handle, pollMsMax)
-        : partitions.askNode<Polled<SubtaskResult> | null>(leader, poll))
-      if (polled === null) break
-      if (polled?.result !== undefined) return polled.result
+        : partitions.callNode<PollResponse<SubtaskResult> | null>(leader, poll))
+      if (response === null) break
+      if (response?.result !== undefined) return response.result
       // `Lease.confirm` waits for a handle with a later time.
-      const hasSameHandle = polled === undefined || polled.handle === handle
-      if (polled !== undefined) [handle, heardAtMs] = [polled.handle, runtime.nowMs()]
-      if (!isHere || hasSameHandle) await runtime.sleep(pauseMs)
+      const hasSameHandle = response === undefined || response.handle === handle
+      if (response !== undefined) [handle, respondedAtMs] = [response.handle, runtime.nowMs()]
+      if (!isLocal || hasSameHandle) await runtime.sleep(pauseMs)
     }
-    run.leasedUntilMs = Math.max(run.leasedUntilMs, heardAtMs + leaseWaitMs)
-    return failedSubtask(order.action.name === 'clear' ? partitionError('uncertain') : unavailable())
+    state.leasedUntilMs = Math.max(state.leasedUntilMs, respondedAtMs + leaseWaitMs)
+    return failedSubtask(request.action.name === 'clear' ? partitionError('uncertain') : unavailable())
   }
 
   // At a leader
 
-  #accept(order: SubtaskOrder): string {
-    const terms = new Map(order.partitions.map((each) => [each, this.partitions.node.strong?.leadsSince(each)]))
+  #accept(request: SubtaskRequest): string {
+    const terms = new Map(request.partitions.map((each) => [each, this.partitions.node.strong?.leadsSince(each)]))
     return this.#subtasks.add((lease) => {
       this.#terms.set(lease.id, terms)
-      return this.#runInTurn(order, lease).finally(() => this.#terms.delete(lease.id))
+      return this.#runSerialized(request, lease).finally(() => this.#terms.delete(lease.id))
     })
   }
 
   /** Cluster clients send FLUSHALL to every node. These jobs take turns, so that each key is deleted once. */
-  #runInTurn(order: SubtaskOrder, lease: Lease): Promise<SubtaskResult> {
-    const run = () => this.#runSubtask(order, lease)
-    if (order.action.name !== 'clear') return run()
-    const name = JSON.stringify(order.ranges)
-    const running = this.#lastClears.get(name)?.then(run) ?? run()
+  #runSerialized(request: SubtaskRequest, lease: Lease): Promise<SubtaskResult> {
+    const start = () => this.#runSubtask(request, lease)
+    if (request.action.name !== 'clear') return start()
+    const name = JSON.stringify(request.ranges)
+    const running = this.#lastClears.get(name)?.then(start) ?? start()
     this.#lastClears.set(name, running)
     return running.finally(() => this.#lastClears.get(name) === running && this.#lastClears.delete(name))
   }
 
-  async #runSubtask(order: SubtaskOrder, lease: Lease): Promise<SubtaskResult> {
+  async #runSubtask(request: SubtaskRequest, lease: Lease): Promise<SubtaskResult> {
     let result!: SubtaskResult
-    const isBackground = order.action.name === 'index' || order.action.name === 'unindex'
+    const isBackground = request.action.name === 'index' || request.action.name === 'unindex'
     await this.#tasks.runOnce('range-subtask', isBackground ? 'shared' : 'full', async (round) => {
-      result = await new (order.bucket === undefined ? SubtaskRun : BucketSubtask)(this, order, lease, round).run()
+      result = await new (request.bucket === undefined ? SubtaskRun : BucketSubtask)(this, request, lease, round).run()
     })
     return result
   }
 
   #runLeased(store: PartitionStore, bytes: Uint8Array, partition: number): Uint8Array {
     const { id, command } = decodeLeased(bytes)
-    const hasLed = this.#terms.get(id)?.get(partition) === this.partitions.node.strong!.leadsSince(partition)
-    return hasLed && this.#subtasks.isValid(id)
-      ? this.partitions.runHere(store, command, partition)
+    const hasLedThroughout = this.#terms.get(id)?.get(partition) === this.partitions.node.strong!.leadsSince(partition)
+    return hasLedThroughout && this.#subtasks.isValid(id)
+      ? this.partitions.runLocally(store, command, partition)
       : encodeFailure(unavailable())
   }
 }

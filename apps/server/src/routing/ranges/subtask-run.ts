@@ -4,13 +4,13 @@ import { compareBytes, isOfCollection, slotOfKey } from '@caskade/engine'
 import { compareSlices, kindOf, type TaskRound, tagIs } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { keyName } from '../../keyspace/keys.js'
-import type { FoundKey } from '../buckets/bucket-pages.js'
+import type { ListedKey } from '../buckets/bucket-pages.js'
 import { partitionError } from '../partition-error.js'
 import type { Partitions } from '../partitions.js'
-import { orInHalves, WriteSteps } from '../write-steps.js'
+import { WriteSteps, writeOrSplit } from '../write-steps.js'
 import type { Lease } from './leased-work.js'
 import { deleteCollections, deleteKeys, workOnIndexIn } from './partition-writes.js'
-import type { ClearQuorum, SubtaskOrder, SubtaskResult } from './range-job-format.js'
+import type { ClearQuorum, SubtaskRequest, SubtaskResult } from './range-job-format.js'
 
 /** A subtask ends with the first page after `ms` or `keys`. It gathers a batch before it writes, so each partition gets many keys at once. */
 export const subtaskLimits = { ms: 1000, keys: 1 << 20, batchKeys: 32_768, batchBytes: 4 << 20 }
@@ -23,7 +23,7 @@ export interface SubtaskHost {
   /** See `MultiMasterRoute.deleteListed`. */
   deleteListed(
     bucket: MultiMasterBucket,
-    listed: FoundKey,
+    listed: ListedKey,
     quorum: ClearQuorum,
   ): Promise<'deleted' | 'absent' | 'changed'>
 }
@@ -42,7 +42,7 @@ export const failedSubtask = ({ code = 'CASKADE_INTERNAL', message }: Error & { 
 })
 
 /** Without a lease, an uncertain deletion could still run after the reply. */
-export const isRepeatable = ({ action, isAtLeader }: SubtaskOrder, code: string): boolean =>
+export const isRetryable = ({ action, isAtLeader }: SubtaskRequest, code: string): boolean =>
   code === 'CASKADE_UNCERTAIN'
     ? isAtLeader || action.name !== 'clear'
     : code === 'CASKADE_UNAVAILABLE' || code === 'CASKADE_CLOSED'
@@ -50,13 +50,13 @@ export const isRepeatable = ({ action, isAtLeader }: SubtaskOrder, code: string)
 /** One subtask of a range job: lists the keys of some partitions, and counts or writes them. */
 export class SubtaskRun {
   readonly #host: SubtaskHost
-  readonly #order: SubtaskOrder
+  readonly #request: SubtaskRequest
   readonly #lease: Lease
   readonly #round: TaskRound
   readonly #beganMs: number
   readonly #steps: WriteSteps
   /** The partitions in which nothing has failed. */
-  readonly #intact: Set<number>
+  readonly #activePartitions: Set<number>
   /** The batch, by partition. */
   #keys: Uint8Array[][] = []
   #collections: Uint8Array[] = []
@@ -64,16 +64,19 @@ export class SubtaskRun {
   #listed = 0
   #error: SubtaskResult['error']
 
-  constructor(host: SubtaskHost, order: SubtaskOrder, lease: Lease, round: TaskRound) {
+  constructor(host: SubtaskHost, request: SubtaskRequest, lease: Lease, round: TaskRound) {
     const { runtime, node } = host.partitions
     this.#host = host
-    this.#order = order
+    this.#request = request
     this.#lease = lease
     this.#round = round
     this.#beganMs = runtime.nowMs()
     this.#steps = new WriteSteps(runtime, keysPerStep)
-    this.#intact = new Set(order.partitions.filter((each) => !order.isAtLeader || node.strong?.status(each)?.leads))
-    if (this.#intact.size < order.partitions.length) this.#error = failedSubtask(partitionError('unavailable')).error
+    this.#activePartitions = new Set(
+      request.partitions.filter((each) => !request.isAtLeader || node.strong?.status(each)?.leads),
+    )
+    if (this.#activePartitions.size < request.partitions.length)
+      this.#error = failedSubtask(partitionError('unavailable')).error
   }
 
   async run(): Promise<SubtaskResult> {
@@ -82,24 +85,33 @@ export class SubtaskRun {
       await this.#round.pause(0)
       const last = await this.#walk()
       await this.#writeBatch()
-      return { count: this.#round.done, completed: [...this.#intact], last: last && keyName(last), error: this.#error }
+      return {
+        count: this.#round.done,
+        completed: [...this.#activePartitions],
+        last: last && keyName(last),
+        error: this.#error,
+      }
     } catch (error) {
       // The next attempt finds all keys again, except the deleted ones.
-      return { ...failedSubtask(error as Error), count: this.#order.action.name === 'clear' ? this.#round.done : 0 }
+      return { ...failedSubtask(error as Error), count: this.#request.action.name === 'clear' ? this.#round.done : 0 }
     }
   }
 
   /** Returns the key up to which it has listed. `undefined`: to the end. */
   async #walk(): Promise<Uint8Array | undefined> {
     const { partitions, limits } = this.#host
-    const until = this.#order.until === undefined ? undefined : keyOf(this.#order.until)
-    let after: Uint8Array = keyOf(this.#order.after)
-    for (const { gte, lt } of this.#order.ranges) {
-      if (lt !== undefined && lt <= this.#order.after) continue
+    const until = this.#request.until === undefined ? undefined : keyOf(this.#request.until)
+    let after: Uint8Array = keyOf(this.#request.after)
+    for (const { gte, lt } of this.#request.ranges) {
+      if (lt !== undefined && lt <= this.#request.after) continue
       const range = { ...(gte && { gte: keyOf(gte) }), ...(lt && { lt: keyOf(lt) }), limit: keysPerPage }
-      while (this.#intact.size > 0) {
-        const { records, last }: ListedPage = await partitions.list({ ...range, after, partitions: this.#intact })
-        this.#take(records, until)
+      while (this.#activePartitions.size > 0) {
+        const { records, last }: ListedPage = await partitions.list({
+          ...range,
+          after,
+          partitions: this.#activePartitions,
+        })
+        this.#addPage(records, until)
         if (last === undefined) break
         if (until !== undefined && compareBytes(last, until) >= 0) return until
         const isFull = this.#batch.keys >= limits.batchKeys || this.#batch.bytes >= limits.batchBytes
@@ -116,16 +128,16 @@ export class SubtaskRun {
     return this.#host.partitions.runtime.nowMs() - this.#beganMs
   }
 
-  #take(page: Uint8Array, until: Uint8Array | undefined): void {
-    const { action } = this.#order
+  #addPage(page: Uint8Array, until: Uint8Array | undefined): void {
+    const { action } = this.#request
     const { partitions } = this.#host
     // The parts of a Buffer take longer to make.
     const bytes = new Uint8Array(page.buffer, page.byteOffset, page.length)
-    const isWanted = action.name === 'unindex' ? tagIs.derived : action.name === 'collect' ? isPage : tagIs.listed
+    const isSelected = action.name === 'unindex' ? tagIs.derived : action.name === 'collect' ? isPage : tagIs.listed
     for (const cursor = new WriteCursor().begin(bytes); cursor.next(); ) {
       const { keyStart, keyEnd, tag } = cursor
       if (until !== undefined && compareSlices(bytes, keyStart, keyEnd, until, 0, until.length) > 0) break
-      if (!isWanted(tag)) continue
+      if (!isSelected(tag)) continue
       this.#listed++
       if (action.name === 'count') {
         if (action.slot === undefined || action.slot === slotOfKey(bytes, keyStart, keyEnd)) this.#round.done++
@@ -142,7 +154,7 @@ export class SubtaskRun {
 
   async #writeBatch(): Promise<void> {
     const { partitions } = this.#host
-    const { action, isAtLeader } = this.#order
+    const { action, isAtLeader } = this.#request
     const leaseId = isAtLeader ? this.#lease.id : undefined
     const keys = ([] as Uint8Array[]).concat(...Object.values(this.#keys))
     const collections = this.#collections
@@ -156,13 +168,13 @@ export class SubtaskRun {
     }
     await this.#steps.run(
       keys,
-      (some) => this.#step(some, write),
+      (chunk) => this.#step(chunk, write),
       () => this.#pause(),
     )
     for (let at = 0; at < collections.length; at += collectionsPerStep) {
-      const some = collections.slice(at, at + collectionsPerStep)
-      if (action.name === 'collect') await this.#host.collect(some, this.#round)
-      else await this.#step(some, (partition, keys) => deleteCollections(partitions, partition, keys, leaseId))
+      const chunk = collections.slice(at, at + collectionsPerStep)
+      if (action.name === 'collect') await this.#host.collect(chunk, this.#round)
+      else await this.#step(chunk, (partition, keys) => deleteCollections(partitions, partition, keys, leaseId))
       await this.#pause()
     }
   }
@@ -170,26 +182,28 @@ export class SubtaskRun {
   async #pause(): Promise<void> {
     await this.#round.pause()
     await this.#host.partitions.node.records.backpressure()
-    if (this.#order.action.name === 'clear' && !this.#lease.isValid()) throw partitionError('unavailable')
+    if (this.#request.action.name === 'clear' && !this.#lease.isValid()) throw partitionError('unavailable')
   }
 
   /** A partition that fails, perhaps because it has another leader now, is left to a later subtask. */
   async #step(keys: readonly Uint8Array[], write: PartitionWrite): Promise<void> {
     const { partitions } = this.#host
     const failures: Error[] = []
-    const writeIn = async ([partition, chosen]: [number, Uint8Array[]]) => {
-      if (!this.#intact.has(partition)) return
+    const writeIn = async ([partition, partitionKeys]: [number, Uint8Array[]]) => {
+      if (!this.#activePartitions.has(partition)) return
       try {
-        await orInHalves(chosen, (some) => write(partition, some).then(() => (this.#round.done += some.length)))
+        await writeOrSplit(partitionKeys, (chunk) =>
+          write(partition, chunk).then(() => (this.#round.done += chunk.length)),
+        )
       } catch (error) {
-        this.#intact.delete(partition)
+        this.#activePartitions.delete(partition)
         failures.push(error as Error)
       }
     }
     await Promise.all(sortedByPartition(keys, (key) => partitions.of(key, 0, key.length)).map(writeIn))
     for (const failure of failures) {
       this.#error = failedSubtask(failure).error
-      if (!isRepeatable(this.#order, this.#error!.code)) throw failure
+      if (!isRetryable(this.#request, this.#error!.code)) throw failure
     }
     // Otherwise each later step might wait for its timeout too.
     if (failures.length > 0 && this.#elapsedMs >= partitions.requestTimeoutMs) throw failures[0]

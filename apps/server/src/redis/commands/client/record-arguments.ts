@@ -23,7 +23,7 @@ export function wholeNumber(
 ): number {
   const number = readInteger(args.bytes, args.start(index), args.end(index))
   if (number >= 0 && number <= max) return number
-  throw new RangeError(`${what} is a whole number from 0 to ${max}, not '${args.shown(index, 32)}'`)
+  throw new RangeError(`${what} is a whole number from 0 to ${max}, not '${args.printable(index, 32)}'`)
 }
 
 export function checkDatabase(database: number): void {

@@ -1,6 +1,6 @@
 import { type BorrowedRecord, collectionTypeOf, versionOf, withMembers, withoutHead } from '@caskade/engine'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import { databaseOf, hiddenIn } from '../../../keyspace/key-view.js'
+import { databaseOf, hiddenViewOf } from '../../../keyspace/key-view.js'
 import { applyWrites, failedConditions } from '../../../keyspace/operations.js'
 import type { BucketEntry } from '../../../routing/buckets/multi-master.js'
 import type { CommandContext } from '../../command-context.js'
@@ -22,7 +22,7 @@ export function read(context: CommandContext, args: CommandArguments, out: Reply
     prefetchLaterKeys(context.store, args, i, keys + 1)
     const record = lookup(context, args, i)
     const isHead = record !== undefined && collectionTypeOf(record.tag) !== undefined
-    writeBorrowed(out, isHead ? withMembers(hiddenIn(context.store), args.view(i), record) : record)
+    writeBorrowed(out, isHead ? withMembers(hiddenViewOf(context.store), args.view(i), record) : record)
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Level } from '@caskade/cluster'
-import { type MultiMasterBucket, needsStrong } from '../../../keyspace/bucket-table.js'
+import { type MultiMasterBucket, needsStrongMessage } from '../../../keyspace/bucket-table.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { loadOperations } from '../../../keyspace/key-loading.js'
 import { applyWrites } from '../../../keyspace/operations.js'
@@ -86,7 +86,7 @@ function forOneKey(request: (command: BucketCommand) => QuorumRequest): RecordCo
 }
 
 const wrongKind = (what: string, bucket: MultiMasterBucket) =>
-  new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrong(what, bucket))
+  new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage(what, bucket))
 
 function quorumAt(args: CommandArguments, index: number, bucket: MultiMasterBucket): ReadOptions {
   // A quorum has all that a session has written and read.

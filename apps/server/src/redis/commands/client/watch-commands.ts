@@ -1,4 +1,4 @@
-import { needsStrong } from '../../../keyspace/bucket-table.js'
+import { needsStrongMessage } from '../../../keyspace/bucket-table.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { type AclCheck, keysUnder } from '../../acl-checks.js'
 import type { Reply } from '../../command.js'
@@ -17,7 +17,7 @@ export function watch(session: Session, args: CommandArguments, out: ReplyWriter
   const { router } = session.node
   const { epoch } = router.route
   const bucket = router.multiMasterOf(args.view(1))
-  if (bucket !== undefined) out.error(`WRONGBUCKET ${latin1Of(needsStrong('watch', bucket))}`)
+  if (bucket !== undefined) out.error(`WRONGBUCKET ${latin1Of(needsStrongMessage('watch', bucket))}`)
   else if (collectors.has(session)) out.error('ERR a connection can watch only once')
   // Otherwise two nodes, or none, might tell the changes of a partition.
   else if (Number(args.text(2)) !== epoch) out.error('TRYAGAIN The topology is changing.')

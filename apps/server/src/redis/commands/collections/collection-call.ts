@@ -12,7 +12,7 @@ import {
 import { type Batches, type PageCache, pageNotLoaded } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { loadedKeysMax } from '../../../keyspace/key-loading.js'
-import { databaseOf, hiddenIn, noteEvent } from '../../../keyspace/key-view.js'
+import { databaseOf, hiddenViewOf, recordEvent } from '../../../keyspace/key-view.js'
 import { storedKey } from '../../../keyspace/keys.js'
 import type { CollectionDeps } from '../../collections/collection-deps.js'
 import type { OpenCollection } from '../../collections/collection-pool.js'
@@ -85,7 +85,7 @@ export class CollectionCall implements CollectionPlace {
   // The place of its collections
 
   get hidden(): CommandStore {
-    this.#hidden ??= hiddenIn(this.heads)
+    this.#hidden ??= hiddenViewOf(this.heads)
     return this.#hidden
   }
 
@@ -244,9 +244,9 @@ export class CollectionCall implements CollectionPlace {
       return
     }
     collection.save()
-    if (event !== undefined) noteEvent(this.heads, eventClasses[type], event, key)
-    if (secondEvent !== undefined) noteEvent(this.heads, eventClasses[type], secondEvent, key)
-    if (exists && !remains) noteEvent(this.heads, 'g', 'del', key)
+    if (event !== undefined) recordEvent(this.heads, eventClasses[type], event, key)
+    if (secondEvent !== undefined) recordEvent(this.heads, eventClasses[type], secondEvent, key)
+    if (exists && !remains) recordEvent(this.heads, 'g', 'del', key)
   }
 
   /** Makes what `fill` adds the whole content of a key, which may have any type. Returns the size. Not in a group. */

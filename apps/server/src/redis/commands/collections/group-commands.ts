@@ -13,7 +13,7 @@ import { anyIdOf, idAt, saveStream, writeEntries, writeEntry, writeId } from './
 
 const subcommandSyntaxError = (args: CommandArguments) =>
   new RangeError(
-    `unknown subcommand or wrong number of arguments for '${args.shown(1, 128)}'. Try ${args.text(0).toUpperCase()} HELP.`,
+    `unknown subcommand or wrong number of arguments for '${args.printable(1, 128)}'. Try ${args.text(0).toUpperCase()} HELP.`,
   )
 
 function streamOf(call: CollectionCall, mkStream = false): Stream {
@@ -27,7 +27,7 @@ function streamOf(call: CollectionCall, mkStream = false): Stream {
 function groupOf({ args }: CollectionCall, stream: Stream): StreamGroup {
   const group = StreamGroup.find(stream, args.view(3))
   if (group === undefined)
-    throw new ReplyError(`NOGROUP No such consumer group '${args.shown(3)}' for key name '${args.shown(2)}'`)
+    throw new ReplyError(`NOGROUP No such consumer group '${args.printable(3)}' for key name '${args.printable(2)}'`)
   return group
 }
 

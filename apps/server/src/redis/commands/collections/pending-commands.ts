@@ -12,7 +12,9 @@ const findGroup = (call: CollectionCall) => StreamGroup.find(new Stream(call.rea
 function groupOf(call: CollectionCall): StreamGroup {
   const group = findGroup(call)
   if (group === undefined)
-    throw new ReplyError(`NOGROUP No such key '${call.args.shown(1)}' or consumer group '${call.args.shown(2)}'`)
+    throw new ReplyError(
+      `NOGROUP No such key '${call.args.printable(1)}' or consumer group '${call.args.printable(2)}'`,
+    )
   return group
 }
 
@@ -153,7 +155,7 @@ function xclaim(call: CollectionCall): void {
     else if (has('time')) claim.deliveredMs = number()
     else if (has('retrycount')) claim.deliveries = number()
     else if (has('lastid')) lastId = idAt(args, ++i)
-    else throw new RangeError(`Unrecognized XCLAIM option '${args.shown(i)}'`)
+    else throw new RangeError(`Unrecognized XCLAIM option '${args.printable(i)}'`)
   }
   if (claim.deliveredMs < 0 || claim.deliveredMs > claim.now) claim.deliveredMs = claim.now
   if (claim.deliveries !== undefined && claim.deliveries < 0) claim.deliveries = undefined

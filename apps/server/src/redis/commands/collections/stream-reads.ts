@@ -126,7 +126,7 @@ function xreadgroup(call: CollectionCall): void {
     const at = index + keys.length
     if (group === undefined)
       throw new ReplyError(
-        `NOGROUP No such key '${args.shown(index)}' or consumer group '${args.shown(groupAt!)}' in XREADGROUP with GROUP option`,
+        `NOGROUP No such key '${args.printable(index)}' or consumer group '${args.printable(groupAt!)}' in XREADGROUP with GROUP option`,
       )
     if (args.is(at, '$'))
       throw new RangeError(

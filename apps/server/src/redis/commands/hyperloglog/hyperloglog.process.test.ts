@@ -3,7 +3,7 @@ import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { createTestCluster, type TestCluster } from '../../../test-cluster/index.js'
 import { nodeWithCommands } from '../../../testing/caskade-process.js'
-import type { Words } from '../../../testing/random-commands.js'
+import type { CommandArgs } from '../../../testing/random-commands.js'
 import { redisClient } from '../../../testing/redis-client.js'
 import { hasRedis, startSource } from '../../../testing/redis-data.js'
 import { RedisProcess } from '../../../testing/redis-process.js'
@@ -41,7 +41,7 @@ describe.skipIf(!hasRedis).each([1, 3])('HyperLogLogs at %i nodes', (nodes) => {
   })
 
   /** Expects the replies of Redis. */
-  async function same(...commands: (string | Words)[]): Promise<void> {
+  async function same(...commands: (string | CommandArgs)[]): Promise<void> {
     const bytes = Buffer.concat(
       commands.map((each) => encodeCommand(typeof each === 'string' ? each.split(' ') : each)),
     )

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { shortestForm } from '../../../testing/command-forms.js'
 import { redisClient } from '../../../testing/redis-client.js'
-import { places } from '../../../testing/test-node.js'
+import { deployments } from '../../../testing/test-node.js'
 import { CommandTable } from '../command-table.js'
 
 const commands = new CommandTable().numbered.filter(
@@ -9,7 +9,7 @@ const commands = new CommandTable().numbered.filter(
     runOnKeys !== undefined && script === undefined && records === undefined,
 )
 
-test.each(places)(
+test.each(deployments)(
   'the empty key is absent for reads and deletions, and refused by writes: $where',
   async ({ testNode }) => {
     const { all, last } = await redisClient((await testNode()).node)

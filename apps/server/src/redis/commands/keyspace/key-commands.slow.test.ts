@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { encodeDump, encodeLength, encodeString } from '../../../rdb/rdb-writer.js'
 import { RandomCollectionCommands } from '../../../testing/random-collection-commands.js'
-import { RandomCommands, type Words } from '../../../testing/random-commands.js'
+import { type CommandArgs, RandomCommands } from '../../../testing/random-commands.js'
 import { collectionDeps } from '../../collections/collection-deps.js'
 import { type Command, keyIndexes } from '../../command.js'
 import type { CommandContext } from '../../command-context.js'
@@ -23,7 +23,7 @@ const keyCommands = table.numbered.filter(
 )
 const names = keyCommands.map(({ fullName }) => fullName).sort()
 
-function argumentsOf(words: Words): CommandArguments {
+function argumentsOf(words: CommandArgs): CommandArguments {
   const args = new CommandArguments()
   const parts = words.map((word) => Buffer.from(word as string))
   args.bytes = Buffer.concat(parts)
@@ -76,9 +76,9 @@ class RandomCalls {
   }
 
   /** Also for commands that `RandomCommands` does not know. */
-  #plain(command: Command): Words {
+  #plain(command: Command): CommandArgs {
     const { random } = this.#commands
-    const words: Words = command.fullName.split('|')
+    const words: CommandArgs = command.fullName.split('|')
     if (command.name === 'restore') return [...words, this.#commands.key(), '5000', dumpedList, 'replace']
     if (command.fullName in waiting) return [...words, ...waiting[command.fullName]!.split(' ')]
     const count = Math.abs(command.arity) + (command.arity < 0 ? 2 * random.below(2) : 0)

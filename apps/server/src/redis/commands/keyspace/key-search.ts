@@ -1,7 +1,7 @@
 import { databasePrefixes, type Entry } from '@caskade/engine'
 import { atOnce, inTurns, type Steps, visitRecords } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import { keysOf, plainKey } from '../../../keyspace/keys.js'
+import { keysOf, withoutDatabasePrefix } from '../../../keyspace/keys.js'
 import type { Reply } from '../../command.js'
 import type { KeylessContext } from '../../command-context.js'
 import { ReplyWriter } from '../../reply-writer.js'
@@ -25,7 +25,7 @@ function searchKeys(
 ) {
   const { node, database } = session
   const visitEntry = (entry: Entry) => {
-    const key = plainKey(database, entry.key)
+    const key = withoutDatabasePrefix(database, entry.key)
     return !session.closed && (!matches(key) || visit(key))
   }
   const narrowed = node.store.capabilities.ordered && narrowedBy(database, pattern)
@@ -58,7 +58,7 @@ export function findKeysNow(
 ): Uint8Array[] {
   const keys: Uint8Array[] = []
   const visit = (entry: Entry) => {
-    const key = plainKey(database, entry.key)
+    const key = withoutDatabasePrefix(database, entry.key)
     if (matches(key)) keys.push(key)
   }
   const prefix =

@@ -3,7 +3,7 @@ import { type BorrowedRecord, collectionTypeOf, type Entry } from '@caskade/engi
 import { atOnce, inTurns, listing, Pause, prepareStepWork, type Steps } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { databaseOf, inDatabase } from '../../../keyspace/key-view.js'
-import { keysOf, plainKey } from '../../../keyspace/keys.js'
+import { keysOf, withoutDatabasePrefix } from '../../../keyspace/keys.js'
 import type { EntryPage } from '../../../routing/buckets/bucket-listing.js'
 import { type AclCheck, keysMatching, readsAllKeys } from '../../acl-checks.js'
 import { limitReply } from '../../caskade-limits.js'
@@ -196,7 +196,7 @@ function scanReply(
 ): void {
   const found = entries
     .filter(({ tag }) => type === undefined || type === typeOfTag(tag))
-    .map(({ key }) => plainKey(database, key))
+    .map(({ key }) => withoutDatabasePrefix(database, key))
     .filter((key) => glob?.matches(key) !== false)
   out.array(2)
   out.bulkText(cursor)
@@ -260,7 +260,7 @@ async function scanPartitions(session: Session, start: ScanOptions & { cursor: s
 
 function* randomkey({ node, database }: KeylessContext): Steps<Reply> {
   const key = yield* randomKey(node.store, database, node.random)
-  return (out) => (key === undefined ? out.null() : out.bulkBytes(plainKey(database, key)))
+  return (out) => (key === undefined ? out.null() : out.bulkBytes(withoutDatabasePrefix(database, key)))
 }
 
 /** One of the keys that follow a random one of this node, which may have only some of the partitions. */
@@ -271,7 +271,7 @@ async function randomkeyInCluster({ node, database }: Session): Promise<Reply> {
     for (let after: Uint8Array | undefined = start; after !== undefined; ) {
       const { entries, last }: EntryPage = await router.list({ after, database, limit: randomChoices })
       const chosen = entries[Math.floor(random() * entries.length)]
-      if (chosen !== undefined) return (out) => out.bulkBytes(plainKey(database, chosen.key))
+      if (chosen !== undefined) return (out) => out.bulkBytes(withoutDatabasePrefix(database, chosen.key))
       after = last
     }
   return (out) => out.null()

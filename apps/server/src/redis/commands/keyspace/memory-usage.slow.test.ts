@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { redisClient } from '../../../testing/redis-client.js'
-import { places } from '../../../testing/test-node.js'
+import { deployments } from '../../../testing/test-node.js'
 
 /** With how often each member is stored. */
 const types: [copies: number, add: (member: string) => string][] = [
@@ -11,21 +11,24 @@ const types: [copies: number, add: (member: string) => string][] = [
   [1, (member) => `XADD a * f ${member}`],
 ]
 
-test.each(places)('MEMORY USAGE has the pages of a collection, within a factor of 2: $where', async ({ testNode }) => {
-  const { last } = await redisClient((await testNode()).node)
-  const usage = async (options = '') => Number((await last(`MEMORY USAGE a${options}`)).slice(1))
-  for (const [copies, add] of types)
-    for (const [length, bytes] of [
-      [2, 100],
-      [800, 200],
-      [20, 30_000],
-    ] as const) {
-      await last('DEL a', ...Array.from({ length }, (_, i) => add(`${i}`.padEnd(bytes, 'x'))))
-      const estimate = await usage()
-      expect(Math.abs(Math.log2(estimate / (copies * length * bytes))), add(`${length}`)).toBeLessThan(1)
-      // These keys are in two partitions.
-      expect(await last('MULTI', 'GET b', 'MEMORY USAGE a', 'EXEC')).toBe(`*2 $-1 :${estimate}`)
-    }
-  await last('DEL a', `RPUSH a ${'x'.repeat(3e6)}${` ${'x'.repeat(500)}`.repeat(2000)}`)
-  expect((await usage(' SAMPLES 0')) / 4e6).toBeCloseTo(1, 1)
-})
+test.each(deployments)(
+  'MEMORY USAGE has the pages of a collection, within a factor of 2: $where',
+  async ({ testNode }) => {
+    const { last } = await redisClient((await testNode()).node)
+    const usage = async (options = '') => Number((await last(`MEMORY USAGE a${options}`)).slice(1))
+    for (const [copies, add] of types)
+      for (const [length, bytes] of [
+        [2, 100],
+        [800, 200],
+        [20, 30_000],
+      ] as const) {
+        await last('DEL a', ...Array.from({ length }, (_, i) => add(`${i}`.padEnd(bytes, 'x'))))
+        const estimate = await usage()
+        expect(Math.abs(Math.log2(estimate / (copies * length * bytes))), add(`${length}`)).toBeLessThan(1)
+        // These keys are in two partitions.
+        expect(await last('MULTI', 'GET b', 'MEMORY USAGE a', 'EXEC')).toBe(`*2 $-1 :${estimate}`)
+      }
+    await last('DEL a', `RPUSH a ${'x'.repeat(3e6)}${` ${'x'.repeat(500)}`.repeat(2000)}`)
+    expect((await usage(' SAMPLES 0')) / 4e6).toBeCloseTo(1, 1)
+  },
+)

@@ -92,7 +92,7 @@ function requestPosition(node: RespNode, cursor: string): Promise<string | undef
   const request: CursorRequest = { about: 'scan-cursor', cursor }
   return new Promise((resolve, reject) => {
     const requests = partitions.livingOthers.map(async (other) => {
-      const position = await partitions.askNode<string>(other, request, partitions.requestTimeoutMs)
+      const position = await partitions.callNode<string>(other, request, partitions.requestTimeoutMs)
       if (position !== undefined) resolve(position)
     })
     Promise.all(requests).then(() => resolve(undefined), reject)
@@ -106,5 +106,5 @@ export async function sendCursorToLeader({ partitions, cursors }: RespNode, curs
   const place = cursors.find(cursor)
   if (place === undefined || leader === partitions.node.member) return
   const request: CursorRequest = { about: 'scan-cursor', cursor, place }
-  await partitions.askNode(leader, request, partitions.requestTimeoutMs)
+  await partitions.callNode(leader, request, partitions.requestTimeoutMs)
 }

@@ -1,6 +1,6 @@
 import { LimitError } from '@caskade/engine'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import { becomingMember } from '../../../routing/partition-error.js'
+import { becomingMemberError } from '../../../routing/partition-error.js'
 import { relayedBytesMax } from '../../../routing/published-message-format.js'
 import type { Reply } from '../../command.js'
 import { helpReply } from '../../command-replies.js'
@@ -45,12 +45,12 @@ export function handleChannelRequest(channels: Channels, request: ChannelRequest
 async function countInCluster(node: RespNode, request: ChannelRequest, write: WriteCounts): Promise<Reply> {
   if (!canBeSent(request.names ?? [])) throw new RangeError(namesTooLong)
   const partitions = node.partitions!
-  if (partitions.isStartingMember) throw becomingMember()
+  if (partitions.isStartingMember) throw becomingMemberError()
   const counts = new Map(countSubscribers(node.pubsub.channels, request))
   const others = partitions.livingOthers
   const message = { about: 'channels', ...request }
   const responses = await Promise.all(
-    others.map((other) => partitions.askNode<Counts | null>(other, message, partitions.requestTimeoutMs)),
+    others.map((other) => partitions.callNode<Counts | null>(other, message, partitions.requestTimeoutMs)),
   )
   if (responses.includes(null)) throw new RangeError(namesTooLong)
   const silent = others.find((other, i) => responses[i] === undefined && partitions.livingOthers.includes(other))
@@ -82,7 +82,9 @@ const subcommandsOf = (kind: SubscriptionKind, prefix: string, since: string, wh
     { name: `${prefix}channels`, arity: -2, since, summary: `List the ${what} that have subscribers` },
     (args) => {
       if (args.count <= 3) return { kind, ...(args.count === 3 && { pattern: args.text(2) }) }
-      throw new RangeError(`unknown subcommand or wrong number of arguments for '${args.shown(1)}'. Try PUBSUB HELP.`)
+      throw new RangeError(
+        `unknown subcommand or wrong number of arguments for '${args.printable(1)}'. Try PUBSUB HELP.`,
+      )
     },
     (out, counts) => {
       out.array(counts.size)

@@ -1,6 +1,6 @@
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import { becomingMember } from '../../../routing/partition-error.js'
-import { type Message, messageBytes } from '../../../routing/published-message-format.js'
+import { becomingMemberError } from '../../../routing/partition-error.js'
+import { messageBytes, type PublishedMessage } from '../../../routing/published-message-format.js'
 import { channelsIn } from '../../acl-checks.js'
 import { limitReply } from '../../caskade-limits.js'
 import type { KeylessContext, KeylessNode } from '../../command-context.js'
@@ -10,7 +10,7 @@ import type { CommandSpec } from '../command-spec.js'
 /** It bounds the time of matching a pattern. */
 const channelBytesMax = 65_535
 
-export const messageOf = (args: CommandArguments): Message => ({
+export const messageOf = (args: CommandArguments): PublishedMessage => ({
   isSharded: args.is(0, 'spublish'),
   channel: args.view(1),
   payload: args.view(2),
@@ -25,7 +25,7 @@ export function messageRefusal(
   if (args.length(1) > channelBytesMax) return `ERR the name of a channel has at most ${channelBytesMax} bytes`
   const { messageBytesMax } = router.route
   if (args.length(2) > messageBytesMax) return `ERR in a cluster, a message has at most ${messageBytesMax} bytes`
-  if (partitions?.isStartingMember) return `${retryCode} ${becomingMember().message}`
+  if (partitions?.isStartingMember) return `${retryCode} ${becomingMemberError().message}`
   return pubsub.isFull ? `${retryCode} Too many messages wait for another node. This one was not published.` : undefined
 }
 
@@ -37,7 +37,7 @@ function publish({ node, inExecOrScript }: KeylessContext, args: CommandArgument
   if (problem !== undefined) limitReply(out, problem)
   else if (!inExecOrScript) out.integer(pubsub.publish(messageOf(args)))
   else {
-    const message = messageOf(args.own())
+    const message = messageOf(args.clone())
     out.integer(pubsub.channels.receivers(message))
     effects.add(() => pubsub.publish(message), messageBytes(message))
   }

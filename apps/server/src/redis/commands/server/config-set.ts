@@ -55,7 +55,7 @@ function aclChecks(args: CommandArguments, { node }: Session): AclCheck[] {
 /** By the name before it, also one that only Redis has. With a missing argument, names may stand anywhere. */
 function isSecret(index: number, args: CommandArguments): boolean {
   const mayBeValue = index % 2 === 1 || args.count % 2 === 1
-  return index > 2 && mayBeValue && /pass|auth|secret|user|key(?!space)/i.test(args.shown(index - 1, 64))
+  return index > 2 && mayBeValue && /pass|auth|secret|user|key(?!space)/i.test(args.printable(index - 1, 64))
 }
 
 export const configSet: Pick<SessionCommandSpec, 'run' | 'runAsync' | 'sessionAclChecks' | 'isSecret'> = {

@@ -87,7 +87,7 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
   },
   persistence: (node) => {
     const { diskBytes, writesRefused } = storeStats(node.store, node.router.partitions)
-    const { runningSince, completedAt, latestMs, latestFailed, completed, writesUnsaved } = node.backups
+    const { runningSince, completedAt, lastDurationMs: latestMs, latestFailed, completed, writesUnsaved } = node.backups
     const wholeSeconds = (ms: number) => Math.floor(ms / 1000)
     return {
       loading: 0,
@@ -152,7 +152,7 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
     ),
   cluster: (_node, isClusterClient) => ({ cluster_enabled: Number(isClusterClient) }),
   keyspace: ({ router, clock }, _isClusterClient, sizes) => {
-    const fraction = router.route.partHere
+    const fraction = router.route.localFraction
     const fields: Fields = {}
     for (const [database, size] of sizes.entries())
       if (size.keys >= 1 && fraction > 0) fields[`db${database}`] = keyspaceLine(size, fraction, clock())

@@ -2,7 +2,7 @@ import { SeededRandom } from '@caskade/engine/testing'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { redisClient } from '../../../testing/redis-client.js'
 import { hasReference, startReference } from '../../../testing/reference-redis.js'
-import { places } from '../../../testing/test-node.js'
+import { deployments } from '../../../testing/test-node.js'
 import { doubleText } from '../../double-text.js'
 
 /* What is new in Redis 7.2, and random commands do not reach. */
@@ -27,7 +27,7 @@ test.skipIf(!hasReference)('doubles have the notation of Redis', async () => {
   expect(others.length).toBeLessThan(numbers.length / 100)
 })
 
-describe.skipIf(!hasReference).each(places)('as in Redis 7.2, $where', ({ testNode }) => {
+describe.skipIf(!hasReference).each(deployments)('as in Redis 7.2, $where', ({ testNode }) => {
   async function expectSame(run: (server: { resp: { port: number } }) => Promise<string[]>): Promise<void> {
     const { node } = await testNode({ clusterSecret: { secrets: ['users need a secret'] } })
     expect(await run(node)).toEqual(await run(await reference()))

@@ -95,7 +95,7 @@ function commandGetkeys(session: Session, args: CommandArguments, out: ReplyWrit
     out.error('ERR Invalid command specified')
     return
   }
-  const commandArgs = args.own()
+  const commandArgs = args.clone()
   commandArgs.offsets = commandArgs.offsets.subarray(4)
   commandArgs.count -= 2
   if (command.keys === undefined) {
@@ -140,7 +140,7 @@ function slowlogGet({ node }: Session, args: CommandArguments, out: ReplyWriter)
       return
     }
   } else if (args.count > 3) {
-    out.error(`ERR unknown subcommand or wrong number of arguments for '${args.shown(1, 128)}'. Try SLOWLOG HELP.`)
+    out.error(`ERR unknown subcommand or wrong number of arguments for '${args.printable(1, 128)}'. Try SLOWLOG HELP.`)
     return
   }
   const entries = node.slowLog.entries.toReversed()
@@ -233,7 +233,7 @@ function latencyDoctor({ node }: Session, _: CommandArguments, out: ReplyWriter)
 
 function functionFlush(_: Session, args: CommandArguments, out: ReplyWriter): void {
   if (args.count > 3) {
-    out.error(`ERR unknown subcommand or wrong number of arguments for '${args.shown(1, 128)}'. Try FUNCTION HELP.`)
+    out.error(`ERR unknown subcommand or wrong number of arguments for '${args.printable(1, 128)}'. Try FUNCTION HELP.`)
   } else if (args.count === 3 && !args.is(2, 'sync') && !args.is(2, 'async')) {
     out.error('ERR FUNCTION FLUSH only supports SYNC|ASYNC option')
   } else {

@@ -6,7 +6,7 @@ import { RequestError } from '../../../keyspace/request-error.js'
 import { runOnce } from '../../../routing/run-once.js'
 import { createTestCluster } from '../../../test-cluster/index.js'
 import { redisClient } from '../../../testing/redis-client.js'
-import { places } from '../../../testing/test-node.js'
+import { deployments } from '../../../testing/test-node.js'
 import { loggedIn, withOwnSecret } from '../../../testing/user-clients.js'
 
 type Client = Awaited<ReturnType<typeof redisClient>>
@@ -28,7 +28,7 @@ async function clusterOf(nodes: number) {
   return cluster
 }
 
-describe.each(places)('$where', ({ testNode }) => {
+describe.each(deployments)('$where', ({ testNode }) => {
   async function start() {
     const { node } = await testNode(withOwnSecret)
     const admin = await redisClient(node)

@@ -6,7 +6,7 @@ import {
   encodeStoredVersionsRequest,
 } from '../../../keyspace/passed-command-format.js'
 import { RequestError } from '../../../keyspace/request-error.js'
-import type { KeyWaits } from '../../../routing/key-waits.js'
+import type { KeySubscriptions } from '../../../routing/key-subscriptions.js'
 import type { Partitions } from '../../../routing/partitions.js'
 import { runOnce } from '../../../routing/run-once.js'
 import type { Command } from '../../command.js'
@@ -29,14 +29,14 @@ export class LeaderPoller {
   /** False while the keys have only been read. */
   hasRunCommand = false
   readonly #waiter: Waiter
-  readonly #keyWaits: KeyWaits
+  readonly #keySubscriptions: KeySubscriptions
   readonly #partitions: Partitions
   readonly #keys: readonly string[]
   #isFirst = false
 
-  constructor(waiter: Waiter, keyWaits: KeyWaits) {
+  constructor(waiter: Waiter, keySubscriptions: KeySubscriptions) {
     this.#waiter = waiter
-    this.#keyWaits = keyWaits
+    this.#keySubscriptions = keySubscriptions
     this.#partitions = waiter.session.node.partitions!
     this.#keys = [...waiter.keys.keys()]
   }
@@ -57,7 +57,7 @@ export class LeaderPoller {
 
   retry(): Promise<void> {
     this.#isFirst = false
-    this.#keyWaits.subscribe(this.#keys)
+    this.#keySubscriptions.subscribe(this.#keys)
     return this.#waiter.readsStreams ? this.#tryStreams() : this.#tryPops()
   }
 
@@ -67,26 +67,26 @@ export class LeaderPoller {
 
   /** A stream exists also without new entries, so only the command itself can tell whether it has some. */
   async #tryStreams(): Promise<void> {
-    const isSubscribed = () => this.#keys.every((key) => this.#keyWaits.isSubscribed(key))
+    const isSubscribed = () => this.#keys.every((key) => this.#keySubscriptions.isSubscribed(key))
     const wasSubscribed = isSubscribed()
     if ((await this.#attempt(this.#keys[0]!)) || !this.#isFirst) return
-    if (wasSubscribed && isSubscribed()) this.#keyWaits.subscribe(this.#keys)
+    if (wasSubscribed && isSubscribed()) this.#keySubscriptions.subscribe(this.#keys)
     else this.#waiter.wake()
   }
 
   /** The first key that probably has an element is popped without a read, so that a busy queue costs one transaction. */
   async #tryPops(): Promise<void> {
     const keys = this.#keys
-    const keyWaits = this.#keyWaits
-    const likely = keys.findIndex((key) => keyWaits.expectsData(key) ?? !this.#takesLocks)
+    const keySubscriptions = this.#keySubscriptions
+    const likely = keys.findIndex((key) => keySubscriptions.expectsData(key) ?? !this.#takesLocks)
     let checked = 0
     if (likely >= 0) {
       const key = keys[likely]!
       if (likely > 0 && (await this.#readAndPop(keys.slice(0, likely)))) return
-      const wasSubscribed = keyWaits.isSubscribed(key)
+      const wasSubscribed = keySubscriptions.isSubscribed(key)
       if (await this.#pop(key)) return
-      checked = wasSubscribed && keyWaits.isSubscribed(key) ? likely + 1 : likely
-      keyWaits.subscribe([key])
+      checked = wasSubscribed && keySubscriptions.isSubscribed(key) ? likely + 1 : likely
+      keySubscriptions.subscribe([key])
     }
     await this.#readAndPop(keys.slice(checked))
   }
@@ -102,20 +102,20 @@ export class LeaderPoller {
   /** Subscribes to the keys, reads all of them at once, and pops from the first that has an element. True: the attempt is over. */
   async #readAndPop(keys: readonly string[]): Promise<boolean> {
     if (!this.#mayRun) return true
-    this.#keyWaits.subscribe(keys)
+    this.#keySubscriptions.subscribe(keys)
     const reads = this.#read(keys)
     let unavailable: unknown
     // In the order of the keys, so that a pop waits only for the partitions of its own and earlier keys.
     for (const [i, key] of keys.entries()) {
       const read = await reads[i]!.read
-      if ('versions' in read && read.versions[reads[i]!.index] === 0) this.#keyWaits.expect(key, false)
+      if ('versions' in read && read.versions[reads[i]!.index] === 0) this.#keySubscriptions.expect(key, false)
       else if ('error' in read && isUnavailable(read.error)) unavailable = read.error
       // The command itself reports a wrong type, or a failure of the store.
       else if (await this.#pop(key)) return true
     }
     if (unavailable !== undefined) await this.#retryLater(unavailable)
     // A new leader may have answered a read, although the subscription went to the old one.
-    else if (!keys.every((key) => this.#keyWaits.isSubscribed(key))) await this.#wakeLater()
+    else if (!keys.every((key) => this.#keySubscriptions.isSubscribed(key))) await this.#wakeLater()
     return false
   }
 
@@ -126,7 +126,7 @@ export class LeaderPoller {
     const reads = new Array(keys.length)
     for (const [partition, indexes] of byPartition(keys.keys(), (i) => partitions.of(stored[i]!, 0, keys[i]!.length))) {
       const read = partitions
-        .ask(partition, encodeStoredVersionsRequest(indexes.map((i) => stored[i]!)), false)
+        .execute(partition, encodeStoredVersionsRequest(indexes.map((i) => stored[i]!)), false)
         .then(({ reply }) => ({ versions: decodeVersions(reply) }))
         .catch((error: unknown) => ({ error }))
       for (const [index, i] of indexes.entries()) reads[i] = { read, index }
@@ -137,9 +137,9 @@ export class LeaderPoller {
   /** As `#attempt`, and updates the prediction for the key. */
   async #pop(key: string): Promise<boolean> {
     // A client that had to wait probably gets the only element. If others remain, the pop causes a notification.
-    if (!this.#isFirst) this.#keyWaits.expect(key, false)
+    if (!this.#isFirst) this.#keySubscriptions.expect(key, false)
     const isDone = await this.#attempt(key)
-    if (this.#isFirst) this.#keyWaits.expect(key, isDone)
+    if (this.#isFirst) this.#keySubscriptions.expect(key, isDone)
     return isDone
   }
 

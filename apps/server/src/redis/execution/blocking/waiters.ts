@@ -1,7 +1,7 @@
 import { collectionTypeOf } from '@caskade/engine'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { keyName, storedKey } from '../../../keyspace/keys.js'
-import type { KeyWaits } from '../../../routing/key-waits.js'
+import type { KeySubscriptions } from '../../../routing/key-subscriptions.js'
 import { type Command, keyIndexes, type Reply } from '../../command.js'
 import { runOnKeys } from '../../host/body-run.js'
 import { ReplyWriter } from '../../reply-writer.js'
@@ -29,15 +29,15 @@ export class Waiters implements BlockedClients {
   /** By stored key, as latin1. The oldest first. */
   readonly #byKey = new Map<string, Set<Waiter>>()
   readonly #node: () => RespNode
-  readonly #keyWaits: KeyWaits
+  readonly #keySubscriptions: KeySubscriptions
   #out: ReplyWriter | undefined
   /** A try that finds nothing is no news for other waiters. */
   #isAttempting = false
 
-  constructor(node: () => RespNode, keyWaits: KeyWaits) {
+  constructor(node: () => RespNode, keySubscriptions: KeySubscriptions) {
     this.#node = node
-    this.#keyWaits = keyWaits
-    keyWaits.onWritten = (key) => this.#wake(key)
+    this.#keySubscriptions = keySubscriptions
+    keySubscriptions.onWritten = (key) => this.#wake(key)
   }
 
   /** At a node alone the command has just found nothing. In a cluster it has not run yet. */
@@ -46,7 +46,7 @@ export class Waiters implements BlockedClients {
     session.setPendingBytes(waiterBytes(args, keyIndexes(command, args).length))
     if (session.closed) return (out) => out.nullArray()
     const waiter = new Waiter(session, command, args, timeoutMs)
-    const isLocal = this.#keyWaits.isLocal
+    const isLocal = this.#keySubscriptions.isLocal
     this.#add(waiter)
     try {
       if (isLocal) await this.#waitStandalone(waiter)
@@ -84,7 +84,7 @@ export class Waiters implements BlockedClients {
       others.delete(waiter)
       if (others.size === 0) this.#byKey.delete(key)
       // There may be more elements.
-      else if (!waiter.readsStreams && !this.#keyWaits.isLocal) this.#wake(key)
+      else if (!waiter.readsStreams && !this.#keySubscriptions.isLocal) this.#wake(key)
     }
   }
 
@@ -96,9 +96,9 @@ export class Waiters implements BlockedClients {
     try {
       for (const { at, args } of waiter.lastEntryRequests)
         waiter.resolveId(at, this.#run(waiter, this.#node().commands.named('xrevrange')!, args))
-      while (!waiter.isDone && this.#keyWaits.isLocal) {
+      while (!waiter.isDone && this.#keySubscriptions.isLocal) {
         await waiter.sleep(retryMs)
-        if (waiter.command.name !== 'xreadgroup' || !this.#keyWaits.isLocal) continue
+        if (waiter.command.name !== 'xreadgroup' || !this.#keySubscriptions.isLocal) continue
         for (const key of waiter.keys.keys()) this.#serve(waiter, key)
       }
     } finally {
@@ -108,7 +108,7 @@ export class Waiters implements BlockedClients {
 
   /** Call it for each command that writes, while `standaloneCount` is not 0. */
   signalKeysAsReady(command: Command, args: CommandArguments, database: number): void {
-    if (this.#isAttempting || !this.#keyWaits.isLocal) return
+    if (this.#isAttempting || !this.#keySubscriptions.isLocal) return
     const target = command.targetDatabase?.(args)
     for (const at of keyIndexes(command, args))
       for (const each of target === undefined ? [database] : [database, target]) {
@@ -125,7 +125,7 @@ export class Waiters implements BlockedClients {
   serveReadyKeys(): void {
     for (const key of this.#readyKeys) {
       this.#readyKeys.delete(key)
-      if (!this.#keyWaits.isLocal) continue
+      if (!this.#keySubscriptions.isLocal) continue
       for (const waiter of this.#byKey.get(key) ?? []) if (!this.#serve(waiter, key)) break
     }
   }
@@ -178,7 +178,7 @@ export class Waiters implements BlockedClients {
   // A cluster
 
   async #waitInCluster(waiter: Waiter, isFirst: boolean): Promise<void> {
-    const poller = new LeaderPoller(waiter, this.#keyWaits)
+    const poller = new LeaderPoller(waiter, this.#keySubscriptions)
     const keys = [...waiter.keys.keys()]
     if (isFirst) await poller.firstAttempt()
     else waiter.wake()

@@ -2,7 +2,7 @@ import type { MessagePort } from 'node:worker_threads'
 import type { Topology } from '@caskade/cluster'
 import type { LargeJob, LargeRunEvent } from '@caskade/cluster/internal'
 import type { CatalogUser } from '@caskade/engine'
-import type { Message } from '../../../routing/published-message-format.js'
+import type { PublishedMessage } from '../../../routing/published-message-format.js'
 import type { EventLog } from '../../error-replies.js'
 import type { RespLimits } from '../../resp-limits.js'
 import type { Denial } from '../../users/user.js'
@@ -33,7 +33,7 @@ export interface NodeCalls {
   user(name: string): CatalogUser | undefined
   refused(user: string, denial: Omit<Denial, 'command'>, command: string): void
   hasTooManyMessages(): boolean
-  receivers(message: Message): number
+  receivers(message: PublishedMessage): number
   /** The reply to an encoded command without keys. */
   run(command: Uint8Array): Uint8Array
   /** The place of a cursor of SCAN. */
@@ -51,7 +51,7 @@ export type NodeCallHandlers = {
 
 /** What the node does when the command is committed. */
 export interface DeferredEffects {
-  readonly messages: readonly Message[]
+  readonly messages: readonly PublishedMessage[]
   readonly leavesGarbage: boolean
 }
 

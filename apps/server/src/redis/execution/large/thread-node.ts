@@ -8,7 +8,7 @@ import { Effects } from '../../../keyspace/effects.js'
 import { inBuckets } from '../../../keyspace/key-view.js'
 import { commandKind, encodeRedisCommand } from '../../../keyspace/passed-command-format.js'
 import { CommandStatistics } from '../../../routing/command-statistics.js'
-import { type Message, relayedBytesMax } from '../../../routing/published-message-format.js'
+import { type PublishedMessage, relayedBytesMax } from '../../../routing/published-message-format.js'
 import { ReplyLanes } from '../../../routing/reply-lanes.js'
 import type { Request } from '../../../routing/request.js'
 import { refusalOf } from '../../../routing/request-refusal.js'
@@ -106,10 +106,10 @@ export class ThreadNode {
       : run(command)
   }
 
-  #newNode(running: PartitionStore): LeaderHost {
+  #newNode(runningStore: PartitionStore): LeaderHost {
     const { limits, valueBytesMax, pageBytes, partitionCount, topology, nowMs, eventClasses, sources } = this.#job
     const calls = this.#calls
-    const deferred = { messages: [] as Message[], leavesGarbage: false }
+    const deferred = { messages: [] as PublishedMessage[], leavesGarbage: false }
     this.deferred = deferred
     const reportGarbage = (): void => {
       deferred.leavesGarbage = true
@@ -125,7 +125,7 @@ export class ThreadNode {
     for (const source of sources) scripts.cache.add(scriptOf(source), true)
     const forCommands = { valueBytesMax, counters: new RespCounters(), scripts, collections, partitionCount }
     const unrestricted = new User(defaultUser, commands)
-    const compactMessage = ({ isSharded, channel, payload }: Message): Message => ({
+    const compactMessage = ({ isSharded, channel, payload }: PublishedMessage): PublishedMessage => ({
       isSharded,
       channel: compact(channel),
       payload: compact(payload),
@@ -147,8 +147,14 @@ export class ThreadNode {
       dbsizeCache: new Map(),
       databaseUses: 0,
       newScriptCaller: () => scriptCaller(node, calls),
-      partitions: { count: partitionCount, of: this.partitionOf, node: { topology }, running, isStartingMember: false },
-      store: { capabilities: { ordered: true }, scan: (range: ScanOptions) => storedKeys(running, range) },
+      partitions: {
+        count: partitionCount,
+        of: this.partitionOf,
+        node: { topology },
+        runningStore,
+        isStartingMember: false,
+      },
+      store: { capabilities: { ordered: true }, scan: (range: ScanOptions) => storedKeys(runningStore, range) },
       cursors: this.cursors,
       router: {
         mayHaveOldLeaders: false,
@@ -161,9 +167,10 @@ export class ThreadNode {
           return calls.hasTooManyMessages()
         },
         channels: {
-          receivers: (message: Message) => calls.receivers(compactMessage({ ...message, payload: new Uint8Array() })),
+          receivers: (message: PublishedMessage) =>
+            calls.receivers(compactMessage({ ...message, payload: new Uint8Array() })),
         },
-        publish: (message: Message) => deferred.messages.push(compactMessage(message)),
+        publish: (message: PublishedMessage) => deferred.messages.push(compactMessage(message)),
       },
       users: {
         unrestricted,

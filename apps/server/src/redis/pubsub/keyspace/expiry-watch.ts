@@ -109,7 +109,7 @@ export class ExpiryWatch {
     const time = this.#schedule.get(key)
     const leader = this.#leaderOf(key)
     if (time === undefined || time > this.#node.clock() || leader === 'none') return
-    if (leader === 'self' && !(await this.#node.router.route.isGone(Buffer.from(key, 'latin1')))) return
+    if (leader === 'self' && !(await this.#node.router.route.confirmExpired(Buffer.from(key, 'latin1')))) return
     if (this.#schedule.get(key) !== time) return
     this.#schedule.delete(key)
     if (leader === 'self') this.#expired(key)

@@ -1,14 +1,14 @@
 import type { CommandStore } from '@caskade/cluster'
 import { databaseOfKey } from '@caskade/engine'
-import { type KeyUse, noting } from '../../../keyspace/key-view.js'
-import { plainKey } from '../../../keyspace/keys.js'
+import { type KeyAccess, withRecorder } from '../../../keyspace/key-view.js'
+import { withoutDatabasePrefix } from '../../../keyspace/keys.js'
 import type { KeylessNode } from '../../command-context.js'
 import { latin1 } from '../channels.js'
 import type { ExpiryWatch } from './expiry-watch.js'
 import { type EventCause, type KeyEvent, keyEvents } from './key-events.js'
 
 /** Estimated memory of a write and its events, besides the key. */
-const useBytes = 100
+const accessBytes = 100
 
 export interface PublishingNode extends Pick<KeylessNode, 'effects' | 'pubsub'> {
   readonly clock: () => number
@@ -49,13 +49,13 @@ export class KeyEventPublisher {
   #record<T>(store: CommandStore, run: (store: CommandStore) => T, cause: EventCause | undefined): T {
     const { effects, clock } = this.#node()
     const now = clock()
-    const uses: KeyUse[] = []
-    const result = run(noting(store, { uses, looksBeforePut: this.wants('n') }))
-    const events = keyEvents(uses, cause).filter(([letter]) => this.wants(letter))
+    const accesses: KeyAccess[] = []
+    const result = run(withRecorder(store, { accesses, readsBeforePut: this.wants('n') }))
+    const events = keyEvents(accesses, cause).filter(([letter]) => this.wants(letter))
     const watch = this.watchOf(store)
-    const writes = watch === undefined ? [] : uses.filter(({ kind }) => kind !== 'miss' && kind !== 'event')
+    const writes = watch === undefined ? [] : accesses.filter(({ kind }) => kind !== 'miss' && kind !== 'event')
     if (events.length + writes.length === 0) return result
-    const bytes = uses.reduce((sum, { key }) => sum + key.length + useBytes, 0)
+    const bytes = accesses.reduce((sum, { key }) => sum + key.length + accessBytes, 0)
     effects.add(() => {
       for (const { key, expiresAt } of writes) watch!.written(key, expiresAt, now)
       for (const event of events) this.publish(event)
@@ -71,7 +71,7 @@ export class KeyEventPublisher {
     const bytes = Buffer.from(stored, 'latin1')
     const database = databaseOfKey(bytes)
     if (database < 0) return
-    const key = plainKey(database, bytes)
+    const key = withoutDatabasePrefix(database, bytes)
     const publish = (channel: string, payload: Uint8Array) =>
       this.#node().pubsub.publish({ isSharded: false, channel: Buffer.from(channel, 'latin1'), payload })
     if (this.wants('K')) publish(`__keyspace@${database}__:${latin1(key)}`, Buffer.from(name))

@@ -1,5 +1,5 @@
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import type { KeyUse } from '../../../keyspace/key-view.js'
+import type { KeyAccess } from '../../../keyspace/key-view.js'
 import type { Command } from '../../command.js'
 
 /** `letter`: its class in `notify-keyspace-events`. `key`: as stored, latin1. */
@@ -11,30 +11,30 @@ export interface EventCause {
 }
 
 /** The events that Redis has for what a command did. Without a command, puts count as SET and deletions as DEL. */
-export function keyEvents(uses: readonly KeyUse[], cause: EventCause | undefined): KeyEvent[] {
+export function keyEvents(accesses: readonly KeyAccess[], cause: EventCause | undefined): KeyEvent[] {
   const event = cause?.command.event
   const isRead = cause?.command.isWrite === false || cause?.command.notifiesMiss === true
-  if (event === 'restore') return restoreEvents(uses)
+  if (event === 'restore') return restoreEvents(accesses)
   const events: KeyEvent[] = []
-  for (const [i, use] of uses.entries()) {
-    const { key, kind } = use
+  for (const [i, access] of accesses.entries()) {
+    const { key, kind } = access
     if (kind === 'create') events.push(['n', 'new', key])
     if (kind === 'miss') {
       if (isRead) events.push(['m', 'keymiss', key])
     } else if (cause?.command.emitsOwnEvents === true) {
-      if (use.event !== undefined) events.push([...use.event, key])
+      if (access.event !== undefined) events.push([...access.event, key])
     } else if (event === 'rename' || event === 'move') {
       // The put of the new key comes just before the deletion of the old one.
-      if (kind === 'delete') events.push(['g', `${event}_from`, key], ['g', `${event}_to`, uses[i - 1]!.key])
+      if (kind === 'delete') events.push(['g', `${event}_from`, key], ['g', `${event}_to`, accesses[i - 1]!.key])
     } else if (kind === 'delete') events.push(['g', 'del', key])
-    else events.push(...putEvents(cause, use))
+    else events.push(...putEvents(cause, access))
   }
   return events
 }
 
 /** RESTORE runs other commands, of which only the outcome is told. With a time in the past, the key is gone. */
-function restoreEvents(uses: readonly KeyUse[]): KeyEvent[] {
-  const writes = uses.filter(({ kind }) => kind !== 'miss' && kind !== 'event')
+function restoreEvents(accesses: readonly KeyAccess[]): KeyEvent[] {
+  const writes = accesses.filter(({ kind }) => kind !== 'miss' && kind !== 'event')
   const last = writes.at(-1)
   if (last === undefined) return []
   if (last.kind === 'delete') return writes[0]!.kind === 'delete' ? [['g', 'del', last.key]] : []
@@ -42,7 +42,7 @@ function restoreEvents(uses: readonly KeyUse[]): KeyEvent[] {
   return [...created, ['g', 'restore', last.key]]
 }
 
-function putEvents(cause: EventCause | undefined, { key, expiresAt }: KeyUse): KeyEvent[] {
+function putEvents(cause: EventCause | undefined, { key, expiresAt }: KeyAccess): KeyEvent[] {
   const event = cause?.command.event
   if (event === 'expire') return [['g', expiresAt === 0 ? 'persist' : event, key]]
   if (event !== undefined) return [[event === 'copy_to' ? 'g' : '$', event, key]]

@@ -1,5 +1,5 @@
 import type { CommandStore, RecordListener } from '@caskade/cluster'
-import { storeBelow } from '../../../keyspace/key-view.js'
+import { baseStoreOf } from '../../../keyspace/key-view.js'
 import type { Partitions } from '../../../routing/partitions.js'
 import { latin1 } from '../channels.js'
 import { type ExpiryNode, ExpiryWatch } from './expiry-watch.js'
@@ -48,7 +48,7 @@ export class KeyspaceNotifications extends KeyEventPublisher {
   async broadcast(): Promise<void> {
     const { partitions } = this.#node()
     const request = { about: 'notifications', ...this.setting }
-    if (request.setAt !== 0) await partitions?.askOthers(request, partitions.requestTimeoutMs)
+    if (request.setAt !== 0) await partitions?.callOthers(request, partitions.requestTimeoutMs)
   }
 
   stopExpiries(): void {
@@ -71,6 +71,6 @@ export class KeyspaceNotifications extends KeyEventPublisher {
 
   /** Writes that go through a journal are noted by each owner when it applies them. */
   protected override watchOf(store: CommandStore): ExpiryWatch | undefined {
-    return storeBelow(store) === this.#node().store ? this.#expiries : undefined
+    return baseStoreOf(store) === this.#node().store ? this.#expiries : undefined
   }
 }

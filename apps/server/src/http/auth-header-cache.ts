@@ -2,7 +2,7 @@ const headersMax = 8
 /** Longer headers are not remembered. */
 const lengthMax = 256
 
-interface Accepted<T> {
+interface CachedHeader<T> {
   /** The characters of the header, padded with zeros. */
   readonly codes: Uint16Array
   readonly length: number
@@ -10,13 +10,13 @@ interface Accepted<T> {
 }
 
 /** The latest `Authorization` headers that were accepted, so that the next request with one of them needs no hash. */
-export class AcceptedHeaders<T> {
-  readonly #latest: Accepted<T>[] = []
+export class AuthHeaderCache<T> {
+  readonly #entries: CachedHeader<T>[] = []
 
   /** The time for an unknown header does not depend on the contents or lengths of the remembered ones. */
   find(header: string): T | undefined {
     if (header.length > lengthMax) return undefined
-    for (const { codes, length, login } of this.#latest) {
+    for (const { codes, length, login } of this.#entries) {
       let difference = header.length ^ length
       for (let i = 0; i < header.length; i++) difference |= header.charCodeAt(i) ^ codes[i]!
       if (difference === 0) return login
@@ -26,13 +26,13 @@ export class AcceptedHeaders<T> {
 
   add(header: string, login: T): void {
     if (header.length > lengthMax) return
-    const latest = this.#latest
-    const codes = latest.length === headersMax ? latest.pop()!.codes.fill(0) : new Uint16Array(lengthMax)
+    const entries = this.#entries
+    const codes = entries.length === headersMax ? entries.pop()!.codes.fill(0) : new Uint16Array(lengthMax)
     for (let i = 0; i < header.length; i++) codes[i] = header.charCodeAt(i)
-    latest.unshift({ codes, length: header.length, login })
+    entries.unshift({ codes, length: header.length, login })
   }
 
   clear(): void {
-    this.#latest.length = 0
+    this.#entries.length = 0
   }
 }

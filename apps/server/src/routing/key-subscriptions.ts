@@ -2,7 +2,7 @@ import { keyName } from '../keyspace/keys.js'
 import type { Partitions } from './partitions.js'
 
 /** A leader tells a node of writes to a key for so long after the node has asked for it. */
-const keptMs = 3000
+const subscriptionTtlMs = 3000
 /** The node asks again after so long. */
 const renewMs = 900
 /** The node relies on a subscription for so long, which leaves a renewal time to arrive. */
@@ -11,13 +11,13 @@ const trustedMs = 2000
 interface Subscription {
   readonly partition: number
   readonly leader: number
-  readonly askedAtMs: number
+  readonly requestedAtMs: number
   /** The prediction for a busy queue outlasts its subscription. */
   usedAtMs: number
   hasData: boolean
 }
 
-interface Question {
+interface KeysMessage {
   readonly about: 'waits-for' | 'written'
   readonly node: number
   /** As stored, in latin1. */
@@ -28,23 +28,23 @@ interface Question {
  * In a cluster: lets a node hear when a collection is written that its clients wait for. These are only hints. Whoever waits
  * also looks again from time to time, so a leader that forgets them, or dies, loses nothing.
  */
-export class KeyWaits {
+export class KeySubscriptions {
   /** Called with a key of `subscribe`. */
   onWritten: (key: string) => void = () => {}
   readonly #partitions: Partitions | undefined
   /** At a leader, by key and node: until when. */
-  readonly #wanted = new Map<string, Map<number, number>>()
+  readonly #subscribers = new Map<string, Map<number, number>>()
   /** At a leader, by node: the keys that were written in this turn. */
-  readonly #news = new Map<number, Set<string>>()
+  readonly #writtenKeys = new Map<number, Set<string>>()
   /** At the node of the clients, by key. */
   readonly #subscriptions = new Map<string, Subscription>()
   #willSweep = false
 
   constructor(partitions: Partitions | undefined) {
     this.#partitions = partitions
-    partitions?.topics
-      .set('waits-for', ({ node, keys }: Question) => this.#want(node, keys))
-      .set('written', ({ keys }: Question) => this.#heard(keys))
+    partitions?.requestHandlers
+      .set('waits-for', ({ node, keys }: KeysMessage) => this.#addSubscriber(node, keys))
+      .set('written', ({ keys }: KeysMessage) => this.#onNotification(keys))
   }
 
   /** The node is alone, so it sees all writes itself. */
@@ -63,27 +63,28 @@ export class KeyWaits {
     const nowMs = partitions.runtime.nowMs()
     const byLeader = new Map<number, string[]>()
     for (const key of topology === undefined ? [] : keys) {
-      const known = this.#subscriptions.get(key)
-      const partition = known?.partition ?? partitions.of(Buffer.from(key, 'latin1'), 0, key.length)
+      const subscription = this.#subscriptions.get(key)
+      const partition = subscription?.partition ?? partitions.of(Buffer.from(key, 'latin1'), 0, key.length)
       const leader = this.#leaderOf(partition)
-      if (known?.leader === leader && nowMs - known.askedAtMs < renewMs) continue
-      const hasData = known?.hasData ?? false
-      this.#subscriptions.set(key, { partition, leader, askedAtMs: nowMs, usedAtMs: nowMs, hasData })
+      if (subscription?.leader === leader && nowMs - subscription.requestedAtMs < renewMs) continue
+      const hasData = subscription?.hasData ?? false
+      this.#subscriptions.set(key, { partition, leader, requestedAtMs: nowMs, usedAtMs: nowMs, hasData })
       if (!byLeader.has(leader)) byLeader.set(leader, [])
       byLeader.get(leader)!.push(key)
     }
     for (const [leader, keys] of byLeader) {
-      const question: Question = { about: 'waits-for', node: member, keys }
-      if (leader === member) this.#want(member, keys)
-      else void partitions.askNode(leader, question)
+      const message: KeysMessage = { about: 'waits-for', node: member, keys }
+      if (leader === member) this.#addSubscriber(member, keys)
+      else void partitions.callNode(leader, message)
       this.#sweepLater()
     }
   }
 
   isSubscribed(key: string): boolean {
-    const known = this.#subscriptions.get(key)
-    if (known === undefined || this.#partitions!.runtime.nowMs() - known.askedAtMs >= trustedMs) return false
-    return known.leader === this.#leaderOf(known.partition)
+    const subscription = this.#subscriptions.get(key)
+    if (subscription === undefined || this.#partitions!.runtime.nowMs() - subscription.requestedAtMs >= trustedMs)
+      return false
+    return subscription.leader === this.#leaderOf(subscription.partition)
   }
 
   /** A prediction from the latest read, pop or notification of the key. `undefined`: there is none. */
@@ -94,44 +95,44 @@ export class KeyWaits {
 
   /** Sets that prediction. It is kept only for keys that have had a subscription. */
   expect(key: string, hasData: boolean): void {
-    const known = this.#subscriptions.get(key)
-    if (known === undefined) return
-    known.hasData = hasData
-    known.usedAtMs = this.#partitions!.runtime.nowMs()
+    const subscription = this.#subscriptions.get(key)
+    if (subscription === undefined) return
+    subscription.hasData = hasData
+    subscription.usedAtMs = this.#partitions!.runtime.nowMs()
   }
 
   #leaderOf(partition: number): number {
     return this.#partitions!.node.topology!.rows[partition]!.at(-1)!.leader
   }
 
-  #want(node: number, keys: readonly string[]): true {
-    const untilMs = this.#partitions!.runtime.nowMs() + keptMs
-    for (const key of keys) this.#wanted.set(key, (this.#wanted.get(key) ?? new Map()).set(node, untilMs))
-    this.#partitions!.node.onCollection = this.#applied
+  #addSubscriber(node: number, keys: readonly string[]): true {
+    const untilMs = this.#partitions!.runtime.nowMs() + subscriptionTtlMs
+    for (const key of keys) this.#subscribers.set(key, (this.#subscribers.get(key) ?? new Map()).set(node, untilMs))
+    this.#partitions!.node.onCollection = this.#onApplied
     this.#sweepLater()
     return true
   }
 
-  readonly #applied = (source: Uint8Array, start: number, end: number): void => {
+  readonly #onApplied = (source: Uint8Array, start: number, end: number): void => {
     const key = keyName(source, start, end)
-    for (const node of this.#wanted.get(key)?.keys() ?? []) {
-      if (this.#news.size === 0) this.#partitions!.runtime.soon(() => this.#tell())
-      this.#news.set(node, (this.#news.get(node) ?? new Set<string>()).add(key))
+    for (const node of this.#subscribers.get(key)?.keys() ?? []) {
+      if (this.#writtenKeys.size === 0) this.#partitions!.runtime.soon(() => this.#notify())
+      this.#writtenKeys.set(node, (this.#writtenKeys.get(node) ?? new Set<string>()).add(key))
     }
   }
 
-  #tell(): void {
+  #notify(): void {
     const partitions = this.#partitions!
     const { member } = partitions.node
-    for (const [node, keys] of partitions.isClosed ? [] : this.#news) {
-      const question: Question = { about: 'written', node: member, keys: [...keys] }
-      if (node === member) this.#heard(question.keys)
-      else void partitions.askNode(node, question)
+    for (const [node, keys] of partitions.isClosed ? [] : this.#writtenKeys) {
+      const message: KeysMessage = { about: 'written', node: member, keys: [...keys] }
+      if (node === member) this.#onNotification(message.keys)
+      else void partitions.callNode(node, message)
     }
-    this.#news.clear()
+    this.#writtenKeys.clear()
   }
 
-  #heard(keys: readonly string[]): true {
+  #onNotification(keys: readonly string[]): true {
     for (const key of keys) {
       this.expect(key, true)
       this.onWritten(key)
@@ -143,17 +144,17 @@ export class KeyWaits {
     if (this.#willSweep) return
     this.#willSweep = true
     const { runtime } = this.#partitions!
-    runtime.after(keptMs, () => {
+    runtime.after(subscriptionTtlMs, () => {
       const nowMs = runtime.nowMs()
       this.#willSweep = false
       for (const [key, { usedAtMs }] of this.#subscriptions)
         if (nowMs - usedAtMs > trustedMs) this.#subscriptions.delete(key)
-      for (const [key, nodes] of this.#wanted) {
+      for (const [key, nodes] of this.#subscribers) {
         for (const [node, untilMs] of nodes) if (untilMs < nowMs) nodes.delete(node)
-        if (nodes.size === 0) this.#wanted.delete(key)
+        if (nodes.size === 0) this.#subscribers.delete(key)
       }
-      if (this.#wanted.size === 0) this.#partitions!.node.onCollection = undefined
-      if (this.#wanted.size + this.#subscriptions.size > 0) this.#sweepLater()
+      if (this.#subscribers.size === 0) this.#partitions!.node.onCollection = undefined
+      if (this.#subscribers.size + this.#subscriptions.size > 0) this.#sweepLater()
     })
   }
 }

@@ -4,20 +4,20 @@ import type { RequestErrorCode } from '../keyspace/request-error.js'
 import { kind } from '../routing/operation-kinds.js'
 import type { Traffic } from '../routing/traffic.js'
 import { eventsType, isEventSource, retryStream } from './event-source.js'
-import { errorAnswer, errorBody } from './http-error.js'
+import { errorBody, errorResponse } from './http-error.js'
 import type { HttpPort } from './http-port.js'
 import { jsonType, type Reply } from './kv-context.js'
 import type { RequestHead } from './request-head.js'
 import { hasBody } from './request-headers.js'
 
 /** Smaller answers are not counted in the budget. */
-export const countedAnswerBytes = 64 * 1024
+export const countedResponseBytesMin = 64 * 1024
 
 /** Called for errors that the client did not cause. */
 export type OnFailure = (error: unknown, code: RequestErrorCode, request: { method: string; route: string }) => void
 
 /** What happens with every answer: its form if it is an error, the limits of the port, the log and the metrics. */
-export class AnswerRules {
+export class ResponseRules {
   readonly #port: HttpPort
   readonly #traffic: Traffic
   readonly #onFailure: OnFailure
@@ -29,24 +29,24 @@ export class AnswerRules {
   }
 
   /** Sets the status and the headers, and returns the body. */
-  failed(error: unknown, request: RequestHead, route: string, reply: Reply): string {
+  renderError(error: unknown, request: RequestHead, route: string, reply: Reply): string {
     const { method = '', headers } = request
-    const answer = errorAnswer(error)
-    const { status, code, version } = answer
+    const failure = errorResponse(error)
+    const { status, code, version } = failure
     if (status >= 500 && code !== 'CASKADE_OVERLOADED' && code !== 'CASKADE_CLOSED')
       this.#onFailure(error, code, { method, route })
     if (status >= 500 && isEventSource(request)) {
       reply.code(200)
       reply.header('content-type', eventsType)
       reply.header('cache-control', 'no-store')
-      return retryStream(errorBody(answer))
+      return retryStream(errorBody(failure))
     }
     if (code === 'CASKADE_OVERLOADED' || code === 'CASKADE_UNAVAILABLE') reply.header('retry-after', '1')
     if (status === 415 && 'content-encoding' in headers) reply.header('accept-encoding', 'identity')
     if (version !== undefined && version !== 0) reply.header('etag', entityTag(version))
     reply.code(status)
     reply.header('content-type', jsonType)
-    return errorBody(answer)
+    return errorBody(failure)
   }
 
   beforeSend(request: IncomingMessage, response: ServerResponse, reply: Reply, body: unknown): void {
@@ -54,16 +54,16 @@ export class AnswerRules {
     if (this.#port.isClosing || (hasBody(request.headers) && !request.readableEnded))
       reply.header('connection', 'close')
     const bytes = typeof body === 'string' || Buffer.isBuffer(body) ? body.length : 0
-    if (bytes >= countedAnswerBytes) this.#port.open.countAnswer(response, bytes)
+    if (bytes >= countedResponseBytesMin) this.#port.openConnections.countResponse(response, bytes)
   }
 
-  sent(method: string, route: string, status: number, tookMs: number): void {
-    this.#port.counters.add(method, route, status, tookMs / 1000)
+  recordSent(method: string, route: string, status: number, elapsedMs: number): void {
+    this.#port.counters.add(method, route, status, elapsedMs / 1000)
     const traffic = this.#traffic
     // The admin page counts only requests for records.
     if (!traffic.isWatched || (!route.startsWith('/api/v1/kv') && route !== '/api/v1/transactions')) return
     const isRead = method === 'GET' || method === 'HEAD' || route === '/api/v1/kv/batch'
-    traffic.waits.add(isRead ? kind.httpRead : kind.httpWrite, tookMs * 1000)
+    traffic.latencies.add(isRead ? kind.httpRead : kind.httpWrite, elapsedMs * 1000)
     // That a record is absent, or a condition fails, is no error.
     if (status >= 400 && status !== 404 && status !== 412) traffic.httpErrors++
   }

@@ -4,7 +4,7 @@ import type { Operation } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { transactionKeysMax } from '../routing/partitions.js'
 import { bodyOf } from './json-body.js'
-import { askerOf, jsonType, type KvContext, type Reply } from './kv-context.js'
+import { jsonType, type KvContext, type Reply, requesterOf } from './kv-context.js'
 import { type BatchReadQuery, batchKeysMax, batchOperationsMax, tokenBytesMax, type WriteQuery } from './kv-schema.js'
 import { pastExpiryWarning } from './past-expiry.js'
 import { itemsJson } from './record-json.js'
@@ -22,12 +22,12 @@ export async function readBatch(
 ): Promise<string | Buffer> {
   const keys: Buffer[] = []
   readArray(bodyOf(body, mediaOf(reply), ['application/json']), 'keys', (scanner) => {
-    atMost(keys.length + 1, batchKeysMax, 'keys')
+    checkAtMost(keys.length + 1, batchKeysMax, 'keys')
     keys.push(readKey(scanner))
   })
-  const found = await router.readMany(keys, query, askerOf(reply), query.atomic ?? true)
+  const entries = await router.readMany(keys, query, requesterOf(reply), query.atomic ?? true)
   reply.header('content-type', jsonType)
-  return itemsJson('{', keys, found)
+  return itemsJson('{', keys, entries)
 }
 
 /** `POST /api/v1/kv/batch/write`. */
@@ -42,8 +42,8 @@ export async function writeBatch(
   checkDeadline(reply.request.headers, router)
   const isAtomic = query.atomic ?? true
   const { version } = await (isAtomic
-    ? router.transact(writes, query, askerOf(reply))
-    : router.writeParts(writes, query, askerOf(reply), query.replace ? 'replace' : 'add'))
+    ? router.transact(writes, query, requesterOf(reply))
+    : router.writePerPartition(writes, query, requesterOf(reply), query.replace ? 'replace' : 'add'))
   reply.header('content-type', jsonType)
   return JSON.stringify({ success: true, count: writes.length, version, warning: pastExpiryWarning(writes) })
 }
@@ -57,15 +57,15 @@ export async function runTransaction(
 ): Promise<string | Buffer> {
   const { operations, token } = readTransaction(bodyOf(body, mediaOf(reply), ['application/json']), valueBytesMax)
   checkDeadline(reply.request.headers, router)
-  const { version, records: found } = await router.transact(operations, {}, askerOf(reply), token)
+  const { version, records: entries } = await router.transact(operations, {}, requesterOf(reply), token)
   const read = operations.filter(({ type }) => type === 'get').map(({ key }) => key)
   reply.header('content-type', jsonType)
-  return itemsJson('{"success":true,', read, found, { version, warning: pastExpiryWarning(operations) })
+  return itemsJson('{"success":true,', read, entries, { version, warning: pastExpiryWarning(operations) })
 }
 
 const mediaOf = (reply: Reply): string => reply.request.headers['content-type'] ?? ''
 
-function atMost(count: number, max: number, what: string): void {
+function checkAtMost(count: number, max: number, what: string): void {
   if (count > max) throw new RequestError('CASKADE_TOO_LARGE', `a request has at most ${max} ${what}: split it`)
 }
 
@@ -74,16 +74,16 @@ function readArray(
   body: Buffer,
   name: string,
   element: (scanner: JsonScanner) => void,
-  takesToken = false,
+  acceptsToken = false,
 ): Buffer | undefined {
-  const members = takesToken ? [name, 'token'] : [name]
+  const members = acceptsToken ? [name, 'token'] : [name]
   const scanner = new JsonScanner(body)
   const seen = new Set<string>()
   let token: Buffer | undefined
-  scanner.object((found) => {
-    if (seen.has(found) || !members.includes(found)) unknownMember(found, 'the body', members)
-    seen.add(found)
-    if (found === 'token') token = readToken(scanner)
+  scanner.object((member) => {
+    if (seen.has(member) || !members.includes(member)) unknownMember(member, 'the body', members)
+    seen.add(member)
+    if (member === 'token') token = readToken(scanner)
     else scanner.array(() => element(scanner))
   })
   scanner.finish()
@@ -99,8 +99,8 @@ function readToken(scanner: JsonScanner): Buffer {
 
 function readLines(body: Buffer, line: (scanner: JsonScanner) => void): void {
   for (let start = 0, number = 1; start < body.length; number++) {
-    const found = body.indexOf(0x0a, start)
-    const end = found === -1 ? body.length : found
+    const newline = body.indexOf(0x0a, start)
+    const end = newline === -1 ? body.length : newline
     const scanner = new JsonScanner(body, start, end)
     try {
       if (scanner.peek() !== -1) line(scanner)
@@ -120,10 +120,10 @@ function readWrites(body: Buffer, media: string, valueBytesMax: number): Operati
   let siblings = 0
   const hasLines = media.startsWith('application/x-ndjson')
   const operation = (scanner: JsonScanner) => {
-    atMost(writes.length + 1, batchOperationsMax, 'operations')
+    checkAtMost(writes.length + 1, batchOperationsMax, 'operations')
     writes.push(hasLines ? readLine(scanner, valueBytesMax) : readOperation(scanner, valueBytesMax, writeTypes))
     siblings += writes.at(-1)!.siblings?.length ?? 0
-    atMost(siblings, batchSiblingsMax, 'siblings')
+    checkAtMost(siblings, batchSiblingsMax, 'siblings')
   }
   if (hasLines) readLines(body, operation)
   else readArray(body, 'operations', operation)
@@ -133,21 +133,21 @@ function readWrites(body: Buffer, media: string, valueBytesMax: number): Operati
 function readTransaction(body: Buffer, valueBytesMax: number) {
   const operations: Operation[] = []
   let siblings = 0
-  const places = new Map<string, number>()
+  const indexByKey = new Map<string, number>()
   const operation = (scanner: JsonScanner) => {
-    const place = operations.length
-    atMost(place + 1, transactionKeysMax, 'keys')
+    const index = operations.length
+    checkAtMost(index + 1, transactionKeysMax, 'keys')
     const read = readOperation(scanner, valueBytesMax, ['get', 'put', 'delete', 'check'])
     siblings += read.siblings?.length ?? 0
-    atMost(siblings, batchSiblingsMax, 'siblings')
+    checkAtMost(siblings, batchSiblingsMax, 'siblings')
     const name = read.key.toString('latin1')
-    const earlier = places.get(name)
+    const earlier = indexByKey.get(name)
     if (earlier !== undefined)
       throw new RequestError(
         'CASKADE_BAD_REQUEST',
-        `operations ${earlier} and ${place} have the same key: a transaction takes each key once`,
+        `operations ${earlier} and ${index} have the same key: a transaction takes each key once`,
       )
-    places.set(name, place)
+    indexByKey.set(name, index)
     operations.push(read)
   }
   const token = readArray(body, 'operations', operation, true)

@@ -8,7 +8,7 @@ import { RespClient } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { type TestNode, temporaryDirectory, testNode } from '../testing/test-node.js'
 
-/* Strong buckets. The same faults with multi-master ones: bucket-copy.slow.test.ts. */
+/* Strong buckets. The same faults with multi-master ones: bucket-backup.slow.test.ts. */
 
 type Founder = Parameters<typeof foundTogether>[0][number]
 
@@ -88,14 +88,14 @@ test('a backup switches off only a history that nobody else has asked for', asyn
   }
   expect(await isOnAfterBackup()).toBe(false)
 
-  const askOthers = partitions.askOthers.bind(partitions)
-  const asking = vi.spyOn(partitions, 'askOthers').mockImplementation(async (question, ...rest) => {
-    if (question.about === 'backup-needs-history') await history.set({})
-    return askOthers(question, ...rest)
+  const callOthers = partitions.callOthers.bind(partitions)
+  const spy = vi.spyOn(partitions, 'callOthers').mockImplementation(async (request, ...rest) => {
+    if (request.about === 'backup-needs-history') await history.set({})
+    return callOthers(request, ...rest)
   })
   expect(await isOnAfterBackup(), 'switched on during the backup').toBe(true)
   expect(await history.status()).toMatchObject({ keepMs: 86_400_000 })
-  asking.mockRestore()
+  spy.mockRestore()
 
   await history.set({ keepMs: temporaryKeepMs })
   expect(await isOnAfterBackup(), 'with any keepMs').toBe(true)

@@ -24,19 +24,19 @@ import { asRequestError } from '../routing/node-env.js'
 import type { Partitions } from '../routing/partitions.js'
 import type { Router } from '../routing/router.js'
 import { spaceProblem } from './copy-space-policy.js'
-import { catchUpWithLeaders, checkOwnsAll } from './own-copy.js'
+import { catchUpWithLeaders, checkHoldsAllPartitions } from './local-replica-backup.js'
 import { rawPage } from './raw-listing.js'
 
 /** So many bytes of the listing become tables at a time. */
 const ingestBytes = 16 << 20
 /** A backup waits for commits whose times are up to so far ahead, as they are after a power cut. */
-const aheadMsMax = 12_000
+const clockLeadMsMax = 12_000
 const workSuffix = '.copying'
 
 const codeOf = (error: unknown): unknown => (error as { code?: unknown }).code
 
 /** Makes a store with the records of all strong partitions, as they were at one moment. */
-export class ClusterCopy {
+export class ClusterCheckpoint {
   readonly #router: Router
   readonly #partitions: Partitions
   readonly #encryption: EncryptionOptions | undefined
@@ -46,7 +46,7 @@ export class ClusterCopy {
     this.#encryption = encryption
     this.#router = router
     this.#partitions = partitions
-    partitions.topics.set('backup-needs-history', () => this.#needsHistory)
+    partitions.requestHandlers.set('backup-needs-history', () => this.#needsHistory)
   }
 
   /** As `Store.checkpoint`, which it is while this node has no others. */
@@ -57,19 +57,19 @@ export class ClusterCopy {
     if (route.epoch === 0 || presentMembers(this.#partitions.node.topology!).size === 1)
       return store.checkpoint(path, options)
     try {
-      await this.#withHistory(() => this.#copy(path, options))
+      await this.#withHistory(() => this.#checkpointCluster(path, options))
     } catch (error) {
       if (codeOf(error) !== 'CASKADE_UPGRADE_NEEDED') throw error
-      await this.#checkpointOwnCopy(path, options)
+      await this.#checkpointLocalReplica(path, options)
     }
   }
 
-  async #checkpointOwnCopy(path: string, options: AbortOptions): Promise<void> {
+  async #checkpointLocalReplica(path: string, options: AbortOptions): Promise<void> {
     await catchUpWithLeaders(this.#router, options)
     await this.#router.store.checkpoint(path, options)
     try {
       // A partition may have moved away meanwhile.
-      checkOwnsAll(this.#router)
+      checkHoldsAllPartitions(this.#router)
     } catch (error) {
       await destroyStore(path)
       throw error
@@ -91,17 +91,17 @@ export class ClusterCopy {
       })
     } finally {
       this.#needsHistory = false
-      const isNeeded = async () => (await this.#partitions.askOthers({ about: 'backup-needs-history' })).includes(true)
+      const isNeeded = async () => (await this.#partitions.callOthers({ about: 'backup-needs-history' })).includes(true)
       // If this fails, the next backup switches it off.
       if (hasTemporaryHistory(env.catalog) && !(await isNeeded())) await set(false).catch(() => {})
     }
   }
 
-  async #copy(path: string, options: AbortOptions): Promise<void> {
-    await removeWork(dirname(path))
-    const work = join(dirname(path), `.${basename(path)}${workSuffix}`)
+  async #checkpointCluster(path: string, options: AbortOptions): Promise<void> {
+    await removeLeftovers(dirname(path))
+    const workDirectory = join(dirname(path), `.${basename(path)}${workSuffix}`)
     try {
-      await using store = await openStore(work, {
+      await using store = await openStore(workDirectory, {
         clock: this.#partitions.clock,
         memtableBytes: 16 << 20,
         encryption: this.#encryption,
@@ -112,7 +112,7 @@ export class ClusterCopy {
       await copyCatalog('cluster', hasTemporaryHistory(catalog) ? { ...catalog!, history: undefined } : catalog, store)
       await store.checkpoint(path, options)
     } finally {
-      await destroyStore(work).catch(() => {})
+      await destroyStore(workDirectory).catch(() => {})
     }
   }
 
@@ -148,21 +148,22 @@ export class ClusterCopy {
       if (ingested.length > 0) await store.ingest(ingested, { signal })
       if (after !== undefined) await this.#checkSpace(store, after)
       const { latest } = await history.read({ signal })
-      for (let isThrough = false; !isThrough; ) {
+      for (let isCaughtUp = false; !isCaughtUp; ) {
         const page = await history.read({ since, limit: 10_000, signal })
         // Before the end, later changes do no harm.
-        for (const change of page.changes) if (after !== undefined || change.time <= latest) apply(store, change, after)
+        for (const change of page.changes)
+          if (after !== undefined || change.time <= latest) applyChange(store, change, after)
         await store.backpressure()
         since = endOf(page)
-        isThrough = page.end.time > latest || (page.end.time === latest && page.isNewest)
-        if (!isThrough) this.#checkClock(latest, page)
+        isCaughtUp = page.end.time > latest || (page.end.time === latest && page.isNewest)
+        if (!isCaughtUp) this.#checkClock(latest, page)
       }
     }
   }
 
   /** A large cluster has more records than one disk takes, and a full disk would make this node refuse writes. */
-  async #checkSpace(copy: Store, listed: Uint8Array): Promise<void> {
-    const fraction = await listedFraction(this.#router.store, this.#router.runtime, listed)
+  async #checkSpace(copy: Store, listedUpTo: Uint8Array): Promise<void> {
+    const fraction = await listedFraction(this.#router.store, this.#router.runtime, listedUpTo)
     const { bavail, bsize } = await statfs(copy.directory)
     const problem = spaceProblem(copy.approximateSize({}), fraction, bavail * bsize)
     if (problem !== undefined) throw new CaskadeError('CASKADE_DISK_FULL', problem)
@@ -171,7 +172,7 @@ export class ClusterCopy {
   /** The history has a commit only when the clocks have reached its time. */
   #checkClock(latest: number, { end, isNewest }: HistoryPage): void {
     const clockMs = Math.min(this.#partitions.clock(), isNewest ? wallMsOf(end.time) : Number.POSITIVE_INFINITY)
-    if (wallMsOf(latest) - clockMs <= aheadMsMax) return
+    if (wallMsOf(latest) - clockMs <= clockLeadMsMax) return
     throw new RequestError(
       'CASKADE_UNAVAILABLE',
       `a clock is or was wrong: no backup of one moment can be made until all clocks have reached ${new Date(wallMsOf(latest)).toISOString()}. ` +
@@ -180,20 +181,20 @@ export class ClusterCopy {
   }
 }
 
-/** `listed`: keys after it are left out, since the listing will have them. */
-function apply(store: Store, change: HistoryChange, listed: Uint8Array | undefined): void {
+/** `listedUpTo`: keys after it are left out, since the listing will have them. */
+function applyChange(store: Store, change: HistoryChange, listedUpTo: Uint8Array | undefined): void {
   const { type, key, value, tag, expiresAt, version } = change
   if (type === 'reset')
     throw new RequestError('CASKADE_UNAVAILABLE', 'the cluster may have lost writes during the backup: make it again')
   if (type === 'put' && isOfCollection(tag)) admitCollections({ store, partitions: undefined })
   if (type === 'deleteRange') store.deleteRangeSync({ gte: key, ...(value.length > 0 && { lt: value }) })
-  else if (listed !== undefined && Buffer.compare(key, listed) > 0) return
+  else if (listedUpTo !== undefined && Buffer.compare(key, listedUpTo) > 0) return
   else if (type === 'put') store.putSync(key, value, { tag, expiresAt, version })
   else store.deleteSync(key)
 }
 
 /** What a killed node has left. */
-async function removeWork(directory: string): Promise<void> {
+async function removeLeftovers(directory: string): Promise<void> {
   for (const name of await readdir(directory).catch(() => []))
     if (name.startsWith('.') && name.endsWith(workSuffix))
       await destroyStore(join(directory, name)).catch((error: unknown) => {

@@ -5,7 +5,7 @@ import type { Runtime } from '@caskade/engine/internal'
  * `Store.prepareScan`, answers `null`, and is asked again.
  */
 
-export interface SortingQuestion {
+export interface DeferrableRequest {
   readonly canWait?: boolean
 }
 
@@ -14,10 +14,10 @@ const sortingMs = 15_000
 
 export async function whenSorted<T>(
   runtime: Runtime,
-  ask: (canWait: boolean) => T | null | Promise<T | null>,
+  send: (canWait: boolean) => T | null | Promise<T | null>,
 ): Promise<T> {
   for (const untilMs = runtime.nowMs() + sortingMs; ; await runtime.sleep(1)) {
-    const answer = await ask(runtime.nowMs() < untilMs)
-    if (answer !== null) return answer
+    const response = await send(runtime.nowMs() < untilMs)
+    if (response !== null) return response
   }
 }

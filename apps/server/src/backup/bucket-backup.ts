@@ -32,14 +32,18 @@ async function* blocksOf(partitions: Partitions, prefix: Uint8Array, signal: Abo
   const count = partitions.hasBucketJobs ? Math.min(partitions.livingOthers.length + 1, partitions.count) : 1
   const all = [...Array(partitions.count).keys()]
   let groups = Array.from({ length: count }, (_, group) => ({
-    wanted: all.filter((partition) => partition % count === group),
+    selected: all.filter((partition) => partition % count === group),
     after: new Uint8Array() as Uint8Array,
   }))
   while (groups.length > 0) {
     signal?.throwIfAborted()
-    const pages = await Promise.all(groups.map(({ wanted, after }) => bucketPage(partitions, after, prefix, wanted)))
+    const pages = await Promise.all(
+      groups.map(({ selected, after }) => bucketPage(partitions, after, prefix, selected)),
+    )
     for (const { records } of pages) if (records.length > 0) yield records
-    groups = groups.flatMap(({ wanted }, i) => (pages[i]!.last === undefined ? [] : { wanted, after: pages[i]!.last }))
+    groups = groups.flatMap(({ selected }, i) =>
+      pages[i]!.last === undefined ? [] : { selected, after: pages[i]!.last },
+    )
   }
 }
 

@@ -4,24 +4,24 @@ import { percentEncode } from '../keyspace/percent-bytes.js'
 import { clientOf } from '../testing/api-client.js'
 import { bucketClient } from '../testing/bucket-client.js'
 import { redisClient } from '../testing/redis-client.js'
-import { testNode as nodeAlone, places } from '../testing/test-node.js'
+import { deployments, testNode as standaloneNode } from '../testing/test-node.js'
 import { basic, httpAs, withOwnSecret } from '../testing/user-clients.js'
-import { routeRights } from './route-rights.js'
+import { routePermissions } from './route-permissions.js'
 
 const membersPath = '/api/v1/collections/members'
 const shape = (route: string) => route.replace(/:\w+|\{\w+\}/g, '*')
 
 test('every documented route has its right in the table', async () => {
-  const { paths } = (await clientOf((await nodeAlone()).node).ask('GET', '/openapi.json')).body
+  const { paths } = (await clientOf((await standaloneNode()).node).ask('GET', '/openapi.json')).body
   const routes = Object.entries(paths as Record<string, object>).flatMap(([path, methods]) =>
     Object.keys(methods).map((method) => shape(`${method.toUpperCase()} ${path}`)),
   )
   expect(routes).toContain('PUT /api/v1/users/*')
-  expect(Object.keys(routeRights).map(shape)).toEqual(expect.arrayContaining(routes))
+  expect(Object.keys(routePermissions).map(shape)).toEqual(expect.arrayContaining(routes))
 })
 
 /** For each route whose operations the router checks: its requests for a key, with the right that each needs. */
-const withKey = (key: string): [route: string, command: string, right: string, path: string, body?: object][] => {
+const withKey = (key: string): [route: string, command: string, permission: string, path: string, body?: object][] => {
   const after = (type: string) => ({
     operations: [
       { type: 'put', key: 'own:first', value: 1 },
@@ -48,7 +48,7 @@ const withKey = (key: string): [route: string, command: string, right: string, p
   ]
 }
 
-describe.each(places)('$where', ({ testNode }) => {
+describe.each(deployments)('$where', ({ testNode }) => {
   async function start(rules: string) {
     const { node, url } = await testNode({ ...withOwnSecret, killDemoNode: () => {} })
     const admin = await redisClient(node)
@@ -60,7 +60,7 @@ describe.each(places)('$where', ({ testNode }) => {
   test('each route is refused without its right', async () => {
     const { set, ask } = await start('~* &*')
     const forAnyUser: string[] = []
-    for (const [route, { command }] of Object.entries(routeRights)) {
+    for (const [route, { command }] of Object.entries(routePermissions)) {
       const [method, pattern] = route.split(' ') as [string, string]
       if (command === undefined) forAnyUser.push(route)
       // It is open on this machine.
@@ -80,16 +80,16 @@ describe.each(places)('$where', ({ testNode }) => {
 
   test('each operation needs its command and its key, and a refused request writes nothing', async () => {
     const { admin, set, ask } = await start('')
-    for (const [route, command, right, path, body] of withKey('other')) {
+    for (const [route, command, permission, path, body] of withKey('other')) {
       const status = async () => (await ask(route.split(' ')[0]!, path, body)).status
-      const opposite = { R: '%W~other', W: '%R~other' }[right] ?? ''
+      const opposite = { R: '%W~other', W: '%R~other' }[permission] ?? ''
       await admin.last('FLUSHALL')
       for (const rules of [`resetkeys ~own:* ${opposite} +@all`, `allkeys +@all -${command}`]) {
         await set(rules)
         expect(await status(), `${route} ${command} with ${rules}`).toBe(403)
       }
       expect(await admin.last('DBSIZE')).toBe(':0')
-      await set(`resetkeys ~own:* %${right || 'W'}~other -@all +set +${command}`)
+      await set(`resetkeys ~own:* %${permission || 'W'}~other -@all +set +${command}`)
       expect([200, 404], route).toContain(await status())
     }
     await set('resetkeys ~*:a +@all')
@@ -154,7 +154,7 @@ describe.each(places)('$where', ({ testNode }) => {
 })
 
 test('the answer to a write has siblings only for a user that may read them', async () => {
-  const { node } = await nodeAlone({ ...withOwnSecret, peerPort: 0, partitions: 4 })
+  const { node } = await standaloneNode({ ...withOwnSecret, peerPort: 0, partitions: 4 })
   const buckets = bucketClient({ server: node })
   await buckets.create('cart:', { rule: 'siblings' })
   await buckets.set('cart:1', 'secret')

@@ -63,8 +63,8 @@ async function beforeTopology(node: Node, commands: string[]): Promise<string[]>
 }
 
 test.each(pipelines.map((commands) => [commands.join('; '), commands] as const))('%s', async (_, commands) => {
-  const [alone, joined] = [await nodeWithData(), await nodeWithData()]
-  const expected = await (await redisClient(alone)).all(...commands)
+  const [standalone, joined] = [await nodeWithData(), await nodeWithData()]
+  const expected = await (await redisClient(standalone)).all(...commands)
   expect(expected.filter((reply) => reply.startsWith('-'))).toEqual([])
   expect(await beforeTopology(joined, commands)).toEqual(expected)
 })
@@ -79,7 +79,7 @@ test('indexes, the history and a restore of collections are to be tried again', 
   expect(await redis.all('EXISTS head', ...commands)).toEqual([':0', ':1', '+OK', '+OK'])
 })
 
-function failToNoteStart(fails: () => boolean): void {
+function failToRecordStart(fails: () => boolean): void {
   const { putMeta } = EngineReplicaStore.prototype
   const put = vi.spyOn(EngineReplicaStore.prototype, 'putMeta')
   onTestFinished(() => put.mockRestore())
@@ -95,7 +95,7 @@ test('a member that starts with a full disk refuses what must reach all nodes', 
   await (await start(1, { join: [peer(0)] })).close()
   await (await redisClient(first)).all('SUBSCRIBE channel')
   let isFull = true
-  failToNoteStart(() => isFull)
+  failToRecordStart(() => isFull)
   const redis = await redisClient(await start(1))
   const sha = await redis.last('SCRIPT LOAD return(7)')
   const commands = ['PUBLISH channel hello', 'PUBSUB NUMSUB channel', 'SCRIPT FLUSH']
@@ -117,7 +117,7 @@ test('the node that joins serves clients only when it can pass their messages on
   await (await redisClient(first)).all('SET a 1', 'SUBSCRIBE channel')
   // It has a topology before it has noted its start. That takes three attempts here.
   let failures = 2
-  failToNoteStart(() => failures-- > 0)
+  failToRecordStart(() => failures-- > 0)
   const redis = await redisClient(await start(1, { join: [peer(0)] }))
   expect(await redis.last('PUBLISH channel hello')).toBe(':1')
   expect(failures).toBe(-1)

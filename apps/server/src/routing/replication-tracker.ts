@@ -2,36 +2,36 @@ import { byPartition } from '@caskade/cluster/internal'
 import type { Partitions } from './partitions.js'
 
 /** Asks a leader which other owners have the entries of partitions up to a number. 0: all that are committed now. */
-interface CopiesQuestion {
+interface ReplicasRequest {
   readonly entries: readonly (readonly [partition: number, number: number])[]
 }
 
 /** For each partition. `null`: the node does not lead it. */
-type CopiesAnswer = ({ number: number; followers: number[] } | null)[]
+type ReplicasResponse = ({ number: number; followers: number[] } | null)[]
 
 /** Asks a node to sync its journals up to a ticket. Absent: all that they have now. */
-interface SyncQuestion {
+interface SyncRequest {
   readonly ticket?: number
 }
 
-interface SyncAnswer {
+interface SyncResponse {
   readonly ticket: number
   readonly isSynced: boolean
 }
 
 /** From now on this node answers both questions. */
-export function answerAboutCopies({ node, topics }: Partitions): void {
-  topics
+export function registerReplicationHandlers({ node, requestHandlers }: Partitions): void {
+  requestHandlers
     .set(
       'copies',
-      ({ entries }: CopiesQuestion): CopiesAnswer =>
+      ({ entries }: ReplicasRequest): ReplicasResponse =>
         entries.map(([partition, number]) => node.strong?.copies(partition, number) ?? null),
     )
-    .set('sync', ({ ticket: lsn }: SyncQuestion) => node.strong?.syncJournals(lsn))
+    .set('sync', ({ ticket: lsn }: SyncRequest) => node.strong?.syncJournals(lsn))
 }
 
 /** What is known of the writes to a partition. */
-interface Progress {
+interface PartitionProgress {
   /** They are in the entries up to this one. 0: not known yet. */
   number: number
   leader: number
@@ -42,10 +42,10 @@ interface Progress {
 const syncPollMs = 2
 
 /** Finds out which nodes have the writes that were answered in some partitions. */
-export class WriteCopies {
+export class ReplicationTracker {
   readonly #partitions: Partitions
   readonly #onDisk: boolean
-  readonly #progress = new Map<number, Progress>()
+  readonly #progress = new Map<number, PartitionProgress>()
   /** Set it when nobody waits for the counts any more. */
   isEnded = false
 
@@ -69,29 +69,32 @@ export class WriteCopies {
   }
 
   isComplete(partition: number): boolean {
-    return this.#rowOf(partition)?.owners.every((owner) => this.#progress.get(partition)!.holders.has(owner)) === true
+    return (
+      this.#configOf(partition)?.owners.every((replica) => this.#progress.get(partition)!.holders.has(replica)) === true
+    )
   }
 
-  #rowOf(partition: number) {
+  #configOf(partition: number) {
     return this.#partitions.node.topology?.rows[partition]?.at(-1)
   }
 
   /** Asks the leaders once. */
   async update(): Promise<void> {
-    const open = [...this.#progress.keys()].filter((partition) => !this.isComplete(partition))
-    const led = byPartition(open, (partition) => this.#rowOf(partition)?.leader ?? 0)
-    await Promise.all(Array.from(led, ([leader, partitions]) => this.#askLeader(leader, partitions)))
+    const incomplete = [...this.#progress.keys()].filter((partition) => !this.isComplete(partition))
+    const byLeader = byPartition(incomplete, (partition) => this.#configOf(partition)?.leader ?? 0)
+    await Promise.all(Array.from(byLeader, ([leader, partitions]) => this.#pollLeader(leader, partitions)))
   }
 
-  async #askLeader(leader: number, partitions: readonly number[]): Promise<void> {
+  async #pollLeader(leader: number, partitions: readonly number[]): Promise<void> {
     const entries = partitions.map((partition) => [partition, this.#progress.get(partition)!.number])
-    const answer = await this.#ask<CopiesAnswer>(leader, 'copies', { entries })
-    const found = new Map<number, Set<Progress>>()
-    for (const [i, copies] of answer?.entries() ?? []) {
-      if (copies === null) continue
-      const progress = Object.assign(this.#progress.get(partitions[i]!)!, { leader, number: copies.number })
-      for (const node of [leader, ...copies.followers])
-        if (!progress.holders.has(node)) found.set(node, (found.get(node) ?? new Set<Progress>()).add(progress))
+    const response = await this.#call<ReplicasResponse>(leader, 'copies', { entries })
+    const found = new Map<number, Set<PartitionProgress>>()
+    for (const [i, replicas] of response?.entries() ?? []) {
+      if (replicas === null) continue
+      const progress = Object.assign(this.#progress.get(partitions[i]!)!, { leader, number: replicas.number })
+      for (const node of [leader, ...replicas.followers])
+        if (!progress.holders.has(node))
+          found.set(node, (found.get(node) ?? new Set<PartitionProgress>()).add(progress))
     }
     await Promise.all(
       Array.from(found, async ([node, all]) => {
@@ -102,17 +105,17 @@ export class WriteCopies {
 
   /** Whether the node has synced all that it had before. */
   async #sync(node: number): Promise<boolean> {
-    let answer = await this.#ask<SyncAnswer>(node, 'sync', {})
-    while (answer?.isSynced === false && !this.isEnded) {
+    let response = await this.#call<SyncResponse>(node, 'sync', {})
+    while (response?.isSynced === false && !this.isEnded) {
       await this.#partitions.runtime.sleep(syncPollMs)
-      answer = await this.#ask<SyncAnswer>(node, 'sync', { ticket: answer.ticket })
+      response = await this.#call<SyncResponse>(node, 'sync', { ticket: response.ticket })
     }
-    return answer?.isSynced === true
+    return response?.isSynced === true
   }
 
-  async #ask<Answer>(node: number, about: string, question: object): Promise<Answer | undefined> {
+  async #call<Result>(node: number, about: string, request: object): Promise<Result | undefined> {
     const partitions = this.#partitions
-    if (node === partitions.node.strong?.self) return partitions.topics.get(about)!(question as never) as Answer
-    return partitions.askNode<Answer>(node, { about, ...question })
+    if (node === partitions.node.strong?.self) return partitions.requestHandlers.get(about)!(request as never) as Result
+    return partitions.callNode<Result>(node, { about, ...request })
   }
 }

@@ -130,9 +130,9 @@ test('buckets that are cut or changed are not restored, and --keep removes them 
   const cluster = await filledCluster(1)
   const path = await backUp('--url', cluster.url)
   const [file, directory] = [join(path, 'BUCKETS'), await temporaryDirectory()]
-  const whole = await readFile(file)
+  const intact = await readFile(file)
   const restore = ['restore', path, '--data-dir', directory]
-  for (const damaged of [whole.subarray(0, -8), whole.map((byte, i) => (i === whole.length - 20 ? ~byte : byte))]) {
+  for (const damaged of [intact.subarray(0, -8), intact.map((byte, i) => (i === intact.length - 20 ? ~byte : byte))]) {
     await writeFile(file, damaged)
     expect(await caskade(restore)).toMatchObject({ code: 4, err: expect.stringContaining(file) })
     expect(await caskade(['check', path])).toMatchObject({ code: 4, out: expect.stringContaining(file) })

@@ -6,12 +6,12 @@ import { type Operation, withoutValue } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { keyPermission } from '../redis/acl-checks.js'
 import { contextFrom, contextHeader } from '../routing/context-text.js'
-import type { Quorum, Written } from '../routing/multi-master-route.js'
+import type { Quorum, WriteResult } from '../routing/multi-master-route.js'
 import { typeChooser } from './accept.js'
-import { storedKeyUse } from './caller.js'
+import { storedKeyCheck } from './caller.js'
 import { isEmptyBody } from './json-body.js'
 import { bufferOf } from './json-writer.js'
-import { askerOf, bytesType, jsonType, type KvContext, type Reply } from './kv-context.js'
+import { bytesType, jsonType, type KvContext, type Reply, requesterOf } from './kv-context.js'
 import { pastExpiryWarning } from './past-expiry.js'
 import { recordJson, writtenJson } from './record-json.js'
 import { checkDeadline, hasBody } from './request-headers.js'
@@ -37,24 +37,24 @@ export async function getRecord(
   checkKey(key)
   const { accept, 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = reply.request.headers
   const type = readTypeFor(accept)
-  let entry = await router.read(key, quorum, askerOf(reply))
+  let entry = await router.read(key, quorum, requesterOf(reply))
   if (entry !== undefined && type !== bytesType && isOfCollection(entry.tag)) entry = await router.readMembers(key)
   if (entry === undefined) throw hasBody(reply.request.headers) && key.equals(batchKey) ? batchNeedsPost : notFound
   if (ifMatch !== undefined) checkConditions(headerConditions({ 'if-match': ifMatch }), entry.version)
-  const isOfBytes = type === bytesType && entry.siblings === undefined
-  const collection = isOfBytes ? collectionTypeOf(entry.tag) : undefined
+  const isRaw = type === bytesType && entry.siblings === undefined
+  const collection = isRaw ? collectionTypeOf(entry.tag) : undefined
   if (collection !== undefined)
     throw new RequestError(
       'CASKADE_NOT_ACCEPTABLE',
       `this key has a ${collection}, which is no bytes: accept application/json`,
     )
-  reply.header('etag', entityTag(entry.version, isOfBytes))
+  reply.header('etag', entityTag(entry.version, isRaw))
   reply.header('vary', 'accept')
   if (ifNoneMatch !== undefined && isNotModified(ifNoneMatch, entry.version)) {
     reply.code(304)
     return undefined
   }
-  if (isOfBytes) {
+  if (isRaw) {
     if (entry.expiresAt !== 0) reply.header('caskade-expires-at', entry.expiresAt)
     if (entry.writtenAt !== 0) reply.header('caskade-timestamp', entry.writtenAt)
     reply.header('content-type', bytesType)
@@ -80,10 +80,10 @@ export async function putRecord(
   const { headers } = reply.request
   const write = withHeaders(readPut(headers, key, body, query.ttlSeconds, valueBytesMax), headers)
   checkDeadline(headers, router)
-  const written = await router.write(write, query, askerOf(reply))
+  const written = await router.write(write, query, requesterOf(reply))
   reply.header('content-type', jsonType)
   reply.header('etag', entityTag(written.version))
-  return writtenJson(shownTo(reply, key, written), pastExpiryWarning([write]))
+  return writtenJson(withVisibleSiblings(reply, key, written), pastExpiryWarning([write]))
 }
 
 export async function deleteRecord(
@@ -97,9 +97,9 @@ export async function deleteRecord(
   const { headers } = reply.request
   const write = withHeaders(readDelete(headers, key, body), headers)
   checkDeadline(headers, router)
-  const written = await router.write(write, query, askerOf(reply))
+  const written = await router.write(write, query, requesterOf(reply))
   reply.header('content-type', jsonType)
-  return written.context === undefined ? '{"success":true}' : writtenJson(shownTo(reply, key, written))
+  return written.context === undefined ? '{"success":true}' : writtenJson(withVisibleSiblings(reply, key, written))
 }
 
 function readPut(
@@ -151,7 +151,7 @@ function withHeaders(write: Operation, headers: IncomingHttpHeaders): Operation 
 }
 
 /** Siblings are what others have written. */
-const shownTo = ({ request }: Reply, key: Buffer, written: Written): Written =>
-  written.siblings === undefined || request.caller!.may('get', [storedKeyUse(key, keyPermission.read)])
+const withVisibleSiblings = ({ request }: Reply, key: Buffer, written: WriteResult): WriteResult =>
+  written.siblings === undefined || request.caller!.may('get', [storedKeyCheck(key, keyPermission.read)])
     ? written
     : { ...written, siblings: undefined }
