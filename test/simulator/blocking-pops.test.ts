@@ -15,7 +15,7 @@ async function start(nodes = 3) {
   let entries = 0
   world.strongLog.onCommit = () => entries++
   const transact = vi.spyOn(partitions, 'transact')
-  const ask = vi.spyOn(partitions, 'execute')
+  const execute = vi.spyOn(partitions, 'execute')
   let named = 0
 
   /** The reply has spaces between its words, and no lengths. */
@@ -48,9 +48,9 @@ async function start(nodes = 3) {
     },
     /** Since the last call: the transactions and reads of the first node, and the journal entries of the cluster. */
     costs() {
-      const costs = { transactions: transact.mock.calls.length, reads: ask.mock.calls.length, entries }
+      const costs = { transactions: transact.mock.calls.length, reads: execute.mock.calls.length, entries }
       transact.mockClear()
-      ask.mockClear()
+      execute.mockClear()
       entries = 0
       return costs
     },
@@ -241,12 +241,12 @@ describe('races', () => {
   test('a waiter subscribes again if its read has outlasted the subscription', async () => {
     const { send, run, replyTo, advance, newKeys, routers } = await start()
     const partitions = routers[0]!.partitions!
-    const { execute: ask } = Object.getPrototypeOf(partitions) as typeof partitions
+    const { execute } = Object.getPrototypeOf(partitions) as typeof partitions
     const [key] = newKeys()
     expect(await run(`BLPOP ${key} 0.01`)).toBe('*-1')
     vi.mocked(partitions.execute).mockImplementationOnce(async (...parameters) => {
       await partitions.runtime.sleep(7000)
-      return ask.apply(partitions, parameters)
+      return execute.apply(partitions, parameters)
     })
     const waiting = send(`BLPOP ${key} 0`)
     await advance(7000 + 2 * promptMs)

@@ -131,7 +131,7 @@ describe('a node', () => {
 })
 
 test('the summary has addresses, data and example commands', () => {
-  const facts = {
+  const info = {
     version: '1.2.3',
     pid: 42,
     directory: '/srv/data',
@@ -153,10 +153,10 @@ test('the summary has addresses, data and example commands', () => {
     command: commandAt('/home/ada/caskade/apps/server/dist/cli/server.js'),
   }
   const withoutEstimate = (sequence: number) =>
-    startSummary({ ...facts, stats: { ...facts.stats, sequence, keysEstimate: 0 } })
+    startSummary({ ...info, stats: { ...info.stats, sequence, keysEstimate: 0 } })
   expect(withoutEstimate(0)).toContain('empty')
   expect(withoutEstimate(9)).toContain('about 0 keys, 5.0 MiB')
-  const text = startSummary(facts)
+  const text = startSummary(info)
   for (const part of [
     '127.0.0.1:7379',
     'http://127.0.0.1:7380',
@@ -170,7 +170,7 @@ test('the summary has addresses, data and example commands', () => {
   expect(commandAt('/usr/lib/node_modules/@caskade/server/dist/cli/server.js')).toBe('caskade')
   expect(commandAt('/root/.npm/_npx/1f/node_modules/@caskade/server/dist/cli/server.js')).toBe('npx @caskade/server')
   const open = startSummary({
-    ...facts,
+    ...info,
     http: { host: '0.0.0.0', port: 80 },
     resp: { host: '::', port: 1 },
     insecure: true,

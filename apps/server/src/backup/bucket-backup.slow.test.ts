@@ -46,8 +46,8 @@ async function backUp(...args: string[]): Promise<string> {
 
 test('the backup of four nodes has all keys and buckets, and another node joins the restored one', async () => {
   const cluster = await filledCluster(4)
-  const wanted = await stateOf(cluster.node(1).server)
-  expect(wanted.records).toHaveLength(keys.length + 2)
+  const expected = await stateOf(cluster.node(1).server)
+  expect(expected.records).toHaveLength(keys.length + 2)
   const path = await backUp('nightly', '--url', cluster.node(4).url)
   const dataDir = join(await temporaryDirectory(), 'restored')
   expect((await caskade(['restore', path, '--data-dir', dataDir])).code).toBe(0)
@@ -57,18 +57,18 @@ test('the backup of four nodes has all keys and buckets, and another node joins 
 
   const settings = { ...config, peerPort: 0, partitions: 8, drainMs: 0 }
   const first = await testNode({ ...settings, dataDir })
-  expect(await stateOf(first.node)).toEqual(wanted)
+  expect(await stateOf(first.node)).toEqual(expected)
   // One that joins writes no buckets over those of its cluster.
   await bucketClient({ server: first.node }).del('likes:1')
-  wanted.records = wanted.records.filter(({ key }) => key !== 'likes:1')
+  expected.records = expected.records.filter(({ key }) => key !== 'likes:1')
   const second = await testNode({ ...settings, dataDir: other, join: [`127.0.0.1:${first.node.peers!.port}`] })
   expect(await readdir(other)).toContain('BUCKETS.unused')
-  await expect.poll(() => stateOf(second.node), { timeout: 60_000 }).toEqual(wanted)
+  await expect.poll(() => stateOf(second.node), { timeout: 60_000 }).toEqual(expected)
 })
 
 test('a member backs up buckets while another is dead, and leaves nothing behind without a quorum', async () => {
   const cluster = await filledCluster(3)
-  const wanted = await stateOf(cluster.node(1).server)
+  const expected = await stateOf(cluster.node(1).server)
   await cluster.kill(3)
   await cluster.ready()
   const path = await backUp('--url', cluster.url)
@@ -77,12 +77,12 @@ test('a member backs up buckets while another is dead, and leaves nothing behind
   expect(await readdir(join(path, '..'))).toHaveLength(1)
   const dataDir = join(await temporaryDirectory(), 'restored')
   await caskade(['restore', path, '--data-dir', dataDir])
-  expect(await stateOf((await testNode({ ...config, dataDir, peerPort: 0, partitions: 8 })).node)).toEqual(wanted)
+  expect(await stateOf((await testNode({ ...config, dataDir, peerPort: 0, partitions: 8 })).node)).toEqual(expected)
 })
 
 test('a node with a lower replication factor restores the buckets with that N, and warns', async () => {
   const cluster = await filledCluster(1)
-  const wanted = await stateOf(cluster.node(1).server)
+  const expected = await stateOf(cluster.node(1).server)
   const path = await backUp('--url', cluster.url)
   const directory = await temporaryDirectory()
   const [dataDir, logFile] = [join(directory, 'restored'), join(directory, 'log')]
@@ -97,15 +97,15 @@ test('a node with a lower replication factor restores the buckets with that N, a
     logFile,
   })
   const { records, buckets } = await stateOf(node)
-  expect(records).toEqual(wanted.records)
+  expect(records).toEqual(expected.records)
   const lowered = (bucket: object) => ('n' in bucket ? { ...bucket, n: 1, r: 1, w: 1 } : bucket)
-  expect(buckets.buckets).toEqual(wanted.buckets.buckets.map(lowered))
+  expect(buckets.buckets).toEqual(expected.buckets.buckets.map(lowered))
   await expect.poll(() => readFile(logFile, 'utf8')).toMatch(/"restored-bucket-lowered","prefix":"cart:","n":3/)
 })
 
 test('buckets are loaded once, also after a start that could not or did not complete that', async () => {
   const cluster = await filledCluster(1)
-  const wanted = await stateOf(cluster.node(1).server)
+  const expected = await stateOf(cluster.node(1).server)
   const path = await backUp('--url', cluster.url)
   const dataDir = join(await temporaryDirectory(), 'restored')
   await caskade(['restore', path, '--data-dir', dataDir])
@@ -116,14 +116,14 @@ test('buckets are loaded once, also after a start that could not or did not comp
   }
   await started(async (node) => expect(await bucketClient({ server: node }).keys('')).toHaveLength(100), {})
   expect(await readdir(await backUp('--data-dir', dataDir))).toContain('BUCKETS')
-  await started(async (node) => expect(await stateOf(node)).toEqual(wanted))
+  await started(async (node) => expect(await stateOf(node)).toEqual(expected))
   // As after a crash before the file was removed.
   await cp(join(path, 'BUCKETS'), join(dataDir, 'BUCKETS'))
   await started(async (node) => {
-    expect(await stateOf(node)).toEqual(wanted)
+    expect(await stateOf(node)).toEqual(expected)
     await bucketClient({ server: node }).del('likes:1')
   })
-  await started(async (node) => expect((await stateOf(node)).records).toHaveLength(wanted.records.length - 1))
+  await started(async (node) => expect((await stateOf(node)).records).toHaveLength(expected.records.length - 1))
 })
 
 test('buckets that are cut or changed are not restored, and --keep removes them with their backup', async () => {

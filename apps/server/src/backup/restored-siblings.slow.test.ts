@@ -30,10 +30,10 @@ const buckets = {
 }
 const keys = ['large:1', 'lww:1', 'many:1', 'many:single', longKey]
 let source: TestCluster
-let wanted: string[][]
+let expected: string[][]
 let directory: string
 
-const writeParts = (server: Node, query: string, operations: readonly object[]) =>
+const writePerPartition = (server: Node, query: string, operations: readonly object[]) =>
   bucketClient({ server }).ask('POST', `/api/v1/kv/batch/write?atomic=false${query}`, JSON.stringify({ operations }))
 
 async function stateOf({ partitions }: Node): Promise<string[][]> {
@@ -63,7 +63,7 @@ beforeAll(async () => {
   source = await createTestCluster({ nodes: replicas, replicas, partitions: 4, config })
   const client = bucketClient(source.node(1))
   for (const [prefix, settings] of Object.entries(buckets)) await client.create(prefix, settings)
-  await writeParts(
+  await writePerPartition(
     source.node(1).server,
     '',
     ['lww:1', 'many:single', 'strong'].map((key) => ({ key, value: key })),
@@ -77,13 +77,13 @@ beforeAll(async () => {
       value: i % 7,
       expiresAt: i % 2 && 4e12 + i,
     }))
-    const { text } = await writeParts(server, '&w=1', [large, large, ...many, { key: longKey, value: number }])
+    const { text } = await writePerPartition(server, '&w=1', [large, large, ...many, { key: longKey, value: number }])
     expect(text).toContain('"success":true')
   }
   source.heal()
   await source.ready(180_000)
-  wanted = await vi.waitFor(() => stateOf(source.node(1).server), { timeout: 90_000, interval: 200 })
-  expect(wanted.map(({ length }) => length)).toEqual([2 * replicas, 1, manyMax * replicas, 1, replicas])
+  expected = await vi.waitFor(() => stateOf(source.node(1).server), { timeout: 90_000, interval: 200 })
+  expect(expected.map(({ length }) => length)).toEqual([2 * replicas, 1, manyMax * replicas, 1, replicas])
   await client.create('many:', { ttlSeconds: 1000 })
   await succeeds('backup', 'run', join(directory, 'target'), '--once', '--no-encryption', '--url', source.url)
 }, 400_000)
@@ -99,7 +99,7 @@ test('a continuous backup restores them to fewer nodes, and says how old they ar
   const target = join(directory, 'target')
   const cluster = await emptyCluster(2)
   expect(await succeeds('restore', target, '--url', cluster.url)).toMatch(age)
-  expect(await stateOf(cluster.node(2).server)).toEqual(wanted)
+  expect(await stateOf(cluster.node(2).server)).toEqual(expected)
   expect(await succeeds('backup', 'list', target)).toMatch(age)
   expect((await caskade(['status', '--url', source.node(2).url])).out).toMatch(age)
 
@@ -137,7 +137,7 @@ test('a backup directory restores them', async () => {
   const dataDir = join(await temporaryDirectory(), 'restored')
   await succeeds('restore', path, '--data-dir', dataDir)
   const { node } = await testNode({ ...config, dataDir, peerPort: 0, partitions: 4 })
-  expect(await stateOf(node)).toEqual(wanted)
+  expect(await stateOf(node)).toEqual(expected)
 })
 
 test.for(['ndjson', 'csv'])('an export as %s is imported, and replaces what the keys had', async (format) => {
@@ -148,7 +148,7 @@ test.for(['ndjson', 'csv'])('an export as %s is imported, and replaces what the 
   for (const [prefix, settings] of Object.entries(buckets)) await client.create(prefix, settings)
   for (const key of keys.slice(0, -1)) await client.set(key, 'old')
   await succeeds('import', file, '--url', cluster.url)
-  expect(await stateOf(cluster.node(1).server)).toEqual(wanted)
+  expect(await stateOf(cluster.node(1).server)).toEqual(expected)
 })
 
 test('before the upgrade is finished, copies within siblingsMax work and others name the remedy', async () => {

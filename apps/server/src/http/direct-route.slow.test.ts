@@ -70,8 +70,8 @@ test.each<[string, number, Partial<NodeConfig> & { isTls?: boolean }]>([
     if (isCluster) await ask(node, '/api/v1/buckets/m:', { kind: 'multi-master', n: 1, r: 1, w: 1, rule: 'siblings' })
   }
   const expectEqual = (texts: string[], what: string) => {
-    const [wanted, ...others] = isCluster ? texts.map(withoutTimes) : texts
-    for (const [index, text] of others.entries()) expect(text, `path ${index + 1}: ${what}`).toBe(wanted)
+    const [expected, ...others] = isCluster ? texts.map(withoutTimes) : texts
+    for (const [index, text] of others.entries()) expect(text, `path ${index + 1}: ${what}`).toBe(expected)
   }
 
   const random = new SeededRandom(seed)

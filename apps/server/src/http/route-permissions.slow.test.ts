@@ -133,9 +133,9 @@ describe.each(deployments)('$where', ({ testNode }) => {
     await admin.last('CASKADE.HISTORY ON')
     const open = async (path: string) =>
       (await fetch(`${url}/${path}`, { headers: basic('ada') })).body!.pipeThrough(new TextDecoderStream()).getReader()
-    const until = async (reader: ReadableStreamDefaultReader<string>, wanted: string) => {
+    const until = async (reader: ReadableStreamDefaultReader<string>, expected: string) => {
       let text = ''
-      while (!text.includes(wanted)) text += (await reader.read()).value ?? expect.unreachable()
+      while (!text.includes(expected)) text += (await reader.read()).value ?? expect.unreachable()
       return text
     }
     const streams = [await open('api/v1/changes?prefix=own:'), await open('page/events')] as const

@@ -126,10 +126,10 @@ describe.each(deployments)('transactions $where', ({ api }) => {
       const [from, to] = [keys[turn % 4]!, keys[(turn + 1 + (turn % 3)) % 4]!]
       for (;;) {
         const { items } = (await client.transact([get(from), get(to)])).body
-        const [taken, given] = items.map(({ value, version }: { value: number; version: number }, i: number) =>
+        const [debit, credit] = items.map(({ value, version }: { value: number; version: number }, i: number) =>
           put([from, to][i]!, value + (i === 0 ? -1 : 1), { ifVersion: version }),
         )
-        const { status } = await client.transact([taken, given])
+        const { status } = await client.transact([debit, credit])
         if (status === 200) break
         expect(status).toBe(412)
       }
@@ -232,11 +232,11 @@ describe('if one partition of a batch with atomic=false fails at once', () => {
     )
     const operations = keys.map((key) => put(key, 1))
     const response = await ask('POST', '/api/v1/kv/batch/write?atomic=false', JSON.stringify({ operations }))
-    return { answer: response, items: (await batch(...keys)).body.items as Item[] }
+    return { response, items: (await batch(...keys)).body.items as Item[] }
   }
 
   test('the answer waits for the other one, and its session has that write', async () => {
-    const { answer: response, items } = await writeWith()
+    const { response, items } = await writeWith()
     expect(response.body.error.code).toBe('CASKADE_UNAVAILABLE')
     const versions = items.flatMap(({ version }) => version ?? [])
     expect([0, keys.length]).not.toContain(versions.length)
@@ -245,7 +245,7 @@ describe('if one partition of a batch with atomic=false fails at once', () => {
   })
 
   test('an uncertain outcome of the other one is not hidden', async () => {
-    expect((await writeWith('uncertain')).answer.body.error.code).toBe('CASKADE_UNCERTAIN')
+    expect((await writeWith('uncertain')).response.body.error.code).toBe('CASKADE_UNCERTAIN')
   })
 })
 

@@ -70,20 +70,26 @@ describe.each(deployments)('$where', ({ testNode }) => {
     'each condition of several operations counts: $names',
     async ({ names }) => {
       const { write, transact, set, valuesOf, redis } = await start()
-      for (const way of ['batch', 'transaction', 'client'])
+      for (const variant of ['batch', 'transaction', 'client'])
         for (const holds of listsOf([true, false], 3)) {
           const versions = await Promise.all(names.map((key) => set(key)))
-          const wanted = versions.map((version, i) => (holds[i] ? version : version + 1))
+          const requiredVersions = versions.map((version, i) => (holds[i] ? version : version + 1))
           const failed = versions.flatMap((version, operation) => (holds[operation] ? [] : [{ operation, version }]))
-          const operations = names.map((key, i) => ({ key, value: 'new', condition: { ifVersion: wanted[i] } }))
-          if (way === 'client') {
-            const args = names.map((key, i) => `${key} 1 new 0 ${wanted[i]}`).join(' ')
+          const operations = names.map((key, i) => ({
+            key,
+            value: 'new',
+            condition: { ifVersion: requiredVersions[i] },
+          }))
+          if (variant === 'client') {
+            const args = names.map((key, i) => `${key} 1 new 0 ${requiredVersions[i]}`).join(' ')
             expect((await redis.last(`CASKADE.WRITE ${args}    0 0`)) === ':-1').toBe(failed.length > 0)
           } else {
-            const { status, body } = await (way === 'batch' ? write(...operations) : transact(operations))
+            const { status, body } = await (variant === 'batch' ? write(...operations) : transact(operations))
             expect([status, body.failed ?? []]).toEqual([failed.length > 0 ? 412 : 200, failed])
           }
-          expect(await valuesOf(names), `${way} ${holds}`).toEqual(names.map(() => (failed.length > 0 ? 'old' : 'new')))
+          expect(await valuesOf(names), `${variant} ${holds}`).toEqual(
+            names.map(() => (failed.length > 0 ? 'old' : 'new')),
+          )
         }
     },
   )

@@ -26,7 +26,7 @@ async function withEndedFirst() {
   await first.halt()
   nodes.empty(0)
   renameSync(`${data}-killed`, data)
-  return { ...nodes, others, startOthers, data, notePath: memberFilePath, state: join(data, 'cluster/node') }
+  return { ...nodes, others, startOthers, data, memberFilePath, state: join(data, 'cluster/node') }
 }
 
 function change(directory: string, pattern: RegExp, how: (bytes: Buffer) => Buffer): void {
@@ -70,7 +70,7 @@ test.each(cells(damages, 1, 2, 7))(
 )
 
 test('it moves no file while its cluster does not work, and goes on after a crash among the moves', async () => {
-  const { start, run, data, state, notePath: memberFilePath, others, startOthers, untilProbe } = await withEndedFirst()
+  const { start, run, data, state, memberFilePath, others, startOthers, untilProbe } = await withEndedFirst()
   await Promise.all(others.map((node) => node.closeWithCluster()))
   rmSync(state, { recursive: true })
   const stopping = new AbortController()

@@ -48,21 +48,24 @@ test('with history, the longest writes are committed, and copied to a new node',
   expect(await redis.all('STRLEN a', 'HLEN c', 'DEL a b c')).toEqual([`:${8 * MiB}`, ':1', ':3'])
 })
 
-test.each(['FLUSHALL', 'del --prefix'])('%s deletes what an import has stored, with 25 MB of entries', async (way) => {
-  const { cluster, redis, untilEntries, createIndex, untilIndexed } = await threeNodes(1)
-  await createIndex()
-  await untilIndexed()
-  const file = join(cluster.directory, 'posts.ndjson')
-  writeFileSync(file, times(100, (i) => `{"key":"${longKey(i)}","value":${tagged(0)}}\n`).join(''))
-  expect(await caskade(['import', file, '--url', cluster.url])).toMatchObject({ code: 0 })
-  expect(await redis.last(`DEL ${times(100, longKey).join(' ')}`)).toContain('at most 12 MiB')
-  expect(await redis.last('DBSIZE')).toBe(':100')
-  await untilEntries(6000)
-  if (way.startsWith('FLUSH')) expect(await redis.last(way)).toBe('+OK')
-  else expect(await caskade(['del', '--prefix', 'post:', '--url', cluster.url])).toMatchObject({ code: 0 })
-  expect(await redis.last('DBSIZE')).toBe(':0')
-  await untilEntries(0)
-})
+test.each(['FLUSHALL', 'del --prefix'])(
+  '%s deletes what an import has stored, with 25 MB of entries',
+  async (variant) => {
+    const { cluster, redis, untilEntries, createIndex, untilIndexed } = await threeNodes(1)
+    await createIndex()
+    await untilIndexed()
+    const file = join(cluster.directory, 'posts.ndjson')
+    writeFileSync(file, times(100, (i) => `{"key":"${longKey(i)}","value":${tagged(0)}}\n`).join(''))
+    expect(await caskade(['import', file, '--url', cluster.url])).toMatchObject({ code: 0 })
+    expect(await redis.last(`DEL ${times(100, longKey).join(' ')}`)).toContain('at most 12 MiB')
+    expect(await redis.last('DBSIZE')).toBe(':100')
+    await untilEntries(6000)
+    if (variant.startsWith('FLUSH')) expect(await redis.last(variant)).toBe('+OK')
+    else expect(await caskade(['del', '--prefix', 'post:', '--url', cluster.url])).toMatchObject({ code: 0 })
+    expect(await redis.last('DBSIZE')).toBe(':0')
+    await untilEntries(0)
+  },
+)
 
 test('FLUSHDB at a node alone empties an index of all keys with a few writes, beside another database', async () => {
   const { node } = await testNode()

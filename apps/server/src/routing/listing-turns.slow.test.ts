@@ -65,7 +65,7 @@ async function filledNode(deployment: string) {
   return { work, ask }
 }
 
-const requests: [request: string, response: RegExp, places?: string[]][] = [
+const requests: [request: string, response: RegExp, deployments?: string[]][] = [
   ['INFO', /db1:keys=1,/, ['alone', 'leader']],
   ['RANDOMKEY', /^k\d+$/, ['alone', 'leader']],
   ['DBSIZE', /^:32000$/],
@@ -82,8 +82,8 @@ const requests: [request: string, response: RegExp, places?: string[]][] = [
 ]
 
 describe.each(['alone', 'leader', 'bitcask'])('%s', (deployment) => {
-  const here = requests.filter(([, , places]) => places?.includes(deployment) ?? true)
-  test.each(deployment === 'alone' ? here : here.slice(0, rounds(here.length, 3)))(
+  const applicable = requests.filter(([, , deployments]) => deployments?.includes(deployment) ?? true)
+  test.each(deployment === 'alone' ? applicable : applicable.slice(0, rounds(applicable.length, 3)))(
     '%s does little work in each turn',
     async (request, response) => {
       const { work, ask } = await filledNode(deployment)

@@ -156,7 +156,7 @@ describe('in a multi-master bucket', () => {
   test.for([
     ['hints', {}],
     ['repair', { repairIntervalSeconds: 1 }],
-  ] as const)('forwarded writes, reads, %s and moves keep them', async ([way, config]) => {
+  ] as const)('forwarded writes, reads, %s and moves keep them', async ([variant, config]) => {
     const cluster = await start(3, config)
     const [first, second] = [cluster.node(1), cluster.node(2)]
     expect((await bucketClient(first).create('m:')).status).toBeLessThan(300)
@@ -179,19 +179,19 @@ describe('in a multi-master bucket', () => {
     expect((await bucketClient(first).ask('GET', '/api/v1/kv?prefix=m:')).body.items).toEqual(
       expect.arrayContaining(written.map((record) => expect.objectContaining({ ...record, ...fresh }))),
     )
-    const copies = localReplicas(first, written)
+    const replicaRecords = localReplicas(first, written)
 
-    if (way === 'repair')
+    if (variant === 'repair')
       for (const { server } of [first, second]) {
         const store = server.partitions!.node.replicaStore!
         for (const { name } of store.scanMeta('hint/', undefined, 1000)) store.removeMeta(name)
       }
     await cluster.restart(3)
-    await vi.waitFor(() => expect(localReplicas(cluster.node(3), written)).toEqual(copies), pollOptions)
+    await vi.waitFor(() => expect(localReplicas(cluster.node(3), written)).toEqual(replicaRecords), pollOptions)
 
     const added = await cluster.add()
     const change = JSON.stringify({ drain: [1] })
     expect((await bucketClient(added).ask('POST', '/api/v1/cluster/changes', change)).status).toBe(200)
-    await vi.waitFor(() => expect(localReplicas(added, written)).toEqual(copies), pollOptions)
+    await vi.waitFor(() => expect(localReplicas(added, written)).toEqual(replicaRecords), pollOptions)
   })
 })

@@ -46,11 +46,11 @@ test('the first node comes back empty: it serves nothing, also after a restart, 
   expect(await run(await start(0), 'SET lock B NX')).toBe('+OK')
 })
 
-test.each(['--join', 'node replace'])('a stranger becomes the member that was there by %s', async (way) => {
+test.each(['--join', 'node replace'])('a stranger becomes the member that was there by %s', async (variant) => {
   const { start, run, peer, url, command, dataDir } = await withoutFirst()
   let node = await start(0)
   await untilStopped(node)
-  if (way === '--join') {
+  if (variant === '--join') {
     await node.close()
     node = await start(0, { join: [0, 1, 2].map(peer) })
   } else expect(await command(1, 'node', 'replace', '1', url(0))).toMatchObject({ code: 0 })

@@ -41,7 +41,7 @@ describe.each([false, true])('with TLS: %s', (isTls) => {
       [200],
       { direct: 2, syntax: 1 },
     ],
-  ])('a connection is on the socket path after %s', async (_, pieces, statuses, wanted) => {
+  ])('a connection is on the socket path after %s', async (_, pieces, statuses, expected) => {
     const certificates = isTls ? await testCertificates() : undefined
     const { node } = await testNode({ tls: certificates?.files, httpLimits: longTimeouts })
     const client = await RawHttpClient.connect(node.tlsPorts?.http ?? node.http.port, { ca: certificates?.ca })
@@ -53,7 +53,7 @@ describe.each([false, true])('with TLS: %s', (isTls) => {
     expect(await metric(node.http.port, 'caskade_http_body_bytes')).toBe(0)
     await client.send(get)
     expect(await client.responses(2 + statuses.length)).toEqual([200, ...statuses, 200])
-    expect(await counts(node)).toEqual(wanted)
+    expect(await counts(node)).toEqual(expected)
   })
 })
 

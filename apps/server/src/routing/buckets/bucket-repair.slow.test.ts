@@ -16,9 +16,9 @@ test('a bucket gets more copies; a node that stays away is reported, then remove
   const keys = Array.from({ length: 12 }, (_, i) => `x:${i}`)
   await client.create('x:', { n: 1, r: 1, w: 1 })
   for (const key of keys) await client.set(key, key)
-  const wanted = { n: 3, r: 2, w: 2 }
-  expect((await client.create('x:', wanted)).body).toMatchObject(wanted)
-  await expect.poll(() => topology().buckets[0], pollOptions).toMatchObject(wanted)
+  const quorums = { n: 3, r: 2, w: 2 }
+  expect((await client.create('x:', quorums)).body).toMatchObject(quorums)
+  await expect.poll(() => topology().buckets[0], pollOptions).toMatchObject(quorums)
   expect(await metrics()).toMatch(/^caskade_cluster_collection_stopped 0/m)
 
   await cluster.stop(cluster.node(4))

@@ -19,7 +19,7 @@ afterAll(() => cluster.close())
 
 const valuesOf = ({ body }: { body: { siblings: { value: unknown }[] } }) => body.siblings.map(({ value }) => value)
 const numbered = (prefix: string, count: number) => Array.from({ length: count }, (_, i) => `${prefix}${i}`)
-const writeParts = (...operations: object[]) =>
+const writePerPartition = (...operations: object[]) =>
   a.ask('POST', '/api/v1/kv/batch/write?atomic=false', JSON.stringify({ operations }))
 
 describe('over HTTP', () => {
@@ -108,7 +108,7 @@ describe('over HTTP', () => {
       await a.put('l:no', '{"value":1,"condition":"ifNotExists"}'),
       await a.write(...both),
       await a.transact(both),
-      await writeParts(...both, { key: 'no', value: 1, context: 'AA' }),
+      await writePerPartition(...both, { key: 'no', value: 1, context: 'AA' }),
       await a.get('l:no?consistency=strong'),
       await a.set('no?w=3', 1),
       await a.set('no?consistency=all', 1),
@@ -120,14 +120,14 @@ describe('over HTTP', () => {
   })
 
   test('batches have keys of both kinds, and write each key in order', async () => {
-    await writeParts(...['l:b', 'b', 'l:b', 's:b', 'c', 'l:b'].map((key, value) => ({ key, value })))
+    await writePerPartition(...['l:b', 'b', 'l:b', 's:b', 'c', 'l:b'].map((key, value) => ({ key, value })))
     const { items } = (await b.batch('c', 'l:b', 'l:none', 'b', 's:b')).body
     expect(items.map(({ value }: { value: number }) => value)).toEqual([4, 5, undefined, 1, 3])
   })
 
   test('a long batch read of both kinds has the same items with atomic=false', async () => {
     const keys = numbered('', 150).map((number, i) => `${['l:', '', 's:'][i % 3]}long${number}`)
-    await writeParts(...keys.map((key) => ({ key, value: key })))
+    await writePerPartition(...keys.map((key) => ({ key, value: key })))
     const { body, text } = await b.ask('POST', '/api/v1/kv/batch?atomic=false', JSON.stringify({ keys }))
     expect(body.items.map(({ value }: { value: string }) => value)).toEqual(keys)
     expect((await b.batch(...keys)).text).toBe(text)
@@ -238,7 +238,7 @@ test('listings have each key once, and FLUSHALL deletes all', async () => {
   const { last } = await redisClient(b.node)
   expect(await last('FLUSHALL', 'DBSIZE')).toBe(':0')
   const keys = ['a:', 'l:', 'm:', 's:', 'z:'].flatMap((prefix) => numbered(prefix, prefix === 'l:' ? 200 : 12)).sort()
-  await writeParts(...[...keys, 'l:gone'].map((key) => ({ key, value: 1 })), { type: 'delete', key: 'l:gone' })
+  await writePerPartition(...[...keys, 'l:gone'].map((key) => ({ key, value: 1 })), { type: 'delete', key: 'l:gone' })
   for (const limit of [7, 1000]) {
     const listed = await b.keys(`limit=${limit}`)
     expect(listed.toSorted()).toEqual(keys)

@@ -87,7 +87,7 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
   },
   persistence: (node) => {
     const { diskBytes, writesRefused } = storeStats(node.store, node.router.partitions)
-    const { runningSince, completedAt, lastDurationMs: latestMs, latestFailed, completed, writesUnsaved } = node.backups
+    const { runningSince, completedAt, lastDurationMs, latestFailed, completed, writesUnsaved } = node.backups
     const wholeSeconds = (ms: number) => Math.floor(ms / 1000)
     return {
       loading: 0,
@@ -95,7 +95,7 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
       rdb_bgsave_in_progress: runningSince === undefined ? 0 : 1,
       rdb_last_save_time: wholeSeconds(completedAt),
       rdb_last_bgsave_status: latestFailed ? 'err' : 'ok',
-      rdb_last_bgsave_time_sec: wholeSeconds(latestMs),
+      rdb_last_bgsave_time_sec: wholeSeconds(lastDurationMs),
       rdb_current_bgsave_time_sec: runningSince === undefined ? -1 : wholeSeconds(node.clock() - runningSince),
       rdb_saves: completed,
       aof_enabled: 1,
