@@ -103,7 +103,7 @@ test.each(changes)(
   '%s is uncertain while a living node does not confirm it, and certain once that is dead',
   async (_, change) => {
     const { world, use } = await cluster()
-    world.nodes[2]!.process!.server!.member.history!.sharedCatalog.answer = () => undefined
+    world.nodes[2]!.process!.server!.member.history!.sharedCatalog.handleRequest = () => undefined
     await expect(use(change)).rejects.toMatchObject({ code: 'CASKADE_UNCERTAIN' })
     world.nodes[2]!.crash()
     await use(change)

@@ -486,7 +486,7 @@ export class SimulatedNode {
     this.#guarded((process) => process.tick(this.#now()))
     if (this.process === undefined) return
     // Commands that wait until the node is a member have deadlines too.
-    const atMs = this.process.server?.member.progress.turned(this.#now()) ?? Number.POSITIVE_INFINITY
+    const atMs = this.process.server?.member.progress.onTurn(this.#now()) ?? Number.POSITIVE_INFINITY
     if (this.process.halted !== undefined) {
       this.isRetired = this.process.halted === 'removed'
       this.stop()

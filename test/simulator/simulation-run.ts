@@ -1,6 +1,6 @@
 import type { History, Operation, ReplicaCopy, Violation } from '@caskade/cluster/checking'
 import { check } from '@caskade/cluster/checking'
-import { defaultStrongConfig, lww, movesWanted, type Topology, wantedOwners } from '@caskade/cluster/testing'
+import { defaultStrongConfig, desiredReplicas, lww, movesWanted, type Topology } from '@caskade/cluster/testing'
 import { partitions } from './caskade-cluster.js'
 import { Client } from './client.js'
 import type { MakeCluster } from './cluster-under-test.js'
@@ -338,7 +338,7 @@ class SimulationRun {
 /** All partitions have the owners that they should have, and their leaders have finished recovery. */
 function isSettled(topology: Topology): boolean {
   const { moves, rows } = topology
-  const target = wantedOwners(topology)
+  const target = desiredReplicas(topology)
   const isOwned = rows.every((each, partition) => {
     const { owners, settled } = each.at(-1)!
     return settled && owners.join() === [...target[partition]!].sort((a, b) => a - b).join()

@@ -1,4 +1,4 @@
-import { lacksData } from '@caskade/cluster/internal'
+import { isMissingData } from '@caskade/cluster/internal'
 import { countText } from '../number-text.js'
 import type { ClusterReport, Explanation } from './cluster-schema.js'
 import { clockSentences, unfitSentences, warmupSentences } from './health-summary.js'
@@ -55,7 +55,7 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
   if (sentences.length === 0) sentences.push(`Every partition has a leader and ${copies(copiesWanted)}.`)
   if (report.etcdProblem !== undefined)
     sentences.push(`Node ${report.node} cannot change leaders or members: ${report.etcdProblem}.`)
-  const unfit = nodes.filter((node) => lacksData(node) || unfitSentences(node).length > 0).length
+  const unfit = nodes.filter((node) => isMissingData(node) || unfitSentences(node).length > 0).length
   if (withoutLeader + stalls.length === 0 && report.pair === undefined)
     sentences.push(...toleranceSentences(report, dead.length + unfit))
   return [

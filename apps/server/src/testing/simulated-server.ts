@@ -153,7 +153,7 @@ export class SimulatedServer {
       runInPlace,
       largeRunner,
       compilePattern,
-      told: progress.told,
+      told: progress.onResponse,
       tell: (request: Uint8Array) => history!.answer(request) ?? handlePeerRequest(request),
     }
   }

@@ -57,22 +57,22 @@ export class Acceptor {
       this.#store.putMeta(promisedName, encodePromised(ballot))
       this.#promised = ballot
     }
-    return { ...this.#answer(ballot), acceptedAt: this.#acceptedAt, value: this.#value }
+    return { ...this.#response(ballot), acceptedAt: this.#acceptedAt, value: this.#value }
   }
 
   /** @throws what the store throws; then no answer may be sent */
   accept({ ballot, value }: AcceptMessage): AcceptedMessage {
     if (compareBallots(ballot, this.#promised) >= 0 && compareBallots(ballot, this.#acceptedAt) !== 0) {
-      const kept = new Uint8Array(value)
-      this.#store.putMeta(acceptedName, encodeAcceptance(ballot, kept))
+      const copy = new Uint8Array(value)
+      this.#store.putMeta(acceptedName, encodeAcceptance(ballot, copy))
       this.#promised = ballot
       this.#acceptedAt = ballot
-      this.#value = kept
+      this.#value = copy
     }
-    return this.#answer(ballot)
+    return this.#response(ballot)
   }
 
-  #answer(ballot: Ballot): AcceptedMessage {
+  #response(ballot: Ballot): AcceptedMessage {
     return { voter: this.#self, ballot, promised: this.#promised }
   }
 }

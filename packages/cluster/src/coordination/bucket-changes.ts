@@ -23,7 +23,7 @@ export function createBucket(topology: Topology, name: string, options: BucketOp
       `a bucket's name must have 1 to ${topologyLimits.name} bytes, not ${bytes}`,
     )
   checkOptions(topology, options)
-  const number = buckets.reduce((most, each) => Math.max(most, each.number), 0) + 1
+  const number = buckets.reduce((highest, each) => Math.max(highest, each.number), 0) + 1
   return { ...topology, buckets: [...buckets, { name, number, ...options }] }
 }
 
@@ -42,15 +42,15 @@ export function alterBucket(topology: Topology, name: string, change: Partial<Bu
   const bucketsWith = (fields: Partial<Bucket>) =>
     topology.buckets.map((each) => (each === bucket ? { ...bucket, ...fields, resolution } : each))
   if (n === before.n && r === before.r && w === before.w) return { ...topology, buckets: bucketsWith({}) }
-  const owners = Math.max(n, bucket.n)
+  const replicaCount = Math.max(n, bucket.n)
   const buckets = bucketsWith({
-    n: owners,
-    r: owners - Math.min(n - r, bucket.n - bucket.r),
-    w: owners - Math.min(n - w, bucket.n - bucket.w),
+    n: replicaCount,
+    r: replicaCount - Math.min(n - r, bucket.n - bucket.r),
+    w: replicaCount - Math.min(n - w, bucket.n - bucket.w),
     change: { n, r, w, ownersMin: Math.min(n, before.ownersMin), copiesMin: before.copiesMin },
   })
   const moves = topology.target.map((to, partition) => ({ partition, to, phase: 'readOld' as const }))
-  return withNewOwners({ ...topology, buckets, moves })
+  return markReplicasChanged({ ...topology, buckets, moves })
 }
 
 export const isAltering = ({ buckets }: Topology): boolean => buckets.some(({ change }) => change !== undefined)
@@ -62,18 +62,18 @@ export function endAlterations(topology: Topology): Topology {
     const { n, r, w } = change ?? bucket
     return { ...bucket, n, r, w }
   })
-  return withNewOwners({ ...topology, buckets })
+  return markReplicasChanged({ ...topology, buckets })
 }
 
 /** Requests in flight start again, and owners refuse those of earlier epochs. */
-const withNewOwners = (topology: Topology): Topology => ({
+const markReplicasChanged = (topology: Topology): Topology => ({
   ...topology,
   changedAt: topology.claim.map(() => topology.epoch + 1),
 })
 
 export function checkOptions({ settings }: Topology, { n, r, w, resolution }: BucketOptions): void {
-  const whole = [n, r, w].every((each) => Number.isInteger(each) && each >= 1)
-  if (!whole || n > settings.replicas || r > n || w > n || r + w <= n)
+  const areIntegers = [n, r, w].every((each) => Number.isInteger(each) && each >= 1)
+  if (!areIntegers || n > settings.replicas || r > n || w > n || r + w <= n)
     throw new ChangeRefusal(
       'CASKADE_BAD_REQUEST',
       `n=${n} r=${r} w=${w}: n must be from 1 to ${settings.replicas}, r and w from 1 to n, and r + w more than n`,

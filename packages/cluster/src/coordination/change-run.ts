@@ -18,7 +18,7 @@ export class ChangeRun implements RegisterReply {
   /** A topology with this change was proposed. It may be chosen even if all later attempts fail. */
   #proposed = false
   /** The topology was read after the change was requested, so a refusal is final. */
-  #fresh = false
+  #hasFreshRead = false
 
   constructor(
     register: Register,
@@ -37,15 +37,15 @@ export class ChangeRun implements RegisterReply {
   start(known: Topology, now: Now): void {
     const outcome = changeTopology(known, this.#change, this.#id)
     if (outcome.status === 'changed') this.#register.compareAndSet(outcome.topology, this.#deadlineMs, this, now)
-    else if (outcome.status === 'unchanged' && (this.#fresh || known.recentChanges.includes(this.#id)))
+    else if (outcome.status === 'unchanged' && (this.#hasFreshRead || known.recentChanges.includes(this.#id)))
       this.#done({ status: 'ok', epoch: known.epoch }, now)
-    else if (outcome.status === 'refused' && this.#fresh)
+    else if (outcome.status === 'refused' && this.#hasFreshRead)
       this.#done({ status: 'error', code: outcome.code, message: outcome.message }, now)
     else this.#register.read(this.#deadlineMs, this, now)
   }
 
   done(topology: Topology, now: Now): void {
-    this.#fresh = true
+    this.#hasFreshRead = true
     this.start(topology, now)
   }
 
@@ -55,15 +55,15 @@ export class ChangeRun implements RegisterReply {
 
   failed(uncertain: boolean, now: Now): void {
     this.#proposed ||= uncertain
-    const silent = this.#register.silence
+    const reason = this.#register.failureReason
     this.#done(
       this.#proposed
         ? {
             status: 'error',
             code: 'CASKADE_UNCERTAIN',
-            message: `${silent}, and the change may be made nevertheless: retry with the same change id`,
+            message: `${reason}, and the change may be made nevertheless: retry with the same change id`,
           }
-        : { status: 'error', code: 'CASKADE_UNAVAILABLE', message: `${silent}: nothing was changed` },
+        : { status: 'error', code: 'CASKADE_UNAVAILABLE', message: `${reason}: nothing was changed` },
       now,
     )
   }

@@ -21,7 +21,7 @@ import {
   encodePrepare,
   encodePromise,
 } from './coordination-format.js'
-import { type EtcdKey, otherRegister } from './etcd-key.js'
+import { type EtcdKey, registerMismatchMessage } from './etcd-key.js'
 import { EtcdRegister } from './etcd-register.js'
 import { newestIncarnation } from './member-changes.js'
 import { Proposer, type ProposerConfig, type ProposerSink } from './proposer.js'
@@ -34,9 +34,9 @@ import { decodeTopology } from './topology-format.js'
 /** The most changes of one node that may wait at the same time. */
 const changesMax = 256
 /** The deadline for the join of another node. That node asks again by itself. */
-const joinMs = 10_000
+const joinTimeoutMs = 10_000
 
-export interface CoordinationParts {
+export interface CoordinationDeps {
   readonly identity: NodeIdentity
   /** The number of this process start. It must be durable, and never used before. */
   readonly boot: number
@@ -59,14 +59,14 @@ export interface CoordinationParts {
 const checkAcceptedMs = 3000
 
 /** For reads whose only purpose is that the proposer learns the chosen topology. */
-const ignored: RegisterReply = { done() {}, conflict() {}, failed() {} }
+const ignoredReply: RegisterReply = { done() {}, conflict() {}, failed() {} }
 
 /**
  * A node's part in the agreement on the topology. It proposes changes, distributes topologies, and votes if it is a
  * voter.
  */
 export class Coordination implements ColdReceiver {
-  readonly #parts: CoordinationParts
+  readonly #deps: CoordinationDeps
   readonly #acceptor: Acceptor | undefined
   /** One of the next two. */
   readonly #register: Register
@@ -74,20 +74,20 @@ export class Coordination implements ColdReceiver {
   readonly #etcd: EtcdRegister | undefined
   readonly #exchange: TopologyExchange
   /** Answers of this node's acceptor to its own proposer, delivered when their ticket is durable. */
-  readonly #own: { readonly ticket: number; readonly type: number; readonly body: Uint8Array }[] = []
+  readonly #localResponses: { readonly lsn: number; readonly type: number; readonly body: Uint8Array }[] = []
   readonly #joining = new Set<string>()
   /** The epoch of the topology that this voter accepted last. */
   #acceptedEpoch = 0
   /** When to read the register because of it. */
   #checksAtMs = Number.POSITIVE_INFINITY
-  #changes = 0
+  #pendingChanges = 0
 
-  constructor(parts: CoordinationParts) {
-    this.#parts = parts
-    const { identity } = parts
+  constructor(deps: CoordinationDeps) {
+    this.#deps = deps
+    const { identity } = deps
     this.#acceptor = this.#openAcceptor()
     if (this.#acceptor !== undefined) this.#rememberEpoch(this.#acceptor.accepted)
-    const self = { member: identity.member, boot: parts.boot }
+    const self = { member: identity.member, boot: deps.boot }
     const toVoters: ProposerSink = {
       prepare: (voter, ballot) =>
         this.#toVoter(voter, coordinationType.prepare, encodePrepare({ voter: voter.number, ballot })),
@@ -95,10 +95,10 @@ export class Coordination implements ColdReceiver {
         this.#toVoter(voter, coordinationType.accept, encodeAccept({ voter: voter.number, ballot, value })),
       chosen: (topology, now) => this.#exchange.learn(topology, now),
     }
-    const { send, random, sink, etcdKey } = parts
-    if (parts.topology.etcd !== undefined) {
+    const { send, random, sink, etcdKey } = deps
+    if (deps.topology.etcd !== undefined) {
       const { chosen } = toVoters
-      this.#etcd = new EtcdRegister(parts.topology, {
+      this.#etcd = new EtcdRegister(deps.topology, {
         self: identity.id,
         key: etcdKey!,
         send,
@@ -106,10 +106,10 @@ export class Coordination implements ColdReceiver {
         event: sink.event,
         chosen,
       })
-    } else this.#proposer = new Proposer(self, parts.topology, parts.config, random, toVoters)
+    } else this.#proposer = new Proposer(self, deps.topology, deps.config, random, toVoters)
     this.#register = this.#etcd ?? this.#proposer!
-    this.#exchange = new TopologyExchange(parts.topology, parts, (topology, now) => {
-      parts.adopt(topology, now)
+    this.#exchange = new TopologyExchange(deps.topology, deps, (topology, now) => {
+      deps.adopt(topology, now)
       this.#register.learn(topology, now)
     })
   }
@@ -140,17 +140,17 @@ export class Coordination implements ColdReceiver {
     if (this.#acceptedEpoch <= this.topology.epoch) this.#checksAtMs = Number.POSITIVE_INFINITY
     else if (now.monotonicMs >= this.#checksAtMs || this.#checksAtMs === Number.POSITIVE_INFINITY) {
       const isDue = now.monotonicMs >= this.#checksAtMs
-      this.#checksAtMs = now.monotonicMs + checkAcceptedMs * (1 + this.#parts.random())
-      if (isDue) this.#register.read(this.#checksAtMs, ignored, now)
+      this.#checksAtMs = now.monotonicMs + checkAcceptedMs * (1 + this.#deps.random())
+      if (isDue) this.#register.read(this.#checksAtMs, ignoredReply, now)
     }
   }
 
   /** Delivers the answers that have become durable. Returns whether there were any. */
   onDurable(now: Now): boolean {
-    const { durableTicket: durableLsn } = this.#parts.store
+    const { durableTicket: durableLsn } = this.#deps.store
     let delivered = false
-    while (this.#own.length > 0 && this.#own[0]!.ticket <= durableLsn) {
-      const { type, body } = this.#own.shift()!
+    while (this.#localResponses.length > 0 && this.#localResponses[0]!.lsn <= durableLsn) {
+      const { type, body } = this.#localResponses.shift()!
       this.#toProposer(type, body, now)
       delivered = true
     }
@@ -169,26 +169,26 @@ export class Coordination implements ColdReceiver {
     done: (result: ChangeResult, now: Now) => void,
     now: Now,
   ): void {
-    if (this.#changes >= changesMax) {
+    if (this.#pendingChanges >= changesMax) {
       done(
         { status: 'error', code: 'CASKADE_OVERLOADED', message: `${changesMax} changes are waiting: retry later` },
         now,
       )
       return
     }
-    this.#changes++
-    if (change.type === 'giveUp') this.#register.goOnWithout(change.members, now)
-    const ended = (result: ChangeResult, at: Now) => {
-      this.#changes--
+    this.#pendingChanges++
+    if (change.type === 'giveUp') this.#register.continueWithout(change.members, now)
+    const onDone = (result: ChangeResult, at: Now) => {
+      this.#pendingChanges--
       done(result, at)
     }
-    new ChangeRun(this.#register, change, id, deadlineMs, ended).start(this.topology, now)
+    new ChangeRun(this.#register, change, id, deadlineMs, onDone).start(this.topology, now)
   }
 
   receive(from: NodeId, type: number, body: Uint8Array, now: Now): void {
     if (type === coordinationType.prepare || type === coordinationType.accept) this.#toAcceptor(from, type, body)
     else if (type === coordinationType.promise || type === coordinationType.accepted) this.#toProposer(type, body, now)
-    else if (type === coordinationType.join) this.#join(from, body, now)
+    else if (type === coordinationType.join) this.#onJoinRequest(from, body, now)
     else if (type === coordinationType.keyLost || type === coordinationType.keyLostToo)
       this.#etcd?.receive(from, type, body)
     else this.#exchange.receive(from, type, body, now)
@@ -196,7 +196,7 @@ export class Coordination implements ColdReceiver {
 
   /** A voter that cannot read its promises does not vote. It must be replaced. */
   #openAcceptor(): Acceptor | undefined {
-    const { store, identity, sink } = this.#parts
+    const { store, identity, sink } = this.#deps
     try {
       return new Acceptor(store, identity.member)
     } catch (error) {
@@ -207,19 +207,19 @@ export class Coordination implements ColdReceiver {
   }
 
   #toVoter(voter: Member, type: number, body: Uint8Array): void {
-    const { identity, send } = this.#parts
+    const { identity, send } = this.#deps
     if (voter.number === identity.member) this.#toAcceptor(identity.id, type, body)
     else send(voter.id, type, body)
   }
 
   #toAcceptor(from: NodeId, type: number, body: Uint8Array): void {
-    const { identity, store, send } = this.#parts
+    const { identity, store, send } = this.#deps
     const isPrepare = type === coordinationType.prepare
     const message = isPrepare ? decodePrepare(body) : decodeAccept(body)
     if (this.#acceptor === undefined || message.voter !== identity.member) return
-    let answer: Uint8Array
+    let response: Uint8Array
     try {
-      answer = isPrepare
+      response = isPrepare
         ? encodePromise(this.#acceptor.prepare(message))
         : encodeAccepted(this.#acceptor.accept(decodeAccept(body)))
     } catch (error) {
@@ -227,9 +227,9 @@ export class Coordination implements ColdReceiver {
       return
     }
     if (!isPrepare) this.#rememberEpoch(this.#acceptor.accepted)
-    const answerType = isPrepare ? coordinationType.promise : coordinationType.accepted
-    if (from !== identity.id) send(from, answerType, answer)
-    else this.#own.push({ ticket: store.ticket, type: answerType, body: answer })
+    const responseType = isPrepare ? coordinationType.promise : coordinationType.accepted
+    if (from !== identity.id) send(from, responseType, response)
+    else this.#localResponses.push({ lsn: store.ticket, type: responseType, body: response })
   }
 
   #rememberEpoch(value: Uint8Array): void {
@@ -245,12 +245,12 @@ export class Coordination implements ColdReceiver {
    * A node that is not a member asks to join. The id of the change is the node's `life`, so that repeated requests make
    * one member.
    */
-  #join(from: NodeId, body: Uint8Array, now: Now): void {
+  #onJoinRequest(from: NodeId, body: Uint8Array, now: Now): void {
     const { life, after, etcd, host, zone, address, replaces } = decodeJoin(body)
     if (etcd !== (this.topology.etcd ?? '')) {
       this.#refuse(from, {
         code: 'CASKADE_OTHER_REGISTER',
-        message: otherRegister(this.topology.etcd, etcd || undefined),
+        message: registerMismatchMessage(this.topology.etcd, etcd || undefined),
       })
       return
     }
@@ -265,11 +265,11 @@ export class Coordination implements ColdReceiver {
     const node = { id: from, host, zone, address }
     const change: TopologyChange =
       replaces === undefined ? { type: 'join', node, life, after } : { type: 'replace', member: replaces, node, life }
-    this.change(change, life, now.monotonicMs + joinMs, done, now)
+    this.change(change, life, now.monotonicMs + joinTimeoutMs, done, now)
   }
 
   #refuse(node: NodeId, { code, message }: { readonly code: string; readonly message: string }): void {
     const body = encodeJoinRefused({ code, message, incarnation: newestIncarnation(this.topology, node) })
-    this.#parts.send(node, coordinationType.joinRefused, body)
+    this.#deps.send(node, coordinationType.joinRefused, body)
   }
 }

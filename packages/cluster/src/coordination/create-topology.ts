@@ -6,7 +6,7 @@ import { gates, highestProtocol, implicitProtocol } from '../port/protocol.js'
 import { type Bucket, defaultSettings, type Member, type Settings, type Topology } from '../port/topology.js'
 import { legacyFirstVoters } from './legacy-voters.js'
 import { initialConfigs } from './partition-config-changes.js'
-import { pairOf, wantedOwners } from './two-nodes.js'
+import { desiredReplicas, pairOf } from './two-nodes.js'
 import { chooseVoters } from './voter-policy.js'
 
 /** What a node says about itself when it asks to join. */
@@ -88,5 +88,5 @@ export function createTopology({
     recentChanges: [],
     ...(etcd !== undefined && { etcd }),
   }
-  return pairOf(topology) === undefined ? topology : { ...topology, rows: initialConfigs(wantedOwners(topology)) }
+  return pairOf(topology) === undefined ? topology : { ...topology, rows: initialConfigs(desiredReplicas(topology)) }
 }

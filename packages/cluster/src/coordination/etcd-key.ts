@@ -1,7 +1,7 @@
 import type { Now } from '../port/now.js'
 
 /** What is in the key after a request, or why that is not known. */
-export type KeyAnswer = KeyContent | { readonly failure: string }
+export type KeyResponse = KeyContent | { readonly failure: string }
 
 export interface KeyContent {
   /** Of the etcd that has answered: see `Topology.etcd`. */
@@ -10,19 +10,19 @@ export interface KeyContent {
   readonly value: Uint8Array | undefined
 }
 
-export type KeyReply = (answer: KeyAnswer, now: Now) => void
+export type KeyCallback = (response: KeyResponse, now: Now) => void
 
 /** The key of one cluster in etcd. Requests are linearizable. Each is answered once, after the call has returned. */
 export interface EtcdKey {
   /** See `Topology.etcd`. Known at least if the node is no member yet. */
   readonly name: string | undefined
-  read(reply: KeyReply): void
+  read(reply: KeyCallback): void
   /** Sets or removes the key if it has the expected value. After a failure that may still happen. */
-  swap(expected: Uint8Array | undefined, next: Uint8Array | undefined, reply: KeyReply): void
+  swap(expected: Uint8Array | undefined, next: Uint8Array | undefined, reply: KeyCallback): void
 }
 
 /** Why a node with the register `own` cannot be in a cluster with that one. `undefined` is the built-in register. */
-export function otherRegister(cluster: string | undefined, own: string | undefined): string {
+export function registerMismatchMessage(cluster: string | undefined, own: string | undefined): string {
   if (cluster === undefined)
     return 'the nodes of this cluster keep its topology themselves: start this one without --etcd'
   const but = own === undefined ? '' : `, not in etcd ${own}`

@@ -4,12 +4,12 @@ import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
 import type { Topology } from '../port/topology.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
-import type { EtcdKey, KeyContent, KeyReply } from './etcd-key.js'
-import { KeyLoss } from './key-loss.js'
+import type { EtcdKey, KeyCallback, KeyContent } from './etcd-key.js'
+import { KeyLossPoll } from './key-loss-poll.js'
 import type { Register, RegisterOperation, RegisterReply } from './register.js'
 import { decodeTopology, encodeTopology, sameTopology } from './topology-format.js'
 
-export interface EtcdRegisterParts {
+export interface EtcdRegisterDeps {
   readonly self: NodeId
   readonly key: EtcdKey
   readonly send: SendCold
@@ -23,16 +23,16 @@ export interface EtcdRegisterParts {
 const checkMs = 1000
 const retryMs = 250
 /** If etcd was away for so long, it may have been restored from a backup. */
-const longAwayMs = 3000
+const longOutageMs = 3000
 
 /**
  * The register in a key of etcd: docs/cluster/topology.md. One request is under way at a time.
  *
  * The key counts only if it has a topology that names this etcd, and is at least as new as the one that this node knows.
- * Otherwise nothing is changed until it has been written again: see `KeyLoss`. A new cluster gets its key in that way too.
+ * Otherwise nothing is changed until it has been written again: see `KeyLossPoll`. A new cluster gets its key in that way too.
  */
 export class EtcdRegister implements Register {
-  readonly #parts: EtcdRegisterParts
+  readonly #deps: EtcdRegisterDeps
   /** The newest topology that is known to be chosen. */
   #known: Topology
   #waiting: RegisterOperation[] = []
@@ -40,18 +40,18 @@ export class EtcdRegister implements Register {
   #content: KeyContent | undefined
   /** The topology in it, if it counts. */
   #stored: Topology | undefined
-  #loss: KeyLoss | undefined
+  #lossPoll: KeyLossPoll | undefined
   #givenUp: readonly MemberNumber[] = []
-  #isAsking = false
+  #isRequestInFlight = false
   #checksAtMs = 0
   #writesAtMs = 0
-  #awaySinceMs = Number.POSITIVE_INFINITY
+  #unreachableSinceMs = Number.POSITIVE_INFINITY
   #failedWrites = 0
   #problem: string | undefined
 
-  constructor(known: Topology, parts: EtcdRegisterParts) {
+  constructor(known: Topology, deps: EtcdRegisterDeps) {
     this.#known = known
-    this.#parts = parts
+    this.#deps = deps
   }
 
   /** Why this node cannot change the topology now. */
@@ -59,22 +59,22 @@ export class EtcdRegister implements Register {
     return this.#problem
   }
 
-  get silence(): string {
+  get failureReason(): string {
     return this.#problem ?? 'etcd has not answered in time'
   }
 
   get wakeAtMs(): number {
-    return Math.min(this.#asksAtMs, ...this.#waiting.map(({ deadlineMs }) => deadlineMs))
+    return Math.min(this.#nextRequestAtMs, ...this.#waiting.map(({ deadlineMs }) => deadlineMs))
   }
 
-  get #asksAtMs(): number {
-    if (this.#isAsking) return Number.POSITIVE_INFINITY
+  get #nextRequestAtMs(): number {
+    if (this.#isRequestInFlight) return Number.POSITIVE_INFINITY
     const hasWork = this.#mayRestore || (this.#stored !== undefined && this.#waiting.length > 0)
     return hasWork ? this.#writesAtMs : this.#checksAtMs
   }
 
   get #mayRestore(): boolean {
-    return this.#loss?.silent.every((member) => this.#givenUp.includes(member)) === true
+    return this.#lossPoll?.unconfirmed.every((member) => this.#givenUp.includes(member)) === true
   }
 
   read(deadlineMs: number, reply: RegisterReply): void {
@@ -88,81 +88,81 @@ export class EtcdRegister implements Register {
   learn(topology: Topology): void {
     if (topology.epoch <= this.#known.epoch) return
     this.#known = topology
-    if (this.#loss !== undefined) this.#checksAtMs = 0
-    this.#loss = undefined
+    if (this.#lossPoll !== undefined) this.#checksAtMs = 0
+    this.#lossPoll = undefined
   }
 
-  goOnWithout(members: readonly MemberNumber[]): void {
+  continueWithout(members: readonly MemberNumber[]): void {
     this.#givenUp = [...this.#givenUp, ...members]
   }
 
   receive(from: NodeId, type: number, body: Uint8Array): void {
-    this.#loss?.receive(from, type, body)
+    this.#lossPoll?.receive(from, type, body)
   }
 
   onTimer(now: Now): void {
-    for (const { reply, proposed } of this.#take(({ deadlineMs }) => deadlineMs <= now.monotonicMs))
+    for (const { reply, proposed } of this.#removeWaiting(({ deadlineMs }) => deadlineMs <= now.monotonicMs))
       reply.failed(proposed, now)
-    if (this.#asksAtMs <= now.monotonicMs) this.#ask()
+    if (this.#nextRequestAtMs <= now.monotonicMs) this.#sendRequest()
   }
 
   // Requests
 
-  #ask(): void {
+  #sendRequest(): void {
     const stored = this.#stored
     const change = stored && this.#waiting.find(({ value }) => value?.epoch === stored.epoch + 1)
     if (this.#mayRestore) {
-      this.#parts.event('etcd-key-missing', { epoch: this.#known.epoch })
-      this.#write(keptIn(this.#content!.name, this.#known))
+      this.#deps.event('etcd-key-missing', { epoch: this.#known.epoch })
+      this.#write(withEtcdName(this.#content!.name, this.#known))
     } else if (change !== undefined && stored!.epoch === this.#known.epoch) {
       change.proposed = true
       this.#write(change.value)
     }
     // An etcd that is full answers reads. Only a write tells whether that is over.
     else if (stored !== undefined && this.#failedWrites > 0) this.#write(stored)
-    else this.#parts.key.read(this.#reply(false))
+    else this.#deps.key.read(this.#callbackFor(false))
   }
 
   /** `undefined` removes the key. */
   #write(topology: Topology | undefined): void {
-    this.#parts.key.swap(this.#content!.value, topology && encodeTopology(topology), this.#reply(true))
+    this.#deps.key.swap(this.#content!.value, topology && encodeTopology(topology), this.#callbackFor(true))
   }
 
   /** The answer says nothing about what this node learns or is asked while it is under way. */
-  #reply(isWrite: boolean): KeyReply {
-    const [known, asked] = [this.#known, [...this.#waiting]]
-    this.#isAsking = true
-    return (answer, now) => {
-      this.#isAsking = false
-      if (isWrite) this.#failedWrites = 'failure' in answer ? this.#failedWrites + 1 : 0
-      if ('failure' in answer) this.#failed(answer.failure, isWrite, now)
-      else this.#answered(answer, known, asked, now)
+  #callbackFor(isWrite: boolean): KeyCallback {
+    const [known, requested] = [this.#known, [...this.#waiting]]
+    this.#isRequestInFlight = true
+    return (response, now) => {
+      this.#isRequestInFlight = false
+      if (isWrite) this.#failedWrites = 'failure' in response ? this.#failedWrites + 1 : 0
+      if ('failure' in response) this.#onFailure(response.failure, isWrite, now)
+      else this.#onResponse(response, known, requested, now)
     }
   }
 
   // Answers
 
-  #failed(reason: string, isWrite: boolean, { monotonicMs }: Now): void {
+  #onFailure(reason: string, isWrite: boolean, { monotonicMs }: Now): void {
     this.#content = undefined
     this.#stored = undefined
-    this.#loss = undefined
-    this.#awaySinceMs = Math.min(this.#awaySinceMs, monotonicMs)
+    this.#lossPoll = undefined
+    this.#unreachableSinceMs = Math.min(this.#unreachableSinceMs, monotonicMs)
     // A write goes to one endpoint only. The next one may work.
     const isFirst = isWrite && this.#failedWrites === 1
     this.#checksAtMs = isFirst ? 0 : monotonicMs + retryMs
     if (!isFirst) this.#report(`etcd cannot be used (${reason})`)
   }
 
-  #answered(content: KeyContent, known: Topology, asked: readonly RegisterOperation[], now: Now): void {
+  #onResponse(content: KeyContent, known: Topology, requested: readonly RegisterOperation[], now: Now): void {
     // This node may be as far behind as the backup. Meanwhile one that knows more removes the key.
-    if (now.monotonicMs - this.#awaySinceMs >= longAwayMs) this.#writesAtMs = now.monotonicMs + checkMs
-    this.#awaySinceMs = Number.POSITIVE_INFINITY
+    if (now.monotonicMs - this.#unreachableSinceMs >= longOutageMs) this.#writesAtMs = now.monotonicMs + checkMs
+    this.#unreachableSinceMs = Number.POSITIVE_INFINITY
     this.#checksAtMs = now.monotonicMs + checkMs
     this.#content = content
     this.#stored = undefined
     const stored = topologyIn(content)
-    if (stored === undefined) this.#lost(content.name)
-    else if (stored.epoch > known.epoch || sameTopology(stored, known)) this.#found(stored, asked, now)
+    if (stored === undefined) this.#onKeyLost(content.name)
+    else if (stored.epoch > known.epoch || sameTopology(stored, known)) this.#onTopologyFound(stored, requested, now)
     else {
       this.#report(`etcd has gone back to an older topology (epoch ${stored.epoch}, after ${known.epoch})`)
       // So that no node that is behind too changes it.
@@ -170,29 +170,33 @@ export class EtcdRegister implements Register {
     }
   }
 
-  #found(stored: Topology, asked: readonly RegisterOperation[], now: Now): void {
+  #onTopologyFound(stored: Topology, requested: readonly RegisterOperation[], now: Now): void {
     this.#stored = stored
-    this.#loss = undefined
+    this.#lossPoll = undefined
     if (this.#failedWrites === 0) this.#report(undefined)
     this.learn(stored)
-    this.#parts.chosen(stored, now)
-    const ended = this.#take((each) => (each.value ? each.value.epoch <= stored.epoch : asked.includes(each)))
+    this.#deps.chosen(stored, now)
+    const ended = this.#removeWaiting((each) =>
+      each.value ? each.value.epoch <= stored.epoch : requested.includes(each),
+    )
     for (const { value, reply } of ended)
       if (value === undefined || sameTopology(value, stored)) reply.done(stored, now)
       else reply.conflict(stored, now)
   }
 
-  #lost(name: string): void {
-    const { self, send, random } = this.#parts
+  #onKeyLost(name: string): void {
+    const { self, send, random } = this.#deps
     const { etcd } = this.#known
-    const silent = this.#loss?.silent ?? []
+    const unconfirmed = this.#lossPoll?.unconfirmed ?? []
     if (name !== etcd) this.#report(`this node uses etcd ${name}, but the topology is in etcd ${etcd}`)
-    else if (silent.length > 0)
-      this.#report(`etcd has lost the topology, and gets it back when all nodes answer (missing: ${silent.join(', ')})`)
-    this.#loss = new KeyLoss(this.#known, name, Math.floor(random() * 2 ** 32), self, send)
+    else if (unconfirmed.length > 0)
+      this.#report(
+        `etcd has lost the topology, and gets it back when all nodes answer (missing: ${unconfirmed.join(', ')})`,
+      )
+    this.#lossPoll = new KeyLossPoll(this.#known, name, Math.floor(random() * 2 ** 32), self, send)
   }
 
-  #take(isEnded: (operation: RegisterOperation) => boolean): RegisterOperation[] {
+  #removeWaiting(isEnded: (operation: RegisterOperation) => boolean): RegisterOperation[] {
     const ended = this.#waiting.filter(isEnded)
     this.#waiting = this.#waiting.filter((each) => !ended.includes(each))
     return ended
@@ -201,12 +205,12 @@ export class EtcdRegister implements Register {
   #report(problem: string | undefined): void {
     if (problem === this.#problem) return
     this.#problem = problem
-    if (problem === undefined) this.#parts.event('etcd-usable', {})
-    else this.#parts.event('etcd-unusable', { reason: problem })
+    if (problem === undefined) this.#deps.event('etcd-usable', {})
+    else this.#deps.event('etcd-unusable', { reason: problem })
   }
 }
 
-const keptIn = (etcd: string, topology: Topology): Topology =>
+const withEtcdName = (etcd: string, topology: Topology): Topology =>
   topology.etcd === etcd ? topology : { ...topology, etcd, epoch: topology.epoch + 1, previousVoters: topology.voters }
 
 /** A topology that names another etcd is a copy, whose original may have changed. */

@@ -3,7 +3,7 @@ import { keepsMajority, type PartitionConfig } from '../port/partition-config.js
 import type { PartitionCopy } from '../port/partition-copy.js'
 import { isDeparting, type Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
-import { giveShares, retarget } from './member-changes.js'
+import { restoreShares, retarget } from './member-changes.js'
 import { ascending } from './partition-config-changes.js'
 
 /**
@@ -44,16 +44,16 @@ export function blockedPartitions(topology: Topology, { members: lost, copies }:
   const byPartition = topology.rows.map((): PartitionCopy[] => [])
   for (const copy of copies) byPartition[copy.partition]!.push(copy)
   return topology.rows.flatMap((configs, partition) => {
-    const left = byPartition[partition]!
-    const isLed = left.some(({ leads }) => leads)
-    const forgetful = isLed ? [] : left.filter(({ whole }) => !whole).map(({ member }) => member)
+    const surviving = byPartition[partition]!
+    const hasLeader = surviving.some(({ leads }) => leads)
+    const withoutIntactLog = hasLeader ? [] : surviving.filter(({ whole }) => !whole).map(({ member }) => member)
     // Rule 13 would wait for a lost owner.
-    const waits = ({ owners }: PartitionConfig) =>
-      owners.some((owner) => lost.includes(owner)) && !keepsMajority(owners, [...lost, ...forgetful])
+    const isBlocked = ({ owners }: PartitionConfig) =>
+      owners.some((replica) => lost.includes(replica)) && !keepsMajority(owners, [...lost, ...withoutIntactLog])
     // A higher term comes from a topology that only lost members know.
-    const term = Math.max(configs.at(-1)!.term, ...left.map((copy) => copy.term))
-    if (!configs.some(waits) && term === configs.at(-1)!.term) return []
-    const [best] = left.filter(({ last, damaged }) => last.number > 0 || damaged).sort(bestFirst)
+    const term = Math.max(configs.at(-1)!.term, ...surviving.map((copy) => copy.term))
+    if (!configs.some(isBlocked) && term === configs.at(-1)!.term) return []
+    const [best] = surviving.filter(({ last, damaged }) => last.number > 0 || damaged).sort(bestFirst)
     return [{ partition, best, term }]
   })
 }
@@ -63,8 +63,8 @@ const bestFirst = (a: PartitionCopy, b: PartitionCopy) =>
   Number(a.damaged) - Number(b.damaged) || b.last.term - a.last.term || b.last.number - a.last.number
 
 export function giveUpRefusal({ members }: Topology, lost: readonly MemberNumber[]): string | undefined {
-  const mayOwn = members.some((each) => !lost.includes(each.number) && !isDeparting(each))
-  return mayOwn ? undefined : 'no node would be left that may own partitions'
+  const hasEligibleMember = members.some((each) => !lost.includes(each.number) && !isDeparting(each))
+  return hasEligibleMember ? undefined : 'no node would be left that may own partitions'
 }
 
 /** Partitions that are not blocked lose nothing: their lost owners are replaced by the usual steps. */
@@ -76,7 +76,7 @@ export function giveUp(topology: Topology, change: GiveUp): Topology {
     lost.includes(each.number) && each.state !== 'removed' ? { ...each, state: 'leaving' as const } : each,
   )
   const out = members.filter(({ state }) => state === 'out').map(({ number }) => number)
-  const next = out.length > 0 ? giveShares({ ...topology, members }, out) : retarget({ ...topology, members })
+  const next = out.length > 0 ? restoreShares({ ...topology, members }, out) : retarget({ ...topology, members })
   const rows = [...next.rows]
   for (const blocked of blockedPartitions(next, change)) rows[blocked.partition] = [firstConfig(next, blocked, lost)]
   return { ...next, rows, ...claimWithout(next, lost) }
@@ -98,13 +98,13 @@ function claimWithout(topology: Topology, lost: readonly MemberNumber[]) {
   const claim = [...topology.claim]
   const changedAt = [...(topology.changedAt ?? claim.map(() => 1))]
   const moves = new Map(topology.moves.map((move) => [move.partition, move]))
-  for (const [partition, owners] of claim.entries()) {
-    if (keepsMajority(owners, lost) && keepsMajority(moves.get(partition)?.to ?? owners, lost)) continue
+  for (const [partition, replicas] of claim.entries()) {
+    if (keepsMajority(replicas, lost) && keepsMajority(moves.get(partition)?.to ?? replicas, lost)) continue
     moves.delete(partition)
     changedAt[partition] = topology.epoch + 1
-    if (keepsMajority(owners, lost)) continue
-    const left = without(owners, lost)
-    claim[partition] = left.length > 0 ? left : topology.target[partition]!
+    if (keepsMajority(replicas, lost)) continue
+    const surviving = without(replicas, lost)
+    claim[partition] = surviving.length > 0 ? surviving : topology.target[partition]!
   }
   return { claim, changedAt, moves: [...moves.values()] }
 }

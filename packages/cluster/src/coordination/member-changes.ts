@@ -15,32 +15,32 @@ import {
 } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
-import { placementOf, type Succession } from './placement-changes.js'
+import { placementOf, type Replacement } from './placement-changes.js'
 import { topologyLimits } from './topology-limits.js'
 import { pairOf } from './two-nodes.js'
-import { candidates, chooseVoters } from './voter-policy.js'
+import { chooseVoters, voterCandidates } from './voter-policy.js'
 
 /**
  * Adds a member with a new member number. If the node id is known with another `life`, the node has lost its data. Then
  * the old member is set to `leaving`, and its partitions move, because the new member does not have their data.
  *
- * `after` is a compare-and-set on the incarnation. It refuses a delayed request from a life of the node that has ended
+ * `knownIncarnation` is a compare-and-set on the incarnation. It refuses a delayed request from a life of the node that has ended
  * since; otherwise it would replace the node's present member.
  */
 export function join(
   topology: Topology,
   node: NewNode,
   life: string,
-  after?: number,
+  knownIncarnation?: number,
   replaces?: MemberNumber,
 ): Topology {
   const known = topology.members.filter(({ id }) => id === node.id)
   if (known.some((each) => each.life === life)) return topology
   const newest = newestIncarnation(topology, node.id)
-  if (after !== undefined && after !== newest)
+  if (knownIncarnation !== undefined && knownIncarnation !== newest)
     throw new ChangeRefusal(
       'CASKADE_OTHER_LIFE',
-      `the newest incarnation of node ${node.id} is ${newest}, not ${after}`,
+      `the newest incarnation of node ${node.id} is ${newest}, not ${knownIncarnation}`,
     )
   const present = topology.members.filter(({ state }) => state !== 'removed')
   if (present.length >= topologyLimits.members)
@@ -55,8 +55,8 @@ export function join(
   const replaced = known.filter(({ state }) => state !== 'removed').map(({ number }) => number)
   const members = [...withState(topology.members, replaced, 'leaving'), member]
   const from = replaces ?? replaced.at(-1)
-  const succession = from === undefined ? undefined : { from, to: member.number }
-  return retarget({ ...topology, nextMember: topology.nextMember + 1, members }, [], succession)
+  const replacement = from === undefined ? undefined : { from, to: member.number }
+  return retarget({ ...topology, nextMember: topology.nextMember + 1, members }, [], replacement)
 }
 
 /** The newest incarnation of a node in the topology; 0 if there is none. */
@@ -80,11 +80,11 @@ export function leave(topology: Topology, number: MemberNumber, as: 'leaving' | 
 export function refill(topology: Topology, number: MemberNumber): Topology {
   const { state } = memberOf(topology, number)
   if (state === 'leaving') throw new ChangeRefusal('CASKADE_BAD_REQUEST', `member ${number} is being removed`)
-  return state === 'drained' || state === 'out' ? giveShares(topology, [number]) : topology
+  return state === 'drained' || state === 'out' ? restoreShares(topology, [number]) : topology
 }
 
 /** They keep the partitions that they still have. */
-export function giveShares(topology: Topology, numbers: readonly MemberNumber[]): Topology {
+export function restoreShares(topology: Topology, numbers: readonly MemberNumber[]): Topology {
   const members = withState(topology.members, numbers, 'joining')
   const joining = members.filter(({ state }) => state === 'joining').map(({ number }) => number)
   return retarget({ ...topology, members, target: targetWithHeld(topology, numbers) }, joining)
@@ -133,9 +133,9 @@ export function readdress(topology: Topology, number: MemberNumber, addresses: A
 export function retarget(
   topology: Topology,
   returning: readonly MemberNumber[] = [],
-  succession?: Succession,
+  replacement?: Replacement,
 ): Topology {
-  const placement = placementOf(topology, returning, succession)
+  const placement = placementOf(topology, returning, replacement)
   return withTarget({ ...topology, ...placement }, placement.target)
 }
 
@@ -143,17 +143,17 @@ export function withTarget(topology: Topology, target: Claim): Topology {
   const { claim, rows, buckets, moves, epoch } = topology
   if (rows.length === 0 || buckets.length > 0 || moves.length > 0) return { ...topology, target }
   // There are no records of multi-master buckets, so the claim needs no moves.
-  const changedAt = target.map((owners, i) =>
-    sameMembers(owners, claim[i]!) ? (topology.changedAt?.[i] ?? 1) : epoch + 1,
+  const changedAt = target.map((replicas, i) =>
+    sameMembers(replicas, claim[i]!) ? (topology.changedAt?.[i] ?? 1) : epoch + 1,
   )
   return { ...topology, target, claim: target, changedAt }
 }
 
 /** Joining members that own all they should become `up`. */
-export function promote(topology: Topology): Topology {
-  const waits = (number: MemberNumber) =>
+export function promoteJoining(topology: Topology): Topology {
+  const isAwaitingData = (number: MemberNumber) =>
     topology.target.some((wanted, i) => wanted.includes(number) && !holdsAllRecords(topology, i, number))
-  const ready = topology.members.filter(({ number, state }) => state === 'joining' && !waits(number))
+  const ready = topology.members.filter(({ number, state }) => state === 'joining' && !isAwaitingData(number))
   const numbers = ready.map(({ number }) => number)
   return { ...topology, members: withState(topology.members, numbers, 'up') }
 }
@@ -164,12 +164,12 @@ export function promote(topology: Topology): Topology {
  */
 export function renewVoters(topology: Topology, isUrgent = false): Topology {
   const { members, voters: before } = topology
-  const all = candidates(topology)
+  const all = voterCandidates(topology)
   const eligible = all.filter(({ number }) => number !== pairOf(topology)?.copy)
   const voters = chooseVoters(isUrgent && eligible.length === 0 ? all : eligible, before, topology)
   // `markOut` has chosen them, and knew who is alive.
-  const areFit = before.length >= 3 && before.every((voter) => all.some(({ number }) => number === voter))
-  if (areFit && members.some(({ state }) => state === 'out') && !isBetterSpread(members, voters, before))
+  const areEligible = before.length >= 3 && before.every((voter) => all.some(({ number }) => number === voter))
+  if (areEligible && members.some(({ state }) => state === 'out') && !isBetterSpread(members, voters, before))
     return topology
   // Of three voters one may end. So one that is replaced goes on voting until its successor can.
   const awaitsSuccessor = voters.length < 3 && before.length === 3 && members.filter(isPlaced).length >= 3
@@ -193,16 +193,16 @@ function isBetterSpread(
 }
 
 /** Leaving members that own nothing and do not vote become `removed`. */
-export function dismiss(topology: Topology): Topology {
+export function removeDeparted(topology: Topology): Topology {
   const { voters, rows, claim, moves } = topology
   const isNeeded = (number: MemberNumber) =>
     voters.includes(number) ||
     isReplicaOfAny(rows, number) ||
-    claim.some((owners) => owners.includes(number)) ||
+    claim.some((replicas) => replicas.includes(number)) ||
     moves.some(({ to }) => to.includes(number))
   const done = topology.members.filter(({ number, state }) => state === 'leaving' && !isNeeded(number))
   const numbers = done.map(({ number }) => number)
-  return { ...topology, members: forgetOldest(withState(topology.members, numbers, 'removed')) }
+  return { ...topology, members: pruneRemoved(withState(topology.members, numbers, 'removed')) }
 }
 
 export function memberOf(topology: Topology, number: MemberNumber): Member {
@@ -215,7 +215,7 @@ export function memberOf(topology: Topology, number: MemberNumber): Member {
 const withState = (members: readonly Member[], numbers: readonly MemberNumber[], state: MemberState) =>
   members.map((each) => (numbers.includes(each.number) ? { ...each, state } : each))
 
-function forgetOldest(members: readonly Member[]): readonly Member[] {
+function pruneRemoved(members: readonly Member[]): readonly Member[] {
   let excess = members.filter(({ state }) => state === 'removed').length - topologyLimits.removed
   return excess <= 0 ? members : members.filter(({ state }) => state !== 'removed' || excess-- <= 0)
 }

@@ -20,7 +20,7 @@ export type MoveStep = 'start' | 'advance' | 'finish' | 'abort'
  * A proposal can be delayed. If a move has begun again after the epoch `readyAt`, it may be in the same phase although its
  * owners have not pulled anything yet, so the step is refused.
  */
-export function stepMoves(
+export function applyMoveStep(
   topology: Topology,
   step: MoveStep,
   partitions: readonly number[],
@@ -37,7 +37,7 @@ export function stepMoves(
         'CASKADE_MOVE_CONFLICT',
         `the move of partition ${partition} has changed since epoch ${readyAt}`,
       )
-    const next = step === 'start' ? begin(topology, partition) : after(moveOf(moves, partition), step)
+    const next = step === 'start' ? startMove(topology, partition) : nextPhase(moveOf(moves, partition), step)
     if (step === 'finish') claim[partition] = moves.get(partition)!.to
     if (step === 'abort' && isAltering(topology))
       moves.set(partition, { partition, to: topology.target[partition]!, phase: 'readOld' })
@@ -63,7 +63,7 @@ export function movesWanted({ claim, target, moves }: Topology): number[] {
   return wanted
 }
 
-function begin({ claim, target, moves }: Topology, partition: number): Move {
+function startMove({ claim, target, moves }: Topology, partition: number): Move {
   const to = target[partition]
   if (to === undefined) throw new ChangeRefusal('CASKADE_BAD_REQUEST', `there is no partition ${partition}`)
   if (moves.some((each) => each.partition === partition))
@@ -79,7 +79,7 @@ function moveOf(moves: ReadonlyMap<number, Move>, partition: number): Move {
   return move
 }
 
-function after(move: Move, step: Exclude<MoveStep, 'start'>): Move | undefined {
+function nextPhase(move: Move, step: Exclude<MoveStep, 'start'>): Move | undefined {
   const needed = step === 'advance' ? 'readOld' : step === 'finish' ? 'readNew' : move.phase
   if (move.phase !== needed)
     throw new ChangeRefusal(

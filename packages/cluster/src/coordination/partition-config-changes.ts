@@ -1,4 +1,4 @@
-import { evenLeaders } from '../placement/leader-policy.js'
+import { balanceLeaders } from '../placement/leader-policy.js'
 import { hasPreferredLeaders, preferredLeaders } from '../placement/preferred-leaders.js'
 import type { Claim } from '../port/claim.js'
 import { type MemberNumber, sameMembers } from '../port/identity.js'
@@ -13,18 +13,18 @@ interface ConfigStepBase {
 }
 
 /** The leader of the row has finished recovery. Older rows are not needed any more. */
-export interface Settle extends ConfigStepBase {
+export interface SettleStep extends ConfigStepBase {
   readonly settled: true
 }
 
 /** Adds a row with the next term. */
-export interface Appoint extends ConfigStepBase {
+export interface AppointStep extends ConfigStepBase {
   readonly leader: MemberNumber
   /** Absent: as before. */
   readonly owners?: readonly MemberNumber[]
 }
 
-export type ConfigStep = Settle | Appoint
+export type ConfigStep = SettleStep | AppointStep
 
 /**
  * A step is ignored if there is a later row than its proposer knew, or if it names a member that has been removed since.
@@ -41,7 +41,7 @@ export function applyConfigSteps(topology: Topology, steps: readonly ConfigStep[
     if (last.term !== step.term) continue
     if ('settled' in step) {
       if (!last.settled) changed.set(step.partition, [{ ...last, settled: true }])
-    } else if (step.owners?.every((owner) => present.has(owner)) ?? true)
+    } else if (step.owners?.every((replica) => present.has(replica)) ?? true)
       changed.set(step.partition, appoint(configs, step))
   }
   if (changed.size === 0) return topology
@@ -54,7 +54,7 @@ export function applyConfigSteps(topology: Topology, steps: readonly ConfigStep[
  * Of the rows since the settled one, those with the same owners as the new one are left out: they say nothing more.
  * Because of `isValidNextReplicaSet`, at most three rows remain.
  */
-function appoint(configs: PartitionConfigs, { partition, term, leader, owners }: Appoint): PartitionConfigs {
+function appoint(configs: PartitionConfigs, { partition, term, leader, owners }: AppointStep): PartitionConfigs {
   const next = owners === undefined ? configs.at(-1)!.owners : ascending(owners)
   if (!next.includes(leader) || new Set(next).size !== next.length || !isValidNextReplicaSet(configs, next))
     throw new ChangeRefusal(
@@ -66,12 +66,12 @@ function appoint(configs: PartitionConfigs, { partition, term, leader, owners }:
 }
 
 /** The first rows. Each member leads about as many partitions as any other. */
-export function initialConfigs(claim: Claim, circle: readonly MemberNumber[] = []): PartitionConfigs[] {
-  const leaders = hasPreferredLeaders(claim, circle)
-    ? preferredLeaders(claim, circle)
-    : claim.map((owners) => owners[0]!)
-  for (const { partition, to } of evenLeaders(leaders, claim)) leaders[partition] = to
-  return claim.map((owners, i) => [{ term: 1, leader: leaders[i]!, owners: ascending(owners), settled: false }])
+export function initialConfigs(claim: Claim, copysetRing: readonly MemberNumber[] = []): PartitionConfigs[] {
+  const leaders = hasPreferredLeaders(claim, copysetRing)
+    ? preferredLeaders(claim, copysetRing)
+    : claim.map((replicas) => replicas[0]!)
+  for (const { partition, to } of balanceLeaders(leaders, claim)) leaders[partition] = to
+  return claim.map((replicas, i) => [{ term: 1, leader: leaders[i]!, owners: ascending(replicas), settled: false }])
 }
 
 /** An insertion sort: the lists are so short that `sort` takes several times as long. */

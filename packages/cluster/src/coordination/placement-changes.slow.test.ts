@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { rounds, SeededRandom } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
 import { countLeaders } from '../placement/leader-policy.js'
-import { fairShares, groupsBy, hostOf, spreadOf, zoneOf } from '../placement/quota-policy.js'
+import { fairShares, groupsBy, hostOf, spreadLimitsOf, zoneOf } from '../placement/quota-policy.js'
 import { loadsOf, replicaChanges } from '../port/claim.js'
 import { defaultSettings, isPlaced, type Topology } from '../port/topology.js'
 import { createTopology, type NewNode } from './create-topology.js'
@@ -58,19 +58,19 @@ function grown(before: Topology, shape: Shape, count = 1): Topology {
   const shares = sharesOf(after)
   const least = indexes.reduce((sum, i) => sum + Math.ceil(shares.get(i + 1)!), 0)
   expect(gains(before, after).length, `moves to ${shares.size} nodes`).toBeLessThanOrEqual(2 * least)
-  checkOwners(after)
+  checkReplicas(after)
   return after
 }
 
-function checkOwners(topology: Topology): void {
+function checkReplicas(topology: Topology): void {
   const placed = topology.members.filter(isPlaced)
   const byNumber = new Map(placed.map((member) => [member.number, member]))
-  const { perHost, perZone } = spreadOf(placed, topology.settings.replicas)
-  for (const numbers of new Map(topology.target.map((owners) => [owners.join(), owners])).values()) {
-    const owners = numbers.map((number) => byNumber.get(number)!)
-    assert.equal(new Set(owners).size, Math.min(topology.settings.replicas, placed.length))
-    assert(groupsBy(owners, hostOf).every(({ length }) => length <= perHost))
-    assert(groupsBy(owners, zoneOf).every(({ length }) => length <= perZone))
+  const { perHost, perZone } = spreadLimitsOf(placed, topology.settings.replicas)
+  for (const numbers of new Map(topology.target.map((replicas) => [replicas.join(), replicas])).values()) {
+    const replicas = numbers.map((number) => byNumber.get(number)!)
+    assert.equal(new Set(replicas).size, Math.min(topology.settings.replicas, placed.length))
+    assert(groupsBy(replicas, hostOf).every(({ length }) => length <= perHost))
+    assert(groupsBy(replicas, zoneOf).every(({ length }) => length <= perZone))
   }
   const loads = loadsOf(topology.target)
   for (const [number, share] of sharesOf(topology)) {
@@ -83,7 +83,7 @@ function checkOwners(topology: Topology): void {
 /** Checks that leaderships are even, and with how many others a node exchanges blocks. */
 function checkPeers({ rows }: Topology, meanMax: number, most: number): void {
   const links = rows.flatMap(([config]) =>
-    config!.owners.filter((owner) => owner !== config!.leader).map((owner) => [owner, config!.leader].sort()),
+    config!.owners.filter((replica) => replica !== config!.leader).map((replica) => [replica, config!.leader].sort()),
   )
   const peers = [...loadsOf([...new Map(links.map((link) => [link.join(), link])).values()]).values()]
   expect.soft(Math.max(...peers), `most peers of ${peers.length} nodes`).toBeLessThanOrEqual(most)
@@ -107,7 +107,7 @@ describe.for<[name: string, shape: Shape, twoPeersFrom: number]>([
   test('founded together', () => {
     for (let count = 3; count <= 120; count += count < 12 ? 1 : rounds(1, 9)) {
       const topology = found(shape, count)
-      checkOwners(topology)
+      checkReplicas(topology)
       expect.soft(copysets(topology)).toBeLessThanOrEqual(count)
       if (count >= twoPeersFrom) checkPeers(topology, 2, 2)
       // A small host or zone with a replica of every partition is a peer of many nodes.
@@ -150,7 +150,7 @@ test('120 nodes leave one by one', () => {
     const member = random.pick(before.members.filter(isPlaced)).number
     const after = changed(before, { type: 'leave', member })
     expect(gains(before, after).length).toBeLessThanOrEqual(2 * loadsOf(before.target).get(member)!)
-    checkOwners(after)
+    checkReplicas(after)
     checkPeers(after, 2, 2)
     before = after
   }
@@ -178,7 +178,7 @@ test('random changes keep hosts, zones and loads within their limits', () => {
     const options = { replicas: 1 + random.below(5), partitions: random.pick([1, 16, 64, 256]) }
     let topology = found(shape, 3 + random.below(30), options)
     for (let step = 0; step < 10; step++) {
-      checkOwners(topology)
+      checkReplicas(topology)
       assert.deepEqual(decodeTopology(encodeTopology(topology)).circle, topology.circle)
       const member = random.pick(topology.circle!)
       const joining = { node: nodeOf(shape, topology.nextMember), life: hex(0) }
@@ -216,7 +216,7 @@ describe.for([10, 40, 120])('one of %i nodes', (count) => {
     'is out, and $type restores two peers',
     (change) => {
       const after = changed(out, change)
-      checkOwners(after)
+      checkReplicas(after)
       checkPeers(after, 2, 2)
     },
   )

@@ -5,7 +5,7 @@ import { gates, protocolOf } from '../port/protocol.js'
 import { holdersOf, isPlaced, type Topology } from '../port/topology.js'
 
 /** A new member takes the place of an old one. */
-export interface Succession {
+export interface Replacement {
   readonly from: MemberNumber
   readonly to: MemberNumber
 }
@@ -14,37 +14,41 @@ export interface Succession {
 export function placementOf(
   topology: Topology,
   returning: readonly MemberNumber[],
-  succession?: Succession,
+  replacement?: Replacement,
 ): Pick<Topology, 'target' | 'circle'> {
   const { members, partitions, settings } = topology
   const placed = members.filter(isPlaced)
   if (protocolOf(topology) < gates.copysets.protocol)
     return { target: claimPartitions(placed, partitions, settings.replicas, topology.target, returning) }
-  const succeeded = (numbers: readonly MemberNumber[]): readonly MemberNumber[] =>
-    succession !== undefined && numbers.includes(succession.from)
-      ? numbers.with(numbers.indexOf(succession.from), succession.to)
+  const withReplacement = (numbers: readonly MemberNumber[]): readonly MemberNumber[] =>
+    replacement !== undefined && numbers.includes(replacement.from)
+      ? numbers.with(numbers.indexOf(replacement.from), replacement.to)
       : numbers
-  const before = succeeded(topology.circle ?? [])
+  const previousRing = withReplacement(topology.circle ?? [])
   const states = new Map(members.map(({ number, state }) => [number, state]))
-  const owners = new Set(topology.target.flat())
+  const targetMembers = new Set(topology.target.flat())
   const { circle, target } = nextPlacement(placed, settings.replicas, {
-    circle: before,
+    circle: previousRing,
     // `targetWithHeld` lists the copies that a return makes unnecessary last.
-    target: topology.target.map((wanted) =>
-      succeeded(
+    target: topology.target.map((replicas) =>
+      withReplacement(
         returning.length > 0
-          ? wanted.filter((owner) => states.get(owner) !== 'leaving').slice(0, settings.replicas)
-          : wanted,
+          ? replicas.filter((replica) => states.get(replica) !== 'leaving').slice(0, settings.replicas)
+          : replicas,
       ),
     ),
     held: topology.target.map((_, partition) => holdersOf(topology, partition)),
     joining: placed.filter(({ state }) => state === 'joining').map(({ number }) => number),
-    retired: before.filter((number) => states.get(number) === 'leaving' && !owners.has(number)).length,
+    retired: previousRing.filter((number) => states.get(number) === 'leaving' && !targetMembers.has(number)).length,
   })
   // A member that may return keeps its place, behind the same neighbour.
-  const all = [...circle]
-  for (const [i, number] of before.entries())
+  const fullRing = [...circle]
+  for (const [i, number] of previousRing.entries())
     if (states.get(number) === 'out' || states.get(number) === 'drained')
-      all.splice(all.indexOf(before.slice(0, i).findLast((each) => all.includes(each)) ?? 0) + 1, 0, number)
-  return { circle: all, target }
+      fullRing.splice(
+        fullRing.indexOf(previousRing.slice(0, i).findLast((each) => fullRing.includes(each)) ?? 0) + 1,
+        0,
+        number,
+      )
+  return { circle: fullRing, target }
 }

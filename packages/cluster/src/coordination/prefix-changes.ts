@@ -14,7 +14,7 @@ export type PrefixStep = { readonly prefix: string } & (
   | { readonly step: 'end'; readonly since: number; readonly stays: boolean }
 )
 
-export function stepPrefix(topology: Topology, change: PrefixStep): Topology {
+export function applyPrefixStep(topology: Topology, change: PrefixStep): Topology {
   if (change.step === 'create') return create(topology, change.prefix, change.ttlMs, change.options)
   const { prefixes = [], ...rest } = topology
   const found = prefixes.find(({ prefix }) => prefix === change.prefix)

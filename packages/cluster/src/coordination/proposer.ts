@@ -49,7 +49,7 @@ interface Attempt {
   readonly ballot: Ballot
   readonly base: Topology
   /** A majority of each of these sets must promise. */
-  sets: VoterSet[]
+  prepareSets: VoterSet[]
   readonly promised: Set<MemberNumber>
   /** The newest value that any voter reported as accepted, if it is newer than the base. */
   newest: Topology | undefined
@@ -77,8 +77,8 @@ interface Attempt {
  */
 export class Proposer implements Register {
   /** How often an attempt lost against a higher ballot. */
-  races = 0
-  readonly silence = 'too few voters answered'
+  preemptions = 0
+  readonly failureReason = 'too few voters answered'
   readonly #self: { readonly member: MemberNumber; readonly boot: number }
   readonly #config: ProposerConfig
   readonly #random: () => number
@@ -91,7 +91,7 @@ export class Proposer implements Register {
   /** When the next attempt begins, if none is running. */
   #retryAtMs = 0
   #resendAtMs = 0
-  #losses = 0
+  #backoffExponent = 0
   #givenUp: readonly MemberNumber[] = []
 
   /** `boot` distinguishes this process from earlier ones of the same member: see `Ballot`. */
@@ -132,26 +132,26 @@ export class Proposer implements Register {
   learn(topology: Topology, now: Now): void {
     if (topology.epoch <= this.#base.epoch) return
     // The race is over. With long pauses, this node would also lose the next one against the winner.
-    this.#losses = 0
+    this.#backoffExponent = 0
     this.#base = topology
-    if (this.#attempt !== undefined && this.#attempt.proposal === undefined) this.#begin(now)
+    if (this.#attempt !== undefined && this.#attempt.proposal === undefined) this.#startAttempt(now)
     this.#endReportedReads(now)
   }
 
   /** No survivor hears from these members any more, and none knows a newer topology than this node: see `GiveUp`. */
-  goOnWithout(members: readonly MemberNumber[], now: Now): void {
+  continueWithout(members: readonly MemberNumber[], now: Now): void {
     this.#givenUp = [...this.#givenUp, ...members]
-    if (this.#attempt !== undefined) this.#begin(now)
+    if (this.#attempt !== undefined) this.#startAttempt(now)
   }
 
-  #sets(sets: VoterSet[]): VoterSet[] {
+  #quorumSets(sets: VoterSet[]): VoterSet[] {
     return this.#givenUp.length === 0 ? sets : sets.flatMap((set) => votersWithout(this.#base, set, this.#givenUp))
   }
 
   onPromise(message: PromiseMessage, now: Now): void {
     const { member, boot } = message.ballot
     if (member !== this.#self.member || boot !== this.#self.boot) return
-    for (const { reports } of this.#waiting) reports?.note(message)
+    for (const { reports } of this.#waiting) reports?.record(message)
     this.#countPromise(message, now)
     this.#endReportedReads(now)
   }
@@ -159,13 +159,13 @@ export class Proposer implements Register {
   /** See `VoterReports`. A read whose own attempt still runs goes on, because it may be completing a value. */
   #endReportedReads(now: Now): void {
     const base = this.#base
-    const sets = this.#sets([base.voters])
+    const sets = this.#quorumSets([base.voters])
     const ended = this.#waiting.slice(this.#attempt === undefined ? 0 : 1).filter(({ reports }) => {
       const voters = reports?.votersUpTo(base.epoch)
       return voters !== undefined && voters.size > 0 && sets.every((set) => hasMajority(set, voters))
     })
     for (const read of ended) this.#waiting.splice(this.#waiting.indexOf(read), 1)
-    if (ended.length > 0 && this.#waiting.length === 0) this.#forgetRaces()
+    if (ended.length > 0 && this.#waiting.length === 0) this.#resetBackoff()
     for (const { reply } of ended) reply.done(base, now)
   }
 
@@ -174,19 +174,19 @@ export class Proposer implements Register {
     if (attempt === undefined || attempt.proposal !== undefined) return
     if (compareBallots(message.ballot, attempt.ballot) !== 0) return
     if (compareBallots(message.promised, attempt.ballot) > 0) {
-      this.#lose(message.promised, now)
+      this.#onPreempted(message.promised, now)
       return
     }
-    if (message.value.length > 0) this.#consider(attempt, decodeTopology(message.value), message.acceptedAt)
+    if (message.value.length > 0) this.#considerAccepted(attempt, decodeTopology(message.value), message.acceptedAt)
     attempt.promised.add(message.voter)
-    if (attempt.sets.every((set) => hasMajority(set, attempt.promised))) this.#propose(attempt, now)
+    if (attempt.prepareSets.every((set) => hasMajority(set, attempt.promised))) this.#propose(attempt, now)
   }
 
   onAccepted(message: AcceptedMessage, now: Now): void {
     const attempt = this.#attempt
     if (attempt?.proposal === undefined || compareBallots(message.ballot, attempt.ballot) !== 0) return
     if (compareBallots(message.promised, attempt.ballot) > 0) {
-      this.#lose(message.promised, now)
+      this.#onPreempted(message.promised, now)
       this.#endReportedReads(now)
       return
     }
@@ -195,33 +195,33 @@ export class Proposer implements Register {
   }
 
   onTimer(now: Now): void {
-    for (const late of this.#waiting.filter(({ deadlineMs }) => deadlineMs <= now.monotonicMs)) {
-      if (late === this.#waiting[0]) this.#attempt = undefined
-      this.#waiting.splice(this.#waiting.indexOf(late), 1)
-      late.reply.failed(late.proposed, now)
+    for (const expired of this.#waiting.filter(({ deadlineMs }) => deadlineMs <= now.monotonicMs)) {
+      if (expired === this.#waiting[0]) this.#attempt = undefined
+      this.#waiting.splice(this.#waiting.indexOf(expired), 1)
+      expired.reply.failed(expired.proposed, now)
     }
     if (this.#waiting.length === 0) {
-      this.#forgetRaces()
+      this.#resetBackoff()
       return
     }
     const attempt = this.#attempt
     if (attempt === undefined) {
-      if (now.monotonicMs >= this.#retryAtMs) this.#begin(now)
-    } else if (now.monotonicMs >= attempt.endsAtMs) this.#begin(now)
-    else if (now.monotonicMs >= this.#resendAtMs) this.#ask(attempt, now)
+      if (now.monotonicMs >= this.#retryAtMs) this.#startAttempt(now)
+    } else if (now.monotonicMs >= attempt.endsAtMs) this.#startAttempt(now)
+    else if (now.monotonicMs >= this.#resendAtMs) this.#sendRequests(attempt, now)
   }
 
   #enqueue(operation: Operation, now: Now): void {
     this.#waiting.push(operation)
-    if (this.#waiting.length === 1 && now.monotonicMs >= this.#retryAtMs) this.#begin(now)
+    if (this.#waiting.length === 1 && now.monotonicMs >= this.#retryAtMs) this.#startAttempt(now)
   }
 
-  #begin(now: Now): void {
+  #startAttempt(now: Now): void {
     const { value } = this.#waiting[0]!
     if (value !== undefined && value.epoch <= this.#base.epoch) {
       // The voters need not be asked, and others can use the register.
       this.#attempt = undefined
-      this.#end(this.#base, now)
+      this.#completeOperation(this.#base, now)
       return
     }
     // An accepted value must be completed. If its voters were dead already, it would block all later ones.
@@ -229,7 +229,7 @@ export class Proposer implements Register {
     const attempt: Attempt = {
       ballot: { counter: ++this.#counter, ...this.#self },
       base: this.#base,
-      sets: this.#sets([this.#base.voters, ...nextVoters]),
+      prepareSets: this.#quorumSets([this.#base.voters, ...nextVoters]),
       promised: new Set(),
       newest: undefined,
       newestAt: noBallot,
@@ -240,15 +240,15 @@ export class Proposer implements Register {
       endsAtMs: now.monotonicMs + this.#config.attemptMs,
     }
     this.#attempt = attempt
-    this.#ask(attempt, now)
+    this.#sendRequests(attempt, now)
   }
 
   /** Sends the request of the present phase to all voters that have not answered. */
-  #ask(attempt: Attempt, now: Now): void {
+  #sendRequests(attempt: Attempt, now: Now): void {
     this.#resendAtMs = now.monotonicMs + this.#config.resendIntervalMs
     const { ballot, proposal, bytes } = attempt
     if (proposal === undefined)
-      for (const voter of votersOf(attempt, attempt.sets, attempt.promised)) this.#sink.prepare(voter, ballot)
+      for (const voter of votersOf(attempt, attempt.prepareSets, attempt.promised)) this.#sink.prepare(voter, ballot)
     else
       for (const voter of votersOf(attempt, attempt.acceptSets, attempt.accepted))
         this.#sink.accept(voter, ballot, bytes)
@@ -258,7 +258,7 @@ export class Proposer implements Register {
    * Handles a value that a voter has accepted. If it is the newest so far, its voters and their predecessors must
    * promise too.
    */
-  #consider(attempt: Attempt, value: Topology, at: Ballot): void {
+  #considerAccepted(attempt: Attempt, value: Topology, at: Ballot): void {
     if (value.epoch <= attempt.base.epoch) return
     const { newest } = attempt
     const newer =
@@ -268,9 +268,9 @@ export class Proposer implements Register {
     if (!newer) return
     attempt.newest = value
     attempt.newestAt = at
-    const asked = new Set(attempt.sets.flat())
-    attempt.sets = this.#sets([attempt.base.voters, value.previousVoters, value.voters])
-    for (const voter of votersOf(attempt, attempt.sets, asked)) this.#sink.prepare(voter, attempt.ballot)
+    const requested = new Set(attempt.prepareSets.flat())
+    attempt.prepareSets = this.#quorumSets([attempt.base.voters, value.previousVoters, value.voters])
+    for (const voter of votersOf(attempt, attempt.prepareSets, requested)) this.#sink.prepare(voter, attempt.ballot)
   }
 
   #propose(attempt: Attempt, now: Now): void {
@@ -288,58 +288,62 @@ export class Proposer implements Register {
       attempt.proposal = base
       attempt.acceptSets = [base.voters]
     }
-    attempt.acceptSets = this.#sets(attempt.acceptSets)
+    attempt.acceptSets = this.#quorumSets(attempt.acceptSets)
     attempt.bytes = encodeTopology(attempt.proposal)
-    this.#ask(attempt, now)
+    this.#sendRequests(attempt, now)
   }
 
   #choose(topology: Topology, now: Now): void {
     const { value } = this.#waiting[0]!
     this.#attempt = undefined
-    this.#losses = 0
+    this.#backoffExponent = 0
     if (topology.epoch > this.#base.epoch) this.#base = topology
     this.#sink.chosen(topology, now)
     if (value !== undefined && topology.epoch < value.epoch) {
-      this.#begin(now)
+      this.#startAttempt(now)
       return
     }
-    this.#end(topology, now)
+    this.#completeOperation(topology, now)
   }
 
   /** Answers the first operation, and begins the next one. */
-  #end(topology: Topology, now: Now): void {
+  #completeOperation(topology: Topology, now: Now): void {
     const { value, reply } = this.#waiting.shift()!
     if (value === undefined || sameTopology(topology, value)) reply.done(topology, now)
     else reply.conflict(topology, now)
-    if (this.#waiting.length > 0 && this.#attempt === undefined) this.#begin(now)
+    if (this.#waiting.length > 0 && this.#attempt === undefined) this.#startAttempt(now)
   }
 
   /** When no operation is waiting, the next one begins at once and with short pauses. */
-  #forgetRaces(): void {
-    this.#losses = 0
+  #resetBackoff(): void {
+    this.#backoffExponent = 0
     this.#retryAtMs = 0
   }
 
-  #lose(higher: Ballot, now: Now): void {
-    this.races++
+  #onPreempted(higher: Ballot, now: Now): void {
+    this.preemptions++
     this.#counter = Math.max(this.#counter, higher.counter)
     const { backoffMinMs, backoffMaxMs, attemptMs } = this.#config
-    const tookMs = now.monotonicMs - (this.#attempt!.endsAtMs - attemptMs)
+    const elapsedMs = now.monotonicMs - (this.#attempt!.endsAtMs - attemptMs)
     this.#attempt = undefined
-    const firstMs = Math.max(backoffMinMs, 2 * tookMs)
-    const pauseMaxMs = Math.min(backoffMaxMs, firstMs * 2 ** Math.min(this.#losses++, 16))
+    const firstMs = Math.max(backoffMinMs, 2 * elapsedMs)
+    const pauseMaxMs = Math.min(backoffMaxMs, firstMs * 2 ** Math.min(this.#backoffExponent++, 16))
     this.#retryAtMs = now.monotonicMs + this.#random() * pauseMaxMs
   }
 }
 
 /** The voters in any of the sets that have not answered. */
-function votersOf({ base, newest }: Attempt, sets: readonly VoterSet[], answered: ReadonlySet<MemberNumber>): Member[] {
-  const silent = new Set(sets.flat().filter((voter) => !answered.has(voter)))
-  return (newest ?? base).members.filter(({ number }) => silent.has(number))
+function votersOf(
+  { base, newest }: Attempt,
+  sets: readonly VoterSet[],
+  responded: ReadonlySet<MemberNumber>,
+): Member[] {
+  const pending = new Set(sets.flat().filter((voter) => !responded.has(voter)))
+  return (newest ?? base).members.filter(({ number }) => pending.has(number))
 }
 
-function hasMajority(set: VoterSet, answered: ReadonlySet<MemberNumber>): boolean {
+function hasMajority(set: VoterSet, responded: ReadonlySet<MemberNumber>): boolean {
   let count = 0
-  for (const voter of set) if (answered.has(voter)) count++
+  for (const voter of set) if (responded.has(voter)) count++
   return count >= majority(set.length)
 }

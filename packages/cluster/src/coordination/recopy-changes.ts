@@ -4,8 +4,8 @@ import type { MemberNumber } from '../port/identity.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import { heldBy, isPlaced, type Member, type Outages, type Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
-import { giveShares, memberOf, withTarget } from './member-changes.js'
-import { candidates, chooseVoters } from './voter-policy.js'
+import { memberOf, restoreShares, withTarget } from './member-changes.js'
+import { chooseVoters, voterCandidates } from './voter-policy.js'
 
 /* docs/cluster/placement.md#automatic-re-replication */
 
@@ -34,13 +34,13 @@ export interface Maintenance {
 }
 
 /** After so long without being marked out, the count of a member begins again. */
-const forgottenMs = 7 * 24 * 3600 * 1000
+const outageResetMs = 7 * 24 * 3600 * 1000
 const timesMax = 255
 const noOutages: Outages = { times: 0, lastAtMs: 0, partitions: 0, maintenanceUntilMs: 0 }
 
 /** Another change may have come first. Members that no longer qualify are left as they are. */
 export function markOut(topology: Topology, { members, dead, full = [], atMs }: MarkOut): Topology {
-  needProtocol(topology)
+  requireProtocol(topology)
   let next = topology
   for (const number of members) {
     const member = memberOf(topology, number)
@@ -48,19 +48,19 @@ export function markOut(topology: Topology, { members, dead, full = [], atMs }: 
     if (!isPlaced(member) || before.maintenanceUntilMs > atMs) continue
     const target = targetWithout(next, number, [...dead, ...full])
     if (typeof target === 'string') continue
-    const times = atMs - before.lastAtMs > forgottenMs ? 1 : Math.min(before.times + 1, timesMax)
+    const times = atMs - before.lastAtMs > outageResetMs ? 1 : Math.min(before.times + 1, timesMax)
     const outages = { times, lastAtMs: atMs, partitions: heldBy(topology, number).length, maintenanceUntilMs: 0 }
     next = withMember({ ...next, target }, { ...member, state: 'out', outages })
   }
   if (next === topology) return topology
-  const target = inRingOrder(next.members, next.target).map((owners, partition) =>
-    next.target[partition] === topology.target[partition] ? topology.target[partition]! : owners,
+  const target = inRingOrder(next.members, next.target).map((replicas, partition) =>
+    next.target[partition] === topology.target[partition] ? topology.target[partition]! : replicas,
   )
   return withLivingVoters(withTarget(next, target), dead)
 }
 
 function withLivingVoters(topology: Topology, dead: readonly MemberNumber[]): Topology {
-  const eligible = candidates(topology).filter(
+  const eligible = voterCandidates(topology).filter(
     ({ number }) => topology.voters.includes(number) || !dead.includes(number),
   )
   const livingFirst = topology.voters.toSorted((a, b) => Number(dead.includes(a)) - Number(dead.includes(b)))
@@ -72,11 +72,11 @@ function withLivingVoters(topology: Topology, dead: readonly MemberNumber[]): To
 /** Not those that an operator has drained or removed meanwhile. */
 export function takeBack(topology: Topology, { members }: TakeBack): Topology {
   const out = members.filter((number) => memberOf(topology, number).state === 'out')
-  return out.length === 0 ? topology : giveShares(topology, out)
+  return out.length === 0 ? topology : restoreShares(topology, out)
 }
 
 export function setMaintenance(topology: Topology, { members, untilMs }: Maintenance): Topology {
-  needProtocol(topology)
+  requireProtocol(topology)
   return members.reduce((next, number) => {
     const member = memberOf(next, number)
     if (untilMs > 0 && !isPlaced(member))
@@ -85,7 +85,7 @@ export function setMaintenance(topology: Topology, { members, untilMs }: Mainten
   }, topology)
 }
 
-function needProtocol(topology: Topology): void {
+function requireProtocol(topology: Topology): void {
   if (protocolOf(topology) < gates.recopy.protocol)
     throw new ChangeRefusal(
       'CASKADE_UPGRADE_NEEDED',

@@ -107,16 +107,16 @@ test('earlier lost races do not delay a change that comes after the faults', () 
 function lonelyProposer() {
   const nodes = [{ id: 'node1', host: 'host', zone: 'zone', address: 'address' }]
   const topology = createTopology({ nodes, partitions: 1 })
-  const asked: Ballot[] = []
-  const sink = { prepare: (_: unknown, ballot: Ballot) => asked.push(ballot), accept() {}, chosen() {} }
+  const requested: Ballot[] = []
+  const sink = { prepare: (_: unknown, ballot: Ballot) => requested.push(ballot), accept() {}, chosen() {} }
   const proposer = new Proposer({ member: 1, boot: 1 }, topology, defaultProposerConfig, () => 1, sink)
-  return { asked, now: { monotonicMs: 0, wallMs: 0 }, proposer, topology }
+  return { asked: requested, now: { monotonicMs: 0, wallMs: 0 }, proposer, topology }
 }
 
 test('a node that has lost many races does not wait long once another one has won', () => {
-  const { asked, now, proposer, topology } = lonelyProposer()
+  const { asked: requested, now, proposer, topology } = lonelyProposer()
   const lose = () => {
-    const ballot = asked.at(-1)!
+    const ballot = requested.at(-1)!
     const promised = { ...ballot, counter: ballot.counter + 1 }
     proposer.onPromise({ voter: 1, ballot, promised, acceptedAt: noBallot, value: new Uint8Array() }, now)
     const pauseMs = proposer.wakeAtMs - now.monotonicMs
@@ -133,14 +133,14 @@ test('a node that has lost many races does not wait long once another one has wo
 })
 
 test('a read that ends after a lost race leaves no pause for the next operation', () => {
-  const { asked, now, proposer } = lonelyProposer()
+  const { asked: requested, now, proposer } = lonelyProposer()
   const reply = { done() {}, conflict() {}, failed() {} }
   proposer.read(1e9, reply, now)
-  const ballot = asked[0]!
+  const ballot = requested[0]!
   const promised = { ...ballot, counter: 9 }
   proposer.onPromise({ voter: 1, ballot, promised, acceptedAt: noBallot, value: new Uint8Array() }, now)
   proposer.read(1e9, reply, now)
-  expect(asked.map(({ counter }) => counter)).toEqual([1, 10])
+  expect(requested.map(({ counter }) => counter)).toEqual([1, 10])
 })
 
 /** A change that changes nothing. */
@@ -182,14 +182,14 @@ test('a read that has lost its race sees every change that was acknowledged befo
 })
 
 test('a change that comes too late is answered without the voters', () => {
-  const { asked, now, proposer, topology } = lonelyProposer()
+  const { asked: requested, now, proposer, topology } = lonelyProposer()
   const next = { ...topology, epoch: topology.epoch + 1 }
   const conflicts: Topology[] = []
   const reply = { done() {}, conflict: (newer: Topology) => conflicts.push(newer), failed() {} }
   for (let i = 0; i < 3; i++) proposer.compareAndSet({ ...next, nextMember: 7 }, 1e9, reply, now)
   proposer.learn(next, now)
   expect(conflicts).toEqual([next, next, next])
-  expect(asked.length).toBe(1)
+  expect(requested.length).toBe(1)
 })
 
 describe('harsh faults', () => {

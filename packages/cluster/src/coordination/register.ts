@@ -11,10 +11,10 @@ import type { Topology } from '../port/topology.js'
  */
 export interface Register {
   /** These members were given up, and no answer of them is waited for any more. */
-  goOnWithout(members: readonly MemberNumber[], now: Now): void
+  continueWithout(members: readonly MemberNumber[], now: Now): void
   readonly wakeAtMs: number
   /** Why calls fail, for error messages. */
-  readonly silence: string
+  readonly failureReason: string
   onTimer(now: Now): void
   /** Another node has told of this chosen value. */
   learn(topology: Topology, now: Now): void

@@ -269,8 +269,8 @@ test('after any sequence of changes the topology is valid, and encoding it loses
         expect(next.epoch).toBe(topology.epoch + 1)
         expect(next.previousVoters).toEqual(topology.voters)
         const present = new Set(next.members.filter(({ state }) => state !== 'removed').map(({ number }) => number))
-        for (const owner of [...next.claim, ...next.target, ...next.moves.map(({ to }) => to)].flat())
-          expect(present).toContain(owner)
+        for (const replica of [...next.claim, ...next.target, ...next.moves.map(({ to }) => to)].flat())
+          expect(present).toContain(replica)
         for (const [partition, owners] of next.claim.entries()) {
           expect(owners.length).toBeGreaterThan(0)
           expect(new Set(owners).size).toBe(owners.length)
@@ -304,7 +304,7 @@ describe('rows of strong partitions', () => {
   const [a, b] = strong.rows[0]![0]!.owners as [number, number]
   const [c, d] = [1, 2, 3, 4].filter((each) => each !== a && each !== b) as [number, number]
   const step = (topology: Topology, ...steps: ConfigStep[]) => changed(topology, { type: 'rows', steps })
-  const ownersOf = (topology: Topology) => topology.rows[0]!.map(({ owners }) => owners.length)
+  const replicasOf = (topology: Topology) => topology.rows[0]!.map(({ owners }) => owners.length)
 
   test('a step for a row that is not the latest any more changes nothing', () => {
     const next = step(strong, { partition: 0, term: 1, leader: b })
@@ -319,7 +319,7 @@ describe('rows of strong partitions', () => {
   test('owners change by one, compared with all rows since the settled one, which remain until the next is settled', () => {
     const settled = step(strong, { partition: 0, term: 1, settled: true })
     const more = step(settled, { partition: 0, term: 1, leader: a, owners: [c, b, a] })
-    expect(ownersOf(more)).toEqual([2, 3])
+    expect(replicasOf(more)).toEqual([2, 3])
     const appoint = (owners: number[]): TopologyChange => ({
       type: 'rows',
       steps: [{ partition: 0, term: 2, leader: owners[0]!, owners }],
@@ -328,10 +328,10 @@ describe('rows of strong partitions', () => {
       expect(refusal(more, appoint(owners))).toBe('CASKADE_BAD_REQUEST')
     const back = step(more, { partition: 0, term: 2, leader: b, owners: [a, b] })
     const again = step(back, { partition: 0, term: 3, leader: a, owners: [a, b, c] })
-    expect(ownersOf(step(again, { partition: 0, term: 4, leader: b }))).toEqual([2, 2, 3])
+    expect(replicasOf(step(again, { partition: 0, term: 4, leader: b }))).toEqual([2, 2, 3])
     const done = step(more, { partition: 0, term: 2, settled: true })
-    expect(ownersOf(done)).toEqual([3])
-    expect(ownersOf(step(done, { partition: 0, term: 2, leader: c, owners: [a, c] }))).toEqual([3, 2])
+    expect(replicasOf(done)).toEqual([3])
+    expect(replicasOf(step(done, { partition: 0, term: 2, leader: c, owners: [a, c] }))).toEqual([3, 2])
   })
 
   test('a joining member can be a voter as soon as it owns a strong partition', () => {

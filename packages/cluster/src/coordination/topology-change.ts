@@ -6,24 +6,24 @@ import { type ChangeOutcome, ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
 import { type GiveUp, giveUp } from './give-up-changes.js'
 import {
-  dismiss,
   join,
   leave,
   memberOf,
-  promote,
+  promoteJoining,
   readdress,
   refill,
+  removeDeparted,
   renewVoters,
   replace,
   retarget,
 } from './member-changes.js'
-import { type MoveStep, stepMoves } from './move-changes.js'
+import { applyMoveStep, type MoveStep } from './move-changes.js'
 import { applyConfigSteps, type ConfigStep } from './partition-config-changes.js'
-import { isDeleted, type PrefixStep, stepPrefix } from './prefix-changes.js'
+import { applyPrefixStep, isDeleted, type PrefixStep } from './prefix-changes.js'
 import { type RaiseProtocol, raiseProtocol } from './protocol-change.js'
 import { type Maintenance, type MarkOut, markOut, setMaintenance, type TakeBack, takeBack } from './recopy-changes.js'
 import { topologyLimits } from './topology-limits.js'
-import { candidates } from './voter-policy.js'
+import { voterCandidates } from './voter-policy.js'
 
 export type TopologyChange =
   /**
@@ -48,7 +48,7 @@ export type TopologyChange =
   | ({ readonly type: 'prefix' } & PrefixStep)
   | { readonly type: 'setVoters'; readonly voters: readonly MemberNumber[] }
   | { readonly type: 'setSettings'; readonly settings: Partial<Settings> }
-  /** `readyAt`: the epoch in which the owners were ready for the step. See `stepMoves`. */
+  /** `readyAt`: the epoch in which the owners were ready for the step. See `applyMoveStep`. */
   | {
       readonly type: 'moves'
       readonly step: MoveStep
@@ -73,8 +73,10 @@ export function changeTopology(topology: Topology, change: TopologyChange, id: C
   try {
     const changed = apply(topology, change)
     if (changed === topology) return { status: 'unchanged' }
-    const promoted = promote(changed)
-    const next = dismiss(change.type === 'setVoters' ? promoted : renewVoters(promoted, change.type === 'giveUp'))
+    const promoted = promoteJoining(changed)
+    const next = removeDeparted(
+      change.type === 'setVoters' ? promoted : renewVoters(promoted, change.type === 'giveUp'),
+    )
     return {
       status: 'changed',
       topology: {
@@ -116,13 +118,13 @@ function apply(topology: Topology, change: TopologyChange): Topology {
     case 'alterBucket':
       return alterBucket(topology, change.name, change.options)
     case 'prefix':
-      return stepPrefix(topology, change)
+      return applyPrefixStep(topology, change)
     case 'setVoters':
       return setVoters(topology, change.voters)
     case 'setSettings':
       return setSettings(topology, change.settings)
     case 'moves':
-      return stepMoves(topology, change.step, change.partitions, change.readyAt)
+      return applyMoveStep(topology, change.step, change.partitions, change.readyAt)
     case 'rows':
       return applyConfigSteps(topology, change.steps)
     case 'markOut':
@@ -152,7 +154,7 @@ function setVoters(topology: Topology, wanted: readonly MemberNumber[]): Topolog
       `there must be 1 to ${topologyLimits.voters} different voters, not [${wanted}]`,
     )
   for (const voter of voters)
-    if (!candidates(topology).includes(memberOf(topology, voter)))
+    if (!voterCandidates(topology).includes(memberOf(topology, voter)))
       throw new ChangeRefusal('CASKADE_BAD_REQUEST', `member ${voter} is not up, so it cannot be a voter`)
   return { ...topology, voters }
 }

@@ -44,16 +44,16 @@ export class TopologyExchange implements ColdReceiver {
   /** `adopt` is called with each newer topology, in order. */
   constructor(
     topology: Topology,
-    parts: { identity: NodeIdentity; store: ReplicaStore; send: SendCold; sink: NodeSink; random: () => number },
+    deps: { identity: NodeIdentity; store: ReplicaStore; send: SendCold; sink: NodeSink; random: () => number },
     adopt: (topology: Topology, now: Now) => void,
   ) {
     this.#topology = topology
     this.#bytes = encodeTopology(topology)
-    this.#self = parts.identity.id
-    this.#store = parts.store
-    this.#send = parts.send
-    this.#sink = parts.sink
-    this.#random = parts.random
+    this.#self = deps.identity.id
+    this.#store = deps.store
+    this.#send = deps.send
+    this.#sink = deps.sink
+    this.#random = deps.random
     this.#adopt = adopt
   }
 
@@ -85,7 +85,7 @@ export class TopologyExchange implements ColdReceiver {
     if (topology.epoch <= this.#topology.epoch) return
     this.#topology = topology
     this.#bytes = encodeTopology(topology)
-    this.#keep()
+    this.#persist()
     this.#adopt(topology, now)
     const others = topology.members.filter(({ id, state }) => state !== 'removed' && id !== this.#self)
     for (let i = 0; i < helloFanout && others.length > 0; i++) {
@@ -95,7 +95,7 @@ export class TopologyExchange implements ColdReceiver {
   }
 
   /** If the disk is full, the node goes on without storing it, and fetches the topology again after a restart. */
-  #keep(): void {
+  #persist(): void {
     try {
       this.#store.putMeta(metaName, this.#bytes)
     } catch (error) {

@@ -30,7 +30,7 @@ export const topologyBytesMax = 4 << 20
 /** Added to the number of replicas if the name of an etcd follows it. */
 const withEtcd = 128
 /** Added to it if the circle follows the members, since protocol 8. */
-const withCircle = 64
+const withCopysetRing = 64
 
 const states: readonly MemberState[] = ['joining', 'up', 'leaving', 'removed', 'drained', 'out']
 /** Added to the state of a member. */
@@ -43,7 +43,7 @@ const prefixStates: readonly BucketPrefix['state'][] = ['creating', 'active', 'd
 const rules: readonly Resolution['rule'][] = ['lww', 'siblings', 'merge']
 
 /** A topology, its bytes, and where their long parts are. */
-interface Encoded {
+interface EncodedTopology {
   readonly topology: Topology
   readonly bytes: Uint8Array
   /** From the number of partitions to `changedAt`. */
@@ -60,8 +60,8 @@ type Placement = Pick<Topology, 'partitions' | 'claim' | 'target' | 'moves' | 'c
  * stores and sends it several times. And most topologies differ from the one before in a few rows. All else is taken from
  * that one: otherwise each epoch would hold up the node for milliseconds, and leave thousands of lists as garbage.
  */
-let encoded: Encoded | undefined
-let decoded: Encoded | undefined
+let encoded: EncodedTopology | undefined
+let decoded: EncodedTopology | undefined
 
 /** Canonical: two topologies have the same bytes exactly if they are equal. */
 export function encodeTopology(topology: Topology): Uint8Array {
@@ -73,7 +73,7 @@ export function encodeTopology(topology: Topology): Uint8Array {
 export const sameTopology = (a: Topology, b: Topology): boolean =>
   a === b || (a.epoch === b.epoch && Buffer.compare(encodeTopology(a), encodeTopology(b)) === 0)
 
-function write(topology: Topology, last: Encoded | undefined): Encoded {
+function write(topology: Topology, last: EncodedTopology | undefined): EncodedTopology {
   const before = last !== undefined && hasSamePlacement(last.topology, topology) ? last : undefined
   const configStarts = new Uint32Array(topology.rows.length + 1)
   let [placementStart, placementEnd] = [0, 0]
@@ -84,14 +84,16 @@ function write(topology: Topology, last: Encoded | undefined): Encoded {
     writer.u53(topology.epoch)
     writer.u32(topology.nextMember)
     // Readers of an earlier protocol would refuse it.
-    const circle = protocolOf(topology) >= gates.copysets.protocol ? topology.circle : undefined
-    writer.u8(topology.settings.replicas + (topology.etcd === undefined ? 0 : withEtcd) + (circle ? withCircle : 0))
+    const copysetRing = protocolOf(topology) >= gates.copysets.protocol ? topology.circle : undefined
+    writer.u8(
+      topology.settings.replicas + (topology.etcd === undefined ? 0 : withEtcd) + (copysetRing ? withCopysetRing : 0),
+    )
     if (topology.etcd !== undefined) writeText(writer, topology.etcd)
     writer.u32(topology.settings.movesMax)
     writer.u16(topology.members.length)
     for (const member of topology.members) writeMember(writer, member, !isVersion1)
-    if (circle) writer.u16(circle.length)
-    for (const number of circle ?? []) writer.u32(number)
+    if (copysetRing) writer.u16(copysetRing.length)
+    for (const number of copysetRing ?? []) writer.u32(number)
     placementStart = writer.length
     if (before === undefined) writePlacement(writer, topology)
     else writer.bytes(before.placement)
@@ -122,7 +124,7 @@ const hasSamePlacement = (a: Placement, b: Placement) =>
 
 function writePlacement(writer: ByteWriter, { partitions, claim, target, moves, changedAt }: Placement): void {
   writer.u16(partitions)
-  for (const owners of claim) writeNumbers(writer, owners)
+  for (const replicas of claim) writeNumbers(writer, replicas)
   const differing = [...target.keys()].filter((partition) => !sameMembers(target[partition]!, claim[partition]!))
   writer.u16(differing.length)
   for (const partition of differing) {
@@ -139,7 +141,12 @@ function writePlacement(writer: ByteWriter, { partitions, claim, target, moves, 
 }
 
 /** `before` has the same claim. */
-function writeAllConfigs(writer: ByteWriter, { rows, claim }: Topology, starts: Uint32Array, before?: Encoded): void {
+function writeAllConfigs(
+  writer: ByteWriter,
+  { rows, claim }: Topology,
+  starts: Uint32Array,
+  before?: EncodedTopology,
+): void {
   for (let partition = 0; partition < rows.length; partition++) {
     starts[partition] = writer.length
     if (before !== undefined && before.topology.rows[partition] === rows[partition])
@@ -158,7 +165,7 @@ export function decodeTopology(bytes: Uint8Array): Topology {
   return decoded.topology
 }
 
-function read(bytes: Uint8Array, last: Encoded | undefined): Encoded {
+function read(bytes: Uint8Array, last: EncodedTopology | undefined): EncodedTopology {
   const reader = new ByteReader()
   reader.reset(bytes)
   const magic = reader.u32()
@@ -169,7 +176,12 @@ function read(bytes: Uint8Array, last: Encoded | undefined): Encoded {
   const nextMember = atMost(reader, reader.u32(), memberNumberMax + 1, 'next member')
   const flagged = reader.u8()
   const register = flagged >= withEtcd && { etcd: readText(reader) }
-  const replicas = atMost(reader, flagged % (isVersion1 ? withEtcd : withCircle), topologyLimits.replicas, 'replicas')
+  const replicas = atMost(
+    reader,
+    flagged % (isVersion1 ? withEtcd : withCopysetRing),
+    topologyLimits.replicas,
+    'replicas',
+  )
   const settings = { replicas: atLeast(reader, replicas, 1, 'replicas'), movesMax: reader.u32() }
   const members = list(reader, reader.u16(), topologyLimits.members + topologyLimits.removed, () =>
     readMember(reader, !isVersion1),
@@ -178,28 +190,30 @@ function read(bytes: Uint8Array, last: Encoded | undefined): Encoded {
     reader,
     members.map(({ number }) => number),
   )
-  const known = new Set(members.map(({ number }) => number))
-  const circle = (flagged & withCircle) !== 0 && { circle: readCircle(reader, known) }
+  const knownMembers = new Set(members.map(({ number }) => number))
+  const copysetRing = (flagged & withCopysetRing) !== 0 && { circle: readCopysetRing(reader, knownMembers) }
   // What was valid then is valid now.
   const before =
-    last !== undefined && last.topology.epoch <= epoch && last.topology.members.every(({ number }) => known.has(number))
+    last !== undefined &&
+    last.topology.epoch <= epoch &&
+    last.topology.members.every(({ number }) => knownMembers.has(number))
       ? last
       : undefined
   const placementStart = reader.position
   const { partitions, claim, target, moves, changedAt } =
     before !== undefined && reader.skipSame(before.placement, 0, before.placement.length)
       ? before.topology
-      : readPlacement(reader, known, epoch, before?.topology)
+      : readPlacement(reader, knownMembers, epoch, before?.topology)
   const placement = bytes.subarray(placementStart, reader.position)
   const buckets = list(reader, reader.u16(), topologyLimits.buckets, readBucket)
   const previousVoters = readNumbers(reader, topologyLimits.voters, undefined)
-  const voters = readNumbers(reader, topologyLimits.voters, known)
+  const voters = readNumbers(reader, topologyLimits.voters, knownMembers)
   atLeast(reader, voters.length, 1, 'voters')
   const recentChanges = list(reader, reader.u8(), topologyLimits.recentChanges, readHex)
   const configStarts = new Uint32Array(partitions + 1)
   // Absent in a cluster without strong partitions.
   const hasConfigs = isVersion1 ? reader.remaining > 0 : readHasConfigs(reader, partitions)
-  const rows = hasConfigs ? readAllConfigs(reader, claim, known, configStarts, before) : []
+  const rows = hasConfigs ? readAllConfigs(reader, claim, knownMembers, configStarts, before) : []
   const hasPrefixes = !isVersion1 || reader.remaining > 0
   const prefixes = hasPrefixes ? list(reader, reader.u16(), topologyLimits.prefixes, readPrefix) : []
   const named = !isVersion1 && { protocol: readProtocol(reader) }
@@ -222,7 +236,7 @@ function read(bytes: Uint8Array, last: Encoded | undefined): Encoded {
     ...catalog,
     voters,
     ...register,
-    ...circle,
+    ...copysetRing,
     previousVoters,
     recentChanges,
   }
@@ -251,25 +265,30 @@ const readProtocol = (reader: ByteReader): number =>
 
 type Members = ReadonlySet<MemberNumber>
 
-function readPlacement(reader: ByteReader, known: Members, epoch: number, before: Placement | undefined): Placement {
+function readPlacement(
+  reader: ByteReader,
+  knownMembers: Members,
+  epoch: number,
+  before: Placement | undefined,
+): Placement {
   const partitions = reader.u16()
   if (partitions === 0 || slotCount % partitions !== 0)
     throw new MalformedFrameError(reader.position, `${partitions} partitions, not a power of two up to ${slotCount}`)
-  const owners = (old?: readonly MemberNumber[]) => {
-    const numbers = readNumbers(reader, topologyLimits.replicas, known)
+  const readReplicas = (old?: readonly MemberNumber[]) => {
+    const numbers = readNumbers(reader, topologyLimits.replicas, knownMembers)
     return old !== undefined && sameMembers(old, numbers) ? old : numbers
   }
   const partitionNumber = () => atMost(reader, reader.u16(), partitions - 1, 'partition')
-  const claim = list(reader, partitions, slotCount, (_, partition) => owners(before?.claim[partition]))
+  const claim = list(reader, partitions, slotCount, (_, partition) => readReplicas(before?.claim[partition]))
   const target = [...claim]
   for (let count = atMost(reader, reader.u16(), partitions, 'count'); count > 0; count--) {
     const partition = partitionNumber()
-    target[partition] = owners(before?.target[partition])
+    target[partition] = readReplicas(before?.target[partition])
   }
   const moves = list(reader, reader.u16(), partitions, (): Move => {
     const partition = partitionNumber()
     const phase = atMost(reader, reader.u8(), 1, 'phase') === 0 ? 'readOld' : 'readNew'
-    return { partition, phase, to: owners() }
+    return { partition, phase, to: readReplicas() }
   })
   expectAscending(
     reader,
@@ -279,19 +298,19 @@ function readPlacement(reader: ByteReader, known: Members, epoch: number, before
   return { partitions, claim, target, moves, changedAt }
 }
 
-function readCircle(reader: ByteReader, known: Members): MemberNumber[] {
-  const circle = list(reader, reader.u16(), topologyLimits.members, () => reader.u32())
-  if (new Set(circle).size < circle.length || !circle.every((number) => known.has(number)))
+function readCopysetRing(reader: ByteReader, knownMembers: Members): MemberNumber[] {
+  const copysetRing = list(reader, reader.u16(), topologyLimits.members, () => reader.u32())
+  if (new Set(copysetRing).size < copysetRing.length || !copysetRing.every((number) => knownMembers.has(number)))
     throw new MalformedFrameError(reader.position, 'the circle has an unknown member, or one twice')
-  return circle
+  return copysetRing
 }
 
 function readAllConfigs(
   reader: ByteReader,
   claim: Claim,
-  known: Members,
+  knownMembers: Members,
   starts: Uint32Array,
-  before?: Encoded,
+  before?: EncodedTopology,
 ): PartitionConfigs[] {
   const all: PartitionConfigs[] = []
   for (let partition = 0; partition < claim.length; partition++) {
@@ -300,19 +319,19 @@ function readAllConfigs(
     const isSame =
       old !== undefined &&
       reader.skipSame(before!.bytes, before!.configStarts[partition]!, before!.configStarts[partition + 1]!)
-    all.push(isSame ? old : readConfigs(reader, ascending(claim[partition]!), known))
+    all.push(isSame ? old : readConfigs(reader, ascending(claim[partition]!), knownMembers))
   }
   starts[claim.length] = reader.position
   return all
 }
 
-function writeMember(writer: ByteWriter, member: Member, takesTls: boolean): void {
+function writeMember(writer: ByteWriter, member: Member, supportsTls: boolean): void {
   writer.u32(member.number)
   writeHex(writer, member.id)
   writer.u32(member.incarnation)
   writeHex(writer, member.life)
   const clients = member.clientAddresses
-  const tls = takesTls ? clients?.tls : undefined
+  const tls = supportsTls ? clients?.tls : undefined
   const { outages } = member
   const flags = (clients ? withClientAddresses : 0) + (tls ? withTlsAddresses : 0) + (outages ? withOutages : 0)
   writer.u8(states.indexOf(member.state) + flags)
@@ -386,9 +405,15 @@ function readBucket(reader: ByteReader): Bucket {
   const n = atMost(reader, reader.u8(), topologyLimits.replicas, 'n')
   const r = atMost(reader, atLeast(reader, reader.u8(), 1, 'r'), n, 'r')
   const w = atMost(reader, atLeast(reader, reader.u8(), 1, 'w'), n, 'w')
-  const owners = () => atMost(reader, atLeast(reader, reader.u8(), 1, 'owners'), n, 'owners')
+  const readCount = () => atMost(reader, atLeast(reader, reader.u8(), 1, 'owners'), n, 'owners')
   const isAltered = atMost(reader, reader.u8(), 1, 'change') === 1
-  const change = isAltered && { n: owners(), r: owners(), w: owners(), ownersMin: owners(), copiesMin: owners() }
+  const change = isAltered && {
+    n: readCount(),
+    r: readCount(),
+    w: readCount(),
+    ownersMin: readCount(),
+    copiesMin: readCount(),
+  }
   const rule = rules[atMost(reader, reader.u8(), rules.length - 1, 'rule')]!
   const siblingsMax = reader.u8()
   const merge = readText(reader)
@@ -417,24 +442,28 @@ const readPrefix = (reader: ByteReader): BucketPrefix => ({
   since: reader.u53(),
 })
 
-/** `usual`: the owners in the claim. They are not repeated here. */
-function writeConfigs(writer: ByteWriter, configs: PartitionConfigs, usual: readonly MemberNumber[]): void {
+/** `claimReplicas`: the owners in the claim. They are not repeated here. */
+function writeConfigs(writer: ByteWriter, configs: PartitionConfigs, claimReplicas: readonly MemberNumber[]): void {
   writer.u8(configs.length)
   for (const { term, leader, owners, settled } of configs) {
     writer.u53(term)
     writer.u8(settled ? 1 : 0)
-    writeNumbers(writer, sameMembers(owners, usual) ? [] : owners)
+    writeNumbers(writer, sameMembers(owners, claimReplicas) ? [] : owners)
     writer.u8(owners.indexOf(leader))
   }
 }
 
-function readConfigs(reader: ByteReader, usual: readonly MemberNumber[], known: Members): PartitionConfigs {
+function readConfigs(
+  reader: ByteReader,
+  claimReplicas: readonly MemberNumber[],
+  knownMembers: Members,
+): PartitionConfigs {
   const count = atLeast(reader, reader.u8(), 1, 'rows')
   const configs = list(reader, count, topologyLimits.rows, (): PartitionConfig => {
     const term = atLeast(reader, reader.u53(), 1, 'term')
     const settled = atMost(reader, reader.u8(), 1, 'settled') === 1
-    const named = readNumbers(reader, topologyLimits.replicas + 1, known)
-    const owners = named.length === 0 ? usual : named
+    const named = readNumbers(reader, topologyLimits.replicas + 1, knownMembers)
+    const owners = named.length === 0 ? claimReplicas : named
     expectAscending(reader, owners)
     const leader = owners[atMost(reader, reader.u8(), owners.length - 1, 'leader')]!
     return { term, leader, owners, settled }
@@ -451,15 +480,15 @@ function writeNumbers(writer: ByteWriter, numbers: readonly MemberNumber[]): voi
   for (const number of numbers) writer.u32(number)
 }
 
-function readNumbers(reader: ByteReader, most: number, known: Members | undefined): MemberNumber[] {
-  const numbers = list(reader, reader.u8(), most, () => reader.u32())
-  if (numbers.some((each, i) => numbers.indexOf(each) < i || known?.has(each) === false))
+function readNumbers(reader: ByteReader, max: number, knownMembers: Members | undefined): MemberNumber[] {
+  const numbers = list(reader, reader.u8(), max, () => reader.u32())
+  if (numbers.some((each, i) => numbers.indexOf(each) < i || knownMembers?.has(each) === false))
     throw new MalformedFrameError(reader.position, `[${numbers}] has an unknown member, or one twice`)
   return numbers
 }
 
-function list<T>(reader: ByteReader, count: number, most: number, read: (reader: ByteReader, index: number) => T): T[] {
-  atMost(reader, count, most, 'count')
+function list<T>(reader: ByteReader, count: number, max: number, read: (reader: ByteReader, index: number) => T): T[] {
+  atMost(reader, count, max, 'count')
   const items: T[] = []
   for (let i = 0; i < count; i++) items.push(read(reader, i))
   return items
@@ -470,13 +499,13 @@ function expectAscending(reader: ByteReader, numbers: readonly number[]): void {
     if (numbers[i]! <= numbers[i - 1]!) throw new MalformedFrameError(reader.position, `[${numbers}] does not ascend`)
 }
 
-function atMost(reader: ByteReader, value: number, most: number, what: string): number {
-  if (value > most) throw new MalformedFrameError(reader.position, `${what} ${value}, at most ${most}`)
+function atMost(reader: ByteReader, value: number, max: number, what: string): number {
+  if (value > max) throw new MalformedFrameError(reader.position, `${what} ${value}, at most ${max}`)
   return value
 }
 
-function atLeast(reader: ByteReader, value: number, least: number, what: string): number {
-  if (value < least) throw new MalformedFrameError(reader.position, `${what} ${value}, at least ${least}`)
+function atLeast(reader: ByteReader, value: number, min: number, what: string): number {
+  if (value < min) throw new MalformedFrameError(reader.position, `${what} ${value}, at least ${min}`)
   return value
 }
 

@@ -1,4 +1,4 @@
-import { hostOf, type Spread, spreadOf } from '../placement/quota-policy.js'
+import { hostOf, type SpreadLimits, spreadLimitsOf } from '../placement/quota-policy.js'
 import type { MemberNumber } from '../port/identity.js'
 import { isReplicaOfAny } from '../port/partition-config.js'
 import { gates, protocolOf } from '../port/protocol.js'
@@ -20,7 +20,7 @@ export const votersWanted = (members: number): number =>
  * about to join learns its member number only after the change is chosen, so it could not vote on that change. And it may
  * never start. An owner runs: it has got everything from the leader.
  */
-export function candidates({ members, rows }: Pick<Topology, 'members' | 'rows'>): Member[] {
+export function voterCandidates({ members, rows }: Pick<Topology, 'members' | 'rows'>): Member[] {
   return members.filter(({ number, state }) => state === 'up' || (state === 'joining' && isReplicaOfAny(rows, number)))
 }
 
@@ -39,19 +39,23 @@ export function chooseVoters(
   const count = mayReduce
     ? voterCount(eligible, topology.settings.replicas)
     : Math.max(present.length, votersWanted(eligible.length))
-  return pick([present, eligible], count, spreadOf(eligible, count))
+  return pick([present, eligible], count, spreadLimitsOf(eligible, count))
 }
 
 /** Three voters are better than five if only three survive the loss of a zone or host, unless five replicas need five. */
 function voterCount(eligible: readonly Member[], replicas: number): number {
   const wanted = votersWanted(eligible.length)
   if (wanted < votersMax || replicas >= votersMax) return wanted
-  const [three, five] = [spreadOf(eligible, 3), spreadOf(eligible, votersMax)]
+  const [three, five] = [spreadLimitsOf(eligible, 3), spreadLimitsOf(eligible, votersMax)]
   return (three.perZone === 1 && five.perZone > 2) || (three.perHost === 1 && five.perHost > 2) ? 3 : votersMax
 }
 
 /** Takes members from one pool after the other, each from the host and zone with the fewest voters so far. */
-function pick(pools: readonly (readonly Member[])[], count: number, { perHost, perZone }: Spread): MemberNumber[] {
+function pick(
+  pools: readonly (readonly Member[])[],
+  count: number,
+  { perHost, perZone }: SpreadLimits,
+): MemberNumber[] {
   const chosen: Member[] = []
   const onHost = (member: Member): number => chosen.filter((each) => hostOf(each) === hostOf(member)).length
   const inZone = (member: Member): number => chosen.filter(({ zone }) => zone === member.zone).length

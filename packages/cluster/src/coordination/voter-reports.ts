@@ -18,7 +18,7 @@ export class VoterReports {
   }
 
   /** The message answers a ballot of this process. */
-  note({ voter, ballot, value }: PromiseMessage): void {
+  record({ voter, ballot, value }: PromiseMessage): void {
     if (ballot.counter <= this.#counterBefore || this.#epochs.has(voter)) return
     this.#epochs.set(voter, value.length === 0 ? 0 : decodeTopology(value).epoch)
   }

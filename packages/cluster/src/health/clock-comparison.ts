@@ -12,7 +12,7 @@ import {
 } from './clock-policy.js'
 import { type ClusterClock, canBeOutvoted } from './cluster-clock.js'
 
-const readingMs = 5000
+const readingTtlMs = 5000
 /** A starting node whose peers disagree waits so long for more of them. */
 const disagreementMs = 1000
 
@@ -42,8 +42,9 @@ export class ClockComparison {
   }
 
   /** A slow round trip would agree with a wrong clock. It is used only by a node that has no time at all. */
-  note(member: MemberNumber, reading: PeerClock, atMs: number): void {
-    if (reading.tookMs <= clockOffsetMaxMs || !this.#clock.isKnown) this.#readings.set(member, { ...reading, atMs })
+  record(member: MemberNumber, reading: PeerClock, atMs: number): void {
+    if (reading.roundTripMs <= clockOffsetMaxMs || !this.#clock.isKnown)
+      this.#readings.set(member, { ...reading, atMs })
   }
 
   /** After a jump of that member's clock, or without a member, of the local one. */
@@ -54,14 +55,12 @@ export class ClockComparison {
 
   decide(topology: Topology, nowMs: number): void {
     const clock = this.#clock
-    for (const [member, { atMs }] of this.#readings) if (nowMs - atMs > readingMs) this.#readings.delete(member)
+    for (const [member, { atMs }] of this.#readings) if (nowMs - atMs > readingTtlMs) this.#readings.delete(member)
     const readings = [...this.#readings.values()]
     // An outvoted clock must not make a right one look wrong while other members are away.
-    this.offsetMs = clockOffsetMs(
-      readings.map((each) => ({ ...each, otherMs: each.otherMs + (each.correctionMs ?? 0) })),
-    )
+    this.offsetMs = clockOffsetMs(readings.map((each) => ({ ...each, peerMs: each.peerMs + (each.correctionMs ?? 0) })))
     const members = [...presentMembers(topology).values()]
-      .filter((member) => isPlaced(member) || this.#isHeard(member.number))
+      .filter((member) => isPlaced(member) || this.#hasReading(member.number))
       .map(({ number }) => number)
     clock.isGuarded = canBeOutvoted(topology, this.#self)
     if (presentMembers(topology).size < 3 && clock.isGuarded) {
@@ -79,24 +78,25 @@ export class ClockComparison {
     } else if (!clock.isKnown) this.#fallBack(topology, readings, nowMs)
     else if (isCorrectionRefuted(readings, members, clock.correctionMs)) clock.correct(0)
     // Without a majority nobody is wrong. While members are only silent, the last decision stands.
-    else if (members.every((member) => this.#isHeard(member))) this.#isOutvoted = false
+    else if (members.every((member) => this.#hasReading(member))) this.#isOutvoted = false
   }
 
   /** A node that could serve must not wait for a majority of clocks that may never come. */
   #fallBack({ etcd, voters, rows }: Topology, readings: readonly PeerClock[], nowMs: number): void {
     const clock = this.#clock
-    const heardOf = (members: readonly MemberNumber[]) => members.filter((member) => this.#isHeard(member)).length
+    const countWithReading = (members: readonly MemberNumber[]) =>
+      members.filter((member) => this.#hasReading(member)).length
     const couldServe =
       etcd === undefined
-        ? heardOf(voters) >= majorityOf(voters)
-        : rows.some((each) => 2 * heardOf(each.at(-1)!.owners) >= each.at(-1)!.owners.length)
+        ? countWithReading(voters) >= majorityOf(voters)
+        : rows.some((each) => 2 * countWithReading(each.at(-1)!.owners) >= each.at(-1)!.owners.length)
     if (!couldServe && readings.every(({ correctionMs }) => correctionMs === undefined)) return
     this.#disagreesSinceMs ??= nowMs
     if (nowMs - this.#disagreesSinceMs >= disagreementMs)
       clock.correct(fallbackCorrectionMs(readings, clock.lowerBoundMs - clock.machineMs))
   }
 
-  #isHeard(member: MemberNumber): boolean {
+  #hasReading(member: MemberNumber): boolean {
     return member === this.#self || this.#readings.has(member)
   }
 }

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { clockOffsetMs, fallbackCorrectionMs, majorityCorrectionMs } from './clock-policy.js'
 
-const offsetOf = (others: number[], tookMs = 0) =>
-  clockOffsetMs(others.map((otherMs) => ({ ownMs: 10_000, otherMs, tookMs })))
+const offsetOf = (others: number[], roundTripMs = 0) =>
+  clockOffsetMs(others.map((peerMs) => ({ localMs: 10_000, peerMs, roundTripMs })))
 
 test('only the node whose clock differs from most others has an offset', () => {
   expect(offsetOf([4000, 4000])).toBe(6000)
@@ -20,7 +20,7 @@ test('a slow answer is no offset', () => {
   expect(offsetOf([13_000, 14_000], 4000)).toBe(0)
 })
 
-const peer = (otherMs: number, correctionMs?: number) => ({ ownMs: 0, otherMs, tookMs: 0, correctionMs })
+const peer = (peerMs: number, correctionMs?: number) => ({ localMs: 0, peerMs, roundTripMs: 0, correctionMs })
 
 test('a clock is corrected only by a majority of all members', () => {
   const correctionOf = (others: number[], members: number, isCorrected = false) =>

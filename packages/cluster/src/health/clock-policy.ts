@@ -8,10 +8,10 @@ export const clockOffsetMaxMs = 1000
 /** One round trip to another node. */
 export interface ClockReading {
   /** The local clock when the request left. */
-  readonly ownMs: number
-  readonly otherMs: number
+  readonly localMs: number
+  readonly peerMs: number
   /** The round-trip time. */
-  readonly tookMs: number
+  readonly roundTripMs: number
 }
 
 export interface PeerClock extends ClockReading {
@@ -20,11 +20,11 @@ export interface PeerClock extends ClockReading {
 }
 
 /** The least distance that a reading proves. Network delay never counts as an offset. */
-const provenLeadMs = ({ ownMs, otherMs, tookMs }: ClockReading): number =>
-  otherMs < ownMs ? ownMs - otherMs : Math.min(0, ownMs + Math.ceil(tookMs) - otherMs)
+const provenLeadMs = ({ localMs, peerMs, roundTripMs }: ClockReading): number =>
+  peerMs < localMs ? localMs - peerMs : Math.min(0, localMs + Math.ceil(roundTripMs) - peerMs)
 
 /** The best estimate of what must be added to the local clock to get the other one. */
-const gapMs = ({ ownMs, otherMs, tookMs }: ClockReading): number => Math.round(otherMs - ownMs - tookMs / 2)
+const gapMs = ({ localMs, peerMs, roundTripMs }: ClockReading): number => Math.round(peerMs - localMs - roundTripMs / 2)
 
 /** The correction that follows one other clock: 0 if the two agree. */
 export const correctionTo = (reading: ClockReading): number =>
@@ -60,16 +60,16 @@ export function majorityCorrectionMs(
 
 /**
  * The correction of a starting node that finds no majority. It prefers peers with a confirmed time. Otherwise it takes the
- * median clock, and of two the earlier one, because expiry cannot be undone. Corrections below `leastMs` would lead to a
+ * median clock, and of two the earlier one, because expiry cannot be undone. Corrections below `minMs` would lead to a
  * time before the node's last run.
  */
-export function fallbackCorrectionMs(peers: readonly PeerClock[], leastMs: number): number {
+export function fallbackCorrectionMs(peers: readonly PeerClock[], minMs: number): number {
   const confirmed = peers.flatMap(({ correctionMs, ...reading }) =>
-    correctionMs === undefined ? [] : correctionTo({ ...reading, otherMs: reading.otherMs + correctionMs }),
+    correctionMs === undefined ? [] : correctionTo({ ...reading, peerMs: reading.peerMs + correctionMs }),
   )
   if (confirmed.length > 0) return lowerMedian(confirmed)
   const all = [0, ...peers.map(correctionTo)]
-  const plausible = all.filter((ms) => ms >= leastMs - clockOffsetMaxMs)
+  const plausible = all.filter((ms) => ms >= minMs - clockOffsetMaxMs)
   return lowerMedian(plausible.length > 0 ? plausible : all)
 }
 

@@ -34,7 +34,7 @@ export class ClusterClock {
   /** False from `distrust` to `correct`. The time is then only a lower bound. */
   isKnown = true
   /** The monotonic time of a start or jump that the other members have not judged yet. */
-  doubtedAtMs: number | undefined
+  unconfirmedSinceMs: number | undefined
   /** False: the time follows jumps at once. */
   isGuarded = false
   readonly #machine: MachineClocks
@@ -71,7 +71,7 @@ export class ClusterClock {
     this.lowerBoundMs = 0
     if (this.#agreesInProcess()) return
     this.isKnown = false
-    this.doubtedAtMs = this.#readAtMs
+    this.unconfirmedSinceMs = this.#readAtMs
   }
 
   /** Falls back to the machine's clock if the time is not known. For multi-master requests, which must work without peers. */
@@ -83,7 +83,7 @@ export class ClusterClock {
     if (!this.isKnown) this.startCorrectionMs = correctionMs
     this.correctionMs = correctionMs
     this.isKnown = true
-    this.doubtedAtMs = undefined
+    this.unconfirmedSinceMs = undefined
   }
 
   #advance(wallMs: number): void {
@@ -105,7 +105,7 @@ export class ClusterClock {
     if (Math.abs(correctionMs) <= clockOffsetMaxMs / 2 || this.#agreesInProcess()) this.correct(0)
     else {
       this.correctionMs = correctionMs
-      this.doubtedAtMs = this.#readAtMs
+      this.unconfirmedSinceMs = this.#readAtMs
     }
   }
 

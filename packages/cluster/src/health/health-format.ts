@@ -2,7 +2,7 @@ import { ByteReader } from '../wire/byte-reader.js'
 import { written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageTypeBase } from '../wire/message-type.js'
-import { type UnfitReason, unfitReasons, type Vitals } from './verdict-policy.js'
+import { type HealthMetrics, type UnfitReason, unfitReasons } from './verdict-policy.js'
 
 /* docs/cluster/peer-formats.md#health-format */
 
@@ -13,7 +13,7 @@ const version = 1
 const warmingBit = 0x80
 
 /** What a member says about itself. */
-export interface HealthReport extends Vitals {
+export interface HealthReport extends HealthMetrics {
   readonly reasons: readonly UnfitReason[]
   /** See warmup-policy.ts. */
   readonly isWarming: boolean

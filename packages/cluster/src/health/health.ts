@@ -25,7 +25,7 @@ import { type SyncSource, SyncWatch } from './sync-watch.js'
 import {
   crashProbationMs,
   fitVerdict,
-  isAcute,
+  hasActiveSymptom,
   isHealthier,
   nextVerdict,
   reasonsOf,
@@ -46,7 +46,7 @@ export interface HealthOptions {
   readonly ignoresCrashes?: boolean | undefined
 }
 
-export interface HealthParts extends HealthOptions {
+export interface HealthDeps extends HealthOptions {
   readonly self: MemberNumber
   readonly topology: () => Topology
   readonly store: ReplicaStore
@@ -57,11 +57,11 @@ export interface HealthParts extends HealthOptions {
 }
 
 const roundMs = 1000
-/** After a start or a jump of the clock, pings are repeated this often, for `hurryMs`. */
+/** After a start or a jump of the clock, pings are repeated this often, for `fastPingMs`. */
 const retryMs = 100
-const hurryMs = 2000
+const fastPingMs = 2000
 /** Work that needs the time waits at most so long for the other members. */
-const doubtMsMax = 500
+const confirmWaitMsMax = 500
 /** A report counts for so many rounds. Counting rounds ignores pauses of this process. */
 const reportRounds = 4
 const pingsMax = 64
@@ -77,7 +77,7 @@ const noReasons: readonly UnfitReason[] = []
 export class Health implements ColdReceiver, Fitness {
   readonly clocks: ClockComparison
   shouldYield = false
-  readonly #parts: HealthParts
+  readonly #deps: HealthDeps
   readonly #startedAtMs: number
   readonly #meter: StarvationMeter
   readonly #syncs: SyncWatch[] = []
@@ -85,7 +85,7 @@ export class Health implements ColdReceiver, Fitness {
   /** Tokens of recent pings: their monotonic times in microseconds. */
   #pings: number[] = []
   #verdict = fitVerdict
-  #own: HealthReport = { reasons: noReasons, isWarming: false, syncMs: 0, starvedShare: 0, crashes: 0 }
+  #ownReport: HealthReport = { reasons: noReasons, isWarming: false, syncMs: 0, starvedShare: 0, crashes: 0 }
   #warmup: WarmupProgress | undefined = progressAtStart
   #crashes = 0
   #round = 0
@@ -95,15 +95,15 @@ export class Health implements ColdReceiver, Fitness {
   #jumps: number
   #hasNewReading = false
 
-  constructor(parts: HealthParts, { monotonicMs }: Now) {
-    const { self, clock, store, stateSync } = parts
-    this.#parts = parts
+  constructor(deps: HealthDeps, { monotonicMs }: Now) {
+    const { self, clock, store, stateSync } = deps
+    this.#deps = deps
     this.#startedAtMs = this.#roundAtMs = monotonicMs
     this.#jumps = clock.jumps
     this.clocks = new ClockComparison(self, clock)
-    this.#meter = new StarvationMeter(monotonicMs, parts.cpuMs)
+    this.#meter = new StarvationMeter(monotonicMs, deps.cpuMs)
     storeErrorOf(() => {
-      if (store.lostUnsynced && parts.ignoresCrashes !== true) this.#crashes = decodeCrashes(store.getMeta(crashesName))
+      if (store.lostUnsynced && deps.ignoresCrashes !== true) this.#crashes = decodeCrashes(store.getMeta(crashesName))
       this.#storeCrashes()
     })
     this.watch({
@@ -115,7 +115,7 @@ export class Health implements ColdReceiver, Fitness {
         return stateSync?.sync() ?? store.ticket
       },
     })
-    this.#judge(monotonicMs)
+    this.#evaluate(monotonicMs)
   }
 
   watch(source: SyncSource): void {
@@ -125,7 +125,7 @@ export class Health implements ColdReceiver, Fitness {
   // Verdicts
 
   reasonsOf(member: MemberNumber): readonly UnfitReason[] {
-    return (member === this.#parts.self ? this.#own : this.#reports.get(member))?.reasons ?? noReasons
+    return (member === this.#deps.self ? this.#ownReport : this.#reports.get(member))?.reasons ?? noReasons
   }
 
   isStalled(member: MemberNumber): boolean {
@@ -133,7 +133,7 @@ export class Health implements ColdReceiver, Fitness {
   }
 
   isWarming(member: MemberNumber): boolean | undefined {
-    return (member === this.#parts.self ? this.#own : this.#reports.get(member))?.isWarming
+    return (member === this.#deps.self ? this.#ownReport : this.#reports.get(member))?.isWarming
   }
 
   /** Such a member counts as dead for re-replication. */
@@ -143,7 +143,7 @@ export class Health implements ColdReceiver, Fitness {
 
   mayTakeOver(member: MemberNumber): boolean {
     const report = this.#reports.get(member)
-    return report?.reasons.length === 0 && this.#isRecent(report) && isHealthier(report, this.#own)
+    return report?.reasons.length === 0 && this.#isRecent(report) && isHealthier(report, this.#ownReport)
   }
 
   /** Whether another member is fit, so that clients have a better node to go to. */
@@ -153,12 +153,12 @@ export class Health implements ColdReceiver, Fitness {
 
   /** Whether the other members are about to confirm or correct this node's time. */
   awaitsTime({ monotonicMs }: Now): boolean {
-    return monotonicMs < this.#doubtedAtMs + doubtMsMax
+    return monotonicMs < this.#unconfirmedSinceMs + confirmWaitMsMax
   }
 
-  get #doubtedAtMs(): number {
-    const { doubtedAtMs } = this.#parts.clock
-    return doubtedAtMs === undefined ? Number.NEGATIVE_INFINITY : Math.max(doubtedAtMs, this.#startedAtMs)
+  get #unconfirmedSinceMs(): number {
+    const { unconfirmedSinceMs } = this.#deps.clock
+    return unconfirmedSinceMs === undefined ? Number.NEGATIVE_INFINITY : Math.max(unconfirmedSinceMs, this.#startedAtMs)
   }
 
   get #peers(): HealthReport[] {
@@ -169,8 +169,8 @@ export class Health implements ColdReceiver, Fitness {
     return this.#round - round <= reportRounds
   }
 
-  get #isOn(): boolean {
-    return protocolOf(this.#parts.topology()) >= gates.health.protocol
+  get #isEnabled(): boolean {
+    return protocolOf(this.#deps.topology()) >= gates.health.protocol
   }
 
   // Turns
@@ -182,21 +182,21 @@ export class Health implements ColdReceiver, Fitness {
   /** Call it first in each turn. Returns whether the clock may have been corrected. */
   onTimer({ monotonicMs: nowMs }: Now): boolean {
     this.#meter.onTurn(nowMs)
-    this.#noteJump()
+    this.#checkForJump()
     const isDue = nowMs >= this.#pingsAtMs
     if (!isDue && !this.#hasNewReading) return false
     this.#hasNewReading = false
-    this.clocks.decide(this.#parts.topology(), nowMs)
+    this.clocks.decide(this.#deps.topology(), nowMs)
     if (!isDue) return true
-    if (nowMs >= this.#roundAtMs + roundMs) this.#judge(nowMs)
-    this.#pingsAtMs = nowMs < this.#doubtedAtMs + hurryMs ? nowMs + retryMs : this.#roundAtMs + roundMs
-    for (const [id, { number }] of this.#isOn ? presentMembers(this.#parts.topology()) : [])
-      if (number !== this.#parts.self) this.#ping(id, nowMs)
+    if (nowMs >= this.#roundAtMs + roundMs) this.#evaluate(nowMs)
+    this.#pingsAtMs = nowMs < this.#unconfirmedSinceMs + fastPingMs ? nowMs + retryMs : this.#roundAtMs + roundMs
+    for (const [id, { number }] of this.#isEnabled ? presentMembers(this.#deps.topology()) : [])
+      if (number !== this.#deps.self) this.#ping(id, nowMs)
     return true
   }
 
-  #noteJump(): void {
-    const { jumps } = this.#parts.clock
+  #checkForJump(): void {
+    const { jumps } = this.#deps.clock
     if (jumps === this.#jumps) return
     this.#jumps = jumps
     this.clocks.forget()
@@ -208,11 +208,11 @@ export class Health implements ColdReceiver, Fitness {
   #reportOffset(): void {
     const { offsetMs } = this.clocks
     this.#offsetRounds = Math.abs(offsetMs) > clockOffsetMaxMs ? this.#offsetRounds + 1 : 0
-    if (this.#offsetRounds === 2) this.#parts.event('clock-differs', { offsetMs })
+    if (this.#offsetRounds === 2) this.#deps.event('clock-differs', { offsetMs })
   }
 
-  #judge(nowMs: number): void {
-    const { topology, event, changed } = this.#parts
+  #evaluate(nowMs: number): void {
+    const { topology, event, changed } = this.#deps
     const [elapsedMs, uptimeMs] = [nowMs - this.#roundAtMs, nowMs - this.#startedAtMs]
     this.#roundAtMs = nowMs
     this.#round++
@@ -221,19 +221,19 @@ export class Health implements ColdReceiver, Fitness {
       this.#crashes = 0
       storeErrorOf(() => this.#storeCrashes())
     }
-    const [before, peers] = [this.#own, this.#peers]
-    const vitals = {
+    const [before, peers] = [this.#ownReport, this.#peers]
+    const metrics = {
       syncMs: this.#syncMs(elapsedMs, peers),
-      starvedShare: (before.starvedShare + this.#meter.take(elapsedMs)) / 2,
+      starvedShare: (before.starvedShare + this.#meter.sample(elapsedMs)) / 2,
       crashes: this.#crashes,
     }
     const members = Math.max(1 + peers.length, topology().members.filter(isPlaced).length)
     const isClockWrong = this.clocks.isWrong
-    this.#verdict = nextVerdict(this.#verdict, { ...vitals, elapsedMs, uptimeMs, isClockWrong, members, peers })
+    this.#verdict = nextVerdict(this.#verdict, { ...metrics, elapsedMs, uptimeMs, isClockWrong, members, peers })
     const reasons = reasonsOf(this.#verdict)
-    this.#warmup &&= nextProgress(this.#warmup, this.#parts.warmupBytesLeft?.() ?? 0, uptimeMs)
-    this.#own = { ...vitals, reasons, isWarming: this.#warmup !== undefined }
-    this.shouldYield = isAcute(this.#verdict)
+    this.#warmup &&= nextProgress(this.#warmup, this.#deps.warmupBytesLeft?.() ?? 0, uptimeMs)
+    this.#ownReport = { ...metrics, reasons, isWarming: this.#warmup !== undefined }
+    this.shouldYield = hasActiveSymptom(this.#verdict)
     if (reasons.join() === before.reasons.join()) return
     if (reasons.length > 0) event('node-unfit', { reasons: reasons.join() })
     else event('node-fit', {})
@@ -242,23 +242,23 @@ export class Health implements ColdReceiver, Fitness {
 
   #syncMs(elapsedMs: number, peers: readonly HealthReport[]): number {
     // While a stall begins elsewhere, this node tests its own disk: the two may share the cause.
-    const isUrgent = this.isStalled(this.#parts.self) || peers.some(({ syncMs }) => syncMs > 0 && syncMs < stateQuietMs)
+    const isUrgent = this.isStalled(this.#deps.self) || peers.some(({ syncMs }) => syncMs > 0 && syncMs < stateQuietMs)
     // A paused process cannot see a sync end, so a pause counts as one round.
-    return Math.max(...this.#syncs.map((watch) => watch.look(Math.min(elapsedMs, roundMs), isUrgent)))
+    return Math.max(...this.#syncs.map((watch) => watch.check(Math.min(elapsedMs, roundMs), isUrgent)))
   }
 
   #storeCrashes(): void {
-    if (this.#isOn) this.#parts.store.putMeta(crashesName, encodeCrashes(this.#crashes + 1))
+    if (this.#isEnabled) this.#deps.store.putMeta(crashesName, encodeCrashes(this.#crashes + 1))
   }
 
   // Messages
 
   receive(from: NodeId, type: number, body: Uint8Array, { monotonicMs: nowMs }: Now, member: MemberNumber): void {
     if (member === 0) return
-    const { clock, changed } = this.#parts
+    const { clock, changed } = this.#deps
     const [message, before] = [decodeHealth(body), this.#reports.get(member)]
-    const { token, machineMs: otherMs, confirmedMs, jumps, reasons } = message
-    this.#noteJump()
+    const { token, machineMs: peerMs, confirmedMs, jumps, reasons } = message
+    this.#checkForJump()
     this.#reports.set(member, { ...message, round: this.#round })
     if (reasons.join() !== (before?.reasons ?? noReasons).join()) changed()
     if (jumps !== before?.jumps) this.clocks.forget(member)
@@ -268,10 +268,14 @@ export class Health implements ColdReceiver, Fitness {
       if (!clock.isKnown && !this.clocks.has(member) && nowMs - (this.#pings.at(-1) ?? 0) / 1000 > retryMs / 10)
         this.#pingsAtMs = 0
     } else if (this.#pings.includes(token)) {
-      const tookMs = nowMs - token / 1000
-      const correctionMs = confirmedMs === 0 ? undefined : confirmedMs - otherMs
-      this.clocks.note(member, { ownMs: Math.floor(clock.machineMs - tookMs), otherMs, tookMs, correctionMs }, nowMs)
-      this.#hasNewReading = clock.doubtedAtMs !== undefined
+      const roundTripMs = nowMs - token / 1000
+      const correctionMs = confirmedMs === 0 ? undefined : confirmedMs - peerMs
+      this.clocks.record(
+        member,
+        { localMs: Math.floor(clock.machineMs - roundTripMs), peerMs, roundTripMs, correctionMs },
+        nowMs,
+      )
+      this.#hasNewReading = clock.unconfirmedSinceMs !== undefined
     }
   }
 
@@ -282,8 +286,8 @@ export class Health implements ColdReceiver, Fitness {
   }
 
   #send(to: NodeId, type: number, token: number): void {
-    const { machineMs, correctionMs, jumps } = this.#parts.clock
+    const { machineMs, correctionMs, jumps } = this.#deps.clock
     const confirmedMs = this.clocks.isConfirmed ? machineMs + correctionMs : 0
-    this.#parts.send(to, type, encodeHealth({ ...this.#own, token, machineMs, confirmedMs, jumps }))
+    this.#deps.send(to, type, encodeHealth({ ...this.#ownReport, token, machineMs, confirmedMs, jumps }))
   }
 }

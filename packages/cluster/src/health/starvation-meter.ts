@@ -25,7 +25,7 @@ export class StarvationMeter {
   }
 
   /** The share since the last call, which was `elapsedMs` ago. */
-  take(elapsedMs: number): number {
+  sample(elapsedMs: number): number {
     const usedMs = this.#cpuMs()
     const starvedMs = Math.min(this.#lateMs, elapsedMs - (usedMs - this.#usedMs))
     this.#lateMs = 0

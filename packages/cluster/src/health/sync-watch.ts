@@ -23,7 +23,7 @@ export class SyncWatch {
   }
 
   /** Returns the time waited. `isUrgent` begins a sync before `quietMs` is over. */
-  look(elapsedMs: number, isUrgent: boolean): number {
+  check(elapsedMs: number, isUrgent: boolean): number {
     const source = this.#source
     const synced = source.synced()
     const hasAdvanced = synced > this.#synced

@@ -54,5 +54,5 @@ test.for([
   const meter = new StarvationMeter(0, () => cpuMs)
   cpuMs = usedMs
   meter.onTurn(1000)
-  expect(meter.take(1000)).toBe(share)
+  expect(meter.sample(1000)).toBe(share)
 })

@@ -5,7 +5,7 @@ export const unfitReasons = ['disk-stalled', 'starved', 'wrong-clock', 'crash-lo
 export type UnfitReason = (typeof unfitReasons)[number]
 
 /** Measurements that members compare with each other. */
-export interface Vitals {
+export interface HealthMetrics {
   /** Age of the oldest unfinished sync. */
   readonly syncMs: number
   /** Share of the time in which the process had work and did not run, from 0 to 1. */
@@ -14,7 +14,7 @@ export interface Vitals {
   readonly crashes: number
 }
 
-export interface HealthSample extends Vitals {
+export interface HealthSample extends HealthMetrics {
   /** Time since the previous sample. */
   readonly elapsedMs: number
   readonly uptimeMs: number
@@ -23,7 +23,7 @@ export interface HealthSample extends Vitals {
   /** Number of members, including this node. */
   readonly members: number
   /** Recent reports of the other members. */
-  readonly peers: readonly Vitals[]
+  readonly peers: readonly HealthMetrics[]
 }
 
 /** The hysteresis of one reason. */
@@ -52,7 +52,7 @@ const crashesMin = 3
 /** A sample counts for at most this time, so a single long pause is not starvation. */
 const sampleMsMax = 2500
 const recoveryMsMax = 600_000
-const tripsForgottenMs = 3_600_000
+const tripsResetMs = 3_600_000
 
 /** The uptime that ends a crash loop. */
 export const crashProbationMs = (crashes: number): number => 10_000 * Math.min(6, Math.max(0, crashes - crashesMin + 1))
@@ -100,7 +100,7 @@ function nextLatch(latch: Latch, { isPresent, tripMs, recoveryMs }: Rule, sample
     isSet: latch.isSet && clearMs < Math.min(recoveryMs * 2 ** (latch.trips - 1), recoveryMsMax),
     evidenceMs: Math.max(0, latch.evidenceMs - elapsedMs / 2),
     clearMs,
-    trips: clearMs < tripsForgottenMs ? latch.trips : 0,
+    trips: clearMs < tripsResetMs ? latch.trips : 0,
   }
 }
 
@@ -109,9 +109,9 @@ export const reasonsOf = (verdict: HealthVerdict): UnfitReason[] =>
   unfitReasons.filter((reason) => verdict[reason].isSet)
 
 /** Whether the node is unfit and still has the symptom, as opposed to waiting out its recovery time. */
-export const isAcute = (verdict: HealthVerdict): boolean =>
+export const hasActiveSymptom = (verdict: HealthVerdict): boolean =>
   reasonsOf(verdict).some((reason) => verdict[reason].clearMs === 0)
 
 /** Whether a fit peer shows no early sign of a stall or of starvation, so that moving leadership there helps. */
-export const isHealthier = (peer: Vitals, own: Vitals): boolean =>
+export const isHealthier = (peer: HealthMetrics, own: HealthMetrics): boolean =>
   peer.syncMs === 0 && (peer.starvedShare < starvedShareMin || own.syncMs >= syncStallMs)

@@ -30,7 +30,7 @@ export class LocalHealth {
   }
 
   /** A probe was answered in time. */
-  better(): void {
+  recordSuccess(): void {
     if (this.#score > 0) this.#score--
   }
 
@@ -38,12 +38,12 @@ export class LocalHealth {
    * Counts one for each sign of a slow node: a probe without any answer, a helper without a nack, a suspicion of this
    * node that had to be refuted.
    */
-  worse(by = 1): void {
+  recordFailure(by = 1): void {
     this.#score = Math.min(this.#max, this.#score + by)
   }
 
   /** The current delay of the event loop. Each quarter of the probe timeout counts one. */
-  loopDelay(ms: number): void {
+  setLoopDelay(ms: number): void {
     this.#loopScore = Math.min(this.#max, Math.floor((4 * ms) / this.#probeTimeoutMs))
   }
 }

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
-import { decodeMembership, encodeMembership, rumourBytes } from './membership-format.js'
-import type { Rumour } from './rumour.js'
+import type { GossipUpdate } from './gossip-update.js'
+import { decodeMembership, encodeMembership, updateBytes } from './membership-format.js'
 
-const rumour: Rumour = {
+const update: GossipUpdate = {
   id: '00000000000000a1',
   verdict: 'suspect',
   incarnation: 2,
@@ -13,7 +13,7 @@ const rumour: Rumour = {
   accuser: '00000000000000b2',
   address: 'h:7',
 }
-const message = { sequence: 258, target: '00000000000000c3', rumours: [rumour] }
+const message = { sequence: 258, target: '00000000000000c3', updates: [update] }
 const golden = [
   '02010000', // sequence
   '00000000000000c3', // target
@@ -26,7 +26,7 @@ const golden = [
 test('golden: a message with one rumour', () => {
   expect(Buffer.from(encodeMembership(message)).toString('hex')).toBe(golden)
   expect(decodeMembership(Buffer.from(golden, 'hex'))).toEqual(message)
-  expect(encodeMembership(message)).toHaveLength(14 + rumourBytes(rumour))
+  expect(encodeMembership(message)).toHaveLength(14 + updateBytes(update))
 })
 
 test('truncated and too long messages and unknown verdicts are refused', () => {

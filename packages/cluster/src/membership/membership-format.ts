@@ -4,8 +4,8 @@ import { ByteReader } from '../wire/byte-reader.js'
 import { type ByteWriter, written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageTypeBase } from '../wire/message-type.js'
+import type { GossipUpdate } from './gossip-update.js'
 import { nodesMax } from './membership-config.js'
-import type { Rumour } from './rumour.js'
 
 /* docs/cluster/peer-formats.md. Every message ends with its rumours: their number (2 bytes), then each of them. */
 
@@ -26,33 +26,33 @@ export interface MembershipMessage {
   readonly sequence: number
   /** In a ping request: the node to ping. Otherwise `nobody`. */
   readonly target: NodeId
-  readonly rumours: readonly Rumour[]
+  readonly updates: readonly GossipUpdate[]
 }
 
 const verdicts: readonly Verdict[] = ['alive', 'suspect', 'dead', 'left']
 const addressBytesMax = 255
-const rumourFixedBytes = 8 + 1 + 4 * 4 + 8 + 2
+const updateFixedBytes = 8 + 1 + 4 * 4 + 8 + 2
 
-export const rumourBytes = ({ address }: Rumour): number => rumourFixedBytes + Buffer.byteLength(address)
+export const updateBytes = ({ address }: GossipUpdate): number => updateFixedBytes + Buffer.byteLength(address)
 
-export function encodeMembership({ sequence, target, rumours }: MembershipMessage): Uint8Array {
+export function encodeMembership({ sequence, target, updates }: MembershipMessage): Uint8Array {
   return written((writer) => {
     writer.u32(sequence)
     writer.bytes(Buffer.from(target, 'hex'))
-    writer.u16(rumours.length)
-    for (const rumour of rumours) writeRumour(writer, rumour)
+    writer.u16(updates.length)
+    for (const update of updates) writeUpdate(writer, update)
   })
 }
 
-function writeRumour(writer: ByteWriter, rumour: Rumour): void {
-  writer.bytes(Buffer.from(rumour.id, 'hex'))
-  writer.u8(verdicts.indexOf(rumour.verdict))
-  writer.u32(rumour.incarnation)
-  writer.u32(rumour.boot)
-  writer.u32(rumour.run)
-  writer.u32(rumour.refutation)
-  writer.bytes(Buffer.from(rumour.accuser, 'hex'))
-  writer.shortBytes(Buffer.from(rumour.address, 'utf8'))
+function writeUpdate(writer: ByteWriter, update: GossipUpdate): void {
+  writer.bytes(Buffer.from(update.id, 'hex'))
+  writer.u8(verdicts.indexOf(update.verdict))
+  writer.u32(update.incarnation)
+  writer.u32(update.boot)
+  writer.u32(update.run)
+  writer.u32(update.refutation)
+  writer.bytes(Buffer.from(update.accuser, 'hex'))
+  writer.shortBytes(Buffer.from(update.address, 'utf8'))
 }
 
 /** @throws MalformedFrameError */
@@ -63,13 +63,13 @@ export function decodeMembership(body: Uint8Array): MembershipMessage {
   const target = readId(reader)
   const count = reader.u16()
   if (count > nodesMax) throw new MalformedFrameError(reader.position, `${count} rumours, at most ${nodesMax}`)
-  const rumours: Rumour[] = []
-  for (let i = 0; i < count; i++) rumours.push(readRumour(reader))
+  const updates: GossipUpdate[] = []
+  for (let i = 0; i < count; i++) updates.push(readUpdate(reader))
   reader.expectEnd()
-  return { sequence, target, rumours }
+  return { sequence, target, updates }
 }
 
-function readRumour(reader: ByteReader): Rumour {
+function readUpdate(reader: ByteReader): GossipUpdate {
   const id = readId(reader)
   const verdict = verdicts[reader.u8()]
   if (verdict === undefined) throw new MalformedFrameError(reader.position, 'no such verdict')

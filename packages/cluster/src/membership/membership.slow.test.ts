@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { MembershipWorld } from '../testing/membership-world.js'
+import { transmitLimit } from './broadcast-queue.js'
+import { type GossipUpdate, noNodeId, supersedes } from './gossip-update.js'
 import { Membership } from './membership.js'
 import { defaultMembershipConfig as config } from './membership-config.js'
 import { decodeMembership, encodeMembership, membershipType } from './membership-format.js'
-import { nobody, type Rumour, supersedes } from './rumour.js'
-import { transmitLimit } from './rumour-queue.js'
 import { suspicionBounds, suspicionTimeoutMs } from './suspicion-timeout.js'
 
 const all = (verdict: string) => new Set([verdict])
@@ -62,14 +62,14 @@ describe('verdicts', () => {
   test('a refutation is repeated for an accuser that missed it', () => {
     const world = new MembershipWorld(8, 8, { pushPullIntervalMs: 1e9, reconnectIntervalMs: 1e9 })
     world.run(3000)
-    const [, accused] = world.membership(2).rumours()
+    const [, accused] = world.membership(2).updates()
     world.link = (a, b) => a !== 0 && b !== 0
-    const suspicion: Rumour = { ...accused!, verdict: 'suspect', accuser: '0000000000000002' }
-    const body = encodeMembership({ sequence: 0, target: nobody, rumours: [suspicion] })
+    const suspicion: GossipUpdate = { ...accused!, verdict: 'suspect', accuser: '0000000000000002' }
+    const body = encodeMembership({ sequence: 0, target: noNodeId, updates: [suspicion] })
     const now = { monotonicMs: world.nowMs, wallMs: 0 }
     for (const node of [0, 1]) world.membership(node).receive(suspicion.accuser, membershipType.gossip, body, now)
     world.run(5000)
-    expect(world.membership(2).rumours()[1]).toMatchObject({ id: accused!.id, refutation: 1, verdict: 'alive' })
+    expect(world.membership(2).updates()[1]).toMatchObject({ id: accused!.id, refutation: 1, verdict: 'alive' })
     expect(world.membership(0).of(accused!.id)).toBe('suspect')
     world.link = () => true
     world.run(10_000)
@@ -78,35 +78,35 @@ describe('verdicts', () => {
 
   test('a suspect is notified repeatedly until the suspicion ends, independent of the probe order', () => {
     const suspect = '0000000000000002'
-    const notices: { ms: number; rumours: readonly Rumour[] }[] = []
+    const notices: { ms: number; updates: readonly GossipUpdate[] }[] = []
     let monotonicMs = 1000
     const sink = {
       send(to: string, type: number, body: Uint8Array) {
-        const { sequence, rumours } = decodeMembership(body)
-        if (to === suspect && type === membershipType.ping && sequence === 0) notices.push({ ms: monotonicMs, rumours })
+        const { sequence, updates } = decodeMembership(body)
+        if (to === suspect && type === membershipType.ping && sequence === 0) notices.push({ ms: monotonicMs, updates })
       },
       changed: () => {},
       supplanted: () => {},
     }
     const self = { id: '0000000000000001', incarnation: 1, boot: 1, run: 1, address: '' }
     const machine = new Membership({ self, config, random: () => 0.5, sink }, { monotonicMs, wallMs: 0 })
-    machine.follow(
+    machine.syncMembers(
       [suspect, '03', '04'].map((id) => ({ id: id.padStart(16, '0'), incarnation: 1, address: '' })),
       {
         monotonicMs,
         wallMs: 0,
       },
     )
-    const known = machine.rumours().find(({ id }) => id === suspect)!
-    const rumours: Rumour[] = [{ ...known, verdict: 'suspect', accuser: '0000000000000003' }]
-    const body = encodeMembership({ sequence: 0, target: nobody, rumours })
+    const known = machine.updates().find(({ id }) => id === suspect)!
+    const updates: GossipUpdate[] = [{ ...known, verdict: 'suspect', accuser: '0000000000000003' }]
+    const body = encodeMembership({ sequence: 0, target: noNodeId, updates })
     machine.receive('0000000000000003', membershipType.gossip, body, { monotonicMs, wallMs: 0 })
     while (machine.of(suspect) === 'suspect') machine.onTimer({ monotonicMs: ++monotonicMs, wallMs: 0 })
     expect(machine.of(suspect)).toBe('dead')
     expect(notices[0]!.ms - 1000).toBeLessThan(0.6 * (monotonicMs - 1000))
     expect(monotonicMs - notices.at(-1)!.ms).toBeLessThan(1000)
     expect(notices.length).toBeLessThan(8)
-    for (const { rumours: sent } of notices) expect(sent[0]).toMatchObject({ id: suspect, verdict: 'suspect' })
+    for (const { updates: sent } of notices) expect(sent[0]).toMatchObject({ id: suspect, verdict: 'suspect' })
   })
 
   test('a node that was paused suspects no other node when it continues, and is alive again', () => {
@@ -215,7 +215,7 @@ describe('formulas', () => {
   })
 
   test('nodes that have received the same rumours agree, whatever the order', () => {
-    const rumour: fc.Arbitrary<Rumour> = fc.record({
+    const update: fc.Arbitrary<GossipUpdate> = fc.record({
       id: fc.constant('0000000000000001'),
       verdict: fc.constantFrom('alive' as const, 'suspect' as const, 'dead' as const, 'left' as const),
       incarnation: fc.integer({ min: 1, max: 2 }),
@@ -225,12 +225,12 @@ describe('formulas', () => {
       address: fc.constant(''),
       accuser: fc.constant('0000000000000000'),
     })
-    const latest = (rumours: readonly Rumour[]) => rumours.reduce((a, b) => (supersedes(b, a) ? b : a))
+    const latest = (updates: readonly GossipUpdate[]) => updates.reduce((a, b) => (supersedes(b, a) ? b : a))
     fc.assert(
-      fc.property(fc.array(rumour, { minLength: 1, maxLength: 8 }), fc.infiniteStream(fc.nat()), (rumours, order) => {
-        const shuffled = rumours.map((each) => [order.next().value as number, each] as const)
+      fc.property(fc.array(update, { minLength: 1, maxLength: 8 }), fc.infiniteStream(fc.nat()), (updates, order) => {
+        const shuffled = updates.map((each) => [order.next().value as number, each] as const)
         const other = shuffled.sort((a, b) => a[0] - b[0]).map(([, each]) => each)
-        expect(latest(other)).toEqual(latest(rumours))
+        expect(latest(other)).toEqual(latest(updates))
       }),
     )
   })

@@ -1,13 +1,13 @@
 import type { NodeId } from '../port/identity.js'
 import type { Liveness, Verdict } from '../port/liveness.js'
 import type { Now } from '../port/now.js'
+import { BroadcastQueue, transmitLimit } from './broadcast-queue.js'
+import { compareAliveVersions, type GossipUpdate, isLaterProcess, noNodeId, supersedes } from './gossip-update.js'
 import { LocalHealth } from './local-health.js'
 import { type MembershipConfig, nodesMax } from './membership-config.js'
 import { decodeMembership, encodeMembership, membershipType } from './membership-format.js'
 import { ProbeOrder, sample } from './probe-order.js'
 import { Prober } from './prober.js'
-import { compareAssertions, isLaterProcess, nobody, type Rumour, supersedes } from './rumour.js'
-import { RumourQueue, transmitLimit } from './rumour-queue.js'
 import { Suspicion } from './suspicion.js'
 import { suspicionBounds } from './suspicion-timeout.js'
 
@@ -41,8 +41,8 @@ export interface MembershipOptions {
 }
 
 /** What is known of another node. */
-interface Known {
-  rumour: Rumour
+interface NodeState {
+  update: GossipUpdate
   suspicion: Suspicion | undefined
   /** When the present verdict was reached. */
   sinceMs: number
@@ -66,12 +66,12 @@ export class Membership implements Liveness {
   readonly #config: MembershipConfig
   readonly #random: () => number
   readonly #sink: MembershipSink
-  readonly #nodes = new Map<NodeId, Known>()
+  readonly #nodes = new Map<NodeId, NodeState>()
   readonly #suspects = new Map<NodeId, Suspicion>()
-  readonly #queue = new RumourQueue()
+  readonly #queue = new BroadcastQueue()
   readonly #order: ProbeOrder
   readonly #prober: Prober
-  #self: Rumour
+  #self: GossipUpdate
   #hasReceivedState = false
   #isSupplanted = false
   #gossipAtMs: number
@@ -83,7 +83,7 @@ export class Membership implements Liveness {
     this.#config = config
     this.#random = random
     this.#sink = sink
-    this.#self = { ...self, refutation: 0, verdict: 'alive', accuser: nobody }
+    this.#self = { ...self, refutation: 0, verdict: 'alive', accuser: noNodeId }
     this.health = new LocalHealth(config.healthMax, config.probeTimeoutMs)
     this.#order = new ProbeOrder(random)
     const { monotonicMs } = now
@@ -95,8 +95,9 @@ export class Membership implements Liveness {
       pingRequest: (helper, target, sequence) => this.#send(helper, membershipType.pingRequest, sequence, target),
       ack: (to, sequence) => this.#send(to, membershipType.ack, sequence),
       nack: (to, sequence) => this.#send(to, membershipType.nack, sequence),
-      next: () => this.#order.next((id) => isPresent(this.#nodes.get(id)!.rumour.verdict)),
-      helpers: (target) => this.#some(config.indirectProbes, ({ id, verdict }) => id !== target && verdict === 'alive'),
+      next: () => this.#order.next((id) => isPresent(this.#nodes.get(id)!.update.verdict)),
+      helpers: (target) =>
+        this.#randomNodes(config.indirectProbes, ({ id, verdict }) => id !== target && verdict === 'alive'),
       failed: (target, nowMs) => this.#suspect(target, nowMs),
     })
     this.#wakeAtMs = monotonicMs
@@ -107,24 +108,24 @@ export class Membership implements Liveness {
   }
 
   of(id: NodeId): Verdict {
-    return this.#nodes.get(id)?.rumour.verdict ?? 'alive'
+    return this.#nodes.get(id)?.update.verdict ?? 'alive'
   }
 
   probeSoon(id: NodeId, now: Now): void {
-    if (this.#nodes.get(id)?.rumour.verdict !== 'alive') return
+    if (this.#nodes.get(id)?.update.verdict !== 'alive') return
     this.#order.prefer(id)
-    this.#prober.hurry(id, now.monotonicMs)
+    this.#prober.probeUrgently(id, now.monotonicMs)
     this.#wakeAtMs = Math.min(this.#wakeAtMs, this.#prober.wakeAtMs)
   }
 
   /** The address that the node last announced; `undefined` if the node is unknown. */
   addressOf(id: NodeId): string | undefined {
-    return this.#nodes.get(id)?.rumour.address
+    return this.#nodes.get(id)?.update.address
   }
 
   /** What is known of every node, this one included, ordered by node id. */
-  rumours(): Rumour[] {
-    return [this.#self, ...Array.from(this.#nodes.values(), ({ rumour }) => rumour)].sort((a, b) =>
+  updates(): GossipUpdate[] {
+    return [this.#self, ...Array.from(this.#nodes.values(), ({ update }) => update)].sort((a, b) =>
       a.id < b.id ? -1 : 1,
     )
   }
@@ -133,16 +134,16 @@ export class Membership implements Liveness {
    * Adds the members of the topology, as alive until a probe fails. Nodes outside the topology may be forgotten from
    * now on.
    */
-  follow(
+  syncMembers(
     members: readonly { readonly id: NodeId; readonly incarnation: number; readonly address: string }[],
     now: Now,
   ): void {
     const ids = new Set(members.map(({ id }) => id))
-    for (const [id, known] of this.#nodes) known.isMember = ids.has(id)
+    for (const [id, state] of this.#nodes) state.isMember = ids.has(id)
     for (const { id, incarnation, address } of members) {
       if (id === this.#self.id) continue
-      const known = this.#nodes.get(id)
-      const rumour: Rumour = {
+      const state = this.#nodes.get(id)
+      const update: GossipUpdate = {
         id,
         incarnation,
         boot: 0,
@@ -150,24 +151,24 @@ export class Membership implements Liveness {
         refutation: 0,
         verdict: 'alive',
         address,
-        accuser: nobody,
+        accuser: noNodeId,
       }
-      if (known === undefined) this.#learn(rumour, now)
-      else if (known.rumour.incarnation < incarnation) this.#change(known, rumour, now)
-      const kept = this.#nodes.get(id)
-      if (kept !== undefined) kept.isMember = true
+      if (state === undefined) this.#addNode(update, now)
+      else if (state.update.incarnation < incarnation) this.#applyUpdate(state, update, now)
+      const current = this.#nodes.get(id)
+      if (current !== undefined) current.isMember = true
     }
     this.#wakeAtMs = Math.min(this.#wakeAtMs, now.monotonicMs)
   }
 
   receive(from: NodeId, type: number, body: Uint8Array, now: Now): void {
-    const { sequence, target, rumours } = decodeMembership(body)
+    const { sequence, target, updates } = decodeMembership(body)
     // After a pause, messages may come before the timer.
     this.#onLateTimer(now.monotonicMs - this.#wakeAtMs)
     // Before the message's rumours are applied: a node that runs on an old copy of its disk must learn of its later
     // process, and not get its own assertion back.
-    if (type === membershipType.pushPull) this.#sendAll(from, membershipType.pushPullReply)
-    for (const rumour of rumours) this.#hear(rumour, now)
+    if (type === membershipType.pushPull) this.#sendFullState(from, membershipType.pushPullReply)
+    for (const update of updates) this.#onUpdate(update, now)
     switch (type) {
       case membershipType.ping:
         this.#send(from, membershipType.ack, sequence)
@@ -185,7 +186,7 @@ export class Membership implements Liveness {
         if (!this.#hasReceivedState) this.#queue.add(this.#self)
         this.#hasReceivedState = true
     }
-    this.#arm(now)
+    this.#scheduleWake(now)
   }
 
   onTimer(now: Now): void {
@@ -201,14 +202,14 @@ export class Membership implements Liveness {
       }
     }
     if (this.#gossipAtMs <= monotonicMs) this.#gossip(monotonicMs)
-    if (this.#pushPullAtMs <= monotonicMs) this.#exchange(monotonicMs)
+    if (this.#pushPullAtMs <= monotonicMs) this.#pushPull(monotonicMs)
     if (this.#reconnectAtMs <= monotonicMs) this.#reconnect(monotonicMs)
-    this.#arm(now)
+    this.#scheduleWake(now)
   }
 
   /** Called by the runtime about once a second. */
   onLoopDelay(ms: number): void {
-    this.health.loopDelay(ms)
+    this.health.setLoopDelay(ms)
   }
 
   /**
@@ -219,33 +220,33 @@ export class Membership implements Liveness {
     this.#self = { ...this.#self, verdict: 'left' }
     this.#queue.add(this.#self)
     this.#gossip(now.monotonicMs)
-    this.#arm(now)
+    this.#scheduleWake(now)
   }
 
-  #hear(rumour: Rumour, now: Now): void {
-    if (rumour.id === this.#self.id) {
-      this.#hearOfSelf(rumour)
+  #onUpdate(update: GossipUpdate, now: Now): void {
+    if (update.id === this.#self.id) {
+      this.#onUpdateAboutSelf(update)
       return
     }
-    const known = this.#nodes.get(rumour.id)
-    if (known === undefined) {
-      if (this.#learn(rumour, now)) this.#queue.add(rumour)
-    } else if (supersedes(rumour, known.rumour)) {
-      this.#change(known, rumour, now)
-      this.#queue.add(rumour)
-    } else if (rumour.verdict === 'suspect' && compareAssertions(rumour, known.rumour) === 0)
-      if (known.suspicion?.confirm(rumour.accuser)) this.#queue.add(rumour)
+    const state = this.#nodes.get(update.id)
+    if (state === undefined) {
+      if (this.#addNode(update, now)) this.#queue.add(update)
+    } else if (supersedes(update, state.update)) {
+      this.#applyUpdate(state, update, now)
+      this.#queue.add(update)
+    } else if (update.verdict === 'suspect' && compareAliveVersions(update, state.update) === 0)
+      if (state.suspicion?.confirm(update.accuser)) this.#queue.add(update)
   }
 
-  #hearOfSelf(rumour: Rumour): void {
-    if (isLaterProcess(rumour, this.#self)) {
+  #onUpdateAboutSelf(update: GossipUpdate): void {
+    if (isLaterProcess(update, this.#self)) {
       if (!this.#isSupplanted) this.#sink.supplanted()
       this.#isSupplanted = true
     }
-    if (rumour.verdict === 'alive' || this.#self.verdict === 'left' || this.#isSupplanted) return
-    if (compareAssertions(rumour, this.#self) >= 0) {
-      this.#self = { ...this.#self, refutation: rumour.refutation + 1 }
-      this.health.worse()
+    if (update.verdict === 'alive' || this.#self.verdict === 'left' || this.#isSupplanted) return
+    if (compareAliveVersions(update, this.#self) >= 0) {
+      this.#self = { ...this.#self, refutation: update.refutation + 1 }
+      this.health.recordFailure()
     }
     // Also if this node has refuted it before: the accuser may have been unreachable then, and no other node repeats
     // it.
@@ -253,43 +254,43 @@ export class Membership implements Liveness {
   }
 
   /** False if the table of nodes is full. */
-  #learn(rumour: Rumour, now: Now): boolean {
+  #addNode(update: GossipUpdate, now: Now): boolean {
     if (this.#nodes.size >= nodesMax) return false
-    const known: Known = { rumour, suspicion: undefined, sinceMs: now.monotonicMs, isMember: false }
-    this.#nodes.set(rumour.id, known)
-    this.#order.add(rumour.id)
-    this.#followSuspicion(known, rumour, now)
-    if (rumour.verdict !== 'alive') this.#sink.changed(rumour.id, rumour.verdict)
+    const state: NodeState = { update, suspicion: undefined, sinceMs: now.monotonicMs, isMember: false }
+    this.#nodes.set(update.id, state)
+    this.#order.add(update.id)
+    this.#updateSuspicion(state, update, now)
+    if (update.verdict !== 'alive') this.#sink.changed(update.id, update.verdict)
     return true
   }
 
-  #change(known: Known, rumour: Rumour, now: Now): void {
-    const before = known.rumour.verdict
-    known.rumour = rumour
-    known.sinceMs = now.monotonicMs
-    this.#followSuspicion(known, rumour, now)
-    if (rumour.verdict !== before) this.#sink.changed(rumour.id, rumour.verdict)
+  #applyUpdate(state: NodeState, update: GossipUpdate, now: Now): void {
+    const before = state.update.verdict
+    state.update = update
+    state.sinceMs = now.monotonicMs
+    this.#updateSuspicion(state, update, now)
+    if (update.verdict !== before) this.#sink.changed(update.id, update.verdict)
   }
 
-  #followSuspicion(known: Known, rumour: Rumour, now: Now): void {
-    if (rumour.verdict === 'suspect') {
-      const bounds = suspicionBounds(this.#size, this.#config)
-      known.suspicion = new Suspicion(bounds, rumour.accuser, now.monotonicMs)
-      this.#suspects.set(rumour.id, known.suspicion)
+  #updateSuspicion(state: NodeState, update: GossipUpdate, now: Now): void {
+    if (update.verdict === 'suspect') {
+      const bounds = suspicionBounds(this.#liveCount, this.#config)
+      state.suspicion = new Suspicion(bounds, update.accuser, now.monotonicMs)
+      this.#suspects.set(update.id, state.suspicion)
     } else {
-      known.suspicion = undefined
-      this.#suspects.delete(rumour.id)
+      state.suspicion = undefined
+      this.#suspects.delete(update.id)
     }
   }
 
   #suspect(id: NodeId, nowMs: number): void {
-    const known = this.#nodes.get(id)
-    if (known === undefined || !isPresent(known.rumour.verdict)) return
-    this.#hear({ ...known.rumour, verdict: 'suspect', accuser: this.#self.id }, { monotonicMs: nowMs, wallMs: 0 })
+    const state = this.#nodes.get(id)
+    if (state === undefined || !isPresent(state.update.verdict)) return
+    this.#onUpdate({ ...state.update, verdict: 'suspect', accuser: this.#self.id }, { monotonicMs: nowMs, wallMs: 0 })
   }
 
   #declareDead(id: NodeId, now: Now): void {
-    this.#hear({ ...this.#nodes.get(id)!.rumour, verdict: 'dead', accuser: nobody }, now)
+    this.#onUpdate({ ...this.#nodes.get(id)!.update, verdict: 'dead', accuser: noNodeId }, now)
   }
 
   /** The process was paused or is overloaded. Answers may be waiting unread, so all running timeouts are extended. */
@@ -297,7 +298,7 @@ export class Membership implements Liveness {
     if (lateMs < lateShare * this.#config.probeTimeoutMs) return
     this.#prober.extend(lateMs)
     for (const suspicion of this.#suspects.values()) suspicion.extend(lateMs)
-    this.health.worse()
+    this.health.recordFailure()
   }
 
   /**
@@ -305,65 +306,67 @@ export class Membership implements Liveness {
    * IV-C).
    */
   #ping(target: NodeId, sequence: number): void {
-    const known = this.#nodes.get(target)
-    const buddy = known?.rumour.verdict === 'suspect' ? [known.rumour] : []
-    this.#send(target, membershipType.ping, sequence, nobody, buddy)
+    const state = this.#nodes.get(target)
+    const buddy = state?.update.verdict === 'suspect' ? [state.update] : []
+    this.#send(target, membershipType.ping, sequence, noNodeId, buddy)
   }
 
   #gossip(nowMs: number): void {
     this.#gossipAtMs = nowMs + this.#config.gossipIntervalMs
-    for (const id of this.#some(this.#config.gossipNodes, ({ verdict }) => isPresent(verdict))) {
+    for (const id of this.#randomNodes(this.#config.gossipNodes, ({ verdict }) => isPresent(verdict))) {
       if (this.#queue.isEmpty) return
       this.#send(id, membershipType.gossip, 0)
     }
   }
 
-  #exchange(nowMs: number): void {
+  #pushPull(nowMs: number): void {
     const { pushPullIntervalMs, probeIntervalMs, deadMemoryMs } = this.#config
     const interval = this.#hasReceivedState ? pushPullIntervalMs : probeIntervalMs
     this.#pushPullAtMs = nowMs + interval * (0.5 + this.#random())
     const count = this.#hasReceivedState ? 1 : firstPushPulls
-    for (const id of this.#some(count, ({ verdict }) => isPresent(verdict))) this.#sendAll(id, membershipType.pushPull)
-    for (const [id, { rumour, isMember, sinceMs }] of this.#nodes)
-      if (!isMember && !isPresent(rumour.verdict) && sinceMs + deadMemoryMs <= nowMs) this.#forget(id)
+    for (const id of this.#randomNodes(count, ({ verdict }) => isPresent(verdict)))
+      this.#sendFullState(id, membershipType.pushPull)
+    for (const [id, { update, isMember, sinceMs }] of this.#nodes)
+      if (!isMember && !isPresent(update.verdict) && sinceMs + deadMemoryMs <= nowMs) this.#removeNode(id)
   }
 
   #reconnect(nowMs: number): void {
     this.#reconnectAtMs = nowMs + this.#config.reconnectIntervalMs * (0.5 + this.#random())
-    for (const id of this.#some(1, ({ verdict }) => verdict === 'dead')) this.#sendAll(id, membershipType.pushPull)
+    for (const id of this.#randomNodes(1, ({ verdict }) => verdict === 'dead'))
+      this.#sendFullState(id, membershipType.pushPull)
   }
 
-  #forget(id: NodeId): void {
+  #removeNode(id: NodeId): void {
     this.#nodes.delete(id)
     this.#suspects.delete(id)
     this.#order.remove(id)
     this.#queue.forget(id)
   }
 
-  #some(count: number, isWanted: (rumour: Rumour) => boolean): NodeId[] {
+  #randomNodes(count: number, isWanted: (update: GossipUpdate) => boolean): NodeId[] {
     const ids: NodeId[] = []
-    for (const [id, { rumour }] of this.#nodes) if (isWanted(rumour)) ids.push(id)
+    for (const [id, { update }] of this.#nodes) if (isWanted(update)) ids.push(id)
     return sample(ids, count, this.#random)
   }
 
-  #send(to: NodeId, type: number, sequence: number, target = nobody, first: readonly Rumour[] = []): void {
+  #send(to: NodeId, type: number, sequence: number, target = noNodeId, first: readonly GossipUpdate[] = []): void {
     const { piggybackBytesMax, retransmitMult } = this.#config
-    const rumours = [...first, ...this.#queue.take(piggybackBytesMax, transmitLimit(this.#size, retransmitMult))]
-    this.#sink.send(to, type, encodeMembership({ sequence, target, rumours }))
+    const updates = [...first, ...this.#queue.take(piggybackBytesMax, transmitLimit(this.#liveCount, retransmitMult))]
+    this.#sink.send(to, type, encodeMembership({ sequence, target, updates }))
   }
 
-  #sendAll(to: NodeId, type: number): void {
-    this.#sink.send(to, type, encodeMembership({ sequence: 0, target: nobody, rumours: this.rumours() }))
+  #sendFullState(to: NodeId, type: number): void {
+    this.#sink.send(to, type, encodeMembership({ sequence: 0, target: noNodeId, updates: this.updates() }))
   }
 
   /** The number of nodes that are alive or suspect, this one included. */
-  get #size(): number {
+  get #liveCount(): number {
     let size = 1
-    for (const { rumour } of this.#nodes.values()) if (isPresent(rumour.verdict)) size++
+    for (const { update } of this.#nodes.values()) if (isPresent(update.verdict)) size++
     return size
   }
 
-  #arm(now: Now): void {
+  #scheduleWake(now: Now): void {
     let wakeAtMs = Math.min(this.#prober.wakeAtMs, this.#pushPullAtMs, this.#reconnectAtMs)
     // This node notices its own pauses by late timers. So it wakes often while it suspects another.
     if (!this.#queue.isEmpty || this.#suspects.size > 0) wakeAtMs = Math.min(wakeAtMs, this.#gossipAtMs)

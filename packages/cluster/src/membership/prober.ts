@@ -27,15 +27,15 @@ interface Probe {
 }
 
 /** A ping that this node sends as a helper of another. */
-interface Relay {
-  readonly asker: NodeId
-  readonly askersSequence: number
+interface IndirectProbe {
+  readonly requester: NodeId
+  readonly requesterSequence: number
   nackAtMs: number
   endsAtMs: number
 }
 
 /** The most relays at the same time. Further ping requests are ignored. */
-const relaysMax = 1024
+const indirectProbesMax = 1024
 
 /**
  * Probes one node after the other: first directly, after a timeout through helpers. If no answer has come by the end of
@@ -46,7 +46,7 @@ export class Prober {
   readonly #config: MembershipConfig
   readonly #health: LocalHealth
   readonly #sink: ProberSink
-  readonly #relays = new Map<number, Relay>()
+  readonly #indirectProbes = new Map<number, IndirectProbe>()
   #sequence = 0
   #probe: Probe | undefined
   #nextAtMs: number
@@ -64,32 +64,33 @@ export class Prober {
     let wakeAtMs = this.#nextAtMs
     if (this.#probe?.helpers === 0) wakeAtMs = Math.min(wakeAtMs, this.#probe.timeoutAtMs)
     if (this.#probe !== undefined) wakeAtMs = Math.min(wakeAtMs, this.#probe.endsAtMs)
-    for (const { nackAtMs, endsAtMs } of this.#relays.values()) wakeAtMs = Math.min(wakeAtMs, nackAtMs, endsAtMs)
+    for (const { nackAtMs, endsAtMs } of this.#indirectProbes.values())
+      wakeAtMs = Math.min(wakeAtMs, nackAtMs, endsAtMs)
     return wakeAtMs
   }
 
   onTimer(nowMs: number): void {
-    for (const [sequence, relay] of this.#relays) {
-      if (relay.endsAtMs <= nowMs) this.#relays.delete(sequence)
-      else if (relay.nackAtMs <= nowMs) {
-        relay.nackAtMs = Number.POSITIVE_INFINITY
-        this.#sink.nack(relay.asker, relay.askersSequence)
+    for (const [sequence, indirect] of this.#indirectProbes) {
+      if (indirect.endsAtMs <= nowMs) this.#indirectProbes.delete(sequence)
+      else if (indirect.nackAtMs <= nowMs) {
+        indirect.nackAtMs = Number.POSITIVE_INFINITY
+        this.#sink.nack(indirect.requester, indirect.requesterSequence)
       }
     }
     const probe = this.#probe
-    if (probe !== undefined && probe.helpers === 0 && probe.timeoutAtMs <= nowMs) this.#askHelpers(probe)
+    if (probe !== undefined && probe.helpers === 0 && probe.timeoutAtMs <= nowMs) this.#requestIndirectProbes(probe)
     if (probe !== undefined && probe.endsAtMs <= nowMs) this.#fail(probe, nowMs)
-    if (this.#nextAtMs <= nowMs) this.#begin(nowMs)
+    if (this.#nextAtMs <= nowMs) this.#startProbe(nowMs)
   }
 
   onAck(sequence: number): void {
-    const relay = this.#relays.get(sequence)
-    if (relay !== undefined) {
-      this.#relays.delete(sequence)
-      this.#sink.ack(relay.asker, relay.askersSequence)
+    const indirect = this.#indirectProbes.get(sequence)
+    if (indirect !== undefined) {
+      this.#indirectProbes.delete(sequence)
+      this.#sink.ack(indirect.requester, indirect.requesterSequence)
     } else if (this.#probe?.sequence === sequence) {
       this.#probe = undefined
-      this.#health.better()
+      this.#health.recordSuccess()
     }
   }
 
@@ -97,12 +98,12 @@ export class Prober {
     if (this.#probe?.sequence === sequence) this.#probe.nacks++
   }
 
-  onPingRequest(asker: NodeId, target: NodeId, askersSequence: number, nowMs: number): void {
-    if (this.#relays.size >= relaysMax) return
+  onPingRequest(requester: NodeId, target: NodeId, requesterSequence: number, nowMs: number): void {
+    if (this.#indirectProbes.size >= indirectProbesMax) return
     const { probeTimeoutMs, probeIntervalMs } = this.#config
     const sequence = this.#nextSequence()
     const nackAtMs = nowMs + 0.8 * probeTimeoutMs
-    this.#relays.set(sequence, { asker, askersSequence, nackAtMs, endsAtMs: nowMs + probeIntervalMs })
+    this.#indirectProbes.set(sequence, { requester, requesterSequence, nackAtMs, endsAtMs: nowMs + probeIntervalMs })
     this.#sink.ping(target, sequence)
   }
 
@@ -110,7 +111,7 @@ export class Prober {
    * The next probe of the target is urgent. It replaces a running one that is not, and only a slow event loop makes it wait longer: for
    * many seconds after a network partition, the score of all nodes is high, although none is slow.
    */
-  hurry(target: NodeId, nowMs: number): void {
+  probeUrgently(target: NodeId, nowMs: number): void {
     this.#urgent.add(target)
     if (this.#probe?.isUrgent === true) return
     this.#probe = undefined
@@ -125,7 +126,7 @@ export class Prober {
     this.#nextAtMs = Math.max(this.#nextAtMs, this.#probe.endsAtMs)
   }
 
-  #begin(nowMs: number): void {
+  #startProbe(nowMs: number): void {
     const { probeTimeoutMs, probeIntervalMs } = this.#config
     const target = this.#sink.next()
     const isUrgent = target !== undefined && this.#urgent.delete(target)
@@ -146,7 +147,7 @@ export class Prober {
     this.#sink.ping(target, sequence)
   }
 
-  #askHelpers(probe: Probe): void {
+  #requestIndirectProbes(probe: Probe): void {
     const helpers = this.#sink.helpers(probe.target)
     probe.helpers = helpers.length
     if (helpers.length === 0) probe.timeoutAtMs = Number.POSITIVE_INFINITY
@@ -155,7 +156,7 @@ export class Prober {
 
   #fail(probe: Probe, nowMs: number): void {
     this.#probe = undefined
-    this.#health.worse(probe.helpers === 0 ? 1 : Math.max(0, probe.helpers - probe.nacks))
+    this.#health.recordFailure(probe.helpers === 0 ? 1 : Math.max(0, probe.helpers - probe.nacks))
     this.#sink.failed(probe.target, nowMs)
   }
 

@@ -29,7 +29,7 @@ import { storeErrorCode } from '../store/store-error.js'
 import { strongType } from '../strong/commands/command-format.js'
 import { reservedAhead } from '../strong/journal/reserved-times.js'
 import { type StrongOptions, StrongPartitions } from '../strong/partitions/strong-partitions.js'
-import { countBoot, forgetLife, type StoredIdentity, storedIdentity, storeIdentity } from './identity-store.js'
+import { incrementBoot, type StoredIdentity, storedIdentity, storeIdentity, wipeMemberState } from './identity-store.js'
 import { JoiningNode } from './joining-node.js'
 import { MultiMasterNode } from './multi-master-node.js'
 
@@ -91,10 +91,10 @@ export interface CoordinatedNodeOptions {
 
 /** Delay before the next try to store the number of this start, for example after the disk was full. */
 const bootRetryMs = 500
-const readdressMs = 30_000
+const readdressTimeoutMs = 30_000
 const readdressRetryMs = 500
 /** After this time without success, the topology is read again. */
-const readMs = 2000
+const readTimeoutMs = 2000
 /** See `SyncSource.quietMs`. The journal is synced every 5 seconds anyway, to reserve times. */
 const journalQuietMs = 4000
 const storeQuietMs = 10_000
@@ -115,14 +115,14 @@ export class CoordinatedNode {
   #health: Health | undefined
   #relay: Relay | undefined
   /** Multi-master requests that wait for the time. */
-  readonly #held: ClientRequest[] = []
+  readonly #heldRequests: ClientRequest[] = []
   /** The first of their deadlines. */
   #heldUntilMs = Number.POSITIVE_INFINITY
   #strongAtMs = 0
   /** The strong partitions start when the time is known. `Health` asks for the turns until then. */
   #awaitsTime = false
   /** The topology has been read from its register since the start. */
-  #hasRead = false
+  #hasReadRegister = false
   /** How often this node's process has been started. 0 until it has been read and stored. */
   #boot = 0
   #bootLsn = 0
@@ -131,7 +131,7 @@ export class CoordinatedNode {
   #readdressAtMs = Number.POSITIVE_INFINITY
   /** Of the topology with which the addresses were compared last. A later protocol may hold more of them. */
   #readdressProtocol = Number.POSITIVE_INFINITY
-  readonly #early: TopologyChangeRequest[] = []
+  readonly #earlyChanges: TopologyChangeRequest[] = []
   #halted: string | undefined
 
   /**
@@ -260,22 +260,22 @@ export class CoordinatedNode {
     if (this.#joining !== undefined) this.#joining.receive(from, frame, now)
     else {
       const relay = this.#relay
-      relay?.heardDirectly(from)
+      relay?.onDirectFrame(from)
       this.#node!.receive(from, frame, now)
       for (let relayed = relay?.takeArrived(); relayed !== undefined; relayed = relay!.takeArrived())
         this.#node!.receive(...relayed, now)
     }
   }
 
-  /** The connection to a node has ended, or could not be made. `hasLeft`: what was sent there may have arrived. */
-  disconnected(id: NodeId, hasLeft: boolean, now: Now): void {
-    const mayHaveArrived = this.#relay === undefined ? hasLeft : this.#relay.disconnected(id, hasLeft)
+  /** The connection to a node has ended, or could not be made. `wasSent`: what was sent there may have arrived. */
+  disconnected(id: NodeId, wasSent: boolean, now: Now): void {
+    const mayHaveArrived = this.#relay === undefined ? wasSent : this.#relay.disconnected(id, wasSent)
     if (mayHaveArrived !== undefined) this.#interrupt(id, mayHaveArrived, now)
   }
 
   /** The node's machine refuses connections. Its process has ended, unless it answers through a relay. */
   absent(id: NodeId): void {
-    if (this.#relay?.reaches(id) !== true) this.strong?.absent(id)
+    if (this.#relay?.isRelayed(id) !== true) this.strong?.absent(id)
   }
 
   #interrupt(id: NodeId, mayHaveArrived: boolean, now: Now): void {
@@ -285,7 +285,7 @@ export class CoordinatedNode {
 
   /** The answer is given to the sink, possibly before this call returns. */
   request(request: ClientRequest, now: Now): void {
-    if (this.#joining === undefined && this.#halted === undefined) this.#requestInTime(request, now)
+    if (this.#joining === undefined && this.#halted === undefined) this.#requestWhenTimeKnown(request, now)
     else
       this.#options.sink.reply(request.id, {
         status: 'error',
@@ -294,38 +294,38 @@ export class CoordinatedNode {
       })
   }
 
-  #requestInTime(request: ClientRequest, now: Now): void {
+  #requestWhenTimeKnown(request: ClientRequest, now: Now): void {
     const clock = this.#options.health?.clock
-    if (clock?.doubtedAtMs === undefined && this.#held.length === 0) this.#node!.request(request, now)
+    if (clock?.unconfirmedSinceMs === undefined && this.#heldRequests.length === 0) this.#node!.request(request, now)
     else {
-      this.#held.push(request)
+      this.#heldRequests.push(request)
       this.#heldUntilMs = Math.min(this.#heldUntilMs, request.deadlineMs)
     }
   }
 
   /** Returns `now` with any correction of the clock. */
-  #tickHealth(options: HealthOptions, given: Now): Now {
+  #tickHealth(options: HealthOptions, inputNow: Now): Now {
     const { clock } = options
-    this.#health ??= this.#makeHealth(options, this.#node!, given)
-    const mayBeCorrected = this.#health.onTimer(given)
+    this.#health ??= this.#makeHealth(options, this.#node!, inputNow)
+    const mayBeCorrected = this.#health.onTimer(inputNow)
     const releases =
-      this.#held.length > 0 && (!this.#health.awaitsTime(given) || given.monotonicMs >= this.#heldUntilMs)
-    if (!mayBeCorrected && !releases) return given
+      this.#heldRequests.length > 0 && (!this.#health.awaitsTime(inputNow) || inputNow.monotonicMs >= this.#heldUntilMs)
+    if (!mayBeCorrected && !releases) return inputNow
     if (releases) clock.trust()
-    const now = { ...given, wallMs: clock.now() }
+    const now = { ...inputNow, wallMs: clock.now() }
     if (releases) {
       this.#heldUntilMs = Number.POSITIVE_INFINITY
-      for (const request of this.#held.splice(0)) this.#node!.request(request, now)
+      for (const request of this.#heldRequests.splice(0)) this.#node!.request(request, now)
     }
     return now
   }
 
   /** The answer is given to the sink, possibly before this call returns. */
   change(request: TopologyChangeRequest, now: Now): void {
-    const { id, change, changeId = this.#draw(), deadlineMs } = request
+    const { id, change, changeId = this.#randomId(), deadlineMs } = request
     if (this.#coordination !== undefined && this.#halted === undefined)
       this.#coordination.change(change, changeId, deadlineMs, (result) => this.#options.sink.changed(id, result), now)
-    else if (this.#node !== undefined && this.#halted === undefined) this.#early.push(request)
+    else if (this.#node !== undefined && this.#halted === undefined) this.#earlyChanges.push(request)
     else
       this.#options.sink.changed(id, {
         status: 'error',
@@ -350,15 +350,15 @@ export class CoordinatedNode {
     this.#membership?.leave(now)
   }
 
-  tick(given: Now): void {
+  tick(inputNow: Now): void {
     if (this.#joining !== undefined) {
-      this.#joining.tick(given)
+      this.#joining.tick(inputNow)
       return
     }
     const { health } = this.#options
-    const now = health === undefined || this.#halted !== undefined ? given : this.#tickHealth(health, given)
+    const now = health === undefined || this.#halted !== undefined ? inputNow : this.#tickHealth(health, inputNow)
     if (this.#halted === undefined) {
-      if (this.#coordination === undefined) this.#takePart(now)
+      if (this.#coordination === undefined) this.#startCoordination(now)
       else if (now.monotonicMs >= this.#readdressAtMs) this.#readdress(now)
       this.#membership?.onTimer(now)
       this.#relay?.onTimer(now)
@@ -376,7 +376,7 @@ export class CoordinatedNode {
   #newIdentity(): StoredIdentity {
     const { clusterId, id, create, store } = this.#options
     const member = create?.members.find((each) => each.id === id)
-    const life = member?.life ?? this.#draw()
+    const life = member?.life ?? this.#randomId()
     const identity = { clusterId, id, life, member: member?.number ?? 0, incarnation: member?.incarnation ?? 0 }
     if (create !== undefined && member !== undefined) storeTopology(store, create)
     storeIdentity(store, identity)
@@ -393,11 +393,11 @@ export class CoordinatedNode {
       sink,
       random,
       etcd: this.#options.etcdKey?.name,
-      joined: (topology) => this.#join(topology),
+      joined: (topology) => this.#onJoined(topology),
     })
   }
 
-  #join(topology: Topology): void {
+  #onJoined(topology: Topology): void {
     const { store, sink } = this.#options
     const { id, life } = this.#identity
     const { number, incarnation } = topology.members.find((each) => each.id === id && each.life === life)!
@@ -463,7 +463,7 @@ export class CoordinatedNode {
 
   #makeHealth(options: HealthOptions, node: MultiMasterNode, now: Now): Health {
     const { store, sink } = this.#options
-    const parts = {
+    const deps = {
       ...options,
       self: this.#identity.member,
       topology: () => node.topology,
@@ -472,7 +472,7 @@ export class CoordinatedNode {
       event: sink.event,
       changed: () => this.#strong?.onVerdict(),
     }
-    const health = new Health(parts, now)
+    const health = new Health(deps, now)
     node.register(Object.values(healthType), health)
     node.rebalance.cannotStore = (member) => health.cannotStore(member)
     return health
@@ -502,12 +502,12 @@ export class CoordinatedNode {
    * Starts membership and coordination once the number of this start is durable. Before that, other nodes could not
    * distinguish this process from the one before.
    */
-  #takePart(now: Now): void {
+  #startCoordination(now: Now): void {
     const { store, sink } = this.#options
     if (this.#boot === 0) {
       if (now.monotonicMs < this.#bootAtMs) return
       try {
-        this.#boot = countBoot(store)
+        this.#boot = incrementBoot(store)
         this.#bootLsn = store.ticket
       } catch (error) {
         const code = storeErrorCode(error)
@@ -524,15 +524,15 @@ export class CoordinatedNode {
     const { membership, coordination } = { membership: this.#membership, coordination: this.#coordination }
     node.register(Object.values(membershipType), membership)
     node.register(Object.values(coordinationType), coordination)
-    node.rebalance.propose = (change, deadlineMs, ended, at) =>
-      coordination.change(change, this.#draw(), deadlineMs, ended, at)
-    node.rebalance.stretch = () => this.#strong?.stretch ?? 1
+    node.rebalance.propose = (change, deadlineMs, onDone, at) =>
+      coordination.change(change, this.#randomId(), deadlineMs, onDone, at)
+    node.rebalance.intervalFactor = () => this.#strong?.intervalFactor ?? 1
     node.repair.pulls.boost = () => this.#strong?.pullBoost ?? 1
     this.#recopy = this.#makeRecopy(node)
     node.register(Object.values(recopyType), this.#recopy)
     node.onNewerEpoch((from, epoch, at) => coordination.onNewerEpoch(from, epoch, at))
-    this.#follow(node.topology, now)
-    for (const request of this.#early.splice(0)) this.change(request, now)
+    this.#onTopology(node.topology, now)
+    for (const request of this.#earlyChanges.splice(0)) this.change(request, now)
     this.#readdress(now)
   }
 
@@ -551,7 +551,7 @@ export class CoordinatedNode {
             sink.event('verdict', { node, verdict })
             this.#strong?.onVerdict()
           },
-          supplanted: () => this.#supplanted(),
+          supplanted: () => this.#onSupplanted(),
         },
       },
       now,
@@ -573,7 +573,7 @@ export class CoordinatedNode {
       adopt: (topology, now) => {
         node.adoptTopology(topology, now)
         sink.adopted(topology)
-        this.#follow(topology, now)
+        this.#onTopology(topology, now)
       },
     })
   }
@@ -600,7 +600,7 @@ export class CoordinatedNode {
     const { strong } = this.#options
     if (strong !== undefined && this.#strong === undefined && this.#coordination !== undefined)
       this.#startStrong(strong, this.#node!, now)
-    this.#node!.passEarly(now)
+    this.#node!.dispatchEarly(now)
     this.#strong?.tick(now)
   }
 
@@ -608,9 +608,9 @@ export class CoordinatedNode {
   #startStrong(strong: StrongOptions, node: MultiMasterNode, now: Now): void {
     this.#awaitsTime = this.#health?.awaitsTime(now) === true
     if (now.monotonicMs < this.#strongAtMs || this.#awaitsTime) return
-    if (strong.storage.isDamaged && !this.#hasRead) {
-      this.#strongAtMs = now.monotonicMs + readMs
-      this.#read(now)
+    if (strong.storage.isDamaged && !this.#hasReadRegister) {
+      this.#strongAtMs = now.monotonicMs + readTimeoutMs
+      this.#readRegister(now)
       return
     }
     try {
@@ -625,13 +625,19 @@ export class CoordinatedNode {
   }
 
   /** A change that changes nothing reads the register. The damaged journals may have lost promises up to its latest terms. */
-  #read(now: Now): void {
-    const ended = (result: ChangeResult) => {
+  #readRegister(now: Now): void {
+    const onDone = (result: ChangeResult) => {
       if (result.status !== 'ok' || this.#node!.topology.epoch < result.epoch) return
-      this.#hasRead = true
+      this.#hasReadRegister = true
       this.#strongAtMs = 0
     }
-    this.#coordination!.change({ type: 'rows', steps: [] }, this.#draw(), now.monotonicMs + readMs, ended, now)
+    this.#coordination!.change(
+      { type: 'rows', steps: [] },
+      this.#randomId(),
+      now.monotonicMs + readTimeoutMs,
+      onDone,
+      now,
+    )
   }
 
   #makeStrong(strong: StrongOptions, node: MultiMasterNode, now: Now): StrongPartitions {
@@ -659,9 +665,9 @@ export class CoordinatedNode {
     return partitions
   }
 
-  #follow(topology: Topology, now: Now): void {
+  #onTopology(topology: Topology, now: Now): void {
     const newest = presentMembers(topology)
-    this.#membership!.follow([...newest.values()], now)
+    this.#membership!.syncMembers([...newest.values()], now)
     this.#relay?.adopt(topology)
     this.#strong?.adopt(topology, now)
     if (protocolOf(topology) > this.#readdressProtocol) this.#readdressAtMs = 0
@@ -679,20 +685,20 @@ export class CoordinatedNode {
     this.#readdressProtocol = protocolOf(topology)
     this.#readdressAtMs = Number.POSITIVE_INFINITY
     if (!members.some((each) => each.number === member && !hasAddresses(each, change))) return
-    const ended = ({ status }: ChangeResult) => {
+    const onDone = ({ status }: ChangeResult) => {
       if (status !== 'ok') this.#readdressAtMs = now.monotonicMs + readdressRetryMs
     }
-    this.#coordination!.change(change, this.#draw(), now.monotonicMs + readdressMs, ended, now)
+    this.#coordination!.change(change, this.#randomId(), now.monotonicMs + readdressTimeoutMs, onDone, now)
   }
 
   /**
    * The disk is an old copy. Which votes, dots and deletions it lacks is unknown, so its data must not be used. The
    * next start joins as a new member.
    */
-  #supplanted(): void {
+  #onSupplanted(): void {
     const { store, sink } = this.#options
     try {
-      forgetLife(store, this.#node!.topology.partitions)
+      wipeMemberState(store, this.#node!.topology.partitions)
     } catch (error) {
       const code = storeErrorCode(error)
       if (code === undefined) throw error
@@ -707,7 +713,7 @@ export class CoordinatedNode {
   }
 
   /** 16 hex digits. */
-  #draw(): string {
+  #randomId(): string {
     const half = () =>
       Math.floor(this.#options.random() * 2 ** 32)
         .toString(16)

@@ -13,8 +13,8 @@ const requestTypes: ReadonlySet<number> = new Set([
   strongType.nodeRequest,
   strongType.pageRequest,
 ])
-const keptMsMax = 5000
-const keptBytesMax = 16 << 20
+const bufferedMsMax = 5000
+const bufferedBytesMax = 16 << 20
 /** What a request takes besides its body. */
 const overheadBytes = 256
 
@@ -27,26 +27,26 @@ export interface EarlyRequest {
 
 /** Requests that have come before this node could answer them. Without an answer, a client would wait until its deadline. */
 export class EarlyRequests {
-  #kept: (EarlyRequest & { readonly untilMs: number })[] = []
+  #buffered: (EarlyRequest & { readonly untilMs: number })[] = []
   #bytes = 0
 
   get isEmpty(): boolean {
-    return this.#kept.length === 0
+    return this.#buffered.length === 0
   }
 
   /** Keeps a copy, if the message is a request and there is room. */
-  keep({ from, header, type, body }: EarlyRequest, now: Now): void {
-    if (!requestTypes.has(type) || this.#bytes > keptBytesMax) return
-    const untilMs = now.monotonicMs + keptMsMax
-    this.#kept.push({ from, header: { ...header }, type, body: new Uint8Array(body), untilMs })
+  add({ from, header, type, body }: EarlyRequest, now: Now): void {
+    if (!requestTypes.has(type) || this.#bytes > bufferedBytesMax) return
+    const untilMs = now.monotonicMs + bufferedMsMax
+    this.#buffered.push({ from, header: { ...header }, type, body: new Uint8Array(body), untilMs })
     this.#bytes += overheadBytes + body.length
   }
 
   /** Removes those that are no longer early, and returns them in the order of their arrival. Old ones are dropped. */
-  take(isEarly: (request: EarlyRequest) => boolean, now: Now): EarlyRequest[] {
-    const recent = this.#kept.filter(({ untilMs }) => now.monotonicMs < untilMs)
-    this.#kept = recent.filter(isEarly)
-    this.#bytes = this.#kept.reduce((bytes, { body }) => bytes + overheadBytes + body.length, 0)
+  takeReady(isEarly: (request: EarlyRequest) => boolean, now: Now): EarlyRequest[] {
+    const recent = this.#buffered.filter(({ untilMs }) => now.monotonicMs < untilMs)
+    this.#buffered = recent.filter(isEarly)
+    this.#bytes = this.#buffered.reduce((bytes, { body }) => bytes + overheadBytes + body.length, 0)
     return recent.filter((request) => !isEarly(request))
   }
 }

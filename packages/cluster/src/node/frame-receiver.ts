@@ -17,7 +17,14 @@ import { ByteReader } from '../wire/byte-reader.js'
 import { type FrameHeader, readFrameHeader } from '../wire/frame-format.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageType } from '../wire/message-type.js'
-import { asker, type Reply, readCopy, readKeyMessage, readReply, readWrite } from '../wire/replication-messages.js'
+import {
+  type Reply,
+  readClientWrite,
+  readKeyMessage,
+  readReplicatedRecord,
+  readReply,
+  requesterKind,
+} from '../wire/replication-messages.js'
 import { EarlyRequests } from './early-requests.js'
 import { hasKey, prefetchKeys } from './key-prefetch.js'
 
@@ -36,13 +43,13 @@ export interface Receivers {
 export class FrameReceiver {
   newerEpoch: ((from: NodeId, epoch: number, now: Now) => void) | undefined
   /** Whether forwarded writes must wait, because this node could give them a wrong stamp. */
-  lacksTime = (_now: Now): boolean => false
+  isAwaitingTime = (_now: Now): boolean => false
   /** Reads and writes of multi-master buckets that other nodes have sent since the start. */
   requests = 0
-  readonly #parts: SharedParts
-  readonly #own: FrameHeader
-  readonly #to: Receivers
-  readonly #cold = new Map<number, ColdReceiver>()
+  readonly #deps: SharedParts
+  readonly #ownHeader: FrameHeader
+  readonly #receivers: Receivers
+  readonly #coldReceivers = new Map<number, ColdReceiver>()
   readonly #header: FrameHeader = {
     clusterLow: 0,
     clusterHigh: 0,
@@ -53,37 +60,37 @@ export class FrameReceiver {
   readonly #reader = new ByteReader()
   readonly #early = new EarlyRequests()
 
-  constructor(parts: SharedParts, own: FrameHeader, to: Receivers) {
-    this.#parts = parts
-    this.#own = own
-    this.#to = to
+  constructor(deps: SharedParts, ownHeader: FrameHeader, receivers: Receivers) {
+    this.#deps = deps
+    this.#ownHeader = ownHeader
+    this.#receivers = receivers
   }
 
   register(types: readonly number[], receiver: ColdReceiver): void {
-    for (const type of types) this.#cold.set(type, receiver)
+    for (const type of types) this.#coldReceivers.set(type, receiver)
   }
 
   /** `frame` is valid until this returns. Whoever needs a part of it later copies that part. */
   receive(from: NodeId, frame: Uint8Array, now: Now): void {
-    this.passEarly(now)
+    this.dispatchEarly(now)
     try {
-      this.#take(from, frame, now)
+      this.#decodeFrame(from, frame, now)
     } catch (error) {
       this.#refuse(from, error)
     }
   }
 
   /** Passes on the requests that have waited for a newer topology, or for their receiver. */
-  passEarly(now: Now): void {
+  dispatchEarly(now: Now): void {
     if (this.#early.isEmpty) return
-    const ready = this.#early.take(
+    const ready = this.#early.takeReady(
       ({ from, header, type }) => this.#isEarly(this.#memberOf(from, header), header, type) || this.#isHeld(type, now),
       now,
     )
     for (const { from, header, type, body } of ready) {
       try {
         this.#reader.reset(body)
-        this.#pass(from, this.#memberOf(from, header), type, now)
+        this.#dispatch(from, this.#memberOf(from, header), type, now)
       } catch (error) {
         this.#refuse(from, error)
       }
@@ -92,23 +99,23 @@ export class FrameReceiver {
 
   #refuse(from: NodeId, error: unknown): void {
     if (!(error instanceof MalformedFrameError || error instanceof RecordError)) throw error
-    this.#parts.sink.event('frame-refused', { from, reason: error.message })
+    this.#deps.sink.event('frame-refused', { from, reason: error.message })
   }
 
-  #take(from: NodeId, frame: Uint8Array, now: Now): void {
+  #decodeFrame(from: NodeId, frame: Uint8Array, now: Now): void {
     const reader = this.#reader
     const header = this.#header
     readFrameHeader(frame, reader, header)
-    if (header.clusterLow !== this.#own.clusterLow || header.clusterHigh !== this.#own.clusterHigh)
+    if (header.clusterLow !== this.#ownHeader.clusterLow || header.clusterHigh !== this.#ownHeader.clusterHigh)
       throw new MalformedFrameError(8, 'a frame of another cluster')
-    if (header.epoch > this.#own.epoch) this.newerEpoch?.(from, header.epoch, now)
+    if (header.epoch > this.#ownHeader.epoch) this.newerEpoch?.(from, header.epoch, now)
     const member = this.#memberOf(from, header)
     const end = frame.length
     let prefetchedTo = 0
     while (reader.position < end) {
       const at = reader.position
       const type = reader.u8()
-      if (at >= prefetchedTo && hasKey(type)) prefetchedTo = prefetchKeys(this.#parts.store, frame, at)
+      if (at >= prefetchedTo && hasKey(type)) prefetchedTo = prefetchKeys(this.#deps.store, frame, at)
       const length = reader.u32()
       const start = reader.position
       if (length > end - start)
@@ -116,70 +123,70 @@ export class FrameReceiver {
       reader.end = start + length
       const isHeld = this.#isHeld(type, now)
       if (isHeld || this.#isEarly(member, header, type))
-        this.#early.keep({ from, header, type, body: frame.subarray(start, reader.end) }, now)
+        this.#early.add({ from, header, type, body: frame.subarray(start, reader.end) }, now)
       // A request keeps its key and value, and the records that owners have answered.
       if (type === messageType.forward || type === messageType.reply) reader.reset(ownedCopy(frame, start, reader.end))
-      if (!isHeld) this.#pass(from, member, type, now)
+      if (!isHeld) this.#dispatch(from, member, type, now)
       reader.reset(frame, start + length, end)
     }
   }
 
   /** Its sender may be a member in the next topology, or its receiver has not started yet. */
   #isEarly(member: MemberNumber, { epoch }: FrameHeader, type: number): boolean {
-    return member === 0 ? epoch > this.#own.epoch : type >= 32 && !this.#cold.has(type)
+    return member === 0 ? epoch > this.#ownHeader.epoch : type >= 32 && !this.#coldReceivers.has(type)
   }
 
   #isHeld(type: number, now: Now): boolean {
-    return type === messageType.forward && this.lacksTime(now)
+    return type === messageType.forward && this.isAwaitingTime(now)
   }
 
   /** The reader has the body. */
-  #pass(from: NodeId, member: MemberNumber, type: number, now: Now): void {
+  #dispatch(from: NodeId, member: MemberNumber, type: number, now: Now): void {
     const reader = this.#reader
-    if (type >= 32) this.#cold.get(type)?.receive(from, type, reader.bytes(reader.remaining), now, member)
-    else if (member !== 0) this.#hot(type, member, now)
+    if (type >= 32) this.#coldReceivers.get(type)?.receive(from, type, reader.bytes(reader.remaining), now, member)
+    else if (member !== 0) this.#dispatchHot(type, member, now)
   }
 
   /** The sender's member number, or 0 if it is not a present member. Messages about records are ignored then. */
   #memberOf(from: NodeId, { member, incarnation }: FrameHeader): MemberNumber {
-    const known = this.#parts.routes.member(member)
+    const known = this.#deps.routes.member(member)
     return known !== undefined && known.id === from && known.incarnation === incarnation && known.state !== 'removed'
       ? member
       : 0
   }
 
   /** Other types are from a node with a newer version, and are skipped. */
-  #hot(type: number, from: MemberNumber, now: Now): void {
+  #dispatchHot(type: number, from: MemberNumber, now: Now): void {
     const reader = this.#reader
-    const { replica, minter, messenger } = this.#to
+    const { replica, minter, messenger } = this.#receivers
     if (type === messageType.get || type === messageType.replicate) this.requests++
-    if (type === messageType.reply) this.#onReply(from, this.#checked(readReply(reader)), now)
-    else if (type === messageType.get) replica.onGet(from, this.#last(readKeyMessage(reader)))
+    if (type === messageType.reply) this.#onReply(from, this.#checkRecordAndEnd(readReply(reader)), now)
+    else if (type === messageType.get) replica.onGet(from, this.#expectEnd(readKeyMessage(reader)))
     else if (type === messageType.replicate)
-      replica.onReplicate(from, readKeyMessage(reader), this.#checked(readCopy(reader)), now)
+      replica.onReplicate(from, readKeyMessage(reader), this.#checkRecordAndEnd(readReplicatedRecord(reader)), now)
     else if (type === messageType.forward)
-      minter.onForward(from, readKeyMessage(reader), reader.u32(), this.#last(readWrite(reader)), now)
-    else if (type === messageType.ping) messenger.reply(from, { asker: asker.ping, id: 0 }, replyStatus.ok)
+      minter.onForward(from, readKeyMessage(reader), reader.u32(), this.#expectEnd(readClientWrite(reader)), now)
+    else if (type === messageType.ping) messenger.reply(from, { requester: requesterKind.ping, id: 0 }, replyStatus.ok)
   }
 
   /** Returns the last part of a message, and throws if bytes follow it. */
-  #last<Part>(part: Part): Part {
+  #expectEnd<Part>(part: Part): Part {
     this.#reader.expectEnd()
     return part
   }
 
   /** As `last`, and throws if its record is not valid. */
-  #checked<Part extends Pick<Reply, 'record'>>(part: Part): Part {
+  #checkRecordAndEnd<Part extends Pick<Reply, 'record'>>(part: Part): Part {
     if (part.record !== undefined) checkRecord(part.record)
-    return this.#last(part)
+    return this.#expectEnd(part)
   }
 
   #onReply(from: MemberNumber, reply: Reply, now: Now): void {
-    this.#parts.peers.of(from)?.replied(now.monotonicMs)
-    if (reply.asker === asker.reads) this.#to.gets.onReply(from, reply, now)
-    else if (reply.asker === asker.minter) this.#to.minter.onReply(from, reply, now)
-    else if (reply.asker === asker.forwarder) this.#to.forwarder.onReply(reply, now)
-    else if (reply.asker === asker.hints) this.#to.hintReplay.onReply(reply)
-    else if (reply.asker === asker.repair) this.#to.repair.poll.onReply(from, reply)
+    this.#deps.peers.of(from)?.replied(now.monotonicMs)
+    if (reply.requester === requesterKind.reads) this.#receivers.gets.onReply(from, reply, now)
+    else if (reply.requester === requesterKind.minter) this.#receivers.minter.onReply(from, reply, now)
+    else if (reply.requester === requesterKind.forwarder) this.#receivers.forwarder.onReply(reply, now)
+    else if (reply.requester === requesterKind.hints) this.#receivers.hintReplay.onReply(reply)
+    else if (reply.requester === requesterKind.repair) this.#receivers.repair.poll.onReply(from, reply)
   }
 }

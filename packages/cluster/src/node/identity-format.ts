@@ -1,6 +1,6 @@
 import type { NodeId } from '../port/identity.js'
 import type { StoredIdentity } from './identity-store.js'
-import type { Founding } from './node-card.js'
+import type { FoundingPlan } from './node-info.js'
 
 /*
  * docs/cluster/peer-formats.md#identity-format
@@ -38,7 +38,7 @@ export function decodeIdentity(stored: Uint8Array): StoredIdentity | undefined {
 export interface StoredPromise {
   /** Of the node that has promised. */
   readonly id: NodeId
-  readonly founding: Founding
+  readonly founding: FoundingPlan
 }
 
 export const encodePromise = (promise: StoredPromise): Uint8Array =>

@@ -7,9 +7,9 @@ import { decodeIdentity, decodePromise, encodeIdentity, encodePromise, type Stor
 const identityName = 'identity'
 const bootName = 'boot'
 const foundingName = 'founding'
-const forgottenName = 'forgotten'
+const wipedName = 'forgotten'
 /** Entries removed per scan. */
-const page = 256
+const scanPageSize = 256
 
 /** The identity as stored on the node's disk. `member` and `incarnation` are 0 until the node has joined. */
 export interface StoredIdentity extends NodeIdentity {
@@ -55,7 +55,7 @@ export function storePromise(store: ReplicaStore, promise: StoredPromise): void 
  * Increments the number of starts and returns it. The caller must wait until it is durable before it sends a message
  * with it, so that no two processes of this node use the same number.
  */
-export function countBoot(store: ReplicaStore): number {
+export function incrementBoot(store: ReplicaStore): number {
   const stored = store.getMeta(bootName)
   const boot = stored === undefined ? 1 : readU32(stored, 0) + 1
   const bytes = new Uint8Array(4)
@@ -69,20 +69,20 @@ export function countBoot(store: ReplicaStore): number {
  * whose deletion the disk does not know. The identity is removed last: after a crash in between, the node finds itself
  * supplanted again and repeats this.
  */
-export function forgetLife(store: ReplicaStore, partitions: number): void {
+export function wipeMemberState(store: ReplicaStore, partitions: number): void {
   for (let partition = 0; partition < partitions; partition++) store.dropPartition(partition)
   for (let names = namesOf(store); names.length > 0; names = namesOf(store))
     for (const name of names) store.removeMeta(name)
-  store.putMeta(forgottenName, new Uint8Array(1))
+  store.putMeta(wipedName, new Uint8Array(1))
   store.removeMeta(identityName)
 }
 
-/** See `forgetLife`. */
-export const hasForgottenLife = (store: ReplicaStore): boolean =>
-  store.getMeta(forgottenName) !== undefined && store.getMeta(identityName) === undefined
+/** See `wipeMemberState`. */
+export const wasWiped = (store: ReplicaStore): boolean =>
+  store.getMeta(wipedName) !== undefined && store.getMeta(identityName) === undefined
 
 const namesOf = (store: ReplicaStore): string[] =>
   store
-    .scanMeta('', undefined, page)
+    .scanMeta('', undefined, scanPageSize)
     .map(({ name }) => name)
     .filter((name) => name !== identityName)

@@ -18,11 +18,11 @@ import { Outbox, PeerQueue } from '../wire/outbox.js'
 import type { StoredIdentity } from './identity-store.js'
 
 /** Delay before the next seed is asked. */
-const askIntervalMs = 1000
+const requestIntervalMs = 1000
 /** Delay after a refusal. An operator may remove its cause. */
 const refusedIntervalMs = 10_000
 
-export interface JoiningNodeParts {
+export interface JoiningNodeDeps {
   readonly identity: StoredIdentity
   readonly labels: Omit<JoinMessage, 'life' | 'after' | 'etcd'>
   readonly seeds: readonly NodeId[]
@@ -40,21 +40,21 @@ export class JoiningNode {
   wakeAtMs = 0
   /** Why this node can never join with its settings. */
   refusal: string | undefined
-  readonly #parts: JoiningNodeParts
+  readonly #deps: JoiningNodeDeps
   readonly #outbox: Outbox
   readonly #header: FrameHeader
   readonly #queues = new Map<NodeId, PeerQueue>()
   readonly #reader = new ByteReader()
   /** The newest incarnation of this node that the cluster knows. This node asks for the next one. */
-  #after = 0
+  #knownIncarnation = 0
   readonly #seeds: Set<NodeId>
   #replaces: JoinMessage['replaces']
 
-  constructor(parts: JoiningNodeParts) {
-    this.#parts = parts
-    this.#seeds = new Set(parts.seeds)
-    this.#replaces = parts.labels.replaces
-    const { clusterId } = parts.identity
+  constructor(deps: JoiningNodeDeps) {
+    this.#deps = deps
+    this.#seeds = new Set(deps.seeds)
+    this.#replaces = deps.labels.replaces
+    const { clusterId } = deps.identity
     this.#header = {
       clusterLow: Number.parseInt(clusterId.slice(8), 16),
       clusterHigh: Number.parseInt(clusterId.slice(0, 8), 16),
@@ -72,33 +72,33 @@ export class JoiningNode {
 
   receive(from: NodeId, frame: Uint8Array, now: Now): void {
     try {
-      this.#take(from, frame, now)
+      this.#decodeFrame(from, frame, now)
     } catch (error) {
       if (!(error instanceof MalformedFrameError)) throw error
-      this.#parts.sink.event('frame-refused', { from, reason: error.message })
+      this.#deps.sink.event('frame-refused', { from, reason: error.message })
     }
   }
 
   tick(now: Now): void {
-    const { store, sink } = this.#parts
-    if (now.monotonicMs >= this.wakeAtMs) this.#ask(now)
+    const { store, sink } = this.#deps
+    if (now.monotonicMs >= this.wakeAtMs) this.#sendJoinRequest(now)
     store.sync()
     this.#outbox.mark(store.ticket)
     this.#outbox.flush(store.durableTicket, sink)
   }
 
-  #ask(now: Now): void {
-    const { identity, labels, random } = this.#parts
+  #sendJoinRequest(now: Now): void {
+    const { identity, labels, random } = this.#deps
     const seeds = [...this.#seeds]
-    this.wakeAtMs = now.monotonicMs + askIntervalMs * (0.5 + random())
+    this.wakeAtMs = now.monotonicMs + requestIntervalMs * (0.5 + random())
     const seed = seeds[Math.floor(random() * seeds.length)]
     if (seed === undefined) return
     const queue = this.#queues.get(seed) ?? new PeerQueue(seed)
     this.#queues.set(seed, queue)
     const body = encodeJoin({
       life: identity.life,
-      after: this.#after,
-      etcd: this.#parts.etcd ?? '',
+      after: this.#knownIncarnation,
+      etcd: this.#deps.etcd ?? '',
       ...labels,
       replaces: this.#replaces,
     })
@@ -107,7 +107,7 @@ export class JoiningNode {
     this.#outbox.end()
   }
 
-  #take(from: NodeId, frame: Uint8Array, now: Now): void {
+  #decodeFrame(from: NodeId, frame: Uint8Array, now: Now): void {
     const reader = this.#reader
     const header = { ...this.#header }
     readFrameHeader(frame, reader, header)
@@ -116,14 +116,14 @@ export class JoiningNode {
     while (reader.remaining > 0) {
       const type = reader.u8()
       const body = reader.longBytes()
-      if (type === coordinationType.topology) this.#hear(decodeTopology(body), now)
+      if (type === coordinationType.topology) this.#onTopology(decodeTopology(body), now)
       else if (type === coordinationType.joinRefused) {
-        this.#refused(from, decodeJoinRefused(body), now)
+        this.#onRefused(from, decodeJoinRefused(body), now)
       }
     }
   }
 
-  #refused(from: NodeId, refusal: JoinRefusedMessage, now: Now): void {
+  #onRefused(from: NodeId, refusal: JoinRefusedMessage, now: Now): void {
     const { code, incarnation } = refusal
     if (code === 'CASKADE_OTHER_REGISTER') this.refusal = refusal.message
     if (code === 'CASKADE_NO_SUCH_MEMBER' && this.#replaces !== undefined) {
@@ -131,16 +131,16 @@ export class JoiningNode {
       this.#replaces = undefined
       this.wakeAtMs = now.monotonicMs
     } else if (code !== 'CASKADE_OTHER_LIFE') {
-      this.#parts.sink.event('join-refused', { from, ...refusal })
+      this.#deps.sink.event('join-refused', { from, ...refusal })
       this.wakeAtMs = now.monotonicMs + refusedIntervalMs
-    } else if (incarnation !== this.#after) {
-      this.#after = incarnation
+    } else if (incarnation !== this.#knownIncarnation) {
+      this.#knownIncarnation = incarnation
       this.wakeAtMs = now.monotonicMs
     }
   }
 
-  #hear(topology: Topology, now: Now): void {
-    const { id, life } = this.#parts.identity
-    if (topology.members.some((each) => each.id === id && each.life === life)) this.#parts.joined(topology, now)
+  #onTopology(topology: Topology, now: Now): void {
+    const { id, life } = this.#deps.identity
+    if (topology.members.some((each) => each.id === id && each.life === life)) this.#deps.joined(topology, now)
   }
 }

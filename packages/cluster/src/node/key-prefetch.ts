@@ -17,11 +17,11 @@ export function prefetchKeys(store: ReplicaStore, frame: Uint8Array, from: numbe
   if (store.announce === undefined) return frame.length
   const { partitionAt, keyLengthAt, keyAt } = keyMessageLayout
   let at = from
-  for (let hasRoom = true; hasRoom && at + headBytes <= frame.length; ) {
+  for (let hasCapacity = true; hasCapacity && at + headBytes <= frame.length; ) {
     const body = at + headBytes
     const keyEnd = body + keyAt + u16At(frame, body + keyLengthAt)
     if (hasKey(frame[at]!) && keyEnd <= frame.length)
-      hasRoom = store.announce(u16At(frame, body + partitionAt), frame, body + keyAt, keyEnd)
+      hasCapacity = store.announce(u16At(frame, body + partitionAt), frame, body + keyAt, keyEnd)
     at = body + u16At(frame, at + 1) + 0x1_0000 * u16At(frame, at + 3)
   }
   store.prefetch?.()

@@ -25,7 +25,7 @@ import type { NodeSink } from '../port/node-sink.js'
 import { inWholeMs, type Now } from '../port/now.js'
 import { protocolOf } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
-import { Absences } from '../rebalance/absences.js'
+import { AbsenceMonitor } from '../rebalance/absence-monitor.js'
 import { moveType } from '../rebalance/move-format.js'
 import { Rebalance } from '../rebalance/rebalance.js'
 import type { ReplicaStore } from '../store/replica-store.js'
@@ -66,11 +66,11 @@ export class MultiMasterNode {
   readonly repair: Repair
   readonly scans: BucketScans
   readonly rebalance: Rebalance
-  readonly absences: Absences
+  readonly absences: AbsenceMonitor
   readonly outbox: Outbox
   readonly local: LocalReplica
   readonly epoch: MintingEpoch
-  readonly #parts: SharedParts
+  readonly #deps: SharedParts
   readonly #frames: FrameReceiver
   #ownRequests = 0
   readonly #intake: RequestIntake
@@ -103,7 +103,7 @@ export class MultiMasterNode {
     const routes = new RoutingTable(topology)
     peers.adopt(routes)
     const self = identity.member
-    this.#parts = {
+    this.#deps = {
       self,
       config,
       store,
@@ -117,22 +117,22 @@ export class MultiMasterNode {
       random,
       routes,
     }
-    this.hints = new HintStore(this.#parts)
-    this.messenger = new Messenger(this.#parts, this.epoch)
-    this.gets = new GetCoordinator(this.#parts, this.messenger)
-    this.minter = new Minter(this.#parts, this.messenger, this.hints)
-    this.forwarder = new Forwarder(this.#parts, this.messenger, this.minter)
-    this.replica = new Replica(this.#parts, this.messenger, this.hints)
-    this.hintReplay = new HintReplay(this.#parts, this.messenger, this.hints)
-    this.#frames = new FrameReceiver(this.#parts, this.#header, this)
-    this.repair = new Repair(this.#parts, this.hints, this.epoch, this.messenger, this.send)
+    this.hints = new HintStore(this.#deps)
+    this.messenger = new Messenger(this.#deps, this.epoch)
+    this.gets = new GetCoordinator(this.#deps, this.messenger)
+    this.minter = new Minter(this.#deps, this.messenger, this.hints)
+    this.forwarder = new Forwarder(this.#deps, this.messenger, this.minter)
+    this.replica = new Replica(this.#deps, this.messenger, this.hints)
+    this.hintReplay = new HintReplay(this.#deps, this.messenger, this.hints)
+    this.#frames = new FrameReceiver(this.#deps, this.#header, this)
+    this.repair = new Repair(this.#deps, this.hints, this.epoch, this.messenger, this.send)
     this.local.observer = this.repair.trees
     this.register(repairTypes, this.repair)
-    this.rebalance = new Rebalance(this.#parts, this.repair.pulls, this.send)
-    this.scans = new BucketScans(this.#parts)
-    this.absences = new Absences(this.#parts)
+    this.rebalance = new Rebalance(this.#deps, this.repair.pulls, this.send)
+    this.scans = new BucketScans(this.#deps)
+    this.absences = new AbsenceMonitor(this.#deps)
     this.register(Object.values(moveType), this.rebalance)
-    this.#intake = new RequestIntake(this.#parts, this.gets, this.forwarder)
+    this.#intake = new RequestIntake(this.#deps, this.gets, this.forwarder)
   }
 
   get repairState(): { isRefetching: boolean; isCollectionStopped: boolean } {
@@ -141,11 +141,11 @@ export class MultiMasterNode {
 
   /** By the verdicts of membership. */
   get dead(): MemberNumber[] {
-    return this.topology.members.map(({ number }) => number).filter((member) => !isAlive(this.#parts, member))
+    return this.topology.members.map(({ number }) => number).filter((member) => !isAlive(this.#deps, member))
   }
 
   get topology(): Topology {
-    return this.#parts.routes.topology
+    return this.#deps.routes.topology
   }
 
   /**
@@ -153,10 +153,10 @@ export class MultiMasterNode {
    */
   adoptTopology(topology: Topology, now: Now): void {
     if (topology.epoch <= this.topology.epoch) return
-    this.#parts.routes = new RoutingTable(topology)
+    this.#deps.routes = new RoutingTable(topology)
     this.#header.epoch = topology.epoch
     this.outbox.protocol = protocolOf(topology)
-    this.#parts.peers.adopt(this.#parts.routes)
+    this.#deps.peers.adopt(this.#deps.routes)
     this.gets.onTopology(now)
     this.minter.onTopology(inWholeMs(now))
     this.repair.adopt()
@@ -176,12 +176,12 @@ export class MultiMasterNode {
   }
 
   /** See `FrameReceiver.lacksTime`. */
-  holdWritesWhile(lacksTime: (now: Now) => boolean): void {
-    this.#frames.lacksTime = lacksTime
+  holdWritesWhile(isAwaitingTime: (now: Now) => boolean): void {
+    this.#frames.isAwaitingTime = isAwaitingTime
   }
 
   readonly send: SendCold = (to, type, body, canWait) => {
-    const writer = this.outbox.begin(this.#parts.peers.queueOf(to), type, body.length, waitsForSync(type), canWait)
+    const writer = this.outbox.begin(this.#deps.peers.queueOf(to), type, body.length, waitsForSync(type), canWait)
     if (writer === undefined) return false
     writer.bytes(body)
     this.outbox.end()
@@ -199,8 +199,8 @@ export class MultiMasterNode {
   }
 
   /** See `FrameReceiver.passEarly`. */
-  passEarly(now: Now): void {
-    this.#frames.passEarly(inWholeMs(now))
+  dispatchEarly(now: Now): void {
+    this.#frames.dispatchEarly(inWholeMs(now))
   }
 
   /** The answer is given to `NodeSink.reply`, possibly before this call returns. */
@@ -219,7 +219,7 @@ export class MultiMasterNode {
    * none of the frames sent since the last such call has left this process.
    */
   disconnected(id: NodeId, mayHaveArrived: boolean, now: Now): void {
-    const peer = this.#parts.peers.of(this.#parts.routes.memberOf(id)?.number ?? 0)
+    const peer = this.#deps.peers.of(this.#deps.routes.memberOf(id)?.number ?? 0)
     if (peer === undefined) return
     if (!peer.isSilent) {
       peer.isSilent = true
@@ -242,9 +242,9 @@ export class MultiMasterNode {
    * Ends a turn of the event loop: runs due timers, asks for one sync, and sends one frame to each peer that has
    * messages.
    */
-  tick(exactly: Now): void {
-    const now = inWholeMs(exactly)
-    if (now.monotonicMs >= this.#parts.loads.wakeAtMs) this.#parts.loads.onTimer(now)
+  tick(exactNow: Now): void {
+    const now = inWholeMs(exactNow)
+    if (now.monotonicMs >= this.#deps.loads.wakeAtMs) this.#deps.loads.onTimer(now)
     if (now.monotonicMs >= this.gets.table.wakeAtMs) this.gets.onTimer(now)
     if (now.monotonicMs >= this.minter.table.wakeAtMs) this.minter.onTimer(now)
     if (now.monotonicMs >= this.forwarder.table.wakeAtMs) this.forwarder.onTimer(now)
@@ -260,13 +260,13 @@ export class MultiMasterNode {
     }
     this.onDurable(now)
     this.outbox.mark(this.#store.ticket)
-    this.outbox.flush(this.#store.durableTicket, this.#parts.sink)
+    this.outbox.flush(this.#store.durableTicket, this.#deps.sink)
   }
 
   /** The monotonic time at which `tick` must be called even without any input. */
   get wakeAtMs(): number {
     return Math.min(
-      this.#parts.loads.wakeAtMs,
+      this.#deps.loads.wakeAtMs,
       this.gets.table.wakeAtMs,
       this.minter.table.wakeAtMs,
       this.forwarder.table.wakeAtMs,

@@ -93,7 +93,7 @@ test('requests to multi-master buckets lower the pace, at their node and at the 
   const { cluster } = loadedCluster(3, 16, 0)
   cluster.change(1, { type: 'createBucket', name: 'b', options: { n: 3, r: 3, w: 2, resolution: lww } })
   cluster.run(5000)
-  const areSlowed = () => [1, 2, 3].map((number) => cluster.node(number).strong!.stretch > 1)
+  const areSlowed = () => [1, 2, 3].map((number) => cluster.node(number).strong!.intervalFactor > 1)
   expect(areSlowed()).toEqual([false, false, false])
   for (let id = 1; id <= 8000; id++) {
     const deadlineMs = cluster.nowMs + 5000

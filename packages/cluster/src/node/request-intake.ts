@@ -21,29 +21,29 @@ import { gates, protocolOf } from '../port/protocol.js'
 import type { KeyResult } from '../port/result.js'
 import type { Bucket } from '../port/topology.js'
 import { recordBytesMax } from '../wire/frame-format.js'
-import { variableBytesOf, type Write } from '../wire/replication-messages.js'
+import { type ClientWrite, variableBytesOf } from '../wire/replication-messages.js'
 
 class BadRequest extends Error {}
 
 const noValue = new Uint8Array(0)
 /** r and w of each level. 0: that of the bucket, which may change while the request is open. */
-const readNeeds = { one: 1, quorum: 0, all: membersMax, eventual: 1, session: 1 }
-const writeNeeds = { one: 1, quorum: 0, all: membersMax, eventual: 0, session: 0 }
+const readQuorums = { one: 1, quorum: 0, all: membersMax, eventual: 1, session: 1 }
+const writeQuorums = { one: 1, quorum: 0, all: membersMax, eventual: 0, session: 0 }
 
 /** Checks client requests, and starts the valid ones. */
 export class RequestIntake {
-  readonly #parts: SharedParts
+  readonly #deps: SharedParts
   readonly #gets: GetCoordinator
   readonly #forwarder: Forwarder
 
-  constructor(parts: SharedParts, gets: GetCoordinator, forwarder: Forwarder) {
-    this.#parts = parts
+  constructor(deps: SharedParts, gets: GetCoordinator, forwarder: Forwarder) {
+    this.#deps = deps
     this.#gets = gets
     this.#forwarder = forwarder
   }
 
   request(request: ClientRequest, now: Now): void {
-    const { routes, sink } = this.#parts
+    const { routes, sink } = this.#deps
     const { id } = request
     try {
       const bucket = routes.bucket(request.bucket)
@@ -64,8 +64,8 @@ export class RequestIntake {
   }
 
   /** An owner first loads its record, which it needs to mint or to merge the write. */
-  #write(id: number, bucket: Bucket, key: Uint8Array, write: Write, deadlineMs: number, now: Now): void {
-    const { routes, loads, self, store } = this.#parts
+  #write(id: number, bucket: Bucket, key: Uint8Array, write: ClientWrite, deadlineMs: number, now: Now): void {
+    const { routes, loads, self, store } = this.#deps
     if (store.needsLoads && now.monotonicMs < deadlineMs) {
       const partition = partitionOf(key, routes.topology.partitions)
       if (routes.route(partition, bucket.n).members.includes(self) && loads.mustWait(partition, key)) {
@@ -78,7 +78,7 @@ export class RequestIntake {
   }
 
   #getMany(request: GetManyRequest, bucket: Bucket, now: Now): void {
-    const { sink, config } = this.#parts
+    const { sink, config } = this.#deps
     const { id, keys, sessionContexts: contexts } = request
     if (keys.length > config.batchKeysMax)
       throw new BadRequest(`a request has at most ${config.batchKeysMax} keys, not ${keys.length}`)
@@ -87,22 +87,22 @@ export class RequestIntake {
         `sessionContexts must have one entry for each of ${keys.length} keys, not ${contexts.length}`,
       )
     const results = new Array<KeyResult>(keys.length)
-    let left = keys.length
+    let remaining = keys.length
     const batch = {
-      reply(place: number, result: KeyResult) {
-        results[place] = result
-        if (--left === 0) sink.reply(id, { status: 'many', results })
+      reply(index: number, result: KeyResult) {
+        results[index] = result
+        if (--remaining === 0) sink.reply(id, { status: 'many', results })
       },
     }
-    const reads = keys.map((key, place) => readOf(request, bucket, key, contexts?.[place], batch, place))
-    if (left === 0) sink.reply(id, { status: 'many', results })
-    else if (this.#admitsReads(id, left)) for (const read of reads) this.#gets.start(read, now)
+    const reads = keys.map((key, index) => readOf(request, bucket, key, contexts?.[index], batch, index))
+    if (remaining === 0) sink.reply(id, { status: 'many', results })
+    else if (this.#admitsReads(id, remaining)) for (const read of reads) this.#gets.start(read, now)
   }
 
   /** Answers the request if there is no room for so many reads. */
   #admitsReads(id: number, count: number): boolean {
-    if (this.#gets.table.open.size + count <= this.#parts.config.requestsInFlightMax) return true
-    this.#parts.sink.reply(id, errorAnswer('CASKADE_OVERLOADED', 'too many reads are open: retry later'))
+    if (this.#gets.table.open.size + count <= this.#deps.config.requestsInFlightMax) return true
+    this.#deps.sink.reply(id, errorAnswer('CASKADE_OVERLOADED', 'too many reads are open: retry later'))
     return false
   }
 }
@@ -110,20 +110,20 @@ export class RequestIntake {
 function readOf(
   request: GetRequest | GetManyRequest,
   bucket: Bucket,
-  clientKeyOf: Uint8Array,
+  clientKey: Uint8Array,
   context: Uint8Array | undefined,
   client: Read['client'],
   id: number,
 ): Read {
   const { level = 'quorum', deadlineMs } = request
-  const key = keyOf(bucket, clientKeyOf)
+  const key = keyOf(bucket, clientKey)
   const session = level === 'session' && context?.length ? decodeSession(context) : undefined
   if (session !== undefined) for (const each of session) checkContextKey(each, key)
-  const r = request.r === undefined ? readNeeds[level] : wholeNumber('r', request.r, 1, bucket.n)
+  const r = request.r === undefined ? readQuorums[level] : checkedInteger('r', request.r, 1, bucket.n)
   return { client, id, bucket, key, r, session, deadlineMs }
 }
 
-function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8Array, now: Now): Write {
+function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8Array, now: Now): ClientWrite {
   const { level = 'quorum', condition, requestId } = request
   const context = request.context?.length ? request.context : undefined
   if (context !== undefined) checkContextKey(decodeContext(context), key)
@@ -134,13 +134,13 @@ function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8
   const ifVersion = condition && ('ifVersion' in condition ? condition.ifVersion : 0)
   return {
     endsAtMs: Math.min(now.wallMs + Math.ceil(request.deadlineMs - now.monotonicMs), expiresAtMax),
-    w: request.w === undefined ? writeNeeds[level] : wholeNumber('w', request.w, 1, bucket.n),
+    w: request.w === undefined ? writeQuorums[level] : checkedInteger('w', request.w, 1, bucket.n),
     sloppy: level === 'eventual',
     tombstone: put === undefined,
     expiresAt: expiryOf(put?.expiresAt ?? 0),
     requestHigh: (requestId?.high ?? 0) >>> 0,
     requestLow: (requestId?.low ?? 0) >>> 0,
-    ifVersion: ifVersion === undefined ? -1 : wholeNumber('ifVersion', ifVersion, 0, 2 ** 52),
+    ifVersion: ifVersion === undefined ? -1 : checkedInteger('ifVersion', ifVersion, 0, 2 ** 52),
     context,
     value,
     copy: put?.copy && checkedCopy(put.copy, bucket),
@@ -148,11 +148,11 @@ function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8
 }
 
 const expiryOf = (expiresAt: number): number =>
-  wholeNumber('expiresAt', Math.min(Math.ceil(expiresAt), expiresAtMax), 0, expiresAtMax)
+  checkedInteger('expiresAt', Math.min(Math.ceil(expiresAt), expiresAtMax), 0, expiresAtMax)
 
 function checkedCopy({ values, replaces }: RecordCopy, { resolution }: Bucket): RecordCopy {
   if (resolution.rule === 'lww') throw new BadRequest('a bucket with the rule lww has no siblings')
-  wholeNumber('the number of siblings', values.length, 1, copySiblingsMax)
+  checkedInteger('the number of siblings', values.length, 1, copySiblingsMax)
   return { values: values.map(({ value, expiresAt }) => ({ value, expiresAt: expiryOf(expiresAt) })), replaces }
 }
 
@@ -161,7 +161,7 @@ function keyOf(bucket: Bucket, key: Uint8Array): Uint8Array {
   throw new BadRequest(`a key has 1 to ${keyBytesMax} bytes, not ${key.length}`)
 }
 
-function wholeNumber(name: string, value: number, min: number, max: number): number {
+function checkedInteger(name: string, value: number, min: number, max: number): number {
   if (Number.isInteger(value) && value >= min && value <= max) return value
   throw new BadRequest(`${name} must be from ${min} to ${max}, not ${value}`)
 }

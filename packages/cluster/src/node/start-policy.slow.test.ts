@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { FoundingWorld } from '../testing/founding-world.js'
-import { type CardMember, isStranger, type MemberCard, type NewCard } from './node-card.js'
-import { type Answer, nextStep, type Reached } from './start-policy.js'
+import { isStranger, type MemberNodeInfo, type MemberSummary, type NewNodeInfo } from './node-info.js'
+import { type DiscoveryResult, nextStartStep, type ReachedNode } from './start-policy.js'
 
 const seeds = Array.from({ length: 1000 }, (_, i) => i + 1)
 
@@ -17,19 +17,19 @@ test('nodes with the same --join become one cluster, whatever is killed, emptied
   expect(reports.filter(({ highestBallot }) => highestBallot > 2).length).toBeGreaterThan(10)
 })
 
-const bugs: Record<string, typeof nextStep> = {
+const bugs: Record<string, typeof nextStartStep> = {
   'begins before the others have promised': (...given) => {
-    const step = nextStep(...given)
+    const step = nextStartStep(...given)
     return step.do === 'promise' ? { ...step, do: 'found' } : step
   },
-  'takes a majority of the list for enough': (starter, answers, callers) => {
-    const reached = answers.filter((answer) => 'card' in answer)
-    const terms = { ...starter.card.terms, join: reached.map(({ entry }) => entry).sort() }
+  'takes a majority of the list for enough': (startingNode, results, callers) => {
+    const reached = results.filter((result) => 'card' in result)
+    const terms = { ...startingNode.nodeInfo.terms, join: reached.map(({ entry }) => entry).sort() }
     const withTerms = reached.map((each) =>
       each.card.state === 'new' ? { ...each, card: { ...each.card, terms } } : each,
     )
-    if (2 * reached.length <= answers.length) return nextStep(starter, answers, callers)
-    return nextStep({ ...starter, card: { ...starter.card, terms } }, withTerms, callers)
+    if (2 * reached.length <= results.length) return nextStartStep(startingNode, results, callers)
+    return nextStartStep({ ...startingNode, nodeInfo: { ...startingNode.nodeInfo, terms } }, withTerms, callers)
   },
 }
 
@@ -41,7 +41,7 @@ test.each(Object.keys(bugs))('the world finds a node that %s', (name) => {
 
 const idOf = (name: string) => name.repeat(16)
 
-function fresh(name: string, join = ['a', 'b', 'c'], entry = name): Reached & { card: NewCard } {
+function fresh(name: string, join = ['a', 'b', 'c'], entry = name): ReachedNode & { card: NewNodeInfo } {
   const self = { id: idOf(name), host: name, zone: '', address: name }
   return {
     entry,
@@ -51,7 +51,7 @@ function fresh(name: string, join = ['a', 'b', 'c'], entry = name): Reached & { 
   }
 }
 
-const membersAt = (names: string, dead = ''): CardMember[] =>
+const membersAt = (names: string, dead = ''): MemberSummary[] =>
   [...names].map((name, i) => ({
     number: i + 1,
     id: idOf(`${i}`),
@@ -61,14 +61,14 @@ const membersAt = (names: string, dead = ''): CardMember[] =>
     isDead: dead.includes(name),
   }))
 
-function member(entry: string, more: Partial<MemberCard> = {}): Reached & { card: MemberCard } {
-  const card = { clusterId: 'old', address: entry, epoch: 9, members: membersAt('abc', 'a'), hasMajority: true }
-  return { entry, address: entry, id: idOf('f'), card: { state: 'member', ...card, ...more } }
+function member(entry: string, more: Partial<MemberNodeInfo> = {}): ReachedNode & { card: MemberNodeInfo } {
+  const nodeInfo = { clusterId: 'old', address: entry, epoch: 9, members: membersAt('abc', 'a'), hasMajority: true }
+  return { entry, address: entry, id: idOf('f'), card: { state: 'member', ...nodeInfo, ...more } }
 }
 
-const down = (entry: string): Answer => ({ entry, failure: 'refused' })
-const stepOf = (answers: Answer[], callers: Answer[] = [], join?: string[]) =>
-  nextStep({ card: fresh('a', join).card, clusterId: undefined, hasListened: true }, answers, callers)
+const down = (entry: string): DiscoveryResult => ({ entry, failure: 'refused' })
+const stepOf = (results: DiscoveryResult[], callers: DiscoveryResult[] = [], join?: string[]) =>
+  nextStartStep({ nodeInfo: fresh('a', join).card, clusterId: undefined, hasListened: true }, results, callers)
 
 test.each([
   ['a node is down', stepOf([fresh('a'), fresh('b'), down('c')]), 'to found a cluster: c (refused)'],
@@ -84,9 +84,9 @@ test.each([
 })
 
 test('an emptied node prefers a cluster to a node that is alone, and to a founding', () => {
-  const alone = member('b', { clusterId: 'alone', members: [], epoch: 0 })
+  const standalone = member('b', { clusterId: 'alone', members: [], epoch: 0 })
   const joins = { do: 'join', clusterId: 'old', replaces: 1 }
-  expect(stepOf([fresh('a'), alone, member('c')])).toMatchObject(joins)
+  expect(stepOf([fresh('a'), standalone, member('c')])).toMatchObject(joins)
   expect(stepOf([fresh('a'), fresh('b'), fresh('c')], [member('d')])).toMatchObject(joins)
   expect(stepOf([fresh('a', ['a'])], [member('d')], ['a'])).toMatchObject(joins)
   const ofOtherMachine = membersAt('abc', 'a').map((each) => ({ ...each, host: 'z' }))

@@ -1,6 +1,12 @@
 import type { NewNode } from '../coordination/create-topology.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
-import { type Founding, type MemberCard, type NewCard, type NodeCard, partitionsRefusal } from './node-card.js'
+import {
+  type FoundingPlan,
+  type MemberNodeInfo,
+  type NewNodeInfo,
+  type NodeInfo,
+  partitionsRefusal,
+} from './node-info.js'
 
 /*
  * What a node with `--join` does while it is no member: docs/cluster/topology.md#founding.
@@ -11,17 +17,17 @@ import { type Founding, type MemberCard, type NewCard, type NodeCard, partitions
  */
 
 /** A node has answered at `address`, which is `entry` of the list, or one of the addresses of that name. */
-export interface Reached {
+export interface ReachedNode {
   readonly entry: string
   readonly address: string
   readonly id: NodeId
-  readonly card: NodeCard
+  readonly card: NodeInfo
 }
 
-export type Answer = Reached | { readonly entry: string; readonly failure: string }
+export type DiscoveryResult = ReachedNode | { readonly entry: string; readonly failure: string }
 
-export interface Starter {
-  readonly card: NewCard
+export interface StartingNode {
+  readonly nodeInfo: NewNodeInfo
   /** It has begun to join this cluster before a restart. */
   readonly clusterId: string | undefined
   /** It has listened long enough for the members of an earlier cluster to call it. */
@@ -33,124 +39,140 @@ export type StartStep =
   | { readonly do: 'wait'; readonly reason: string }
   | { readonly do: 'refuse'; readonly reason: string }
   /** Sync it, and only then show it in the card. */
-  | { readonly do: 'promise'; readonly founding: Founding }
-  | { readonly do: 'found'; readonly founding: Founding }
+  | { readonly do: 'promise'; readonly founding: FoundingPlan }
+  | { readonly do: 'found'; readonly founding: FoundingPlan }
   | {
       readonly do: 'join'
       readonly clusterId: string
-      readonly seeds: readonly Reached[]
+      readonly seeds: readonly ReachedNode[]
       readonly replaces: MemberNumber | undefined
     }
 
-type Holder<Card> = Reached & { readonly card: Card }
+type ReachedNodeWith<Info> = ReachedNode & { readonly card: Info }
 
-export const waitsForFounders = 'it waits for the other new nodes to found the cluster'
+export const awaitingFoundersReason = 'it waits for the other new nodes to found the cluster'
 
 const wait = (reason: string): StartStep => ({ do: 'wait', reason })
 const same = (a: unknown, b: unknown) => JSON.stringify(a) === JSON.stringify(b)
-const isReached = (answer: Answer): answer is Reached => 'card' in answer
-const isNew = (answer: Answer): answer is Holder<NewCard> => isReached(answer) && answer.card.state === 'new'
-const isMember = (answer: Answer): answer is Holder<MemberCard> => isReached(answer) && answer.card.state === 'member'
+const isReached = (result: DiscoveryResult): result is ReachedNode => 'card' in result
+const isNew = (result: DiscoveryResult): result is ReachedNodeWith<NewNodeInfo> =>
+  isReached(result) && result.card.state === 'new'
+const isMember = (result: DiscoveryResult): result is ReachedNodeWith<MemberNodeInfo> =>
+  isReached(result) && result.card.state === 'member'
 
 /** Each founder computes the same one. It is random, because the ids are. */
-export const clusterIdOf = ({ ballot, founders }: Founding): string =>
+export const clusterIdOf = ({ ballot, founders }: FoundingPlan): string =>
   founders
     .reduce((mixed, { id }) => mixed ^ BigInt(`0x${id}`), BigInt(ballot))
     .toString(16)
     .padStart(16, '0')
 
 /**
- * `answers`: of all entries of the list, asked after the step before. `callers`: of members that have lately called
+ * `results`: of all entries of the list, asked after the step before. `callers`: of members that have lately called
  * the address of this node.
  */
-export function nextStep(starter: Starter, answers: readonly Answer[], callers: readonly Answer[]): StartStep {
-  const { card, clusterId } = starter
-  const members = answers.filter(isMember).filter((each) => each.card.clusterId === (clusterId ?? each.card.clusterId))
-  if (members.length > 0) return follow(starter, members)
+export function nextStartStep(
+  startingNode: StartingNode,
+  results: readonly DiscoveryResult[],
+  callers: readonly DiscoveryResult[],
+): StartStep {
+  const { nodeInfo, clusterId } = startingNode
+  const members = results.filter(isMember).filter((each) => each.card.clusterId === (clusterId ?? each.card.clusterId))
+  if (members.length > 0) return stepForExistingCluster(startingNode, members)
   // A node that is alone has another cluster id after each start.
-  const alone = answers.filter(isMember).filter((each) => each.card.members.length === 0 && each.card.address !== '')
-  if (alone.length > 0) return follow(starter, alone)
-  const missing = answers.filter((answer) => !isNew(answer)).map((answer) => `${answer.entry} (${problemOf(answer)})`)
-  const fresh = answers.filter(isNew)
+  const standalone = results
+    .filter(isMember)
+    .filter((each) => each.card.members.length === 0 && each.card.address !== '')
+  if (standalone.length > 0) return stepForExistingCluster(startingNode, standalone)
+  const missing = results.filter((result) => !isNew(result)).map((result) => `${result.entry} (${problemOf(result)})`)
+  const newNodes = results.filter(isNew)
   if (clusterId !== undefined)
     return wait(
       `it waits for the cluster that it has begun to join: ${missing.join(', ')}. For another one, empty its data directory`,
     )
-  if (!fresh.some(({ id }) => id === card.self.id))
+  if (!newNodes.some(({ id }) => id === nodeInfo.self.id))
     return wait(
-      `it waits for a member of its cluster: ${answers.map((each) => `${each.entry} (${problemOf(each)})`).join(', ')}`,
+      `it waits for a member of its cluster: ${results.map((each) => `${each.entry} (${problemOf(each)})`).join(', ')}`,
     )
   if (missing.length > 0)
     return wait(`it waits for a member, or for all nodes of --join to found a cluster: ${missing.join(', ')}`)
-  if (callers.some(isMember)) return follow(starter, callers.filter(isMember))
+  if (callers.some(isMember)) return stepForExistingCluster(startingNode, callers.filter(isMember))
   if (callers.length > 0)
     return wait(`it waits for a cluster that has a member at its address: ${callers[0]!.entry} has called`)
-  return found(starter, fresh)
+  return stepForFounding(startingNode, newNodes)
 }
 
-function problemOf(answer: Answer): string {
-  if (!isReached(answer)) return answer.failure
+function problemOf(result: DiscoveryResult): string {
+  if (!isReached(result)) return result.failure
   return {
     new: 'is new',
     joining: 'is joining a cluster',
     stranger: 'is not the member that was there',
     member: 'is of another cluster',
-  }[answer.card.state]
+  }[result.card.state]
 }
 
 /** A cluster exists. If there are several, the others are probably emptied nodes without `--join`. */
-function follow({ card: own, clusterId }: Starter, members: readonly Holder<MemberCard>[]): StartStep {
+function stepForExistingCluster(
+  { nodeInfo: own, clusterId }: StartingNode,
+  members: readonly ReachedNodeWith<MemberNodeInfo>[],
+): StartStep {
   const byRank = [...members].sort(
     (a, b) => b.card.members.length - a.card.members.length || b.card.epoch - a.card.epoch,
   )
-  const seeds = byRank.filter(({ card }) => card.clusterId === byRank[0]!.card.clusterId)
-  const { card } = seeds.reduce((best, each) => (each.card.epoch > best.card.epoch ? each : best))
-  const mismatch = partitionsRefusal(own.terms.partitions, card.partitions)
+  const seeds = byRank.filter(({ card: nodeInfo }) => nodeInfo.clusterId === byRank[0]!.card.clusterId)
+  const { card: nodeInfo } = seeds.reduce((best, each) => (each.card.epoch > best.card.epoch ? each : best))
+  const mismatch = partitionsRefusal(own.terms.partitions, nodeInfo.partitions)
   if (mismatch !== undefined) return { do: 'refuse', reason: mismatch }
   // It may have promised another plan since, but that one lacks the promise of the member.
   const founding = [own.promise, ...seeds.map((each) => each.card.founding)].find(
     (each) =>
-      each !== undefined && clusterIdOf(each) === card.clusterId && each.founders.some(({ id }) => id === own.self.id),
+      each !== undefined &&
+      clusterIdOf(each) === nodeInfo.clusterId &&
+      each.founders.some(({ id }) => id === own.self.id),
   )
   if (founding !== undefined && clusterId === undefined) return { do: 'found', founding }
-  if (card.refusal !== undefined)
-    return { do: 'refuse', reason: `the node at ${card.address} lets no node join: ${card.refusal}` }
-  if (card.isChecking)
-    return wait(`it waits while the first node checks that its records fit into a cluster: ${card.address}`)
-  const former = formerSelf(own.self, card)
+  if (nodeInfo.refusal !== undefined)
+    return { do: 'refuse', reason: `the node at ${nodeInfo.address} lets no node join: ${nodeInfo.refusal}` }
+  if (nodeInfo.isChecking)
+    return wait(`it waits while the first node checks that its records fit into a cluster: ${nodeInfo.address}`)
+  const former = formerMember(own.self, nodeInfo)
   // Otherwise the member may only be slow, or may have moved without the cluster knowing it yet.
-  if (former !== undefined && !card.hasMajority)
+  if (former !== undefined && !nodeInfo.hasMajority)
     return wait(`it waits for a majority of its cluster, to replace node ${former.number}: start the other nodes`)
   if (former?.isDead === false)
     return wait(`it waits until the cluster misses node ${former.number}, which had its address`)
-  return { do: 'join', clusterId: card.clusterId, seeds, replaces: former?.number }
+  return { do: 'join', clusterId: nodeInfo.clusterId, seeds, replaces: former?.number }
 }
 
 /** The member that ran here before the data directory was emptied. An address alone may have gone to another machine. */
-const formerSelf = (self: NewNode, { members }: MemberCard) =>
+const formerMember = (self: NewNode, { members }: MemberNodeInfo) =>
   members.findLast(
     ({ id, address, host, state }) =>
       id !== self.id && address === self.address && host === self.host && state !== 'leaving',
   )
 
 /** All entries lead to new nodes, and one of them to this node. */
-function found({ card: own, hasListened }: Starter, fresh: readonly Holder<NewCard>[]): StartStep {
+function stepForFounding(
+  { nodeInfo: own, hasListened }: StartingNode,
+  newNodes: readonly ReachedNodeWith<NewNodeInfo>[],
+): StartStep {
   const { terms } = own
   // Such a node would found a second cluster each time that it is emptied.
   if (terms.join.length === 1)
     return wait('it waits for a member, and --join has one address: to found a cluster, name each of its first nodes')
-  const other = fresh.find(({ card }) => !same(card.terms, terms))
+  const other = newNodes.find(({ card: nodeInfo }) => !same(nodeInfo.terms, terms))
   if (other !== undefined)
     return wait(
       `it waits for the same --join, --etcd, --partitions, --replicas and release on all new nodes: ${other.entry} has ${JSON.stringify(other.card.terms)}`,
     )
-  const cards = [...new Map(fresh.map(({ id, card }) => [id, card])).values()]
-  const ways = new Set(fresh.map(({ entry, id }) => `${entry} ${id}`))
-  if (cards.length !== terms.join.length || ways.size !== cards.length)
-    return wait(`it waits until each address of --join leads to a node of its own: ${[...ways].join(', ')}`)
+  const infos = [...new Map(newNodes.map(({ id, card: nodeInfo }) => [id, nodeInfo])).values()]
+  const endpoints = new Set(newNodes.map(({ entry, id }) => `${entry} ${id}`))
+  if (infos.length !== terms.join.length || endpoints.size !== infos.length)
+    return wait(`it waits until each address of --join leads to a node of its own: ${[...endpoints].join(', ')}`)
   if (!hasListened) return wait('it waits a moment for calls of an earlier cluster')
-  const founders = cards.map(({ self }) => self).sort((a, b) => (a.id < b.id ? -1 : 1))
-  const promises = [own.promise, ...cards.map(({ promise }) => promise)]
+  const founders = infos.map(({ self }) => self).sort((a, b) => (a.id < b.id ? -1 : 1))
+  const promises = [own.promise, ...infos.map(({ promise }) => promise)]
   const highest = Math.max(1, ...promises.map((each) => each?.ballot ?? 0))
   const plan = { ballot: highest, founders, terms }
   const founding = promises.some((each) => each?.ballot === highest && !same(each, plan))
@@ -159,5 +181,5 @@ function found({ card: own, hasListened }: Starter, fresh: readonly Holder<NewCa
   if (!same(own.promise, founding)) return { do: 'promise', founding }
   // The first of two nodes serves alone. So it begins last: then the cluster is known to a second disk.
   const mayBegin = promises.every((each) => same(each, founding)) && founders[0]!.id !== own.self.id
-  return mayBegin ? { do: 'found', founding } : wait(waitsForFounders)
+  return mayBegin ? { do: 'found', founding } : wait(awaitingFoundersReason)
 }

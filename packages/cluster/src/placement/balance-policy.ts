@@ -14,29 +14,29 @@ interface Transfer {
 /** The search for one transfer ends after so many valid choices, which bounds its time in a scattered claim. */
 const choicesMax = 256
 
-const hasRoom = ({ own }: Candidate): boolean => own.load < loadMax(own.share)
-const canGive = ({ own }: Candidate): boolean => own.load > loadMin(own.share)
-const isOver = ({ own }: Candidate): boolean => own.load > loadMax(own.share)
-const isUnder = ({ own }: Candidate): boolean => own.load < loadMin(own.share)
-const excess = ({ own }: Candidate): number => (own.load - own.share) / (own.share + own.load)
+const hasCapacity = ({ node }: Candidate): boolean => node.load < loadMax(node.share)
+const canGive = ({ node }: Candidate): boolean => node.load > loadMin(node.share)
+const isOver = ({ node }: Candidate): boolean => node.load > loadMax(node.share)
+const isUnder = ({ node }: Candidate): boolean => node.load < loadMin(node.share)
+const excess = ({ node }: Candidate): number => (node.load - node.share) / (node.share + node.load)
 
 /**
  * Makes any draft a valid claim, one replica at a time: `n` owners within the limits per host and zone, and loads
  * within their bounds. It prefers owners that already have partitions in common.
  */
-export function balanced(members: readonly PlacementMember[], n: number, draft: Claim): Claim {
+export function balanceClaim(members: readonly PlacementMember[], n: number, draft: Claim): Claim {
   const builder = new ClaimBuilder(members, draft.length, n, draft)
   const { candidates } = builder
   const claim = builder.finish().slice()
   const pairs = new PairCounts(claim)
   /** In falling importance: the load bounds, new pairs of owners, and even loads. */
   const costOf = (partition: number, from: Candidate | undefined, to: Candidate): number => {
-    let cost = (hasRoom(to) ? 0 : 1000) - (isUnder(to) ? 100 : 0) + excess(to)
+    let cost = (hasCapacity(to) ? 0 : 1000) - (isUnder(to) ? 100 : 0) + excess(to)
     if (from !== undefined) cost -= (isOver(from) ? 100 : 0) + excess(from)
-    for (const owner of claim[partition]!) {
-      if (owner === from?.member.number) continue
-      cost += 4 / (1 + pairs.of(to.member.number, owner))
-      if (from !== undefined) cost -= 4 / pairs.of(from.member.number, owner)
+    for (const replica of claim[partition]!) {
+      if (replica === from?.member.number) continue
+      cost += 4 / (1 + pairs.of(to.member.number, replica))
+      if (from !== undefined) cost -= 4 / pairs.of(from.member.number, replica)
     }
     return cost
   }
@@ -50,16 +50,16 @@ export function balanced(members: readonly PlacementMember[], n: number, draft: 
     }
     return samples.values()
   }
-  const cheapest = (givers: readonly (Candidate | undefined)[], takers: readonly Candidate[], gap = 0) => {
+  const cheapest = (donors: readonly (Candidate | undefined)[], recipients: readonly Candidate[], gap = 0) => {
     let best: Transfer | undefined
-    let least = Number.POSITIVE_INFINITY
+    let minCost = Number.POSITIVE_INFINITY
     let choices = 0
-    for (const from of givers)
+    for (const from of donors)
       for (const partition of from === undefined ? [gap] : samplesOf(from))
-        for (const to of takers) {
-          if (!builder.mayTake(partition, to, from)) continue
+        for (const to of recipients) {
+          if (!builder.canAccept(partition, to, from)) continue
           const cost = costOf(partition, from, to)
-          if (cost < least) [best, least] = [{ partition, from, to }, cost]
+          if (cost < minCost) [best, minCost] = [{ partition, from, to }, cost]
           if (from !== undefined && ++choices === choicesMax) return best
         }
     return best
@@ -68,40 +68,40 @@ export function balanced(members: readonly PlacementMember[], n: number, draft: 
     if (from === undefined) builder.add(partition, to)
     else builder.move(partition, from, to)
     pairs.add(claim[partition]!, -1)
-    claim[partition] = [...claim[partition]!.filter((owner) => owner !== from?.member.number), to.member.number]
+    claim[partition] = [...claim[partition]!.filter((replica) => replica !== from?.member.number), to.member.number]
     pairs.add(claim[partition], 1)
     keys[partition] = undefined
   }
   /** Makes the cheapest transfer, and repeats it in the same copyset while the reasons for it last. */
-  const shift = (givers: readonly Candidate[], takers: readonly Candidate[]): boolean => {
+  const shift = (donors: readonly Candidate[], recipients: readonly Candidate[]): boolean => {
     const best = cheapest(
-      givers.toSorted((a, b) => excess(b) - excess(a)),
-      takers,
+      donors.toSorted((a, b) => excess(b) - excess(a)),
+      recipients,
     )
     if (best?.from === undefined) return false
     const { from, to } = best
-    const owners = claim[best.partition]!
-    const [mayGive, mayTake] = [isOver(from) ? isOver : canGive, isUnder(to) ? isUnder : hasRoom]
+    const replicas = claim[best.partition]!
+    const [mayGive, mayReceive] = [isOver(from) ? isOver : canGive, isUnder(to) ? isUnder : hasCapacity]
     for (const partition of from.partitions)
-      if (mayGive(from) && mayTake(to) && owners.every((owner) => claim[partition]!.includes(owner)))
+      if (mayGive(from) && mayReceive(to) && replicas.every((replica) => claim[partition]!.includes(replica)))
         apply({ partition, from, to })
     return true
   }
   for (const partition of claim.keys())
     while (builder.missing(partition) > 0) apply(cheapest([undefined], candidates, partition)!)
   /** Where hosts and zones allow no direct transfer, a third member gives one replica and takes another. */
-  const relay = (givers: readonly Candidate[], takers: readonly Candidate[]): boolean =>
+  const transferIndirectly = (donors: readonly Candidate[], recipients: readonly Candidate[]): boolean =>
     candidates.some((middle) => {
-      const given = cheapest([middle], takers)
-      const taken = given && cheapest(givers, [middle])
-      if (given === undefined || taken === undefined) return false
-      apply(given)
-      apply(taken)
+      const outgoing = cheapest([middle], recipients)
+      const incoming = outgoing && cheapest(donors, [middle])
+      if (outgoing === undefined || incoming === undefined) return false
+      apply(outgoing)
+      apply(incoming)
       return true
     })
-  const transfer = (givers: readonly Candidate[], takers: readonly Candidate[]): boolean =>
-    shift(givers, takers) || relay(givers, takers)
+  const transfer = (donors: readonly Candidate[], recipients: readonly Candidate[]): boolean =>
+    shift(donors, recipients) || transferIndirectly(donors, recipients)
   for (const each of candidates) while (isUnder(each)) if (!transfer(candidates.filter(canGive), [each])) break
-  for (const each of candidates) while (isOver(each)) if (!transfer([each], candidates.filter(hasRoom))) break
+  for (const each of candidates) while (isOver(each)) if (!transfer([each], candidates.filter(hasCapacity))) break
   return claim
 }

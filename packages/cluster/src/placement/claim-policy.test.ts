@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { type Claim, loadsOf, replicaChanges } from '../port/claim.js'
 import { describeClaim } from '../testing/describe-claim.js'
 import { claimPartitions } from './claim-policy.js'
-import { fairShares, hostOf, spreadOf } from './quota-policy.js'
+import { fairShares, hostOf, spreadLimitsOf } from './quota-policy.js'
 import type { PlacementMember } from './ring.js'
 
 const partitions = 1024
@@ -24,20 +24,20 @@ const inZones = (count: number, zones: number) =>
 function extremes(all: readonly PlacementMember[], claim: Claim): [number, number] {
   const shares = fairShares(all, partitions, n)
   const loads = loadsOf(claim)
-  const parts = all.map(({ number }) => (loads.get(number) ?? 0) / shares.get(number)!)
-  return [Math.min(...parts), Math.max(...parts)]
+  const ratios = all.map(({ number }) => (loads.get(number) ?? 0) / shares.get(number)!)
+  return [Math.min(...ratios), Math.max(...ratios)]
 }
 
-function expectSpread(all: readonly PlacementMember[], claim: Claim, copies = n): void {
-  const { perHost, perZone } = spreadOf(all, copies)
+function expectSpread(all: readonly PlacementMember[], claim: Claim, replicaCount = n): void {
+  const { perHost, perZone } = spreadLimitsOf(all, replicaCount)
   const byNumber = new Map(all.map((each) => [each.number, each]))
   const most = (labels: string[]) =>
     Math.max(0, ...labels.map((label) => labels.filter((each) => each === label).length))
   const bad = claim.filter(
-    (owners) =>
-      new Set(owners).size !== Math.min(copies, all.length) ||
-      most(owners.map((number) => hostOf(byNumber.get(number)!))) > perHost ||
-      most(owners.map((number) => byNumber.get(number)!.zone)) > perZone,
+    (replicas) =>
+      new Set(replicas).size !== Math.min(replicaCount, all.length) ||
+      most(replicas.map((number) => hostOf(byNumber.get(number)!))) > perHost ||
+      most(replicas.map((number) => byNumber.get(number)!.zone)) > perZone,
   )
   expect(bad).toEqual([])
 }
@@ -93,7 +93,7 @@ describe('load', () => {
   })
 
   test('with fewer members than n, every member owns every partition', () => {
-    expect(claimPartitions(members(2), 4, 3).every((owners) => owners.length === 2)).toBe(true)
+    expect(claimPartitions(members(2), 4, 3).every((replicas) => replicas.length === 2)).toBe(true)
     expect(claimPartitions([], 4, 3)).toEqual([[], [], [], []])
   })
 })
@@ -180,13 +180,13 @@ test('with any members, every partition has n owners, spread as far as possible'
       fc.array(labels, { maxLength: 3 }),
       fc.nat(3),
       fc.integer({ min: 1, max: 5 }),
-      (first, joining, leaving, copies) => {
+      (first, joining, leaving, replicaCount) => {
         const all = [...first, ...joining].map(({ zone, host }, i) => member(i + 1, `z${zone}`, `h${host}`))
         const before = all.slice(0, first.length)
-        const claim = claimPartitions(before, 64, copies)
-        expectSpread(before, claim, copies)
+        const claim = claimPartitions(before, 64, replicaCount)
+        expectSpread(before, claim, replicaCount)
         const after = all.slice(Math.min(leaving, all.length - 1))
-        expectSpread(after, claimPartitions(after, 64, copies, claim), copies)
+        expectSpread(after, claimPartitions(after, 64, replicaCount, claim), replicaCount)
       },
     ),
     { numRuns: 100 },

@@ -59,7 +59,7 @@ function fillGaps(builder: ClaimBuilder, ring: Ring, partitions: number): void {
     while (builder.missing(partition) > 0) {
       let best: Candidate | undefined
       for (const each of order)
-        if (builder.mayTake(partition, each) && (best === undefined || compareLack(each, best) > 0)) best = each
+        if (builder.canAccept(partition, each) && (best === undefined || compareDeficit(each, best) > 0)) best = each
       if (best === undefined) break
       builder.add(partition, best)
     }
@@ -67,17 +67,17 @@ function fillGaps(builder: ClaimBuilder, ring: Ring, partitions: number): void {
 }
 
 /** Positive if `a` is further below its share than `b`. */
-function compareLack(a: Candidate, b: Candidate): number {
-  return lack(a.zone) - lack(b.zone) || lack(a.host) - lack(b.host) || lack(a.own) - lack(b.own)
+function compareDeficit(a: Candidate, b: Candidate): number {
+  return deficit(a.zone) - deficit(b.zone) || deficit(a.host) - deficit(b.host) || deficit(a.node) - deficit(b.node)
 }
 
 /** Rounded: shares are sums of fractions, and a rounding error must not decide. */
-const lack = ({ share, load }: Candidate['own']) => Math.round((share - load) * 1024) / 1024
+const deficit = ({ share, load }: Candidate['node']) => Math.round((share - load) * 1024) / 1024
 
 /** A new member takes partitions from the members furthest above their shares, until it has its own share. */
 function takeShare(builder: ClaimBuilder, newcomer: Candidate): void {
-  while (newcomer.own.load + 1 <= newcomer.own.share) {
-    const donors = builder.candidates.filter((each) => !each.isNew && lack(each.own) < 0).sort(byExcess)
+  while (newcomer.node.load + 1 <= newcomer.node.share) {
+    const donors = builder.candidates.filter((each) => !each.isNew && deficit(each.node) < 0).sort(byExcess)
     const found = firstMove(builder, donors, [newcomer])
     if (found === undefined) return
     builder.move(found.partition, found.from, found.to)
@@ -86,17 +86,17 @@ function takeShare(builder: ClaimBuilder, newcomer: Candidate): void {
 
 /** A member above its bound gives partitions to the members furthest below their shares. */
 function giveAwayExcess(builder: ClaimBuilder, candidate: Candidate): void {
-  while (candidate.own.load > loadMax(candidate.own.share)) {
-    const takers = builder.candidates
-      .filter(({ own }) => own.load + 1 <= Math.ceil(own.share))
+  while (candidate.node.load > loadMax(candidate.node.share)) {
+    const recipients = builder.candidates
+      .filter(({ node }) => node.load + 1 <= Math.ceil(node.share))
       .sort((a, b) => byExcess(b, a))
-    const found = firstMove(builder, [candidate], takers)
+    const found = firstMove(builder, [candidate], recipients)
     if (found === undefined) return
     builder.move(found.partition, found.from, found.to)
   }
 }
 
-const byExcess = (a: Candidate, b: Candidate) => lack(a.own) - lack(b.own) || a.member.number - b.member.number
+const byExcess = (a: Candidate, b: Candidate) => deficit(a.node) - deficit(b.node) || a.member.number - b.member.number
 
 /** The first partition that can move, trying `from` and `to` in their order. */
 function firstMove(
@@ -104,9 +104,9 @@ function firstMove(
   from: readonly Candidate[],
   to: readonly Candidate[],
 ): { partition: number; from: Candidate; to: Candidate } | undefined {
-  for (const giver of from)
-    for (const taker of to)
-      for (const partition of giver.partitions)
-        if (builder.mayTake(partition, taker, giver)) return { partition, from: giver, to: taker }
+  for (const donor of from)
+    for (const recipient of to)
+      for (const partition of donor.partitions)
+        if (builder.canAccept(partition, recipient, donor)) return { partition, from: donor, to: recipient }
   return undefined
 }

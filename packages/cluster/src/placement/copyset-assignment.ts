@@ -1,13 +1,13 @@
 import type { Claim } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
-import type { Copyset } from './circle-layout.js'
+import type { Copyset } from './copyset-ring-layout.js'
 import { outsideBounds } from './quota-policy.js'
 
 type Shares = ReadonlyMap<MemberNumber, number>
 
 /** A copyset with its partitions. */
 interface Bin {
-  readonly owners: readonly MemberNumber[]
+  readonly replicas: readonly MemberNumber[]
   /** How many partitions it should have, before and after rounding. */
   readonly exact: number
   size: number
@@ -27,10 +27,10 @@ interface Item {
 
 /** Divides the partitions among the copysets by weight, so that the most replicas stay where `previous` has them. */
 export function assignPartitions(copysets: readonly Copyset[], shares: Shares, previous: Claim): Claim {
-  const copies = copysets[0]!.owners.length
+  const replicaCount = copysets[0]!.replicas.length
   const bins = copysets.map(
-    ({ owners, weight }): Bin => ({
-      owners,
+    ({ replicas, weight }): Bin => ({
+      replicas,
       exact: weight * previous.length,
       size: 0,
       present: 0,
@@ -39,15 +39,15 @@ export function assignPartitions(copysets: readonly Copyset[], shares: Shares, p
     }),
   )
   const binsOf = new Map([...shares.keys()].map((member): [MemberNumber, Bin[]] => [member, []]))
-  for (const bin of bins) for (const owner of bin.owners) binsOf.get(owner)!.push(bin)
-  const items = previous.map((owners): Item => {
+  for (const bin of bins) for (const replica of bin.replicas) binsOf.get(replica)!.push(bin)
+  const items = previous.map((replicas): Item => {
     const kept = new Map<Bin, number>()
-    for (const owner of owners) for (const bin of binsOf.get(owner) ?? []) kept.set(bin, (kept.get(bin) ?? 0) + 1)
-    for (const [bin, count] of kept) if (count === copies) bin.present++
-    return { kept, bin: undefined, price: copies }
+    for (const replica of replicas) for (const bin of binsOf.get(replica) ?? []) kept.set(bin, (kept.get(bin) ?? 0) + 1)
+    for (const [bin, count] of kept) if (count === replicaCount) bin.present++
+    return { kept, bin: undefined, price: replicaCount }
   })
   roundSizes(bins, shares, previous.length)
-  match(items, copies)
+  match(items, replicaCount)
   // In turns, so that a range of slots is spread over the cluster.
   let turn = 0
   return items.map((item) => {
@@ -55,18 +55,18 @@ export function assignPartitions(copysets: readonly Copyset[], shares: Shares, p
       const bin = bins[turn++ % bins.length]!
       if (bin.items.size < bin.size) put(item, bin)
     }
-    return item.bin.owners
+    return item.bin.replicas
   })
 }
 
 /** Rounds each size up or down. A bin keeps its present size if the load bounds allow it, since a change moves a partition. */
 function roundSizes(bins: readonly Bin[], shares: Shares, partitions: number): void {
   const loads = new Map<MemberNumber, number>()
-  const outside = (owner: MemberNumber): number => outsideBounds(loads.get(owner) ?? 0, shares.get(owner)!)
+  const outside = (replica: MemberNumber): number => outsideBounds(loads.get(replica) ?? 0, shares.get(replica)!)
   /** A load outside its bounds costs more than the partitions that move to correct it. Deviation within them breaks ties. */
-  const penalty = (owner: MemberNumber): number => {
-    const deviation = (loads.get(owner) ?? 0) - shares.get(owner)!
-    return 3 * outside(owner) + (deviation * deviation) / 256
+  const penalty = (replica: MemberNumber): number => {
+    const deviation = (loads.get(replica) ?? 0) - shares.get(replica)!
+    return 3 * outside(replica) + (deviation * deviation) / 256
   }
   /** Returns what the change costs. */
   const resize = (bin: Bin, by: number): number => {
@@ -74,21 +74,21 @@ function roundSizes(bins: readonly Bin[], shares: Shares, partitions: number): v
     const present = bin.present < bin.exact + 1 ? bin.present : 0
     let cost = Math.min(bin.size, present) - Math.min(bin.size + by, present)
     bin.size += by
-    for (const owner of bin.owners) {
-      cost -= penalty(owner)
-      loads.set(owner, (loads.get(owner) ?? 0) + by)
-      cost += penalty(owner)
+    for (const replica of bin.replicas) {
+      cost -= penalty(replica)
+      loads.set(replica, (loads.get(replica) ?? 0) + by)
+      cost += penalty(replica)
     }
     return cost
   }
   const cheapest = (by: 1 | -1): Bin | undefined => {
     let best: Bin | undefined
-    let least = Number.POSITIVE_INFINITY
+    let minCost = Number.POSITIVE_INFINITY
     for (const bin of bins) {
       if (Math.abs(bin.size + by - bin.exact) > 1 - 1e-6) continue
       const cost = resize(bin, by)
       resize(bin, -by)
-      if (cost < least) [best, least] = [bin, cost]
+      if (cost < minCost) [best, minCost] = [bin, cost]
     }
     return best
   }
@@ -104,7 +104,7 @@ function roundSizes(bins: readonly Bin[], shares: Shares, partitions: number): v
   for (; total < partitions; total++) resize(cheapest(1)!, 1)
   for (; total > partitions; total--) resize(cheapest(-1)!, -1)
   for (const bin of [...bins, ...bins]) {
-    if (Math.abs(bin.size - bin.exact) < 1e-6 || bin.owners.every((owner) => outside(owner) === 0)) continue
+    if (Math.abs(bin.size - bin.exact) < 1e-6 || bin.replicas.every((replica) => outside(replica) === 0)) continue
     const [by, back] = bin.size < bin.exact ? ([1, -1] as const) : ([-1, 1] as const)
     const cost = resize(bin, by)
     const other = cheapest(back) ?? bin
@@ -123,9 +123,9 @@ function put(item: Item, bin: Bin): true {
 
 /**
  * A maximum-weight matching by the Hungarian method. An item may enter a bin if their prices add up to the replicas
- * kept. The weights are integers up to `copies`, so as many phases suffice. Items that keep nothing stay without a bin.
+ * kept. The weights are integers up to `replicaCount`, so as many phases suffice. Items that keep nothing stay without a bin.
  */
-function match(items: readonly Item[], copies: number): void {
+function match(items: readonly Item[], replicaCount: number): void {
   const visited = new Set<Bin>()
   const augment = (item: Item): boolean => {
     for (const [bin, kept] of item.kept)
@@ -147,7 +147,7 @@ function match(items: readonly Item[], copies: number): void {
     return false
   }
   let free = items
-  for (let phase = 0; phase < copies; phase++) {
+  for (let phase = 0; phase < replicaCount; phase++) {
     for (let before = -1; free.length !== before; ) {
       before = free.length
       visited.clear()

@@ -1,12 +1,12 @@
 import { type Claim, copysetKey, loadsOf } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
-import { balanced } from './balance-policy.js'
-import { copysetsOf, tracksOf } from './circle-layout.js'
-import { firstCircle, separated, withNewMember } from './circle-policy.js'
+import { balanceClaim } from './balance-policy.js'
 import { ClaimBuilder } from './claim-builder.js'
 import { assignPartitions } from './copyset-assignment.js'
+import { copysetsOf, tracksOf } from './copyset-ring-layout.js'
+import { firstCopysetRing, resolveConflicts, withNewMember } from './copyset-ring-policy.js'
 import { checkPartitions, checkReplicas } from './partition.js'
-import { fairShares, groupsBy, outsideBounds, spreadOf } from './quota-policy.js'
+import { fairShares, groupsBy, outsideBounds, spreadLimitsOf } from './quota-policy.js'
 import { inRingOrder, type PlacementMember } from './ring.js'
 
 /*
@@ -46,62 +46,67 @@ export interface PlacementHistory extends Placement {
  */
 export function nextPlacement(members: readonly PlacementMember[], n: number, before: PlacementHistory): Placement {
   if (members.length === 0) return { circle: [], target: before.target.map(() => []) }
-  const circle = nextCircle(members, n, before)
+  const copysetRing = nextCopysetRing(members, n, before)
   return {
-    circle: circle.map(({ number }) => number),
-    target: inRingOrder(members, nextTarget(members, n, circle, before)),
+    circle: copysetRing.map(({ number }) => number),
+    target: inRingOrder(members, nextTarget(members, n, copysetRing, before)),
   }
 }
 
-function nextCircle(members: readonly PlacementMember[], n: number, before: Placement): readonly PlacementMember[] {
+function nextCopysetRing(
+  members: readonly PlacementMember[],
+  n: number,
+  before: Placement,
+): readonly PlacementMember[] {
   const byNumber = new Map(members.map((member) => [member.number, member]))
-  const [tracks, spread] = [tracksOf(members, n), spreadOf(members, n)]
-  let circle: readonly PlacementMember[] = before.circle.flatMap((number) => byNumber.get(number) ?? [])
-  if (circle.length === 0) return firstCircle(members, tracks, spread)
+  const [tracks, spread] = [tracksOf(members, n), spreadLimitsOf(members, n)]
+  let copysetRing: readonly PlacementMember[] = before.circle.flatMap((number) => byNumber.get(number) ?? [])
+  if (copysetRing.length === 0) return firstCopysetRing(members, tracks, spread)
   for (const member of members)
-    if (!circle.includes(member))
-      circle = withNewMember(circle, member, tracksOf([...circle, member], n), spread, before.target)
-  return separated(circle, tracks, spread)
+    if (!copysetRing.includes(member))
+      copysetRing = withNewMember(copysetRing, member, tracksOf([...copysetRing, member], n), spread, before.target)
+  return resolveConflicts(copysetRing, tracks, spread)
 }
 
 function nextTarget(
   members: readonly PlacementMember[],
   n: number,
-  circle: readonly PlacementMember[],
+  copysetRing: readonly PlacementMember[],
   { target, held = target, joining = [], retired = 0 }: PlacementHistory,
 ): Claim {
   const shares = fairShares(members, target.length, n)
-  const copysets = copysetsOf(circle, tracksOf(members, n))
+  const copysets = copysetsOf(copysetRing, tracksOf(members, n))
   const plan = (from: Claim) => {
     const valid = new ClaimBuilder(members, from.length, n, from)
     const missing = from.reduce((sum, _, partition) => sum + valid.missing(partition), 0)
     const owed = valid.candidates
       .filter(({ member }) => joining.includes(member.number))
-      .reduce((sum, { own }) => sum + Math.max(0, Math.floor(own.share + 1e-6) - own.load), 0)
-    const vacated = (retired * from.length * valid.copies) / (members.length + retired)
-    const ideal = balanced(members, n, assignPartitions(copysets, shares, from))
+      .reduce((sum, { node }) => sum + Math.max(0, Math.floor(node.share + 1e-6) - node.load), 0)
+    const vacated = (retired * from.length * valid.replicaCount) / (members.length + retired)
+    const ideal = balanceClaim(members, n, assignPartitions(copysets, shares, from))
     return { kept: valid.finish(), ideal, allowed: movementBound * Math.max(missing, owed, vacated) }
   }
   const { kept, ideal, allowed } = plan(target)
   if (movesBetween(target, ideal) <= allowed) return ideal
   // Changes that overlap count as one, such as the joins of all nodes of a machine.
-  const whole = allowed > 0 && movesBetween(held, target) > 0 ? plan(held) : undefined
-  const fitsWhole = (claim: Claim): boolean => whole === undefined || movesBetween(held, claim) <= whole.allowed
-  if (whole !== undefined && fitsWhole(whole.ideal)) return whole.ideal
+  const combined = allowed > 0 && movesBetween(held, target) > 0 ? plan(held) : undefined
+  const fitsCombined = (claim: Claim): boolean =>
+    combined === undefined || movesBetween(held, claim) <= combined.allowed
+  if (combined !== undefined && fitsCombined(combined.ideal)) return combined.ideal
   const steps = stepsTowards(kept, ideal, shares, allowed)
   for (let dropped = 0; ; dropped = 2 * dropped + Math.ceil(steps.length / 16)) {
-    const taken = new Set(steps.slice(0, Math.max(0, steps.length - dropped)))
-    const draft = kept.map((owners, partition) => (taken.has(partition) ? ideal[partition]! : owners))
-    const claim = balanced(members, n, draft)
-    if (taken.size === 0 || (movesBetween(target, claim) <= allowed && fitsWhole(claim))) return claim
+    const chosen = new Set(steps.slice(0, Math.max(0, steps.length - dropped)))
+    const draft = kept.map((replicas, partition) => (chosen.has(partition) ? ideal[partition]! : replicas))
+    const claim = balanceClaim(members, n, draft)
+    if (chosen.size === 0 || (movesBetween(target, claim) <= allowed && fitsCombined(claim))) return claim
   }
 }
 
 const gained = (from: readonly MemberNumber[], to: readonly MemberNumber[]): MemberNumber[] =>
-  to.filter((owner) => !from.includes(owner))
+  to.filter((replica) => !from.includes(replica))
 
 const movesBetween = (from: Claim, to: Claim): number =>
-  to.reduce((sum, owners, partition) => sum + gained(from[partition]!, owners).length, 0)
+  to.reduce((sum, replicas, partition) => sum + gained(from[partition]!, replicas).length, 0)
 
 /**
  * The partitions that can get their `ideal` owners with `allowed` moves, including an estimate for balancing afterwards.
@@ -114,11 +119,11 @@ function stepsTowards(from: Claim, ideal: Claim, shares: ReadonlyMap<MemberNumbe
     const [load, share] = [loads.get(member) ?? 0, shares.get(member)!]
     imbalance[load > share ? 'over' : 'under'] += sign * outsideBounds(load, share)
   }
-  const add = (owners: readonly MemberNumber[], by: number): void => {
-    for (const owner of owners) {
-      count(owner, -1)
-      loads.set(owner, (loads.get(owner) ?? 0) + by)
-      count(owner, 1)
+  const add = (replicas: readonly MemberNumber[], by: number): void => {
+    for (const replica of replicas) {
+      count(replica, -1)
+      loads.set(replica, (loads.get(replica) ?? 0) + by)
+      count(replica, 1)
     }
   }
   for (const member of shares.keys()) count(member, 1)
@@ -126,7 +131,7 @@ function stepsTowards(from: Claim, ideal: Claim, shares: ReadonlyMap<MemberNumbe
   const groups = groupsBy(differing, (partition) => copysetKey(from[partition]!))
   const open = new Set(groups.sort((a, b) => a.length - b.length).flat())
   const steps: number[] = []
-  let gaps = from.reduce((sum, owners, partition) => sum + ideal[partition]!.length - owners.length, 0)
+  let gaps = from.reduce((sum, replicas, partition) => sum + ideal[partition]!.length - replicas.length, 0)
   let spent = 0
   for (let harmMax = -1; harmMax <= 2; ) {
     const stepsBefore = steps.length

@@ -1,6 +1,6 @@
 import type { MemberNumber } from '../port/identity.js'
 
-export interface HandOver {
+export interface LeaderTransfer {
   readonly partition: number
   readonly to: MemberNumber
 }
@@ -12,15 +12,15 @@ export interface HandOver {
  * Each change goes to a member that leads at least two partitions less. So there is an end, and no way back.
  * A member that returns first gets the partitions that it led before, whose records its page cache may still have.
  */
-export function evenLeaders(
+export function balanceLeaders(
   leaders: readonly MemberNumber[],
   candidates: readonly (readonly MemberNumber[])[],
   formerLeaders: readonly MemberNumber[] = [],
-): HandOver[] {
+): LeaderTransfer[] {
   const counts = countLeaders(leaders)
   const count = (member: MemberNumber) => counts.get(member) ?? 0
-  const ways = waysOf(leaders, candidates)
-  const changes = new Map<number, HandOver>()
+  const paths = transferPathsOf(leaders, candidates)
+  const changes = new Map<number, LeaderTransfer>()
   const move = (partition: number, from: MemberNumber, to: MemberNumber): void => {
     counts.set(from, count(from) - 1).set(to, count(to) + 1)
     changes.set(partition, { partition, to })
@@ -30,13 +30,13 @@ export function evenLeaders(
     if (candidates[partition]!.includes(to) && count(from) - count(to) > 1) move(partition, from, to)
   }
   for (;;) {
-    let best: Way | undefined
+    let best: TransferPath | undefined
     let gain = 1
-    for (const way of ways) {
-      const difference = count(way.from) - count(way.to)
-      if (difference <= gain || way.partitions.length === 0) continue
+    for (const path of paths) {
+      const difference = count(path.from) - count(path.to)
+      if (difference <= gain || path.partitions.length === 0) continue
       gain = difference
-      best = way
+      best = path
     }
     if (best === undefined) break
     const { from, to } = best
@@ -47,23 +47,26 @@ export function evenLeaders(
 }
 
 /** The partitions that one member can hand over to another one. There are far fewer such pairs than partitions. */
-interface Way {
+interface TransferPath {
   readonly from: MemberNumber
   readonly to: MemberNumber
   readonly partitions: number[]
 }
 
-function waysOf(leaders: readonly MemberNumber[], candidates: readonly (readonly MemberNumber[])[]): Way[] {
-  const ways = new Map<MemberNumber, Map<MemberNumber, Way>>()
+function transferPathsOf(
+  leaders: readonly MemberNumber[],
+  candidates: readonly (readonly MemberNumber[])[],
+): TransferPath[] {
+  const paths = new Map<MemberNumber, Map<MemberNumber, TransferPath>>()
   for (const [partition, from] of leaders.entries()) {
-    if (!ways.has(from)) ways.set(from, new Map())
-    const own = ways.get(from)!
+    if (!paths.has(from)) paths.set(from, new Map())
+    const outgoing = paths.get(from)!
     for (const to of candidates[partition]!) {
-      if (!own.has(to)) own.set(to, { from, to, partitions: [] })
-      own.get(to)!.partitions.push(partition)
+      if (!outgoing.has(to)) outgoing.set(to, { from, to, partitions: [] })
+      outgoing.get(to)!.partitions.push(partition)
     }
   }
-  return [...ways.values()].flatMap((own) => [...own.values()])
+  return [...paths.values()].flatMap((outgoing) => [...outgoing.values()])
 }
 
 /** How many partitions each member leads. Members that lead none are absent. */

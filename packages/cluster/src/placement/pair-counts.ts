@@ -6,15 +6,15 @@ export class PairCounts {
   readonly #counts = new Map<MemberNumber, Map<MemberNumber, number>>()
 
   constructor(claim: Claim = []) {
-    for (const owners of claim) this.add(owners, 1)
+    for (const replicas of claim) this.add(replicas, 1)
   }
 
   /** `partitions` may be negative. */
-  add(owners: readonly MemberNumber[], partitions: number): void {
-    for (const a of owners) {
+  add(replicas: readonly MemberNumber[], partitions: number): void {
+    for (const a of replicas) {
       if (!this.#counts.has(a)) this.#counts.set(a, new Map())
       const counts = this.#counts.get(a)!
-      for (const b of owners) if (a !== b) counts.set(b, (counts.get(b) ?? 0) + partitions)
+      for (const b of replicas) if (a !== b) counts.set(b, (counts.get(b) ?? 0) + partitions)
     }
   }
 

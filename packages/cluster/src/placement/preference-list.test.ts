@@ -41,7 +41,7 @@ test('owners come first, then the others, with those on the host of an owner las
     const list = preferenceList(claim, ring, partition)
     expect(list.slice(0, 3)).toEqual(claim[partition])
     expect(list.toSorted()).toEqual([1, 2, 3, 4, 5, 6])
-    const onOwnersHost = list.slice(3).map((number) => claim[partition]!.some((owner) => owner % 4 === number % 4))
-    expect(onOwnersHost).toEqual(onOwnersHost.toSorted())
+    const onReplicaHost = list.slice(3).map((number) => claim[partition]!.some((replica) => replica % 4 === number % 4))
+    expect(onReplicaHost).toEqual(onReplicaHost.toSorted())
   }
 })

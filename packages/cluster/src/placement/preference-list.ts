@@ -7,12 +7,12 @@ import { membersFrom, pointOf, type Ring } from './ring.js'
  * come first, because an owner may be unreachable together with its host.
  */
 export function preferenceList(claim: Claim, ring: Ring, partition: number): MemberNumber[] {
-  const owners = claim[partition] ?? []
+  const replicas = claim[partition] ?? []
   const order = membersFrom(ring, pointOf(partition, claim.length))
-  const hosts = new Set(order.filter(({ number }) => owners.includes(number)).map(({ host }) => host))
-  const fallbacks = order.filter(({ number }) => !owners.includes(number))
+  const hosts = new Set(order.filter(({ number }) => replicas.includes(number)).map(({ host }) => host))
+  const fallbacks = order.filter(({ number }) => !replicas.includes(number))
   return [
-    ...owners,
+    ...replicas,
     ...[...fallbacks.filter(({ host }) => !hosts.has(host)), ...fallbacks.filter(({ host }) => hosts.has(host))].map(
       ({ number }) => number,
     ),

@@ -4,30 +4,30 @@ import type { PlacementMember } from './ring.js'
 /**
  * The most replicas of one partition that a host, and a zone, may have: the smallest numbers that the cluster allows.
  */
-export interface Spread {
+export interface SpreadLimits {
   perHost: number
   perZone: number
 }
 
 /** The limit per host is chosen first, then the one per zone. */
-export function spreadOf(members: readonly PlacementMember[], n: number): Spread {
-  const copies = Math.min(n, members.length)
-  const perHost = leastLimit(
-    copies,
+export function spreadLimitsOf(members: readonly PlacementMember[], n: number): SpreadLimits {
+  const replicaCount = Math.min(n, members.length)
+  const perHost = smallestLimit(
+    replicaCount,
     groupsBy(members, hostOf).map((host) => host.length),
   )
-  const perZone = leastLimit(
-    copies,
+  const perZone = smallestLimit(
+    replicaCount,
     groupsBy(members, zoneOf).map((zone) => capacityOf(zone, perHost)),
   )
   return { perHost, perZone }
 }
 
-/** The smallest limit per group with which groups of these sizes have room for `copies`. */
-function leastLimit(copies: number, sizes: readonly number[]): number {
-  for (let limit = 1; limit < copies; limit++)
-    if (sizes.reduce((sum, size) => sum + Math.min(limit, size), 0) >= copies) return limit
-  return Math.max(1, copies)
+/** The smallest limit per group with which groups of these sizes have room for `replicaCount`. */
+function smallestLimit(replicaCount: number, sizes: readonly number[]): number {
+  for (let limit = 1; limit < replicaCount; limit++)
+    if (sizes.reduce((sum, size) => sum + Math.min(limit, size), 0) >= replicaCount) return limit
+  return Math.max(1, replicaCount)
 }
 
 /** How many replicas of one partition fit into a zone. */
@@ -47,18 +47,18 @@ export function fairShares(
   partitions: number,
   n: number,
 ): Map<MemberNumber, number> {
-  const { perHost, perZone } = spreadOf(members, n)
+  const { perHost, perZone } = spreadLimitsOf(members, n)
   const shares = new Map<MemberNumber, number>()
   const zones = groupsBy(members, zoneOf)
   const zoneShares = divide(
     partitions * Math.min(n, members.length),
-    zones.map((zone) => ({ parts: zone.length, limit: partitions * Math.min(perZone, capacityOf(zone, perHost)) })),
+    zones.map((zone) => ({ weight: zone.length, limit: partitions * Math.min(perZone, capacityOf(zone, perHost)) })),
   )
   for (const [i, zone] of zones.entries()) {
     const hosts = groupsBy(zone, hostOf)
     const hostShares = divide(
       zoneShares[i]!,
-      hosts.map((host) => ({ parts: host.length, limit: partitions * Math.min(perHost, host.length) })),
+      hosts.map((host) => ({ weight: host.length, limit: partitions * Math.min(perHost, host.length) })),
     )
     for (const [j, host] of hosts.entries())
       for (const { number } of host) shares.set(number, hostShares[j]! / host.length)
@@ -66,16 +66,16 @@ export function fairShares(
   return shares
 }
 
-/** Divides `total` in proportion to `parts`. What is above the limit of one group goes to the others. */
-function divide(total: number, groups: readonly { parts: number; limit: number }[]): number[] {
+/** Divides `total` in proportion to `weight`. What is above the limit of one group goes to the others. */
+function divide(total: number, groups: readonly { weight: number; limit: number }[]): number[] {
   const shares = groups.map(() => 0)
   let open = groups.map((_, i) => i)
   let left = total
   while (open.length > 0) {
-    const level = left / open.reduce((sum, i) => sum + groups[i]!.parts, 0)
-    const full = open.filter((i) => level * groups[i]!.parts > groups[i]!.limit)
+    const sharePerWeight = left / open.reduce((sum, i) => sum + groups[i]!.weight, 0)
+    const full = open.filter((i) => sharePerWeight * groups[i]!.weight > groups[i]!.limit)
     if (full.length === 0) {
-      for (const i of open) shares[i] = level * groups[i]!.parts
+      for (const i of open) shares[i] = sharePerWeight * groups[i]!.weight
       return shares
     }
     for (const i of full) {

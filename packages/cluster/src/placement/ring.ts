@@ -32,14 +32,14 @@ export interface Ring {
  */
 export function buildRing(members: readonly PlacementMember[], tokens = tokensPerMember): Ring {
   const sorted = members.toSorted((a, b) => a.number - b.number)
-  const places: { token: number; holder: number }[] = []
+  const entries: { token: number; holder: number }[] = []
   for (const [holder, { id }] of sorted.entries())
-    for (let i = 0; i < tokens; i++) places.push({ token: tokenOf(id, i), holder })
-  places.sort((a, b) => a.token - b.token || a.holder - b.holder)
+    for (let i = 0; i < tokens; i++) entries.push({ token: tokenOf(id, i), holder })
+  entries.sort((a, b) => a.token - b.token || a.holder - b.holder)
   return {
     members: sorted,
-    tokens: Uint32Array.from(places, ({ token }) => token),
-    holders: Uint16Array.from(places, ({ holder }) => holder),
+    tokens: Uint32Array.from(entries, ({ token }) => token),
+    holders: Uint16Array.from(entries, ({ holder }) => holder),
   }
 }
 
@@ -76,18 +76,18 @@ export function inRingOrder(members: readonly PlacementMember[], claim: Claim): 
     members.map(({ number, id }) => [number, new Uint32Array(tokensPerMember).map((_, i) => tokenOf(id, i)).sort()]),
   )
   const byNumber = new Map(members.map((member) => [member.number, member]))
-  return claim.map((owners, partition) => {
+  return claim.map((replicas, partition) => {
     const point = pointOf(partition, claim.length)
     const distance = (own: Uint32Array): number => (own[firstTokenFrom(own, point)]! - point) >>> 0
-    const sorted = owners.toSorted((a, b) => distance(tokens.get(a)!) - distance(tokens.get(b)!) || a - b)
-    return sorted.length <= 3 ? sorted : spreadFirst(sorted.map((owner) => byNumber.get(owner)!))
+    const sorted = replicas.toSorted((a, b) => distance(tokens.get(a)!) - distance(tokens.get(b)!) || a - b)
+    return sorted.length <= 3 ? sorted : spreadFirst(sorted.map((replica) => byNumber.get(replica)!))
   })
 }
 
-function spreadFirst(owners: readonly PlacementMember[]): MemberNumber[] {
+function spreadFirst(replicas: readonly PlacementMember[]): MemberNumber[] {
   const ordered: PlacementMember[] = []
-  while (ordered.length < owners.length) {
-    const left = owners.filter((owner) => !ordered.includes(owner))
+  while (ordered.length < replicas.length) {
+    const left = replicas.filter((replica) => !ordered.includes(replica))
     ordered.push(left.reduce((best, each) => (crowdingOf(each, ordered) < crowdingOf(best, ordered) ? each : best)))
   }
   return ordered.map(({ number }) => number)

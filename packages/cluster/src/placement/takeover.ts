@@ -1,7 +1,7 @@
 import type { Claim } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
 import { firstPlacement } from './copyset-policy.js'
-import { countLeaders, evenLeaders, leastLoaded } from './leader-policy.js'
+import { balanceLeaders, countLeaders, leastLoaded } from './leader-policy.js'
 import { preferredLeaders } from './preferred-leaders.js'
 
 export interface Takeover<T> {
@@ -17,7 +17,7 @@ export function leadersWithout(
   leaders: readonly MemberNumber[],
   dead: readonly MemberNumber[],
 ): Takeover<MemberNumber[]> {
-  const living = claim.map((owners) => owners.filter((owner) => !dead.includes(owner)).sort((a, b) => a - b))
+  const living = claim.map((replicas) => replicas.filter((replica) => !dead.includes(replica)).sort((a, b) => a - b))
   const counts = countLeaders(leaders)
   const atFailover = leaders.map((leader, partition) => {
     if (!dead.includes(leader)) return leader
@@ -27,9 +27,9 @@ export function leadersWithout(
   })
   const balanced = [...atFailover]
   for (;;) {
-    const handOvers = evenLeaders(balanced, living, leaders)
-    if (handOvers.length === 0) return { atFailover, balanced }
-    for (const { partition, to } of handOvers) balanced[partition] = to
+    const transfers = balanceLeaders(balanced, living, leaders)
+    if (transfers.length === 0) return { atFailover, balanced }
+    for (const { partition, to } of transfers) balanced[partition] = to
   }
 }
 

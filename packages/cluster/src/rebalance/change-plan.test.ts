@@ -3,18 +3,18 @@ import { createTopology } from '../coordination/create-topology.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import { type ChangePlan, joinsOf, planChanges } from './change-plan.js'
 
-const places = (first: number, last: number) =>
+const locations = (first: number, last: number) =>
   Array.from({ length: last - first + 1 }, (_, i) => ({ host: `host${first + i}`, zone: '' }))
 
 const clusterOf = (count: number) =>
   createTopology({
-    nodes: places(1, count).map((place, i) => ({ ...place, id: String(i).padStart(16, 'a'), address: '' })),
+    nodes: locations(1, count).map((location, i) => ({ ...location, id: String(i).padStart(16, 'a'), address: '' })),
     partitions: 1024,
     strong: true,
   })
 
 const drains = (first: number, last: number) =>
-  places(first, last).map((_, i): TopologyChange => ({ type: 'drain', member: first + i }))
+  locations(first, last).map((_, i): TopologyChange => ({ type: 'drain', member: first + i }))
 
 test.each([
   [3, 4],
@@ -28,7 +28,7 @@ test.each([
 ])(
   'from %i to %i nodes: at most a third more moves than must, and no node has over 1.05 times its share',
   (from, to) => {
-    const changes = to > from ? joinsOf(places(from + 1, to)) : drains(to + 1, from)
+    const changes = to > from ? joinsOf(locations(from + 1, to)) : drains(to + 1, from)
     const { members } = planChanges(clusterOf(from), changes, []) as ChangePlan
     const least = (3072 * Math.abs(to - from)) / Math.max(from, to)
     expect(members.reduce((sum, { gets }) => sum + gets, 0)).toBeLessThanOrEqual(1.34 * least)
@@ -37,7 +37,7 @@ test.each([
 )
 
 test('a node that replaces another one gets its partitions, and hardly anything else moves', () => {
-  const { members } = planChanges(clusterOf(5), joinsOf(places(6, 6), 2), [2]) as ChangePlan
+  const { members } = planChanges(clusterOf(5), joinsOf(locations(6, 6), 2), [2]) as ChangePlan
   expect(members[5]!.gets).toBeGreaterThanOrEqual(610)
   expect(members.reduce((sum, { gets }) => sum + gets, 0)).toBe(members[1]!.before)
 })

@@ -1,7 +1,7 @@
 import type { ChangeOutcome } from '../coordination/change-outcome.js'
 import { createTopology, firstLife } from '../coordination/create-topology.js'
 import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
-import { type Pair, pairOf } from '../coordination/two-nodes.js'
+import { type NodePair, pairOf } from '../coordination/two-nodes.js'
 import { loadsOf, replicaChanges } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
 import { majorityOf } from '../port/partition-config.js'
@@ -14,11 +14,11 @@ export interface ChangePlan {
   readonly members: { number: MemberNumber; before: number; gets: number; after: number }[]
   /** Of each partition, afterwards. */
   readonly copies: number
-  readonly pair: Pair | undefined
+  readonly pair: NodePair | undefined
 }
 
 /** Where a node is. */
-export interface Place {
+export interface NodeLocation {
   readonly host: string
   readonly zone: string
 }
@@ -64,18 +64,18 @@ export function planChanges(
 }
 
 /** For plans: the joins of nodes whose ids are not known yet. The first may replace a member. */
-export const joinsOf = (places: readonly Place[], replaces?: MemberNumber): TopologyChange[] =>
-  places.map((place, i) => {
-    const joining = { node: { ...place, id: hex(2 ** 48 + i), address: '' }, life: firstLife }
+export const joinsOf = (locations: readonly NodeLocation[], replaces?: MemberNumber): TopologyChange[] =>
+  locations.map((location, i) => {
+    const joining = { node: { ...location, id: hex(2 ** 48 + i), address: '' }, life: firstLife }
     return i === 0 && replaces !== undefined
       ? { type: 'replace', member: replaces, ...joining }
       : { type: 'join', ...joining }
   })
 
 /** For plans: the topology that a node alone gets when another one joins it. */
-export const loneTopology = (place: Place, partitions: number, settings?: Settings): Topology =>
+export const loneTopology = (location: NodeLocation, partitions: number, settings?: Settings): Topology =>
   createTopology({
-    nodes: [{ ...place, id: hex(0), address: '' }],
+    nodes: [{ ...location, id: hex(0), address: '' }],
     partitions,
     strong: true,
     ...(settings && { settings }),

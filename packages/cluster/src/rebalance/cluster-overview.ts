@@ -1,12 +1,12 @@
 import { isDeleted } from '../coordination/prefix-changes.js'
-import { type Pair, pairOf, wantedOwners } from '../coordination/two-nodes.js'
+import { desiredReplicas, type NodePair, pairOf } from '../coordination/two-nodes.js'
 import { lowerTolerance, type Tolerance, toleranceOf } from '../placement/failure-domains.js'
 import { countLeaders } from '../placement/leader-policy.js'
 import { isFit } from '../port/fitness.js'
 import type { MemberNumber } from '../port/identity.js'
 import { majorityOf, type PartitionConfigs } from '../port/partition-config.js'
 import type { Bucket, Member, Topology } from '../port/topology.js'
-import { type Alive, isAlive, works } from './partition-config-policy.js'
+import { isAlive, isAvailable, type LivenessView } from './partition-config-policy.js'
 import type { RecopyStatus } from './recopy-policy.js'
 
 export interface MemberOverview extends Pick<Member, 'number' | 'host' | 'zone' | 'address' | 'state'> {
@@ -49,7 +49,7 @@ export interface ClusterOverview {
   readonly spareMachines: number
   readonly spareZones: number
   /** With exactly two nodes: which one votes, and which one only keeps a copy. */
-  readonly pair?: Pair
+  readonly pair?: NodePair
   /** See `Topology.etcd`. */
   readonly etcd?: string
   /** Why this node cannot use it now. */
@@ -63,7 +63,7 @@ export interface ClusterOverview {
 export function clusterOverview(
   topology: Topology,
   self: MemberNumber,
-  alive: Alive,
+  liveness: LivenessView,
   leads: (partition: number) => boolean,
   isCopied: (partition: number, learner: MemberNumber) => boolean = () => false,
 ): ClusterOverview {
@@ -74,13 +74,13 @@ export function clusterOverview(
   const held = new Map<MemberNumber, number>()
   const copyingTo = new Set<MemberNumber>()
   const copiesWanted = Math.max(...topology.target.map((owners) => owners.length))
-  const livingOf = (nodes: readonly MemberNumber[]) => nodes.filter((node) => isAlive(alive, node)).length
+  const livingOf = (nodes: readonly MemberNumber[]) => nodes.filter((node) => isAlive(liveness, node)).length
   let [withoutLeader, withFewerCopies, fewestCopies] = [0, 0, copiesWanted]
   for (const [partition, { owners }] of last.entries()) {
     const hasCopy = pair !== undefined && !owners.includes(pair.copy) && isCopied(partition, pair.copy)
     const holders = hasCopy ? [...owners, pair.copy] : owners
     for (const holder of holders) held.set(holder, (held.get(holder) ?? 0) + 1)
-    if (!hasLeader(topology.rows[partition]!, self, alive, () => leads(partition))) withoutLeader++
+    if (!hasLeader(topology.rows[partition]!, self, liveness, () => leads(partition))) withoutLeader++
     // Multi-master records move by themselves, and may arrive later than the strong ones.
     const claimed = topology.claim[partition]!
     const isBehind = buckets.length > 0 && livingOf(claimed) < livingOf(holders)
@@ -90,7 +90,7 @@ export function clusterOverview(
     withFewerCopies++
     fewestCopies = Math.min(fewestCopies, copies)
     for (const member of copies === 0 ? [] : topology.target[partition]!)
-      if (!complete.includes(member) && isAlive(alive, member)) copyingTo.add(member)
+      if (!complete.includes(member) && isAlive(liveness, member)) copyingTo.add(member)
   }
   const members = topology.members
     .filter(({ state }) => state !== 'removed')
@@ -100,13 +100,13 @@ export function clusterOverview(
       zone,
       address,
       state: number === pair?.copy && !copyingTo.has(number) ? 'up' : state,
-      deadForMs: alive.deadForMs(number),
-      ...unfitReasonsOf(alive, number),
-      ...(isAlive(alive, number) && alive.fitness?.isWarming(number) && { isWarming: true }),
+      deadForMs: liveness.deadForMs(number),
+      ...unfitReasonsOf(liveness, number),
+      ...(isAlive(liveness, number) && liveness.fitness?.isWarming(number) && { isWarming: true }),
       leads: leaders.get(number) ?? 0,
       holds: held.get(number) ?? 0,
     }))
-  const spare = quorumTolerance(topology, buckets, alive)
+  const tolerated = quorumTolerance(topology, buckets, liveness)
   return {
     self,
     members,
@@ -118,18 +118,18 @@ export function clusterOverview(
     withFewerCopies,
     fewestCopies,
     copyingTo: [...copyingTo].sort((a, b) => a - b),
-    spareNodes: spare.nodes,
-    spareMachines: spare.machines,
-    spareZones: spare.zones,
+    spareNodes: tolerated.nodes,
+    spareMachines: tolerated.machines,
+    spareZones: tolerated.zones,
     ...(pair && { pair }),
     ...(topology.etcd !== undefined && { etcd: topology.etcd }),
   }
 }
 
 /** The failures after which every quorum still has enough members that are alive and fit. */
-function quorumTolerance(topology: Topology, buckets: readonly Bucket[], alive: Alive): Tolerance {
+function quorumTolerance(topology: Topology, buckets: readonly Bucket[], liveness: LivenessView): Tolerance {
   const { members, rows, claim, moves, voters, etcd } = topology
-  const fit = members.filter(({ number }) => isAlive(alive, number) && isFit(alive.fitness, number))
+  const fit = members.filter(({ number }) => isAlive(liveness, number) && isFit(liveness.fitness, number))
   const seen = new Set<string>()
   let tolerance: Tolerance = { nodes: fit.length, machines: fit.length, zones: fit.length }
   const need = (numbers: readonly MemberNumber[], needed: number): void => {
@@ -145,7 +145,7 @@ function quorumTolerance(topology: Topology, buckets: readonly Bucket[], alive: 
   // A change of owners that is not settled may be undone, so the earlier rows count too.
   for (const { owners } of rows.flat()) need(owners, majorityOf(owners))
   // While the replication factor is lowered, the surplus owners may be gone at any moment.
-  for (const [partition, wanted] of wantedOwners(topology).entries())
+  for (const [partition, wanted] of desiredReplicas(topology).entries())
     if (wanted.length < (rows[partition]?.at(-1)?.owners.length ?? 0)) need(wanted, majorityOf(wanted))
   // During a move, writes need a quorum of the old and of the new owners.
   for (const owners of buckets.length === 0 ? [] : [...claim, ...moves.map(({ to }) => to)])
@@ -153,10 +153,10 @@ function quorumTolerance(topology: Topology, buckets: readonly Bucket[], alive: 
   return tolerance
 }
 
-function unfitReasonsOf(alive: Alive, member: MemberNumber): Pick<MemberOverview, 'unfitReasons'> {
-  const unfitReasons = alive.fitness
+function unfitReasonsOf(liveness: LivenessView, member: MemberNumber): Pick<MemberOverview, 'unfitReasons'> {
+  const unfitReasons = liveness.fitness
     ?.reasonsOf(member)
-    .filter((each) => isAlive(alive, member) || each === 'crash-loop')
+    .filter((each) => isAlive(liveness, member) || each === 'crash-loop')
   return unfitReasons?.length ? { unfitReasons } : {}
 }
 
@@ -170,10 +170,16 @@ export function withRecopy(member: MemberOverview, statuses: readonly RecopyStat
 }
 
 /** A planned change of leaders is too short to count. */
-function hasLeader(configs: PartitionConfigs, self: MemberNumber, alive: Alive, leads: () => boolean): boolean {
+function hasLeader(
+  configs: PartitionConfigs,
+  self: MemberNumber,
+  liveness: LivenessView,
+  leads: () => boolean,
+): boolean {
   const [before, last] = [configs.at(-2), configs.at(-1)!]
-  if (!works(alive, last)) return false
+  if (!isAvailable(liveness, last)) return false
   if (last.leader === self ? leads() : last.settled) return true
-  const isPlanned = before !== undefined && works(alive, before) && !(before.leader === self && last.leader === self)
+  const isPlanned =
+    before !== undefined && isAvailable(liveness, before) && !(before.leader === self && last.leader === self)
   return !last.settled && isPlanned
 }

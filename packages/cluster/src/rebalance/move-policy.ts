@@ -26,9 +26,9 @@ export interface MoveView {
  *   Partitions with the fewest living owners go first.
  *
  * Every owner must be ready, except an old one that is leaving and considered dead. Writes that only such an owner had
- * are lost with it. For an owner that is out, see `awaitsOutOwner`.
+ * are lost with it. For an owner that is out, see `awaitsOutReplica`.
  */
-export function nextMoveStep(topology: Topology, view: MoveView, stretch = 1): TopologyChange | undefined {
+export function nextMoveStep(topology: Topology, view: MoveView, intervalFactor = 1): TopologyChange | undefined {
   const { moves, target, settings } = topology
   const aborted = moves.filter(({ partition, to }) => !sameMembers(to, target[partition]!))
   if (aborted.length > 0) return step('abort', aborted)
@@ -37,14 +37,16 @@ export function nextMoveStep(topology: Topology, view: MoveView, stretch = 1): T
   const advanced = moves.filter((move) => move.phase === 'readOld' && isReady(topology, move, view))
   if (advanced.length > 0) return { ...step('advance', advanced), readyAt: topology.epoch }
   const running = moves.filter(({ partition, to }) => [...to, ...topology.claim[partition]!].every(view.isAlive))
-  const pacedRoom = Math.ceil(settings.movesMax / stretch) - running.length
+  const pacedFreeSlots = Math.ceil(settings.movesMax / intervalFactor) - running.length
   // The change of a bucket ends when no move is left.
-  const room = isAltering(topology) ? 0 : settings.movesMax - moves.length
-  const copies = topology.claim.map((owners) => owners.filter(view.isAlive).length)
+  const freeSlots = isAltering(topology) ? 0 : settings.movesMax - moves.length
+  const liveCounts = topology.claim.map((replicas) => replicas.filter(view.isAlive).length)
   const wanted = movesWanted(topology)
-    .filter((partition) => target[partition]!.every(view.isAlive) && !awaitsOutOwner(topology, partition, view.isAlive))
-    .sort((a, b) => copies[a]! - copies[b]!)
-    .slice(0, Math.max(0, Math.min(room, pacedRoom)))
+    .filter(
+      (partition) => target[partition]!.every(view.isAlive) && !awaitsOutReplica(topology, partition, view.isAlive),
+    )
+    .sort((a, b) => liveCounts[a]! - liveCounts[b]!)
+    .slice(0, Math.max(0, Math.min(freeSlots, pacedFreeSlots)))
   return wanted.length > 0 ? { type: 'moves', step: 'start', partitions: wanted } : undefined
 }
 
@@ -56,11 +58,11 @@ function step(
 }
 
 function isReady(topology: Topology, { partition, to, phase }: Move, { isAlive, ready }: MoveView): boolean {
-  const said = ready(partition)
-  if (!to.every((member) => said.has(member)) || awaitsOutOwner(topology, partition, isAlive)) return false
+  const readyMembers = ready(partition)
+  if (!to.every((member) => readyMembers.has(member)) || awaitsOutReplica(topology, partition, isAlive)) return false
   if (phase === 'readOld') return true
   const lost = lostMembersOf(topology, isAlive)
-  return topology.claim[partition]!.every((member) => said.has(member) || lost.has(member))
+  return topology.claim[partition]!.every((member) => readyMembers.has(member) || lost.has(member))
 }
 
 /** Whether moves are under way or wanted. */
@@ -75,11 +77,11 @@ export function lostMembersOf({ members }: Topology, isAlive: MoveView['isAlive'
  * Whether a move must wait for a dead owner that is out. Nobody has confirmed that it is lost: it may only be cut off. So the
  * missing owners must not be a quorum of any bucket. Otherwise they could have the only copy of a write, or go on answering reads.
  */
-export function awaitsOutOwner(topology: Topology, partition: number, isAlive: MoveView['isAlive']): boolean {
+export function awaitsOutReplica(topology: Topology, partition: number, isAlive: MoveView['isAlive']): boolean {
   const isOut = (member: MemberNumber) => topology.members.find(({ number }) => number === member)!.state === 'out'
   return topology.buckets.some((bucket) => {
     const { n, r, w, change } = bucket
-    const missing = topology.claim[partition]!.slice(0, n).filter((owner) => !isAlive(owner))
+    const missing = topology.claim[partition]!.slice(0, n).filter((replica) => !isAlive(replica))
     // They may not have heard that the bucket is being altered.
     const quorum = change ? Math.min(change.copiesMin, change.ownersMin - change.copiesMin + 1) : Math.min(r, w)
     return missing.length >= quorum && missing.some(isOut) && !isDeleted(topology, bucket)

@@ -5,7 +5,7 @@ import { createTopology } from '../coordination/create-topology.js'
 import { ascending } from '../coordination/partition-config-changes.js'
 import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
 import { decodeTopology, encodeTopology } from '../coordination/topology-format.js'
-import { wantedOwners } from '../coordination/two-nodes.js'
+import { desiredReplicas } from '../coordination/two-nodes.js'
 import { countLeaders } from '../placement/leader-policy.js'
 import { preferredLeaders } from '../placement/preferred-leaders.js'
 import { takeoverFactor } from '../placement/takeover.js'
@@ -18,7 +18,7 @@ const allLearners = (topology: Topology, view: ConfigPolicyView) =>
 
 const hex = (n: number) => n.toString(16).padStart(16, '0')
 const node = (n: number) => ({ id: hex(n), host: `host${n}`, zone: '', address: '' })
-const lookMs = 200
+const stepMs = 200
 
 interface WorldOptions {
   readonly seed: number
@@ -33,7 +33,7 @@ class World {
   topology: Topology
   changes = 0
   /** In any row of any topology after a change. */
-  fewestOwners = Number.POSITIVE_INFINITY
+  fewestReplicas = Number.POSITIVE_INFINITY
   readonly deadSince = new Map<number, number>()
   /** Members whose disks are full. */
   readonly refusing = new Set<number>()
@@ -56,7 +56,7 @@ class World {
     })
     this.#known = [this.topology]
     for (const [partition, { owners }] of this.last.entries())
-      for (const owner of owners) this.#complete.add(`${owner}/${partition}`)
+      for (const replica of owners) this.#complete.add(`${replica}/${partition}`)
   }
 
   get last(): PartitionConfig[] {
@@ -81,7 +81,7 @@ class World {
   /** Terms only rise, and each new row has at most one owner more or less. */
   #check(before: Topology): void {
     for (const [partition, { term, owners }] of this.last.entries()) {
-      this.fewestOwners = Math.min(this.fewestOwners, owners.length)
+      this.fewestReplicas = Math.min(this.fewestReplicas, owners.length)
       const old = before.rows[partition]!.at(-1)!
       const changed = 2 * new Set([...owners, ...old.owners]).size - owners.length - old.owners.length
       if (term !== old.term && (term !== old.term + 1 || changed > 1)) throw new Error(`partition ${partition}`)
@@ -123,9 +123,9 @@ class World {
         !hasRestarted(partition, term) &&
         this.#has(self, partition) &&
         this.works(this.last[partition]!),
-      better: (partition, term) =>
+      betterLeader: (partition, term) =>
         isCurrent(partition, term) && !this.#has(self, partition) && this.works(this.last[partition]!)
-          ? this.last[partition]!.owners.find((owner) => this.isAlive(owner) && this.#has(owner, partition))
+          ? this.last[partition]!.owners.find((replica) => this.isAlive(replica) && this.#has(replica, partition))
           : undefined,
       isCaughtUp: (partition, member) =>
         this.isAlive(member) && !this.refusing.has(member) && this.#has(member, partition),
@@ -134,8 +134,8 @@ class World {
   }
 
   /** Each member looks once, in any order. Returns whether anything has happened. */
-  look(): boolean {
-    this.#nowMs += lookMs
+  step(): boolean {
+    this.#nowMs += stepMs
     const isLearning = !this.#learn()
     const members = this.topology.members.map(({ number }) => number).filter(this.isAlive)
     const proposals = members
@@ -157,9 +157,9 @@ class World {
     let isDone = true
     for (const [partition, { leader, owners, settled }] of this.last.entries()) {
       if (!settled || !this.isAlive(leader)) continue
-      const taught = learners.get(leader)![partition]!
+      const learning = learners.get(leader)![partition]!
       for (const member of alive)
-        if (owners.includes(member) || taught.includes(member)) {
+        if (owners.includes(member) || learning.includes(member)) {
           if (this.#random.chance(0.5)) this.#complete.add(`${member}/${partition}`)
           isDone &&= this.#has(member, partition)
         } else if (!learners.get(member)![partition]!.includes(member)) this.#complete.delete(`${member}/${partition}`)
@@ -168,8 +168,9 @@ class World {
   }
 
   settle(): void {
-    const looksMax = 200
-    for (let looks = 0; this.look(); looks++) if (looks > looksMax) throw new Error('there is no end of changes')
+    const stepsMax = 200
+    for (let stepCount = 0; this.step(); stepCount++)
+      if (stepCount > stepsMax) throw new Error('there is no end of changes')
     expect(decodeTopology(encodeTopology(this.topology))).toEqual(this.topology)
   }
 }
@@ -193,7 +194,7 @@ const event = fc.record({
 
 function happen(world: World, { kind, member }: { kind: string; member: number }): void {
   const isKnown = world.topology.members.some(({ number }) => number === member)
-  if (kind === 'look') world.look()
+  if (kind === 'look') world.step()
   else if (kind === 'settle') world.settle()
   else if (kind === 'join') world.change({ type: 'join', node: node(100 + world.changes), life: hex(0) })
   else if (!isKnown) return
@@ -228,7 +229,7 @@ test('a partition of which a majority is alive gets a living leader, and the cha
       for (const { number } of world.topology.members) world.start(number)
       world.settle()
       for (const [partition, { owners }] of world.last.entries())
-        expect(owners).toEqual(ascending(wantedOwners(world.topology)[partition]!))
+        expect(owners).toEqual(ascending(desiredReplicas(world.topology)[partition]!))
     }),
     { numRuns: rounds(300, 40) },
   )
@@ -262,7 +263,7 @@ test.for([
   const dead = Array.from({ length: nodes }, (_, i) => 1 + i * hosts)
   world.settle()
   for (const member of dead) world.end(member)
-  world.look()
+  world.step()
   expect(mostLed(world)).toBeCloseTo(atFailover * mean)
   world.settle()
   expect(mostLed(world)).toBeLessThanOrEqual(Math.round(balanced * mean) + 1)
@@ -371,7 +372,7 @@ test.each(['leave', 'drain', 'replace'] as const)(
         for (const each of events) happen(world, each)
         for (const member of world.deadSince.keys()) if (member !== 1) world.start(member)
         world.settle()
-        expect(world.fewestOwners).toBe(3)
+        expect(world.fewestReplicas).toBe(3)
         expect(world.last.filter(({ owners }) => owners.length !== 3 || owners.includes(1))).toEqual([])
       }),
       { numRuns: rounds(300, 30) },
@@ -411,7 +412,7 @@ test('only changes in a partition that works can wait for other steps', () => {
         self: 1,
         deadForMs: (member) => (dead.includes(member) ? 0 : undefined),
         isSettled: () => true,
-        better: () => undefined,
+        betterLeader: () => undefined,
         hasRestarted: () => false,
         isCaughtUp: () => true,
         refuses: () => false,
@@ -441,7 +442,7 @@ test('planned steps are limited, and hand-overs before a stop have a limit of th
       self: 1,
       deadForMs: () => undefined,
       isSettled: () => true,
-      better: () => undefined,
+      betterLeader: () => undefined,
       hasRestarted: () => false,
       isCaughtUp: () => true,
       refuses: (member) => isStopping && member === 1,
@@ -459,19 +460,19 @@ test('planned steps are limited, and hand-overs before a stop have a limit of th
 test('an owner stays while too few of the others are level to commit without it', () => {
   const { topology } = new World({ seed: 1, members: 5, partitions: 1 })
   const rows = [[{ term: 1, leader: 1, owners: [1, 2, 3, 4, 5], settled: true }]]
-  const ownersAfter = (level: number[]) =>
+  const replicasAfter = (level: number[]) =>
     nextConfigSteps(
       { ...topology, rows, target: [[1, 2, 3]] },
       {
         self: 1,
         deadForMs: () => undefined,
         isSettled: () => true,
-        better: () => undefined,
+        betterLeader: () => undefined,
         hasRestarted: () => false,
         isCaughtUp: (_, member) => level.includes(member),
         refuses: () => false,
       },
     ).flatMap((step) => ('owners' in step ? [step.owners] : []))
-  expect(ownersAfter([4, 5])).toEqual([])
-  expect(ownersAfter([2, 4, 5])).toEqual([[1, 2, 3, 5]])
+  expect(replicasAfter([4, 5])).toEqual([])
+  expect(replicasAfter([2, 4, 5])).toEqual([[1, 2, 3, 5]])
 })

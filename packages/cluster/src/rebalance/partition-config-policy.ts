@@ -1,6 +1,6 @@
-import type { Appoint, ConfigStep } from '../coordination/partition-config-changes.js'
-import { wantedOwners } from '../coordination/two-nodes.js'
-import { evenLeaders, leastLoaded } from '../placement/leader-policy.js'
+import type { AppointStep, ConfigStep } from '../coordination/partition-config-changes.js'
+import { desiredReplicas } from '../coordination/two-nodes.js'
+import { balanceLeaders, leastLoaded } from '../placement/leader-policy.js'
 import { hasPreferredLeaders, preferredLeaders } from '../placement/preferred-leaders.js'
 import { type Fitness, isFit } from '../port/fitness.js'
 import type { MemberNumber } from '../port/identity.js'
@@ -11,12 +11,12 @@ import {
   type PartitionConfigs,
 } from '../port/partition-config.js'
 import { isDeparting, type Topology } from '../port/topology.js'
-import { ownerChange } from './owner-policy.js'
+import { nextReplicaStep } from './replica-step-policy.js'
 
 /** After each further so many milliseconds, one more member proposes a successor for a dead leader. */
-const turnMs = 500
+const proposerStaggerMs = 500
 
-export interface Alive {
+export interface LivenessView {
   /** For how long the member has been considered dead. `undefined`: it is alive. */
   readonly deadForMs: (member: MemberNumber) => number | undefined
   /** Absent: all members are fit. */
@@ -24,14 +24,14 @@ export interface Alive {
 }
 
 /** What a member knows in addition to the topology. Most is about partitions that it leads, or is to lead. */
-export interface ConfigPolicyView extends Alive {
+export interface ConfigPolicyView extends LivenessView {
   readonly self: MemberNumber
   /** By partition: who led before the present leader, if this member has seen the change. */
   readonly formerLeaders?: readonly MemberNumber[]
   /** This member has finished leader recovery in this term. */
   readonly isSettled: (partition: number, term: number) => boolean
   /** This member cannot lead in this term, because it lacks records that the returned owner has. */
-  readonly better: (partition: number, term: number) => MemberNumber | undefined
+  readonly betterLeader: (partition: number, term: number) => MemberNumber | undefined
   /** The member has damaged records in the partition, and could not serve it yet. Not known of all members. */
   readonly isRepairing?: (partition: number, member: MemberNumber) => boolean
   /** It has promised this term before a restart, and so cannot lead in it any more. */
@@ -47,31 +47,31 @@ export interface ConfigPolicyView extends Alive {
  *
  * - A partition whose leader is dead gets another one. All members would choose the same, but they propose it one after
  *   the other. A leader that is about to stop, or whose disk refuses writes, proposes another one itself: of partitions that
- *   still work, only so many that at most `handOversMax` are not settled.
+ *   still work, only so many that at most `leaderTransfersMax` are not settled.
  * - An unfit leader proposes a fit owner, if one can take over.
  * - All else is proposed by the leader of the partition: that its recovery is done, that another owner must lead, one
  *   owner more or less on the way to the `target`, and a successor if others lead fewer partitions. Of these last
- *   two kinds there are at most `plannedMax`, of which `plannedHandOversMax` name another leader.
+ *   two kinds there are at most `plannedMax`, of which `plannedTransfersMax` name another leader.
  */
 export function nextConfigSteps(
   topology: Topology,
   view: ConfigPolicyView,
   plannedMax = Number.POSITIVE_INFINITY,
-  handOversMax = Number.POSITIVE_INFINITY,
-  plannedHandOversMax = plannedMax,
+  leaderTransfersMax = Number.POSITIVE_INFINITY,
+  plannedTransfersMax = plannedMax,
 ): ConfigStep[] {
   const { self } = view
   const rank = topology.members.filter((each) => isAlive(view, each.number)).findIndex(({ number }) => number === self)
   if (rank < 0) return []
   const layout = layoutOf(topology)
-  const restoring = restore(layout, view, rank * turnMs, handOversMax)
-  const steps = [...restoring, ...settle(layout, view), ...relieve(layout, view, restoring)]
+  const failovers = failoverSteps(layout, view, rank * proposerStaggerMs, leaderTransfersMax)
+  const steps = [...failovers, ...settleSteps(layout, view), ...unfitLeaderSteps(layout, view, failovers)]
   if (plannedMax === 0) return steps
-  const restored = new Set(steps.map(({ partition }) => partition))
-  const planned = changeOwners(layout, view, plannedMax).filter(({ partition }) => !restored.has(partition))
-  const wished = steps.length + planned.length === 0 ? balance(layout, view) : planned
-  let handOvers = 0
-  const allowed = wished.filter((step) => 'owners' in step || handOvers++ < plannedHandOversMax)
+  const handled = new Set(steps.map(({ partition }) => partition))
+  const planned = replicaChangeSteps(layout, view, plannedMax).filter(({ partition }) => !handled.has(partition))
+  const proposed = steps.length + planned.length === 0 ? balanceSteps(layout, view) : planned
+  let transfers = 0
+  const allowed = proposed.filter((step) => 'owners' in step || transfers++ < plannedTransfersMax)
   return [...steps, ...allowed.slice(0, plannedMax)]
 }
 
@@ -82,62 +82,67 @@ export function nextConfigSteps(
 export function canWait({ rows }: Topology, view: ConfigPolicyView, step: ConfigStep): boolean {
   const known = rows[step.partition]
   if (known === undefined) return false
-  if ('settled' in step) return works(view, known[0]!) && !view.refuses(known[0]!.leader)
+  if ('settled' in step) return isAvailable(view, known[0]!) && !view.refuses(known[0]!.leader)
   const { settled, leader, term } = known.at(-1)!
   const isUnable = view.refuses(leader) || (leader === view.self && view.hasRestarted(step.partition, term))
-  return settled && !isUnable && isFit(view.fitness, leader) && works(view, known.at(-1)!)
+  return settled && !isUnable && isFit(view.fitness, leader) && isAvailable(view, known.at(-1)!)
 }
 
 /** What follows from a topology alone. It is computed once, because `nextConfigSteps` runs twenty times a second after a change. */
-interface Layout {
+interface PartitionLayout {
   readonly topology: Topology
   /** By partition: its last row, and who should own it. */
-  readonly last: readonly PartitionConfig[]
+  readonly lastConfigs: readonly PartitionConfig[]
   readonly wanted: Topology['target']
   /** By member that a last row names: the partitions that it leads. */
-  readonly led: ReadonlyMap<MemberNumber, readonly number[]>
-  readonly hasFewerOwners: boolean
+  readonly ledPartitions: ReadonlyMap<MemberNumber, readonly number[]>
+  readonly hasFewerReplicas: boolean
 }
 
-const layouts = new WeakMap<Topology, Layout>()
+const layouts = new WeakMap<Topology, PartitionLayout>()
 
-function layoutOf(topology: Topology): Layout {
+function layoutOf(topology: Topology): PartitionLayout {
   const known = layouts.get(topology)
   if (known !== undefined) return known
-  const last = topology.rows.map((each) => each.at(-1)!)
-  const led = new Map<MemberNumber, number[]>()
-  last.forEach(({ leader, owners }, partition) => {
-    for (const owner of owners) if (!led.has(owner)) led.set(owner, [])
-    if (!led.has(leader)) led.set(leader, [])
-    led.get(leader)!.push(partition)
+  const lastConfigs = topology.rows.map((each) => each.at(-1)!)
+  const ledPartitions = new Map<MemberNumber, number[]>()
+  lastConfigs.forEach(({ leader, owners }, partition) => {
+    for (const replica of owners) if (!ledPartitions.has(replica)) ledPartitions.set(replica, [])
+    if (!ledPartitions.has(leader)) ledPartitions.set(leader, [])
+    ledPartitions.get(leader)!.push(partition)
   })
-  const hasFewerOwners = last.some(({ owners }, partition) => owners.length < topology.target[partition]!.length)
-  const layout = { topology, last, wanted: wantedOwners(topology), led, hasFewerOwners }
+  const hasFewerReplicas = lastConfigs.some(
+    ({ owners }, partition) => owners.length < topology.target[partition]!.length,
+  )
+  const layout = { topology, lastConfigs, wanted: desiredReplicas(topology), ledPartitions, hasFewerReplicas }
   layouts.set(topology, layout)
   return layout
 }
 
-const countsOf = ({ led }: Layout) => new Map([...led].map(([member, { length }]) => [member, length]))
+const countsOf = ({ ledPartitions }: PartitionLayout) =>
+  new Map([...ledPartitions].map(([member, { length }]) => [member, length]))
 
 /** Whether partitions have fewer owners than they should, or a dead one that is being replaced. */
-export function lacksCopies(topology: Topology, alive: Alive): boolean {
-  const { hasFewerOwners, led } = layoutOf(topology)
+export function hasMissingReplicas(topology: Topology, liveness: LivenessView): boolean {
+  const { hasFewerReplicas, ledPartitions } = layoutOf(topology)
   return (
-    hasFewerOwners ||
-    topology.members.some((member) => isDeparting(member) && led.has(member.number) && !isAlive(alive, member.number))
+    hasFewerReplicas ||
+    topology.members.some(
+      (member) => isDeparting(member) && ledPartitions.has(member.number) && !isAlive(liveness, member.number),
+    )
   )
 }
 
 export const ledBy = (topology: Topology, member: MemberNumber): readonly number[] =>
-  layoutOf(topology).led.get(member) ?? []
+  layoutOf(topology).ledPartitions.get(member) ?? []
 
 /**
  * The members that get the entries of a partition without being owners. Those of all partitions learn at the same time, so
  * that one pass over a leader's store serves them all.
  */
-export function learnersOf({ rows, target }: Topology, partition: number, alive: Alive): MemberNumber[] {
+export function learnersOf({ rows, target }: Topology, partition: number, liveness: LivenessView): MemberNumber[] {
   const { owners } = rows[partition]!.at(-1)!
-  return target[partition]!.filter((member) => !owners.includes(member) && isAlive(alive, member))
+  return target[partition]!.filter((member) => !owners.includes(member) && isAlive(liveness, member))
 }
 
 /**
@@ -148,74 +153,84 @@ export function postponedBy(
   topology: Topology,
   view: Pick<ConfigPolicyView, 'self' | 'deadForMs' | 'refuses'>,
 ): Set<number> {
-  const { last } = layoutOf(topology)
-  const copiesOf = (partition: number) => last[partition]!.owners.filter((owner) => isAlive(view, owner)).length
+  const { lastConfigs } = layoutOf(topology)
+  const liveCountOf = (partition: number) =>
+    lastConfigs[partition]!.owners.filter((replica) => isAlive(view, replica)).length
   const learning = ledBy(topology, view.self).filter(
-    (partition) => works(view, last[partition]!) && !learnersOf(topology, partition, view).every(view.refuses),
+    (partition) =>
+      isAvailable(view, lastConfigs[partition]!) && !learnersOf(topology, partition, view).every(view.refuses),
   )
-  const fewest = Math.min(...learning.map(copiesOf))
-  return new Set(learning.filter((partition) => copiesOf(partition) > fewest))
+  const fewest = Math.min(...learning.map(liveCountOf))
+  return new Set(learning.filter((partition) => liveCountOf(partition) > fewest))
 }
 
 /** Whether a member that wants to lead nothing still has partitions for which a successor can take over. */
-export function isHandingOver({ rows, voters }: Topology, view: ConfigPolicyView): boolean {
+export function isTransferringLeadership({ rows, voters }: Topology, view: ConfigPolicyView): boolean {
   if (!hasMajority(view, voters)) return false
   return rows.some((each) => {
     const { owners } = each.at(-1)!
-    const hasSuccessor = owners.some((owner) => canStore(view, owner) && !view.refuses(owner))
+    const hasSuccessor = owners.some((replica) => canStore(view, replica) && !view.refuses(replica))
     return each.some(({ leader }) => leader === view.self) && hasSuccessor && hasMajority(view, owners)
   })
 }
 
-export const isAlive = ({ deadForMs }: Alive, member: MemberNumber) => deadForMs(member) === undefined
+export const isAlive = ({ deadForMs }: LivenessView, member: MemberNumber) => deadForMs(member) === undefined
 
-const hasMajority = (alive: Alive, owners: readonly MemberNumber[]) =>
-  owners.reduce((living, owner) => living + Number(isAlive(alive, owner)), 0) >= majorityOf(owners)
+const hasMajority = (liveness: LivenessView, replicas: readonly MemberNumber[]) =>
+  replicas.reduce((living, replica) => living + Number(isAlive(liveness, replica)), 0) >= majorityOf(replicas)
 
 /** The leader is alive, and so is a majority of the owners. */
-export const works = (alive: Alive, { leader, owners }: PartitionConfig) =>
-  isAlive(alive, leader) && hasMajority(alive, owners)
+export const isAvailable = (liveness: LivenessView, { leader, owners }: PartitionConfig) =>
+  isAlive(liveness, leader) && hasMajority(liveness, owners)
 
 // Partitions that cannot work
 
-function restore(layout: Layout, view: ConfigPolicyView, patienceMs: number, handOversMax: number): ConfigStep[] {
-  const { topology, last, wanted, led } = layout
+function failoverSteps(
+  layout: PartitionLayout,
+  view: ConfigPolicyView,
+  proposerTimeoutMs: number,
+  leaderTransfersMax: number,
+): ConfigStep[] {
+  const { topology, lastConfigs, wanted, ledPartitions } = layout
   const { self, deadForMs } = view
   const counts = countsOf(layout)
-  const mayLead = (owner: MemberNumber) => isAlive(view, owner) && !view.refuses(owner)
-  const areAllAlive = [...led.keys()].every((owner) => isAlive(view, owner))
+  const mayLead = (replica: MemberNumber) => isAlive(view, replica) && !view.refuses(replica)
+  const areAllAlive = [...ledPartitions.keys()].every((replica) => isAlive(view, replica))
   const steps: ConfigStep[] = []
-  let handOvers = mayLead(self)
+  let transfers = mayLead(self)
     ? 0
     : topology.rows.filter((configs) => configs.length > 1 && configs[0]!.leader === self).length
-  for (const partition of areAllAlive ? (led.get(self) ?? []) : last.keys()) {
-    const config = last[partition]!
+  for (const partition of areAllAlive ? (ledPartitions.get(self) ?? []) : lastConfigs.keys()) {
+    const config = lastConfigs[partition]!
     const { term, leader, owners } = config
-    const named = leader === self ? view.better(partition, term) : undefined
-    const better = named !== undefined && isAlive(view, named) ? named : undefined
+    const named = leader === self ? view.betterLeader(partition, term) : undefined
+    const betterLeader = named !== undefined && isAlive(view, named) ? named : undefined
     const hasRestarted = leader === self && view.hasRestarted(partition, term)
-    const canServe = (owner: MemberNumber) => mayLead(owner) && view.isRepairing?.(partition, owner) !== true
-    const givesWay =
+    const canServe = (replica: MemberNumber) => mayLead(replica) && view.isRepairing?.(partition, replica) !== true
+    const shouldTransfer =
       leader === self &&
       !mayLead(self) &&
-      owners.some((owner) => canServe(owner) && canStore(view, owner)) &&
-      handOvers++ < handOversMax
-    if (better === undefined && !hasRestarted && !givesWay && (areAllAlive || works(view, config))) continue
-    const next = workingOwners(topology.rows[partition]!, view, better)
+      owners.some((replica) => canServe(replica) && canStore(view, replica)) &&
+      transfers++ < leaderTransfersMax
+    if (betterLeader === undefined && !hasRestarted && !shouldTransfer && (areAllAlive || isAvailable(view, config)))
+      continue
+    const next = viableReplicas(topology.rows[partition]!, view, betterLeader)
     if (next === undefined) continue
     const willing = next.filter(canServe)
-    const able = fittest(view, willing.length > 0 ? willing : next.filter((owner) => isAlive(view, owner)))
+    const able = fittest(view, willing.length > 0 ? willing : next.filter((replica) => isAlive(view, replica)))
     const choice = hasRestarted ? warmerThanSelf(view, able) : able
-    const successor = better ?? (choice.includes(leader) ? leader : leastLoaded(wanted[partition]!, choice, counts))
+    const successor =
+      betterLeader ?? (choice.includes(leader) ? leader : leastLoaded(wanted[partition]!, choice, counts))
     counts.set(successor, (counts.get(successor) ?? 0) + 1)
-    const deadMs = Math.min(...owners.map((owner) => deadForMs(owner) ?? Number.POSITIVE_INFINITY))
-    if (better !== undefined || hasRestarted || givesWay || deadMs >= patienceMs)
+    const deadMs = Math.min(...owners.map((replica) => deadForMs(replica) ?? Number.POSITIVE_INFINITY))
+    if (betterLeader !== undefined || hasRestarted || shouldTransfer || deadMs >= proposerTimeoutMs)
       steps.push({ partition, term, leader: successor, owners: next })
   }
   return steps
 }
 
-const canStore = (alive: Alive, member: MemberNumber) => isAlive(alive, member) && !alive.fitness?.isStalled(member)
+const canStore = (liveness: LivenessView, member: MemberNumber) =>
+  isAlive(liveness, member) && !liveness.fitness?.isStalled(member)
 
 /** The fit ones of these members. Without any, those whose disks work, or else all: an unfit leader is better than none. */
 function fittest(view: ConfigPolicyView, members: readonly MemberNumber[]): readonly MemberNumber[] {
@@ -233,23 +248,29 @@ function warmerThanSelf(
 }
 
 /** The hand-overs of an unfit leader. It keeps a partition unless a healthier owner can get the promises of a majority. */
-function relieve(layout: Layout, view: ConfigPolicyView, restoring: readonly ConfigStep[]): ConfigStep[] {
-  const { topology, last, wanted, led } = layout
+function unfitLeaderSteps(
+  layout: PartitionLayout,
+  view: ConfigPolicyView,
+  failovers: readonly ConfigStep[],
+): ConfigStep[] {
+  const { topology, lastConfigs, wanted, ledPartitions } = layout
   const { self, fitness } = view
   if (fitness?.shouldYield !== true) return []
   const canAgree = (members: readonly MemberNumber[]) =>
     members.filter((each) => canStore(view, each) && !view.refuses(each)).length >= majorityOf(members)
   if (topology.etcd === undefined && !canAgree(topology.voters)) return []
   const counts = countsOf(layout)
-  const restored = new Set(restoring.map(({ partition }) => partition))
-  return (led.get(self) ?? []).flatMap((partition) => {
-    const { term, owners } = last[partition]!
+  const handled = new Set(failovers.map(({ partition }) => partition))
+  return (ledPartitions.get(self) ?? []).flatMap((partition) => {
+    const { term, owners } = lastConfigs[partition]!
     // A stalled leader may never finish recovery, and then cannot know who is level.
-    const isReady = (owner: MemberNumber) =>
-      view.isCaughtUp(partition, owner) ||
-      (fitness.isStalled(self) && !last[partition]!.settled && !view.refuses(owner))
-    const successors = owners.filter((owner) => isAlive(view, owner) && fitness.mayTakeOver(owner) && isReady(owner))
-    if (restored.has(partition) || successors.length === 0 || !canAgree(owners)) return []
+    const isReady = (replica: MemberNumber) =>
+      view.isCaughtUp(partition, replica) ||
+      (fitness.isStalled(self) && !lastConfigs[partition]!.settled && !view.refuses(replica))
+    const successors = owners.filter(
+      (replica) => isAlive(view, replica) && fitness.mayTakeOver(replica) && isReady(replica),
+    )
+    if (handled.has(partition) || successors.length === 0 || !canAgree(owners)) return []
     const leader = leastLoaded(wanted[partition]!, successors, counts)
     counts.set(leader, (counts.get(leader) ?? 0) + 1)
     return { partition, term, leader }
@@ -260,41 +281,44 @@ function relieve(layout: Layout, view: ConfigPolicyView, restoring: readonly Con
  * Owners of whom a majority is alive, `needed` included: the present ones, those of an earlier row that is not replaced
  * for good yet, or the present ones without a dead one. The last helps if exactly half of them are alive.
  */
-function workingOwners(
+function viableReplicas(
   configs: PartitionConfigs,
-  alive: Alive,
+  liveness: LivenessView,
   needed?: MemberNumber,
 ): readonly MemberNumber[] | undefined {
   const { owners } = configs.at(-1)!
-  const dead = owners.filter((owner) => !isAlive(alive, owner))
-  return [owners, ...configs.map((config) => config.owners), ...dead.map((gone) => without(owners, gone))].find(
+  const dead = owners.filter((replica) => !isAlive(liveness, replica))
+  return [owners, ...configs.map((config) => config.owners), ...dead.map((removed) => without(owners, removed))].find(
     (each) =>
       each.length > 0 &&
-      hasMajority(alive, each) &&
-      (needed === undefined || (each.includes(needed) && isAlive(alive, needed))) &&
+      hasMajority(liveness, each) &&
+      (needed === undefined || (each.includes(needed) && isAlive(liveness, needed))) &&
       isValidNextReplicaSet(configs, each),
   )
 }
 
 // Partitions that this member leads
 
-function settle({ last, led }: Layout, { self, isSettled }: ConfigPolicyView): ConfigStep[] {
-  return (led.get(self) ?? [])
-    .filter((partition) => !last[partition]!.settled && isSettled(partition, last[partition]!.term))
-    .map((partition) => ({ partition, term: last[partition]!.term, settled: true }))
+function settleSteps(
+  { lastConfigs, ledPartitions }: PartitionLayout,
+  { self, isSettled }: ConfigPolicyView,
+): ConfigStep[] {
+  return (ledPartitions.get(self) ?? [])
+    .filter((partition) => !lastConfigs[partition]!.settled && isSettled(partition, lastConfigs[partition]!.term))
+    .map((partition) => ({ partition, term: lastConfigs[partition]!.term, settled: true }))
 }
 
-function changeOwners(layout: Layout, view: ConfigPolicyView, most: number): ConfigStep[] {
-  const { topology, last, wanted, led } = layout
+function replicaChangeSteps(layout: PartitionLayout, view: ConfigPolicyView, stepsMax: number): ConfigStep[] {
+  const { topology, lastConfigs, wanted, ledPartitions } = layout
   const { self, isCaughtUp } = view
   const counts = countsOf(layout)
   const steps: ConfigStep[] = []
-  for (const partition of led.get(self) ?? []) {
-    if (steps.length === most) break
-    const config = last[partition]!
-    if (!config.settled || hasOwners(config, wanted[partition]!)) continue
-    const change = ownerChange(config, wanted[partition]!, topology.members, (member) => isAlive(view, member))
-    if (change === undefined || !works(view, config)) continue
+  for (const partition of ledPartitions.get(self) ?? []) {
+    if (steps.length === stepsMax) break
+    const config = lastConfigs[partition]!
+    if (!config.settled || hasReplicas(config, wanted[partition]!)) continue
+    const change = nextReplicaStep(config, wanted[partition]!, topology.members, (member) => isAlive(view, member))
+    if (change === undefined || !isAvailable(view, config)) continue
     const { add, remove } = change
     const { term, leader, owners } = config
     // Otherwise a partition that is to have fewer owners could be left with a single copy until the learners have theirs.
@@ -323,22 +347,23 @@ function changeOwners(layout: Layout, view: ConfigPolicyView, most: number): Con
 /** Whether the owner is level, and too few of the others are: without it, writes would wait until they have caught up. */
 function isNeeded(
   partition: number,
-  owners: readonly MemberNumber[],
-  owner: MemberNumber,
+  replicas: readonly MemberNumber[],
+  replica: MemberNumber,
   view: ConfigPolicyView,
 ): boolean {
   const isCaughtUp = (each: MemberNumber) =>
     each === view.self || (isAlive(view, each) && view.isCaughtUp(partition, each))
-  const others = without(owners, owner)
-  return isCaughtUp(owner) && others.filter(isCaughtUp).length < majorityOf(others)
+  const others = without(replicas, replica)
+  return isCaughtUp(replica) && others.filter(isCaughtUp).length < majorityOf(others)
 }
 
-export function hasOwners({ owners }: PartitionConfig, wanted: readonly MemberNumber[]): boolean {
+export function hasReplicas({ owners }: PartitionConfig, wanted: readonly MemberNumber[]): boolean {
   for (const member of wanted) if (!owners.includes(member)) return false
   return owners.length === wanted.length
 }
 
-const without = (owners: readonly MemberNumber[], gone: MemberNumber) => owners.filter((owner) => owner !== gone)
+const without = (replicas: readonly MemberNumber[], removed: MemberNumber) =>
+  replicas.filter((replica) => replica !== removed)
 
 // Balance
 
@@ -350,27 +375,27 @@ const mayBalanceTo = ({ fitness }: ConfigPolicyView, leader: MemberNumber, to: M
 const preferences = new WeakMap<Topology['target'], { circle: string; leaders: readonly MemberNumber[] }>()
 
 /**
- * Partitions go to their preferred leaders, unless one of those leads nothing: it is dead, unfit, warming or new. Then `even`
+ * Partitions go to their preferred leaders, unless one of those leads nothing: it is dead, unfit, warming or new. Then `balanceByCount`
  * spreads the leaderships. The topology alone decides which rule applies, so members that disagree about who is alive
  * do not hand a partition back and forth.
  */
-function balance(layout: Layout, view: ConfigPolicyView): ConfigStep[] {
-  const { topology, last, wanted, led } = layout
+function balanceSteps(layout: PartitionLayout, view: ConfigPolicyView): ConfigStep[] {
+  const { topology, lastConfigs, wanted, ledPartitions } = layout
   const { target, circle = [] } = topology
-  if (!hasPreferredLeaders(wanted, circle)) return even(layout, view, view.formerLeaders)
+  if (!hasPreferredLeaders(wanted, circle)) return balanceByCount(layout, view, view.formerLeaders)
   if (preferences.get(target)?.circle !== circle.join())
     preferences.set(target, { circle: circle.join(), leaders: preferredLeaders(target, circle) })
   const preferred = preferences.get(target)!.leaders
-  const leads = (member: MemberNumber): boolean => Boolean(led.get(member)?.length)
+  const leads = (member: MemberNumber): boolean => Boolean(ledPartitions.get(member)?.length)
   if (!preferred.every(leads)) {
     // A member that leads nothing may be unable to for long, so the others do not count on it to relieve its neighbours.
-    const first = even(layout, view, preferred).filter(({ leader }) => !leads(leader))
-    return first.length > 0 ? first : even(layout, view, preferred, leads)
+    const first = balanceByCount(layout, view, preferred).filter(({ leader }) => !leads(leader))
+    return first.length > 0 ? first : balanceByCount(layout, view, preferred, leads)
   }
-  const own = led.get(view.self) ?? []
+  const own = ledPartitions.get(view.self) ?? []
   const isDue = (partition: number): boolean => {
-    const [config, to] = [last[partition]!, preferred[partition]!]
-    if (to === view.self || !config.settled || !hasOwners(config, wanted[partition]!) || !works(view, config))
+    const [config, to] = [lastConfigs[partition]!, preferred[partition]!]
+    if (to === view.self || !config.settled || !hasReplicas(config, wanted[partition]!) || !isAvailable(view, config))
       return false
     return isAlive(view, to) && mayBalanceTo(view, view.self, to) && view.isCaughtUp(partition, to)
   }
@@ -379,40 +404,40 @@ function balance(layout: Layout, view: ConfigPolicyView): ConfigStep[] {
   return own
     .filter(isDue)
     .slice(0, own.length - Number(keepsOne))
-    .map((partition) => ({ partition, term: last[partition]!.term, leader: preferred[partition]! }))
+    .map((partition) => ({ partition, term: lastConfigs[partition]!.term, leader: preferred[partition]! }))
 }
 
 /**
  * Waits until all leaders have finished recovery, so that it is known how many each one leads. All
  * members plan the same changes, and each proposes those of the partitions that it leads.
  */
-function even(
-  { last, wanted, led }: Layout,
+function balanceByCount(
+  { lastConfigs, wanted, ledPartitions }: PartitionLayout,
   view: ConfigPolicyView,
   firstChoices: readonly MemberNumber[] | undefined,
   mayTake: (member: MemberNumber) => boolean = () => true,
-): Appoint[] {
-  const own = led.get(view.self)?.length ?? 0
+): AppointStep[] {
+  const own = ledPartitions.get(view.self)?.length ?? 0
   if (
-    ![...led].some(
+    ![...ledPartitions].some(
       ([member, { length }]) =>
         length < own - 1 && mayTake(member) && isAlive(view, member) && mayBalanceTo(view, view.self, member),
     )
   )
     return []
-  if (last.some((config) => !config.settled && hasMajority(view, config.owners))) return []
-  const candidates = last.map((config, partition) => {
+  if (lastConfigs.some((config) => !config.settled && hasMajority(view, config.owners))) return []
+  const candidates = lastConfigs.map((config, partition) => {
     const living = wanted[partition]!.filter((member) => isAlive(view, member))
     // Another leader would have to begin the snapshots for learners again.
     const hasLearners = living.some((member) => !config.owners.includes(member))
-    return works(view, config) && !hasLearners
+    return isAvailable(view, config) && !hasLearners
       ? config.owners.filter(
-          (owner) => living.includes(owner) && mayTake(owner) && mayBalanceTo(view, config.leader, owner),
+          (replica) => living.includes(replica) && mayTake(replica) && mayBalanceTo(view, config.leader, replica),
         )
       : []
   })
-  const leaders = last.map(({ leader }) => leader)
-  return evenLeaders(leaders, candidates, firstChoices)
+  const leaders = lastConfigs.map(({ leader }) => leader)
+  return balanceLeaders(leaders, candidates, firstChoices)
     .filter(({ partition, to }) => leaders[partition] === view.self && view.isCaughtUp(partition, to))
-    .map(({ partition, to }) => ({ partition, term: last[partition]!.term, leader: to }))
+    .map(({ partition, to }) => ({ partition, term: lastConfigs[partition]!.term, leader: to }))
 }

@@ -11,21 +11,21 @@ interface Machine extends Partial<PaceConfig> {
 /** A node whose heartbeats have taken `baselineMs` for a while, without moves. */
 function pacedNode({ commandsPerSecond = 200, baselineMs = 1, capacity = 100, ...config }: Machine = {}) {
   const pace = new PlannedPace({ passBytesPerSecond: 1000, isPassUnlimited: true, moveLatencyMs: 5, ...config })
-  let activity = { commands: 0, beats: 0, beatsMs: 0, movedBytes: 0, epoch: 0 }
+  let activity = { commands: 0, roundTrips: 0, roundTripsMs: 0, movedBytes: 0, epoch: 0 }
   let nowMs = 0
   /** Returns the share afterwards. */
   const pass = (seconds: number, roundTripMs: number | (() => number), move: Urgency | 'none' = 'planned') => {
     for (let i = 0; i < seconds; i++) {
-      const { commands, beats, beatsMs, movedBytes } = activity
+      const { commands, roundTrips, roundTripsMs, movedBytes } = activity
       activity = {
         commands: commands + commandsPerSecond,
-        beats: beats + 10,
-        beatsMs: beatsMs + 10 * (typeof roundTripMs === 'number' ? roundTripMs : roundTripMs()),
+        roundTrips: roundTrips + 10,
+        roundTripsMs: roundTripsMs + 10 * (typeof roundTripMs === 'number' ? roundTripMs : roundTripMs()),
         movedBytes: movedBytes + (move === 'none' ? 0 : 1000 * Math.min(capacity, pace.share)),
         epoch: 0,
       }
       nowMs += 1000
-      pace.note(activity, move === 'none' ? 'planned' : move, nowMs)
+      pace.update(activity, move === 'none' ? 'planned' : move, nowMs)
     }
     return pace.share
   }
@@ -41,7 +41,7 @@ test('a node with hardly any clients keeps the base rate, and begins all changes
 
 test.for([0, 200])('at %i commands per second, a move reaches the capacity of the machine', (commandsPerSecond) => {
   const { pace, pass } = pacedNode({ commandsPerSecond })
-  expect(pace).toMatchObject({ share: 1, stretch: 1 })
+  expect(pace).toMatchObject({ share: 1, intervalFactor: 1 })
   expect(pass(10, 2)).toBeGreaterThanOrEqual(100)
 })
 
@@ -56,7 +56,7 @@ test.for([
 })
 
 test('a busy node begins slowly, with fewer and smaller plans', () => {
-  expect(pacedNode({ commandsPerSecond: 50_000 }).pace).toMatchObject({ share: 0.1, steps: 52, stretch: 4 })
+  expect(pacedNode({ commandsPerSecond: 50_000 }).pace).toMatchObject({ share: 0.1, steps: 52, intervalFactor: 4 })
 })
 
 test('it slows down at once when heartbeats are late, but does not stop', () => {

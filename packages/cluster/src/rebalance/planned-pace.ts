@@ -4,8 +4,8 @@ const shareMin = 1 / 32
 const recopyFactor = 4
 /** With fewer commands per second for so many seconds, a node counts as having no clients. */
 const [commandsMin, quietSecondsMin] = [20, 1.5]
-/** Above this rate of commands the latency target shrinks in proportion, down to `busyPartMin` of it. */
-const [busyCommands, busyPartMin] = [200, 1 / 40]
+/** Above this rate of commands the latency target shrinks in proportion, down to `busyFractionMin` of it. */
+const [busyCommands, busyFractionMin] = [200, 1 / 40]
 /** During a move, a peak of that rate fades with this half-life: the move itself may have slowed the clients. */
 const peakSeconds = 60
 /** A move starts at so many times that part of the base rate, and never above the base rate. */
@@ -15,9 +15,9 @@ const gapSecondsMax = 3
 /** The pace is adjusted at most this often. */
 const periodMs = 500
 /** Round trips may always rise by this part: those of a slow network vary by more than the target. */
-const jitterPart = 0.2
+const jitterFraction = 0.2
 /** The baseline falls quickly, also during moves, if heartbeats are so many times faster. */
-const wrongFactor = 2
+const staleBaselineFactor = 2
 /** Bounds of the factor by which one period changes the pace. */
 const [slowest, fastest] = [0.5, 2]
 /** The weight of one period in the baseline: without moves, and with moves at the lowest pace. */
@@ -25,7 +25,7 @@ const [idleWeight, movingWeight] = [0.2, 0.015]
 /** Changes of owners in one plan of a leader with clients, from the base rate on. */
 const stepsMax = 128
 /** A hand-over counts as so many of them: it pauses its partition until all hand-overs of its plan are done. */
-const handOverSteps = 4
+const stepsPerLeaderTransfer = 4
 /** Partitions whose snapshots such a leader begins together. */
 const learnersMax = 48
 
@@ -45,8 +45,8 @@ export interface Activity {
   /** Commands that have run here, or whose writes have arrived here. */
   readonly commands: number
   /** Answered heartbeats, and the sum of their round trips. */
-  readonly beats: number
-  readonly beatsMs: number
+  readonly roundTrips: number
+  readonly roundTripsMs: number
   /** Counted as for `passBytesPerSecond`. */
   readonly movedBytes: number
   readonly epoch: number
@@ -74,9 +74,9 @@ export class PlannedPace {
   #quietSeconds = 0
   #peakPerSecond = 0
   /** Since the last period with work for a move. */
-  #stillSeconds = gapSecondsMax
-  #before: Activity = { commands: 0, beats: 0, beatsMs: 0, movedBytes: 0, epoch: 0 }
-  #beforeMs = Number.NEGATIVE_INFINITY
+  #secondsSinceMove = gapSecondsMax
+  #previous: Activity = { commands: 0, roundTrips: 0, roundTripsMs: 0, movedBytes: 0, epoch: 0 }
+  #previousAtMs = Number.NEGATIVE_INFINITY
 
   constructor(config: PaceConfig) {
     this.#config = config
@@ -85,13 +85,13 @@ export class PlannedPace {
   /** How many partitions a leader changes at a time. */
   get steps(): number {
     return this.hasClients
-      ? Math.ceil(stepsMax * Math.min(1, this.share * Math.max(1, this.stretch)))
+      ? Math.ceil(stepsMax * Math.min(1, this.share * Math.max(1, this.intervalFactor)))
       : Number.POSITIVE_INFINITY
   }
 
   /** How many of these steps may change the leader. */
-  get handOvers(): number {
-    return Math.ceil(this.steps / handOverSteps)
+  get leaderTransfers(): number {
+    return Math.ceil(this.steps / stepsPerLeaderTransfer)
   }
 
   /** For how many partitions a leader begins snapshots at a time. */
@@ -100,16 +100,16 @@ export class PlannedPace {
   }
 
   /** Multiplies the time between plans: a power of two. A high pace makes more plans, because larger ones would delay clients. */
-  get stretch(): number {
+  get intervalFactor(): number {
     return this.share > 1 ? 1 / 2 : 2 ** Math.round(Math.log2(1 / this.share) / 2)
   }
 
   /** Call it often. */
-  note(activity: Activity, urgency: Urgency, nowMs: number): void {
-    if (nowMs - this.#beforeMs >= periodMs) {
-      this.#adjust(activity, (nowMs - this.#beforeMs) / 1000)
-      this.#before = activity
-      this.#beforeMs = nowMs
+  update(activity: Activity, urgency: Urgency, nowMs: number): void {
+    if (nowMs - this.#previousAtMs >= periodMs) {
+      this.#adjust(activity, (nowMs - this.#previousAtMs) / 1000)
+      this.#previous = activity
+      this.#previousAtMs = nowMs
     }
     const limit = urgency === 'recopy' ? recopyFactor : 1
     const floor = this.hasClients && urgency === 'planned' ? shareMin : 1
@@ -119,40 +119,42 @@ export class PlannedPace {
     this.pullShare = Math.max(1, this.#allowed)
   }
 
-  #adjust({ commands, beats, beatsMs, movedBytes, epoch }: Activity, seconds: number): void {
-    const before = this.#before
+  #adjust({ commands, roundTrips, roundTripsMs, movedBytes, epoch }: Activity, seconds: number): void {
+    const previous = this.#previous
     const { passBytesPerSecond, moveLatencyMs = defaultMoveLatencyMs } = this.#config
-    const commandsPerSecond = (commands - before.commands) / seconds
+    const commandsPerSecond = (commands - previous.commands) / seconds
     this.#quietSeconds = commandsPerSecond > commandsMin ? 0 : this.#quietSeconds + seconds
     this.hasClients = this.#quietSeconds < quietSecondsMin
-    const isMoving = movedBytes > before.movedBytes || epoch > before.epoch
-    this.#stillSeconds = isMoving ? 0 : this.#stillSeconds + seconds
+    const isMoving = movedBytes > previous.movedBytes || epoch > previous.epoch
+    this.#secondsSinceMove = isMoving ? 0 : this.#secondsSinceMove + seconds
     const faded =
-      this.#stillSeconds < gapSecondsMax && this.hasClients ? this.#peakPerSecond * 0.5 ** (seconds / peakSeconds) : 0
+      this.#secondsSinceMove < gapSecondsMax && this.hasClients
+        ? this.#peakPerSecond * 0.5 ** (seconds / peakSeconds)
+        : 0
     this.#peakPerSecond = Math.max(commandsPerSecond, faded)
     // Clients that wait for each reply lose throughput to every delay, so a busy node allows less.
-    const part = Math.max(busyPartMin, Math.min(1, busyCommands / this.#peakPerSecond))
-    const usedShare = (movedBytes - before.movedBytes) / seconds / passBytesPerSecond
-    if (beats > before.beats) {
-      const ms = (beatsMs - before.beatsMs) / (beats - before.beats)
-      const factor = this.#factorFor(ms, part * moveLatencyMs, isMoving)
+    const fraction = Math.max(busyFractionMin, Math.min(1, busyCommands / this.#peakPerSecond))
+    const usedShare = (movedBytes - previous.movedBytes) / seconds / passBytesPerSecond
+    if (roundTrips > previous.roundTrips) {
+      const ms = (roundTripsMs - previous.roundTripsMs) / (roundTrips - previous.roundTrips)
+      const factor = this.#factorFor(ms, fraction * moveLatencyMs, isMoving)
       // If the processor or the receiver is the limit, a pace far above the real rate would take long to brake.
       if (isMoving) this.#allowed = Math.min(this.#allowed, Math.max(1, 1.5 * usedShare)) * factor
     }
     // A move that has only paused does not jump back to its starting pace.
-    if (!isMoving) this.#allowed = Math.min(1, startFactor * part, this.#allowed * fastest)
+    if (!isMoving) this.#allowed = Math.min(1, startFactor * fraction, this.#allowed * fastest)
   }
 
   /** Updates the baseline, and returns by how much the pace should change after a mean round trip of `ms`. */
   #factorFor(ms: number, targetMs: number, isMoving: boolean): number {
     const baselineMs = this.#baselineMs ?? ms
-    const allowedMs = Math.max(targetMs, jitterPart * baselineMs)
+    const allowedMs = Math.max(targetMs, jitterFraction * baselineMs)
     const addedMs = ms - baselineMs
-    const isIdle = !isMoving && (addedMs < 0 || this.#stillSeconds >= gapSecondsMax)
+    const isIdle = !isMoving && (addedMs < 0 || this.#secondsSinceMove >= gapSecondsMax)
     // At the lowest pace, a delay probably has another cause, such as a higher load.
     const weight = isIdle ? idleWeight : this.#isAtFloor ? movingWeight : 0
     // The baseline may be from a bad moment, such as the start of the node. A few slow seconds must not raise it much.
-    if (baselineMs > wrongFactor * ms) this.#baselineMs = (baselineMs + ms) / 2
+    if (baselineMs > staleBaselineFactor * ms) this.#baselineMs = (baselineMs + ms) / 2
     else this.#baselineMs = baselineMs + Math.min(addedMs, allowedMs) * weight
     return addedMs <= 0 ? fastest : Math.min(fastest, Math.max(slowest, Math.sqrt(allowedMs / addedMs)))
   }

@@ -31,8 +31,8 @@ function cluster(options: SmallClusterOptions = {}) {
       of.run(50)
     }
   }
-  const moveTo = (owners: readonly number[]) => {
-    const next: Topology = { ...of.topology, target: [owners], epoch: of.topology.epoch + 1 }
+  const moveTo = (replicas: readonly number[]) => {
+    const next: Topology = { ...of.topology, target: [replicas], epoch: of.topology.epoch + 1 }
     of.topology = next
   }
   return { of, steps, propose, run, moveTo, wire }

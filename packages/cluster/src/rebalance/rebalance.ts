@@ -9,12 +9,12 @@ import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Now } from '../port/now.js'
 import type { Move } from '../port/topology.js'
 import { decodeReady, encodeReady, moveType, type ReadyMove } from './move-format.js'
-import { awaitsOutOwner, driverOf, hasMoves, lostMembersOf, nextMoveStep } from './move-policy.js'
+import { awaitsOutReplica, driverOf, hasMoves, lostMembersOf, nextMoveStep } from './move-policy.js'
 
 /** How often members report what they are ready for, and the driver looks for the next step. */
-const lookEveryMs = 200
+const checkEveryMs = 200
 /** Deadline of a proposal. Afterwards the step is proposed again. */
-const proposalMs = 5000
+const proposalTimeoutMs = 5000
 /**
  * Longest pause between two proposals, during which others can use the register. Half of it is random, so that two
  * drivers do not collide again and again.
@@ -25,14 +25,14 @@ const pauseMaxMs = 600
 export type Propose = (
   change: TopologyChange,
   deadlineMs: number,
-  ended: (result: ChangeResult, now: Now) => void,
+  onDone: (result: ChangeResult, now: Now) => void,
   now: Now,
 ) => void
 
 /** This node's part in the present step of a move. It is complete once this ticket is durable. */
-interface Progress {
+interface MoveProgress {
   readonly since: number
-  ticket: number
+  lsn: number
 }
 
 /**
@@ -47,22 +47,22 @@ export class Rebalance implements ColdReceiver {
   /** If absent, this node does not propose steps. */
   propose: Propose | undefined
   /** See `PlannedPace`. */
-  stretch = (): number => 1
+  intervalFactor = (): number => 1
   /** Moves treat such a member as dead, because it would never be ready. */
   cannotStore = (_member: MemberNumber): boolean => false
-  readonly #parts: SharedParts
+  readonly #deps: SharedParts
   readonly #pulls: Pulls
   readonly #send: SendCold
-  readonly #progress = new Map<number, Progress>()
+  readonly #progress = new Map<number, MoveProgress>()
   /** On the driver: the members that have reported to be ready, by partition. */
-  readonly #told = new Map<number, { since: number; members: Set<MemberNumber> }>()
+  readonly #readyReports = new Map<number, { since: number; members: Set<MemberNumber> }>()
   /** Moves are under way or wanted. */
   #hasMoves: boolean
   #proposing = false
   #proposesAtMs = 0
 
-  constructor(parts: SharedParts, pulls: Pulls, send: SendCold) {
-    this.#parts = parts
+  constructor(deps: SharedParts, pulls: Pulls, send: SendCold) {
+    this.#deps = deps
     this.#pulls = pulls
     this.#send = send
     this.#hasMoves = hasMoves(this.#topology)
@@ -70,7 +70,7 @@ export class Rebalance implements ColdReceiver {
 
   adopt(): void {
     const moving = new Set(this.#topology.moves.map(({ partition }) => partition))
-    for (const map of [this.#progress, this.#told])
+    for (const map of [this.#progress, this.#readyReports])
       for (const partition of map.keys()) if (!moving.has(partition)) map.delete(partition)
     this.#hasMoves = hasMoves(this.#topology)
     this.wakeAtMs = 0
@@ -78,52 +78,52 @@ export class Rebalance implements ColdReceiver {
 
   onTimer(now: Now): void {
     if (now.monotonicMs < this.wakeAtMs) return
-    const { self } = this.#parts
+    const { self } = this.#deps
     const driver = driverOf(this.#topology, this.#isAlive)
     const ready: ReadyMove[] = []
     for (const move of this.#topology.moves) {
-      const since = this.#parts.routes.sinceOf(move.partition)
-      if (this.#work(move, since)) ready.push({ partition: move.partition, since })
+      const since = this.#deps.routes.sinceOf(move.partition)
+      if (this.#doLocalStep(move, since)) ready.push({ partition: move.partition, since })
     }
     if (driver === self) {
-      this.#note(self, ready)
+      this.#recordReady(self, ready)
       this.#drive(now)
-    } else if (driver !== undefined && ready.length > 0) this.#tell(driver, ready)
+    } else if (driver !== undefined && ready.length > 0) this.#sendReady(driver, ready)
     // Every member keeps checking, because it may become the driver.
-    this.wakeAtMs = this.#hasMoves ? now.monotonicMs + lookEveryMs : Number.POSITIVE_INFINITY
+    this.wakeAtMs = this.#hasMoves ? now.monotonicMs + checkEveryMs : Number.POSITIVE_INFINITY
   }
 
   receive(from: NodeId, type: number, body: Uint8Array, _now: Now): void {
     if (type !== moveType.ready) return
     const message = decodeReady(body)
-    const { self, routes } = this.#parts
-    if (message.to === self && routes.member(message.from)?.id === from) this.#note(message.from, message.moves)
+    const { self, routes } = this.#deps
+    if (message.to === self && routes.member(message.from)?.id === from) this.#recordReady(message.from, message.moves)
   }
 
   get #topology() {
-    return this.#parts.routes.topology
+    return this.#deps.routes.topology
   }
 
   /** Does this node's part in the present step. Returns whether it is complete and durable. */
-  #work(move: Move, since: number): boolean {
-    const { self, store } = this.#parts
+  #doLocalStep(move: Move, since: number): boolean {
+    const { self, store } = this.#deps
     const { partition, to, phase } = move
     const progress = this.#progress.get(partition)
-    if (progress?.since === since) return progress.ticket <= store.durableTicket
+    if (progress?.since === since) return progress.lsn <= store.durableTicket
     if (phase === 'readNew') {
       // In this phase the node only needs to know the topology, durably. It is among the writes up to now.
-      this.#progress.set(partition, { since, ticket: store.ticket })
+      this.#progress.set(partition, { since, lsn: store.ticket })
       return store.ticket <= store.durableTicket
     }
     if (!to.includes(self)) return false
     const from = this.#sourcesOf(move)
-    if (from === undefined || !from.every(({ member }) => isAlive(this.#parts, member))) return false
-    const begun: Progress = { since, ticket: Number.POSITIVE_INFINITY }
+    if (from === undefined || !from.every(({ member }) => isAlive(this.#deps, member))) return false
+    const begun: MoveProgress = { since, lsn: Number.POSITIVE_INFINITY }
     this.#progress.set(partition, begun)
     this.#pulls.pull(partition, from, 'fill', (isComplete) => {
       if (this.#progress.get(partition) !== begun) return
       // After an incomplete pass the next timer starts another one.
-      if (isComplete) begun.ticket = store.ticket
+      if (isComplete) begun.lsn = store.ticket
       else this.#progress.delete(partition)
     })
     return false
@@ -135,46 +135,47 @@ export class Rebalance implements ColdReceiver {
    * quorum. Returns `undefined` if too few are left.
    */
   #sourcesOf({ partition, to }: Move): PullFrom[] | undefined {
-    const { routes, self } = this.#parts
-    if (awaitsOutOwner(this.#topology, partition, this.#isAlive)) return undefined
+    const { routes, self } = this.#deps
+    if (awaitsOutReplica(this.#topology, partition, this.#isAlive)) return undefined
     const lost = lostMembersOf(this.#topology, this.#isAlive)
     const from: PullFrom[] = []
     for (const bucket of routes.topology.buckets) {
       const { n, w, change } = bucket
       const copiesMin = change?.copiesMin ?? w
       const old = routes.topology.claim[partition]!.slice(0, n)
-      const asked = old.filter((member) => !lost.has(member))
-      const missing = old.length - asked.length
+      const sources = old.filter((member) => !lost.has(member))
+      const missing = old.length - sources.length
       // The only owner has come back with an empty disk. To wait would stop the moves of all buckets for ever.
-      if (old.length === 1 && this.#parts.peers.of(old[0]!) === undefined) continue
-      if (asked.length === 0 && isDeleted(routes.topology, bucket)) continue
+      if (old.length === 1 && this.#deps.peers.of(old[0]!) === undefined) continue
+      if (sources.length === 0 && isDeleted(routes.topology, bucket)) continue
       // Only writes that were acknowledged by a single owner may be lost with it.
-      if (asked.length === 0 || (copiesMin > 1 && missing >= copiesMin)) return undefined
+      if (sources.length === 0 || (copiesMin > 1 && missing >= copiesMin)) return undefined
       if (!to.slice(0, n).includes(self)) continue
-      for (const member of asked)
+      for (const member of sources)
         if (member !== self && !from.some((each) => each.n === n && each.member === member)) from.push({ n, member })
     }
     return from
   }
 
-  readonly #isAlive = (member: MemberNumber): boolean => isAlive(this.#parts, member) && !this.cannotStore(member)
+  readonly #isAlive = (member: MemberNumber): boolean => isAlive(this.#deps, member) && !this.cannotStore(member)
 
-  #tell(driver: MemberNumber, moves: readonly ReadyMove[]): void {
-    const { self, peers } = this.#parts
+  #sendReady(driver: MemberNumber, moves: readonly ReadyMove[]): void {
+    const { self, peers } = this.#deps
     const id = peers.of(driver)?.queue.id
     if (id !== undefined) this.#send(id, moveType.ready, encodeReady({ from: self, to: driver, moves }))
   }
 
-  #note(member: MemberNumber, moves: readonly ReadyMove[]): void {
+  #recordReady(member: MemberNumber, moves: readonly ReadyMove[]): void {
     for (const { partition, since } of moves) {
-      const told = this.#told.get(partition)
-      if (told === undefined || told.since < since) this.#told.set(partition, { since, members: new Set([member]) })
-      else if (told.since === since) told.members.add(member)
+      const report = this.#readyReports.get(partition)
+      if (report === undefined || report.since < since)
+        this.#readyReports.set(partition, { since, members: new Set([member]) })
+      else if (report.since === since) report.members.add(member)
     }
   }
 
   #drive(now: Now): void {
-    if (this.propose === undefined || this.#proposing || !this.#parts.config.drivesMoves) return
+    if (this.propose === undefined || this.#proposing || !this.#deps.config.drivesMoves) return
     if (now.monotonicMs < this.#proposesAtMs) return
     const topology = this.#topology
     const change = nextMoveStep(
@@ -182,20 +183,20 @@ export class Rebalance implements ColdReceiver {
       {
         isAlive: this.#isAlive,
         ready: (partition) => {
-          const told = this.#told.get(partition)
-          return told?.since === this.#parts.routes.sinceOf(partition) ? told.members : new Set()
+          const report = this.#readyReports.get(partition)
+          return report?.since === this.#deps.routes.sinceOf(partition) ? report.members : new Set()
         },
       },
-      this.stretch(),
+      this.intervalFactor(),
     )
     if (change === undefined) return
     this.#proposing = true
     this.propose(
       change,
-      now.monotonicMs + proposalMs,
+      now.monotonicMs + proposalTimeoutMs,
       (_result, at) => {
         this.#proposing = false
-        this.#proposesAtMs = at.monotonicMs + (pauseMaxMs / 2) * (1 + this.#parts.random())
+        this.#proposesAtMs = at.monotonicMs + (pauseMaxMs / 2) * (1 + this.#deps.random())
       },
       now,
     )

@@ -4,8 +4,8 @@ import { decodeRecopyReport, encodeRecopyReport } from './recopy-format.js'
 
 const disk = { device: 1, totalBytes: 2 ** 40, usedBytes: 3, dataBytes: 2 }
 const report = { disk, findings: [{ member: 5, kind: 'back', value: 256 }] } as const
-const parts = '0100000000000000 0000000000010000 0300000000000000 0200000000000000 0100 05000000 01 0001000000000000'
-const golden = Buffer.from(parts.replaceAll(' ', ''), 'hex')
+const hexText = '0100000000000000 0000000000010000 0300000000000000 0200000000000000 0100 05000000 01 0001000000000000'
+const golden = Buffer.from(hexText.replaceAll(' ', ''), 'hex')
 
 test('the encoding is unchanged', () => {
   expect(Buffer.from(encodeRecopyReport(report))).toEqual(golden)

@@ -26,7 +26,7 @@ export interface DiskUse {
  * - `copied`: this node has copied so many thousandths of a partition in its place, for nodes that are no owners yet.
  * - `damaged`: this node needs it to mend its multi-master records of partition `value`.
  */
-export interface Finding {
+export interface MemberFinding {
   readonly member: MemberNumber
   readonly kind: 'dead' | 'back' | 'copied' | 'damaged'
   readonly value: number
@@ -34,21 +34,21 @@ export interface Finding {
 
 export interface RecopyReport {
   readonly disk: DiskUse
-  readonly findings: readonly Finding[]
+  readonly findings: readonly MemberFinding[]
 }
 
-const kinds: readonly Finding['kind'][] = ['dead', 'back', 'copied', 'damaged']
+const kinds: readonly MemberFinding['kind'][] = ['dead', 'back', 'copied', 'damaged']
 
 export function encodeRecopyReport({ disk, findings }: RecopyReport): Uint8Array {
   return written((writer) => {
     // Some network file systems claim exabytes.
-    const whole = (value: number) => writer.u53(Math.min(Math.ceil(value), Number.MAX_SAFE_INTEGER))
-    for (const value of [disk.device, disk.totalBytes, disk.usedBytes, disk.dataBytes]) whole(value)
+    const writeRoundedUp = (value: number) => writer.u53(Math.min(Math.ceil(value), Number.MAX_SAFE_INTEGER))
+    for (const value of [disk.device, disk.totalBytes, disk.usedBytes, disk.dataBytes]) writeRoundedUp(value)
     writer.u16(findings.length)
     for (const { member, kind, value } of findings) {
       writer.u32(member)
       writer.u8(kinds.indexOf(kind))
-      whole(value)
+      writeRoundedUp(value)
     }
   })
 }
@@ -57,7 +57,7 @@ export function decodeRecopyReport(body: Uint8Array): RecopyReport {
   const reader = new ByteReader()
   reader.reset(body)
   const disk = { device: reader.u53(), totalBytes: reader.u53(), usedBytes: reader.u53(), dataBytes: reader.u53() }
-  const findings = Array.from({ length: reader.u16() }, (): Finding => {
+  const findings = Array.from({ length: reader.u16() }, (): MemberFinding => {
     const [member, kind] = [reader.u32(), kinds[reader.u8()]]
     if (kind === undefined) throw new MalformedFrameError(reader.position, 'a finding of an unknown kind')
     return { member, kind, value: reader.u53() }

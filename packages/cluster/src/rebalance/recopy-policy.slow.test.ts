@@ -11,7 +11,7 @@ import { inFile } from '../testing/strong-bugs.js'
 import { withRecopyBug } from '../testing/with-bug.js'
 import { nextMoveStep } from './move-policy.js'
 import { nextConfigSteps, postponedBy } from './partition-config-policy.js'
-import type { Finding } from './recopy-format.js'
+import type { MemberFinding } from './recopy-format.js'
 import { planRecopy, probationMs, type RecopyView } from './recopy-policy.js'
 
 const hex = (n: number) => n.toString(16).padStart(16, '0')
@@ -19,10 +19,10 @@ const wallMs = 1_800_000_000_000
 const day = 86_400_000
 
 /** Each place is a machine, and perhaps a zone: `a/x`. */
-function clusterOf(places: string, partitions = 64): Topology {
-  const nodes = places
+function clusterOf(locations: string, partitions = 64): Topology {
+  const nodes = locations
     .split(' ')
-    .map((place, i) => ({ id: hex(i + 1), host: place, zone: place.split('/')[1] ?? '', address: '' }))
+    .map((location, i) => ({ id: hex(i + 1), host: location, zone: location.split('/')[1] ?? '', address: '' }))
   return createTopology({ nodes, partitions, strong: true })
 }
 
@@ -38,20 +38,24 @@ function changed(topology: Topology, change: TopologyChange | undefined, apply =
 /** The first `count` strong partitions have the owners of the target. */
 const copied = (topology: Topology, count = topology.partitions): Topology => ({
   ...topology,
-  rows: initialConfigs(topology.target).map((rows, i) => (i < count ? rows : topology.rows[i]!)),
+  rows: initialConfigs(topology.target).map((configs, i) => (i < count ? configs : topology.rows[i]!)),
 })
 
-interface Facts {
+interface ReportOverrides {
   /** What a node says of another. `undefined`: nothing. */
   wait?: (reporter: number, member: number) => number | undefined
   /** Of a disk of 10,000 bytes, on which a partition takes 10. */
   used?: (member: number) => number
 }
 
-function viewOf(topology: Topology, dead: number[], { wait = () => 0, used = () => 0 }: Facts = {}): RecopyView {
+function viewOf(
+  topology: Topology,
+  dead: number[],
+  { wait = () => 0, used = () => 0 }: ReportOverrides = {},
+): RecopyView {
   const living = topology.members.map(({ number }) => number).filter((number) => !dead.includes(number))
   const reports = living.map((reporter) => {
-    const findings = topology.members.flatMap((each): Finding | [] => {
+    const findings = topology.members.flatMap((each): MemberFinding | [] => {
       const [member, value] = [each.number, wait(reporter, each.number)]
       const isDead = dead.includes(member)
       return value !== undefined && isDead === isPlaced(each) ? { member, kind: isDead ? 'dead' : 'back', value } : []
@@ -65,7 +69,8 @@ function viewOf(topology: Topology, dead: number[], { wait = () => 0, used = () 
   return { self: living[0]!, dead, reports: new Map(reports), wallMs, diskShareMax: 0.85 }
 }
 
-const plan = (topology: Topology, dead: number[], facts?: Facts) => planRecopy(topology, viewOf(topology, dead, facts))
+const plan = (topology: Topology, dead: number[], overrides?: ReportOverrides) =>
+  planRecopy(topology, viewOf(topology, dead, overrides))
 const decided = (topology: Topology, dead: number[]) => changed(topology, plan(topology, dead).change)
 const copiesBetween = (from: Topology, to: Topology) =>
   replicaChanges(
@@ -74,7 +79,7 @@ const copiesBetween = (from: Topology, to: Topology) =>
   ).flatMap(({ gained }) => gained)
 
 describe('brakes', () => {
-  test.for<[string, Topology, number[], Facts?]>([
+  test.for<[string, Topology, number[], ReportOverrides?]>([
     ['upgrade', { ...five, protocol: 6 }, [5]],
     ['off', five, [5], { wait: () => undefined }],
     ['majority', ten, [1, 2, 3]],
@@ -86,13 +91,13 @@ describe('brakes', () => {
     ['zones', clusterOf('a/x b/x c/y d/y e/z'), [5]],
     ['zones', clusterOf('a/x b/x c/x d/x e/y'), [5]],
     ['disk', five, [5], { used: (member) => (member === 2 ? 8450 : 8390) }],
-  ])('%s', ([brake, topology, dead, facts]) => {
-    const { change, statuses } = plan(topology, dead, facts)
+  ])('%s', ([brake, topology, dead, overrides]) => {
+    const { change, statuses } = plan(topology, dead, overrides)
     expect(change).toBeUndefined()
     expect(statuses).toMatchObject(dead.map((member) => ({ member, phase: 'held', brake })))
   })
 
-  test.for<[string, Topology, number[], Facts?]>([
+  test.for<[string, Topology, number[], ReportOverrides?]>([
     ['a third of the machines', clusterOf('a b c d e f'), [5, 6]],
     ['one node of a machine', clusterOf('a b c a b c'), [3]],
     ['all nodes of a machine', clusterOf('a b c d a b c d'), [4, 8]],
@@ -100,8 +105,8 @@ describe('brakes', () => {
     ['a disk that stays just below', five, [5], { used: () => 8390 }],
     ['a full disk that the others can do without', five, [5], { used: (member) => (member === 2 ? 9000 : 0) }],
     ['a voter that has restarted', five, [5], { wait: (reporter) => (reporter === 1 ? 600_000 : 0) }],
-  ])('none for %s', ([, topology, dead, facts]) => {
-    expect(plan(topology, dead, facts).change).toMatchObject({ type: 'markOut', members: dead })
+  ])('none for %s', ([, topology, dead, overrides]) => {
+    expect(plan(topology, dead, overrides).change).toMatchObject({ type: 'markOut', members: dead })
   })
 
   test('a node that has not told of its disk gets nothing', () => {
@@ -191,8 +196,8 @@ test('a full disk gets nothing', () => {
   ])
 })
 
-test.for(['a a a a b c d', 'a a b c d'])('no machine of %s gets half of the votes', (places) => {
-  const before = clusterOf(places)
+test.for(['a a a a b c d', 'a a b c d'])('no machine of %s gets half of the votes', (locations) => {
+  const before = clusterOf(locations)
   const { voters, members } = changed(decided(before, [before.members.length]), { type: 'setSettings', settings: {} })
   expect(voters.map((voter) => members[voter - 1]!.host)).toEqual(['a', 'b', 'c'])
 })
@@ -207,7 +212,7 @@ test('the new owner is added before the dead one goes, so that no single owner c
     deadForMs,
     isSettled: yes,
     isCaughtUp: yes,
-    better: () => undefined,
+    betterLeader: () => undefined,
     hasRestarted: no,
     refuses: no,
   }
@@ -218,8 +223,8 @@ test('the new owner is added before the dead one goes, so that no single owner c
 test('partitions with the fewest copies go first', () => {
   const joined = changed(five, { type: 'join', node: { id: hex(6), host: 'f', zone: '', address: '' }, life: hex(6) })
   // Node 1 leads all that it owns, so that it has partitions with and without the dead node.
-  const rows = joined.rows.map(([config]) => [config!.owners.includes(1) ? { ...config!, leader: 1 } : config!])
-  const out = decided({ ...joined, rows }, [5])
+  const configs = joined.rows.map(([config]) => [config!.owners.includes(1) ? { ...config!, leader: 1 } : config!])
+  const out = decided({ ...joined, rows: configs }, [5])
   const lacking = heldBy(out, 5)
   const view = { self: 1, deadForMs: (member: number) => (member === 5 ? 1 : undefined), refuses: () => false }
   const postponed = [...postponedBy(out, view)]
@@ -314,13 +319,15 @@ function checkAnyDecision(modules = { planRecopy, changeTopology }) {
     const machines = (those: typeof nodes) => new Set(those.map(({ machine }) => machine)).size
     expect(3 * machines(nodes.filter(({ isDead }) => !isDead))).toBeGreaterThanOrEqual(2 * machines(nodes))
 
-    const crowding = (owners: readonly number[]) =>
-      Math.max(...loadsOf([owners.map((owner) => at(owner).machine % zones)]).values())
+    const crowding = (replicas: readonly number[]) =>
+      Math.max(...loadsOf([replicas.map((replica) => at(replica).machine % zones)]).values())
     expect(Math.max(...after.target.map(crowding))).toBeLessThanOrEqual(Math.max(...before.target.map(crowding)))
     for (const { partition, gained, lost } of replicaChanges(before.target, after.target)) {
       expect(lost.every((member) => at(member).isDead) && gained.every((member) => !at(member).isDead)).toBe(true)
       for (const member of gained)
-        expect(after.target[partition]!.filter((owner) => at(owner).machine === at(member).machine)).toEqual([member])
+        expect(after.target[partition]!.filter((replica) => at(replica).machine === at(member).machine)).toEqual([
+          member,
+        ])
     }
     const copies = copiesBetween(before, after)
     expect(copies).toHaveLength(change.members.flatMap((member) => heldBy(before, member)).length)
@@ -341,7 +348,7 @@ test.for(
   Object.entries({
     'one voter is enough': policy('waits[majorityOf(voters) - 1]', 'waits[0]'),
     'half of the machines may be away': policy('of * (machines.size', '2 * (machines.size'),
-    'the nodes of a machine have a disk each': inFile('disk-room.js')('(added.get(diskName) ?? 0) + more', 'more'),
+    'the nodes of a machine have a disk each': inFile('disk-space.js')('(added.get(diskName) ?? 0) + more', 'more'),
     'a machine gets two copies': placement('hosts.get(other) !== hosts.get(member)', 'other !== member'),
     'a zone gets a copy too many': placement('< perZone', '<= perZone'),
     'a dead node gets copies': placement(' && !avoided.includes(number)', ''),

@@ -1,13 +1,13 @@
 import type { MarkOut, TakeBack } from '../coordination/recopy-changes.js'
 import { fairShares, hostOf } from '../placement/quota-policy.js'
-import { type NoPlace, targetWithout } from '../placement/replacement-policy.js'
+import { type PlacementFailure, targetWithout } from '../placement/replacement-policy.js'
 import type { MemberNumber } from '../port/identity.js'
 import { isReplicaIn, isReplicaOfAny, keepsMajority, majorityOf } from '../port/partition-config.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import { heldBy, heldOnlyBy, isPlaced, type Member, type Topology } from '../port/topology.js'
-import { gainsOf, holdingsOf, withoutRoom } from './disk-room.js'
-import { awaitsOutOwner } from './move-policy.js'
-import type { Finding, RecopyReport } from './recopy-format.js'
+import { gainsOf, membersWithoutSpace, partitionCountsOf } from './disk-space.js'
+import { awaitsOutReplica } from './move-policy.js'
+import type { MemberFinding, RecopyReport } from './recopy-format.js'
 
 /* When the partitions of a dead member get new copies: docs/cluster/placement.md#automatic-re-replication. */
 
@@ -23,13 +23,13 @@ export interface RecopyView {
 }
 
 /** Why nothing is copied, or not all. The runbook for a dead machine explains each. */
-export type Brake =
+export type HoldReason =
   | 'upgrade'
   | 'off'
   | 'only-copy'
   | 'majority'
   | 'many-away'
-  | NoPlace
+  | PlacementFailure
   | 'disk'
   | 'no-report'
   | 'lost-majority'
@@ -43,7 +43,7 @@ export interface RecopyStatus {
   readonly phase: 'waiting' | 'maintenance' | 'held' | 'copying' | 'copied' | 'returning'
   /** Until it is marked out, or gets its share again. */
   readonly inMs?: number
-  readonly brake?: Brake
+  readonly brake?: HoldReason
   /** With `disk`, `no-report`, `new-owner-dead` and `damage`: whose. */
   readonly brakeNode?: MemberNumber
   /** Of a member that is out: the partitions that lack their new copy, and how far all copying is, from 0 to 1. */
@@ -51,7 +51,7 @@ export interface RecopyStatus {
   readonly progress?: number
 }
 
-type Obstacle = Pick<RecopyStatus, 'brakeNode'> & { readonly brake: Brake }
+type Hold = Pick<RecopyStatus, 'brakeNode'> & { readonly brake: HoldReason }
 
 export interface RecopyPlan {
   readonly statuses: readonly RecopyStatus[]
@@ -81,55 +81,58 @@ export function planRecopy(topology: Topology, view: RecopyView): RecopyPlan {
   const irreplaceable = missing.filter(({ number }) => heldOnlyBy(topology, number).length > 0)
   const held = irreplaceable.map(({ number }): RecopyStatus => ({ member: number, phase: 'held', brake: 'only-copy' }))
   const replaceable = missing.filter((member) => !irreplaceable.includes(member))
-  const { statuses: missed, full } = planMissed(topology, view, replaceable, copying)
-  const statuses = [...held, ...missed, ...returned, ...copying].sort((a, b) => a.member - b.member)
+  const { statuses: deadStatuses, full } = planDead(topology, view, replaceable, copying)
+  const statuses = [...held, ...deadStatuses, ...returned, ...copying].sort((a, b) => a.member - b.member)
   const due = (those: RecopyStatus[]) => those.filter(({ inMs }) => inMs === 0).map(({ member }) => member)
-  if (due(missed).length > 0)
-    return { statuses, change: { type: 'markOut', members: due(missed), dead: view.dead, full, atMs: view.wallMs } }
+  if (due(deadStatuses).length > 0)
+    return {
+      statuses,
+      change: { type: 'markOut', members: due(deadStatuses), dead: view.dead, full, atMs: view.wallMs },
+    }
   return due(returned).length > 0 ? { statuses, change: { type: 'takeBack', members: due(returned) } } : { statuses }
 }
 
 // Dead members that are not out
 
-interface MissedPlan {
+interface DeadMemberPlan {
   readonly statuses: RecopyStatus[]
   /** See `MarkOut.full`. */
   readonly full: readonly MemberNumber[]
 }
 
 /** Nodes without room are left out if the others can then take all copies. */
-function planMissed(
+function planDead(
   topology: Topology,
   view: RecopyView,
   members: readonly Member[],
   out: readonly RecopyStatus[],
-): MissedPlan {
-  const brake = members.length === 0 ? undefined : generalBrake(topology, view, out)
+): DeadMemberPlan {
+  const brake = members.length === 0 ? undefined : clusterHoldReason(topology, view, out)
   if (brake !== undefined)
     return { statuses: members.map(({ number }) => ({ member: number, phase: 'held', brake })), full: [] }
-  const heldIn = ({ statuses }: MissedPlan) => statuses.filter(({ phase }) => phase === 'held').length
-  let best: MissedPlan | undefined
-  for (const lackRoom = new Set<MemberNumber>(); ; ) {
-    const full = [...lackRoom]
-    const plan = { statuses: planInOrder(topology, view, members, lackRoom), full }
+  const heldIn = ({ statuses }: DeadMemberPlan) => statuses.filter(({ phase }) => phase === 'held').length
+  let best: DeadMemberPlan | undefined
+  for (const withoutSpace = new Set<MemberNumber>(); ; ) {
+    const full = [...withoutSpace]
+    const plan = { statuses: planInOrder(topology, view, members, withoutSpace), full }
     if (best === undefined || heldIn(plan) < heldIn(best)) best = plan
-    if (lackRoom.size === full.length) return best
+    if (withoutSpace.size === full.length) return best
   }
 }
 
 /**
  * In the order in which they are due. Each is planned as if those before it were out, so that the disks have room for all.
- * `lackRoom` get no copies. Nodes that turn out to lack room too are added, for the next attempt.
+ * `withoutSpace` get no copies. Nodes that turn out to lack room too are added, for the next attempt.
  */
 function planInOrder(
   topology: Topology,
   view: RecopyView,
   members: readonly Member[],
-  lackRoom: Set<MemberNumber>,
+  withoutSpace: Set<MemberNumber>,
 ): RecopyStatus[] {
-  const avoided = [...view.dead, ...lackRoom]
+  const avoided = [...view.dead, ...withoutSpace]
   const waits = members.map((member) => ({ ...member, wait: agreedWait(topology, view, member.number, 'dead') }))
-  const order = (wait: number | Brake) => (typeof wait === 'number' ? wait : Number.MAX_VALUE)
+  const order = (wait: number | HoldReason) => (typeof wait === 'number' ? wait : Number.MAX_VALUE)
   let planned = topology
   return waits
     .sort((a, b) => order(a.wait) - order(b.wait))
@@ -138,8 +141,8 @@ function planInOrder(
       const target = targetWithout(planned, member, avoided)
       if (typeof target === 'string') return { member, phase: 'held', brake: target }
       const gains = gainsOf({ ...topology, target })
-      const full = withoutRoom(topology, view.reports, gains, view.diskShareMax)
-      for (const each of full) lackRoom.add(each)
+      const full = membersWithoutSpace(topology, view.reports, gains, view.diskShareMax)
+      for (const each of full) withoutSpace.add(each)
       if (full.length > 0) return { member, phase: 'held', brake: 'disk', brakeNode: full[0]! }
       // The first reports take a moment.
       const silent = [...gains.keys()].find((each) => !view.reports.has(each) && !view.dead.includes(each))
@@ -150,22 +153,26 @@ function planInOrder(
     })
 }
 
-function generalBrake(topology: Topology, { dead }: RecopyView, out: readonly RecopyStatus[]): Brake | undefined {
+function clusterHoldReason(
+  topology: Topology,
+  { dead }: RecopyView,
+  out: readonly RecopyStatus[],
+): HoldReason | undefined {
   if (protocolOf(topology) < gates.recopy.protocol) return 'upgrade'
   if (!keepsMajority(topology.voters, dead)) return 'majority'
-  const loads = holdingsOf(topology)
+  const loads = partitionCountsOf(topology)
   // Multi-master moves that are held may wait for an operator. They must not keep the rest from healing.
   for (const { member, phase } of out)
     if (phase === 'held' && !isReplicaOfAny(topology.rows, member)) loads.delete(member)
-  const owners = topology.members.filter(({ number }) => loads.has(number))
-  const machines = new Set(owners.map(hostOf))
-  const living = new Set(owners.filter(({ number }) => !dead.includes(number)).map(hostOf))
+  const holders = topology.members.filter(({ number }) => loads.has(number))
+  const machines = new Set(holders.map(hostOf))
+  const living = new Set(holders.filter(({ number }) => !dead.includes(number)).map(hostOf))
   // The share of its copies that a partition may lose: one of three, or two of five.
-  const [lost, of] = topology.settings.replicas >= 5 ? [2, 5] : [1, 3]
-  return of * (machines.size - living.size) > lost * machines.size ? 'many-away' : undefined
+  const [toleratedLosses, of] = topology.settings.replicas >= 5 ? [2, 5] : [1, 3]
+  return of * (machines.size - living.size) > toleratedLosses * machines.size ? 'many-away' : undefined
 }
 
-const valueIn = (report: RecopyReport | undefined, member: MemberNumber, kind: Finding['kind']) =>
+const valueIn = (report: RecopyReport | undefined, member: MemberNumber, kind: MemberFinding['kind']) =>
   report?.findings.find((each) => each.member === member && each.kind === kind)?.value
 
 /**
@@ -177,7 +184,7 @@ function agreedWait(
   view: RecopyView,
   member: MemberNumber,
   kind: 'dead' | 'back',
-): number | Brake {
+): number | HoldReason {
   const waits = voters.flatMap((voter) => valueIn(view.reports.get(voter), member, kind) ?? []).sort((a, b) => a - b)
   const own = valueIn(view.reports.get(view.self), member, kind)
   return waits[majorityOf(voters) - 1] ?? (own === undefined ? 'off' : own || 'majority')
@@ -193,7 +200,7 @@ function planReturned(topology: Topology, view: RecopyView, members: readonly Me
     topology.settings.replicas,
   )
   const gains = new Map(members.map(({ number }) => [number, shares.get(number)!]))
-  const full = withoutRoom(topology, view.reports, gains, view.diskShareMax)
+  const full = membersWithoutSpace(topology, view.reports, gains, view.diskShareMax)
   return members.map(({ number: member }): RecopyStatus => {
     const wait = agreedWait(topology, view, member, 'back')
     if (typeof wait === 'string') return { member, phase: 'held', brake: 'majority' }
@@ -209,35 +216,33 @@ function copyStatus(topology: Topology, view: RecopyView, { number: member, outa
   const left = heldBy(topology, member)
   if (left.length === 0) return { member, phase: 'copied' }
   const { rows, claim, target } = topology
-  const hasLearner = (i: number) => rows.length > 0 && !target[i]!.every((owner) => isReplicaIn(rows[i]!, owner))
+  const hasLearner = (i: number) => rows.length > 0 && !target[i]!.every((replica) => isReplicaIn(rows[i]!, replica))
   let strongLeft = left.filter(hasLearner).length
   for (const report of view.reports.values()) strongLeft -= (valueIn(report, member, 'copied') ?? 0) / 1000
   const multiMasterLeft = left.filter((partition) => claim[partition]!.includes(member)).length
   const progress = 1 - Math.max(strongLeft, multiMasterLeft) / Math.max(outages!.partitions, left.length)
-  const figures = { member, partitionsLeft: left.length, progress }
-  if (!keepsMajority(topology.voters, view.dead)) return { ...figures, phase: 'held', brake: 'majority' }
-  const obstacleOf = (partition: number) => copyBrake(topology, view, member, partition)
-  return left.every(obstacleOf)
-    ? { ...figures, phase: 'held', ...obstacleOf(left[0]!) }
-    : { ...figures, phase: 'copying' }
+  const stats = { member, partitionsLeft: left.length, progress }
+  if (!keepsMajority(topology.voters, view.dead)) return { ...stats, phase: 'held', brake: 'majority' }
+  const holdOf = (partition: number) => copyHold(topology, view, member, partition)
+  return left.every(holdOf) ? { ...stats, phase: 'held', ...holdOf(left[0]!) } : { ...stats, phase: 'copying' }
 }
 
-function copyBrake(
+function copyHold(
   topology: Topology,
   { dead, reports }: RecopyView,
   member: MemberNumber,
   partition: number,
-): Obstacle | undefined {
+): Hold | undefined {
   const isAlive = (each: MemberNumber) => !dead.includes(each)
   const configs = topology.rows[partition] ?? []
-  const owners = isReplicaIn(configs, member) ? configs.at(-1)!.owners : topology.claim[partition]!
-  if (2 * owners.filter(isAlive).length < owners.length) return { brake: 'lost-majority' }
-  const awaited = topology.target[partition]!.find((each) => !isAlive(each) && !owners.includes(each))
+  const replicas = isReplicaIn(configs, member) ? configs.at(-1)!.owners : topology.claim[partition]!
+  if (2 * replicas.filter(isAlive).length < replicas.length) return { brake: 'lost-majority' }
+  const awaited = topology.target[partition]!.find((each) => !isAlive(each) && !replicas.includes(each))
   if (awaited !== undefined) return { brake: 'new-owner-dead', brakeNode: awaited }
   if (isReplicaIn(configs, member)) return undefined
-  if (awaitsOutOwner(topology, partition, isAlive)) return { brake: 'bucket' }
-  const damaged = owners.find((owner) =>
-    reports.get(owner)?.findings.some(({ kind, value }) => kind === 'damaged' && value === partition),
+  if (awaitsOutReplica(topology, partition, isAlive)) return { brake: 'bucket' }
+  const damaged = replicas.find((replica) =>
+    reports.get(replica)?.findings.some(({ kind, value }) => kind === 'damaged' && value === partition),
   )
   return damaged === undefined ? undefined : { brake: 'damage', brakeNode: damaged }
 }

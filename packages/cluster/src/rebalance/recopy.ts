@@ -11,22 +11,22 @@ import {
   type DiskUse,
   decodeRecopyReport,
   encodeRecopyReport,
-  type Finding,
+  type MemberFinding,
   type RecopyReport,
   recopyType,
 } from './recopy-format.js'
 import { planRecopy, probationMs, type RecopyPlan, type RecopyStatus } from './recopy-policy.js'
 
-const lookEveryMs = 1000
+const checkEveryMs = 1000
 /** A report counts for so long. */
-const reportMs = 3500
+const reportTtlMs = 3500
 /** After each further so many milliseconds, one more member proposes a change that is due. */
-const turnMs = 2000
-const proposalMs = 3000
+const proposerStaggerMs = 2000
+const proposalTimeoutMs = 3000
 /** A brake is logged when it has held for so long. While verdicts and reports spread, one may hold for a moment. */
 const heldMs = 5000
 
-export interface RecopyParts {
+export interface RecopyDeps {
   readonly self: MemberNumber
   readonly config: NodeConfig
   readonly topology: () => Topology
@@ -49,23 +49,23 @@ export interface RecopyParts {
  */
 export class Recopy implements ColdReceiver {
   statuses: readonly RecopyStatus[] = []
-  readonly #parts: RecopyParts
+  readonly #deps: RecopyDeps
   readonly #reports = new Map<MemberNumber, RecopyReport & { readonly atMs: number }>()
   /** By member and what is found of it. */
   #sinceMs = new Map<string, number>()
   /** By member, phase and brake. Infinity: it is logged. */
   #logsAtMs = new Map<string, number>()
   #dueSinceMs = Number.POSITIVE_INFINITY
-  #looksAtMs = 0
+  #nextCheckAtMs = 0
   #isProposing = false
 
-  constructor(parts: RecopyParts) {
-    this.#parts = parts
+  constructor(deps: RecopyDeps) {
+    this.#deps = deps
   }
 
   /** While there is nothing to report, the turns for the probes of membership are enough. */
   get wakeAtMs(): number {
-    return this.#reports.size > 0 ? this.#looksAtMs : Number.POSITIVE_INFINITY
+    return this.#reports.size > 0 ? this.#nextCheckAtMs : Number.POSITIVE_INFINITY
   }
 
   get isCopying(): boolean {
@@ -78,14 +78,14 @@ export class Recopy implements ColdReceiver {
 
   onTimer(now: Now): void {
     const nowMs = now.monotonicMs
-    if (nowMs < this.#looksAtMs) return
-    this.#looksAtMs = nowMs + lookEveryMs
-    const { self, config } = this.#parts
-    const [topology, silent] = [this.#parts.topology(), this.#parts.dead()]
-    const living = topology.members.filter(({ number, state }) => state !== 'removed' && !silent.includes(number))
-    const dead = [...silent, ...living.map(({ number }) => number).filter(this.#parts.cannotStore)]
+    if (nowMs < this.#nextCheckAtMs) return
+    this.#nextCheckAtMs = nowMs + checkEveryMs
+    const { self, config } = this.#deps
+    const [topology, unreachable] = [this.#deps.topology(), this.#deps.dead()]
+    const living = topology.members.filter(({ number, state }) => state !== 'removed' && !unreachable.includes(number))
+    const dead = [...unreachable, ...living.map(({ number }) => number).filter(this.#deps.cannotStore)]
     for (const [member, { atMs }] of this.#reports)
-      if (member === self || nowMs - atMs > reportMs || dead.includes(member)) this.#reports.delete(member)
+      if (member === self || nowMs - atMs > reportTtlMs || dead.includes(member)) this.#reports.delete(member)
     if (protocolOf(topology) >= gates.recopy.protocol) this.#report(this.#findings(topology, dead, now), living, nowMs)
     const wallMs = Math.floor(now.wallMs)
     const view = { self, dead, reports: this.#reports, wallMs, diskShareMax: config.recopyDiskShareMax }
@@ -94,21 +94,22 @@ export class Recopy implements ColdReceiver {
     this.#log(nowMs)
     this.#dueSinceMs = change === undefined ? Number.POSITIVE_INFINITY : Math.min(this.#dueSinceMs, nowMs)
     const rank = living.filter(({ number }) => !dead.includes(number)).findIndex(({ number }) => number === self)
-    if (change !== undefined && rank >= 0 && nowMs - this.#dueSinceMs >= rank * turnMs) this.#propose(change, now)
+    if (change !== undefined && rank >= 0 && nowMs - this.#dueSinceMs >= rank * proposerStaggerMs)
+      this.#propose(change, now)
   }
 
-  #findings(topology: Topology, dead: readonly MemberNumber[], now: Now): Finding[] {
-    const { recopyAfterMs } = this.#parts.config
+  #findings(topology: Topology, dead: readonly MemberNumber[], now: Now): MemberFinding[] {
+    const { recopyAfterMs } = this.#deps.config
     // Without a majority, this node may be the one that is away. That time does not count.
     const before = keepsMajority(topology.voters, dead) ? this.#sinceMs : new Map<string, number>()
     this.#sinceMs = new Map()
-    const after = ({ number, outages }: Member, kind: Finding['kind'], ms: number, leastMs = 0): Finding => {
+    const after = ({ number, outages }: Member, kind: MemberFinding['kind'], ms: number, minMs = 0): MemberFinding => {
       const name = `${number} ${kind} ${outages?.lastAtMs ?? 0}`
       const sinceMs = before.get(name) ?? now.monotonicMs
       this.#sinceMs.set(name, sinceMs)
-      return { member: number, kind, value: Math.round(Math.max(0, leastMs, sinceMs + ms - now.monotonicMs)) }
+      return { member: number, kind, value: Math.round(Math.max(0, minMs, sinceMs + ms - now.monotonicMs)) }
     }
-    return topology.members.flatMap((member): Finding | Finding[] => {
+    return topology.members.flatMap((member): MemberFinding | MemberFinding[] => {
       const isDead = dead.includes(member.number)
       if (isDead && isPlaced(member) && recopyAfterMs < Number.POSITIVE_INFINITY)
         return after(member, 'dead', recopyAfterMs, (member.outages?.maintenanceUntilMs ?? 0) - now.wallMs)
@@ -118,16 +119,18 @@ export class Recopy implements ColdReceiver {
     })
   }
 
-  #copyFindings(member: MemberNumber, left: readonly number[]): Finding[] {
+  #copyFindings(member: MemberNumber, left: readonly number[]): MemberFinding[] {
     if (left.length === 0) return []
-    const damaged = left.filter(this.#parts.isDamaged).map((value): Finding => ({ member, kind: 'damaged', value }))
-    return [{ member, kind: 'copied', value: 1000 * this.#parts.copied(left) }, ...damaged]
+    const damaged = left
+      .filter(this.#deps.isDamaged)
+      .map((value): MemberFinding => ({ member, kind: 'damaged', value }))
+    return [{ member, kind: 'copied', value: 1000 * this.#deps.copied(left) }, ...damaged]
   }
 
   /** Also if only others have findings: they need to know this node's disk. */
-  #report(findings: readonly Finding[], living: readonly Member[], nowMs: number): void {
+  #report(findings: readonly MemberFinding[], living: readonly Member[], nowMs: number): void {
     if (findings.length === 0 && [...this.#reports.values()].every((report) => report.findings.length === 0)) return
-    const { self, send, disk } = this.#parts
+    const { self, send, disk } = this.#deps
     const report = { disk: disk(), findings, atMs: nowMs }
     this.#reports.set(self, report)
     const body = encodeRecopyReport(report)
@@ -143,7 +146,7 @@ export class Recopy implements ColdReceiver {
       const atMs = before.get(name) ?? nowMs + (phase === 'held' ? heldMs : 0)
       this.#logsAtMs.set(name, nowMs < atMs ? atMs : Number.POSITIVE_INFINITY)
       if (nowMs < atMs) continue
-      this.#parts.event(`recopy-${phase}`, {
+      this.#deps.event(`recopy-${phase}`, {
         ...details,
         ...(inMs !== undefined && { inSeconds: Math.round(inMs / 1000) }),
         ...(progress !== undefined && { percent: Math.floor(100 * progress) }),
@@ -154,9 +157,9 @@ export class Recopy implements ColdReceiver {
   #propose(change: NonNullable<RecopyPlan['change']>, now: Now): void {
     if (this.#isProposing) return
     this.#isProposing = true
-    const ended = () => {
+    const onDone = () => {
       this.#isProposing = false
     }
-    this.#parts.propose(change, now.monotonicMs + proposalMs, ended, now)
+    this.#deps.propose(change, now.monotonicMs + proposalTimeoutMs, onDone, now)
   }
 }

@@ -1,6 +1,6 @@
 import type { MemberNumber } from '../port/identity.js'
 import type { Member, Topology } from '../port/topology.js'
-import type { Alive } from './partition-config-policy.js'
+import type { LivenessView } from './partition-config-policy.js'
 
 /** A living member that is being removed may restart meanwhile. */
 const restartMs = 120_000
@@ -9,7 +9,7 @@ const memberOf = ({ members }: Topology, number: MemberNumber): Member | undefin
   members.find((member) => member.number === number)
 
 /** Whether the member is dead, and an operator has removed it. No repair waits for its copy. */
-export function isGivenUp(topology: Topology, { deadForMs }: Alive, number: MemberNumber): boolean {
+export function isGivenUp(topology: Topology, { deadForMs }: LivenessView, number: MemberNumber): boolean {
   const state = memberOf(topology, number)?.state ?? 'removed'
   return state === 'removed' || (state === 'leaving' && (deadForMs(number) ?? 0) >= restartMs)
 }
@@ -20,17 +20,17 @@ export function isGivenUp(topology: Topology, { deadForMs }: Alive, number: Memb
  */
 export function awaitedReplicas(
   topology: Topology,
-  alive: Alive,
+  liveness: LivenessView,
   partition: number,
   recopyAfterMs: number,
   wallMs: number,
 ): MemberNumber[] {
   const replicas = new Set([...topology.rows[partition]!.at(-1)!.owners, ...topology.target[partition]!])
   return [...replicas].filter((number) => {
-    const deadMs = alive.deadForMs(number)
+    const deadMs = liveness.deadForMs(number)
     if (deadMs === undefined) return true
     const member = memberOf(topology, number)
-    if (isGivenUp(topology, alive, number) || member?.state === 'out') return false
+    if (isGivenUp(topology, liveness, number) || member?.state === 'out') return false
     return deadMs < recopyAfterMs || wallMs < (member?.outages?.maintenanceUntilMs ?? 0)
   })
 }

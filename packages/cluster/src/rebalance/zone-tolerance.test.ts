@@ -4,14 +4,14 @@ import { expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
 import { initialConfigs } from '../coordination/partition-config-changes.js'
 import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
-import { wantedOwners } from '../coordination/two-nodes.js'
+import { desiredReplicas } from '../coordination/two-nodes.js'
 import { groupsBy, hostOf, zoneOf } from '../placement/quota-policy.js'
 import { keepsMajority, type PartitionConfig } from '../port/partition-config.js'
 import { defaultSettings, isPlaced, type Member, type Topology } from '../port/topology.js'
 import { clusterOverview } from './cluster-overview.js'
-import { ownerChange } from './owner-policy.js'
 import { planRecopy } from './recopy-policy.js'
-import { toleratedFailures } from './spare-policy.js'
+import { nextReplicaStep } from './replica-step-policy.js'
+import { toleratedFailures } from './tolerance-policy.js'
 
 const hex = (n: number) => n.toString(16).padStart(16, '0')
 const bucket = { name: 'b', number: 1, n: 3, r: 2, w: 2, resolution: { rule: 'lww' } } as const
@@ -30,7 +30,7 @@ function apply(topology: Topology, change: TopologyChange): Topology {
 
 /** Completes all moves. The last of them is a change of the topology, which promotes members and renews the voters. */
 function settled(topology: Topology): Topology {
-  const rows = initialConfigs(wantedOwners(topology)).map(([config]) => [{ ...config!, settled: true }])
+  const rows = initialConfigs(desiredReplicas(topology)).map(([config]) => [{ ...config!, settled: true }])
   return apply({ ...topology, rows }, { type: 'setSettings', settings: {} })
 }
 
@@ -137,27 +137,30 @@ test('a cluster whose voters crowd one zone spreads them with its next change, a
 test('while owners change, no zone has more than half of them', () => {
   const random = new SeededRandom(1)
   const members = Array.from({ length: 12 }, (_, i) => ({ ...nodeOf(i, i % 3, i), number: i + 1 }) as Member)
-  const drawOwners = () => {
+  const drawReplicas = () => {
     const [count, first] = [random.pick([3, 5]), random.below(12)]
-    const places = [0, 1, 2].map(() => random.below(4))
+    const positions = [0, 1, 2].map(() => random.below(4))
     return Array.from({ length: count }, (_, i) => {
       const zone = (first + i) % 3
-      return 1 + zone + 3 * ((places[zone]! + Math.floor(i / 3)) % 4)
+      return 1 + zone + 3 * ((positions[zone]! + Math.floor(i / 3)) % 4)
     })
   }
   for (let round = 0; round < 500; round++) {
-    let owners = drawOwners()
-    const target = drawOwners()
-    while (owners.length !== target.length || owners.some((owner) => !target.includes(owner))) {
-      const { add, remove } = ownerChange(
+    let owners = drawReplicas()
+    const target = drawReplicas()
+    while (owners.length !== target.length || owners.some((replica) => !target.includes(replica))) {
+      const { add, remove } = nextReplicaStep(
         { leader: owners[0]!, owners } as unknown as PartitionConfig,
         target,
         members,
         () => true,
       )!
-      owners = add === undefined ? owners.filter((owner) => owner !== remove) : [...owners, add]
+      owners = add === undefined ? owners.filter((replica) => replica !== remove) : [...owners, add]
       for (const zone of [0, 1, 2])
-        assert(2 * owners.filter((owner) => (owner - 1) % 3 === zone).length <= owners.length, `${owners} to ${target}`)
+        assert(
+          2 * owners.filter((replica) => (replica - 1) % 3 === zone).length <= owners.length,
+          `${owners} to ${target}`,
+        )
     }
   }
 })
@@ -186,10 +189,10 @@ test.for([
   const nodes = Array.from({ length: 10 }, (_, i) => nodeOf(i, 0, i))
   const settings = { ...defaultSettings, replicas: replicas! }
   const topology = createTopology({ nodes, partitions: 16, settings, strong: true })
-  const isBraked = (count: number) => {
+  const isHeld = (count: number) => {
     const dead = [10, 9, 8, 7, 6].slice(0, count)
     const { statuses } = planRecopy(topology, { self: 1, dead, reports: new Map(), wallMs: 0, diskShareMax: 1 })
     return statuses[0]!.brake === 'many-away'
   }
-  expect([isBraked(most!), isBraked(most! + 1)]).toEqual([false, true])
+  expect([isHeld(most!), isHeld(most! + 1)]).toEqual([false, true])
 })

@@ -5,7 +5,7 @@ import type { MemberNumber, NodeId } from '../port/identity.js'
 /** Rounds without a direct frame after which relays are asked. Health pings arrive every two rounds. */
 const silentRounds = 3
 /** Rounds without an answer after which a relay is given up. */
-const answerRounds = 2
+const replyRounds = 2
 /** Rounds for which a request is valid. */
 const leaseRounds = 4
 
@@ -33,9 +33,9 @@ export class LinkState {
   hasRelayed = false
   /** The first relay that has answered since the last direct frame, while it goes on answering. */
   workingRelay: LinkState | undefined
-  #silentFor = 0
-  #unansweredFor = Number.POSITIVE_INFINITY
-  #unrequestedFor = 0
+  #roundsWithoutFrame = 0
+  #roundsWithoutReply = Number.POSITIVE_INFINITY
+  #roundsWithoutRequest = 0
 
   constructor(member: MemberNumber, id: NodeId) {
     this.member = member
@@ -43,41 +43,41 @@ export class LinkState {
   }
 
   get isSilent(): boolean {
-    return this.#silentFor > silentRounds
+    return this.#roundsWithoutFrame > silentRounds
   }
 
   /** The peer has lately answered through a relay. It stays true while another relay is sought. */
   get isRelayed(): boolean {
-    return this.isSilent && this.#unansweredFor <= answerRounds + leaseRounds
+    return this.isSilent && this.#roundsWithoutReply <= replyRounds + leaseRounds
   }
 
   /** The lease has ended. Frames wait until those that were relayed have arrived, so that they keep their order. */
   get isDraining(): boolean {
-    return this.outbound !== undefined && this.#unrequestedFor > leaseRounds
+    return this.outbound !== undefined && this.#roundsWithoutRequest > leaseRounds
   }
 
   get hasDrainFailed(): boolean {
-    return this.outbound !== undefined && this.#unrequestedFor > leaseRounds + answerRounds
+    return this.outbound !== undefined && this.#roundsWithoutRequest > leaseRounds + replyRounds
   }
 
   nextRound(): void {
-    this.#silentFor++
-    this.#unrequestedFor++
-    if (++this.#unansweredFor > answerRounds) this.workingRelay = undefined
+    this.#roundsWithoutFrame++
+    this.#roundsWithoutRequest++
+    if (++this.#roundsWithoutReply > replyRounds) this.workingRelay = undefined
   }
 
-  heardDirectly(): void {
-    this.#silentFor = 0
+  onDirectFrame(): void {
+    this.#roundsWithoutFrame = 0
     this.workingRelay = undefined
   }
 
-  heardThrough(relay: LinkState): void {
+  onRelayedFrame(relay: LinkState): void {
     if (!this.isSilent) return
     this.workingRelay ??= relay
-    if (this.workingRelay === relay) this.#unansweredFor = 0
+    if (this.workingRelay === relay) this.#roundsWithoutReply = 0
   }
 
   renewLease(): void {
-    this.#unrequestedFor = 0
+    this.#roundsWithoutRequest = 0
   }
 }

@@ -65,7 +65,7 @@ function cluster(count: number, protocol = 9) {
       const due = flying.filter(({ atMs, to }) => atMs <= nowMs && !paused.has(to))
       flying = flying.filter((each) => !due.includes(each))
       for (const { from, to, frame } of due) {
-        node(to).heardDirectly(`${from}`)
+        node(to).onDirectFrame(`${from}`)
         handle(to, `${from}`, frame)
         for (let inner = node(to).takeArrived(); inner; inner = node(to).takeArrived()) handle(to, ...inner)
       }
@@ -211,7 +211,7 @@ test('a failed direct connection does not make relayed commands run twice', () =
   expect(node(1).disconnected('2', false)).toBe(false)
   sever('12')
   run(3000)
-  expect([node(1).disconnected('2', false), node(1).reaches('2')]).toEqual([undefined, true])
+  expect([node(1).disconnected('2', false), node(1).isRelayed('2')]).toEqual([undefined, true])
   cut.clear()
   run(5000)
   expect([0, 1].map(() => node(1).disconnected('2', false))).toEqual([true, false])

@@ -14,7 +14,7 @@ export interface BrokenLink {
   readonly relay: MemberNumber
 }
 
-export interface RelayParts {
+export interface RelayDeps {
   readonly self: MemberNumber
   /** The number of this start of the node. It is known before the first `adopt`. */
   readonly boot: () => number
@@ -44,7 +44,7 @@ const noBytes = new Uint8Array()
  * The node that hears nothing finds a relay and asks the peer to use it. A relay forwards only directly.
  */
 export class Relay implements ColdReceiver {
-  readonly #parts: RelayParts
+  readonly #deps: RelayDeps
   /** Empty while the cluster's protocol has no relays. */
   #links = new Map<NodeId, LinkState>()
   #frameBytesMax = 0
@@ -53,8 +53,8 @@ export class Relay implements ColdReceiver {
   #round = 0
   #roundAtMs = 0
 
-  constructor(parts: RelayParts) {
-    this.#parts = parts
+  constructor(deps: RelayDeps) {
+    this.#deps = deps
   }
 
   adopt(topology: Topology): void {
@@ -64,7 +64,7 @@ export class Relay implements ColdReceiver {
     this.#links = new Map()
     for (const [id, { number }] of presentMembers(topology)) {
       const known = before.get(id)
-      if (number !== this.#parts.self) this.#links.set(id, known?.member === number ? known : new LinkState(number, id))
+      if (number !== this.#deps.self) this.#links.set(id, known?.member === number ? known : new LinkState(number, id))
     }
   }
 
@@ -78,33 +78,33 @@ export class Relay implements ColdReceiver {
 
   readonly send = (to: NodeId, frame: Uint8Array): void => {
     const link = this.#links.get(to)
-    if (link?.outbound === undefined) this.#parts.sink.send(to, frame)
+    if (link?.outbound === undefined) this.#deps.sink.send(to, frame)
     else {
       link.hasRelayed = true
-      this.#post(link, 'frame', link.outbound, frame)
+      this.#sendViaRelay(link, 'frame', link.outbound, frame)
       link.outbound.sequence++
     }
   }
 
   readonly sendBulk = (to: NodeId, frame: Uint8Array): void => {
     const link = this.#links.get(to)
-    if (link?.outbound === undefined) this.#parts.sink.sendBulk!(to, frame)
-    else this.#post(link, 'bulk', link.outbound, frame)
+    if (link?.outbound === undefined) this.#deps.sink.sendBulk!(to, frame)
+    else this.#sendViaRelay(link, 'bulk', link.outbound, frame)
   }
 
   readonly isFull = (to: NodeId): boolean => {
     const link = this.#links.get(to)
-    return link?.isDraining === true || this.#parts.sink.isFull?.(link?.outbound?.relay.id ?? to) === true
+    return link?.isDraining === true || this.#deps.sink.isFull?.(link?.outbound?.relay.id ?? to) === true
   }
 
   // News from the transport
 
-  heardDirectly(from: NodeId): void {
-    this.#links.get(from)?.heardDirectly()
+  onDirectFrame(from: NodeId): void {
+    this.#links.get(from)?.onDirectFrame()
   }
 
   /** Whether the node answers through a relay. Then a refused connection is the work of a firewall. */
-  reaches(id: NodeId): boolean {
+  isRelayed(id: NodeId): boolean {
     return this.#links.get(id)?.isRelayed === true
   }
 
@@ -112,11 +112,11 @@ export class Relay implements ColdReceiver {
    * The direct connection to the node has ended. Returns whether frames for it may have arrived, or `undefined` if they
    * do not take that connection.
    */
-  disconnected(id: NodeId, hasLeft: boolean): boolean | undefined {
+  disconnected(id: NodeId, wasSent: boolean): boolean | undefined {
     const link = this.#links.get(id)
-    if (link === undefined) return hasLeft
+    if (link === undefined) return wasSent
     if (link.outbound !== undefined) return undefined
-    const mayHaveArrived = hasLeft || link.hasRelayed
+    const mayHaveArrived = wasSent || link.hasRelayed
     link.hasRelayed = false
     return mayHaveArrived
   }
@@ -131,26 +131,27 @@ export class Relay implements ColdReceiver {
     for (const link of this.#links.values()) {
       link.nextRound()
       // A long frame may take seconds to arrive.
-      if (link.isSilent && this.#parts.sink.isReceiving?.(link.id) === true) link.heardDirectly()
+      if (link.isSilent && this.#deps.sink.isReceiving?.(link.id) === true) link.onDirectFrame()
     }
     for (const link of this.#links.values()) {
       this.#checkInbound(link, now)
       if (link.hasDrainFailed) {
         this.#resume(link)
-        this.#parts.interrupted(link.id, now)
-      } else if (link.isDraining) this.#post(link, 'drain', link.outbound!)
+        this.#deps.interrupted(link.id, now)
+      } else if (link.isDraining) this.#sendViaRelay(link, 'drain', link.outbound!)
     }
   }
 
   #checkInbound(link: LinkState, now: Now): void {
-    const { sink, interrupted, isDead, boot } = this.#parts
+    const { sink, interrupted, isDead, boot } = this.#deps
     const { member, workingRelay: relay } = link
     if (!link.isSilent) {
       if (link.reportedRelay !== undefined) sink.event('link-restored', { member })
       link.reportedRelay = undefined
     } else if (relay === undefined) {
       if (!isDead(link.id))
-        for (const each of this.#candidates()) this.#post(link, 'query', { relay: each, number: 0, sequence: 0 })
+        for (const each of this.#candidates())
+          this.#sendViaRelay(link, 'query', { relay: each, number: 0, sequence: 0 })
     } else {
       if (link.reportedRelay !== relay) sink.event('link-broken', { member, relay: relay.member })
       link.reportedRelay = relay
@@ -158,15 +159,15 @@ export class Relay implements ColdReceiver {
         link.inbound = { relay, number: boot() * routesPerBoot + this.#round, sequence: 0 }
         interrupted(link.id, now)
       }
-      this.#post(link, 'request', link.inbound)
+      this.#sendViaRelay(link, 'request', link.inbound)
     }
   }
 
   #candidates(): LinkState[] {
-    const heard = [...this.#links.values()].filter(({ isSilent, outbound }) => !isSilent && outbound === undefined)
+    const responsive = [...this.#links.values()].filter(({ isSilent, outbound }) => !isSilent && outbound === undefined)
     // Nodes begin at different members, so that they do not all choose the same relay.
-    const first = this.#parts.self + this.#round * queriesPerRound
-    return heard.slice(0, queriesPerRound).map((_, i) => heard[(first + i) % heard.length]!)
+    const first = this.#deps.self + this.#round * queriesPerRound
+    return responsive.slice(0, queriesPerRound).map((_, i) => responsive[(first + i) % responsive.length]!)
   }
 
   // Messages
@@ -176,10 +177,10 @@ export class Relay implements ColdReceiver {
     if (member === 0 || hop === undefined) return
     const envelope = decodeEnvelope(body)
     const link = [...this.#links.values()].find((each) => each.member === envelope.member)
-    if (link === undefined || this.#parts.isRefused(link.id)) return
-    if (type === relayType.deliver) this.#open(envelope, link, hop, now)
+    if (link === undefined || this.#deps.isRefused(link.id)) return
+    if (type === relayType.deliver) this.#onEnvelope(envelope, link, hop, now)
     // The relay keeps no queue. The receiver notices a frame that was dropped, and begins a new route.
-    else if (envelope.kind !== 'frame' || this.#parts.sink.isFull?.(link.id) !== true)
+    else if (envelope.kind !== 'frame' || this.#deps.sink.isFull?.(link.id) !== true)
       this.#transmit(link, relayType.deliver, { ...envelope, member })
   }
 
@@ -188,7 +189,7 @@ export class Relay implements ColdReceiver {
     return this.#arrived.length === 0 ? undefined : this.#arrived.shift()
   }
 
-  #open({ kind, route: number, sequence, frame }: Envelope, link: LinkState, relay: LinkState, now: Now): void {
+  #onEnvelope({ kind, route: number, sequence, frame }: Envelope, link: LinkState, relay: LinkState, now: Now): void {
     const route = { relay, number, sequence }
     const inbound = link.inbound?.number === number ? link.inbound : undefined
     switch (kind) {
@@ -201,14 +202,14 @@ export class Relay implements ColdReceiver {
       case 'query':
       case 'request':
         this.#sendDirectly(link, 'probe', 0)
-        this.#post(link, kind === 'query' || this.#follow(link, route, now) ? 'reply' : 'refused', route)
+        this.#sendViaRelay(link, kind === 'query' || this.#useRoute(link, route, now) ? 'reply' : 'refused', route)
         return
       case 'reply':
-        link.heardThrough(relay)
-        this.#parts.reached(link.id)
+        link.onRelayedFrame(relay)
+        this.#deps.reached(link.id)
         return
       case 'drain':
-        if (inbound?.sequence === sequence) this.#post(link, 'drained', route)
+        if (inbound?.sequence === sequence) this.#sendViaRelay(link, 'drained', route)
         return
       case 'drained':
         if (link.isDraining && link.outbound!.number === number && link.outbound!.sequence === sequence)
@@ -221,23 +222,23 @@ export class Relay implements ColdReceiver {
   }
 
   #accept(link: LinkState, route: Route, sequence: number, frame: Uint8Array): void {
-    link.heardThrough(route.relay)
+    link.onRelayedFrame(route.relay)
     // After a gap, later commands must not run: those that are lost may be sent again.
     if (sequence !== route.sequence) link.inbound = undefined
     else {
       // Nor may earlier ones run later, when TCP retransmits them on the direct connection.
-      if (route.sequence++ === 0) this.#parts.sink.disconnect?.(link.id)
+      if (route.sequence++ === 0) this.#deps.sink.disconnect?.(link.id)
       this.#arrived.push([link.id, frame])
     }
   }
 
   /** Sends on the requested route from now on. Returns false if this node has left that route already. */
-  #follow(link: LinkState, { relay, number }: Route, now: Now): boolean {
+  #useRoute(link: LinkState, { relay, number }: Route, now: Now): boolean {
     if (number > link.lastOutbound) {
       link.lastOutbound = number
       link.outbound = { relay, number, sequence: 0 }
-      this.#parts.sink.disconnect?.(link.id)
-      this.#parts.interrupted(link.id, now)
+      this.#deps.sink.disconnect?.(link.id)
+      this.#deps.interrupted(link.id, now)
     }
     if (link.outbound?.number !== number) return false
     link.renewLease()
@@ -250,15 +251,20 @@ export class Relay implements ColdReceiver {
   }
 
   #sendDirectly(to: LinkState, kind: EnvelopeKind, route: number): void {
-    this.#transmit(to, relayType.deliver, { kind, member: this.#parts.self, route, sequence: 0, frame: noBytes })
+    this.#transmit(to, relayType.deliver, { kind, member: this.#deps.self, route, sequence: 0, frame: noBytes })
   }
 
-  #post(to: LinkState, kind: EnvelopeKind, { relay, number, sequence }: Route, frame: Uint8Array = noBytes): void {
+  #sendViaRelay(
+    to: LinkState,
+    kind: EnvelopeKind,
+    { relay, number, sequence }: Route,
+    frame: Uint8Array = noBytes,
+  ): void {
     this.#transmit(relay, relayType.forward, { kind, member: to.member, route: number, sequence, frame })
   }
 
   #transmit({ id }: LinkState, type: number, envelope: Envelope): void {
-    const { sink, frameOf } = this.#parts
+    const { sink, frameOf } = this.#deps
     const frame = frameOf(type, encodeEnvelope(envelope))
     if (frame.length > this.#frameBytesMax) return
     if (envelope.kind === 'bulk' && sink.sendBulk !== undefined) sink.sendBulk(id, frame)

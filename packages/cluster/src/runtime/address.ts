@@ -7,6 +7,6 @@ export const addressText = ({ host, port }: Address): string => `${host.includes
 
 /** `undefined`: it is no address. */
 export function addressFrom(text: string): Address | undefined {
-  const parts = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(text)
-  return parts === null ? undefined : { host: parts[1] ?? parts[2]!, port: Number(parts[3]) }
+  const deps = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(text)
+  return deps === null ? undefined : { host: deps[1] ?? deps[2]!, port: Number(deps[3]) }
 }

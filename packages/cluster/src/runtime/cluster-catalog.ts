@@ -4,16 +4,16 @@ import type { MemberNumber } from '../port/identity.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import type { NodeRequests } from './node-requests.js'
 
-const question = Buffer.from('{"about":"catalog-revision"}')
-const askMs = 1000
-const changeMs = 5000
+const revisionRequest = Buffer.from('{"about":"catalog-revision"}')
+const requestTimeoutMs = 1000
+const changeTimeoutMs = 5000
 /** So long a node waits for a catalog that another one has. */
 const catchUpMs = 2000
 /** So long a change waits for a node that is considered alive and does not confirm it. */
-const spreadMs = 15_000
+const propagationTimeoutMs = 15_000
 const everyMs = 10
 
-export const unavailable = (why: string): CaskadeError => new CaskadeError('CASKADE_UNAVAILABLE', why)
+export const unavailable = (reason: string): CaskadeError => new CaskadeError('CASKADE_UNAVAILABLE', reason)
 
 /** The catalog of a cluster, at one member. `DatabaseEnv` says what the calls promise. */
 export class ClusterCatalog {
@@ -35,12 +35,12 @@ export class ClusterCatalog {
   async change(edit: CatalogEdit): Promise<void> {
     const node = this.#node
     const { runtime } = node
-    for (const deadlineMs = runtime.nowMs() + 2 * changeMs; runtime.nowMs() < deadlineMs && !node.isClosed; ) {
+    for (const deadlineMs = runtime.nowMs() + 2 * changeTimeoutMs; runtime.nowMs() < deadlineMs && !node.isClosed; ) {
       const { revision, value: before = newCatalog(runtime) } = this
       const value = edit(before)
       if (revision > 0 && JSON.stringify(value) === JSON.stringify(before)) return
-      const result = await node.change({ type: 'setCatalog', revision, value }, changeMs)
-      if (result.status === 'ok') return this.#confirmed(() => node.topology!.epoch >= result.epoch)
+      const result = await node.change({ type: 'setCatalog', revision, value }, changeTimeoutMs)
+      if (result.status === 'ok') return this.#awaitConfirmation(() => node.topology!.epoch >= result.epoch)
       const { code, message } = result
       if (code === 'CASKADE_UPGRADE_NEEDED' || code === 'CASKADE_UNCERTAIN') throw new CaskadeError(code, message)
       if (code !== 'CASKADE_MOVE_CONFLICT')
@@ -55,33 +55,35 @@ export class ClusterCatalog {
     if (revision === 0) return
     const confirmed = new Set<MemberNumber>()
     const missing = () => this.#livingOthers.filter((member) => !confirmed.has(member))
-    const ask = async (member: MemberNumber) => {
+    const confirm = async (member: MemberNumber) => {
       if (((await this.#revisionAt(member)) ?? 0) >= revision) confirmed.add(member)
     }
-    await this.#confirmed(async () => {
-      await Promise.all(missing().map(ask))
+    await this.#awaitConfirmation(async () => {
+      await Promise.all(missing().map(confirm))
       return missing().length === 0
     })
   }
 
   async catchUp(): Promise<void> {
     const node = this.#node
-    const asked = this.#livingOthers
-    const answers = await Promise.all(asked.map((member) => this.#revisionAt(member)))
-    const others = answers.filter((revision) => revision !== undefined)
+    const peers = this.#livingOthers
+    const responses = await Promise.all(peers.map((member) => this.#revisionAt(member)))
+    const others = responses.filter((revision) => revision !== undefined)
     const hasNewest = await this.#until(catchUpMs, () => this.revision >= Math.max(0, ...others))
     const { topology } = node
     const members = topology?.members.filter(({ state }) => state !== 'removed' && state !== 'out') ?? []
-    const heard = members.filter(({ number }) => number === node.member || answers[asked.indexOf(number)] !== undefined)
+    const responders = members.filter(
+      ({ number }) => number === node.member || responses[peers.indexOf(number)] !== undefined,
+    )
     // Before that protocol there is no catalog, and nodes do not know the question.
     const needsMajority = protocolOf(topology ?? {}) >= gates.catalog.protocol
-    if (!hasNewest || (needsMajority && 2 * heard.length <= members.length))
+    if (!hasNewest || (needsMajority && 2 * responders.length <= members.length))
       throw unavailable('this node cannot tell which indexes and history there are now: try again')
   }
 
   /** `undefined`: the question of the other member is about something else. */
-  answer(asked: Uint8Array): Uint8Array | undefined {
-    return question.equals(asked) ? Buffer.from(String(this.revision)) : undefined
+  handleRequest(request: Uint8Array): Uint8Array | undefined {
+    return revisionRequest.equals(request) ? Buffer.from(String(this.revision)) : undefined
   }
 
   get #livingOthers(): MemberNumber[] {
@@ -89,12 +91,12 @@ export class ClusterCatalog {
   }
 
   async #revisionAt(member: MemberNumber): Promise<number | undefined> {
-    const answer = await this.#node.ask(member, question, askMs)
-    return answer?.length ? Number(Buffer.from(answer).toString()) : undefined
+    const response = await this.#node.ask(member, revisionRequest, requestTimeoutMs)
+    return response?.length ? Number(Buffer.from(response).toString()) : undefined
   }
 
-  async #confirmed(holds: () => boolean | Promise<boolean>): Promise<void> {
-    if (await this.#until(spreadMs, holds)) return
+  async #awaitConfirmation(holds: () => boolean | Promise<boolean>): Promise<void> {
+    if (await this.#until(propagationTimeoutMs, holds)) return
     throw new CaskadeError(
       'CASKADE_UNCERTAIN',
       'the change is stored, but not all living nodes have confirmed it: repeat it to be sure',

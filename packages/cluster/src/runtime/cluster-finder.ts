@@ -1,11 +1,11 @@
 import type { NewNode } from '../coordination/create-topology.js'
-import { type Founding, type MemberCard, membersInCard, type NodeCard } from '../node/node-card.js'
+import { type FoundingPlan, type MemberNodeInfo, membershipInfoOf, type NodeInfo } from '../node/node-info.js'
 import type { StartStep } from '../node/start-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { highestProtocol } from '../port/protocol.js'
 import { defaultSettings, type Topology } from '../port/topology.js'
 import { type Address, addressText } from './address.js'
-import { ClusterEntry } from './cluster-entry.js'
+import { ClusterBootstrap } from './cluster-bootstrap.js'
 import { MemberSearch } from './member-search.js'
 import type { PeerTransport, PeerTransportSink } from './peer-transport.js'
 import { StrangerWatch, type StrangerWatchOptions } from './stranger-watch.js'
@@ -19,7 +19,7 @@ export interface ClusterFinderOptions extends StrangerWatchOptions {
 }
 
 /** The node, as it is now. */
-export interface FindingNode {
+export interface FinderNode {
   transport(): PeerTransport
   self(): NewNode
   /** It is about to become a member. */
@@ -29,8 +29,8 @@ export interface FindingNode {
   /** `undefined`: it takes no part in its cluster yet. */
   dead(): readonly MemberNumber[] | undefined
   hasLeaders(): boolean
-  /** See `LongRecords`. */
-  obstacle(): Pick<MemberCard, 'isChecking' | 'refusal'>
+  /** See `LongRecordCheck`. */
+  joinObstacle(): Pick<MemberNodeInfo, 'isChecking' | 'refusal'>
   /** A member of its cluster is there. */
   found(id: NodeId, address: Address): void
 }
@@ -38,46 +38,46 @@ export interface FindingNode {
 /** All that a node does with cards: it founds or finds its cluster, finds the members again, and notices if it is a stranger. */
 export class ClusterFinder {
   /** The last one that this node has made. */
-  promise: Founding | undefined
+  promise: FoundingPlan | undefined
   /** Of the node that this one is joining. */
   refusal: string | undefined
   readonly #options: ClusterFinderOptions
-  readonly #node: FindingNode
+  readonly #node: FinderNode
   readonly #watch: StrangerWatch
-  #entry: ClusterEntry | undefined
+  #bootstrap: ClusterBootstrap | undefined
   #search: MemberSearch | undefined
 
-  constructor(options: ClusterFinderOptions, node: FindingNode) {
+  constructor(options: ClusterFinderOptions, node: FinderNode) {
     this.#options = options
     this.#node = node
-    this.#watch = new StrangerWatch(options, () => this.#memberCard)
+    this.#watch = new StrangerWatch(options, () => this.#memberInfo)
   }
 
   /** For the transport. */
   readonly sink: Pick<PeerTransportSink, 'visited' | 'calledWithoutCard' | 'metStranger'> = {
-    visited: (card) => {
-      const listener = this.#entry ?? this.#watch
-      listener.visited(card)
-      const own = this.card
+    visited: (nodeInfo) => {
+      const listener = this.#bootstrap ?? this.#watch
+      listener.onNodeInfo(nodeInfo)
+      const own = this.nodeInfo
       if (own.state !== 'member') return own
-      return { ...own, hasLeaders: this.#node.hasLeaders(), ...(own.members.length <= 1 && this.#node.obstacle()) }
+      return { ...own, hasLeaders: this.#node.hasLeaders(), ...(own.members.length <= 1 && this.#node.joinObstacle()) }
     },
-    calledWithoutCard: (...call) => this.#watch.calledWithoutCard(...call),
+    calledWithoutCard: (...call) => this.#watch.onLegacyCall(...call),
     metStranger: (id, address) => this.#search?.metStranger(id, address),
   }
 
-  get card(): NodeCard {
-    if (this.#entry !== undefined && this.#node.transport().clusterId === undefined) return this.#entry.card
-    const card = this.#memberCard
-    if (card === undefined) return { state: 'joining' }
-    return this.#options.stranger?.isSet === true ? { state: 'stranger' } : card
+  get nodeInfo(): NodeInfo {
+    if (this.#bootstrap !== undefined && this.#node.transport().clusterId === undefined) return this.#bootstrap.nodeInfo
+    const nodeInfo = this.#memberInfo
+    if (nodeInfo === undefined) return { state: 'joining' }
+    return this.#options.stranger?.isSet === true ? { state: 'stranger' } : nodeInfo
   }
 
-  get #memberCard(): MemberCard | undefined {
+  get #memberInfo(): MemberNodeInfo | undefined {
     const node = this.#node
     const { clusterId } = node.transport()
     if (clusterId === undefined || node.isJoining()) return undefined
-    const members = membersInCard(node.topology(), node.dead())
+    const members = membershipInfoOf(node.topology(), node.dead())
     return {
       state: 'member',
       clusterId,
@@ -88,35 +88,35 @@ export class ClusterFinder {
     }
   }
 
-  /** For a node that is no member. Resolves when it knows how to become one. `keep` puts a promise on its disk. */
-  async enter(
+  /** For a node that is no member. Resolves when it knows how to become one. `persistPromise` puts a promise on its disk. */
+  async bootstrap(
     etcd: string | undefined,
-    keep: (promise: Founding) => Promise<void>,
+    persistPromise: (promise: FoundingPlan) => Promise<void>,
   ): Promise<StartStep & { do: 'found' | 'join' }> {
     const { join, partitions, sink, signal = new AbortController().signal } = this.#options
     const names = [...new Set(join.map((address) => addressText(address).toLowerCase()))].sort()
     const replicas = this.#options.replicas === defaultSettings.replicas ? undefined : this.#options.replicas
     const terms = { join: names, partitions, protocol: highestProtocol, etcd, replicas }
-    this.#entry = new ClusterEntry({
+    this.#bootstrap = new ClusterBootstrap({
       transport: this.#node.transport(),
       join,
-      card: { state: 'new', self: this.#node.self(), terms, promise: this.promise },
-      keep: async (promise) => {
-        await keep(promise)
+      nodeInfo: { state: 'new', self: this.#node.self(), terms, promise: this.promise },
+      persistPromise: async (promise) => {
+        await persistPromise(promise)
         this.promise = promise
       },
       waits: (reason) => sink.waits?.(reason),
       event: sink.event,
     })
     try {
-      const step = await this.#entry.run(signal)
+      const step = await this.#bootstrap.run(signal)
       if (step.do === 'found' && step.founding !== this.promise) {
-        await keep(step.founding)
+        await persistPromise(step.founding)
         this.promise = step.founding
       }
       return step
     } finally {
-      this.#entry = undefined
+      this.#bootstrap = undefined
     }
   }
 
@@ -127,7 +127,7 @@ export class ClusterFinder {
       transport: node.transport(),
       self: node.self().id,
       join: this.#options.join,
-      card: () => this.#memberCard,
+      nodeInfo: () => this.#memberInfo,
       found: (id, address, { refusal }) => {
         this.refusal = refusal
         node.found(id, address)

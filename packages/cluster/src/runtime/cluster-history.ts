@@ -44,8 +44,8 @@ export type HistoryRecords = Pick<EngineStrongStore, 'records' | 'removeRange' |
 
 /** While readers wait, the leaders are asked so often. */
 const pollMs = 20
-const readMs = 2000
-const changeMs = 5000
+const readTimeoutMs = 2000
+const changeTimeoutMs = 5000
 /** The beginning of the history is raised at most so often: each time costs a new topology. */
 const trimEveryMs = 5000
 /** After history is switched off, a node that is behind may still apply entries with history records for so long. */
@@ -111,8 +111,12 @@ export class ClusterHistory implements StoreHistory {
   }
 
   /** `undefined`: the question of the other member is about something else. */
-  answer(question: Uint8Array): Uint8Array | undefined {
-    return this.#times.answer(question) ?? this.#disks.answer(question) ?? this.sharedCatalog.answer(question)
+  answer(request: Uint8Array): Uint8Array | undefined {
+    return (
+      this.#times.handleRequest(request) ??
+      this.#disks.handleRequest(request) ??
+      this.sharedCatalog.handleRequest(request)
+    )
   }
 
   /**
@@ -121,8 +125,8 @@ export class ClusterHistory implements StoreHistory {
    */
   async confirmCatalog(): Promise<number> {
     // A leader that has answered the first question may have run a transaction with one that had not.
-    await this.#list(undefined, 0, changeMs)
-    return (await this.#list(undefined, 0, changeMs)).history!.latest
+    await this.#list(undefined, 0, changeTimeoutMs)
+    return (await this.#list(undefined, 0, changeTimeoutMs)).history!.latest
   }
 
   async set(settings: Partial<HistorySettings> | false, isForBackup = false): Promise<void> {
@@ -157,8 +161,8 @@ export class ClusterHistory implements StoreHistory {
 
   /** Clocks differ, so the first moment of the history may not be closed at once. If that takes long, readers are told why. */
   async #untilReadable(): Promise<void> {
-    await until(this.#node.runtime, { timeoutMs: changeMs, everyMs: pollMs }, async () => {
-      this.#closed = Math.max(this.#closed, endOfListing(await this.#list(undefined, 0, changeMs)))
+    await until(this.#node.runtime, { timeoutMs: changeTimeoutMs, everyMs: pollMs }, async () => {
+      this.#closed = Math.max(this.#closed, endOfListing(await this.#list(undefined, 0, changeTimeoutMs)))
       return this.#closed >= (this.catalog?.history?.since ?? 0)
     })
   }
@@ -193,7 +197,7 @@ export class ClusterHistory implements StoreHistory {
   async #read(after: HistoryPosition | undefined, pageBytes: number): Promise<SourcePage> {
     const { catalog } = this
     if (catalog?.history === undefined) throw historyOff()
-    const listed = await this.#list(after, 4 * pageBytes, readMs)
+    const listed = await this.#list(after, 4 * pageBytes, readTimeoutMs)
     const page = historyPageOf(catalog, after, listed)
     if (page.isNewest) this.#closed = Math.max(this.#closed, page.end.time)
     if (after !== undefined) return page
@@ -212,15 +216,15 @@ export class ClusterHistory implements StoreHistory {
     const trimmer = this.#trimmer()
     const hasHistory = () => this.catalog?.history !== undefined
     const tasks = [
-      { name: trimmer.name, run: (round: TaskRound) => this.#keep(trimmer, round) },
+      { name: trimmer.name, run: (round: TaskRound) => this.#maintain(trimmer, round) },
       { name: 'timelines', isWanted: hasHistory, run: () => this.#times.join() },
-      { name: 'clock-leads', run: () => this.#times.noteClockLead() },
+      { name: 'clock-leads', run: () => this.#times.recordClockLead() },
     ]
     const onError = (error: CaskadeError) => error.code === 'CASKADE_UNAVAILABLE' || this.#warn(error)
     this.#added = tasks.map((task) => this.#tasks.add({ ...task, everyMs: () => 1000, onError }))
   }
 
-  async #keep(trimmer: Trimmer, round: TaskRound): Promise<void> {
+  async #maintain(trimmer: Trimmer, round: TaskRound): Promise<void> {
     const { revision, value: catalog } = this.sharedCatalog
     if (catalog === undefined) return
     const isNew = revision !== this.#seen.revision

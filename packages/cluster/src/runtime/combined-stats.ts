@@ -7,10 +7,10 @@ import type { StoreStats } from '@caskade/engine'
 export function combinedStats(records: StoreStats, state: StoreStats, hasBuckets: boolean): StoreStats {
   const larger = tableBytesOf(state) > tableBytesOf(records) && hasBuckets ? state : records
   const details = { ...records.details }
-  for (const [name, figure] of Object.entries(state.details)) {
+  for (const [name, value] of Object.entries(state.details)) {
     const own = details[name] ?? 0
     if (name.startsWith('lsm.amplification.')) details[name] = larger.details[name]!
-    else details[name] = name === 'lsm.longestStallMs' ? Math.max(own, figure) : own + figure
+    else details[name] = name === 'lsm.longestStallMs' ? Math.max(own, value) : own + value
   }
   return {
     ...records,

@@ -4,16 +4,16 @@ import { mkdir, open, readdir, rename } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Store } from '@caskade/engine'
 import { type Runtime, sleepUnless } from '@caskade/engine/internal'
-import { hasForgottenLife, storedIdentity } from '../node/identity-store.js'
-import { canSpare } from '../node/node-card.js'
+import { storedIdentity, wasWiped } from '../node/identity-store.js'
+import { canRunWithout } from '../node/node-info.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { StoreError, storeErrorCode } from '../store/store-error.js'
 import { type Address, addressFrom, addressText } from './address.js'
 import type { ClusterFinderOptions } from './cluster-finder.js'
-import { askList } from './join-list.js'
+import { discoverNodes } from './join-list.js'
 import { timeName } from './kept-records.js'
-import { type Note, readNote, writeNote } from './member-note.js'
-import { deafSink, PeerTransport, type PeerTransportOptions } from './peer-transport.js'
+import { type MemberMarker, readMemberMarker, writeMemberMarker } from './member-marker.js'
+import { noopSink, PeerTransport, type PeerTransportOptions } from './peer-transport.js'
 
 /*
  * A member whose own state is damaged has forgotten votes and promises, so it cannot be that member again. It moves all its
@@ -21,9 +21,9 @@ import { deafSink, PeerTransport, type PeerTransportOptions } from './peer-trans
  */
 
 /** The store of a node's own state cannot be trusted. */
-export class DamagedState extends StoreError {
-  constructor(directory: string, why: string) {
-    super('CASKADE_CORRUPTION', `the state of this node in ${join(directory, 'node')} is damaged (${why})`)
+export class DamagedStateError extends StoreError {
+  constructor(directory: string, reason: string) {
+    super('CASKADE_CORRUPTION', `the state of this node in ${join(directory, 'node')} is damaged (${reason})`)
   }
 }
 
@@ -36,8 +36,8 @@ export interface DamagedStateOptions extends ClusterFinderOptions {
 }
 
 const runbook = 'see docs/runbooks/damaged-member.md'
-const askAgainMs = 500
-const essentials = [
+const retryMs = 500
+const essentialMetaNames = [
   'topology',
   'boot',
   'founding',
@@ -49,65 +49,65 @@ const essentials = [
 ]
 const storeFile = /^(?:\d{6,}\.(?:sst|log)|MANIFEST-\d{6,}|CURRENT)$/
 
-/** Whatever `openState` finds damaged is a `DamagedState`. It returns the stores, or nothing if there are none. */
+/** Whatever `openState` finds damaged is a `DamagedStateError`. It returns the stores, or nothing if there are none. */
 export async function checkState(
   directory: string,
-  note: Note | undefined,
+  marker: MemberMarker | undefined,
   openState: () => Promise<{ engine: Store; state: ReplicaStore } | undefined>,
 ): Promise<void> {
-  if (note?.step === 'moving') throw new DamagedState(directory, 'it was being moved aside')
-  let why: string | undefined
+  if (marker?.step === 'moving') throw new DamagedStateError(directory, 'it was being moved aside')
+  let reason: string | undefined
   try {
     const stores = await openState()
     // Nobody else knows of its votes, and nobody has its records: what a repair has kept is the best there is.
-    if (stores?.engine.healing?.wasRepaired === true && (await isOnlyMember(note, stores.state)))
+    if (stores?.engine.healing?.wasRepaired === true && (await isOnlyMember(marker, stores.state)))
       return await stores.engine.healing.forgetRepair()
-    why = damageOf(note?.step === 'moved' ? undefined : note, stores)
+    reason = damageOf(marker?.step === 'moved' ? undefined : marker, stores)
   } catch (error) {
     if (storeErrorCode(error) !== 'CASKADE_CORRUPTION') throw error
-    why = (error as Error).message
+    reason = (error as Error).message
   }
-  if (why !== undefined) throw new DamagedState(directory, why)
+  if (reason !== undefined) throw new DamagedStateError(directory, reason)
 }
 
-async function isOnlyMember(note: Note | undefined, state: ReplicaStore): Promise<boolean> {
-  if (storedIdentity(state) === undefined || (note?.addresses.length ?? 0) > 0) return false
+async function isOnlyMember(marker: MemberMarker | undefined, state: ReplicaStore): Promise<boolean> {
+  if (storedIdentity(state) === undefined || (marker?.addresses.length ?? 0) > 0) return false
   const { storedTopology } = await import('../coordination/topology-exchange.js')
   return storedTopology(state)?.members.filter((member) => member.state !== 'removed').length === 1
 }
 
 function damageOf(
-  note: Note | undefined,
+  marker: MemberMarker | undefined,
   stores: { engine: Store; state: ReplicaStore } | undefined,
 ): string | undefined {
-  if (stores === undefined) return note && 'it is missing'
+  if (stores === undefined) return marker && 'it is missing'
   const { engine, state } = stores
   if (engine.healing?.wasRepaired === true) return 'a repair has changed it'
-  for (const name of essentials) state.getMeta(name)
-  if (note === undefined || hasForgottenLife(state)) return undefined
+  for (const name of essentialMetaNames) state.getMeta(name)
+  if (marker === undefined || wasWiped(state)) return undefined
   if (storedIdentity(state) === undefined) return 'it has no identity any more'
-  return engine.stats().sequence < note.sequence ? 'it has lost writes that were synced' : undefined
+  return engine.stats().sequence < marker.sequence ? 'it has lost writes that were synced' : undefined
 }
 
 /** `--join`, and the members that the node has known. */
-export function knownAddresses(list: readonly Address[], note: Note | undefined): readonly Address[] {
-  const texts = new Set([...list.map(addressText), ...(note?.addresses ?? [])])
+export function knownAddresses(list: readonly Address[], marker: MemberMarker | undefined): readonly Address[] {
+  const texts = new Set([...list.map(addressText), ...(marker?.addresses ?? [])])
   return [...texts].flatMap((text) => addressFrom(text) ?? [])
 }
 
 /** Waits until the cluster does without this member, and then moves its files aside. Rethrows if nobody can be asked. */
-export async function setMemberAside(options: DamagedStateOptions, damage: DamagedState): Promise<void> {
+export async function setMemberAside(options: DamagedStateOptions, damage: DamagedStateError): Promise<void> {
   const { directory, recordsDirectory, sink } = options
-  const note = readNote(directory) ?? { addresses: [], sequence: 0 }
-  const addresses = knownAddresses(options.join, note)
+  const marker = readMemberMarker(directory) ?? { addresses: [], sequence: 0 }
+  const addresses = knownAddresses(options.join, marker)
   if (recordsDirectory === undefined || addresses.length === 0)
     throw new StoreError('CASKADE_CORRUPTION', `${damage.message}, and it knows no other member: ${runbook}`)
   const aside = join(recordsDirectory, 'lost', 'member')
-  if (note.step !== 'moving') {
+  if (marker.step !== 'moving') {
     sink.event('state-damaged', { message: damage.message })
-    await untilSpared(
+    await untilClusterRunsWithout(
       options,
-      note,
+      marker,
       addresses,
       `its state is damaged, and it waits for a cluster that works without it: ${damage.message}; ${runbook}`,
     )
@@ -116,7 +116,7 @@ export async function setMemberAside(options: DamagedStateOptions, damage: Damag
       await rename(aside, `${aside}-${timeName(statSync(aside).mtimeMs)}`)
       await syncDirectory(dirname(aside))
     }
-    await noteStep(directory, { ...note, addresses: addresses.map(addressText), step: 'moving' })
+    await persistStep(directory, { ...marker, addresses: addresses.map(addressText), step: 'moving' })
   }
   await mkdir(join(aside, 'cluster'), { recursive: true })
   for (const name of await readdir(recordsDirectory))
@@ -124,21 +124,21 @@ export async function setMemberAside(options: DamagedStateOptions, damage: Damag
   for (const name of ['node', 'journal'])
     if (existsSync(join(directory, name))) await rename(join(directory, name), join(aside, 'cluster', name))
   for (const path of [join(aside, 'cluster'), aside, recordsDirectory, directory]) await syncDirectory(path)
-  await noteStep(directory, { ...readNote(directory)!, step: 'moved' })
+  await persistStep(directory, { ...readMemberMarker(directory)!, step: 'moved' })
   sink.event('state-set-aside', {
     path: aside,
     message: 'this node joins as a new member; delete the directory when it has its copies',
   })
 }
 
-async function untilSpared(
+async function untilClusterRunsWithout(
   options: DamagedStateOptions,
-  note: Note,
+  marker: MemberMarker,
   addresses: readonly Address[],
   reason: string,
 ): Promise<void> {
   const { secret, listen, advertise = listen, connect, signal, sink } = options
-  const former = { ...note, address: addressText({ host: advertise.host, port: advertise.port || listen.port }) }
+  const former = { ...marker, address: addressText({ host: advertise.host, port: advertise.port || listen.port }) }
   // The port shows that no other process runs as this node.
   const transport = await PeerTransport.open({
     runtime: options.runtime,
@@ -150,12 +150,16 @@ async function untilSpared(
     connect,
     addressOf: () => undefined,
     peerBytesMax: 0,
-    sink: deafSink,
+    sink: noopSink,
   })
   try {
     sink.waits?.(reason)
-    while (!(await askList(transport, addresses)).some((answer) => 'card' in answer && canSpare(answer.card, former))) {
-      await sleepUnless(transport.runtime, askAgainMs, signal)
+    while (
+      !(await discoverNodes(transport, addresses)).some(
+        (result) => 'card' in result && canRunWithout(result.card, former),
+      )
+    ) {
+      await sleepUnless(transport.runtime, retryMs, signal)
       signal?.throwIfAborted()
     }
   } finally {
@@ -163,8 +167,8 @@ async function untilSpared(
   }
 }
 
-async function noteStep(directory: string, note: Note): Promise<void> {
-  writeNote(directory, note, true)
+async function persistStep(directory: string, marker: MemberMarker): Promise<void> {
+  writeMemberMarker(directory, marker, true)
   await syncDirectory(directory)
 }
 

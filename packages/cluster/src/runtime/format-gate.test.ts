@@ -22,19 +22,19 @@ function gateOf(failures: Record<string, number> = {}) {
 
 test('protocol 5 leaves the stores alone, and protocol 6 raises them once, in the order of opening', async () => {
   const old = gateOf()
-  old.gate.follow({})
+  old.gate.onTopology({})
   await old.gate.close()
   expect(old.raised).toEqual([])
   const { gate, raised } = gateOf()
-  gate.follow({ protocol: 6 })
-  gate.follow({ protocol: 6 })
+  gate.onTopology({ protocol: 6 })
+  gate.onTopology({ protocol: 6 })
   await gate.close()
   expect(raised).toEqual(['state', 'journal', 'records'])
 })
 
 test('protocol 7 raises the stores again, after the raise for protocol 6', async () => {
   const { gate, versions } = gateOf()
-  for (const protocol of [6, 7, 7]) gate.follow({ protocol })
+  for (const protocol of [6, 7, 7]) gate.onTopology({ protocol })
   await gate.close()
   expect(versions).toEqual([2, 2, 2, 3, 3, 3])
 })
@@ -50,7 +50,7 @@ test('each protocol has its own format version, so the previous release refuses 
 
 test('a failure is reported, and tried again without a new topology', async () => {
   const { gate, raised, reasons } = gateOf({ journal: 1 })
-  gate.follow({ protocol: 6 })
+  gate.onTopology({ protocol: 6 })
   await runtime.advance(60_000)
   expect(reasons).toEqual(['Error: the disk is full'])
   expect(raised).toEqual(['state', 'state', 'journal', 'records'])

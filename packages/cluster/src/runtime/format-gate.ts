@@ -23,7 +23,7 @@ const retryMs = 5000
  * for damage, or write on without them.
  *
  * `caskade upgrade finish` calls `raise` on every member before it changes the protocol, so that no node gets newer bytes
- * while an old program can still open its directory. Nodes that found or join a cluster raise their stores in `follow`.
+ * while an old program can still open its directory. Nodes that found or join a cluster raise their stores in `onTopology`.
  */
 export class FormatGate {
   /** Each is set when it is open. */
@@ -43,13 +43,13 @@ export class FormatGate {
   }
 
   /** Call it with each topology, also the stored one at a start: a crash or a repair may have left a store behind. */
-  follow(topology: Pick<Topology, 'protocol'>): void {
+  onTopology(topology: Pick<Topology, 'protocol'>): void {
     const protocol = protocolOf(topology)
     if (protocol === implicitProtocol || (this.#raising?.version ?? 1) >= formatFor(protocol) || this.#isClosed) return
     this.#cancelRetry?.()
     this.raise(protocol).catch((error: unknown) => {
       this.#onFailure(String(error))
-      if (!this.#isClosed) this.#cancelRetry = this.#runtime.after(retryMs, () => this.follow(topology))
+      if (!this.#isClosed) this.#cancelRetry = this.#runtime.after(retryMs, () => this.onTopology(topology))
     })
   }
 

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { createTopology, type NewCluster, type NewNode } from '../coordination/create-topology.js'
-import type { Founding } from '../node/node-card.js'
+import type { FoundingPlan } from '../node/node-info.js'
 import { type ClientAddresses, firstSettings, type Topology } from '../port/topology.js'
 
 /** A node without data that waits for its first topology. */
@@ -35,7 +35,7 @@ export async function foundTogether(founders: readonly Founder[], partitions: nu
 }
 
 /** The topology with which each node of `founding` begins. */
-export function foundedTopology({ founders, terms: { partitions, etcd, protocol, replicas } }: Founding): Topology {
+export function foundedTopology({ founders, terms: { partitions, etcd, protocol, replicas } }: FoundingPlan): Topology {
   return firstTopology({ nodes: founders, partitions, etcd, protocol, settings: firstSettings(replicas) })
 }
 

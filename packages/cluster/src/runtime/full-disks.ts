@@ -3,9 +3,9 @@ import { gates, protocolOf } from '../port/protocol.js'
 import { blocksWrites } from '../strong/listing/history-space-policy.js'
 import type { NodeRequests } from './node-requests.js'
 
-const question = Buffer.from('{"about":"disk-full"}')
+const diskFullRequest = Buffer.from('{"about":"disk-full"}')
 const [yes, no] = [Buffer.from('true'), Buffer.from('false')]
-const askMs = 1000
+const requestTimeoutMs = 1000
 
 /** Finds out which members have full disks. A full node leads nothing, so no heartbeat answer tells it. */
 export class FullDisks {
@@ -28,15 +28,16 @@ export class FullDisks {
     if (protocolOf(topology) < gates.fullDisks.protocol) return false
     const members = strong.overview().members.filter(({ number }) => number !== self)
     const others = members.map(async ({ number, deadForMs }) => {
-      const answer = deadForMs === undefined ? await this.#node.ask(number, question, askMs) : undefined
-      return { number, deadForMs, isDiskFull: answer !== undefined && yes.equals(answer) }
+      const response =
+        deadForMs === undefined ? await this.#node.ask(number, diskFullRequest, requestTimeoutMs) : undefined
+      return { number, deadForMs, isDiskFull: response !== undefined && yes.equals(response) }
     })
     return !blocksWrites(self, topology.rows, await Promise.all(others))
   }
 
   /** `undefined`: the question of the other member is about something else. */
-  answer(asked: Uint8Array): Uint8Array | undefined {
-    if (!question.equals(asked)) return undefined
+  handleRequest(request: Uint8Array): Uint8Array | undefined {
+    if (!diskFullRequest.equals(request)) return undefined
     return this.isFullHere ? yes : no
   }
 }

@@ -8,7 +8,7 @@ import type { PeerTransport } from './peer-transport.js'
 
 const metaName = 'given-up'
 /** How long a node that starts waits for members that do not answer. */
-const askMs = 1000
+const requestTimeoutMs = 1000
 
 /**
  * The nodes that an operator has given up, as this node knows them. They may have another topology and other entries under
@@ -59,9 +59,9 @@ export class GivenUpNodes {
 }
 
 /** Shakes hands with these members. If one has given this node up, the sink of the transport hears it. */
-export async function askWhetherGivenUp(transport: PeerTransport, members: readonly Address[]): Promise<void> {
-  const answers = Promise.allSettled(members.map((address) => transport.ask(address)))
+export async function checkWhetherGivenUp(transport: PeerTransport, members: readonly Address[]): Promise<void> {
+  const responses = Promise.allSettled(members.map((address) => transport.identify(address)))
   const ended = new AbortController()
-  await Promise.race([answers, sleepUnless(transport.runtime, askMs, ended.signal)])
+  await Promise.race([responses, sleepUnless(transport.runtime, requestTimeoutMs, ended.signal)])
   ended.abort()
 }

@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto'
-import type { NodeCard } from '../node/node-card.js'
+import type { NodeInfo } from '../node/node-info.js'
 import type { NodeId } from '../port/identity.js'
 import { gates, highestProtocol, lowestProtocol } from '../port/protocol.js'
 
@@ -28,7 +28,7 @@ export const verdicts = [
   'other process',
   'given up',
 ] as const
-export type Verdict = (typeof verdicts)[number]
+export type HandshakeVerdict = (typeof verdicts)[number]
 
 /** What the caller wants the connection for. After a question it ends with the handshake, after a visit with the cards. */
 const purposes = ['commands', 'bulk', 'question', 'visit'] as const
@@ -48,10 +48,10 @@ export interface Hello {
 
 /** `random`: 16 bytes that were never used before. */
 export function encodeHello(
-  said: Omit<Hello, 'lowest' | 'highest'> & { readonly lowest?: number },
+  fields: Omit<Hello, 'lowest' | 'highest'> & { readonly lowest?: number },
   random: Uint8Array,
 ): Uint8Array {
-  const { lowest = lowestProtocol, clusterId = '0'.repeat(16), id, run, purpose = 'commands' } = said
+  const { lowest = lowestProtocol, clusterId = '0'.repeat(16), id, run, purpose = 'commands' } = fields
   const hello = Buffer.alloc(helloBytes)
   hello.writeUInt32LE(magic, 0)
   hello[4] = lowest
@@ -83,36 +83,36 @@ export const hasCommonVersion = ({ lowest, highest }: Hello, ownLowest: number):
   Math.min(highest, highestProtocol) >= Math.max(lowest, ownLowest)
 
 /**
- * Shows that a node knows the secret. `said`: both hellos, so that it is of no use for another connection, and the verdict
+ * Shows that a node knows the secret. `transcript`: both hellos, so that it is of no use for another connection, and the verdict
  * of the called node, so that nobody can change it.
  */
 export function proofOf(
   secret: string,
   by: 'caller' | 'called' | 'card of caller' | 'card of called',
-  ...said: Uint8Array[]
+  ...transcript: Uint8Array[]
 ): Uint8Array {
-  return createHmac('sha256', secret).update(by).update(Buffer.concat(said)).digest()
+  return createHmac('sha256', secret).update(by).update(Buffer.concat(transcript)).digest()
 }
 
 /** A node with protocol 5 takes a visit for a question. */
-export const hasCards = ({ highest }: Hello): boolean => highest >= gates.cards.protocol
+export const supportsNodeInfo = ({ highest }: Hello): boolean => highest >= gates.cards.protocol
 
-export const cardLengthBytes = 4
-export const cardBytesMax = 1 << 20
+export const nodeInfoLengthBytes = 4
+export const nodeInfoBytesMax = 1 << 20
 
 /** u32 length | JSON. Its proof follows. */
-export function encodeCard(card: NodeCard): Buffer {
-  const json = Buffer.from(JSON.stringify(card))
-  const length = Buffer.alloc(cardLengthBytes)
+export function encodeNodeInfo(nodeInfo: NodeInfo): Buffer {
+  const json = Buffer.from(JSON.stringify(nodeInfo))
+  const length = Buffer.alloc(nodeInfoLengthBytes)
   length.writeUInt32LE(json.length)
   return Buffer.concat([length, json])
 }
 
 /** Only for bytes with a correct proof. `undefined`: they are no card. */
-export function decodeCard(json: Buffer): NodeCard | undefined {
+export function decodeNodeInfo(json: Buffer): NodeInfo | undefined {
   try {
-    const card = JSON.parse(json.toString())
-    return ['new', 'member', 'joining', 'stranger'].includes(card.state) ? card : undefined
+    const nodeInfo = JSON.parse(json.toString())
+    return ['new', 'member', 'joining', 'stranger'].includes(nodeInfo.state) ? nodeInfo : undefined
   } catch {
     return undefined
   }

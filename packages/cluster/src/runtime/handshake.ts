@@ -1,22 +1,22 @@
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import type { Socket } from 'node:net'
-import type { NodeCard } from '../node/node-card.js'
+import type { NodeInfo } from '../node/node-info.js'
 import type { NodeId } from '../port/identity.js'
 import {
-  cardBytesMax,
-  cardLengthBytes,
-  decodeCard,
   decodeHello,
-  encodeCard,
+  decodeNodeInfo,
   encodeHello,
+  encodeNodeInfo,
+  type HandshakeVerdict,
   type Hello,
-  hasCards,
   hasCommonVersion,
   helloBytes,
+  nodeInfoBytesMax,
+  nodeInfoLengthBytes,
   type Purpose,
   proofBytes,
   proofOf,
-  type Verdict,
+  supportsNodeInfo,
   verdicts,
 } from './handshake-format.js'
 
@@ -31,7 +31,7 @@ export interface OwnHello {
   readonly lowest: number
 }
 
-const reasons: Record<Verdict, string> = {
+const reasons: Record<HandshakeVerdict, string> = {
   welcome: '',
   connected: 'the nodes are connected already',
   'other secret': 'the nodes do not have the same secret',
@@ -45,140 +45,151 @@ const reasons: Record<Verdict, string> = {
 /** There will be no connection. */
 export class HandshakeError extends Error {
   /** If the other node has answered. */
-  readonly verdict: Verdict | undefined
+  readonly verdict: HandshakeVerdict | undefined
   /** What the other node has said of itself. Without a verdict, anybody may have said it. */
   readonly hello: Hello | undefined
 
-  constructor(reason: string, verdict?: Verdict, hello?: Hello) {
+  constructor(reason: string, verdict?: HandshakeVerdict, hello?: Hello) {
     super(reason)
     this.hello = hello
     this.verdict = verdict
   }
 }
 
-function notWelcome(verdict: Verdict, own: Pick<OwnHello, 'lowest'>, other: Hello): HandshakeError {
+function rejectionError(verdict: HandshakeVerdict, own: Pick<OwnHello, 'lowest'>, other: Hello): HandshakeError {
   const isOutdated = verdict === 'no common version' && other.highest < own.lowest
   const outdated = `the cluster has protocol ${own.lowest}, and the other node speaks at most ${other.highest}: run a newer release there`
   return new HandshakeError(isOutdated ? outdated : reasons[verdict], verdict, other)
 }
 
 /** Takes the next bytes from a connection, and no more. */
-export function take(socket: Socket, count: number): Promise<Buffer> {
+export function readBytes(socket: Socket, count: number): Promise<Buffer> {
   return new Promise((resolve, reject) => {
-    const look = () => {
+    const tryRead = () => {
       const bytes: Buffer | null = socket.read(count)
       if (bytes?.length === count) end(() => resolve(bytes))
     }
     const closed = () => end(() => reject(new HandshakeError('the other side has closed the connection')))
     const end = (settle: () => void) => {
-      socket.off('readable', look).off('close', closed).off('end', closed)
+      socket.off('readable', tryRead).off('close', closed).off('end', closed)
       settle()
     }
-    socket.on('readable', look).on('close', closed).on('end', closed)
-    look()
+    socket.on('readable', tryRead).on('close', closed).on('end', closed)
+    tryRead()
     if (socket.destroyed) closed()
   })
 }
 
-async function takeHello(socket: Socket): Promise<{ readonly received: Buffer; readonly hello: Hello }> {
-  const received = await take(socket, helloBytes)
+async function readHello(socket: Socket): Promise<{ readonly received: Buffer; readonly hello: Hello }> {
+  const received = await readBytes(socket, helloBytes)
   const hello = decodeHello(received)
   if (hello === undefined) throw new HandshakeError('the other side is no node of a cluster')
   return { received, hello }
 }
 
 /** The first part of the node that has opened the connection. It ends with a proven verdict. */
-async function introduce(socket: Socket, own: OwnHello, purpose: Purpose, wanted: NodeId | undefined) {
+async function authenticate(socket: Socket, own: OwnHello, purpose: Purpose, expectedId: NodeId | undefined) {
   const sent = encodeHello({ ...own, purpose }, randomBytes(16))
   socket.write(sent)
-  const { received, hello } = await takeHello(socket)
+  const { received, hello } = await readHello(socket)
   // Before the proof: whoever listens at the address could pass it on to another member, and then speak in this node's name.
-  if (purpose !== 'question' && purpose !== 'visit' && hello.id !== wanted)
+  if (purpose !== 'question' && purpose !== 'visit' && hello.id !== expectedId)
     throw new HandshakeError(`node ${hello.id} is at its address`, undefined, hello)
   socket.write(proofOf(own.secret, 'caller', sent, received))
-  const end = await take(socket, 1 + proofBytes)
+  const end = await readBytes(socket, 1 + proofBytes)
   const verdict = verdicts[end[0]!]
   // Another version may have another proof.
-  if (verdict === undefined || verdict === 'no common version') throw notWelcome('no common version', own, hello)
+  if (verdict === undefined || verdict === 'no common version') throw rejectionError('no common version', own, hello)
   const proof = proofOf(own.secret, 'called', sent, received, end.subarray(0, 1))
-  if (!timingSafeEqual(end.subarray(1), proof)) throw notWelcome('other secret', own, hello)
+  if (!timingSafeEqual(end.subarray(1), proof)) throw rejectionError('other secret', own, hello)
   return { hello, verdict, hellos: Buffer.concat([sent, received]) }
 }
 
-/** The part of the node that has opened the connection, to the node `wanted`. Returns what the other one says of itself. */
-export async function call(socket: Socket, own: OwnHello, purpose: Purpose, wanted?: NodeId): Promise<Hello> {
-  const { hello, verdict } = await introduce(socket, own, purpose, wanted)
-  if (verdict !== 'welcome') throw notWelcome(verdict, own, hello)
+/** The part of the node that has opened the connection, to the node `expectedId`. Returns what the other one says of itself. */
+export async function initiateHandshake(
+  socket: Socket,
+  own: OwnHello,
+  purpose: Purpose,
+  expectedId?: NodeId,
+): Promise<Hello> {
+  const { hello, verdict } = await authenticate(socket, own, purpose, expectedId)
+  if (verdict !== 'welcome') throw rejectionError(verdict, own, hello)
   return hello
 }
 
-export interface Visit extends Hello {
-  readonly card: NodeCard
+export interface PeerInfo extends Hello {
+  readonly nodeInfo: NodeInfo
 }
 
 /** Exchanges cards with any node that knows the secret, whichever cluster it is in. */
-export async function visit(socket: Socket, own: OwnHello, card: NodeCard): Promise<Visit> {
-  const { hello, verdict, hellos } = await introduce(socket, own, 'visit', undefined)
-  if (verdict === 'given up' || (!hasCards(hello) && verdict !== 'welcome')) throw notWelcome(verdict, own, hello)
-  if (!hasCards(hello)) {
+export async function exchangeNodeInfo(socket: Socket, own: OwnHello, nodeInfo: NodeInfo): Promise<PeerInfo> {
+  const { hello, verdict, hellos } = await authenticate(socket, own, 'visit', undefined)
+  if (verdict === 'given up' || (!supportsNodeInfo(hello) && verdict !== 'welcome'))
+    throw rejectionError(verdict, own, hello)
+  if (!supportsNodeInfo(hello)) {
     const unknown = { address: '', epoch: 0, members: [], hasMajority: true }
-    return { ...hello, card: { state: 'member', clusterId: hello.clusterId!, ...unknown } }
+    return { ...hello, nodeInfo: { state: 'member', clusterId: hello.clusterId!, ...unknown } }
   }
-  giveCard(socket, card, (json) => proofOf(own.secret, 'card of caller', hellos, json))
-  return { ...hello, card: await takeCard(socket, (json) => proofOf(own.secret, 'card of called', hellos, json)) }
+  sendNodeInfo(socket, nodeInfo, (json) => proofOf(own.secret, 'card of caller', hellos, json))
+  return {
+    ...hello,
+    nodeInfo: await readNodeInfo(socket, (json) => proofOf(own.secret, 'card of called', hellos, json)),
+  }
 }
 
-function giveCard(socket: Socket, card: NodeCard, prove: (json: Uint8Array) => Uint8Array): void {
-  const bytes = encodeCard(card)
-  socket.write(Buffer.concat([bytes, prove(bytes.subarray(cardLengthBytes))]))
+function sendNodeInfo(socket: Socket, nodeInfo: NodeInfo, prove: (json: Uint8Array) => Uint8Array): void {
+  const bytes = encodeNodeInfo(nodeInfo)
+  socket.write(Buffer.concat([bytes, prove(bytes.subarray(nodeInfoLengthBytes))]))
 }
 
-async function takeCard(socket: Socket, prove: (json: Uint8Array) => Uint8Array): Promise<NodeCard> {
-  const length = (await take(socket, cardLengthBytes)).readUInt32LE()
-  if (length > cardBytesMax) throw new HandshakeError(`a card has at most ${cardBytesMax} bytes, not ${length}`)
-  const bytes = await take(socket, length + proofBytes)
+async function readNodeInfo(socket: Socket, prove: (json: Uint8Array) => Uint8Array): Promise<NodeInfo> {
+  const length = (await readBytes(socket, nodeInfoLengthBytes)).readUInt32LE()
+  if (length > nodeInfoBytesMax) throw new HandshakeError(`a card has at most ${nodeInfoBytesMax} bytes, not ${length}`)
+  const bytes = await readBytes(socket, length + proofBytes)
   const json = bytes.subarray(0, length)
-  const card = timingSafeEqual(bytes.subarray(length), prove(json)) ? decodeCard(json) : undefined
-  if (card === undefined) throw new HandshakeError('the card of the other node was changed on its way')
-  return card
+  const nodeInfo = timingSafeEqual(bytes.subarray(length), prove(json)) ? decodeNodeInfo(json) : undefined
+  if (nodeInfo === undefined) throw new HandshakeError('the card of the other node was changed on its way')
+  return nodeInfo
 }
 
 /** What the called node decides. It is asked only about callers that know the secret. */
-export interface Host {
-  judge(hello: Hello): Verdict
+export interface HandshakeAcceptor {
+  evaluate(hello: Hello): HandshakeVerdict
   /** Returns its own card. */
-  visited(card: NodeCard): NodeCard
+  onNodeInfo(nodeInfo: NodeInfo): NodeInfo
 }
 
 /** The part of the node that was called. It proves nothing to a node that knows none of the secrets. */
-export async function answer(
+export async function acceptHandshake(
   socket: Socket,
   own: Omit<OwnHello, 'secret'>,
   secretsFor: (caller: Hello) => readonly string[],
-  host: Host,
+  acceptor: HandshakeAcceptor,
 ): Promise<Hello> {
-  const { received, hello } = await takeHello(socket)
+  const { received, hello } = await readHello(socket)
   const sent = encodeHello(own, randomBytes(16))
   socket.write(sent)
-  const shown = await take(socket, proofBytes).catch(({ message }: Error) => {
+  const callerProof = await readBytes(socket, proofBytes).catch(({ message }: Error) => {
     throw new HandshakeError(message, undefined, hello)
   })
-  const secret = secretsFor(hello).find((each) => timingSafeEqual(shown, proofOf(each, 'caller', received, sent)))
+  const secret = secretsFor(hello).find((each) => timingSafeEqual(callerProof, proofOf(each, 'caller', received, sent)))
   if (secret === undefined) {
     socket.write(Buffer.concat([Buffer.of(verdicts.indexOf('other secret')), Buffer.alloc(proofBytes)]))
-    throw notWelcome('other secret', own, hello)
+    throw rejectionError('other secret', own, hello)
   }
-  const verdict = verdictOf(own, hello) ?? host.judge(hello)
-  const said = Buffer.of(verdicts.indexOf(verdict))
-  socket.write(Buffer.concat([said, proofOf(secret, 'called', received, sent, said)]))
+  const verdict = verdictOf(own, hello) ?? acceptor.evaluate(hello)
+  const verdictByte = Buffer.of(verdicts.indexOf(verdict))
+  socket.write(Buffer.concat([verdictByte, proofOf(secret, 'called', received, sent, verdictByte)]))
   if (hello.purpose === 'visit' && !['no common version', 'given up'].includes(verdict)) {
-    const card = await takeCard(socket, (json) => proofOf(secret, 'card of caller', received, sent, json))
-    giveCard(socket, host.visited(card), (json) => proofOf(secret, 'card of called', received, sent, json))
-  } else if (verdict !== 'welcome') throw notWelcome(verdict, own, hello)
+    const nodeInfo = await readNodeInfo(socket, (json) => proofOf(secret, 'card of caller', received, sent, json))
+    sendNodeInfo(socket, acceptor.onNodeInfo(nodeInfo), (json) =>
+      proofOf(secret, 'card of called', received, sent, json),
+    )
+  } else if (verdict !== 'welcome') throw rejectionError(verdict, own, hello)
   return hello
 }
 
-function verdictOf(own: Omit<OwnHello, 'secret'>, hello: Hello): Verdict | undefined {
+function verdictOf(own: Omit<OwnHello, 'secret'>, hello: Hello): HandshakeVerdict | undefined {
   if (!hasCommonVersion(hello, own.lowest)) return 'no common version'
   if (own.clusterId === undefined) return 'no member'
   return hello.clusterId === undefined || hello.clusterId === own.clusterId ? undefined : 'other cluster'

@@ -13,9 +13,9 @@ import { missingAhead, type TimeReport, timelineStep } from '../strong/listing/h
 import type { ClusterCatalog } from './cluster-catalog.js'
 import type { NodeRequests } from './node-requests.js'
 
-const question = Buffer.from('{"about":"history-times"}')
-const askMs = 1000
-const joinMs = 3000
+const timesRequest = Buffer.from('{"about":"history-times"}')
+const requestTimeoutMs = 1000
+const joinTimeoutMs = 3000
 const retryMs = 50
 
 /** Keeps the timelines of a cluster in its catalog, and the spans in which times were ahead of the clocks. */
@@ -29,7 +29,7 @@ export class HistoryTimes {
   readonly #records: Pick<Store, 'borrowRange'>
   readonly #jumps = new ClockJumps()
   /** Of the last look at the times of the partitions. */
-  #lookedAtMs: number | undefined
+  #checkedAtMs: number | undefined
 
   constructor(node: NodeRequests, records: Pick<Store, 'borrowRange'>, catalog: ClusterCatalog) {
     this.#node = node
@@ -61,13 +61,15 @@ export class HistoryTimes {
   }
 
   async #join(): Promise<void> {
-    for (const deadlineMs = this.#node.runtime.nowMs() + joinMs; this.#node.runtime.nowMs() < deadlineMs; ) {
+    for (const deadlineMs = this.#node.runtime.nowMs() + joinTimeoutMs; this.#node.runtime.nowMs() < deadlineMs; ) {
       const [revision, history] = [this.#catalog.revision, this.#history]
       if (history === undefined) return
       const newest = history.timelines?.at(-1)
       const reports = await this.#gather()
-      const owners = this.#node.topology!.rows.map((configs) => configs.at(-1)!.owners)
-      const step = reports.some((each) => each.revision > revision) ? 'wait' : timelineStep(newest, reports, owners)
+      const replicaSets = this.#node.topology!.rows.map((configs) => configs.at(-1)!.owners)
+      const step = reports.some((each) => each.revision > revision)
+        ? 'wait'
+        : timelineStep(newest, reports, replicaSets)
       if (step === 'go on') {
         this.#isInTimeline = true
         return
@@ -82,7 +84,7 @@ export class HistoryTimes {
   }
 
   /** Call it about once a second. It asks the others only if a time is ahead of the clock here. */
-  async noteClockLead(): Promise<void> {
+  async recordClockLead(): Promise<void> {
     if (this.#node.clusterClock?.isKnown === false) return
     const history = this.#history
     const time = history && this.#node.strong?.times.latest
@@ -95,15 +97,15 @@ export class HistoryTimes {
         return span === undefined ? found : withAheadSpan(found, span)
       })
     }
-    if (time !== 0) this.#lookedAtMs = monotonicMs
+    if (time !== 0) this.#checkedAtMs = monotonicMs
   }
 
   /** Since the last look, unless the clock here was ahead too, or the process has just started. */
   #aheadSince(history: CatalogHistory, now: number): number {
     const { wallMs, monotonicMs } = this.#node.now
-    if (this.#lookedAtMs === undefined || isAheadOfClock(this.#jumps.latest, wallMs))
+    if (this.#checkedAtMs === undefined || isAheadOfClock(this.#jumps.latest, wallMs))
       return aheadSpanStart(this.#records, history, now, this.#jumps)
-    return now - Math.ceil(monotonicMs - this.#lookedAtMs) * 4096
+    return now - Math.ceil(monotonicMs - this.#checkedAtMs) * 4096
   }
 
   /** Both edits may be repeated, so an unknown outcome is only a reason to try again. */
@@ -121,14 +123,16 @@ export class HistoryTimes {
   async #gather(): Promise<TimeReport[]> {
     const { strong } = this.#node
     if (strong === undefined) return []
-    const answers = await Promise.all(strong.livingOthers.map((member) => this.#node.ask(member, question, askMs)))
-    const others = answers.flatMap((bytes) => (bytes?.length ? JSON.parse(Buffer.from(bytes).toString()) : []))
+    const responses = await Promise.all(
+      strong.livingOthers.map((member) => this.#node.ask(member, timesRequest, requestTimeoutMs)),
+    )
+    const others = responses.flatMap((bytes) => (bytes?.length ? JSON.parse(Buffer.from(bytes).toString()) : []))
     return [this.#report(), ...others]
   }
 
   /** `undefined`: the question of the other member is about something else. */
-  answer(asked: Uint8Array): Uint8Array | undefined {
-    if (!question.equals(asked)) return undefined
+  handleRequest(request: Uint8Array): Uint8Array | undefined {
+    if (!timesRequest.equals(request)) return undefined
     return Buffer.from(this.#node.clusterClock?.isKnown === false ? '' : JSON.stringify(this.#report()))
   }
 

@@ -8,8 +8,8 @@ const textOf = (reader: ByteReader) => Buffer.from(reader.bytes(reader.remaining
 async function open(disk: PowerCutStorage) {
   const log = await openInlineRecordLog(disk, { segmentBytes: 8 << 10 })
   const records = new JournalRecords(log)
-  const found: [place: number, text: string][] = []
-  records.replay((reader, place) => found.push([place, textOf(reader)]))
+  const found: [offset: number, text: string][] = []
+  records.replay((reader, offset) => found.push([offset, textOf(reader)]))
   const add = (text: string) => {
     records.begin().bytes(Buffer.from(text))
     return records.end()
@@ -39,7 +39,7 @@ test.each([true, false])('each record is found at its place, also after a crash 
   for (let seed = 1; seed <= rounds(6, 3); seed++) {
     const random = new SeededRandom(seed)
     let disk = new PowerCutStorage({ mapped })
-    let model: [place: number, text: string][] = []
+    let model: [offset: number, text: string][] = []
     for (let start = 0; start < 4; start++) {
       const { log, records, found, add } = await open(disk)
       expect(found.slice(found.length - model.length)).toEqual(model)
@@ -47,17 +47,17 @@ test.each([true, false])('each record is found at its place, also after a crash 
       for (let step = 0; step < 200; step++) {
         records.writesBlocks = step > 20
         const text = `${step};`.repeat(1 + random.below(random.chance(0.03) ? 3000 : 30))
-        const place = add(text)
-        expect(place).toBeGreaterThan(model.at(-1)?.[0] ?? 0)
-        expect(place).toBeLessThan(log.end)
-        model.push([place, text])
-        const [somePlace, someText] = random.pick(model)
-        expect(textOf(records.read(somePlace))).toBe(someText)
+        const offset = add(text)
+        expect(offset).toBeGreaterThan(model.at(-1)?.[0] ?? 0)
+        expect(offset).toBeLessThan(log.end)
+        model.push([offset, text])
+        const [someOffset, someText] = random.pick(model)
+        expect(textOf(records.read(someOffset))).toBe(someText)
         if (random.chance(0.8)) continue
         log.commit()
         if (random.chance(0.1)) {
-          records.dropBefore(somePlace)
-          model = model.filter(([each]) => each >= somePlace)
+          records.dropBefore(someOffset)
+          model = model.filter(([each]) => each >= someOffset)
         }
         committed = model.length
       }

@@ -6,12 +6,12 @@ import { ByteReader } from '../wire/byte-reader.js'
 import { ByteWriter } from '../wire/byte-writer.js'
 
 /** See `RecordLog`: a record leaves out one place for so many of its bytes. */
-const bytesPerPlace = 4
+const bytesPerOffsetUnit = 4
 /** So many bytes of a part are verified before its length is known. Most parts are shorter. */
 const firstVerifiedBytes = 256
 
 /** The place of the part that begins so many bytes after the one at `place`. */
-export const placeAfter = (place: number, bytes: number): number => place + bytes / bytesPerPlace
+export const offsetAfter = (offset: number, bytes: number): number => offset + bytes / bytesPerOffsetUnit
 
 /**
  * The records of a journal in a log of the engine. Since version 2, all records of a commit are the parts of one block,
@@ -35,20 +35,20 @@ export class JournalRecords {
   }
 
   /** Passes the records of earlier processes on. Call it once, first. */
-  replay(take: (reader: ByteReader, place: number) => void): void {
+  replay(onRecord: (reader: ByteReader, offset: number) => void): void {
     const reader = this.#reader
-    for (const { place, bytes, start, end } of this.#log.records()) {
+    for (const { place: offset, bytes, start, end } of this.#log.records()) {
       if (!isBlock(bytes, start)) {
         reader.reset(bytes, start, end)
-        take(reader, place)
+        onRecord(reader, offset)
         continue
       }
-      this.#blocks.push(place)
-      this.#blocks.push(placeAfter(place, end - start))
+      this.#blocks.push(offset)
+      this.#blocks.push(offsetAfter(offset, end - start))
       for (let at = start + blockHeaderBytes; at < end; ) {
         reader.reset(bytes, at, end)
         const next = partEnd(reader)
-        take(reader, placeAfter(place, at - start))
+        onRecord(reader, offsetAfter(offset, at - start))
         at = next
       }
     }
@@ -69,20 +69,20 @@ export class JournalRecords {
       sealPart(writer)
       return this.appendParts(writer.buffer, 0, writer.length)
     }
-    const place = this.#log.append(writer.buffer, partHeaderBytes, writer.length)
+    const offset = this.#log.append(writer.buffer, partHeaderBytes, writer.length)
     this.#hasBlock = false
     this.written += writer.length - partHeaderBytes
-    return place
+    return offset
   }
 
   /** Returns the place of the first one. If it throws, nothing has changed. */
   appendParts(bytes: Uint8Array, start: number, end: number): number {
     const blocks = this.#blocks
     if (!this.#hasBlock || !this.#log.extend(bytes, start, end)) this.#beginBlock(bytes, start, end)
-    const place = blocks.at(blocks.length - 1)!
-    blocks.set(blocks.length - 1, placeAfter(place, end - start))
+    const offset = blocks.at(blocks.length - 1)!
+    blocks.set(blocks.length - 1, offsetAfter(offset, end - start))
     this.written += end - start
-    return place
+    return offset
   }
 
   #beginBlock(bytes: Uint8Array, start: number, end: number): void {
@@ -90,22 +90,22 @@ export class JournalRecords {
     writer.clear()
     writeBlockHeader(writer)
     writer.slice(bytes, start, end)
-    const place = this.#log.append(writer.buffer, 0, writer.length)
-    this.#blocks.push(place)
-    this.#blocks.push(placeAfter(place, blockHeaderBytes))
+    const offset = this.#log.append(writer.buffer, 0, writer.length)
+    this.#blocks.push(offset)
+    this.#blocks.push(offsetAfter(offset, blockHeaderBytes))
     this.#hasBlock = true
   }
 
   /** Valid until the next call. */
-  read(place: number): ByteReader {
+  read(offset: number): ByteReader {
     const reader = this.#reader
-    const block = this.#blocks.at(this.#firstEndingAfter(place))
-    if (block === undefined || block >= place) {
-      const { bytes, start, end } = this.#log.read(place)
+    const block = this.#blocks.at(this.#firstEndingAfter(offset))
+    if (block === undefined || block >= offset) {
+      const { bytes, start, end } = this.#log.read(offset)
       reader.reset(bytes, start, end)
       return reader
     }
-    const at = (place - block) * bytesPerPlace
+    const at = (offset - block) * bytesPerOffsetUnit
     const { bytes, start } = this.#log.read(block, at, at + firstVerifiedBytes)
     reader.reset(bytes, start + at, bytes.length)
     const end = partEnd(reader) - start
@@ -114,21 +114,21 @@ export class JournalRecords {
   }
 
   /** Where in `#blocks` the first block is that ends after `place`. */
-  #firstEndingAfter(place: number): number {
+  #firstEndingAfter(offset: number): number {
     const blocks = this.#blocks
     let low = 0
     for (let high = blocks.length / 2; low < high; ) {
       const middle = (low + high) >>> 1
-      if (blocks.at(2 * middle + 1)! <= place) low = middle + 1
+      if (blocks.at(2 * middle + 1)! <= offset) low = middle + 1
       else high = middle
     }
     return 2 * low
   }
 
   /** Records before `place` are not needed any more. */
-  dropBefore(place: number): void {
-    this.#log.dropBefore(place)
+  dropBefore(offset: number): void {
+    this.#log.dropBefore(offset)
     // The last block may still get more parts.
-    this.#blocks.dropFirst(Math.min(this.#firstEndingAfter(place), this.#blocks.length - 2))
+    this.#blocks.dropFirst(Math.min(this.#firstEndingAfter(offset), this.#blocks.length - 2))
   }
 }

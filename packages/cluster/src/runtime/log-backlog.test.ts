@@ -55,7 +55,7 @@ test('a start leaves out a damaged chunk, and a read notices later damage', asyn
   damage(directory, 'writes 2')
   const backlog = start(directory)
   const stored = await until(() => backlog.stored())
-  const entries = stored.map(({ offset: place }) => backlog.read(place).entries[0]!)
+  const entries = stored.map(({ offset }) => backlog.read(offset).entries[0]!)
   expect(entries.map(({ time, writes }) => [time, Buffer.from(writes).toString()])).toEqual([
     [1, 'writes 1'],
     [3, 'writes 3'],

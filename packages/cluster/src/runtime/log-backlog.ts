@@ -84,9 +84,9 @@ export class LogBacklog implements BacklogStorage {
   async #load(): Promise<StoredChunk[]> {
     await this.#open()
     const chunks: StoredChunk[] = []
-    for (const { place, bytes, start, end } of this.#log!.records()) {
+    for (const { place: offset, bytes, start, end } of this.#log!.records()) {
       this.#reader.reset(bytes, start, end)
-      if (chunks.push({ ...readChunkHeader(this.#reader), offset: place }) % chunksPerTurn === 0)
+      if (chunks.push({ ...readChunkHeader(this.#reader), offset }) % chunksPerTurn === 0)
         await this.#options.runtime.nextTurn()
       if (this.#isClosed || this.#clears > 0) return []
     }
@@ -109,13 +109,13 @@ export class LogBacklog implements BacklogStorage {
     const writer = this.#writer
     writer.clear()
     writeChunk(writer, chunk)
-    const place = this.#log!.append(writer.buffer, 0, writer.length)
+    const offset = this.#log!.append(writer.buffer, 0, writer.length)
     this.#log!.commit()
-    return place
+    return offset
   }
 
-  read(place: number): BacklogChunk {
-    const { bytes, start, end } = this.#log!.read(place)
+  read(offset: number): BacklogChunk {
+    const { bytes, start, end } = this.#log!.read(offset)
     this.#reader.reset(Uint8Array.prototype.slice.call(bytes, start, end))
     return readChunk(this.#reader)
   }
@@ -127,8 +127,8 @@ export class LogBacklog implements BacklogStorage {
     return false
   }
 
-  dropBefore(place: number): void {
-    this.#log!.dropBefore(place)
+  dropBefore(offset: number): void {
+    this.#log!.dropBefore(offset)
   }
 
   clear(): void {

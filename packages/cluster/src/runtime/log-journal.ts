@@ -16,7 +16,7 @@ import { JournalReplay } from '../strong/journal/journal-replay.js'
 import type { JournalStorage, PartitionState, StoredPartition } from '../strong/journal/journal-storage.js'
 import { PartitionJournal } from '../strong/journal/partition-journal.js'
 import { recordStoreLoss, type StoreLoss, storeLossOf } from '../strong/journal/store-loss.js'
-import { JournalRecords, placeAfter } from './journal-records.js'
+import { JournalRecords, offsetAfter } from './journal-records.js'
 
 export interface LogJournalOptions {
   /** Called when `syncedLsn` has risen. */
@@ -35,7 +35,7 @@ export interface StoreSequences {
  * The journals of a node in a log of the engine.
  *
  * After the end of the machine the store may have writes whose entries the log has lost. So the log notes the sequence of
- * the store with each commit, and before records leave the log of the store (`noteStore`). Then the store is opened without
+ * the store with each commit, and before records leave the log of the store (`syncStoreSequence`). Then the store is opened without
  * what follows `storeSequence`, and the entries since the last saved ones are applied again. The same notes show when the
  * store has lost writes (`compare`).
  */
@@ -71,7 +71,7 @@ export class LogJournal implements JournalStorage {
     this.#options = options
     const replay = new JournalReplay(this)
     this.#records = new JournalRecords(log)
-    this.#records.replay((reader, place) => replayRecord(reader, place, replay))
+    this.#records.replay((reader, offset) => replayRecord(reader, offset, replay))
     this.version = replay.version
     this.#records.writesBlocks = this.version > 1
     this.#sequence = replay.storeSequence ?? 0
@@ -79,7 +79,7 @@ export class LogJournal implements JournalStorage {
     this.timeFloorMs = replay.timeFloorMs
     this.hadPowerLoss = log.lostUnsynced || replay.hadPowerLoss
     // In the same commit as the first other record, after which the log does not know it any more.
-    if (log.lostUnsynced) this.#noteDown(true)
+    if (log.lostUnsynced) this.#recordPowerLoss(true)
     this.#stored = [...replay.result()]
     this.isEmpty = this.#stored.length === 0 && replay.storeSequence === undefined
     // Version 1 need not note it. But a clean stop has synced everything.
@@ -91,7 +91,7 @@ export class LogJournal implements JournalStorage {
     return this.#sequence === Number.MAX_SAFE_INTEGER ? 0 : this.#sequence
   }
 
-  /** Call it once when the store is open, and then `noteStore`. Returns what the store has lost. */
+  /** Call it once when the store is open, and then `syncStoreSequence`. Returns what the store has lost. */
   compare(store: StoreSequences, wasRepaired: boolean): StoreLoss | undefined {
     const loss = storeLossOf(
       { reached: this.#reachedSequence, synced: this.#syncedSequence },
@@ -104,11 +104,11 @@ export class LogJournal implements JournalStorage {
       return loss
     }
     if (loss !== undefined) this.#stored = recordStoreLoss(this, this.#stored, loss)
-    this.#follow(store)
+    this.#trackStore(store)
     return loss
   }
 
-  #follow(store: StoreSequences): void {
+  #trackStore(store: StoreSequences): void {
     this.#syncedSequence = Math.min(this.#syncedSequence, store.sequence)
     this.#store = store
     this.#writeSequence(store.sequence)
@@ -124,8 +124,8 @@ export class LogJournal implements JournalStorage {
   /** Verifies the checksums of the log. Yields the bytes of each record. It adds to `damages`. */
   *check(): Iterable<number> {
     const last = this.lsn
-    for (const { place, start, end } of this.#log.records()) {
-      if (place >= last) return
+    for (const { place: offset, start, end } of this.#log.records()) {
+      if (offset >= last) return
       yield end - start
     }
   }
@@ -160,12 +160,12 @@ export class LogJournal implements JournalStorage {
   }
 
   markRecovered(): void {
-    if (this.hadPowerLoss) this.#noteDown(false)
-    if (this.#heldStore !== undefined) this.#follow(this.#heldStore)
+    if (this.hadPowerLoss) this.#recordPowerLoss(false)
+    if (this.#heldStore !== undefined) this.#trackStore(this.#heldStore)
     this.#heldStore = undefined
   }
 
-  #noteDown(hadPowerLoss: boolean): void {
+  #recordPowerLoss(hadPowerLoss: boolean): void {
     writePowerLoss(this.#records.begin(), hadPowerLoss)
     this.#records.end()
   }
@@ -192,7 +192,7 @@ export class LogJournal implements JournalStorage {
   }
 
   save(partition: number, state: PartitionState): void {
-    this.#noteSequence()
+    this.#recordSequence()
     writeState(this.#records.begin(), partition, state)
     this.#records.end()
   }
@@ -206,8 +206,8 @@ export class LogJournal implements JournalStorage {
     return this.#records.appendParts(bytes, start, end)
   }
 
-  offsetAfter(place: number, bytes: number): number {
-    return placeAfter(place, bytes)
+  offsetAfter(offset: number, bytes: number): number {
+    return offsetAfter(offset, bytes)
   }
 
   reserve(time: number): void {
@@ -229,7 +229,7 @@ export class LogJournal implements JournalStorage {
     if (this.version > 1) this.raiseVersion(this.version)
   }
 
-  #noteSequence(): void {
+  #recordSequence(): void {
     const store = this.#store
     if (store === undefined || (store.sequence === this.#sequence && store.syncedSequence <= this.#syncedSequence))
       return
@@ -237,9 +237,9 @@ export class LogJournal implements JournalStorage {
   }
 
   /** On a full disk, what the log has taken must still be committed. */
-  #noteSequenceIfRoom(): void {
+  #tryRecordSequence(): void {
     try {
-      this.#noteSequence()
+      this.#recordSequence()
     } catch (error) {
       if (!isPassing(error)) throw error
     }
@@ -253,20 +253,20 @@ export class LogJournal implements JournalStorage {
   }
 
   /** Resolves when everything that the store has now comes from entries that survive the end of the machine. */
-  async noteStore(): Promise<void> {
-    this.#noteSequence()
+  async syncStoreSequence(): Promise<void> {
+    this.#recordSequence()
     this.commit()
     await this.#log.sync()
     this.#options.onSynced()
   }
 
-  read(place: number): Entry {
-    return readEntry(this.#records.read(place))
+  read(offset: number): Entry {
+    return readEntry(this.#records.read(offset))
   }
 
   commit(): void {
     // Only new records can say that more entries were applied.
-    if (this.lsn !== this.committedLsn) this.#noteSequenceIfRoom()
+    if (this.lsn !== this.committedLsn) this.#tryRecordSequence()
     this.#log.commit()
     this.committedLsn = this.lsn
   }
@@ -286,9 +286,9 @@ export class LogJournal implements JournalStorage {
     this.committedLsn = this.lsn
   }
 
-  trimBefore(place: number): number {
-    this.#records.dropBefore(place)
-    this.#begin = Math.max(this.#begin, place)
+  trimBefore(offset: number): number {
+    this.#records.dropBefore(offset)
+    this.#begin = Math.max(this.#begin, offset)
     return this.#begin
   }
 }

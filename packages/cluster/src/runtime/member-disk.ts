@@ -3,19 +3,19 @@ import type { MemberNumber } from '../port/identity.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { Topology } from '../port/topology.js'
 import type { StoreLoss } from '../strong/journal/store-loss.js'
-import type { StrongDiskOptions, StrongDiskParts } from './open-strong-disk.js'
+import type { StrongDiskDeps, StrongDiskOptions } from './open-strong-disk.js'
 
 /** What a member may do about damage that it finds at its start. `topology`: the one that it has stored. */
-export function memberDiskParts(
+export function memberDiskDeps(
   journalDirectory: string,
   topology: Topology,
   self: MemberNumber,
-): Pick<StrongDiskParts, 'wasMember' | 'hasOtherCopies' | 'setLogAside'> {
-  const isOnlyOwner = topology.rows.flat().some(({ owners }) => owners.length === 1 && owners[0] === self)
+): Pick<StrongDiskDeps, 'wasMember' | 'hasOtherCopies' | 'setLogAside'> {
+  const isSoleReplica = topology.rows.flat().some(({ owners }) => owners.length === 1 && owners[0] === self)
   const aside = `${journalDirectory}.damaged`
   return {
     wasMember: true,
-    hasOtherCopies: !isOnlyOwner,
+    hasOtherCopies: !isSoleReplica,
     async setLogAside() {
       await rm(aside, { recursive: true, force: true })
       await rename(journalDirectory, aside)

@@ -4,7 +4,7 @@ import type { ReplicaScrubProgress } from '../multi-master/convergence/replica-s
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { NodeSink } from '../port/node-sink.js'
 import { combinedStats } from './combined-stats.js'
-import type { NoteWriter } from './member-note.js'
+import type { MemberMarkerWriter } from './member-marker.js'
 import type { StrongDisk } from './open-strong-disk.js'
 
 /** A step of a check of all files. */
@@ -26,13 +26,13 @@ export interface MemberDamage {
   readonly keptRecords?: readonly string[]
 }
 
-export interface MemberParts {
+export interface MemberFilesDeps {
   readonly node: CoordinatedNode
   readonly runtime: Runtime
   readonly disk: StrongDisk
   /** The store with the node's own state and the multi-master buckets. */
   readonly state: Store
-  readonly notes: NoteWriter
+  readonly markerWriter: MemberMarkerWriter
   /** See `EngineReplicaStore.rewriteMeta`. */
   readonly rewriteMeta: () => void
   readonly event: NodeSink['event']
@@ -43,7 +43,7 @@ export interface MemberParts {
 /** The journal is checked on the main thread, in steps of so many bytes. */
 const journalStepBytes = 256 << 10
 /** So often the node looks whether the damaged multi-master records have been replaced. */
-const lookMs = 200
+const checkEveryMs = 200
 /** If damage could not be removed, for example because the disk is full. */
 const healAgainMs = 5000
 
@@ -53,16 +53,16 @@ export class MemberFiles {
   #lastingDamage: string | undefined
   /** Of a manifest that the last check could not write anew. */
   #manifestDamage: string | undefined
-  readonly #parts: MemberParts
+  readonly #deps: MemberFilesDeps
   #isClosed = false
   /** Multi-master records are being replaced, and then their damaged tables are rewritten. */
   #cancelHealing: Cancel | undefined
   /** Damage in the log of that store is being removed. */
   #cancelHealingLog: Cancel | undefined
 
-  constructor(parts: MemberParts) {
-    this.#parts = parts
-    const healing = parts.state.healing!
+  constructor(deps: MemberFilesDeps) {
+    this.#deps = deps
+    const healing = deps.state.healing!
     healing.verifyLogReads()
     healing.onDamage = ({ message }, isInLog) => {
       if (isInLog) this.#healLog(message)
@@ -71,7 +71,7 @@ export class MemberFiles {
   }
 
   get damage(): MemberDamage {
-    const { strong, node } = this.#parts.node
+    const { strong, node } = this.#deps.node
     const { partitions = 0, ofOnlyCopy, withLosses = 0 } = strong?.damage ?? {}
     // Until the damaged partitions have been found, and the damaged blocks are gone.
     const isBusy =
@@ -80,13 +80,13 @@ export class MemberFiles {
       partitions: Math.max(partitions, node?.repair.damagedPartitions ?? 0, Number(isBusy)),
       lasting: ofOnlyCopy ?? node?.repair.obstacle ?? this.#lastingDamage ?? this.#manifestDamage,
       partitionsWithLosses: Math.max(withLosses, node?.repair.partitionsWithLosses ?? 0),
-      keptRecords: this.#parts.disk.store.kept.directories,
+      keptRecords: this.#deps.disk.store.kept.directories,
     }
   }
 
   /** See `StrongNode.distrust`. */
   distrust(partitions: readonly number[]): boolean {
-    const { node, event, wake } = this.#parts
+    const { node, event, wake } = this.#deps
     event('store-damaged', {
       where: `the copies of ${partitions.length} partitions differ from those of the other owners`,
     })
@@ -96,24 +96,24 @@ export class MemberFiles {
 
   /** See `Repair.scrub`. */
   compareBuckets(id: string): ReplicaScrubProgress | undefined {
-    this.#parts.wake()
-    return this.#parts.node.node?.repair.scrub(id)
+    this.#deps.wake()
+    return this.#deps.node.node?.repair.scrub(id)
   }
 
   /** The store of the strong partitions, and the one with the node's state and the multi-master buckets. */
   get stores(): Store[] {
-    return [this.#parts.disk.store.records, this.#parts.state]
+    return [this.#deps.disk.store.records, this.#deps.state]
   }
 
   /** `Store.stats` of both stores together. */
   stats(): StoreStats {
-    const { disk, state, node } = this.#parts
+    const { disk, state, node } = this.#deps
     return combinedStats(disk.store.records.stats(), state.stats(), (node.node?.topology.buckets.length ?? 0) > 0)
   }
 
   /** `Store.backpressure` for writers to multi-master buckets. */
   bucketBackpressure(): Promise<void> | undefined {
-    return this.#parts.state.backpressure()
+    return this.#deps.state.backpressure()
   }
 
   /** Approximate size of the stores' files. */
@@ -122,16 +122,16 @@ export class MemberFiles {
   }
 
   async *check(): AsyncGenerator<CheckedBytes> {
-    const { disk, state, notes } = this.#parts
+    const { disk, state, markerWriter } = this.#deps
     const { damages } = disk.storage
     const known = damages.size
     // Damaged segments of the journal heal with its records.
-    const ofJournal = disk.storage.verifyStructure().filter(({ message }) => !damages.has(message))
-    const ofManifests = [...ofJournal, ...this.stores.flatMap(({ healing }) => healing!.checkManifest())]
-    this.#manifestDamage = ofManifests.find(({ isHealed }) => isHealed !== true)?.message
-    for (const { message } of ofManifests) yield { bytes: 0, damage: message }
+    const journalDamages = disk.storage.verifyStructure().filter(({ message }) => !damages.has(message))
+    const manifestDamages = [...journalDamages, ...this.stores.flatMap(({ healing }) => healing!.checkManifest())]
+    this.#manifestDamage = manifestDamages.find(({ isHealed }) => isHealed !== true)?.message
+    for (const { message } of manifestDamages) yield { bytes: 0, damage: message }
     yield* this.#checkJournal(known)
-    yield { bytes: 0, damage: await notes.check() }
+    yield { bytes: 0, damage: await markerWriter.check() }
     // The store tells the node of its damage.
     yield* disk.store.records.healing!.checkFiles()
     for await (const file of state.healing!.checkFiles()) {
@@ -142,7 +142,7 @@ export class MemberFiles {
 
   /** `known`: so many damages it had before the check. */
   *#checkJournal(known: number): Generator<CheckedBytes> {
-    const { disk, node, wake } = this.#parts
+    const { disk, node, wake } = this.#deps
     const { damages } = disk.storage
     let bytes = 0
     for (const length of disk.storage.check()) {
@@ -159,7 +159,7 @@ export class MemberFiles {
 
   /** Call it with each event of the store that has the node's state, also with those of its opening. */
   onStateEvent({ name, details }: StoreEvent): void {
-    const { node, disk, event } = this.#parts
+    const { node, disk, event } = this.#deps
     if (name === 'tables-set-aside' && this.#lastingDamage === undefined) this.#healState(String(details.reason))
     // What a power cut takes comes back with the usual repair.
     if (name !== 'tail-cut' || details.hasLaterFrames === undefined || disk.storage.hadPowerLoss) return
@@ -170,7 +170,7 @@ export class MemberFiles {
   /** A read that is still under way may have called it, so the work begins later. */
   #healLog(where: string, afterMs = 0): void {
     if (this.#cancelHealingLog !== undefined) return
-    const { node, event, wake, state, rewriteMeta } = this.#parts
+    const { node, event, wake, state, rewriteMeta } = this.#deps
     const heal = async () => {
       event('store-damaged', { where })
       try {
@@ -190,16 +190,16 @@ export class MemberFiles {
       this.#cancelHealingLog = undefined
       if (!this.#isClosed) this.#healLog(where, healAgainMs)
     }
-    this.#cancelHealingLog = this.#parts.runtime.after(afterMs, () => heal().catch(failed))
+    this.#cancelHealingLog = this.#deps.runtime.after(afterMs, () => heal().catch(failed))
   }
 
   #healState(where: string): void {
-    const { node, event, wake } = this.#parts
+    const { node, event, wake } = this.#deps
     if (this.#cancelHealing !== undefined) return
     event('store-damaged', { where })
     node.node?.repair.findDamage()
     wake()
-    this.#cancelHealing = every(this.#parts.runtime, lookMs, () => {
+    this.#cancelHealing = every(this.#deps.runtime, checkEveryMs, () => {
       if (node.node?.repair.isHealing === true) return
       this.#cancelHealing?.()
       void this.#dropDamagedBlocks()
@@ -208,7 +208,7 @@ export class MemberFiles {
 
   /** The keys of the damaged blocks have been deleted, so a compaction leaves these blocks out. */
   async #dropDamagedBlocks(): Promise<void> {
-    const { state, event } = this.#parts
+    const { state, event } = this.#deps
     try {
       await state.compactRange()
       this.#lastingDamage = undefined

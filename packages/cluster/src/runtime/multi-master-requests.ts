@@ -3,12 +3,12 @@ import type { ClientRequest } from '../port/client-request.js'
 import type { Now } from '../port/now.js'
 import type { KeyResult, Result } from '../port/result.js'
 
-interface OpenRequest {
+interface PendingRequest {
   readonly request: ClientRequest
   readonly done: (result: KeyResult) => void
   result: KeyResult | undefined
   /** The next one that waits. */
-  next: OpenRequest | undefined
+  next: PendingRequest | undefined
 }
 
 /** Well below `requestsInFlightMax` and `peerBytesMax`, which requests of other nodes need too. */
@@ -32,11 +32,11 @@ const tooLate: KeyResult = {
  */
 export class MultiMasterRequests {
   readonly #wake: () => void
-  readonly #running = new Map<number, OpenRequest>()
+  readonly #running = new Map<number, PendingRequest>()
   #runningBytes = 0
-  #first: OpenRequest | undefined
-  #last: OpenRequest | undefined
-  #answered: OpenRequest[] = []
+  #first: PendingRequest | undefined
+  #last: PendingRequest | undefined
+  #completed: PendingRequest[] = []
   #id = 0
 
   /** After `wake`, `run` must be called soon. */
@@ -50,48 +50,48 @@ export class MultiMasterRequests {
   }
 
   /** For one key. Its deadline is on the monotonic clock. `done` is called later. */
-  submit(request: ClientRequest, done: OpenRequest['done']): void {
-    const open = { request, done, result: undefined, next: undefined }
-    if (this.#first === undefined) this.#first = open
-    else this.#last!.next = open
-    this.#last = open
+  submit(request: ClientRequest, done: PendingRequest['done']): void {
+    const pending = { request, done, result: undefined, next: undefined }
+    if (this.#first === undefined) this.#first = pending
+    else this.#last!.next = pending
+    this.#last = pending
     this.#wake()
   }
 
   /** Whether a write to the bucket may still be acknowledged. */
   isWriting(bucket: string): boolean {
-    const writes = ({ request }: OpenRequest) => request.bucket === bucket && request.type !== 'get'
-    for (let open = this.#first; open !== undefined; open = open.next) if (writes(open)) return true
+    const writes = ({ request }: PendingRequest) => request.bucket === bucket && request.type !== 'get'
+    for (let pending = this.#first; pending !== undefined; pending = pending.next) if (writes(pending)) return true
     return [...this.#running.values()].some(writes)
   }
 
   /** For `NodeSink.reply`. */
   readonly reply = (id: number, result: Result): void => {
-    const open = this.#running.get(id)!
+    const pending = this.#running.get(id)!
     this.#running.delete(id)
-    this.#runningBytes -= bytesOf(open.request)
-    open.result = result as KeyResult
-    if (this.#answered.push(open) === 1) this.#wake()
+    this.#runningBytes -= bytesOf(pending.request)
+    pending.result = result as KeyResult
+    if (this.#completed.push(pending) === 1) this.#wake()
   }
 
   /** Passes on the results, and begins waiting requests. */
   run(node: Pick<CoordinatedNode, 'request'>, now: Now): void {
-    const answered = this.#answered
-    if (answered.length > 0) this.#answered = []
-    for (const { done, result } of answered) done(result!)
-    while (this.#first !== undefined && this.#hasRoom) {
-      const open = this.#first
-      const { request } = open
-      this.#first = open.next
-      open.next = undefined
-      this.#running.set(request.id, open)
+    const completed = this.#completed
+    if (completed.length > 0) this.#completed = []
+    for (const { done, result } of completed) done(result!)
+    while (this.#first !== undefined && this.#hasCapacity) {
+      const pending = this.#first
+      const { request } = pending
+      this.#first = pending.next
+      pending.next = undefined
+      this.#running.set(request.id, pending)
       this.#runningBytes += bytesOf(request)
       if (request.deadlineMs <= now.monotonicMs) this.reply(request.id, tooLate)
       else node.request(request, now)
     }
   }
 
-  get #hasRoom(): boolean {
-    return this.#running.size + this.#answered.length < runningMax && this.#runningBytes < runningBytesMax
+  get #hasCapacity(): boolean {
+    return this.#running.size + this.#completed.length < runningMax && this.#runningBytes < runningBytesMax
   }
 }

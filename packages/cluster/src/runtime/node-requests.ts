@@ -16,8 +16,8 @@ import { type Transaction, transactionMemory } from '../strong/transactions/tran
 import { sliceOf } from '../wire/byte-range.js'
 
 /** How often a node that is not a member yet looks at the deadlines of its commands. */
-const earlyMs = 50
-const nothing = new Uint8Array()
+const earlyCheckMs = 50
+const noBytes = new Uint8Array()
 
 /**
  * What a program asks of its node: commands, listings, questions to other nodes, and changes of the topology. A
@@ -40,9 +40,9 @@ export abstract class NodeRequests {
   /** The memory that they take. */
   #earlyBytes = 0
   /** By id: questions to other nodes. */
-  readonly #questions = new Map<number, { to: MemberNumber; end: (answer: Uint8Array | undefined) => void }>()
+  readonly #pendingRequests = new Map<number, { to: MemberNumber; end: (response: Uint8Array | undefined) => void }>()
   /** A late answer to an earlier process must answer no other question. */
-  #questionId: number
+  #requestId: number
   /** By id: who waits for a change of the topology. */
   readonly #changes = new Map<number, (result: ChangeResult) => void>()
 
@@ -50,7 +50,7 @@ export abstract class NodeRequests {
     this.clusterClock = clusterClock
     this.runtime = runtime
     this.#clock = clock
-    this.#questionId = Math.floor(runtime.random() * 2 ** 48)
+    this.#requestId = Math.floor(runtime.random() * 2 ** 48)
   }
 
   get now(): Now {
@@ -79,7 +79,7 @@ export abstract class NodeRequests {
   /** Changes the topology. A node that is alone has none. */
   change(change: TopologyChange, timeoutMs: number): Promise<ChangeResult> {
     const { now } = this
-    const id = ++this.#questionId
+    const id = ++this.#requestId
     return new Promise<ChangeResult>((resolve) => {
       this.#changes.set(id, resolve)
       if (this.core === undefined || this.isClosed)
@@ -90,71 +90,78 @@ export abstract class NodeRequests {
   }
 
   /** See `CommandRouter.submit`. Commands wait until this node takes part in the partitions. A timeout of 0 refuses them. */
-  submit(asker: Asker, place: number, partition: number, bytes: Uint8Array, writes: boolean, timeoutMs: number): void {
+  submit(
+    asker: Asker,
+    replySlot: number,
+    partition: number,
+    bytes: Uint8Array,
+    writes: boolean,
+    timeoutMs: number,
+  ): void {
     const { strong } = this
     // Reading the clocks for each command would take longer than passing it on.
     this.submittedAt ??= this.now
     const now = this.submittedAt
-    const command = new Command(asker, place, partition, bytes, writes, now.monotonicMs + timeoutMs)
-    if (timeoutMs === 0) asker.answered(place, 'unavailable', nothing, 0)
+    const command = new Command(asker, replySlot, partition, bytes, writes, now.monotonicMs + timeoutMs)
+    if (timeoutMs === 0) asker.answered(replySlot, 'unavailable', noBytes, 0)
     else if (strong !== undefined) strong.submit(command, now)
-    else this.#keepEarly(command)
+    else this.#queueEarly(command)
     this.wake()
   }
 
   /** As `submit`: see `StrongPartitions.pass`. */
   pass(
     asker: Asker,
-    place: number,
+    replySlot: number,
     partition: number,
     command: EncodedCommand,
     writes: boolean,
     timeoutMs: number,
   ): void {
     const { strong } = this
-    if (timeoutMs === 0) return void asker.answered(place, 'unavailable', nothing, 0)
-    if (strong === undefined) return void this.submit(asker, place, partition, sliceOf(command), writes, timeoutMs)
+    if (timeoutMs === 0) return void asker.answered(replySlot, 'unavailable', noBytes, 0)
+    if (strong === undefined) return void this.submit(asker, replySlot, partition, sliceOf(command), writes, timeoutMs)
     this.submittedAt ??= this.now
-    strong.pass(asker, place, partition, command, writes, timeoutMs, this.submittedAt)
+    strong.pass(asker, replySlot, partition, command, writes, timeoutMs, this.submittedAt)
     this.wake()
   }
 
   /** See `StrongPartitions.endHere`. */
-  endHere(asker: Asker, place: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
+  endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
     this.wake()
-    return this.strong!.endHere(asker, place, command, writes, timeoutMs)
+    return this.strong!.endHere(asker, replySlot, command, writes, timeoutMs)
   }
 
   /** See `StrongPartitions.transact`. */
   transact(transaction: Omit<Transaction, 'deadlineMs'>, timeoutMs: number): void {
     const { strong, now } = this
-    const whole = { ...transaction, deadlineMs: now.monotonicMs + timeoutMs }
-    if (timeoutMs === 0) whole.asker.answered(whole.place, 'unavailable', nothing, 0)
-    else if (strong === undefined) this.#keepEarly(whole)
-    else strong.transact(whole, now)
+    const withDeadline = { ...transaction, deadlineMs: now.monotonicMs + timeoutMs }
+    if (timeoutMs === 0) withDeadline.asker.answered(withDeadline.place, 'unavailable', noBytes, 0)
+    else if (strong === undefined) this.#queueEarly(withDeadline)
+    else strong.transact(withDeadline, now)
     this.wake()
   }
 
   /** What the member `to` answers; `undefined` if it does not answer in time, or is considered dead before. */
-  ask(to: MemberNumber, question: Uint8Array, timeoutMs: number): Promise<Uint8Array | undefined> {
+  ask(to: MemberNumber, request: Uint8Array, timeoutMs: number): Promise<Uint8Array | undefined> {
     if (this.isClosed) return Promise.resolve(undefined)
-    const id = ++this.#questionId
+    const id = ++this.#requestId
     return new Promise((resolve) => {
-      const end = (answer: Uint8Array | undefined) => {
+      const end = (response: Uint8Array | undefined) => {
         cancelTimer()
-        this.#questions.delete(id)
-        resolve(answer)
+        this.#pendingRequests.delete(id)
+        resolve(response)
       }
       const cancelTimer = this.runtime.after(timeoutMs, () => end(undefined))
-      this.#questions.set(id, { to, end })
-      this.strong?.ask(id, to, question)
+      this.#pendingRequests.set(id, { to, end })
+      this.strong?.ask(id, to, request)
       this.wake()
     })
   }
 
   /** Only these members may still answer. */
-  #endQuestions(living: readonly MemberNumber[]): void {
-    for (const { to, end } of this.#questions.values()) if (!living.includes(to)) end(undefined)
+  #endRequests(living: readonly MemberNumber[]): void {
+    for (const { to, end } of this.#pendingRequests.values()) if (!living.includes(to)) end(undefined)
   }
 
   /** See `StrongPartitions.list`. */
@@ -169,10 +176,10 @@ export abstract class NodeRequests {
     })
   }
 
-  #keepEarly(command: Command | Transaction): void {
+  #queueEarly(command: Command | Transaction): void {
     const memory = command instanceof Command ? command.memory : transactionMemory(command)
     if (this.#earlyBytes + memory > waitingBytesMax) {
-      command.asker.answered(command.place, 'unavailable', nothing, 0)
+      command.asker.answered(command.place, 'unavailable', noBytes, 0)
       return
     }
     this.#earlyCommands.push(command)
@@ -185,9 +192,9 @@ export abstract class NodeRequests {
     this.#earlyCommands = []
     this.#earlyBytes = 0
     for (const command of commands) {
-      const { asker, place, deadlineMs } = command
-      if (deadlineMs <= now.monotonicMs) asker.answered(place, 'unavailable', nothing, 0)
-      else if (strong === undefined) this.#keepEarly(command)
+      const { asker, place: replySlot, deadlineMs } = command
+      if (deadlineMs <= now.monotonicMs) asker.answered(replySlot, 'unavailable', noBytes, 0)
+      else if (strong === undefined) this.#queueEarly(command)
       else if (command instanceof Command) strong.submit(command, now)
       else strong.transact(command, now)
     }
@@ -195,25 +202,27 @@ export abstract class NodeRequests {
 
   /** The subclass tells what `core` has done. */
   protected readonly progress = {
-    told: (id: number, answer: Uint8Array): void => this.#questions.get(id)?.end(Uint8Array.from(answer)),
+    onResponse: (id: number, response: Uint8Array): void =>
+      this.#pendingRequests.get(id)?.end(Uint8Array.from(response)),
     /** False: nobody has asked for this change here. */
     changed: (id: number, result: ChangeResult): boolean => {
       this.#changes.get(id)?.(result)
       return this.#changes.has(id)
     },
     /** Returns when the next turn is needed at the latest. */
-    turned: (now: Now): number => {
-      if (this.#questions.size > 0) this.#endQuestions(this.strong?.livingOthers ?? [])
+    onTurn: (now: Now): number => {
+      if (this.#pendingRequests.size > 0) this.#endRequests(this.strong?.livingOthers ?? [])
       if (this.#earlyCommands.length > 0) this.#submitEarly(now)
-      return this.#earlyCommands.length > 0 ? now.monotonicMs + earlyMs : Number.POSITIVE_INFINITY
+      return this.#earlyCommands.length > 0 ? now.monotonicMs + earlyCheckMs : Number.POSITIVE_INFINITY
     },
-    staysAlone: (): void => {
+    stayedStandalone: (): void => {
       this.#earlyBytes = 0
-      for (const { asker, place } of this.#earlyCommands.splice(0)) asker.answered(place, 'unavailable', nothing, 0)
+      for (const { asker, place: replySlot } of this.#earlyCommands.splice(0))
+        asker.answered(replySlot, 'unavailable', noBytes, 0)
     },
     closed: (): void => {
       this.isClosed = true
-      this.#endQuestions([])
+      this.#endRequests([])
     },
   }
 }

@@ -10,10 +10,10 @@ import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replic
 import type { ReplicaStore } from '../store/replica-store.js'
 import type { FormatGate } from './format-gate.js'
 import { defaultBacklogBytesMax, LogBacklog } from './log-backlog.js'
-import { damageEvents, memberDiskParts } from './member-disk.js'
+import { damageEvents, memberDiskDeps } from './member-disk.js'
 import { MemberFiles } from './member-files.js'
-import { type Note, NoteWriter } from './member-note.js'
-import { openStrongDisk, type StrongDisk, type StrongDiskParts } from './open-strong-disk.js'
+import { type MemberMarker, MemberMarkerWriter } from './member-marker.js'
+import { openStrongDisk, type StrongDisk, type StrongDiskDeps } from './open-strong-disk.js'
 import type { RunningNodeOptions } from './running-node-options.js'
 import { endStoredTransactions } from './stored-transactions.js'
 
@@ -22,10 +22,10 @@ export interface StoresNode {
   readonly formats: FormatGate
   wake(): void
   /** For the note of a member. `undefined`: it is none. */
-  noted(): Omit<Note, 'sequence'> | undefined
+  markerFields(): Omit<MemberMarker, 'sequence'> | undefined
 }
 
-export interface DiskPast {
+export interface DiskOrigin {
   /** The records were there before any journal. */
   readonly isAdopted: boolean
   /** The node gets its records from the others. */
@@ -46,7 +46,7 @@ export class NodeStores {
   readonly opened: { close(): Promise<void> }[] = []
   readonly #options: RunningNodeOptions
   readonly #node: StoresNode
-  #notes: NoteWriter | undefined
+  #markerWriter: MemberMarkerWriter | undefined
   #files: MemberFiles | undefined
   /** From before there are `#files`. */
   readonly #stateEvents: StoreEvent[] = []
@@ -62,8 +62,8 @@ export class NodeStores {
   }
 
   /** Only the records, without journals. */
-  async openAlone(): Promise<void> {
-    const beforeFlush = async () => this.disk?.storage.noteStore()
+  async openStandalone(): Promise<void> {
+    const beforeFlush = async () => this.disk?.storage.syncStoreSequence()
     this.records = this.add(await this.#options.openRecords({ beforeFlush, isMember: true }))
     this.records.catalog?.takeBack()
     endStoredTransactions(this.records)
@@ -89,17 +89,22 @@ export class NodeStores {
     this.stateStore = engine
     const { failed } = this.#options.sink
     // A node must never forget who it is, or how it has voted. Hints are as durable as the records in them.
-    const notes = new NoteWriter(this.#options.directory, engine, this.#node.noted, this.#node.runtime)
-    this.#notes = notes
+    const markerWriter = new MemberMarkerWriter(
+      this.#options.directory,
+      engine,
+      this.#node.markerFields,
+      this.#node.runtime,
+    )
+    this.#markerWriter = markerWriter
     const mustReachDisk = (name: string) => {
       if (name.startsWith('hint/') || name.startsWith('hidden/') || name === crashesName) return false
-      notes.changed()
+      markerWriter.changed()
       return true
     }
     const state = new EngineReplicaStore(engine, { onDurable: this.#node.wake, onSyncFailed: failed, mustReachDisk })
     const close = async () => {
       try {
-        await notes.close()
+        await markerWriter.close()
         state.markClosed()
         await engine.sync()
       } catch (error) {
@@ -114,11 +119,11 @@ export class NodeStores {
     return { engine, state }
   }
 
-  async openDisk({ isAdopted, isEmpty, hasRestarted }: DiskPast): Promise<StrongDisk> {
+  async openDisk({ isAdopted, isEmpty, hasRestarted }: DiskOrigin): Promise<StrongDisk> {
     const openRecords = isAdopted ? async () => this.records! : this.#options.openRecords
     const { directory, partitions, sink } = this.#options
     const { onEvent, encryption } = this.#options.stateOptions ?? {}
-    const openLog: StrongDiskParts['openLog'] = async (damage) => {
+    const openLog: StrongDiskDeps['openLog'] = async (damage) => {
       const log = await openRecordLog(join(directory, 'journal'), {
         ...damage,
         isMember: true,
@@ -128,7 +133,7 @@ export class NodeStores {
       this.#node.formats.journal = log
       return log
     }
-    const adoptedTime = isAdopted ? await handOver(this.records!) : 0
+    const adoptedTime = isAdopted ? await handOverCatalog(this.records!) : 0
     const disk = await openStrongDisk(
       {
         openLog,
@@ -136,7 +141,7 @@ export class NodeStores {
         isAdopted,
         adoptedTime,
         isEmpty,
-        ...(hasRestarted && (await this.#memberDiskParts())),
+        ...(hasRestarted && (await this.#memberDiskDeps())),
       },
       {
         partitions,
@@ -178,10 +183,10 @@ export class NodeStores {
     })
   }
 
-  async #memberDiskParts(): Promise<Partial<StrongDiskParts>> {
+  async #memberDiskDeps(): Promise<Partial<StrongDiskDeps>> {
     const { storedTopology } = await import('../coordination/topology-exchange.js')
     const state = this.state!
-    return memberDiskParts(
+    return memberDiskDeps(
       join(this.#options.directory, 'journal'),
       storedTopology(state)!,
       storedIdentity(state)!.member,
@@ -195,7 +200,7 @@ export class NodeStores {
       runtime: this.#node.runtime,
       disk: this.disk!,
       state: this.stateStore!,
-      notes: this.#notes!,
+      markerWriter: this.#markerWriter!,
       rewriteMeta: () => this.state!.rewriteMeta(),
       event: this.#options.sink.event,
       wake: this.#node.wake,
@@ -211,7 +216,7 @@ export class NodeStores {
 }
 
 /** Returns the latest time that the store has used. The next open must not take it for a store alone. */
-async function handOver({ catalog }: Store): Promise<number> {
+async function handOverCatalog({ catalog }: Store): Promise<number> {
   const time = catalog?.handOver() ?? 0
   if (catalog?.value !== undefined) await catalog.change((same) => same)
   return time

@@ -5,11 +5,11 @@ const delaysMax = 4
 /** It is put off for at most so long, because all answers wait for it. */
 const delayMsMax = 2
 
-export interface TurnTaker {
+export interface TurnHandler {
   /** A turn of the event loop has ended. */
-  loopTurned(): void
+  onLoopIteration(): void
   /** A timer has run so much too late. */
-  wasLate(ms: number): void
+  onLateTimer(ms: number): void
   /** Does the work. Returns when it has more, on the monotonic clock. */
   turn(): number
 }
@@ -20,7 +20,7 @@ export interface TurnTaker {
  */
 export class NodeTurns {
   readonly #runtime: Runtime
-  readonly #taker: TurnTaker
+  readonly #handler: TurnHandler
   #isDue = false
   /** More input has arrived since the turn was put off. */
   #hasMore = false
@@ -28,9 +28,9 @@ export class NodeTurns {
   #timerAtMs = Number.POSITIVE_INFINITY
   #isClosed = false
 
-  constructor(runtime: Runtime, taker: TurnTaker) {
+  constructor(runtime: Runtime, handler: TurnHandler) {
     this.#runtime = runtime
-    this.#taker = taker
+    this.#handler = handler
   }
 
   /** There is something to do: a turn follows soon. */
@@ -50,7 +50,7 @@ export class NodeTurns {
   #turnSoon(delays: number, untilMs: number): void {
     this.#hasMore = false
     this.#runtime.soon(() => {
-      this.#taker.loopTurned()
+      this.#handler.onLoopIteration()
       if (this.#hasMore && delays > 0 && this.#runtime.nowMs() < untilMs) this.#turnSoon(delays - 1, untilMs)
       else this.#turn()
     })
@@ -60,13 +60,13 @@ export class NodeTurns {
     this.#isDue = false
     if (this.#isClosed) return
     const runtime = this.#runtime
-    const wakeAtMs = this.#taker.turn()
+    const wakeAtMs = this.#handler.turn()
     if (wakeAtMs >= this.#timerAtMs) return
     this.#cancelTimer?.()
     this.#timerAtMs = wakeAtMs
     this.#cancelTimer = runtime.after(wakeAtMs - runtime.nowMs(), () => {
       this.#timerAtMs = Number.POSITIVE_INFINITY
-      this.#taker.wasLate(runtime.nowMs() - wakeAtMs)
+      this.#handler.onLateTimer(runtime.nowMs() - wakeAtMs)
       this.wake()
     })
   }

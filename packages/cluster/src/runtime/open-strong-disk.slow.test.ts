@@ -38,9 +38,9 @@ class Owner {
   readonly #boot: number
 
   static async start(storage: PowerCutStorage, boot: number, config: Partial<StrongConfig>): Promise<Owner> {
-    const owner = new Owner(await openDisk(storage, boot > 1), boot, config)
-    await owner.run(50)
-    return owner
+    const replica = new Owner(await openDisk(storage, boot > 1), boot, config)
+    await replica.run(50)
+    return replica
   }
 
   private constructor(disk: StrongDisk, boot: number, config: Partial<StrongConfig>) {
@@ -110,18 +110,18 @@ class Owner {
 }
 
 /** Writes, and returns what the store has after each write, and how many of them are answered. */
-async function writeSome(owner: Owner, random: SeededRandom, states: States): Promise<number> {
+async function writeSome(replica: Owner, random: SeededRandom, states: States): Promise<number> {
   const first = states.length
   for (let i = random.between(1, 150); i > 0; i--) {
     const key = random.pick([...keys])
     const value = `${states.length} `.repeat(random.between(1, 60))
-    owner.write(states.length, key, value)
+    replica.write(states.length, key, value)
     states.push({ ...states.at(-1)!, [key]: value })
-    if (random.chance(0.3)) await owner.run(1)
+    if (random.chance(0.3)) await replica.run(1)
   }
-  await owner.run(random.below(3))
+  await replica.run(random.below(3))
   let answered = first
-  while (owner.answers.get(answered) === 'ok') answered++
+  while (replica.answers.get(answered) === 'ok') answered++
   return answered
 }
 
@@ -136,12 +136,12 @@ test.each([
     let states: States = [{}]
     let answered = 1
     for (let boot = 1; boot <= 5; boot++) {
-      const owner = await Owner.start(storage, boot, { durability })
-      const found = JSON.stringify(owner.contents())
+      const replica = await Owner.start(storage, boot, { durability })
+      const found = JSON.stringify(replica.contents())
       const end = states.findLastIndex((state) => sorted(state) === found)
       expect(end, `seed ${seed}, start ${boot}`).toBeGreaterThanOrEqual(answered - 1)
       states = states.slice(0, end + 1)
-      answered = await writeSome(owner, random, states)
+      answered = await writeSome(replica, random, states)
       const isCut = cuts && random.chance(0.7)
       storage = isCut ? storage.crashClone(random.next(), seed) : storage.processCrashClone()
       if (isCut && durability === 'process') answered = 1
@@ -161,10 +161,10 @@ test('an owner without others goes on with its records although the journal is d
     let storage = new PowerCutStorage({ mapped: random.chance(0.5) })
     const states: States = [{}]
     for (let boot = 1; boot <= 4; boot++) {
-      const owner = await Owner.start(storage, boot, { durability: 'machine' })
-      expect(sorted(owner.contents()), `seed ${seed}, start ${boot}`).toBe(sorted(states.at(-1)!))
-      await writeSome(owner, random, states)
-      await owner.run(20)
+      const replica = await Owner.start(storage, boot, { durability: 'machine' })
+      expect(sorted(replica.contents()), `seed ${seed}, start ${boot}`).toBe(sorted(states.at(-1)!))
+      await writeSome(replica, random, states)
+      await replica.run(20)
       storage = storage.processCrashClone()
       const path = `/records/${random.pick(storage.list('/records').filter((name) => name.endsWith('.log')))}`
       const content = storage.contentOf(path).slice()
@@ -178,20 +178,20 @@ test('an owner without others goes on with its records although the journal is d
 })
 
 test('so many bytes of the journal are kept for owners that are behind, also if they are in several segments', async () => {
-  const owner = await Owner.start(new PowerCutStorage({ mapped: true }), 1, {
+  const replica = await Owner.start(new PowerCutStorage({ mapped: true }), 1, {
     checkpointBytes: 3000,
     keptBytes: 1 << 20,
   })
   for (let i = 1; i <= 100; i++) {
-    owner.write(i, 'a', 'x'.repeat(500))
-    await owner.run(1)
+    replica.write(i, 'a', 'x'.repeat(500))
+    await replica.run(1)
   }
-  owner.adopt([2])
-  await owner.run(2)
-  owner.receive({ kind: 'appendReject', partition: 0, term: 1, prevIndex: 100, applied: 1 })
-  owner.sent.length = 0
-  await owner.run(5)
-  expect(owner.sent.find(({ kind }) => kind === 'append' || kind === 'snapshotChunk')).toMatchObject({
+  replica.adopt([2])
+  await replica.run(2)
+  replica.receive({ kind: 'appendReject', partition: 0, term: 1, prevIndex: 100, applied: 1 })
+  replica.sent.length = 0
+  await replica.run(5)
+  expect(replica.sent.find(({ kind }) => kind === 'append' || kind === 'snapshotChunk')).toMatchObject({
     kind: 'append',
     before: 1,
   })
@@ -199,12 +199,12 @@ test('so many bytes of the journal are kept for owners that are behind, also if 
 
 test('the store keeps its records after a power cut, though little else than terms was in the log since', async () => {
   const storage = new PowerCutStorage({ mapped: true })
-  const owner = await Owner.start(storage, 1, {})
-  owner.write(1, 'a', 'value')
-  await owner.run(10)
+  const replica = await Owner.start(storage, 1, {})
+  replica.write(1, 'a', 'value')
+  await replica.run(10)
   for (let term = 2; term < 1000; term++) {
-    owner.adopt([], term)
-    await owner.run(1)
+    replica.adopt([], term)
+    await replica.run(1)
   }
   const again = await Owner.start(storage.crashClone(0, 1), 1000, {})
   expect(again.contents()).toEqual({ a: 'value' })
@@ -258,12 +258,12 @@ describe('the comparison of journal and store at a start', () => {
   /** Twenty writes that are applied, and not synced in the store. */
   async function written(config = {}) {
     const storage = new PowerCutStorage({ mapped: true })
-    const owner = await Owner.start(storage, 1, { checkpointBytes: 1e9, ...config })
+    const replica = await Owner.start(storage, 1, { checkpointBytes: 1e9, ...config })
     for (let i = 0; i < 20; i++) {
-      owner.write(i, keys[i % keys.length]!, `value ${i};`)
-      await owner.run(2)
+      replica.write(i, keys[i % keys.length]!, `value ${i};`)
+      await replica.run(2)
     }
-    return { storage, contents: owner.contents() }
+    return { storage, contents: replica.contents() }
   }
 
   function flip(storage: PowerCutStorage, directory: string, text: string) {
@@ -285,15 +285,15 @@ describe('the comparison of journal and store at a start', () => {
     flip(after, '/store', 'value 5;')
     await openDisk(after)
     after = after.processCrashClone()
-    const owner = await Owner.start(after, 2, {})
-    expect(owner.contents()).toEqual(contents)
-    expect(owner.losses).toEqual([])
+    const replica = await Owner.start(after, 2, {})
+    expect(replica.contents()).toEqual(contents)
+    expect(replica.losses).toEqual([])
   })
 
   test('does not count a journal as whole whose file system has failed, although the machine has not restarted', async () => {
     const { storage } = await written()
-    const owner = await Owner.start(storage.crashClone(0, 1, true), 2, {})
-    expect(owner.losses).toEqual(['may'])
+    const replica = await Owner.start(storage.crashClone(0, 1, true), 2, {})
+    expect(replica.losses).toEqual(['may'])
   })
 
   test('does not count a journal as whole whose end is damaged', async () => {
@@ -330,10 +330,10 @@ test.each([1, 2])(
     const journal = new LogJournal(log, { onSynced: () => {}, onSyncFailed: () => {} })
     if (version > 1) journal.raiseVersion()
     const texts = ['short', 'long '.repeat(20_000), 'last']
-    const places = texts.map((text, number) =>
+    const offsets = texts.map((text, number) =>
       journal.append(0, { number, term: 1 }, { term: 1, time: number, writes: Buffer.from(text) }, 0),
     )
-    const entries = places.map((place) => journal.read(place))
+    const entries = offsets.map((offset) => journal.read(offset))
     await log.close()
     expect(entries.map(({ writes }) => Buffer.from(writes).toString())).toEqual(texts)
   },

@@ -20,7 +20,7 @@ export interface StrongDisk extends AsyncDisposable {
 }
 
 /** How the two parts are opened. */
-export interface StrongDiskParts {
+export interface StrongDiskDeps {
   /** There are records, but no journals yet. The caller closes the store. */
   readonly isAdopted?: boolean
   /** The latest hybrid time that the adopted store has used. */
@@ -43,9 +43,9 @@ const hasCode = (error: unknown, code: CaskadeError['code']): error is CaskadeEr
   error instanceof CaskadeError && error.code === code
 
 /** Opens the journals and the records of a node's strong partitions, and compares them. */
-export async function openStrongDisk(parts: StrongDiskParts, options: StrongDiskOptions): Promise<StrongDisk> {
-  const { log, storage } = await openJournal(parts, options)
-  const isAdopted = parts.isAdopted === true
+export async function openStrongDisk(deps: StrongDiskDeps, options: StrongDiskOptions): Promise<StrongDisk> {
+  const { log, storage } = await openJournal(deps, options)
+  const isAdopted = deps.isAdopted === true
   let records: Store | undefined
   const close = async () => {
     if (!isAdopted) await records?.close()
@@ -57,9 +57,9 @@ export async function openStrongDisk(parts: StrongDiskParts, options: StrongDisk
     endComparing = resolve
   })
   try {
-    if (isAdopted && parts.isEmpty !== true) storage.adoptRecords(options.partitions, parts.adoptedTime)
-    const beforeFlush = () => compared.then(() => storage.noteStore())
-    records = await openRecords(parts, storage, beforeFlush, options)
+    if (isAdopted && deps.isEmpty !== true) storage.adoptRecords(options.partitions, deps.adoptedTime)
+    const beforeFlush = () => compared.then(() => storage.syncStoreSequence())
+    records = await openRecords(deps, storage, beforeFlush, options)
     const store = new EngineStrongStore(records, {
       partitions: options.partitions,
       onDurable: options.onSynced,
@@ -73,7 +73,7 @@ export async function openStrongDisk(parts: StrongDiskParts, options: StrongDisk
     endComparing()
     // Until the journal knows of a sync, it would take a store that has gone back for one that lacks only its last writes.
     await store.syncNow()
-    await storage.noteStore()
+    await storage.syncStoreSequence()
     await records.healing?.forgetRepair()
     return { storage, store, close, [Symbol.asyncDispose]: close }
   } catch (error) {
@@ -83,18 +83,18 @@ export async function openStrongDisk(parts: StrongDiskParts, options: StrongDisk
   }
 }
 
-async function openJournal(parts: StrongDiskParts, options: StrongDiskOptions) {
+async function openJournal(deps: StrongDiskDeps, options: StrongDiskOptions) {
   let storage: LogJournal
   const damages = new Set<string>()
   const onDamage = (error: Error) => {
     if (!damages.has(error.message)) options.onDamage(error)
     damages.add(error.message)
   }
-  const log = await parts.openLog({ onDamage }).catch(async (error: unknown) => {
-    if (!hasCode(error, 'CASKADE_CORRUPTION') || parts.setLogAside === undefined) throw error
+  const log = await deps.openLog({ onDamage }).catch(async (error: unknown) => {
+    if (!hasCode(error, 'CASKADE_CORRUPTION') || deps.setLogAside === undefined) throw error
     onDamage(error)
-    await parts.setLogAside()
-    return parts.openLog({ onDamage })
+    await deps.setLogAside()
+    return deps.openLog({ onDamage })
   })
   try {
     storage = new LogJournal(log, options, damages)
@@ -102,14 +102,14 @@ async function openJournal(parts: StrongDiskParts, options: StrongDiskOptions) {
     await log.close()
     throw error
   }
-  if (damages.size === 0 && parts.wasMember === true && storage.isEmpty)
+  if (damages.size === 0 && deps.wasMember === true && storage.isEmpty)
     onDamage(new Error(`${log.directory} is empty, but this node is a member of a cluster`))
   storage.isDamaged = damages.size > 0
   return { log, storage }
 }
 
 async function openRecords(
-  { openRecords: open, hasOtherCopies }: StrongDiskParts,
+  { openRecords: open, hasOtherCopies }: StrongDiskDeps,
   storage: LogJournal,
   beforeFlush: () => Promise<void>,
   { onDamage }: StrongDiskOptions,

@@ -29,7 +29,7 @@ export class PeerLink {
   receivedAtMs = performance.now()
   /** For how long something was sent, and nothing came. */
   #silentMs = 0
-  #lookedAtMs = 0
+  #checkedAtMs = 0
   readonly #socket: Socket
 
   constructor({ run, highest }: Hello, socket: Socket, sink: PeerLinkSink) {
@@ -55,7 +55,7 @@ export class PeerLink {
   }
 
   /** In bytes. */
-  get waiting(): number {
+  get unsentBytes(): number {
     return this.#socket.writableLength
   }
 
@@ -82,8 +82,8 @@ export class PeerLink {
    */
   endIfSilent(): void {
     const nowMs = performance.now()
-    this.#silentMs += Math.min(nowMs - Math.max(this.#lookedAtMs, this.receivedAtMs), 500)
-    this.#lookedAtMs = nowMs
+    this.#silentMs += Math.min(nowMs - Math.max(this.#checkedAtMs, this.receivedAtMs), 500)
+    this.#checkedAtMs = nowMs
     if (this.#silentMs > silenceMaxMs) this.close()
   }
 

@@ -3,13 +3,13 @@ import { type AddressInfo, connect, createServer } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Address } from './address.js'
 import { hasPeerTls, type PeerSecret } from './peer-tls.js'
-import { deafSink, PeerTransport } from './peer-transport.js'
+import { noopSink, PeerTransport } from './peer-transport.js'
 
 const tls = (secret: string) => ({ secret, isTls: true })
 const plain = (secret: string) => ({ secret, isTls: false })
 
 async function start(number: number, secret: PeerSecret, other?: Address) {
-  const heard: string[] = []
+  const received: string[] = []
   const events: string[] = []
   const id = `${number}`.padStart(16, '0')
   const transport = await PeerTransport.open({
@@ -21,13 +21,13 @@ async function start(number: number, secret: PeerSecret, other?: Address) {
     addressOf: () => other,
     peerBytesMax: 1 << 30,
     sink: {
-      ...deafSink,
-      received: (_, frame) => heard.push(Buffer.from(frame).toString()),
+      ...noopSink,
+      received: (_, frame) => received.push(Buffer.from(frame).toString()),
       event: (name, { reason }) => events.push(`${name}: ${reason}`),
     },
   })
   onTestFinished(() => transport.close())
-  return { id, transport, heard, events, address: { host: '127.0.0.1', port: transport.port } }
+  return { id, transport, heard: received, events, address: { host: '127.0.0.1', port: transport.port } }
 }
 
 /** Passes connections on, and keeps their bytes. */
@@ -59,10 +59,10 @@ test.each<[string, PeerSecret, PeerSecret, boolean]>([
   ['a caller that changes over', [tls('a'), plain('password')], 'password', false],
   ['a called node that changes over', 'password', [tls('a'), plain('password')], false],
   ['two secrets without TLS', [plain('b'), plain('a')], [plain('c'), plain('a')], false],
-])('frames arrive in both directions with %s', async (_, ofCaller, ofCalled, isHidden) => {
-  const called = await start(2, ofCalled)
+])('frames arrive in both directions with %s', async (_, callerOptions, calleeOptions, isHidden) => {
+  const called = await start(2, calleeOptions)
   const relay = await relayTo(called.address)
-  const caller = await start(1, ofCaller, relay.address)
+  const caller = await start(1, callerOptions, relay.address)
   const frames = [
     'short marker',
     'long marker '.repeat(100_000),
@@ -73,7 +73,7 @@ test.each<[string, PeerSecret, PeerSecret, boolean]>([
   for (const frame of frames) called.transport.send(caller.id, Buffer.from(frame))
   await expect.poll(() => caller.heard.length).toBe(frames.length)
   expect([called.heard.join(), caller.heard.join()].map((text) => text === frames.join())).toEqual([true, true])
-  expect((await caller.transport.visit(relay.address)).id).toBe(called.id)
+  expect((await caller.transport.exchangeNodeInfo(relay.address)).id).toBe(called.id)
   expect([relay.hasSeen('marker'), relay.hasSeen('CPH1')]).toEqual([!isHidden, !isHidden])
 })
 
@@ -81,9 +81,9 @@ test.each<[PeerSecret, PeerSecret, string, string]>([
   [[tls('a')], [tls('b')], 'no TLS connection', 'the caller uses TLS, but not with the cluster secret of this node'],
   [[tls('a')], 'a', 'no TLS connection', 'the caller uses TLS, and this node does not'],
   ['a', [tls('a')], 'do not have the same secret', 'the caller does not use TLS, and this node requires it'],
-])('a caller with %j is refused by a node with %j', async (ofCaller, ofCalled, told, logged) => {
-  const [caller, called] = [await start(1, ofCaller), await start(2, ofCalled)]
-  await expect(caller.transport.visit(called.address)).rejects.toThrow(told)
+])('a caller with %j is refused by a node with %j', async (callerOptions, calleeOptions, rejection, logged) => {
+  const [caller, called] = [await start(1, callerOptions), await start(2, calleeOptions)]
+  await expect(caller.transport.exchangeNodeInfo(called.address)).rejects.toThrow(rejection)
   await expect.poll(() => called.events).toEqual([`peer-tls-refused: ${logged}`])
 })
 

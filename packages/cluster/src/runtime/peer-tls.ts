@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { connect, createSecureContext, type SecureContext, TLSSocket, type TLSSocketOptions } from 'node:tls'
-import { HandshakeError, take } from './handshake.js'
+import { HandshakeError, readBytes } from './handshake.js'
 
 /*
  * TLS 1.3 between nodes, with a pre-shared key in place of certificates: docs/cluster/peer-formats.md#tls. The handshake of
@@ -51,13 +51,13 @@ function sharedContext(): SecureContext {
 
 /** Waits for the first byte of a caller, and leaves it in the socket. */
 export async function beginsWithTls(socket: Socket): Promise<boolean> {
-  const first = await take(socket, 1)
+  const first = await readBytes(socket, 1)
   socket.unshift(first)
   return first[0] === firstTlsByte
 }
 
 /** The part of the node that has opened the connection. */
-export function callWithTls(socket: Duplex, secret: string): Promise<TLSSocket> {
+export function connectWithTls(socket: Duplex, secret: string): Promise<TLSSocket> {
   const secure = connect({
     socket,
     secureContext: sharedContext(),
@@ -84,12 +84,12 @@ export async function hasPeerTls(): Promise<boolean> {
     },
   })
   const closed = once(wire, 'close')
-  await Promise.race([closed, callWithTls(wire, 'trial')]).catch(() => {})
+  await Promise.race([closed, connectWithTls(wire, 'trial')]).catch(() => {})
   return namesKey
 }
 
 /** The part of the node that was called. */
-export async function answerWithTls(socket: Socket, secrets: readonly string[]): Promise<TLSSocket> {
+export async function acceptWithTls(socket: Socket, secrets: readonly string[]): Promise<TLSSocket> {
   if (secrets.length === 0) throw new PeerTlsError('the caller uses TLS, and this node does not')
   const pskCallback = (_: TLSSocket, identity: string) => {
     const secret = secrets.find((each) => identityOf(each) === identity)

@@ -153,7 +153,7 @@ test.each(['call', 'question'])('a relayed %s does not let the relay send frames
   const { address, closed } = await relayTo(b)
   addresses.set(stopped.id, address)
   if (what === 'call') a.say(stopped, 'hello')
-  else await a.transport.ask(address)
+  else await a.transport.identify(address)
   await vi.waitFor(() => expect(closed).not.toEqual([]))
   expect(b.heard).toEqual([])
 })
@@ -161,7 +161,7 @@ test.each(['call', 'question'])('a relayed %s does not let the relay send frames
 test('a verdict that was changed on its way does not count', async () => {
   const a = await TestNode.start(1)
   const { address } = await relayTo(a, (end) => end.writeUInt8(verdicts.indexOf('given up')))
-  await expect(a.transport.ask(address)).rejects.toThrow('the nodes do not have the same secret')
+  await expect(a.transport.identify(address)).rejects.toThrow('the nodes do not have the same secret')
   expect(a.events).toEqual([])
 })
 
@@ -227,8 +227,8 @@ test('a frame that is announced too long ends the connection before it takes mem
 test('a node that will join asks a member for its cluster', async () => {
   const a = await TestNode.start(1)
   const joining = await TestNode.start(2, { clusterId: undefined })
-  expect(await joining.transport.ask(a.address)).toMatchObject({ clusterId, id: a.id })
-  await expect(a.transport.ask(joining.address)).rejects.toThrow('the called node is not in a cluster yet')
+  expect(await joining.transport.identify(a.address)).toMatchObject({ clusterId, id: a.id })
+  await expect(a.transport.identify(joining.address)).rejects.toThrow('the called node is not in a cluster yet')
 })
 
 test('whoever sends garbage, or nothing, gets no connection', async () => {

@@ -1,17 +1,24 @@
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { type Runtime, realRuntime } from '@caskade/engine/internal'
-import type { NodeCard } from '../node/node-card.js'
+import type { NodeInfo } from '../node/node-info.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { lowestProtocol } from '../port/protocol.js'
 import type { Address } from './address.js'
-import { answer, call, HandshakeError, type OwnHello, type Visit, visit } from './handshake.js'
-import { type Hello, hasCards, type Verdict } from './handshake-format.js'
+import {
+  acceptHandshake,
+  exchangeNodeInfo,
+  HandshakeError,
+  initiateHandshake,
+  type OwnHello,
+  type PeerInfo,
+} from './handshake.js'
+import { type HandshakeVerdict, type Hello, supportsNodeInfo } from './handshake-format.js'
 import { PeerLink } from './peer-link.js'
 import {
-  answerWithTls,
+  acceptWithTls,
   beginsWithTls,
-  callWithTls,
+  connectWithTls,
   credentialsOf,
   type PeerCredential,
   type PeerSecret,
@@ -22,8 +29,8 @@ import {
 export interface PeerTransportSink {
   /** The frame is valid until it returns. */
   received(from: NodeId, frame: Uint8Array): void
-  /** What was sent to the node, and not answered, may be lost. `hasLeft`: it may also have arrived. */
-  disconnected(from: NodeId, hasLeft: boolean): void
+  /** What was sent to the node, and not answered, may be lost. `wasSent`: it may also have arrived. */
+  disconnected(from: NodeId, wasSent: boolean): void
   /** No process listens at the node's address, says its machine. */
   absent(id: NodeId): void
   /** There is a connection to the node. */
@@ -31,7 +38,7 @@ export interface PeerTransportSink {
   /** A member says that the cluster has given up this node. */
   givenUp?(): void
   /** A node that knows the secret has shown its card. May return the one that it gets. */
-  visited?(card: NodeCard): NodeCard | undefined
+  visited?(nodeInfo: NodeInfo): NodeInfo | undefined
   /** A node of another cluster that has no cards has called from `host`. `isProven`: it knows the secret. */
   calledWithoutCard?(hello: Hello, host: string, isProven: boolean): void
   /** What answers at the address of the node says that it is of another cluster, or of none. */
@@ -44,7 +51,7 @@ export interface PeerTransportSink {
 const ignore = () => {}
 
 /** For a transport that only pays and receives visits. */
-export const deafSink: PeerTransportSink = {
+export const noopSink: PeerTransportSink = {
   received: ignore,
   disconnected: ignore,
   absent: ignore,
@@ -67,16 +74,16 @@ export interface PeerTransportOptions extends Omit<OwnHello, 'lowest' | 'secret'
   /** Calls of such a node are refused. */
   readonly isGivenUp?: (id: NodeId) => boolean
   /** For visits. Absent: that of a node that is joining. Nobody joins a node with the card of a stranger. */
-  readonly card?: () => NodeCard
+  readonly card?: () => NodeInfo
   /** So many bytes may wait for one node. */
   readonly peerBytesMax: number
   readonly sink: PeerTransportSink
 }
 
 /** Time for connecting and shaking hands. */
-const handshakeMs = 3000
+const handshakeTimeoutMs = 3000
 /** Connections from nodes that have not proven anything yet. If there are more, the oldest one is closed. */
-const strangersMax = 64
+const unauthenticatedMax = 64
 /** After so long without any byte, a node may replace its connection by a new one. */
 const quietMs = 1000
 const retryMinMs = 50
@@ -84,9 +91,9 @@ const retryMaxMs = 1000
 /** While so much bulk waits for a node, more is dropped. */
 const bulkBytesMax = 1 << 20
 
-const isSilent = 'it does not answer'
+const noAnswerMessage = 'it does not answer'
 
-type ShakeHands<T> = (socket: Socket, own: OwnHello) => Promise<T>
+type Handshake<T> = (socket: Socket, own: OwnHello) => Promise<T>
 
 const isAboutCredential = (error: unknown) =>
   error instanceof PeerTlsError || (error instanceof HandshakeError && error.verdict === 'other secret')
@@ -97,11 +104,11 @@ interface Peer {
   /** The sink does not hear when this connection begins or ends: no command depends on it. */
   readonly isBulk: boolean
   link: PeerLink | undefined
-  isCalling: boolean
+  isDialing: boolean
   /** For the next call only: the node was just seen there. */
   seenAt: Address | undefined
   /** Not before this time is it called again. */
-  callsAtMs: number
+  nextDialAtMs: number
   retryMs: number
   timer: NodeJS.Timeout | undefined
   /** Why the last call has failed. It is told once. */
@@ -124,7 +131,7 @@ export class PeerTransport {
   readonly #server: Server
   /** All open sockets. */
   readonly #sockets = new Set<Socket>()
-  readonly #strangers = new Set<Socket>()
+  readonly #unauthenticated = new Set<Socket>()
   #protocol: number
   #isClosed = false
 
@@ -143,10 +150,10 @@ export class PeerTransport {
     this.#options = options
     this.clusterId = options.clusterId
     this.#protocol = options.protocol ?? lowestProtocol
-    this.#server = createServer({ noDelay: true }, (socket) => void this.#onCall(socket))
+    this.#server = createServer({ noDelay: true }, (socket) => void this.#onConnection(socket))
   }
 
-  get #own(): Omit<OwnHello, 'secret'> {
+  get #ownHello(): Omit<OwnHello, 'secret'> {
     const { id, run } = this.#options
     return { clusterId: this.clusterId, id, run, lowest: this.#protocol }
   }
@@ -173,7 +180,7 @@ export class PeerTransport {
     return typeof address === 'object' && address !== null ? address.port : 0
   }
 
-  get #card(): NodeCard {
+  get #nodeInfo(): NodeInfo {
     return this.#options.card?.() ?? { state: 'joining' }
   }
 
@@ -195,7 +202,7 @@ export class PeerTransport {
 
   #unsentBytes({ link, waitingBytes }: Peer): number {
     link?.endIfSilent()
-    return link?.waiting ?? waitingBytes
+    return link?.unsentBytes ?? waitingBytes
   }
 
   /** Sends it as soon as there is a connection. If there is none soon, the sink hears `disconnected`. */
@@ -215,7 +222,7 @@ export class PeerTransport {
     else {
       peer.waiting.push(frame)
       peer.waitingBytes += frame.length
-      this.#callSoon(peer)
+      this.#dialSoon(peer)
     }
   }
 
@@ -227,9 +234,9 @@ export class PeerTransport {
         id,
         isBulk,
         link: undefined,
-        isCalling: false,
+        isDialing: false,
         seenAt: undefined,
-        callsAtMs: 0,
+        nextDialAtMs: 0,
         retryMs: retryMinMs,
         timer: undefined,
         failure: '',
@@ -241,7 +248,7 @@ export class PeerTransport {
     return peer
   }
 
-  #lose(peer: Peer): void {
+  #dropQueued(peer: Peer): void {
     clearTimeout(peer.timer)
     peer.timer = undefined
     peer.waiting = []
@@ -251,60 +258,60 @@ export class PeerTransport {
   // Calling
 
   /** Connects to the node at this address, whichever one `addressOf` has. */
-  callAt(id: NodeId, address: Address): void {
+  dialAt(id: NodeId, address: Address): void {
     const peer = this.#peerOf(id, false)
     if (peer.link !== undefined || this.#isClosed) return
     peer.seenAt = address
-    if (!peer.isCalling) void this.#call(peer)
+    if (!peer.isDialing) void this.#dial(peer)
   }
 
-  #callSoon(peer: Peer): void {
-    if (peer.isCalling || peer.timer !== undefined || this.#isClosed) return
-    const delayMs = peer.callsAtMs - performance.now()
-    if (delayMs <= 0) void this.#call(peer)
+  #dialSoon(peer: Peer): void {
+    if (peer.isDialing || peer.timer !== undefined || this.#isClosed) return
+    const delayMs = peer.nextDialAtMs - performance.now()
+    if (delayMs <= 0) void this.#dial(peer)
     else
       peer.timer = setTimeout(() => {
         peer.timer = undefined
-        if (peer.link === undefined && !peer.isCalling && peer.waiting.length > 0) void this.#call(peer)
+        if (peer.link === undefined && !peer.isDialing && peer.waiting.length > 0) void this.#dial(peer)
       }, delayMs)
   }
 
-  async #call(peer: Peer): Promise<void> {
-    peer.isCalling = true
+  async #dial(peer: Peer): Promise<void> {
+    peer.isDialing = true
     const { id, isBulk } = peer
-    let isAnswered = false
+    let isPeerDialing = false
     const address = peer.seenAt ?? this.#options.addressOf(id)
     peer.seenAt = undefined
     try {
       if (address === undefined) throw new Error('its address is not known')
       const purpose = isBulk ? 'bulk' : 'commands'
-      const [socket, hello] = await this.#meet(address, (each, own) => call(each, own, purpose, id))
-      peer.isCalling = false
-      this.#connected(socket, { ...hello, purpose })
+      const [socket, hello] = await this.#handshake(address, (each, own) => initiateHandshake(each, own, purpose, id))
+      peer.isDialing = false
+      this.#onConnected(socket, { ...hello, purpose })
       return
     } catch (error) {
       // The other node is calling this one.
-      isAnswered = error instanceof HandshakeError && error.verdict === 'connected'
-      if (!isAnswered) this.#notReached(peer, error as NodeJS.ErrnoException)
+      isPeerDialing = error instanceof HandshakeError && error.verdict === 'connected'
+      if (!isPeerDialing) this.#onDialFailed(peer, error as NodeJS.ErrnoException)
       const other = error instanceof HandshakeError && error.verdict === undefined ? error.hello : undefined
-      if (other !== undefined && other.clusterId !== this.clusterId && hasCards(other))
+      if (other !== undefined && other.clusterId !== this.clusterId && supportsNodeInfo(other))
         this.#options.sink.metStranger?.(id, address!)
     }
-    peer.isCalling = false
-    if (peer.seenAt !== undefined && peer.link === undefined && !this.#isClosed) return this.#call(peer)
-    peer.callsAtMs = performance.now() + peer.retryMs * (0.5 + Math.random())
+    peer.isDialing = false
+    if (peer.seenAt !== undefined && peer.link === undefined && !this.#isClosed) return this.#dial(peer)
+    peer.nextDialAtMs = performance.now() + peer.retryMs * (0.5 + Math.random())
     peer.retryMs = Math.min(2 * peer.retryMs, retryMaxMs)
     if (peer.link !== undefined || peer.waiting.length === 0) return
-    if (isAnswered) this.#callSoon(peer)
+    if (isPeerDialing) this.#dialSoon(peer)
     else {
       // While it was full, the caller has kept frames, which will be sent later.
-      const hasLeft = peer.waitingBytes >= this.#options.peerBytesMax
-      this.#lose(peer)
-      if (!isBulk) this.#options.sink.disconnected(id, hasLeft)
+      const wasSent = peer.waitingBytes >= this.#options.peerBytesMax
+      this.#dropQueued(peer)
+      if (!isBulk) this.#options.sink.disconnected(id, wasSent)
     }
   }
 
-  #notReached(peer: Peer, { code, message }: NodeJS.ErrnoException): void {
+  #onDialFailed(peer: Peer, { code, message }: NodeJS.ErrnoException): void {
     const { sink } = this.#options
     if (this.#isClosed) return
     if (message !== peer.failure) sink.event('peer-not-reached', { peer: peer.id, reason: message })
@@ -323,11 +330,11 @@ export class PeerTransport {
   }
 
   /** Tries one credential after the other, as long as the node there refuses them. */
-  async #meet<T>(address: Address, shakeHands: ShakeHands<T>): Promise<[Socket, T]> {
+  async #handshake<T>(address: Address, handshake: Handshake<T>): Promise<[Socket, T]> {
     let refusal: unknown
     for (const credential of this.#credentials())
       try {
-        return await this.#meetWith(credential, address, shakeHands)
+        return await this.#handshakeWith(credential, address, handshake)
       } catch (error) {
         if (!isAboutCredential(error)) throw error
         refusal = error
@@ -335,18 +342,18 @@ export class PeerTransport {
     throw refusal
   }
 
-  async #meetWith<T>(
+  async #handshakeWith<T>(
     { secret, isTls }: PeerCredential,
     { host, port }: Address,
-    shakeHands: ShakeHands<T>,
+    handshake: Handshake<T>,
   ): Promise<[Socket, T]> {
     if (this.#isClosed) throw new Error('this node stops')
-    const socket = this.#add(this.#options.connect?.({ host, port }) ?? connect({ host, port, noDelay: true }))
+    const socket = this.#track(this.#options.connect?.({ host, port }) ?? connect({ host, port, noDelay: true }))
     try {
-      return await this.#within(
+      return await this.#withTimeout(
         socket,
-        once(socket, 'connect').then<Socket>(() => (isTls ? callWithTls(socket, secret) : socket)),
-        (opened) => shakeHands(opened, { ...this.#own, secret }),
+        once(socket, 'connect').then<Socket>(() => (isTls ? connectWithTls(socket, secret) : socket)),
+        (opened) => handshake(opened, { ...this.#ownHello, secret }),
       )
     } catch (error) {
       if (error instanceof HandshakeError && error.verdict === 'given up') this.#options.sink.givenUp?.()
@@ -355,108 +362,110 @@ export class PeerTransport {
   }
 
   /** Who is at this address, and in which cluster. A node that joins has to ask. */
-  async ask(address: Address): Promise<Hello> {
-    const [socket, hello] = await this.#meet(address, (each, own) => call(each, own, 'question'))
+  async identify(address: Address): Promise<Hello> {
+    const [socket, hello] = await this.#handshake(address, (each, own) => initiateHandshake(each, own, 'question'))
     socket.destroy()
     return hello
   }
 
-  /** Exchanges cards with the node at this address. `misses`: see `MemberCard`. */
-  async visit(address: Address, misses?: MemberNumber, { ofAnyCluster = false } = {}): Promise<Visit> {
+  /** Exchanges cards with the node at this address. `misses`: see `MemberNodeInfo`. */
+  async exchangeNodeInfo(address: Address, misses?: MemberNumber, { ofAnyCluster = false } = {}): Promise<PeerInfo> {
     const cluster = ofAnyCluster && { clusterId: undefined }
-    const card = { ...this.#card, ...(misses !== undefined && { misses }) }
-    const [socket, answered] = await this.#meet(address, (each, own) => visit(each, { ...own, ...cluster }, card))
+    const nodeInfo = { ...this.#nodeInfo, ...(misses !== undefined && { misses }) }
+    const [socket, peerInfo] = await this.#handshake(address, (each, own) =>
+      exchangeNodeInfo(each, { ...own, ...cluster }, nodeInfo),
+    )
     socket.destroy()
-    return answered
+    return peerInfo
   }
 
   // Being called
 
-  async #onCall(socket: Socket): Promise<void> {
-    this.#add(socket)
+  async #onConnection(socket: Socket): Promise<void> {
+    this.#track(socket)
     const { remoteAddress: address = '' } = socket
-    const [oldest] = this.#strangers
-    if (this.#strangers.size >= strangersMax) oldest!.destroy()
-    this.#strangers.add(socket)
+    const [oldest] = this.#unauthenticated
+    if (this.#unauthenticated.size >= unauthenticatedMax) oldest!.destroy()
+    this.#unauthenticated.add(socket)
     let isTls = false
     const secrets = (caller?: Hello): string[] =>
       this.#credentials(caller).flatMap((each) => (each.isTls === isTls ? each.secret : []))
     const open = async () => {
       isTls = await beginsWithTls(socket)
-      return isTls ? answerWithTls(socket, secrets()) : socket
+      return isTls ? acceptWithTls(socket, secrets()) : socket
     }
     try {
-      const [opened, hello] = await this.#within(socket, open(), (each) =>
-        answer(each, this.#own, secrets, {
-          judge: (hello) => this.#judge(hello),
-          visited: (card) => this.#options.sink.visited?.(card) ?? this.#card,
+      const [opened, hello] = await this.#withTimeout(socket, open(), (each) =>
+        acceptHandshake(each, this.#ownHello, secrets, {
+          evaluate: (hello) => this.#evaluate(hello),
+          onNodeInfo: (nodeInfo) => this.#options.sink.visited?.(nodeInfo) ?? this.#nodeInfo,
         }),
       )
       if (hello.purpose === 'question' || hello.purpose === 'visit') opened.destroySoon()
-      else this.#connected(opened, hello)
+      else this.#onConnected(opened, hello)
     } catch (error) {
       if (!(error instanceof HandshakeError)) throw error
       const { hello, verdict } = error
       if (
         hello?.clusterId !== undefined &&
         hello.clusterId !== this.clusterId &&
-        !hasCards(hello) &&
+        !supportsNodeInfo(hello) &&
         verdict !== 'other secret'
       )
         this.#options.sink.calledWithoutCard?.(hello, address, verdict !== undefined)
-      const lacksTls = verdict === 'other secret' && secrets().length === 0
-      const reason = lacksTls ? 'the caller does not use TLS, and this node requires it' : error.message
-      const name = lacksTls || error instanceof PeerTlsError ? 'peer-tls-refused' : 'peer-refused'
+      const isTlsMissing = verdict === 'other secret' && secrets().length === 0
+      const reason = isTlsMissing ? 'the caller does not use TLS, and this node requires it' : error.message
+      const name = isTlsMissing || error instanceof PeerTlsError ? 'peer-tls-refused' : 'peer-refused'
       if (verdict !== 'connected' && !this.#isClosed) this.#options.sink.event(name, { address, reason })
     } finally {
-      this.#strangers.delete(socket)
+      this.#unauthenticated.delete(socket)
     }
   }
 
-  #judge({ id, run, purpose }: Hello): Verdict {
+  #evaluate({ id, run, purpose }: Hello): HandshakeVerdict {
     const peer = (purpose === 'bulk' ? this.#bulkPeers : this.#peers).get(id)
     if (id === this.#options.id) return run === this.#options.run ? 'connected' : 'other process'
     if (this.#options.isGivenUp?.(id) === true) return 'given up'
-    if (this.#card.state === 'stranger') return 'no member'
+    if (this.#nodeInfo.state === 'stranger') return 'no member'
     if (peer === undefined || purpose === 'question' || purpose === 'visit') return 'welcome'
-    const { link, isCalling } = peer
+    const { link, isDialing } = peer
     const isAlive = link !== undefined && link.run === run && performance.now() - link.receivedAtMs < quietMs
-    return isAlive || (isCalling && this.#options.id < id) ? 'connected' : 'welcome'
+    return isAlive || (isDialing && this.#options.id < id) ? 'connected' : 'welcome'
   }
 
   // Connections
 
-  #add(socket: Socket): Socket {
+  #track(socket: Socket): Socket {
     this.#sockets.add(socket)
     socket.on('error', () => {}).on('close', () => this.#sockets.delete(socket))
     return socket
   }
 
   /** `opening` resolves to the socket itself, or to one with TLS on top of it. */
-  async #within<T>(
+  async #withTimeout<T>(
     socket: Socket,
     opening: Promise<Socket>,
-    shakeHands: (socket: Socket) => Promise<T>,
+    handshake: (socket: Socket) => Promise<T>,
   ): Promise<[Socket, T]> {
     let isLate = false
     const timer = setTimeout(() => {
       isLate = true
-      socket.destroy(new Error(isSilent))
-    }, handshakeMs)
+      socket.destroy(new Error(noAnswerMessage))
+    }, handshakeTimeoutMs)
     let opened = socket
     try {
       opened = await opening
-      return [opened, await shakeHands(opened)]
+      return [opened, await handshake(opened)]
     } catch (error) {
       // What was written last says why.
       opened.destroySoon()
-      throw isLate && error instanceof PeerTlsError ? new HandshakeError(isSilent) : error
+      throw isLate && error instanceof PeerTlsError ? new HandshakeError(noAnswerMessage) : error
     } finally {
       clearTimeout(timer)
     }
   }
 
-  #connected(socket: Socket, hello: Hello): void {
+  #onConnected(socket: Socket, hello: Hello): void {
     const { id, purpose } = hello
     const isBulk = purpose === 'bulk'
     const peer = this.#peerOf(id, isBulk)
@@ -473,7 +482,7 @@ export class PeerTransport {
         if (peer.link !== link) return
         peer.link = undefined
         // To know soon whether the process has ended.
-        if (!isBulk && this.#options.addressOf(id) !== undefined) this.#callSoon(peer)
+        if (!isBulk && this.#options.addressOf(id) !== undefined) this.#dialSoon(peer)
       },
     })
     peer.link = link
@@ -483,7 +492,7 @@ export class PeerTransport {
     peer.failure = ''
     if (!isBulk) sink.present(id)
     const { waiting } = peer
-    this.#lose(peer)
+    this.#dropQueued(peer)
     // The protocol may have been raised during the handshake.
     if (link.highest < this.#protocol) link.close()
     else for (const frame of waiting) link.send(frame)
@@ -494,7 +503,7 @@ export class PeerTransport {
     for (const peer of [this.#peers.get(id), this.#bulkPeers.get(id)]) {
       if (peer === undefined) continue
       const hasDropped = peer.waiting.length > 0 && !peer.isBulk
-      this.#lose(peer)
+      this.#dropQueued(peer)
       peer.link?.close()
       // Not from within the caller.
       if (hasDropped) queueMicrotask(() => this.#options.sink.disconnected(id, true))
@@ -503,7 +512,7 @@ export class PeerTransport {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    for (const peer of [...this.#peers.values(), ...this.#bulkPeers.values()]) this.#lose(peer)
+    for (const peer of [...this.#peers.values(), ...this.#bulkPeers.values()]) this.#dropQueued(peer)
     // Without an error, a call that waits for its connection would wait until its time is over.
     for (const socket of this.#sockets) socket.destroy(new Error('this node stops'))
     await new Promise((resolve) => this.#server.close(resolve))

@@ -1,17 +1,17 @@
 import type { NodeId } from '../port/identity.js'
 import type { Topology } from '../port/topology.js'
 import { type Address, addressFrom } from './address.js'
-import { askWhetherGivenUp, type GivenUpNodes } from './given-up-nodes.js'
+import { checkWhetherGivenUp, type GivenUpNodes } from './given-up-nodes.js'
 import { HandshakeError } from './handshake.js'
 import type { PeerTransport } from './peer-transport.js'
 
-const startAnew = 'start it with an empty data directory and --join'
+const wipeAdvice = 'start it with an empty data directory and --join'
 
 /** Why a data directory is of no use any more, and what to do. */
-export const ends = {
-  supplanted: `another process has taken the place of this node: ${startAnew}`,
-  removed: `the cluster has removed this node: ${startAnew}`,
-  givenUp: `the cluster has given up this node, and has gone on without its data: ${startAnew}`,
+export const haltMessages = {
+  supplanted: `another process has taken the place of this node: ${wipeAdvice}`,
+  removed: `the cluster has removed this node: ${wipeAdvice}`,
+  givenUp: `the cluster has given up this node, and has gone on without its data: ${wipeAdvice}`,
 } as const
 
 export interface RestartedMember {
@@ -31,15 +31,15 @@ export async function checkRestart(member: RestartedMember): Promise<void> {
 /** The node from which this data directory was copied may still run where the others reach this node. */
 async function refuseCopy({ id, topology, transport }: RestartedMember): Promise<void> {
   const { address, state } = topology?.members.findLast((each) => each.id === id) ?? {}
-  if (state === 'removed') throw new RangeError(ends.removed)
+  if (state === 'removed') throw new RangeError(haltMessages.removed)
   const last = address === undefined ? undefined : addressFrom(address)
   if (last === undefined) return
   try {
-    await transport.ask(last)
+    await transport.identify(last)
   } catch (error) {
     if (error instanceof HandshakeError && error.verdict === 'other process')
       throw new RangeError(
-        `another process is this node already, at ${address}. If this is a copy of its data, ${startAnew}`,
+        `another process is this node already, at ${address}. If this is a copy of its data, ${wipeAdvice}`,
       )
   }
 }
@@ -49,6 +49,6 @@ async function refuseIfGivenUp({ id: self, topology, join, transport, givenUp }:
   const others = (topology?.members ?? [])
     .filter(({ id, state }) => id !== self && state !== 'removed' && !givenUp.has(id))
     .flatMap(({ address }) => addressFrom(address) ?? [])
-  await askWhetherGivenUp(transport, [...others, ...join])
-  if (givenUp.has(self)) throw new RangeError(ends.givenUp)
+  await checkWhetherGivenUp(transport, [...others, ...join])
+  if (givenUp.has(self)) throw new RangeError(haltMessages.givenUp)
 }

@@ -9,7 +9,7 @@ import type { CompilePattern } from '../strong/listing/page-reader.js'
 import type { LargeRunner } from '../strong/transactions/large-run.js'
 import type { Address } from './address.js'
 import type { EtcdOptions } from './etcd/etcd-client.js'
-import type { StrongDiskParts } from './open-strong-disk.js'
+import type { StrongDiskDeps } from './open-strong-disk.js'
 import type { PeerSecret } from './peer-tls.js'
 import type { PeerTransportOptions } from './peer-transport.js'
 import type { StrangerMark } from './stranger-watch.js'
@@ -18,7 +18,7 @@ export interface RunningNodeOptions {
   /** For the node's own state and its journals. */
   readonly directory: string
   /** Opens the store for the records of the strong partitions. It must be ordered. */
-  readonly openRecords: StrongDiskParts['openRecords']
+  readonly openRecords: StrongDiskDeps['openRecords']
   /** Of that store. Absent: a member whose own state is damaged cannot move its files aside, and does not start. */
   readonly recordsDirectory?: string
   /** For the store with the node's own state and the multi-master buckets. `onEvent` and `encryption` are also for the journals. */
@@ -80,7 +80,7 @@ export interface RunningNodeOptions {
   readonly largeRunner?: LargeRunner
   readonly compilePattern?: CompilePattern
   /** Answers what another node has asked this one with `ask`. */
-  readonly tell?: (question: Uint8Array) => Uint8Array
+  readonly tell?: (request: Uint8Array) => Uint8Array
   readonly sink: RunningNodeSink
 }
 

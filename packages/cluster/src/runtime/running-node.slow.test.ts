@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openStore, slotOfKey } from '@caskade/engine'
 import { afterEach, expect, test, vi } from 'vitest'
-import { countBoot, storedIdentity, storeIdentity } from '../node/identity-store.js'
+import { incrementBoot, storedIdentity, storeIdentity } from '../node/identity-store.js'
 import { partitionOfSlot } from '../placement/partition.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
 import { StoreError } from '../store/store-error.js'
@@ -50,7 +50,7 @@ class Client {
       zone: '',
       isDurable: false,
       run: increment,
-      tell: (question) => bytes(`${Buffer.from(question)} ${directory}`),
+      tell: (request) => bytes(`${Buffer.from(request)} ${directory}`),
       sink: {
         event: (name, details) => client.events.push(`${name} ${JSON.stringify(details)}`),
         failed: (error) => client.events.push(`failed: ${error}`),
@@ -119,9 +119,9 @@ test('a node alone writes no journals, and its records become those of a cluster
 test('commands that wait until a node takes part in the cluster take only so much memory', async () => {
   const { node } = await Client.start(directory(), [])
   const answers: number[] = []
-  const asker = { answered: (place: number) => answers.push(place) }
+  const asker = { answered: (replySlot: number) => answers.push(replySlot) }
   const command = new Uint8Array(300 << 20)
-  const submit = (place: number, timeoutMs: number) => node.submit(asker, place, 0, command, true, timeoutMs)
+  const submit = (replySlot: number, timeoutMs: number) => node.submit(asker, replySlot, 0, command, true, timeoutMs)
   submit(1, 1)
   submit(2, 60_000)
   expect(answers).toEqual([2])
@@ -250,10 +250,10 @@ test('a node whose place another process has taken ends, and does not start agai
   await first.node.close()
   cpSync(data, copy, { recursive: true })
   // The copy has been started more often, while nobody could reach the other one.
-  await changeState(copy, countBoot)
+  await changeState(copy, incrementBoot)
   const newer = await Client.start(copy, [])
   expect(await newer.increment('key')).toBe('2')
-  const address = vi.spyOn(PeerTransport.prototype, 'ask').mockRejectedValue(new Error('it does not answer'))
+  const address = vi.spyOn(PeerTransport.prototype, 'identify').mockRejectedValue(new Error('it does not answer'))
   const older = await Client.start(data, [])
   address.mockRestore()
   await vi.waitFor(() => expect(older.events.join()).toContain('failed: Error: another process'), 10_000)

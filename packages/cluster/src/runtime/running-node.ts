@@ -6,9 +6,9 @@ import { keyBytesMax, type Store } from '@caskade/engine'
 import { envOf, realRuntime, until } from '@caskade/engine/internal'
 import type { NewNode } from '../coordination/create-topology.js'
 import { ClusterClock, canBeOutvoted } from '../health/cluster-clock.js'
-import { dropIdentity, hasForgottenLife, storedIdentity, storedPromise, storePromise } from '../node/identity-store.js'
+import { dropIdentity, storedIdentity, storedPromise, storePromise, wasWiped } from '../node/identity-store.js'
 import type { MultiMasterNode } from '../node/multi-master-node.js'
-import { partitionsRefusal } from '../node/node-card.js'
+import { partitionsRefusal } from '../node/node-info.js'
 import { clusterIdOf } from '../node/start-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { defaultNodeConfig } from '../port/node-config.js'
@@ -25,7 +25,7 @@ import { frameBytesMaxOf } from '../wire/frame-format.js'
 import { type Address, addressFrom, addressText } from './address.js'
 import { ClusterFinder } from './cluster-finder.js'
 import { ClusterHistory } from './cluster-history.js'
-import { checkState, DamagedState, knownAddresses, setMemberAside } from './damaged-state.js'
+import { checkState, DamagedStateError, knownAddresses, setMemberAside } from './damaged-state.js'
 import { diskUseOf } from './disk-use.js'
 import type { KeyListener, RecordListener } from './engine-strong-store.js'
 import type { EtcdClient } from './etcd/etcd-client.js'
@@ -34,32 +34,32 @@ import { FormatGate } from './format-gate.js'
 import { type Founder, foundedTopology } from './founding.js'
 import { GivenUpNodes } from './given-up-nodes.js'
 import { healthSources } from './health-sources.js'
-import { HoldUps } from './hold-ups.js'
-import { askMembers } from './join-list.js'
-import { answerClockQuestion, askClockQuestions } from './legacy-clock-question.js'
-import { LongRecords } from './long-records.js'
+import { findSeed } from './join-list.js'
+import { handleClockRequest, pollPeerClocks } from './legacy-clock-request.js'
+import { LongRecordCheck } from './long-record-check.js'
 import type { MemberFiles } from './member-files.js'
-import { type Note, readNote } from './member-note.js'
+import { type MemberMarker, readMemberMarker } from './member-marker.js'
 import { MultiMasterRequests } from './multi-master-requests.js'
 import { NodeRequests } from './node-requests.js'
 import { NodeStores } from './node-stores.js'
 import { NodeTurns } from './node-turns.js'
 import { PeerTransport } from './peer-transport.js'
-import { checkRestart, ends } from './restart-checks.js'
+import { checkRestart, haltMessages } from './restart-checks.js'
 import type { RunningNodeOptions } from './running-node-options.js'
+import { StallTracker } from './stall-tracker.js'
 
 const earlyFramesMax = 16
 /** How often a node that opens looks whether it is a member. */
-const joinedMs = 20
+const pollMs = 20
 
 const never = Number.POSITIVE_INFINITY
-const hasRecords = 'a node that joins a cluster has no records of its own: give it an empty data directory'
-const hasUsers =
+const hasRecordsMessage = 'a node that joins a cluster has no records of its own: give it an empty data directory'
+const hasUsersMessage =
   'this node has users, which it would lose in a cluster: let empty nodes join it, or give it an empty data directory'
-const isNoMember =
+const noMemberMessage =
   'this data directory has records but is that of no member, as a restored backup is. To begin a new cluster with these ' +
   'records, start the node once without --join, where no member of an old cluster runs any more, and let empty nodes ' +
-  `join it. Otherwise it gets its records from the others, because ${hasRecords}`
+  `join it. Otherwise it gets its records from the others, because ${hasRecordsMessage}`
 
 /**
  * A node of a cluster in this process: gives a `CoordinatedNode` its disk, network, clock and timers.
@@ -87,10 +87,10 @@ export class RunningNode extends NodeRequests {
   readonly #options: RunningNodeOptions
   readonly #stores: NodeStores
   readonly #turns = new NodeTurns(this.runtime, {
-    loopTurned: () => {
+    onLoopIteration: () => {
       this.submittedAt = undefined
     },
-    wasLate: (ms) => this.core?.onLoopDelay(ms),
+    onLateTimer: (ms) => this.core?.onLoopDelay(ms),
     turn: () => this.#turn(),
   })
   protected readonly wake: () => void = this.#turns.wake
@@ -99,37 +99,37 @@ export class RunningNode extends NodeRequests {
   readonly #finder: ClusterFinder
   /** The topology at the start. */
   #stored: Topology | undefined
-  #long: LongRecords | undefined
+  #cachedLongRecordCheck: LongRecordCheck | undefined
   #etcd: EtcdClient | undefined
   #onRecord: RecordListener | undefined
   #clientAddresses: ClientAddresses | undefined
-  #isAlone = false
+  #isStandalone = false
   /** It was a member before this start. */
   #hasRestarted = false
   /** It has started with `--join`, and is no member yet. */
-  #isEntering = false
-  #leavingAlone: Promise<void> | undefined
+  #isBootstrapping = false
+  #leavingStandalone: Promise<void> | undefined
   #earlyFrames: [from: NodeId, frame: Uint8Array][] = []
   /** Where the node looks for members before it is one. */
   #seeds = new Map<NodeId, Address>()
   #replaces: MemberNumber | undefined
-  #stopClockQuestions: (() => void) | undefined
-  readonly #holdUps = new HoldUps()
+  #stopClockPolling: (() => void) | undefined
+  readonly #stalls = new StallTracker()
 
   /** Resolves when the node is alone, or a member of a cluster. */
   static async open(options: RunningNodeOptions): Promise<RunningNode> {
     const refusal = replicationFactorRefusal(firstSettings(options.replicas).replicas)
     if (refusal !== undefined) throw new RangeError(refusal)
-    const note = readNote(options.directory)
+    const marker = readMemberMarker(options.directory)
     const node = new RunningNode(
-      note?.step === 'moved' ? { ...options, join: knownAddresses(options.join, note) } : options,
+      marker?.step === 'moved' ? { ...options, join: knownAddresses(options.join, marker) } : options,
     )
     try {
-      await node.#open(note)
+      await node.#open(marker)
       return node
     } catch (error) {
       await node.close()
-      if (!(error instanceof DamagedState)) throw error
+      if (!(error instanceof DamagedStateError)) throw error
       await setMemberAside(options, error)
       return RunningNode.open(options)
     }
@@ -141,27 +141,28 @@ export class RunningNode extends NodeRequests {
     super(runtime, (options.clusterClock && options.clock) ?? clock.now, clock)
     const { formats, wake } = this
     this.#options = options
-    this.#stores = new NodeStores(options, { runtime, formats, wake, noted: () => this.#noted })
+    this.#stores = new NodeStores(options, { runtime, formats, wake, markerFields: () => this.#markerFields })
     this.#finder = new ClusterFinder(options, {
       transport: () => this.#transport,
       self: () => this.#self,
-      isJoining: () => this.#isEntering || (this.#seeds.size > 0 && this.topology === undefined),
+      isJoining: () => this.#isBootstrapping || (this.#seeds.size > 0 && this.topology === undefined),
       topology: () => this.topology ?? this.#stored,
       dead: () => this.strong?.dead,
       hasLeaders: () => this.overview?.withoutLeader === 0,
-      obstacle: () => (this.#stores.records === undefined ? { isChecking: true } : this.#longRecords.obstacle),
+      joinObstacle: () =>
+        this.#stores.records === undefined ? { isChecking: true } : this.#longRecordCheck.joinObstacle,
       found: (id, address) => {
         if (this.givenUp?.has(id) === true) return
         if (this.topology === undefined) this.#seeds.set(id, address)
         this.core?.addSeed(id)
-        this.#transport.callAt(id, address)
+        this.#transport.dialAt(id, address)
       },
     })
   }
 
   /** No other node has wanted to join yet. Changes between two turns of the event loop. */
   get isAlone(): boolean {
-    return this.#isAlone
+    return this.#isStandalone
   }
 
   /** The settings of its cluster. A node that is alone has those with which it would begin one. */
@@ -237,52 +238,54 @@ export class RunningNode extends NodeRequests {
     return this.#transport.port
   }
 
-  /** See `HoldUps`. */
+  /** See `StallTracker`. */
   heldUpMs(nowMs: number): number {
-    return this.#holdUps.heldUpMs(nowMs)
+    return this.#stalls.stallMs(nowMs)
   }
 
   // Opening
 
-  async #open(note: Note | undefined): Promise<void> {
+  async #open(marker: MemberMarker | undefined): Promise<void> {
     const { directory, join: members, isFounder } = this.#options
-    await checkState(directory, note, async () => (existsSync(join(directory, 'node')) ? this.#openState() : undefined))
+    await checkState(directory, marker, async () =>
+      existsSync(join(directory, 'node')) ? this.#openState() : undefined,
+    )
     const identity = this.#stores.state && storedIdentity(this.#stores.state)
     const promise = this.#stores.state && storedPromise(this.#stores.state)
-    if (this.#stores.state !== undefined && hasForgottenLife(this.#stores.state)) throw new RangeError(ends.supplanted)
+    if (this.#stores.state !== undefined && wasWiped(this.#stores.state)) throw new RangeError(haltMessages.supplanted)
     this.#id = identity?.id ?? promise?.id ?? this.#options.newId ?? this.#id
     this.#finder.promise = promise?.founding
     this.#hasRestarted = identity !== undefined && identity.member !== 0
-    this.#isEntering = !this.#hasRestarted && (members.length > 0 || (identity ?? promise) !== undefined)
+    this.#isBootstrapping = !this.#hasRestarted && (members.length > 0 || (identity ?? promise) !== undefined)
     this.#etcd = await openEtcd(this.#options.etcd, this.#stores.state)
     if (this.#etcd !== undefined) this.#stores.add(this.#etcd)
     this.#stored =
       identity && (await import('../coordination/topology-exchange.js')).storedTopology(this.#stores.state!)
     const mismatch = partitionsRefusal(this.#options.partitions, this.#stored?.partitions)
     if (mismatch !== undefined) throw new RangeError(mismatch)
-    if (this.#isEntering || (this.#stored !== undefined && canBeOutvoted(this.#stored, identity!.member)))
+    if (this.#isBootstrapping || (this.#stored !== undefined && canBeOutvoted(this.#stored, identity!.member)))
       this.clusterClock.distrust()
     const lowest = this.#options.needsHighestProtocol === true ? gates.catalog.protocol : undefined
     await this.#listen(identity?.clusterId, this.#stored ? protocolOf(this.#stored) : lowest)
     if (identity === undefined && isFounder === true) {
-      this.#isEntering = false
+      this.#isBootstrapping = false
       await this.#openState()
       await this.#openDisk()
-    } else if (this.#isEntering) await this.#enter(identity === undefined)
+    } else if (this.#isBootstrapping) await this.#bootstrap(identity === undefined)
     else if (this.#hasRestarted) {
       const transport = this.#transport
       await checkRestart({ id: this.#id, topology: this.#stored, join: members, transport, givenUp: this.givenUp! })
       await this.#openDisk()
-      await this.#takePart()
+      await this.#startMember()
     } else {
       this.#transport.clusterId = randomId()
-      await this.#stores.openAlone()
-      this.#isAlone = true
+      await this.#stores.openStandalone()
+      this.#isStandalone = true
     }
   }
 
   /** Founds or joins the cluster of `--join`. `isNew`: it has not begun that before. */
-  async #enter(isNew: boolean): Promise<void> {
+  async #bootstrap(isNew: boolean): Promise<void> {
     const { join: members, openRecords, stranger, signal, sink } = this.#options
     if (members.length === 0) throw new RangeError('this node was about to join a cluster: start it with --join')
     if (isNew) {
@@ -290,12 +293,12 @@ export class RunningNode extends NodeRequests {
       const { sequence } = records.stats()
       const users = records.catalog?.value?.users ?? []
       await records.close()
-      if (sequence > 0) throw new RangeError(isNoMember)
-      if (users.length > 0) throw new RangeError(hasUsers)
+      if (sequence > 0) throw new RangeError(noMemberMessage)
+      if (users.length > 0) throw new RangeError(hasUsersMessage)
     }
     stranger?.clear()
     if (this.#stores.state === undefined) await this.#openState()
-    const step = await this.#finder.enter(this.#etcd?.name, async (founding) => {
+    const step = await this.#finder.bootstrap(this.#etcd?.name, async (founding) => {
       storePromise(this.#stores.state!, { id: this.#id, founding })
       await this.#stores.stateStore!.sync()
     })
@@ -311,20 +314,20 @@ export class RunningNode extends NodeRequests {
       )
     }
     await this.#openDisk()
-    await this.#takePart(step.do === 'found' ? foundedTopology(step.founding) : undefined)
+    await this.#startMember(step.do === 'found' ? foundedTopology(step.founding) : undefined)
     // Other founders follow one that says that it is a member. By then that must be on its disk. Clients need `strong` too:
     // without it, the node would send their messages and questions to no other.
     while (this.strong === undefined) {
       if (this.joinRefusal !== undefined) throw new RangeError(this.joinRefusal)
       signal?.throwIfAborted()
-      await this.runtime.sleep(joinedMs)
+      await this.runtime.sleep(pollMs)
     }
-    this.#isEntering = false
+    this.#isBootstrapping = false
   }
 
-  get #longRecords(): LongRecords {
-    this.#long ??= new LongRecords(this.records)
-    return this.#long
+  get #longRecordCheck(): LongRecordCheck {
+    this.#cachedLongRecordCheck ??= new LongRecordCheck(this.records)
+    return this.#cachedLongRecordCheck
   }
 
   get #self(): NewNode {
@@ -341,7 +344,7 @@ export class RunningNode extends NodeRequests {
       replicas: this.#options.replicas,
       begin: (clusterId, topology) => {
         this.#transport.clusterId = clusterId
-        return this.#takePart(topology)
+        return this.#startMember(topology)
       },
     }
   }
@@ -359,13 +362,13 @@ export class RunningNode extends NodeRequests {
       connect: this.#options.connect,
       addressOf: (peer) => this.#addressOf(peer),
       isGivenUp: (peer) => this.givenUp?.has(peer) === true,
-      card: () => this.#finder.card,
+      card: () => this.#finder.nodeInfo,
       peerBytesMax: defaultNodeConfig.peerBytesMax,
       sink: {
         ...this.#finder.sink,
         received: (from, frame) => this.#receive(from, frame),
-        disconnected: (from, hasLeft) => {
-          this.core?.disconnected(from, hasLeft, this.now)
+        disconnected: (from, wasSent) => {
+          this.core?.disconnected(from, wasSent, this.now)
           this.wake()
         },
         absent: (id) => {
@@ -392,19 +395,19 @@ export class RunningNode extends NodeRequests {
   }
 
   async #openDisk(isAdopted = false): Promise<void> {
-    const past = { isAdopted, isEmpty: this.#seeds.size > 0, hasRestarted: this.#hasRestarted }
-    const { store } = await this.#stores.openDisk(past)
+    const origin = { isAdopted, isEmpty: this.#seeds.size > 0, hasRestarted: this.#hasRestarted }
+    const { store } = await this.#stores.openDisk(origin)
     store.onRecord = this.#onRecord
   }
 
-  get #noted(): Omit<Note, 'sequence'> | undefined {
+  get #markerFields(): Omit<MemberMarker, 'sequence'> | undefined {
     const others = this.topology?.members.filter(({ id, state }) => id !== this.#id && state !== 'removed')
     return (
       others && { clusterId: this.#transport.clusterId!, id: this.#id, addresses: others.map(({ address }) => address) }
     )
   }
 
-  async #takePart(first?: Topology): Promise<void> {
+  async #startMember(first?: Topology): Promise<void> {
     // A node that is alone starts without these, which are most modules of this package.
     const { CoordinatedNode, defaultCoordinatedNodeConfig } = await import('../node/coordinated-node.js')
     const { createTopology } = await import('../coordination/create-topology.js')
@@ -416,7 +419,7 @@ export class RunningNode extends NodeRequests {
     const { storage, store } = this.#stores.disk!
     const labels = this.#self
     // A node of the release before may be the first that joins.
-    const spoken = this.#earlyFrames.map(([from]) => transport.highestProtocolOf(from) ?? highestProtocol)
+    const peerProtocols = this.#earlyFrames.map(([from]) => transport.highestProtocolOf(from) ?? highestProtocol)
     // A catalog, collections, timelines, eviction and a replication factor each need a protocol, so a node without it is refused then.
     const { settings } = this
     const catalog = store.records.catalog?.value
@@ -430,7 +433,7 @@ export class RunningNode extends NodeRequests {
       needed,
       catalog?.eviction ? gates.eviction.protocol : 0,
       settings.replicas === defaultSettings.replicas ? 0 : gates.replicationFactor.protocol,
-      Math.min(highestProtocol, ...spoken),
+      Math.min(highestProtocol, ...peerProtocols),
     )
     const history = new ClusterHistory(this, store, envOf(store.records).tasks, ({ message: reason }) =>
       sink.event('history-not-trimmed', { reason }),
@@ -478,7 +481,7 @@ export class RunningNode extends NodeRequests {
         sendBulk: (to, frame) => {
           this.bytesSent += frame.length
           if (frame.length <= frameBytesMaxOf(protocolOf(this.topology ?? {}))) transport.sendBulk(to, frame)
-          else this.#longRecords.report((reason) => sink.event('record-not-copied', { reason }))
+          else this.#longRecordCheck.report((reason) => sink.event('record-not-copied', { reason }))
         },
         isFull: (to) => transport.isFull(to),
         disconnect: (peer) => transport.disconnect(peer),
@@ -487,7 +490,7 @@ export class RunningNode extends NodeRequests {
         changed: this.progress.changed,
         adopted: (topology) => {
           transport.protocol = protocolOf(topology)
-          this.formats.follow(topology)
+          this.formats.onTopology(topology)
           history.adopt(topology)
           if (this.#seeds.size > 0 && this.topology === undefined) this.#options.stranger?.clear()
           sink.adopted?.(topology)
@@ -509,12 +512,12 @@ export class RunningNode extends NodeRequests {
         prefetch: this.#options.prefetch,
         compilePattern: this.#options.compilePattern,
         largeRunner: this.#options.largeRunner && waking(this.#options.largeRunner, () => this.wake()),
-        tell: (question) =>
-          history.answer(question) ??
-          answerClockQuestion(question, this.clusterClock) ??
-          tell?.(question) ??
+        tell: (request) =>
+          history.answer(request) ??
+          handleClockRequest(request, this.clusterClock) ??
+          tell?.(request) ??
           new Uint8Array(),
-        told: this.progress.told,
+        told: this.progress.onResponse,
       },
     })
     this.history = history
@@ -522,13 +525,13 @@ export class RunningNode extends NodeRequests {
     if (this.#clientAddresses !== undefined) this.core.clientAddresses = this.#clientAddresses
     for (const [from, frame] of this.#earlyFrames.splice(0)) this.#receive(from, frame)
     if (!this.isClosed) this.#finder.search()
-    if (!this.isClosed) this.#stopClockQuestions = askClockQuestions(this, () => this.core?.health)
+    if (!this.isClosed) this.#stopClockPolling = pollPeerClocks(this, () => this.core?.health)
     this.wake()
   }
 
   /** See `staysAlone` of the options. */
   get aloneReason(): string | undefined {
-    return this.#isAlone ? this.#options.staysAlone?.(this.records.catalog?.value) : undefined
+    return this.#isStandalone ? this.#options.staysAlone?.(this.records.catalog?.value) : undefined
   }
 
   /** See `EngineStrongStore.onCollection`. It has an effect only in a cluster. */
@@ -540,14 +543,14 @@ export class RunningNode extends NodeRequests {
   async beginCluster(): Promise<void> {
     // Clients wait while the node changes, but need not wait for its modules.
     await import('../node/coordinated-node.js')
-    if (this.#isAlone && !this.isClosed && this.aloneReason === undefined) this.#leaveAlone()
-    await this.#leavingAlone
+    if (this.#isStandalone && !this.isClosed && this.aloneReason === undefined) this.#leaveStandalone()
+    await this.#leavingStandalone
   }
 
-  #leaveAlone(): void {
-    this.#isAlone = false
+  #leaveStandalone(): void {
+    this.#isStandalone = false
     const count = this.#stores.opened.length
-    this.#leavingAlone = this.#beginJournals().catch(async (error: unknown) => {
+    this.#leavingStandalone = this.#beginJournals().catch(async (error: unknown) => {
       // The records are as before.
       this.#options.sink.event('cluster-not-begun', { reason: String(error) })
       this.#stores.disk = undefined
@@ -558,8 +561,8 @@ export class RunningNode extends NodeRequests {
       this.clusterClock.isGuarded = false
       this.clusterClock.trust()
       this.records.catalog?.takeBack()
-      this.#isAlone = true
-      this.progress.staysAlone()
+      this.#isStandalone = true
+      this.progress.stayedStandalone()
     })
   }
 
@@ -567,13 +570,13 @@ export class RunningNode extends NodeRequests {
     // Clients wait now. Until now they could write what the search before has not seen.
     const isJoined = this.#seeds.size === 0 && this.#earlyFrames.length > 0
     if (isJoined && (this.#options.valueBytesMax ?? 0) + keyBytesMax > clusterRecordBytesMax) {
-      const refusal = await this.#longRecords.check()
+      const refusal = await this.#longRecordCheck.check()
       if (refusal !== undefined) throw new RangeError(refusal)
     }
     // Of an attempt that has failed. Without an identity, nobody has used them.
     await rm(join(this.#options.directory, 'journal'), { recursive: true, force: true })
     await this.#openDisk(true)
-    await this.#takePart()
+    await this.#startMember()
     // The store must now be closed before the journals, which its last flush needs.
     const { opened } = this.#stores
     opened.push(...opened.splice(opened.indexOf(this.records), 1))
@@ -586,16 +589,16 @@ export class RunningNode extends NodeRequests {
    * a `topology`. @throws RangeError if it cannot
    */
   async join(members: readonly Address[], replaces?: MemberNumber): Promise<void> {
-    const { clusterId, seeds } = await askMembers(this.#transport, this.#id, members, this.#options.partitions)
-    if (!this.#isAlone) throw new RangeError('this node is in a cluster already')
-    if (this.records.stats().sequence > 0) throw new RangeError(hasRecords)
-    if (this.records.catalog?.value?.users?.length) throw new RangeError(hasUsers)
+    const { clusterId, seeds } = await findSeed(this.#transport, this.#id, members, this.#options.partitions)
+    if (!this.#isStandalone) throw new RangeError('this node is in a cluster already')
+    if (this.records.stats().sequence > 0) throw new RangeError(hasRecordsMessage)
+    if (this.records.catalog?.value?.users?.length) throw new RangeError(hasUsersMessage)
     this.#transport.clusterId = clusterId
     this.#seeds = seeds
     this.#replaces = replaces
     this.clusterClock.distrust()
     this.records.clock.forgetTime?.()
-    this.#leaveAlone()
+    this.#leaveStandalone()
   }
 
   /** After a restart: resolves when this node has what was written meanwhile, or leads a partition, or after this time. */
@@ -620,7 +623,7 @@ export class RunningNode extends NodeRequests {
   }
 
   async #until(isDone: () => boolean, timeoutMs: number): Promise<void> {
-    await until(this.runtime, { timeoutMs, everyMs: joinedMs }, () => {
+    await until(this.runtime, { timeoutMs, everyMs: pollMs }, () => {
       this.wake()
       return isDone()
     })
@@ -640,7 +643,7 @@ export class RunningNode extends NodeRequests {
     const reason = this.aloneReason
     if (reason !== undefined) return void this.#options.sink.event('cluster-not-begun', { reason })
     // Another node wants to join: nobody else sends anything to a node that is alone.
-    if (this.#isAlone) void this.beginCluster()
+    if (this.#isStandalone) void this.beginCluster()
     if (this.core !== undefined) this.core.receive(from, frame, this.now)
     else if (this.#earlyFrames.length < earlyFramesMax) this.#earlyFrames.push([from, Buffer.from(frame)])
     this.wake()
@@ -650,7 +653,7 @@ export class RunningNode extends NodeRequests {
     const { now } = this
     const node = this.core
     if (node !== undefined && this.givenUp!.has(this.#id)) {
-      this.#options.sink.failed(new Error(ends.givenUp))
+      this.#options.sink.failed(new Error(haltMessages.givenUp))
       return never
     }
     node?.onDurable(now)
@@ -659,11 +662,11 @@ export class RunningNode extends NodeRequests {
     if (node?.halted !== undefined) {
       const { sink } = this.#options
       if (node.halted === 'removed' && sink.removed !== undefined) sink.removed()
-      else sink.failed(new Error(node.halted === 'removed' ? ends.removed : ends.supplanted))
+      else sink.failed(new Error(node.halted === 'removed' ? haltMessages.removed : haltMessages.supplanted))
       return never
     }
-    const wakeAtMs = Math.min(this.progress.turned(now), node?.wakeAtMs ?? never)
-    this.#holdUps.noteTurn(now.monotonicMs, wakeAtMs)
+    const wakeAtMs = Math.min(this.progress.onTurn(now), node?.wakeAtMs ?? never)
+    this.#stalls.recordTurn(now.monotonicMs, wakeAtMs)
     if (wakeAtMs > now.monotonicMs) return wakeAtMs
     this.wake()
     return never
@@ -673,12 +676,12 @@ export class RunningNode extends NodeRequests {
 
   async close(): Promise<void> {
     if (this.isClosed) return
-    await this.#leavingAlone
+    await this.#leavingStandalone
     this.core?.announceStop(this.now)
     this.core?.tick(this.now)
     this.progress.closed()
     this.#turns.close()
-    this.#stopClockQuestions?.()
+    this.#stopClockPolling?.()
     this.#finder.close()
     this.files?.close()
     this.history?.close()

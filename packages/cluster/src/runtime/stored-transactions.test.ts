@@ -34,11 +34,11 @@ test.each([
   for (const key of ['a', 'b', 'c', 'd', 'e']) store.putSync(bytes(key), bytes('old'))
   const [happened, unknown] = [attemptId(1, 1), attemptId(1, 2)]
   // Partition 0 lacks the writes, and partition 1 has them. Since then, others have written there.
-  const parts = [
+  const partitionWrites = [
     { partition: 0, writes: writes('a', 'b') },
     { partition: 1, writes: writes('c', 'd') },
   ]
-  hide(home, hiddenKind.outcome, happened, writePartitionWrites(parts))
+  hide(home, hiddenKind.outcome, happened, writePartitionWrites(partitionWrites))
   hide(0, hiddenKind.lock, happened, lock(...locked))
   hide(1, hiddenKind.lock, unknown, lock('e'))
   hide(2, hiddenKind.token, bytes('token'), bytes('reply'))

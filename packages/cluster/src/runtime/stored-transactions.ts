@@ -15,8 +15,8 @@ export function endStoredTransactions(store: Store): void {
   /** By attempt. */
   const locked = new Map<string, string[]>()
   /** By attempt: the partition where it has locked `everyKey`. */
-  const lockedWhole = new Map<string, number>()
-  const outcomes: { readonly id: string; readonly parts: Uint8Array; readonly version: number }[] = []
+  const lockedPartitions = new Map<string, number>()
+  const outcomes: { readonly id: string; readonly partitionWrites: Uint8Array; readonly version: number }[] = []
   for (const { key, value, tag, version } of store.scan({ prefix: hiddenKeys })) {
     // After the hash tag.
     const at = key.indexOf(0x7d) + 1
@@ -26,15 +26,15 @@ export function endStoredTransactions(store: Store): void {
     if (key[at] === hiddenKind.lock) {
       const keys = lockedKeys(value, 0, value.length)
       locked.set(id, [...(locked.get(id) ?? []), ...keys])
-      if (keys.includes('')) lockedWhole.set(id, readLock(value).home)
-    } else if (key[at] === hiddenKind.outcome) outcomes.push({ id, parts: value, version })
+      if (keys.includes('')) lockedPartitions.set(id, readLock(value).home)
+    } else if (key[at] === hiddenKind.outcome) outcomes.push({ id, partitionWrites: value, version })
   }
   if (hidden.length === 0) return
   store.atomic(() => {
-    for (const { id, parts, version } of outcomes) {
+    for (const { id, partitionWrites, version } of outcomes) {
       const missing = new Set(locked.get(id))
-      for (const { partition, writes } of readPartitionWrites(parts))
-        if (lockedWhole.get(id) === partition || isMissing(writes, missing)) writeAll(store, writes, version)
+      for (const { partition, writes } of readPartitionWrites(partitionWrites))
+        if (lockedPartitions.get(id) === partition || isMissing(writes, missing)) writeAll(store, writes, version)
     }
     for (const key of hidden) store.deleteSync(key)
   })

@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto'
 import { type Runtime, realRuntime, sleepUnless } from '@caskade/engine/internal'
-import { type Belonging, isStranger, type NodeCard } from '../node/node-card.js'
+import { type ClusterAffiliation, isStranger, type NodeInfo } from '../node/node-info.js'
 import type { Address } from './address.js'
 import type { Hello } from './handshake-format.js'
 import { credentialsOf, type PeerSecret } from './peer-tls.js'
-import { deafSink, PeerTransport } from './peer-transport.js'
+import { noopSink, PeerTransport } from './peer-transport.js'
 
 /** Whether a node is a stranger at the address of a member. It outlasts the process. */
 export interface StrangerMark {
@@ -29,17 +29,17 @@ const listenAgainMs = 1000
 /** Finds out from the calls of other nodes that this one runs at the address of a member of their cluster. */
 export class StrangerWatch {
   readonly #options: StrangerWatchOptions
-  readonly #own: () => Belonging | undefined
+  readonly #own: () => ClusterAffiliation | undefined
   /** Of callers with protocol 5: process, and whether the call was proven. */
   readonly #calls = new Set<string>()
 
   /** `own` returns `undefined` while the node joins a cluster. */
-  constructor(options: StrangerWatchOptions, own: () => Belonging | undefined) {
+  constructor(options: StrangerWatchOptions, own: () => ClusterAffiliation | undefined) {
     this.#options = options
     this.#own = own
   }
 
-  visited(caller: NodeCard): void {
+  onNodeInfo(caller: NodeInfo): void {
     const own = this.#own()
     if (own === undefined || caller.state !== 'member' || caller.misses === undefined) return
     if (isStranger(own, caller))
@@ -52,7 +52,7 @@ export class StrangerWatch {
    * A member with protocol 5 hangs up before its proof when it meets another node. That call counts if there is no secret,
    * or if the same process has also proven it: at its start it asks at the address of each member.
    */
-  calledWithoutCard({ id, run, purpose }: Hello, host: string, isProven: boolean): void {
+  onLegacyCall({ id, run, purpose }: Hello, host: string, isProven: boolean): void {
     const own = this.#own()
     if (own === undefined || own.members.length > 1 || (purpose === 'question') !== isProven) return
     if (this.#calls.size >= rememberedMax) this.#calls.clear()
@@ -90,9 +90,9 @@ export async function watchPeerPort(options: StrangerWatchOptions, signal: Abort
       peerBytesMax: 0,
       card: () => ({ state: 'stranger' }),
       sink: {
-        ...deafSink,
-        visited: (card) => void watch.visited(card),
-        calledWithoutCard: (...call) => watch.calledWithoutCard(...call),
+        ...noopSink,
+        visited: (nodeInfo) => void watch.onNodeInfo(nodeInfo),
+        calledWithoutCard: (...call) => watch.onLegacyCall(...call),
       },
     }).catch(() => undefined)
   }

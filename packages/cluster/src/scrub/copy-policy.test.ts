@@ -27,14 +27,14 @@ test('equal copies are never taken for different ones, whenever each is read', (
       const [firsts, seconds] = [readAll(), readAll()]
       // After a reported loss, copies differ until their owners hear of the new leader.
       if (world.partitions[0]!.hasLosses) break
-      const owners = firsts.flatMap((first, i) =>
+      const readings = firsts.flatMap((first, i) =>
         first && seconds[i] ? [{ member: i + 1, first, second: seconds[i] }] : [],
       )
-      const verdict = owners.length > 1 ? judgeCopies(owners) : undefined
+      const verdict = readings.length > 1 ? judgeCopies(readings) : undefined
       if (verdict === undefined) continue
       expect(verdict, `seed ${seed}`).toEqual({ keys: [], wrong: [], mayLoseWrites: false })
       judged++
-      if (new Set(owners.map(({ first }) => JSON.stringify(first.marks))).size > 1) withOtherRecords++
+      if (new Set(readings.map(({ first }) => JSON.stringify(first.marks))).size > 1) withOtherRecords++
     }
   }
   expect(judged).toBeGreaterThan(20)
@@ -94,6 +94,6 @@ test('without a majority no copy counts as wrong', () => {
 
 test('an owner that is behind is read again', () => {
   const at = (number: number) => ({ applied: { number, time: 0 }, livesUntilMs: 0, marks: [] })
-  const owners = [5, 4].map((number, i) => ({ member: i + 1, first: at(number), second: at(number) }))
-  expect(judgeCopies(owners)).toBeUndefined()
+  const readings = [5, 4].map((number, i) => ({ member: i + 1, first: at(number), second: at(number) }))
+  expect(judgeCopies(readings)).toBeUndefined()
 })

@@ -23,7 +23,7 @@ export interface RangeDigests {
 }
 
 /** What tells a record from any other one. */
-export interface RecordMark {
+export interface RecordFingerprint {
   readonly partition: number
   readonly key: string
   readonly version: number
@@ -56,9 +56,9 @@ export function digestRange(store: Records, range: ScrubRange, recordsMax: numbe
 }
 
 /** The records of these partitions, in a range that `digestRange` has read to its end. */
-export function markRange(store: Records, range: ScrubRange, partitions: readonly number[]): RecordMark[] {
+export function markRange(store: Records, range: ScrubRange, partitions: readonly number[]): RecordFingerprint[] {
   const wanted = new Set(partitions)
-  const marks: RecordMark[] = []
+  const marks: RecordFingerprint[] = []
   for (const record of recordsIn(store, range)) {
     const { keyBytes, keyStart, keyEnd, expiresAt } = record
     const partition = store.partitionOf(keyBytes, keyStart, keyEnd)
@@ -71,9 +71,9 @@ export function markRange(store: Records, range: ScrubRange, partitions: readonl
 
 /** Each node removes old history, and the entries of a dropped index, at a time of its own. */
 const isCompared = ({ keyBytes, keyStart, keyEnd, expiresAt }: BorrowedEntry, { livesUntilMs }: ScrubRange): boolean =>
-  livesOn(expiresAt, livesUntilMs) && !isDerivedKey(keyBytes, keyStart, keyEnd)
+  outlives(expiresAt, livesUntilMs) && !isDerivedKey(keyBytes, keyStart, keyEnd)
 
-export const livesOn = (expiresAt: number, untilMs: number): boolean => expiresAt === 0 || expiresAt > untilMs
+export const outlives = (expiresAt: number, untilMs: number): boolean => expiresAt === 0 || expiresAt > untilMs
 
 const recordsIn = ({ records }: Records, { after, upTo }: ScrubRange): Iterable<BorrowedEntry> =>
   records.borrowRange({

@@ -18,7 +18,7 @@ const metaPartition = 0xffff
 const ownPartition = 0xfffe
 const prefixBytes = 2
 const prefetchedKeyBytesMax = 512
-const nothing = new Uint8Array(0)
+const noBytes = new Uint8Array(0)
 const closedMark = Buffer.from('closed')
 
 /**
@@ -162,7 +162,7 @@ export class EngineReplicaStore implements ReplicaStore {
     this.#lsn++
   }
 
-  scan(partition: number, after: Uint8Array | undefined, limit: number, prefix: Uint8Array = nothing): KeyedRecord[] {
+  scan(partition: number, after: Uint8Array | undefined, limit: number, prefix: Uint8Array = noBytes): KeyedRecord[] {
     const range = {
       prefix: this.#ownedKey(partition, prefix),
       limit,
@@ -185,8 +185,8 @@ export class EngineReplicaStore implements ReplicaStore {
     try {
       for (;;) {
         while (scan.prepareStep?.() === false) {
-          const passed = --skips.stepsLeft < 0 ? scan.passedKey?.() : undefined
-          if (passed !== undefined) return passed.subarray(prefixBytes)
+          const passedKey = --skips.stepsLeft < 0 ? scan.passedKey?.() : undefined
+          if (passedKey !== undefined) return passedKey.subarray(prefixBytes)
         }
         const { done, value } = scan.next()
         if (done) return undefined
@@ -210,7 +210,7 @@ export class EngineReplicaStore implements ReplicaStore {
 
   discardDamaged(partition: number, after: Uint8Array | undefined, limit: number): DiscardedPage {
     this.#checkOpen()
-    const prefix = this.#ownedKey(partition, nothing)
+    const prefix = this.#ownedKey(partition, noBytes)
     const damaged: KeyRange[] = []
     const page = { prefix, limit, ...(after && { gt: this.#ownedKey(partition, after) }) }
     const keys = Array.from(this.#store.scan({ ...page, onDamage: (range) => damaged.push(range) }), ({ key }) => key)
@@ -224,19 +224,19 @@ export class EngineReplicaStore implements ReplicaStore {
       })
     for (const range of ranges) {
       // In a damaged range a scan may return an older version of a key. `get` never does.
-      const kept = Array.from(this.#store.scan({ ...range, onDamage: () => {} }), ({ key }) =>
+      const survivors = Array.from(this.#store.scan({ ...range, onDamage: () => {} }), ({ key }) =>
         key.subarray(prefixBytes),
       ).map((key) => ({ key, record: this.#readable(partition, key) }))
       this.#store.atomic(() => {
         this.#store.deleteRangeSync(range)
-        for (const { key, record } of kept) if (record !== undefined) this.putReserved(partition, key, record)
+        for (const { key, record } of survivors) if (record !== undefined) this.putReserved(partition, key, record)
       })
       this.#lsn++
     }
     return { ranges: ranges.length, last: last?.subarray(prefixBytes) }
   }
 
-  dropPartition(partition: number, prefix: Uint8Array = nothing): void {
+  dropPartition(partition: number, prefix: Uint8Array = noBytes): void {
     this.#checkOpen()
     this.#store.deleteRangeSync({ prefix: this.#ownedKey(partition, prefix) })
     this.#lsn++

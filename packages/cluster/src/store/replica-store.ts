@@ -96,7 +96,7 @@ export interface SkipBudget {
   stepsLeft: number
 }
 
-export const skipBudgetOfPage = (): SkipBudget => ({ stepsLeft: 16 })
+export const newSkipBudget = (): SkipBudget => ({ stepsLeft: 16 })
 
 export interface KeyedRecord {
   key: Uint8Array

@@ -1,7 +1,7 @@
 import { strict as assert } from 'node:assert'
 import { SeededRandom } from '@caskade/engine/testing'
-import type { CardMember, Founding, NewCard, NodeCard } from '../node/node-card.js'
-import { type Answer, clusterIdOf, nextStep, type StartStep } from '../node/start-policy.js'
+import type { FoundingPlan, MemberSummary, NewNodeInfo, NodeInfo } from '../node/node-info.js'
+import { clusterIdOf, type DiscoveryResult, nextStartStep, type StartStep } from '../node/start-policy.js'
 import type { NodeId } from '../port/identity.js'
 
 /*
@@ -12,21 +12,21 @@ import type { NodeId } from '../port/identity.js'
 
 interface Disk {
   id?: NodeId
-  promise?: Founding
+  promise?: FoundingPlan
   cluster?: Cluster
 }
 
 interface Cluster {
   readonly id: string
-  readonly founding: Founding
-  readonly members: Omit<CardMember, 'isDead'>[]
+  readonly founding: FoundingPlan
+  readonly members: Omit<MemberSummary, 'isDead'>[]
 }
 
 interface Process {
   readonly id: NodeId
-  card: NewCard
+  nodeInfo: NewNodeInfo
   /** Of the present round. */
-  answers: Answer[]
+  answers: DiscoveryResult[]
   unasked: number[]
   /** Decided, and not on the disk yet. */
   step: StartStep | undefined
@@ -48,7 +48,7 @@ export interface FoundingReport {
 
 export class FoundingWorld {
   readonly #random: SeededRandom
-  readonly #decide: typeof nextStep
+  readonly #decide: typeof nextStartStep
   readonly #machines: Machine[]
   readonly #clusters = new Map<string, Cluster>()
   #isCalm = false
@@ -56,7 +56,7 @@ export class FoundingWorld {
   #highestBallot = 0
 
   /** `decide` may have a deliberate bug. */
-  constructor(seed: number, decide = nextStep) {
+  constructor(seed: number, decide = nextStartStep) {
     this.#random = new SeededRandom(seed)
     this.#decide = decide
     this.#machines = Array.from({ length: this.#random.between(2, 6) }, (_, i) => ({
@@ -107,32 +107,36 @@ export class FoundingWorld {
       Object.assign(process, this.#newRound())
     } else if (process.unasked.length > 0) process.answers.push(this.#ask(machine, process.unasked.pop()!))
     else
-      process.step = this.#decide({ card: process.card, clusterId: undefined, hasListened: true }, process.answers, [])
+      process.step = this.#decide(
+        { nodeInfo: process.nodeInfo, clusterId: undefined, hasListened: true },
+        process.answers,
+        [],
+      )
   }
 
   #start({ name, address, disk }: Machine): Process {
     const id = disk.id ?? this.#hex()
     const terms = { join: this.#machines.map((each) => each.name), partitions: 16, protocol: 6 }
     const self = { id, host: name, zone: '', address }
-    return { id, card: { state: 'new', self, terms, promise: disk.promise }, ...this.#newRound() }
+    return { id, nodeInfo: { state: 'new', self, terms, promise: disk.promise }, ...this.#newRound() }
   }
 
   #newRound() {
     return { answers: [], unasked: this.#random.shuffled([...this.#machines.keys()]), step: undefined }
   }
 
-  #ask(asker: Machine, index: number): Answer {
+  #ask(asker: Machine, index: number): DiscoveryResult {
     const entry = this.#machines[index]!.name
     const isWrong = !this.#isCalm && this.#random.chance(0.05)
     const machine = isWrong
       ? this.#random.pick([undefined, asker, this.#random.pick(this.#machines)])
       : this.#machines[index]
     if (machine?.process === undefined) return { entry, failure: 'no answer' }
-    return { entry, address: machine.address, id: machine.process.id, card: this.#cardOf(machine) }
+    return { entry, address: machine.address, id: machine.process.id, card: this.#nodeInfoOf(machine) }
   }
 
-  #cardOf({ address, disk: { cluster, promise }, process }: Machine): NodeCard {
-    if (cluster === undefined) return process!.card
+  #nodeInfoOf({ address, disk: { cluster, promise }, process }: Machine): NodeInfo {
+    if (cluster === undefined) return process!.nodeInfo
     const members = cluster.members.map((each) => ({ ...each, isDead: !this.#runs(each.id) }))
     const hasMajority = this.#hasMajority(cluster)
     return { state: 'member', clusterId: cluster.id, address, epoch: 1, members, hasMajority, founding: promise }
@@ -145,7 +149,7 @@ export class FoundingWorld {
       return
     }
     Object.assign(disk, { id: process.id, promise: step.founding })
-    process.card = { ...process.card, promise: step.founding }
+    process.nodeInfo = { ...process.nodeInfo, promise: step.founding }
     this.#highestBallot = Math.max(this.#highestBallot, step.founding.ballot)
     if (step.do === 'promise') return
     const id = clusterIdOf(step.founding)
@@ -156,7 +160,7 @@ export class FoundingWorld {
     this.#enter(disk, cluster)
   }
 
-  #join(disk: Disk, { id, card }: Process, { clusterId, replaces }: StartStep & { do: 'join' }): void {
+  #join(disk: Disk, { id, nodeInfo }: Process, { clusterId, replaces }: StartStep & { do: 'join' }): void {
     const cluster = this.#clusters.get(clusterId)!
     if (!this.#hasMajority(cluster)) return
     const { members } = cluster
@@ -167,7 +171,7 @@ export class FoundingWorld {
       assert.ok(!this.#machines.some((each) => each.disk.id === former!.id), 'a member that has its disk was replaced')
       this.#replaced++
     }
-    members.push({ ...card.self, number, state: 'up' })
+    members.push({ ...nodeInfo.self, number, state: 'up' })
     disk.id = id
     this.#enter(disk, cluster)
   }

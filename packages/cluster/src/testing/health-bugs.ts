@@ -7,7 +7,7 @@ export const clockJumpBugs = {
   'a second jump replaces the correction of the first': clock('this.correctionMs - jumpMs', '-jumpMs'),
   'a jump is not cancelled while the previous one is unconfirmed': clock(
     'this.isGuarded && this.isKnown',
-    'this.isGuarded && this.doubtedAtMs === undefined',
+    'this.isGuarded && this.unconfirmedSinceMs === undefined',
   ),
   'only the first jump discards the readings of other clocks': inFile('health.js')(
     'jumps === this.#jumps',
@@ -17,7 +17,7 @@ export const clockJumpBugs = {
 
 /** Deliberate bugs in the handling of gray failures. The simulator must find each. */
 export const healthBugs = {
-  'an unfit node counts as a spare': inFile('cluster-overview.js')('isFit(alive.fitness, number)', 'true'),
+  'an unfit node counts as a spare': inFile('cluster-overview.js')('isFit(liveness.fitness, number)', 'true'),
   'a warming node gets its partitions back': inFile('partition-config-policy.js')(
     'fitness?.isWarming(to) !== true',
     'true',

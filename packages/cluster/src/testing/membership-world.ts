@@ -75,7 +75,7 @@ export class MembershipWorld {
 
   meet(node: number, others: readonly number[]): void {
     const members = others.map((other) => ({ id: idOf(other), incarnation: 1, address: `a${other}` }))
-    this.membership(node).follow(members, this.#now())
+    this.membership(node).syncMembers(members, this.#now())
   }
 
   crash(node: number): void {

@@ -9,7 +9,10 @@ export const recopyBugs = {
     "state === 'up' ||",
     "state === 'up' || state === 'out' ||",
   ),
-  'only the first member decides': inFile('recopy.js')('nowMs - this.#dueSinceMs >= rank * turnMs', 'self === 1'),
+  'only the first member decides': inFile('recopy.js')(
+    'nowMs - this.#dueSinceMs >= rank * proposerStaggerMs',
+    'self === 1',
+  ),
   'a node that comes and goes is taken back at once': inFile('recopy-policy.js')('times === 1 ?', 'true ?'),
   'time without a majority counts': inFile('recopy.js')('keepsMajority(topology.voters, dead) ?', 'true ?'),
 }

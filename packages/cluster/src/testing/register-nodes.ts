@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { Acceptor } from '../coordination/acceptor.js'
 import { createTopology } from '../coordination/create-topology.js'
-import type { EtcdKey, KeyReply } from '../coordination/etcd-key.js'
+import type { EtcdKey, KeyCallback } from '../coordination/etcd-key.js'
 import { EtcdRegister } from '../coordination/etcd-register.js'
 import { defaultProposerConfig, Proposer } from '../coordination/proposer.js'
 import type { Register, RegisterReply } from '../coordination/register.js'
@@ -86,7 +86,7 @@ export class RegisterNodes implements Disposable {
 
   #keyOf(node: number): EtcdKey {
     const key = this.#clients[node]!.keyOf(this.clusterId, (input) => input(now()))
-    const unlessCut = (reply: KeyReply, go: () => void) =>
+    const unlessCut = (reply: KeyCallback, go: () => void) =>
       this.cutOff.has(node) ? void setImmediate(() => reply({ failure: 'cut off' }, now())) : go()
     return {
       name: key.name,

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest'
-import { type ReplicaStore, skipBudgetOfPage } from '../store/replica-store.js'
+import { newSkipBudget, type ReplicaStore } from '../store/replica-store.js'
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text))
 const text = (value: Uint8Array | undefined) => value && Buffer.from(value).toString()
@@ -122,7 +122,7 @@ export function replicaStoreSuite(name: string, makePlace: () => Promise<Replica
       for (const key of ['a', 'b1', 'b2', 'b3', 'c']) put(7, key, key.toUpperCase())
       const seen: string[] = []
       const visitor = (key: Uint8Array, record: Uint8Array) => seen.push(`${text(key)}=${text(record)}`) !== 2
-      const visit = (after: Uint8Array | undefined) => store.visit(7, after, bytes('b'), visitor, skipBudgetOfPage())
+      const visit = (after: Uint8Array | undefined) => store.visit(7, after, bytes('b'), visitor, newSkipBudget())
       const stop = visit(undefined)!
       expect([text(stop), visit(stop), seen]).toEqual(['b2', undefined, ['b1=B1', 'b2=B2', 'b3=B3']])
     })

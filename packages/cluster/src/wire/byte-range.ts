@@ -1,8 +1,8 @@
-const nothing = new Uint8Array()
+const noBytes = new Uint8Array()
 
 /** A part of some bytes. Unlike a view, it can be set again, and so needs no memory for each use. */
 export class ByteRange {
-  bytes: Uint8Array = nothing
+  bytes: Uint8Array = noBytes
   start = 0
   end = 0
 

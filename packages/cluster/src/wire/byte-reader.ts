@@ -1,13 +1,13 @@
 import { sameSlices } from '@caskade/engine'
 import { MalformedFrameError } from './malformed-frame-error.js'
 
-const nothing = new Uint8Array(0)
+const noBytes = new Uint8Array(0)
 
 /** Reads what `ByteWriter` wrote. Each length is checked against the remaining bytes before it is used. */
 export class ByteReader {
-  #bytes: Uint8Array = nothing
+  #bytes: Uint8Array = noBytes
   /** Asking `#bytes` for it takes as long as to create a view of it. */
-  #buffer: ArrayBufferLike = nothing.buffer
+  #buffer: ArrayBufferLike = noBytes.buffer
   #offset = 0
   position = 0
   end = 0

@@ -11,15 +11,15 @@ import {
 } from './frame-format.js'
 import { messageType } from './message-type.js'
 import {
-  asker,
-  readCopy,
+  readClientWrite,
   readKeyMessage,
+  readReplicatedRecord,
   readReply,
-  readWrite,
-  writeCopy,
+  requesterKind,
+  writeClientWrite,
   writeKeyMessage,
+  writeReplicatedRecord,
   writeReply,
-  writeWrite,
 } from './replication-messages.js'
 
 const header = {
@@ -31,9 +31,9 @@ const header = {
 }
 const key = Uint8Array.of(0, 1, 0x6b)
 const record = Uint8Array.of(0xc1, 1, 2)
-const head = { asker: asker.minter, id: 2, since: 3, partition: 4, key }
+const head = { requester: requesterKind.minter, id: 2, since: 3, partition: 4, key }
 const copy = { hintFor: 6, record }
-const reply = { asker: asker.reads, id: 2, status: 5, repairedMs: 1_700_000_000_123, record }
+const reply = { requester: requesterKind.reads, id: 2, status: 5, repairedMs: 1_700_000_000_123, record }
 const write = {
   endsAtMs: 1_700_000_000_900,
   w: 2,
@@ -50,8 +50,8 @@ const write = {
 /** What is particular to each type of message: [type, how it is written, how it is read, its fields]. */
 const messages: [number, (writer: ByteWriter) => void, (reader: ByteReader) => object, object][] = [
   [messageType.get, (to) => writeKeyMessage(to, head), readKeyMessage, head],
-  [messageType.replicate, (to) => writeCopy(to, copy), readCopy, copy],
-  [messageType.forward, (to) => writeWrite(to, write), readWrite, write],
+  [messageType.replicate, (to) => writeReplicatedRecord(to, copy), readReplicatedRecord, copy],
+  [messageType.forward, (to) => writeClientWrite(to, write), readClientWrite, write],
   [messageType.reply, (to) => writeReply(to, reply), readReply, reply],
 ]
 

@@ -24,7 +24,7 @@ export const messageTypeBase = {
   relay: 120,
 } as const
 
-const vouching: ReadonlySet<number> = new Set([
+const durableTypes: ReadonlySet<number> = new Set([
   messageType.promise,
   messageType.accepted,
   messageType.pulled,
@@ -32,4 +32,4 @@ const vouching: ReadonlySet<number> = new Set([
 ])
 
 /** Messages of these types tell what their sender has stored. They leave only when all its writes so far are durable. */
-export const waitsForSync = (type: number): boolean => vouching.has(type)
+export const waitsForSync = (type: number): boolean => durableTypes.has(type)

@@ -33,7 +33,7 @@ export class PeerQueue {
   readonly marks: number[] = []
   /** Of the one long message in `ready`, if it has one. */
   longBytes = 0
-  listed = false
+  isBusy = false
   /** How many frames were sent. */
   frames = 0
 
@@ -83,8 +83,8 @@ export class Outbox {
       return undefined
     }
     if (isLong) queue.longBytes = bytesMax
-    if (!queue.listed) {
-      queue.listed = true
+    if (!queue.isBusy) {
+      queue.isBusy = true
       this.#busy.push(queue)
     }
     const writer = afterSync ? queue.unsynced : queue.ready
@@ -142,7 +142,7 @@ export class Outbox {
         sink.send(queue.id, frame)
       }
       if (queue.unsynced.length > 0) this.#busy[kept++] = queue
-      else queue.listed = false
+      else queue.isBusy = false
     }
     // Unlike a new length, this keeps the memory for the next turn.
     while (this.#busy.length > kept) this.#busy.pop()
@@ -151,15 +151,15 @@ export class Outbox {
   #release(queue: PeerQueue, durableLsn: number): void {
     const { ready, unsynced, marks } = queue
     let released = 0
-    let passed = 0
-    while (passed < marks.length && marks[passed]! <= durableLsn) {
-      released = marks[passed + 1]!
-      passed += 2
+    let releasedMarks = 0
+    while (releasedMarks < marks.length && marks[releasedMarks]! <= durableLsn) {
+      released = marks[releasedMarks + 1]!
+      releasedMarks += 2
     }
     if (released === 0) return
     if (ready.length === 0) writeFrameHeader(queue.ready, this.#header)
     ready.bytes(unsynced.buffer.subarray(0, released))
-    marks.splice(0, passed)
+    marks.splice(0, releasedMarks)
     for (let i = 1; i < marks.length; i += 2) marks[i] = marks[i]! - released
     if (released === unsynced.length) unsynced.clear()
     else unsynced.discard(released)

@@ -6,19 +6,19 @@ import type { ByteWriter } from './byte-writer.js'
 // The messages of multi-master requests: docs/cluster/multi-master-formats.md. Decoded bytes are views into the frame.
 
 /** The state machines that send requests to other nodes. */
-export const asker = { reads: 0, minter: 1, forwarder: 2, hints: 3, ping: 4, repair: 5 } as const
+export const requesterKind = { reads: 0, minter: 1, forwarder: 2, hints: 3, ping: 4, repair: 5 } as const
 
 /** The most bytes of a message without its key, context, value and record. */
 export const fixedBytesMax = 96
 
 /** Identifies a request at the node that has sent it. The reply returns both numbers. */
-export interface Asked {
-  readonly asker: number
+export interface RequestRef {
+  readonly requester: number
   readonly id: number
 }
 
 /** The beginning of `replicate` and `forward`, and all of `get`. */
-export interface KeyMessage extends Asked {
+export interface KeyMessage extends RequestRef {
   /** The epoch since which the partition has its present owners, as the sender knows them. */
   readonly since: number
   readonly partition: number
@@ -26,7 +26,7 @@ export interface KeyMessage extends Asked {
 }
 
 export function writeKeyMessage(writer: ByteWriter, message: KeyMessage): void {
-  writer.u8(message.asker)
+  writer.u8(message.requester)
   writer.u32(message.id)
   writer.u32(message.since)
   writer.u16(message.partition)
@@ -34,7 +34,7 @@ export function writeKeyMessage(writer: ByteWriter, message: KeyMessage): void {
 }
 
 export const readKeyMessage = (reader: ByteReader): KeyMessage => ({
-  asker: reader.u8(),
+  requester: reader.u8(),
   id: reader.u32(),
   since: reader.u32(),
   partition: reader.u16(),
@@ -45,24 +45,24 @@ export const readKeyMessage = (reader: ByteReader): KeyMessage => ({
 export const keyMessageLayout = { partitionAt: 9, keyLengthAt: 11, keyAt: 13 } as const
 
 /** The rest of `replicate`. */
-export interface Copy {
+export interface ReplicatedRecord {
   /** The owner for which the receiver shall keep the record as a hint. 0: the receiver itself is the owner. */
   readonly hintFor: MemberNumber
   readonly record: Uint8Array
 }
 
-export function writeCopy(writer: ByteWriter, copy: Copy): void {
+export function writeReplicatedRecord(writer: ByteWriter, copy: ReplicatedRecord): void {
   writer.varint(copy.hintFor)
   writer.longBytes(copy.record)
 }
 
-export const readCopy = (reader: ByteReader): Copy => ({
+export const readReplicatedRecord = (reader: ByteReader): ReplicatedRecord => ({
   hintFor: reader.varint(),
   record: reader.longBytes(),
 })
 
 /** A client's write that has been checked. It is the rest of `forward`. */
-export interface Write {
+export interface ClientWrite {
   /** When the client stops waiting, by the wall clock of the node that it has asked. */
   readonly endsAtMs: number
   /** 0: the w of the bucket. */
@@ -86,12 +86,12 @@ const writeKind = { put: 0, tombstone: 1, addingCopy: 2, replacingCopy: 3 } as c
 const copiedFixedBytesMax = 12
 
 /** The most bytes of a write beyond `fixedBytesMax`. */
-export const variableBytesOf = ({ context, value, copy }: Write): number =>
+export const variableBytesOf = ({ context, value, copy }: ClientWrite): number =>
   (context?.length ?? 0) +
   value.length +
   (copy?.values.reduce((sum, each) => sum + copiedFixedBytesMax + each.value.length, 0) ?? 0)
 
-export function writeWrite(writer: ByteWriter, write: Write): void {
+export function writeClientWrite(writer: ByteWriter, write: ClientWrite): void {
   const { copy } = write
   writer.u53(write.endsAtMs)
   writer.u8(write.w)
@@ -112,7 +112,7 @@ export function writeWrite(writer: ByteWriter, write: Write): void {
   }
 }
 
-export function readWrite(reader: ByteReader): Write {
+export function readClientWrite(reader: ByteReader): ClientWrite {
   const endsAtMs = reader.u53()
   const w = reader.u8()
   const sloppy = reader.u8() === 1
@@ -137,7 +137,7 @@ export function readWrite(reader: ByteReader): Write {
   return { ...write, copy: { values, replaces: kind === writeKind.replacingCopy } }
 }
 
-export interface Reply extends Asked {
+export interface Reply extends RequestRef {
   readonly status: number
   /** Only to `get`: every owner has had all writes stamped up to this time. */
   readonly repairedMs: number
@@ -146,7 +146,7 @@ export interface Reply extends Asked {
 }
 
 export function writeReply(writer: ByteWriter, reply: Reply): void {
-  writer.u8(reply.asker)
+  writer.u8(reply.requester)
   writer.u32(reply.id)
   writer.u8(reply.status)
   writer.varint(reply.repairedMs)
@@ -154,7 +154,7 @@ export function writeReply(writer: ByteWriter, reply: Reply): void {
 }
 
 export const readReply = (reader: ByteReader): Reply => ({
-  asker: reader.u8(),
+  requester: reader.u8(),
   id: reader.u32(),
   status: reader.u8(),
   repairedMs: reader.varint(),

@@ -1,4 +1,4 @@
-import { lacksData } from '@caskade/cluster/internal'
+import { isMissingData } from '@caskade/cluster/internal'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
 import { countDomains } from '../../admin/redundancy-summary.js'
 import { countOf } from '../../number-text.js'
@@ -54,4 +54,4 @@ function adviceFor({ replicas = 3, voters = [], nodes }: ClusterReport, kind: 'm
 const isSettled = (node: ClusterReport['nodes'][number]): boolean =>
   node.state === 'alive' &&
   (node.change === undefined || node.change === 'drained') &&
-  !(node.unfitReasons || node.isSilent || lacksData(node) || node.brokenLinks?.length)
+  !(node.unfitReasons || node.isSilent || isMissingData(node) || node.brokenLinks?.length)

@@ -55,11 +55,11 @@ async function askOverHttp(access: NodeAccess, { node, peers }: Member) {
   try {
     const checkup: Checkup = await ask('POST', '/api/v1/checkup')
     if (checkup.node !== node || (checkup.peers ?? peers) !== peers) throw new Error('another node answers there')
-    const [ownMs, startMs] = [Date.now(), performance.now()]
+    const [localMs, startMs] = [Date.now(), performance.now()]
     const { clockMs } = await ask('GET', '/api/v1/status')
     return {
       checkup,
-      clockOffsetMs: -clockOffsetMs([{ ownMs, otherMs: clockMs, tookMs: performance.now() - startMs }]),
+      clockOffsetMs: -clockOffsetMs([{ localMs, peerMs: clockMs, roundTripMs: performance.now() - startMs }]),
     }
   } finally {
     client.close()

@@ -1,6 +1,6 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
-import { asker, type Reply } from '../../wire/replication-messages.js'
+import { type Reply, requesterKind } from '../../wire/replication-messages.js'
 import { decodeRecord } from '../record/record-format.js'
 import type { Messenger } from '../replication/messenger.js'
 import { replyStatus } from '../replication/reply-status.js'
@@ -46,7 +46,7 @@ export class ReplicaPoll {
     const awaited = new Set(otherReplicas(route, this.#parts.self).filter((member) => isAlive(this.#parts, member)))
     const times = { wakeAtMs: monotonicMs, deadlineMs: monotonicMs + patienceMs }
     const poll = {
-      asker: asker.repair,
+      requester: requesterKind.repair,
       id: -1,
       since,
       partition,

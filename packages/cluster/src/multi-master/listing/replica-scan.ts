@@ -1,6 +1,6 @@
 import { compareBytes } from '@caskade/engine'
 import { compareSlices } from '@caskade/engine/internal'
-import { type RecordVisitor, skipBudgetOfPage } from '../../store/replica-store.js'
+import { newSkipBudget, type RecordVisitor } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import { hashRecord } from '../convergence/hash-tree.js'
 import { hash } from '../record/bytes-hash.js'
@@ -96,7 +96,7 @@ function visitRange(
   const lastPartition = last === undefined ? partitions : partitionOf(last, partitions)
   const prefix = keyPrefix(range.bucket)
   const refused: number[] = []
-  const skips = skipBudgetOfPage()
+  const skips = newSkipBudget()
   let scanned = 0
   let scannedBytes = 0
 

@@ -1,7 +1,7 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { KeyResult } from '../../port/result.js'
 import type { Bucket, Topology } from '../../port/topology.js'
-import { type RecordVisitor, type ReplicaStore, skipBudgetOfPage } from '../../store/replica-store.js'
+import { newSkipBudget, type RecordVisitor, type ReplicaStore } from '../../store/replica-store.js'
 import { hasVisibleSibling } from '../record/read-record.js'
 import { readAnswer } from './answer.js'
 import { RoutingTable } from './route.js'
@@ -66,7 +66,7 @@ export class BucketRecords {
       scannedBytes += record.length
       return keys.length < limit && keyBytes < pageBytesMax && ++scanned < scannedMax && scannedBytes < scannedBytesMax
     }
-    const skips = skipBudgetOfPage()
+    const skips = newSkipBudget()
     const first = after === undefined ? 0 : this.#partitionOf(after)
     for (let partition = first; partition < this.#partitions; partition++) {
       const last = this.#store.visit(

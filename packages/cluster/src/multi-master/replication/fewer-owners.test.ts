@@ -1,15 +1,15 @@
 import { expect, test } from 'vitest'
 import { alterBucket } from '../../coordination/bucket-changes.js'
-import { stepMoves } from '../../coordination/move-changes.js'
+import { applyMoveStep } from '../../coordination/move-changes.js'
 import { SmallCluster, succeeded, text, valuesOf } from '../../testing/small-cluster.js'
 
 /** Begins to lower n from 3 to 1, and lets the owners pull from each other. The returned function ends the change. */
 function lowerN(cluster: SmallCluster): () => void {
   cluster.adopt({ ...alterBucket(cluster.topology, 'b', { n: 1, r: 1, w: 1 }), epoch: 2 })
   cluster.run(500)
-  cluster.adopt({ ...stepMoves(cluster.topology, 'advance', [0]), epoch: 3 })
+  cluster.adopt({ ...applyMoveStep(cluster.topology, 'advance', [0]), epoch: 3 })
   return () => {
-    cluster.adopt({ ...stepMoves(cluster.topology, 'finish', [0]), epoch: 4 })
+    cluster.adopt({ ...applyMoveStep(cluster.topology, 'finish', [0]), epoch: 4 })
     cluster.run(3000)
   }
 }

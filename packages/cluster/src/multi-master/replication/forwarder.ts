@@ -1,6 +1,6 @@
 import type { Now } from '../../port/now.js'
 import type { Bucket } from '../../port/topology.js'
-import { asker, type Reply, type Write } from '../../wire/replication-messages.js'
+import { type ClientWrite, type Reply, requesterKind } from '../../wire/replication-messages.js'
 import { writeAnswer, writeError } from './answer.js'
 import type { Messenger } from './messenger.js'
 import type { Minter } from './minter.js'
@@ -14,7 +14,7 @@ import { partitionOf } from './stored-key.js'
 interface Forward extends OpenRequest {
   readonly clientId: number
   readonly bucket: Bucket
-  readonly write: Write
+  readonly write: ClientWrite
   since: number
   /** The owners that were asked, as a mask of `Route.members`. */
   tried: number
@@ -58,10 +58,10 @@ export class Forwarder {
     this.#minter = minter
   }
 
-  start(clientId: number, bucket: Bucket, key: Uint8Array, write: Write, deadlineMs: number, now: Now): void {
+  start(clientId: number, bucket: Bucket, key: Uint8Array, write: ClientWrite, deadlineMs: number, now: Now): void {
     const { routes, config } = this.#parts
     const request: Forward = {
-      asker: asker.forwarder,
+      requester: requesterKind.forwarder,
       id: -1,
       since: 0,
       partition: partitionOf(key, routes.topology.partitions),

@@ -2,7 +2,7 @@ import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { KeyResult } from '../../port/result.js'
 import type { Bucket } from '../../port/topology.js'
-import { asker, type Reply } from '../../wire/replication-messages.js'
+import { type Reply, requesterKind } from '../../wire/replication-messages.js'
 import { type Context, coversSession } from '../record/context-format.js'
 import { sameBytes } from '../record/merge-records.js'
 import { errorAnswer, readAnswer } from './answer.js'
@@ -84,7 +84,7 @@ export class GetCoordinator {
     const bucket = routes.bucketNumbered(read.bucket.number) ?? read.bucket
     const route = routes.route(partitionOf(key, routes.topology.partitions), bucket.n)
     const request: OpenRead = {
-      asker: asker.reads,
+      requester: requesterKind.reads,
       id: -1,
       since: route.since,
       partition: route.partition,

@@ -1,7 +1,7 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { storeErrorOf } from '../../store/store-error.js'
-import { asker, fixedBytesMax, type Reply } from '../../wire/replication-messages.js'
+import { fixedBytesMax, type Reply, requesterKind } from '../../wire/replication-messages.js'
 import type { Hint, HintStore } from './hint-store.js'
 import type { Messenger } from './messenger.js'
 import { doubt } from './peers.js'
@@ -90,7 +90,14 @@ export class HintReplay {
     if (to === self && local.absorbCopy(partition, key, record, bucket) === replyStatus.ok) this.#hints.remove(hint)
     if (to === self || to === undefined || peers.doubtOf(to) === doubt.dead) return
     const deadlineMs = now.monotonicMs + ackTimeoutMs
-    const sent = { ...hint, asker: asker.hints, id: -1, since: route.since, wakeAtMs: deadlineMs, deadlineMs }
+    const sent = {
+      ...hint,
+      requester: requesterKind.hints,
+      id: -1,
+      since: route.since,
+      wakeAtMs: deadlineMs,
+      deadlineMs,
+    }
     this.#sent.add(sent)
     if (!this.#messenger.replicate(to, sent, record)) this.#sent.remove(sent)
   }

@@ -4,7 +4,7 @@ import { lww, type ResolutionCounters } from '../../port/resolution.js'
 import type { Bucket } from '../../port/topology.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
 import { recordBytesMax } from '../../wire/frame-format.js'
-import type { Write } from '../../wire/replication-messages.js'
+import type { ClientWrite } from '../../wire/replication-messages.js'
 import type { HybridClock } from '../causality/hybrid-clock.js'
 import { hasUnknownValue, isCollectable, isDeletion, isStampedBy } from '../record/collectable.js'
 import { foldEpochs } from '../record/fold-epochs.js'
@@ -137,7 +137,7 @@ export class LocalReplica {
   mint(
     partition: number,
     key: Uint8Array,
-    write: Write,
+    write: ClientWrite,
     bucket: Bucket,
     wallMs: number,
     other?: Uint8Array,

@@ -3,16 +3,16 @@ import type { Now } from '../../port/now.js'
 import type { ByteWriter } from '../../wire/byte-writer.js'
 import { messageType } from '../../wire/message-type.js'
 import {
-  type Asked,
-  asker,
+  type ClientWrite,
   fixedBytesMax,
   type KeyMessage,
+  type RequestRef,
+  requesterKind,
   variableBytesOf,
-  type Write,
-  writeCopy,
+  writeClientWrite,
   writeKeyMessage,
+  writeReplicatedRecord,
   writeReply,
-  writeWrite,
 } from '../../wire/replication-messages.js'
 import type { MintingEpoch } from './minting-epoch.js'
 import { doubt } from './peers.js'
@@ -38,11 +38,11 @@ export class Messenger {
   }
 
   /** `leftMs`: for how long the client still waits. */
-  forward(to: MemberNumber, message: KeyMessage, leftMs: number, write: Write): boolean {
+  forward(to: MemberNumber, message: KeyMessage, leftMs: number, write: ClientWrite): boolean {
     const writer = this.#ask(to, messageType.forward, message, variableBytesOf(write), 0)
     if (writer === undefined) return false
     writer.u32(Math.min(leftMs, 0x3fff_ffff))
-    writeWrite(writer, write)
+    writeClientWrite(writer, write)
     return this.#end(writer)
   }
 
@@ -51,14 +51,14 @@ export class Messenger {
    * its own write, because no fence stops it at its target.
    */
   replicate(to: MemberNumber, message: KeyMessage, record: Uint8Array, hintFor = 0): boolean {
-    const { ticket: lsn } = message.asker === asker.hints ? this.#parts.store : this.#epoch
+    const { ticket: lsn } = message.requester === requesterKind.hints ? this.#parts.store : this.#epoch
     const writer = this.#ask(to, messageType.replicate, message, record.length, lsn)
-    if (writer !== undefined) writeCopy(writer, { hintFor, record })
+    if (writer !== undefined) writeReplicatedRecord(writer, { hintFor, record })
     return this.#end(writer)
   }
 
   /** A reply that says nothing about the store of this node. */
-  reply(to: MemberNumber, asked: Asked, status: ReplyStatus, record?: Uint8Array): void {
+  reply(to: MemberNumber, asked: RequestRef, status: ReplyStatus, record?: Uint8Array): void {
     this.#reply(to, asked, status, record, 0, 0)
   }
 
@@ -68,7 +68,7 @@ export class Messenger {
   }
 
   /** The same for a hint. */
-  confirmHint(to: MemberNumber, asked: Asked): void {
+  confirmHint(to: MemberNumber, asked: RequestRef): void {
     this.#reply(to, asked, replyStatus.ok, undefined, 0, this.#parts.store.ticket)
   }
 
@@ -87,14 +87,15 @@ export class Messenger {
 
   #reply(
     to: MemberNumber,
-    asked: Asked,
+    asked: RequestRef,
     status: number,
     record: Uint8Array | undefined,
     repairedMs: number,
     lsn: number,
   ): void {
     const writer = this.#begin(to, messageType.reply, record?.length ?? 0, lsn)
-    if (writer !== undefined) writeReply(writer, { asker: asked.asker, id: asked.id, status, repairedMs, record })
+    if (writer !== undefined)
+      writeReply(writer, { requester: asked.requester, id: asked.id, status, repairedMs, record })
     this.#end(writer)
   }
 

@@ -1,7 +1,13 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { Bucket } from '../../port/topology.js'
-import { asker, type KeyMessage, type Reply, variableBytesOf, type Write } from '../../wire/replication-messages.js'
+import {
+  type ClientWrite,
+  type KeyMessage,
+  type Reply,
+  requesterKind,
+  variableBytesOf,
+} from '../../wire/replication-messages.js'
 import { withoutLargeValue } from '../record/read-record.js'
 import { writeAnswer, writeError } from './answer.js'
 import type { HintStore } from './hint-store.js'
@@ -20,7 +26,7 @@ interface Minted extends OpenRequest {
   /** The member that the client has asked, and its number of the request. */
   readonly origin: MemberNumber
   readonly originId: number
-  readonly write: Write
+  readonly write: ClientWrite
   since: number
   bucket: Bucket
   route: Route
@@ -58,7 +64,7 @@ export class Minter {
     this.#hints = hints
   }
 
-  onForward(from: MemberNumber, message: KeyMessage, leftMs: number, write: Write, now: Now): void {
+  onForward(from: MemberNumber, message: KeyMessage, leftMs: number, write: ClientWrite, now: Now): void {
     const { routes, config, loads } = this.#parts
     let status = agreement(this.#parts, message, true)
     // The client's deadline has long passed. If the write were minted now, it would replace everything written since.
@@ -76,7 +82,7 @@ export class Minter {
   }
 
   /** Handles a forwarded write again when its record is in memory. */
-  #postpone(from: MemberNumber, message: KeyMessage, deadlineMs: number, write: Write): void {
+  #postpone(from: MemberNumber, message: KeyMessage, deadlineMs: number, write: ClientWrite): void {
     this.#parts.loads.postpone(message.key, variableBytesOf(write), deadlineMs, (now) => {
       if (now.monotonicMs >= deadlineMs) this.#messenger.reply(from, message, replyStatus.unavailable)
       else this.onForward(from, message, deadlineMs - now.monotonicMs, write, now)
@@ -90,7 +96,7 @@ export class Minter {
     bucket: Bucket,
     route: Route,
     key: Uint8Array,
-    write: Write,
+    write: ClientWrite,
     deadlineMs: number,
     now: Now,
   ): ReplyStatus {
@@ -103,7 +109,7 @@ export class Minter {
     const status = local.mint(partition, key, write, bucket, now.wallMs)
     if (status !== replyStatus.ok) return status
     const request: Minted = {
-      asker: asker.minter,
+      requester: requesterKind.minter,
       id: -1,
       since,
       partition,
@@ -276,7 +282,13 @@ export class Minter {
     request.phase = 'answered'
     this.table.wakeAt(request, now.monotonicMs + config.resendIntervalMs)
     if (origin === self) sink.reply(id, writeAnswer(request, record, merges, now.wallMs))
-    else this.#messenger.reply(origin, { asker: asker.forwarder, id }, replyStatus.ok, withoutLargeValue(record))
+    else
+      this.#messenger.reply(
+        origin,
+        { requester: requesterKind.forwarder, id },
+        replyStatus.ok,
+        withoutLargeValue(record),
+      )
   }
 
   /** Stops waiting, and keeps hints for the owners that are missing. A write without an answer is UNCERTAIN. */
@@ -288,7 +300,7 @@ export class Minter {
       if (member !== self && !(request.acks & (1 << place))) this.#keepHint(request, place)
     if (request.phase === 'answered') return
     if (origin === self) sink.reply(id, writeError(replyStatus.uncertain, request.partition))
-    else this.#messenger.reply(origin, { asker: asker.forwarder, id }, replyStatus.uncertain)
+    else this.#messenger.reply(origin, { requester: requesterKind.forwarder, id }, replyStatus.uncertain)
   }
 
   /** Continues the writes of partitions with new owners. Acknowledgements of the old ones do not count for them. */

@@ -1,7 +1,7 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { Bucket } from '../../port/topology.js'
-import { asker, type Copy, type KeyMessage } from '../../wire/replication-messages.js'
+import { type KeyMessage, type ReplicatedRecord, requesterKind } from '../../wire/replication-messages.js'
 import { hasSameWinner, latestSiblingAt } from '../record/read-record.js'
 import { readStampLogical, readStampMs } from '../record/record-format.js'
 import type { HintStore } from './hint-store.js'
@@ -39,7 +39,7 @@ export class Replica {
     this.#messenger.confirmRecord(from, message, local.record, repairedMs)
   }
 
-  onReplicate(from: MemberNumber, message: KeyMessage, copy: Copy, now: Now): void {
+  onReplicate(from: MemberNumber, message: KeyMessage, copy: ReplicatedRecord, now: Now): void {
     const { local, loads, routes } = this.#parts
     const bucket = routes.bucketNumbered(bucketOfKey(message.key))
     let status = agreement(this.#parts, message, copy.hintFor === 0)
@@ -49,7 +49,8 @@ export class Replica {
     }
     if (status === replyStatus.ok) status = this.#store(message, copy, bucket!, now)
     // A minter must learn that its write has lost: see `Minter`.
-    const kept = message.asker === asker.minter && bucket?.resolution.rule === 'lww' ? local.record : undefined
+    const kept =
+      message.requester === requesterKind.minter && bucket?.resolution.rule === 'lww' ? local.record : undefined
     if (status !== replyStatus.ok) this.#messenger.reply(from, message, status)
     else if (copy.hintFor !== 0) this.#messenger.confirmHint(from, message)
     else this.#messenger.confirmRecord(from, message, kept && !hasSameWinner(kept, copy.record) ? kept : undefined)
@@ -64,13 +65,13 @@ export class Replica {
     })
   }
 
-  #store(message: KeyMessage, { record, hintFor }: Copy, bucket: Bucket, now: Now): ReplyStatus {
+  #store(message: KeyMessage, { record, hintFor }: ReplicatedRecord, bucket: Bucket, now: Now): ReplyStatus {
     const { local, clock } = this.#parts
     const { partition, key } = message
     const latest = latestSiblingAt(record)
     const stampMs = readStampMs(record, latest)
     clock.observe(stampMs, readStampLogical(record, latest), now.wallMs)
-    if (message.asker !== asker.minter) return local.absorbCopy(partition, key, record, bucket)
+    if (message.requester !== requesterKind.minter) return local.absorbCopy(partition, key, record, bucket)
     // A repair round relies on its fence: no new write with an earlier stamp may follow (docs/cluster/repair.md).
     if (stampMs <= local.stamps.fencedMs) {
       const own = hintFor === 0 && local.read(partition, key) === replyStatus.ok ? local.record : undefined

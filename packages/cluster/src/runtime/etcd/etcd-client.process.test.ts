@@ -33,10 +33,10 @@ describe.runIf(hasEtcd())('with etcd (needs etcd, etcdctl and openssl)', () => {
     await Promise.all([a, b, c].map((member, _, all) => member.start([], all)))
     const client = clientOf({ endpoints: [`http://${a.host}:1`, a.url, b.url, c.url] })
     const value = Buffer.alloc(200_000, 7)
-    const patiently = { timeout: 60_000 }
-    const { name } = await vi.waitFor(() => client.swap('k', undefined, value), patiently)
+    const pollOptions = { timeout: 60_000 }
+    const { name } = await vi.waitFor(() => client.swap('k', undefined, value), pollOptions)
     a.pause()
-    const found = await vi.waitFor(() => client.read('k'), patiently)
+    const found = await vi.waitFor(() => client.read('k'), pollOptions)
     expect([found.name, value.equals(found.value!)]).toEqual([name, true])
   })
 

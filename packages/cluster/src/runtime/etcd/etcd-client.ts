@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import type { EtcdKey, KeyAnswer, KeyContent } from '../../coordination/etcd-key.js'
+import type { EtcdKey, KeyContent, KeyResponse } from '../../coordination/etcd-key.js'
 import type { Now } from '../../port/now.js'
 import { GrpcConnection } from './grpc-connection.js'
 import type { Fields, Message } from './protobuf.js'
@@ -30,13 +30,13 @@ const remove = (key: string): Fields => ({ 3: { 1: key } })
 const transaction = (condition: Fields, ifTrue: Fields | undefined, ifFalse: Fields): Fields =>
   ifTrue === undefined ? { 1: condition, 3: ifFalse } : { 1: condition, 2: ifTrue, 3: ifFalse }
 const credentials = (user: string, password: string): Fields => ({ 1: user, 2: password })
-const tokenOf = (answer: Message) => answer.bytes(2).toString()
+const tokenOf = (response: Message) => response.bytes(2).toString()
 
-function outcomeOf(answer: Message) {
-  const record = answer.message(3).message(1).message(2)
+function outcomeOf(response: Message) {
+  const record = response.message(3).message(1).message(2)
   const revision = record.number(3)
   const found = { revision, value: revision === 0n ? undefined : record.bytes(5) }
-  return { etcdId: answer.message(1).number(1), wasTrue: answer.number(2) === 1n, found }
+  return { etcdId: response.message(1).number(1), succeeded: response.number(2) === 1n, found }
 }
 
 const absent = { revision: 0n, value: undefined }
@@ -58,14 +58,14 @@ export class EtcdClient {
 
   /** `input` must call its argument with the time, as an input of the node. */
   keyOf(clusterId: string, input: (call: (now: Now) => void) => void): EtcdKey {
-    const answer = async (request: Promise<KeyContent>, reply: (answer: KeyAnswer, now: Now) => void) => {
-      const answer = await request.catch(({ message }: Error) => ({ failure: message }))
-      if (!this.#isClosed) input((now) => reply(answer, now))
+    const response = async (request: Promise<KeyContent>, reply: (response: KeyResponse, now: Now) => void) => {
+      const response = await request.catch(({ message }: Error) => ({ failure: message }))
+      if (!this.#isClosed) input((now) => reply(response, now))
     }
     return {
       name: this.name,
-      read: (reply) => void answer(this.read(clusterId), reply),
-      swap: (expected, next, reply) => void answer(this.swap(clusterId, expected, next), reply),
+      read: (reply) => void response(this.read(clusterId), reply),
+      swap: (expected, next, reply) => void response(this.swap(clusterId, expected, next), reply),
     }
   }
 
@@ -77,10 +77,10 @@ export class EtcdClient {
     for (let tries = endpoints.length + (this.#connection ? 1 : 0); tries > 0; tries--) {
       const last = this.#last?.key === key ? this.#last : absent
       try {
-        const { name, wasTrue, found } = await this.#run(
+        const { name, succeeded, found } = await this.#run(
           transaction(hasRevision(key, last.revision), undefined, get(key)),
         )
-        this.#last = { key, ...(wasTrue ? last : found) }
+        this.#last = { key, ...(succeeded ? last : found) }
         return { name, value: this.#last.value }
       } catch (error) {
         failures.push((error as Error).message)
@@ -94,8 +94,8 @@ export class EtcdClient {
     const key = `${this.#options.prefix}/${clusterId}`
     const condition = expected === undefined ? hasRevision(key, 0n) : hasValue(key, expected)
     const change = next === undefined ? remove(key) : put(key, next)
-    const { name, wasTrue, found } = await this.#run(transaction(condition, change, get(key)))
-    return { name, value: wasTrue ? next : found.value }
+    const { name, succeeded, found } = await this.#run(transaction(condition, change, get(key)))
+    return { name, value: succeeded ? next : found.value }
   }
 
   async #run(request: Fields) {
@@ -126,8 +126,8 @@ export class EtcdClient {
     connection.metadata.hasleader = 'true'
     if (user === undefined) return connection
     try {
-      const answer = await connection.call('/etcdserverpb.Auth/Authenticate', credentials(user, password))
-      connection.metadata.token = tokenOf(answer)
+      const response = await connection.call('/etcdserverpb.Auth/Authenticate', credentials(user, password))
+      connection.metadata.token = tokenOf(response)
     } catch (error) {
       // As with etcdctl, clients can get their passwords before etcd asks for them.
       if (!(error as Error).message.includes('authentication is not enabled')) throw error

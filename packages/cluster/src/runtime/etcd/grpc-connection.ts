@@ -6,7 +6,7 @@ import { pushChunk } from '@caskade/engine/internal'
 import { encodeMessage, type Fields, Message } from './protobuf.js'
 
 const timeoutMs = 3000
-const answerBytesMax = 8 << 20
+const responseBytesMax = 8 << 20
 /** Before each message: a byte that says whether it is compressed, and its length. */
 const headerBytes = 5
 
@@ -31,7 +31,7 @@ export class GrpcConnection {
 
   call(path: string, request: Fields): Promise<Message> {
     let timer: NodeJS.Timeout
-    const answer = new Promise<Buffer>((resolve, reject) => {
+    const response = new Promise<Buffer>((resolve, reject) => {
       timer = setTimeout(() => reject(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs)
       const grpc = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc', te: 'trailers' }
       const stream = this.#session.request({ ...grpc, ...this.metadata })
@@ -42,7 +42,7 @@ export class GrpcConnection {
       stream.on('data', (chunk: Buffer) => {
         pushChunk(chunks, chunk)
         length += chunk.length
-        if (length > answerBytesMax) stream.destroy(new Error('its answer is too long'))
+        if (length > responseBytesMax) stream.destroy(new Error('its answer is too long'))
       })
       stream.on('error', (error) => reject(error.cause ?? error))
       stream.on('close', () => {
@@ -53,7 +53,7 @@ export class GrpcConnection {
       bytes.writeUInt32BE(bytes.length - headerBytes, 1)
       stream.end(bytes)
     })
-    return answer.then((bytes) => new Message(bytes.subarray(headerBytes))).finally(() => clearTimeout(timer))
+    return response.then((bytes) => new Message(bytes.subarray(headerBytes))).finally(() => clearTimeout(timer))
   }
 
   close(): void {

@@ -1,4 +1,4 @@
-import { otherRegister } from '../../coordination/etcd-key.js'
+import { registerMismatchMessage } from '../../coordination/etcd-key.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
 import type { EtcdClient, EtcdOptions } from './etcd-client.js'
 
@@ -12,7 +12,7 @@ export async function openEtcd(
 ): Promise<EtcdClient | undefined> {
   const topology = state && (await import('../../coordination/topology-exchange.js')).storedTopology(state)
   if (topology !== undefined && (topology.etcd === undefined) !== (options === undefined))
-    throw new RangeError(otherRegister(topology.etcd, undefined))
+    throw new RangeError(registerMismatchMessage(topology.etcd, undefined))
   if (options === undefined) return undefined
   const { EtcdClient } = await import('./etcd-client.js')
   const client = new EtcdClient(options)

@@ -10,13 +10,13 @@ function varint(value: bigint): number[] {
 }
 
 export function encodeMessage(fields: Fields): Buffer {
-  const parts = Object.entries(fields).flatMap(([field, value]) => {
+  const deps = Object.entries(fields).flatMap(([field, value]) => {
     const head = (type: bigint, number: bigint) => Buffer.of(...varint((BigInt(field) << 3n) | type), ...varint(number))
     if (typeof value === 'bigint') return [head(numberType, value)]
     const bytes = typeof value === 'string' || value instanceof Uint8Array ? Buffer.from(value) : encodeMessage(value)
     return [head(bytesType, BigInt(bytes.length)), bytes]
   })
-  return Buffer.concat(parts)
+  return Buffer.concat(deps)
 }
 
 /** A received message. Absent fields are 0 or empty. Of a repeated field, the last value counts. */

@@ -86,10 +86,10 @@ describe.runIf(hasEtcd())('the register in etcd (needs etcd, etcdctl and openssl
       await nodes.set(0, topology)
       const wrong = { damaged: Buffer.from('?'), 'rolled back': encodeTopology(first) }[how]
       await client.swap(clusterId, encodeTopology(topology), wrong)
-      await until(() => registers[0]!.silence.includes('missing: 2, 3'))
+      await until(() => registers[0]!.failureReason.includes('missing: 2, 3'))
       cutOff.clear()
       const late = nodes.set(1, after(first))
-      await until(() => registers[1]!.silence.includes('missing: 1)'))
+      await until(() => registers[1]!.failureReason.includes('missing: 1)'))
       for (const register of registers) register.learn(topology, { monotonicMs: 0, wallMs: 0 })
       expect(await late).toEqual({ status: 'conflict', topology })
       expect(await nodes.set(2, after(topology))).toMatchObject({ status: 'done' })

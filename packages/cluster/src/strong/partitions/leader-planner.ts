@@ -53,11 +53,11 @@ export class LeaderPlanner {
     const plans = now.monotonicMs >= this.plansAtMs
     if (plans) {
       // All leaders plan at about the same time, so that their changes share a topology.
-      const periodMs = planMsPerPartition * topology.rows.length * pace.stretch
+      const periodMs = planMsPerPartition * topology.rows.length * pace.intervalFactor
       this.plansAtMs = now.monotonicMs + periodMs - (now.wallMs % periodMs)
     }
     const isUrgent = (step: ConfigStep) => !pace.hasClients || !canWait(topology, view, step)
-    const next = nextConfigSteps(topology, view, plans ? pace.steps : 0, this.leaderTransfersMax, pace.handOvers)
+    const next = nextConfigSteps(topology, view, plans ? pace.steps : 0, this.leaderTransfersMax, pace.leaderTransfers)
     const own = plans ? next : next.filter(isUrgent)
     if (own.length > 0) this.#waitsSinceMs = Math.min(this.#waitsSinceMs, now.monotonicMs)
     else if (plans) this.#waitsSinceMs = Number.POSITIVE_INFINITY

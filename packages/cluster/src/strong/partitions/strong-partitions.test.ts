@@ -156,7 +156,7 @@ test('a member with clients gathers erasers only while new topologies come', () 
 /** Member 1 of three leads 64 partitions, in which the others are level. */
 function busyLeader(hasClients: boolean) {
   vi.spyOn(StrongNode.prototype, 'isCaughtUp').mockReturnValue(true)
-  vi.spyOn(PlannedPace.prototype, 'note').mockImplementation(function (this: PlannedPace) {
+  vi.spyOn(PlannedPace.prototype, 'update').mockImplementation(function (this: PlannedPace) {
     this.hasClients = hasClients
   })
   onTestFinished(() => void vi.restoreAllMocks())

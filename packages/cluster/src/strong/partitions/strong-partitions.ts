@@ -12,10 +12,10 @@ import { type ClusterOverview, clusterOverview } from '../../rebalance/cluster-o
 import type { Copying } from '../../rebalance/move-progress.js'
 import {
   type ConfigPolicyView,
-  isHandingOver,
+  isAvailable,
+  isTransferringLeadership,
   learnersOf,
   ledBy,
-  works,
 } from '../../rebalance/partition-config-policy.js'
 import { awaitedReplicas, isGivenUp } from '../../rebalance/replica-policy.js'
 import { storeErrorCode, storeErrorOf } from '../../store/store-error.js'
@@ -409,7 +409,7 @@ export class StrongPartitions implements ColdReceiver {
 
   /** Whether the leader of a partition and a majority of its owners are considered alive. */
   works(partition: number): boolean {
-    return works(this.#view, this.#topology.rows[partition]!.at(-1)!)
+    return isAvailable(this.#view, this.#topology.rows[partition]!.at(-1)!)
   }
 
   /** See `StrongNode.copies`. */
@@ -430,8 +430,8 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   /** See `PlannedPace`. */
-  get stretch(): number {
-    return Math.max(1, this.#reconciler.pace.stretch)
+  get intervalFactor(): number {
+    return Math.max(1, this.#reconciler.pace.intervalFactor)
   }
 
   /** See `PlannedPace.pullShare`. */
@@ -523,7 +523,7 @@ export class StrongPartitions implements ColdReceiver {
   handOver(now: Now, hasTime: boolean): boolean {
     this.#node.refusals.isStopping = true
     this.#reconciler.transferLeadership(now, hasTime)
-    if (isHandingOver(this.#topology, this.#view)) return false
+    if (isTransferringLeadership(this.#topology, this.#view)) return false
     const stillLeads = this.#topology.rows.some((configs) => configs.at(-1)!.leader === this.self)
     return stillLeads || !this.#router.hasPendingResponses
   }
@@ -533,7 +533,7 @@ export class StrongPartitions implements ColdReceiver {
     const last = this.#topology.rows.map((configs) => configs.at(-1)!)
     const isBehind = (partitionConfig: PartitionConfig, partition: number) =>
       partitionConfig.owners.includes(this.self) &&
-      works(this.#view, partitionConfig) &&
+      isAvailable(this.#view, partitionConfig) &&
       !this.#node.wasCaughtUp(partition)
     return last.some((_, partition) => this.#node.leadsSince(partition) > 0) || !last.some(isBehind)
   }
@@ -549,7 +549,7 @@ export class StrongPartitions implements ColdReceiver {
     // After a power cut, a leader that is not settled may be waiting for a dead owner.
     const canFetch = (partitionConfig: PartitionConfig): boolean =>
       partitionConfig.leader !== this.self &&
-      works(this.#view, partitionConfig) &&
+      isAvailable(this.#view, partitionConfig) &&
       (partitionConfig.settled ||
         partitionConfig.owners.every((replica) => this.#view.deadForMs(replica) === undefined))
     return rows.filter((each, partition) => canFetch(each.at(-1)!) && this.#node.isBehind(partition)).length

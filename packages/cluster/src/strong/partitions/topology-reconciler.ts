@@ -4,7 +4,12 @@ import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { isReplicaIn } from '../../port/partition-config.js'
 import type { Topology } from '../../port/topology.js'
-import { type ConfigPolicyView, lacksCopies, learnersOf, postponedBy } from '../../rebalance/partition-config-policy.js'
+import {
+  type ConfigPolicyView,
+  hasMissingReplicas,
+  learnersOf,
+  postponedBy,
+} from '../../rebalance/partition-config-policy.js'
 import { PlannedPace } from '../../rebalance/planned-pace.js'
 import type { Propose } from '../../rebalance/rebalance.js'
 import type { StrongNode } from '../journal/strong-node.js'
@@ -91,7 +96,7 @@ export class TopologyReconciler {
       fitness,
       deadForMs: (member) => members.deadForMs(member, this.#now),
       isSettled: (partition, term) => this.#settled.get(partition) === term,
-      better: (partition, term) => {
+      betterLeader: (partition, term) => {
         const unfit = this.#unfit.get(partition)
         return unfit?.term === term ? unfit.better : undefined
       },
@@ -126,7 +131,7 @@ export class TopologyReconciler {
     this.#settled.set(partition, term)
   }
 
-  /** See `ConfigPolicyView.better`. */
+  /** See `ConfigPolicyView.betterLeader`. */
   unfit(partition: number, term: number, better: MemberNumber): void {
     this.#unfit.set(partition, { term, better })
   }
@@ -186,11 +191,11 @@ export class TopologyReconciler {
   #setPace({ monotonicMs }: Now): void {
     const node = this.#node()
     const commands = node.commands + (this.#options.multiMasterRequests?.() ?? 0)
-    const { roundTrips: beats, roundTripsMs: beatsMs } = node.heartbeats
+    const { roundTrips, roundTripsMs } = node.heartbeats
     const movedBytes = node.scannedBytes + (this.#options.filledBytes?.() ?? 0)
-    const activity = { commands, beats, beatsMs, movedBytes, epoch: this.#topology.epoch }
-    const isUnderReplicated = node.isRepairing || lacksCopies(this.#topology, this.view)
-    this.pace.note(activity, this.#isRecopying ? 'recopy' : isUnderReplicated ? 'lacking' : 'planned', monotonicMs)
+    const activity = { commands, roundTrips, roundTripsMs, movedBytes, epoch: this.#topology.epoch }
+    const isUnderReplicated = node.isRepairing || hasMissingReplicas(this.#topology, this.view)
+    this.pace.update(activity, this.#isRecopying ? 'recopy' : isUnderReplicated ? 'lacking' : 'planned', monotonicMs)
     node.passShare = this.pace.share
     node.batchRangeDeleters(monotonicMs - this.#adoptedAtMs < (this.pace.hasClients ? soonMs : deleteBatchIdleMs))
   }

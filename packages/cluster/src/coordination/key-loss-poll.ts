@@ -8,30 +8,30 @@ import { coordinationType, decodeKeyLost, encodeKeyLost, type KeyLostMessage } f
  * and nobody uses another etcd, so this node may write its own there. A majority would not do: a single node may have
  * made the latest change.
  */
-export class KeyLoss {
-  readonly #question: KeyLostMessage
+export class KeyLossPoll {
+  readonly #request: KeyLostMessage
   readonly #send: SendCold
-  readonly #silent = new Map<NodeId, MemberNumber>()
+  readonly #unconfirmed = new Map<NodeId, MemberNumber>()
 
   /** Asks at once. `round`: 32 random bits. */
   constructor(topology: Topology, etcd: string, round: number, self: NodeId, send: SendCold) {
-    this.#question = { round, epoch: topology.epoch, etcd }
+    this.#request = { round, epoch: topology.epoch, etcd }
     this.#send = send
     for (const { id, number, state } of topology.members)
-      if (id !== self && state !== 'removed') this.#silent.set(id, number)
-    for (const id of this.#silent.keys()) send(id, coordinationType.keyLost, encodeKeyLost(this.#question), false)
+      if (id !== self && state !== 'removed') this.#unconfirmed.set(id, number)
+    for (const id of this.#unconfirmed.keys()) send(id, coordinationType.keyLost, encodeKeyLost(this.#request), false)
   }
 
   /** The members that have not agreed. */
-  get silent(): MemberNumber[] {
-    return [...this.#silent.values()]
+  get unconfirmed(): MemberNumber[] {
+    return [...this.#unconfirmed.values()]
   }
 
   receive(from: NodeId, type: number, body: Uint8Array): void {
     const message = decodeKeyLost(body)
-    const { round, epoch, etcd } = this.#question
+    const { round, epoch, etcd } = this.#request
     if (message.epoch !== epoch || message.etcd !== etcd) return
     if (type === coordinationType.keyLost) this.#send(from, coordinationType.keyLostToo, encodeKeyLost(message), false)
-    else if (message.round === round) this.#silent.delete(from)
+    else if (message.round === round) this.#unconfirmed.delete(from)
   }
 }

@@ -6,20 +6,20 @@ import type { NodeRequests } from './node-requests.js'
 
 /* Before the gate `health`, members read each other's clocks with a JSON question. The offset is then only reported. */
 
-const question = Buffer.from('{"about":"clock"}')
+const clockRequest = Buffer.from('{"about":"clock"}')
 const everyMs = 2000
 
 /** `undefined`: the question is about something else. */
-export const answerClockQuestion = (asked: Uint8Array, { machineMs }: ClusterClock): Uint8Array | undefined =>
-  question.equals(asked) ? Buffer.from(String(machineMs)) : undefined
+export const handleClockRequest = (request: Uint8Array, { machineMs }: ClusterClock): Uint8Array | undefined =>
+  clockRequest.equals(request) ? Buffer.from(String(machineMs)) : undefined
 
-export function askClockQuestions(node: NodeRequests, health: () => Health | undefined): Cancel {
+export function pollPeerClocks(node: NodeRequests, health: () => Health | undefined): Cancel {
   const read = async (member: number) => {
-    const { wallMs: ownMs, monotonicMs: startMs } = node.now
-    const answer = await node.ask(member, question, everyMs)
-    if (!answer?.length) return
-    const [otherMs, nowMs] = [Number(Buffer.from(answer).toString()), node.runtime.nowMs()]
-    health()?.clocks.note(member, { ownMs, otherMs, tookMs: nowMs - startMs, correctionMs: undefined }, nowMs)
+    const { wallMs: localMs, monotonicMs: startMs } = node.now
+    const response = await node.ask(member, clockRequest, everyMs)
+    if (!response?.length) return
+    const [peerMs, nowMs] = [Number(Buffer.from(response).toString()), node.runtime.nowMs()]
+    health()?.clocks.record(member, { localMs, peerMs, roundTripMs: nowMs - startMs, correctionMs: undefined }, nowMs)
   }
   return every(node.runtime, everyMs, async () => {
     if (protocolOf(node.topology ?? {}) < gates.health.protocol)

@@ -4,40 +4,40 @@ import type { Now } from '../port/now.js'
 import { heldOnlyBy } from '../port/topology.js'
 import type { Propose } from './rebalance.js'
 
-const lookEveryMs = 1000
-const proposalMs = 5000
+const checkEveryMs = 1000
+const proposalTimeoutMs = 5000
 
 /**
  * No tombstone is collected while a member is away, because it may have older records or hints. This reports such a
  * member at once, and removes it from the cluster after `awayMaxMs` (docs/cluster/repair.md#tombstones).
  */
-export class Absences {
+export class AbsenceMonitor {
   wakeAtMs = 0
   /** The members that keep tombstones from being collected, and since when their time counts. */
   readonly sinceMs = new Map<MemberNumber, number>()
-  readonly #parts: SharedParts
+  readonly #deps: SharedParts
   #isProposing = false
 
-  constructor(parts: SharedParts) {
-    this.#parts = parts
+  constructor(deps: SharedParts) {
+    this.#deps = deps
   }
 
   onTimer(now: Now, propose: Propose | undefined): void {
     const nowMs = now.monotonicMs
     if (nowMs < this.wakeAtMs) return
-    const { routes, config, sink } = this.#parts
+    const { routes, config, sink } = this.#deps
     const { members, buckets } = routes.topology
     const present = members.filter(({ state }) => state !== 'removed')
-    const away = present.filter(({ number }) => buckets.length > 0 && !isAlive(this.#parts, number))
+    const away = present.filter(({ number }) => buckets.length > 0 && !isAlive(this.#deps, number))
     // If this node is cut off or was suspended, it may be the one that was away.
-    const mayJudge = 2 * away.length < present.length && nowMs - this.wakeAtMs < 60 * lookEveryMs
-    this.wakeAtMs = nowMs + lookEveryMs
+    const canTrustVerdicts = 2 * away.length < present.length && nowMs - this.wakeAtMs < 60 * checkEveryMs
+    this.wakeAtMs = nowMs + checkEveryMs
     for (const member of this.sinceMs.keys())
       if (!away.some(({ number }) => number === member)) this.sinceMs.delete(member)
     for (const { number: member, state, outages } of away) {
       const isNew = !this.sinceMs.has(member)
       if (isNew) sink.event('collection-stopped', { member })
-      if (isNew || !mayJudge || now.wallMs < (outages?.maintenanceUntilMs ?? 0)) this.sinceMs.set(member, nowMs)
+      if (isNew || !canTrustVerdicts || now.wallMs < (outages?.maintenanceUntilMs ?? 0)) this.sinceMs.set(member, nowMs)
       const isOverdue = state !== 'leaving' && nowMs - this.sinceMs.get(member)! > config.awayMaxMs
       if (!isOverdue || propose === undefined || this.#isProposing) continue
       // Only an operator may give up an only copy.
@@ -47,10 +47,10 @@ export class Absences {
 
   #remove(member: MemberNumber, propose: Propose, now: Now): void {
     this.#isProposing = true
-    const ended = ({ status }: { status: string }) => {
+    const onDone = ({ status }: { status: string }) => {
       this.#isProposing = false
-      if (status === 'ok') this.#parts.sink.event('away-too-long', { member })
+      if (status === 'ok') this.#deps.sink.event('away-too-long', { member })
     }
-    propose({ type: 'remove', member }, now.monotonicMs + proposalMs, ended, now)
+    propose({ type: 'remove', member }, now.monotonicMs + proposalTimeoutMs, onDone, now)
   }
 }

@@ -7,7 +7,7 @@ import type { Verdict } from '../port/liveness.js'
  * on disk), a random number of the process, and the refutations of this process. So a restarted node is alive without
  * having to refute, and a node that hears of a later process of itself knows that its disk is an old copy.
  */
-export interface Assertion {
+export interface AliveVersion {
   readonly incarnation: number
   readonly boot: number
   /** Random, chosen by the process. */
@@ -16,7 +16,7 @@ export interface Assertion {
 }
 
 /** What is said about one node. */
-export interface Rumour extends Assertion {
+export interface GossipUpdate extends AliveVersion {
   readonly id: NodeId
   readonly verdict: Verdict
   readonly address: string
@@ -24,22 +24,22 @@ export interface Rumour extends Assertion {
   readonly accuser: NodeId
 }
 
-export const nobody: NodeId = '0'.repeat(16)
+export const noNodeId: NodeId = '0'.repeat(16)
 
 const ranks: Record<Verdict, number> = { alive: 0, suspect: 1, dead: 2, left: 3 }
 
-export const compareAssertions = (a: Assertion, b: Assertion): number =>
+export const compareAliveVersions = (a: AliveVersion, b: AliveVersion): number =>
   a.incarnation - b.incarnation || a.boot - b.boot || a.run - b.run || a.refutation - b.refutation
 
 /**
  * The later assertion wins; with equal ones, the worse verdict. This order is total, so nodes that have received the
  * same rumours agree.
  */
-export function supersedes(rumour: Rumour, known: Rumour): boolean {
-  const order = compareAssertions(rumour, known)
-  return order > 0 || (order === 0 && ranks[rumour.verdict] > ranks[known.verdict])
+export function supersedes(update: GossipUpdate, known: GossipUpdate): boolean {
+  const order = compareAliveVersions(update, known)
+  return order > 0 || (order === 0 && ranks[update.verdict] > ranks[known.verdict])
 }
 
 /** Whether `other` comes from the same incarnation as `own`, but from a process that `own`'s disk does not know of. */
-export const isLaterProcess = (other: Assertion, own: Assertion): boolean =>
+export const isLaterProcess = (other: AliveVersion, own: AliveVersion): boolean =>
   other.incarnation === own.incarnation && (other.boot > own.boot || (other.boot === own.boot && other.run !== own.run))

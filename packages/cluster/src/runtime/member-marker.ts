@@ -6,7 +6,7 @@ import type { Cancel, Runtime } from '@caskade/engine/internal'
 import type { NodeId } from '../port/identity.js'
 
 /** What a member knows of itself without the store of its own state: docs/cluster/peer-formats.md#identity-format. */
-export interface Note {
+export interface MemberMarker {
   /** Both absent: the file is unreadable. */
   readonly clusterId?: string
   readonly id?: NodeId
@@ -18,15 +18,15 @@ export interface Note {
   readonly step?: 'moving' | 'moved'
 }
 
-const notePath = (directory: string): string => join(directory, 'MEMBER')
+const markerPath = (directory: string): string => join(directory, 'MEMBER')
 const checksumOf = (json: string) => crc32(json).toString(16).padStart(8, '0')
 const delayMs = 100
 
 /** `undefined`: the node has never been a member, or only with a release that writes no note. */
-export function readNote(directory: string): Note | undefined {
+export function readMemberMarker(directory: string): MemberMarker | undefined {
   let text: string
   try {
-    text = readFileSync(notePath(directory), 'utf8')
+    text = readFileSync(markerPath(directory), 'utf8')
   } catch (error) {
     if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code!)) return undefined
     throw error
@@ -35,28 +35,33 @@ export function readNote(directory: string): Note | undefined {
   return checksum === checksumOf(json) ? JSON.parse(json) : { addresses: [], sequence: 0 }
 }
 
-export function writeNote(directory: string, note: Note, flush = false): void {
-  const [path, json] = [notePath(directory), JSON.stringify({ version: 1, ...note })]
+export function writeMemberMarker(directory: string, marker: MemberMarker, flush = false): void {
+  const [path, json] = [markerPath(directory), JSON.stringify({ version: 1, ...marker })]
   writeFileSync(`${path}.tmp`, `${json}\n${checksumOf(json)}\n`, { flush })
   renameSync(`${path}.tmp`, path)
 }
 
 /** Keeps the note up to date. It needs no sync of its own: an older note only notices less. */
-export class NoteWriter {
+export class MemberMarkerWriter {
   readonly #directory: string
   readonly #runtime: Runtime
   readonly #store: Store
-  readonly #facts: () => Omit<Note, 'sequence'> | undefined
+  readonly #fields: () => Omit<MemberMarker, 'sequence'> | undefined
   #cancelTimer: Cancel | undefined
   #writing: Promise<void> = Promise.resolve()
   #isClosed = false
 
-  /** `facts` returns `undefined` while the node is no member. */
-  constructor(directory: string, store: Store, facts: () => Omit<Note, 'sequence'> | undefined, runtime: Runtime) {
+  /** `fields` returns `undefined` while the node is no member. */
+  constructor(
+    directory: string,
+    store: Store,
+    fields: () => Omit<MemberMarker, 'sequence'> | undefined,
+    runtime: Runtime,
+  ) {
     this.#runtime = runtime
     this.#directory = directory
     this.#store = store
-    this.#facts = facts
+    this.#fields = fields
   }
 
   /** The store has got something that the member must never forget. */
@@ -67,11 +72,11 @@ export class NoteWriter {
 
   /** Writes the note anew if it is damaged or gone. Returns what was wrong. */
   async check(): Promise<string | undefined> {
-    const note = readNote(this.#directory)
-    if (note?.id !== undefined || note?.step !== undefined || this.#isClosed) return undefined
+    const marker = readMemberMarker(this.#directory)
+    if (marker?.id !== undefined || marker?.step !== undefined || this.#isClosed) return undefined
     await this.#write()
     // A member that has just begun has none yet.
-    return note && `${notePath(this.#directory)} was damaged, and is written anew`
+    return marker && `${markerPath(this.#directory)} was damaged, and is written anew`
   }
 
   #begin(): void {
@@ -81,10 +86,10 @@ export class NoteWriter {
   }
 
   async #write(): Promise<void> {
-    const [facts, { sequence }] = [this.#facts(), this.#store.stats()]
-    if (facts === undefined) return
+    const [fields, { sequence }] = [this.#fields(), this.#store.stats()]
+    if (fields === undefined) return
     await this.#store.sync()
-    writeNote(this.#directory, { ...facts, sequence })
+    writeMemberMarker(this.#directory, { ...fields, sequence })
   }
 
   async close(): Promise<void> {

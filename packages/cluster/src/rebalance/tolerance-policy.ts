@@ -20,27 +20,30 @@ export interface LocatedCondition extends MemberCondition, Location {
 }
 
 /** Whether a living member cannot replace a failed one, because its disk is full or its copies are incomplete. */
-export const lacksData = (member: MemberCondition): boolean =>
+export const isMissingData = (member: MemberCondition): boolean =>
   member.state === 'alive' &&
   Boolean(member.refusesWrites || member.damagedPartitions || member.lastingDamage || member.partitionsBehind)
 
 /** Whether `clusterOverview` counts on the member although it cannot help. It has left out dead and unfit ones. */
-const isOverrated = (member: MemberCondition): boolean =>
-  (lacksData(member) || (member.state === 'alive' && member.isSilent === true)) && !member.unfitReasons?.length
+const isOvercounted = (member: MemberCondition): boolean =>
+  (isMissingData(member) || (member.state === 'alive' && member.isSilent === true)) && !member.unfitReasons?.length
 
 /**
- * The failures that the cluster tolerates now. `status` states them, and the simulator causes them. `spare` comes from
+ * The failures that the cluster tolerates now. `status` states them, and the simulator causes them. `quorumTolerance` comes from
  * `clusterOverview`, which knows only the topology and the verdicts.
  */
-export function toleratedFailures(spare: Tolerance, members: readonly LocatedCondition[]): Tolerance {
-  let tolerance = byDomain(members.filter(isOverrated), ({ length }, kind) => Math.max(0, spare[kind] - length))
+export function toleratedFailures(quorumTolerance: Tolerance, members: readonly LocatedCondition[]): Tolerance {
+  let tolerance = byDomain(members.filter(isOvercounted), ({ length }, kind) =>
+    Math.max(0, quorumTolerance[kind] - length),
+  )
   const living = members.filter(({ state, isSilent }) => state === 'alive' && isSilent !== true)
-  const misses = (a: LocatedCondition, b: LocatedCondition): boolean =>
+  const hasBrokenLinkTo = (a: LocatedCondition, b: LocatedCondition): boolean =>
     a.brokenLinks?.some(({ node }) => node === b.node) === true
-  const areLinked = (a: LocatedCondition, b: LocatedCondition): boolean => a !== b && !misses(a, b) && !misses(b, a)
+  const areLinked = (a: LocatedCondition, b: LocatedCondition): boolean =>
+    a !== b && !hasBrokenLinkTo(a, b) && !hasBrokenLinkTo(b, a)
   // Each broken link needs a relay that survives.
   for (const a of living)
-    for (const b of living.filter((each) => misses(a, each))) {
+    for (const b of living.filter((each) => hasBrokenLinkTo(a, each))) {
       const relays = living.filter((each) => areLinked(each, a) && areLinked(each, b))
       tolerance = lowerTolerance(tolerance, toleranceOf(relays, 1))
     }

@@ -5,17 +5,19 @@ import { holdersOf, holdsAllRecords, type Topology } from '../port/topology.js'
 import type { DiskUse } from './recopy-format.js'
 
 /** By member: how many partitions it has. */
-export const holdingsOf = (topology: Topology): Map<MemberNumber, number> =>
+export const partitionCountsOf = (topology: Topology): Map<MemberNumber, number> =>
   loadsOf(topology.target.map((_, partition) => holdersOf(topology, partition)))
 
 /** By member: how many partitions it has yet to get. */
 export const gainsOf = (topology: Topology): Map<MemberNumber, number> =>
   loadsOf(
-    topology.target.map((wanted, partition) => wanted.filter((owner) => !holdsAllRecords(topology, partition, owner))),
+    topology.target.map((wanted, partition) =>
+      wanted.filter((replica) => !holdsAllRecords(topology, partition, replica)),
+    ),
   )
 
 /** Of the members that have reported, those whose disks would be too full after `gains`. Each partition has the average size. */
-export function withoutRoom(
+export function membersWithoutSpace(
   topology: Topology,
   reports: ReadonlyMap<MemberNumber, { readonly disk: DiskUse }>,
   gains: ReadonlyMap<MemberNumber, number>,
@@ -25,12 +27,12 @@ export function withoutRoom(
     const disk = reports.get(member.number)?.disk
     return disk === undefined ? [] : { ...member, ...disk, diskName: `${hostOf(member)} ${disk.device}` }
   })
-  const holdings = holdingsOf(topology)
+  const partitionCounts = partitionCountsOf(topology)
   let [bytes, partitions] = [0, 0]
   for (const { number, state, dataBytes } of nodes) {
-    if (state === 'out' || !holdings.has(number)) continue
+    if (state === 'out' || !partitionCounts.has(number)) continue
     bytes += dataBytes
-    partitions += holdings.get(number)!
+    partitions += partitionCounts.get(number)!
   }
   const added = new Map<string, number>()
   for (const { number, state, dataBytes, diskName } of nodes) {

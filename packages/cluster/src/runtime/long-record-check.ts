@@ -18,7 +18,7 @@ const searched: readonly KeyRange[] = [{}, { prefix: hiddenPrefix(hiddenSpace.hi
  * Looks for a record that one node can keep, but that nodes cannot send each other. A program may have stored it, or a node
  * with a high `--value-bytes-max`. Nodes of a cluster accept no such write, so one search without a result is enough.
  */
-export class LongRecords {
+export class LongRecordCheck {
   readonly #store: Store
   #found: Uint8Array | undefined
   #search: Promise<void> | undefined
@@ -30,7 +30,7 @@ export class LongRecords {
   }
 
   /** Why other nodes cannot join. Begins the search if it is needed: a small store has its answer at once. */
-  get obstacle(): { readonly isChecking?: true; readonly refusal?: string } {
+  get joinObstacle(): { readonly isChecking?: true; readonly refusal?: string } {
     if (this.#cleanSequence === undefined && this.#refusal === undefined) void this.#run()
     if (this.#cleanSequence !== undefined) return {}
     const refusal = this.#refusal
@@ -45,10 +45,10 @@ export class LongRecords {
   }
 
   /** A copy has met such a record: an earlier release has let other nodes join. */
-  report(tell: (refusal: string) => void): void {
+  report(onRefusal: (refusal: string) => void): void {
     if (this.#search !== undefined) return
     this.#cleanSequence = undefined
-    void this.check().then((refusal) => refusal === undefined || tell(refusal))
+    void this.check().then((refusal) => refusal === undefined || onRefusal(refusal))
   }
 
   get #refusal(): string | undefined {

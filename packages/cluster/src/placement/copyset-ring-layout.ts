@@ -11,7 +11,7 @@ export interface Track {
 }
 
 export interface Copyset {
-  readonly owners: readonly MemberNumber[]
+  readonly replicas: readonly MemberNumber[]
   /** Its fraction of all partitions. */
   readonly weight: number
 }
@@ -36,13 +36,16 @@ export function tracksOf(members: readonly PlacementMember[], n: number): Track[
   return tracks
 }
 
-/** Spaces the members of a track evenly around a circle of length 1, as near as possible to their places in `circle`. */
-function spaced(circle: readonly PlacementMember[], { members }: Track): { order: PlacementMember[]; start: number } {
+/** Spaces the members of a track evenly around a circle of length 1, as near as possible to their places in `copysetRing`. */
+function spaced(
+  copysetRing: readonly PlacementMember[],
+  { members }: Track,
+): { order: PlacementMember[]; start: number } {
   const order: PlacementMember[] = []
   let offsets = 0
-  circle.forEach((member, i) => {
+  copysetRing.forEach((member, i) => {
     if (!members.has(member)) return
-    offsets += i / circle.length - order.length / members.size
+    offsets += i / copysetRing.length - order.length / members.size
     order.push(member)
   })
   return { order, start: offsets / members.size }
@@ -51,9 +54,9 @@ function spaced(circle: readonly PlacementMember[], { members }: Track): { order
 const wrap = (point: number): number => point - Math.floor(point + epsilon)
 
 /** Interleaves the tracks evenly. The order within each track stays. */
-export function interleaved(circle: readonly PlacementMember[], tracks: readonly Track[]): PlacementMember[] {
+export function interleaved(copysetRing: readonly PlacementMember[], tracks: readonly Track[]): PlacementMember[] {
   return tracks
-    .map((track) => spaced(circle, track))
+    .map((track) => spaced(copysetRing, track))
     .flatMap(({ order, start }) => order.map((member, i) => ({ member, at: wrap(start + i / order.length) })))
     .sort((a, b) => Math.round((a.at - b.at) / epsilon))
     .map(({ member }) => member)
@@ -61,17 +64,17 @@ export function interleaved(circle: readonly PlacementMember[], tracks: readonly
 
 /**
  * The copysets in their order around the circle, at most one per member. Each point of the circle belongs to the
- * `width` nearest members of each track. `circle` must be `interleaved`.
+ * `width` nearest members of each track. `copysetRing` must be `interleaved`.
  */
-export function copysetsOf(circle: readonly PlacementMember[], tracks: readonly Track[]): Copyset[] {
-  const copies = tracks.reduce((sum, { width }) => sum + width, 0)
-  // With equal shares, any run of `copies` members has the right number from each track.
-  const areEqual = tracks.every(({ members, width }) => members.size * copies === circle.length * width)
-  const lanes = (areEqual ? [{ members: new Set(circle), width: copies }] : tracks).map((track) => {
-    const { order, start } = spaced(circle, track)
+export function copysetsOf(copysetRing: readonly PlacementMember[], tracks: readonly Track[]): Copyset[] {
+  const replicaCount = tracks.reduce((sum, { width }) => sum + width, 0)
+  // With equal shares, any run of `replicaCount` members has the right number from each track.
+  const areEqual = tracks.every(({ members, width }) => members.size * replicaCount === copysetRing.length * width)
+  const trackLayouts = (areEqual ? [{ members: new Set(copysetRing), width: replicaCount }] : tracks).map((track) => {
+    const { order, start } = spaced(copysetRing, track)
     return { order, width: track.width, firstCut: start + (track.width / 2 - 1) / order.length }
   })
-  const cuts = lanes
+  const cuts = trackLayouts
     .filter(({ order, width }) => order.length > width)
     .flatMap(({ order, firstCut }) => order.map((_, i) => wrap(firstCut + i / order.length)))
     .sort((a, b) => a - b)
@@ -79,11 +82,11 @@ export function copysetsOf(circle: readonly PlacementMember[], tracks: readonly 
   return cuts.flatMap((cut, i) => {
     const weight = (cuts[i + 1] ?? cuts[0]! + 1) - cut
     if (weight < epsilon) return []
-    const owners: MemberNumber[] = []
-    for (const { order, width, firstCut } of lanes) {
+    const replicas: MemberNumber[] = []
+    for (const { order, width, firstCut } of trackLayouts) {
       const first = Math.floor((cut + weight / 2 - firstCut + 2) * order.length)
-      for (let k = 0; k < width; k++) owners.push(order[(first + k) % order.length]!.number)
+      for (let k = 0; k < width; k++) replicas.push(order[(first + k) % order.length]!.number)
     }
-    return { owners, weight }
+    return { replicas, weight }
   })
 }

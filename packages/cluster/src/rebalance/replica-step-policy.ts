@@ -3,7 +3,7 @@ import type { MemberNumber } from '../port/identity.js'
 import { majorityOf, type PartitionConfig } from '../port/partition-config.js'
 import type { Member } from '../port/topology.js'
 
-export interface OwnerChange {
+export interface ReplicaStep {
   readonly add?: MemberNumber
   readonly remove?: MemberNumber
 }
@@ -12,12 +12,12 @@ export interface OwnerChange {
  * The next change of a partition's owners on the way to `target`. Owners are added in the zone and host that have the
  * fewest, and removed from those that have the most, so that no zone has a majority meanwhile.
  */
-export function ownerChange(
+export function nextReplicaStep(
   { leader, owners }: PartitionConfig,
   target: readonly MemberNumber[],
   members: readonly Member[],
   isAlive: (member: MemberNumber) => boolean,
-): OwnerChange | undefined {
+): ReplicaStep | undefined {
   const located = members.filter(({ number }) => owners.includes(number))
   const crowding = (member: MemberNumber): number =>
     crowdingOf(members.find(({ number }) => number === member)!, located)
@@ -28,13 +28,13 @@ export function ownerChange(
     return add === undefined ? undefined : { add }
   }
   const remove = owners
-    .filter((owner) => !target.includes(owner))
+    .filter((replica) => !target.includes(replica))
     .sort(
       (a, b) =>
         Number(isAlive(a)) - Number(isAlive(b)) ||
         crowding(b) - crowding(a) ||
         Number(a === leader) - Number(b === leader),
     )[0]!
-  const left = owners.filter((owner) => owner !== remove)
+  const left = owners.filter((replica) => replica !== remove)
   return left.filter(isAlive).length >= majorityOf(left) ? { remove } : undefined
 }

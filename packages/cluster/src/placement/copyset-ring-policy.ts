@@ -1,23 +1,23 @@
 import type { Claim } from '../port/claim.js'
-import { copysetsOf, interleaved, type Track } from './circle-layout.js'
+import { copysetsOf, interleaved, type Track } from './copyset-ring-layout.js'
 import { PairCounts } from './pair-counts.js'
-import { groupsBy, hostOf, type Spread, zoneOf } from './quota-policy.js'
+import { groupsBy, hostOf, type SpreadLimits, zoneOf } from './quota-policy.js'
 import type { PlacementMember } from './ring.js'
 
 /* The order of the members on the circle: docs/cluster/placement.md#the-circle */
 
-type Circle = readonly PlacementMember[]
+type CopysetRing = readonly PlacementMember[]
 
 /** Limits the search for the place of a new member among several tracks, in members laid out. */
 const searchMax = 8000
 
 /** Zones take turns, and so do the hosts of a zone. So all nodes of a host have their neighbours on the same few hosts. */
-export function firstCircle(members: Circle, tracks: readonly Track[], spread: Spread): Circle {
-  const circle = inTurns(groupsBy(members, zoneOf).map((zone) => inTurns(groupsBy(zone, hostOf))))
-  return separated(circle, tracks, spread)
+export function firstCopysetRing(members: CopysetRing, tracks: readonly Track[], spread: SpreadLimits): CopysetRing {
+  const copysetRing = roundRobin(groupsBy(members, zoneOf).map((zone) => roundRobin(groupsBy(zone, hostOf))))
+  return resolveConflicts(copysetRing, tracks, spread)
 }
 
-const inTurns = (groups: readonly Circle[]): Circle =>
+const roundRobin = (groups: readonly CopysetRing[]): CopysetRing =>
   groups
     .flatMap((group) => group.map((member, i) => ({ member, at: (i + 0.5) / group.length })))
     .sort((a, b) => a.at - b.at)
@@ -25,69 +25,76 @@ const inTurns = (groups: readonly Circle[]): Circle =>
 
 /** Inserts a member where it breaks no limit per host or zone, and where the copysets differ least from `claim`. */
 export function withNewMember(
-  circle: Circle,
+  copysetRing: CopysetRing,
   member: PlacementMember,
   tracks: readonly Track[],
-  spread: Spread,
+  spread: SpreadLimits,
   claim: Claim,
-): Circle {
+): CopysetRing {
   const { members, width } = tracks.find((track) => track.members.has(member))!
-  let choices: Circle[] = circle.map((_, i) => circle.toSpliced(circle.length - i, 0, member))
+  let choices: CopysetRing[] = copysetRing.map((_, i) => copysetRing.toSpliced(copysetRing.length - i, 0, member))
   choices = cheapest(choices, (choice) => {
     const order = choice.filter((each) => members.has(each))
     const at = order.indexOf(member)
-    const before = order.length > width ? conflicts(order.toSpliced(at, 1), width, spread, at, width - 1) : 0
-    return conflicts(order, width, spread, at, width) - before
+    const before = order.length > width ? countConflicts(order.toSpliced(at, 1), width, spread, at, width - 1) : 0
+    return countConflicts(order, width, spread, at, width) - before
   })
   if (tracks.length > 1) {
     // New nodes that are spread evenly over their track shift it least against the other tracks.
     choices = cheapest(
       choices,
       (choice) =>
-        -distanceToSibling(
+        -distanceToSameHost(
           choice.filter((each) => members.has(each)),
           member,
         ),
     )
     const present = new PairCounts(claim)
-    const stride = Math.ceil((choices.length * circle.length) / searchMax)
+    const stride = Math.ceil((choices.length * copysetRing.length) / searchMax)
     choices = cheapest(
       choices.filter((_, i) => i % stride === 0),
       (choice) => {
         const pairs = new PairCounts()
-        for (const { owners, weight } of copysetsOf(interleaved(choice, tracks), tracks))
-          pairs.add(owners, weight * claim.length)
+        for (const { replicas, weight } of copysetsOf(interleaved(choice, tracks), tracks))
+          pairs.add(replicas, weight * claim.length)
         return -Math.round(pairs.overlap(present))
       },
     )
   }
-  const siblings = circle.filter((each) => onOneHost(each, member))
-  const hostsAround = (order: Circle, center: PlacementMember): string =>
+  const sameHost = copysetRing.filter((each) => onOneHost(each, member))
+  const hostsAround = (order: CopysetRing, center: PlacementMember): string =>
     [-1, 1].map((step) => hostOf(around(order, order.indexOf(center) + step))).join()
-  const usual = new Set(siblings.map((sibling) => hostsAround(circle, sibling)))
+  const usual = new Set(sameHost.map((other) => hostsAround(copysetRing, other)))
   choices = cheapest(choices, (choice) => Number(!usual.has(hostsAround(choice, member))))
   // Nodes of one host fail together. The further apart they are, the more members can share their work.
-  return cheapest(choices, (choice) => -distanceToSibling(choice, member))[0]!
+  return cheapest(choices, (choice) => -distanceToSameHost(choice, member))[0]!
 }
 
 function cheapest<T>(choices: readonly T[], costOf: (choice: T) => number): T[] {
   const costs = choices.map(costOf)
-  const least = Math.min(...costs)
-  return choices.filter((_, i) => costs[i] === least)
+  const minCost = Math.min(...costs)
+  return choices.filter((_, i) => costs[i] === minCost)
 }
 
-const around = (circle: Circle, index: number): PlacementMember => circle.at(index % circle.length)!
+const around = (copysetRing: CopysetRing, index: number): PlacementMember => copysetRing.at(index % copysetRing.length)!
 const onOneHost = (a: PlacementMember, b: PlacementMember): boolean => a.host === b.host && a.zone === b.zone
 
-function distanceToSibling(circle: Circle, member: PlacementMember): number {
-  const at = circle.indexOf(member)
+function distanceToSameHost(copysetRing: CopysetRing, member: PlacementMember): number {
+  const at = copysetRing.indexOf(member)
   let steps = 1
-  while (!onOneHost(around(circle, at + steps), member) && !onOneHost(around(circle, at - steps), member)) steps++
+  while (!onOneHost(around(copysetRing, at + steps), member) && !onOneHost(around(copysetRing, at - steps), member))
+    steps++
   return steps
 }
 
 /** Counts the replicas above the limits in `count` runs of `width` members. The first run ends at the index `from`. */
-function conflicts(order: Circle, width: number, spread: Spread, from = 0, count = order.length): number {
+function countConflicts(
+  order: CopysetRing,
+  width: number,
+  spread: SpreadLimits,
+  from = 0,
+  count = order.length,
+): number {
   let found = 0
   for (let end = from; end < from + count; end++)
     for (let i = 1; i < width; i++) {
@@ -105,27 +112,31 @@ function conflicts(order: Circle, width: number, spread: Spread, from = 0, count
 }
 
 /** Reorders members that are too near for the limits per host and zone. `balanced` handles any conflict that remains. */
-export function separated(circle: Circle, tracks: readonly Track[], spread: Spread): Circle {
-  let result = circle
+export function resolveConflicts(
+  copysetRing: CopysetRing,
+  tracks: readonly Track[],
+  spread: SpreadLimits,
+): CopysetRing {
+  let result = copysetRing
   for (const { members, width } of tracks) {
-    let order: Circle = circle.filter((member) => members.has(member))
-    for (let next: Circle | undefined = order; next !== undefined; next = withFewerConflicts(order, width, spread))
+    let order: CopysetRing = copysetRing.filter((member) => members.has(member))
+    for (let next: CopysetRing | undefined = order; next !== undefined; next = withFewerConflicts(order, width, spread))
       order = next
-    let taken = 0
-    result = result.map((member) => (members.has(member) ? order[taken++]! : member))
+    let nextIndex = 0
+    result = result.map((member) => (members.has(member) ? order[nextIndex++]! : member))
   }
   return interleaved(result, tracks)
 }
 
 /** Moves or swaps one member that is in a conflict, by as few places as possible. */
-function withFewerConflicts(order: Circle, width: number, spread: Spread): Circle | undefined {
-  const suspects = [...order.keys()].filter((at) => conflicts(order, width, spread, at, width) > 0)
+function withFewerConflicts(order: CopysetRing, width: number, spread: SpreadLimits): CopysetRing | undefined {
+  const suspects = [...order.keys()].filter((at) => countConflicts(order, width, spread, at, width) > 0)
   for (let distance = 1; distance <= order.length / 2; distance++)
     for (const at of suspects)
       for (const to of [(at + distance) % order.length, (at - distance + order.length) % order.length]) {
         const moves = [[at, to] as const, [to, at] as const]
-        const near = (each: Circle, index: number, count = width): number =>
-          conflicts(each, width, spread, index, count)
+        const near = (each: CopysetRing, index: number, count = width): number =>
+          countConflicts(each, width, spread, index, count)
         const half = order.with(at, order[to]!)
         const swapped = half.with(to, order[at]!)
         if (near(half, at) + near(swapped, to) < near(order, at) + near(half, to)) return swapped
