@@ -91,7 +91,7 @@ describe('each rule finds a violation', () => {
     expect(found(rules.serverFoldersPointDown, ...planted, ...allowed)).toEqual(planted.map(({ path }) => path))
   })
 
-  test.each(['if (partitions?.areShared) wait()', 'const { isAlone } = node'])('a command that asks: %s', (text) => {
+  test.each(['if (partitions?.isClustered) wait()', 'const { isAlone } = node'])('a command that asks: %s', (text) => {
     const at = (path: string) => ({ path: `apps/server/src/${path}`, text })
     const planted = ['redis/wait-commands.ts', 'http/list-route.ts', 'resp/resp-server.ts', 'node.ts'].map(at)
     const allowed = ['routing/router.ts', 'admin/cluster-view.ts', 'resp/resp-connection.ts'].map(at)
@@ -130,7 +130,7 @@ describe('each rule finds a violation', () => {
       { path: 'docs/engine/table-format.md', text: '' },
       { path: 'docs/engine/hint-format.md', text: '' },
       { path: 'apps/server/src/passed-command-format.ts', text: '' },
-      { path: 'docs/server/internals.md', text: '## Passed command format\n' },
+      { path: 'docs/server/internals.md', text: '## Forwarded command format\n' },
       { path: 'docs/cluster/peer-formats.md', text: '## Frame format\n' },
     ]
     expect(found(rules.formatsHavePages, ...planted)).toEqual([0, 3, 6].map((i) => planted[i]!.path))

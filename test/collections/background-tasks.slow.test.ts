@@ -68,7 +68,7 @@ test('a build and a collection go on while the node becomes a cluster', async ()
   let steps = 0
   vi.spyOn(store, 'backpressure').mockImplementation(() => (++steps < 6 ? undefined : partitions!.node.beginCluster()))
   await Promise.all([store.catalog!.indexes.create('by-n', { prefix: 'doc:', paths: ['n'] }), node.collectPages()])
-  expect([partitions!.areShared, store.catalog!.value!.indexes![0]!.building]).toEqual([true, expect.anything()])
+  expect([partitions!.isClustered, store.catalog!.value!.indexes![0]!.building]).toEqual([true, expect.anything()])
   await db.createIndex('by-n', { prefix: 'doc:', paths: ['n'] })
   expect(await db.query('by-n').toArray()).toHaveLength(2000)
   // A cluster gives the owner record another version, so the rest is left to the next round.

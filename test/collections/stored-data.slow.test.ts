@@ -76,7 +76,7 @@ test.each(places)('no page stays behind in %s, and none goes too early', async (
   await call('MOVE', 'other', '1')
   await call('DEL', 'deleted')
   // Other leaders find the rest in their next round.
-  if (node.partitions?.areShared) await node.collectPages()
+  if (node.partitions?.isClustered) await node.collectPages()
   await vi.waitFor(() => expect(pages()).toBe(3 * ofOne), patience)
   expect(await call('DBSIZE')).toBe(3)
   expect([await call('LRANGE', 'kept', '0', '-1'), await call('LRANGE', '{a}2', '0', '-1')]).toEqual([

@@ -48,7 +48,7 @@ export class ClusterView {
   /** `undefined`: the node has not joined its cluster yet. */
   get overview(): ClusterOverview | undefined {
     const { partitions, machine: host, zone } = this.#options
-    if (partitions?.areShared === true) return partitions.node.overview
+    if (partitions?.isClustered === true) return partitions.node.overview
     const count = partitions?.count ?? 1
     const address = partitions === undefined ? '' : partitions.node.address
     const self = {
@@ -186,7 +186,7 @@ export class ClusterView {
 
   #copyOf(key: Buffer): CopyFacts {
     const { partitions, store } = this.#options
-    if (partitions?.areShared !== true) return { leads: true, complete: true, ...recordFacts(store.getEntry(key)) }
+    if (partitions?.isClustered !== true) return { leads: true, complete: true, ...recordFacts(store.getEntry(key)) }
     const bucket = partitions.buckets?.multiMasterOf(key)
     if (bucket !== undefined) {
       const found = partitions.bucketKeys.localRecords(bucket).read(key, partitions.clock())

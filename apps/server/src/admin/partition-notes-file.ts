@@ -32,7 +32,7 @@ export function keepPartitionNotes(
 ): PartitionNotesFile | undefined {
   if (config.partitions === 1 || config.store === 'bitcask') return undefined
   const path = partitionNotesOf(directory)
-  const isFixed = (): boolean => partitions?.areShared === true
+  const isFixed = (): boolean => partitions?.isClustered === true
   const say = (about: readonly PartitionNote[]): void => {
     for (const { text, advice } of partitionWarnings({ isFixed: isFixed(), notes: about }))
       log.warn({ event: 'needs-one-partition' }, `${text} ${advice}`)

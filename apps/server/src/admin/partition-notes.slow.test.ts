@@ -144,6 +144,6 @@ test('on a terminal, node add asks before it fixes the number of partitions', as
     const out = Object.assign(new PassThrough().resume(), { isTTY: true })
     const input = Object.assign(Readable.from([answer]), { isTTY: true })
     const code = await main(['node', 'add', url, ...at(node)], { out, err: out, input }, {})
-    expect([code, node.partitions!.areShared]).toEqual(answer === 'y\n' ? [0, true] : [1, false])
+    expect([code, node.partitions!.isClustered]).toEqual(answer === 'y\n' ? [0, true] : [1, false])
   }
 })

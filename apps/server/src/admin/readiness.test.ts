@@ -88,7 +88,7 @@ test.each<[string, Situation]>([
 
 test('lag fails the scope of the node after a start or an absence, but not while it keeps leading', () => {
   const node = {} as RunningNode
-  const factsOf = watchMember({ areShared: true, node })
+  const factsOf = watchMember({ isClustered: true, node })
   const passes = (leads: number, behind: number) => {
     const strong = { partitionsBehind: behind, partitionsCatchingUp: behind }
     Object.assign(node, member({ leads }).member, { strong })

@@ -36,11 +36,11 @@ const loopDelayReadyMaxMs = 500
 
 /** Returns a function that reads the facts of a member, and remembers between calls whether it has caught up. */
 export function watchMember(
-  partitions: Pick<Partitions, 'areShared' | 'node'> | undefined,
+  partitions: Pick<Partitions, 'isClustered' | 'node'> | undefined,
 ): () => MemberFacts | undefined {
   let isReturning = true
   return () => {
-    if (partitions?.areShared !== true) return undefined
+    if (partitions?.isClustered !== true) return undefined
     const { overview, topology, strong, unfitReasons } = partitions.node
     const { partitionsBehind = 0, partitionsCatchingUp = 0 } = strong ?? {}
     const voters = topology === undefined || topology.etcd !== undefined ? [] : topology.voters

@@ -1,6 +1,6 @@
 import type { Topology } from '@caskade/cluster'
 import type { AbortOptions } from '@caskade/engine'
-import { encodeReads } from '../keyspace/passed-command-format.js'
+import { encodeReads } from '../keyspace/forwarded-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { Router } from '../routing/router.js'
 

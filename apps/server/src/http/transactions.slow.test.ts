@@ -302,7 +302,7 @@ test('a cluster knows the tokens of its first node, from when it was alone', asy
   const operations = (token: string) => [put(token, 1, 'ifNotExists')]
   for (const token of tokens) expect((await clientOf(first).transact(operations(token), token)).status).toBe(200)
   const second = clientOf(await start('b', [`127.0.0.1:${first.peers!.port}`]))
-  expect(first.partitions!.areShared).toBe(true)
+  expect(first.partitions!.isClustered).toBe(true)
   for (const token of tokens) {
     expect((await second.transact(operations(token), token)).status).toBe(200)
     expect((await second.transact(operations(token), 'new')).status).toBe(412)

@@ -8,7 +8,7 @@ import {
   encodeFailure,
   encodeMemberPage,
   type MemberPageRead,
-} from './passed-command-format.js'
+} from './forwarded-command-format.js'
 
 /** As `getEntry`, but the value of a collection is its description with the members. */
 export function readWithMembers(store: RecordView, key: Uint8Array): Entry | undefined {

@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter } from '@caskade/cluster'
 import type { EvictionPolicy, EvictionSettings } from '@caskade/engine'
 import type { Victim } from '@caskade/engine/internal'
-import { commandKind } from './passed-command-format.js'
+import { commandKind } from './forwarded-command-format.js'
 
 /** For the leader of one partition. It does nothing if it has other settings. */
 export interface EvictionStep {

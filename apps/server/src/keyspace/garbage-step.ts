@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter, type CommandStore } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'
 import { type GarbageStep, runGarbageStep } from '@caskade/engine/internal'
-import { commandKind, encodeFailure, encodeVersions } from './passed-command-format.js'
+import { commandKind, encodeFailure, encodeVersions } from './forwarded-command-format.js'
 
 export function encodeGarbageStep({ ownerKey, version, deleted }: GarbageStep): Uint8Array {
   const writer = new ByteWriter()

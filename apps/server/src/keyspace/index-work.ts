@@ -1,7 +1,7 @@
 import type { PartitionStore } from '@caskade/cluster'
 import { CaskadeError, type Catalog, recordKeyOf, workOnIndex } from '@caskade/engine'
+import { decodeIndexWork, encodeFailure, encodeIndexWorkDone } from './forwarded-command-format.js'
 import { loadKeys } from './key-loading.js'
-import { decodeIndexWork, encodeFailure, encodeIndexWorkDone } from './passed-command-format.js'
 
 /** At a leader: a step of building, checking or removing an index. */
 export function runIndexWork(store: PartitionStore, command: Uint8Array, catalog: Catalog | undefined): Uint8Array {

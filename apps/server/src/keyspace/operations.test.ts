@@ -1,6 +1,7 @@
 import { SinglePartition } from '@caskade/cluster/testing'
 import { MemoryStore, valueTag, versionOf } from '@caskade/engine'
 import { expect, test } from 'vitest'
+import { decodeEntries, decodeOutcome, encodeOperations, encodeReads } from './forwarded-command-format.js'
 import {
   type OperationsOutcome,
   type RecordOperation,
@@ -8,7 +9,6 @@ import {
   runRecordCommand,
   withoutValue,
 } from './operations.js'
-import { decodeEntries, decodeOutcome, encodeOperations, encodeReads } from './passed-command-format.js'
 
 const bytes = (text: string) => Buffer.from(text)
 const put = (key: string, value: string, more: Partial<RecordOperation> = {}): RecordOperation => ({

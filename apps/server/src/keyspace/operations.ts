@@ -3,8 +3,6 @@ import { CaskadeError, type Entry, type RecordLoader, type Store, versionOf } fr
 import { kindOf, prefetchAt, withPlainReads } from '@caskade/engine/internal'
 import { type Condition, holds } from './condition.js'
 import { TooManyEffectsError } from './effects.js'
-import { loadKeys, loadOperations } from './key-loading.js'
-import type { KeyList } from './keys.js'
 import {
   commandKind,
   decodeDeletions,
@@ -15,7 +13,9 @@ import {
   encodeOutcome,
   encodeVersions,
   fingerprintOf,
-} from './passed-command-format.js'
+} from './forwarded-command-format.js'
+import { loadKeys, loadOperations } from './key-loading.js'
+import type { KeyList } from './keys.js'
 import { RequestError } from './request-error.js'
 
 export interface RecordOperation {

@@ -101,7 +101,7 @@ export class RespConnection implements SessionLink {
     this.address = formatAddress(socket.remoteAddress, socket.remotePort)
     this.localAddress = formatAddress(socket.localAddress, socket.localPort)
     this.isTls = isTls(socket)
-    this.session = new Session(id, node, this, node.partitions?.areShared !== true)
+    this.session = new Session(id, node, this, node.partitions?.isClustered !== true)
     this.#redirects = isClusterClient ? new Redirects(this.session, this.#received) : undefined
     this.session.redirects = this.#redirects
     this.#meter = new ReplyMeter(this.session, this.#received, out)
@@ -204,7 +204,7 @@ export class RespConnection implements SessionLink {
     this.session.lastSeenAt = now
     this.#redirects?.recordChunk(length, !this.#waiting && this.#received.end === 0)
     const { partitions } = this.#node
-    const arrivedAt = partitions?.areShared === true ? now - partitions.queuedMs(now) : now
+    const arrivedAt = partitions?.isClustered === true ? now - partitions.queuedMs(now) : now
     if (this.#waiting && this.#received.end > 0) {
       this.#arrivals.add(length, arrivedAt)
       this.#meter.reads.append(length, now)
@@ -247,7 +247,7 @@ export class RespConnection implements SessionLink {
     const { partitions, lastMonotonicMs } = this.#node
     const { bytes, capacity } = this.#received
     try {
-      if (partitions?.areShared === true) this.#runOnPartitions(moreIsReady)
+      if (partitions?.isClustered === true) this.#runOnPartitions(moreIsReady)
       else {
         this.#arrivals.begin(lastMonotonicMs)
         this.#run(moreIsReady)

@@ -11,8 +11,8 @@ import type {
   TaskRound,
   Tasks,
 } from '@caskade/engine/internal'
+import { decodeVersions, encodeStoredVersionsRequest, entryAt } from '../keyspace/forwarded-command-format.js'
 import { encodeGarbageStep } from '../keyspace/garbage-step.js'
-import { decodeVersions, encodeStoredVersionsRequest, entryAt } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { becomingMemberError } from './partition-error.js'
 import type { Partitions } from './partitions.js'

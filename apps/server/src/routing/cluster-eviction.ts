@@ -16,8 +16,8 @@ import {
   withoutReadTracking,
 } from '@caskade/engine/internal'
 import { decodeEvictionStep, encodeEvictionStep } from '../keyspace/eviction-step.js'
+import { decodeVersions, encodeFailure, encodeVersions } from '../keyspace/forwarded-command-format.js'
 import { loadKeys } from '../keyspace/key-loading.js'
-import { decodeVersions, encodeFailure, encodeVersions } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { Partitions } from './partitions.js'
 import { WriteSteps } from './write-steps.js'

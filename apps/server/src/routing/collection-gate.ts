@@ -7,7 +7,7 @@ import type { Router } from './router.js'
  * they must no longer open the store, or be part of the cluster.
  */
 export function admitCollections({ store, partitions }: Pick<Router, 'store' | 'partitions'>): void {
-  if (partitions?.areShared === true)
+  if (partitions?.isClustered === true)
     requireGate(partitions, gates.collections, 'hashes, lists, sets, sorted sets and streams')
   if (store.isFormatRaised === false) store.raiseFormatSync!()
 }

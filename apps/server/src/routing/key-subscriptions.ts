@@ -49,7 +49,7 @@ export class KeySubscriptions {
 
   /** The node is alone, so it sees all writes itself. */
   get isLocal(): boolean {
-    return this.#partitions?.areShared !== true
+    return this.#partitions?.isClustered !== true
   }
 
   /**

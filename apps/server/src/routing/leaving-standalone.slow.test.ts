@@ -57,7 +57,7 @@ async function beforeTopology(node: Node, commands: string[]): Promise<string[]>
   const replies = redis.all(...commands)
   // The commands were sent before this connection was made.
   await (await redisClient(node)).all('PING')
-  expect([node.partitions!.areShared, node.partitions!.node.topology]).toEqual([true, undefined])
+  expect([node.partitions!.isClustered, node.partitions!.node.topology]).toEqual([true, undefined])
   release()
   return replies
 }

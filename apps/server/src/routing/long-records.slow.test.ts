@@ -33,7 +33,7 @@ test('no node joins one that has a value of 40 MiB, until the key that the refus
   const third = await start(2)
   const add = () => caskade(['node', 'add', url(2), '--url', url(0)])
   expect(await add()).toMatchObject({ code: 1, err: expect.stringMatching(refusal) })
-  expect([first.partitions!.areShared, third.partitions!.areShared]).toEqual([false, false])
+  expect([first.partitions!.isClustered, third.partitions!.isClustered]).toEqual([false, false])
   expect((await get(first, 'video')).length).toBe(40 * MiB)
   // With a bucket it is a cluster of one node.
   expect((await caskade(['bucket', 'put', 'cart:', '--kind', 'strong', '--url', url(0)])).code).toBe(0)

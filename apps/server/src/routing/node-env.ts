@@ -48,7 +48,7 @@ export class NodeEnv implements DatabaseEnv {
   }
 
   get #current(): DatabaseEnv {
-    return this.#partitions?.areShared === true ? this.cluster! : this.#standalone
+    return this.#partitions?.isClustered === true ? this.cluster! : this.#standalone
   }
 
   /** The first topology takes over the catalog of the store. */

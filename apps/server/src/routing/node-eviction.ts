@@ -67,7 +67,7 @@ export class NodeEviction implements EvictingNode {
   }
 
   get #isClustered(): boolean {
-    return this.#partitions?.areShared === true
+    return this.#partitions?.isClustered === true
   }
 
   /** `undefined`: there is no limit. */

@@ -26,12 +26,12 @@ import { isListedIn, type RecordPurpose, type Runtime, realRuntime } from '@cask
 import { BucketTable } from '../keyspace/bucket-table.js'
 import { runMemberPageRead, runMembersRead } from '../keyspace/collection-read.js'
 import { Effects } from '../keyspace/effects.js'
+import { commandKind, decodeFence, entryAt, isRedisCommand } from '../keyspace/forwarded-command-format.js'
 import { runEncodedGarbageStep } from '../keyspace/garbage-step.js'
 import { runIndexWork } from '../keyspace/index-work.js'
 import { inBuckets } from '../keyspace/key-view.js'
 import { continuation } from '../keyspace/keys.js'
 import { runRecordCommand } from '../keyspace/operations.js'
-import { commandKind, decodeFence, entryAt, isRedisCommand } from '../keyspace/passed-command-format.js'
 import { BucketChanges } from './buckets/bucket-changes.js'
 import { BucketKeys } from './buckets/bucket-keys.js'
 import { BucketListing, type EntryPage } from './buckets/bucket-listing.js'
@@ -147,13 +147,13 @@ export class Partitions {
 
   /** Waits until a member that starts again has the writes that it has missed. `onWait` is not called for a node alone. */
   catchUp(timeoutMs: number, onWait: () => void): Promise<void> {
-    if (this.areShared) onWait()
+    if (this.isClustered) onWait()
     return this.node.catchUp(timeoutMs)
   }
 
   /** Has other nodes lead the partitions of this one. `undefined`: there are no others. */
   transferLeadership(timeoutMs: number, signal: AbortSignal): Promise<void> | undefined {
-    return this.areShared ? this.node.handOver(timeoutMs, signal) : undefined
+    return this.isClustered ? this.node.handOver(timeoutMs, signal) : undefined
   }
 
   /** For how long a request that is read now may have waited already: at most half of its time. */
@@ -196,7 +196,7 @@ export class Partitions {
   }
 
   /** False while this node is alone: then its store has all records, and commands use it directly. */
-  get areShared(): boolean {
+  get isClustered(): boolean {
     return !this.node.isAlone
   }
 
@@ -411,7 +411,7 @@ export class Partitions {
   /** How many nodes besides the leader surely have each write that was answered: a majority of its owners has it. */
   get guaranteedFollowers(): number {
     const { topology } = this.node
-    if (!this.areShared || topology === undefined) return 0
+    if (!this.isClustered || topology === undefined) return 0
     let followers = Number.POSITIVE_INFINITY
     for (const configs of topology.rows)
       for (const { owners } of configs) followers = Math.min(followers, owners.length >> 1)

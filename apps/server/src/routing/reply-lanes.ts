@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { hasEffect, type PartitionStore, tokenKeys, tokenMs } from '@caskade/cluster'
 import { valueTag, viewOf } from '@caskade/engine'
-import { decodeLaneCommand, type LaneToken } from '../keyspace/passed-command-format.js'
+import { decodeLaneCommand, type LaneToken } from '../keyspace/forwarded-command-format.js'
 
 /*
  * docs/server/internals.md#commands-in-a-lane

@@ -6,16 +6,15 @@ import type { MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { encodeMembersRead, memberPageIn, readWithMembers } from '../keyspace/collection-read.js'
 import { checkConditions } from '../keyspace/condition.js'
 import { Effects } from '../keyspace/effects.js'
-import { type KeyRange, keyName } from '../keyspace/keys.js'
-import { type Operation, unobserved, withoutValue } from '../keyspace/operations.js'
 import {
   decodeEntries,
   decodeMemberPage,
   encodeMemberPageRead,
   type MemberPageRead,
-} from '../keyspace/passed-command-format.js'
+} from '../keyspace/forwarded-command-format.js'
+import { type KeyRange, keyName } from '../keyspace/keys.js'
+import { type Operation, unobserved, withoutValue } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
-import { AloneRoute } from './alone-route.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import { type BucketEntry, valueBytesOf } from './buckets/multi-master.js'
 import { contextFrom } from './context-text.js'
@@ -39,6 +38,7 @@ import { bucketAt, refusalOf } from './request-refusal.js'
 import { responseBytesMax, responseTooLarge } from './response-limits.js'
 import type { Consistency, KeyObserver, OperationsResult, Requester, Route } from './route.js'
 import { SessionToken } from './session-token.js'
+import { StandaloneRoute } from './standalone-route.js'
 import { StrongRoute } from './strong-route.js'
 import { Traffic } from './traffic.js'
 
@@ -81,7 +81,7 @@ export class Router {
   /** These two are absent if this node can have no others. */
   readonly strong: StrongRoute | undefined
   readonly multiMaster: MultiMasterRoute | undefined
-  readonly #standalone: AloneRoute
+  readonly #standalone: StandaloneRoute
   #observer: KeyObserver = { isOn: false, observe: unobserved, flushed() {} }
 
   constructor({ store, partitions, partitionCount = 1, runtime, onWarning }: RouterOptions) {
@@ -100,7 +100,7 @@ export class Router {
     })
     this.effects = partitions?.effects ?? new Effects()
     this.history = new NodeHistory(this.env, partitions)
-    this.#standalone = new AloneRoute(store, this.runtime, partitionCount, observer, () => this.route)
+    this.#standalone = new StandaloneRoute(store, this.runtime, partitionCount, observer, () => this.route)
     this.indexes = new NodeIndexes(this.env, partitions, (error) => onWarning?.('index-not-built', error))
     const jobs = this.env.cluster?.jobs
     if (jobs !== undefined) jobs.collect = (ownerKeys, round) => this.garbage.collect(ownerKeys, round)
@@ -121,12 +121,12 @@ export class Router {
 
   /** For the keys outside of multi-master buckets. It changes once, when another node joins or a bucket is created. */
   get route(): Route {
-    return this.partitions?.areShared === true ? this.strong! : this.#standalone
+    return this.partitions?.isClustered === true ? this.strong! : this.#standalone
   }
 
   /** Whether a leader may be of the release before, which knows neither HyperLogLogs nor the empty key. */
   get mayHaveOldLeaders(): boolean {
-    const topology = this.partitions?.areShared === true ? this.partitions.node.topology : undefined
+    const topology = this.partitions?.isClustered === true ? this.partitions.node.topology : undefined
     return topology !== undefined && protocolOf(topology) < gates.redisCommands.protocol
   }
 
@@ -175,7 +175,7 @@ export class Router {
   /** After `read` has found a collection: reads the key again, see `readWithMembers`. */
   async readMembers(key: Buffer): Promise<Entry | undefined> {
     const { partitions } = this
-    if (partitions?.areShared !== true) return readWithMembers(this.store, key)
+    if (partitions?.isClustered !== true) return readWithMembers(this.store, key)
     const { reply } = await partitions.execute(partitions.of(key, 0, key.length), encodeMembersRead(key), false)
     return decodeEntries(reply)[0]
   }
@@ -186,7 +186,7 @@ export class Router {
     const { partitions } = this
     const refusal = this.refusal(new OperationsRequest([withoutValue('get', key)]))
     if (refusal !== undefined) throw refusal
-    if (partitions?.areShared !== true) return memberPageIn(this.store, read)
+    if (partitions?.isClustered !== true) return memberPageIn(this.store, read)
     if (this.multiMasterOf(key) !== undefined) return undefined
     requireGate(partitions, gates.memberPages, 'pages of members')
     const { reply } = await partitions.execute(partitions.of(key, 0, key.length), encodeMemberPageRead(read), false)

@@ -1,5 +1,5 @@
 import { type Transaction, tokenMs } from '@caskade/cluster'
-import { encodeFence } from '../keyspace/passed-command-format.js'
+import { encodeFence } from '../keyspace/forwarded-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { partitionError } from './partition-error.js'
 import type { Partitions } from './partitions.js'

@@ -63,7 +63,7 @@ test('a stranger that is a cluster of its own stops too, and nobody joins it', a
   const { start, peer, peerPort, run, command, untilProbe } = await withoutFirst()
   const elsewhere = await start(0, { peerPort: peerPort(5) })
   expect(await command(0, 'bucket', 'put', 'cart:', '--kind', 'strong')).toMatchObject({ code: 0 })
-  expect(elsewhere.partitions!.areShared).toBe(true)
+  expect(elsewhere.partitions!.isClustered).toBe(true)
   await elsewhere.close()
   const stranger = await start(0)
   await untilStopped(stranger)

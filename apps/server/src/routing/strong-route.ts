@@ -1,9 +1,6 @@
 import { type Asker, markKeys, type Now, type PartitionStore, type RecordView } from '@caskade/cluster'
 import { byPartition } from '@caskade/cluster/internal'
 import { type Entry, hiddenPrefix, hiddenSpace } from '@caskade/engine'
-import { loadKeys } from '../keyspace/key-loading.js'
-import { type KeyList, keyName } from '../keyspace/keys.js'
-import { type FailedCondition, type RecordOperation, readRecords, withoutValue } from '../keyspace/operations.js'
 import {
   decodeEntries,
   decodeOutcome,
@@ -11,7 +8,10 @@ import {
   encodeOperations,
   encodeReads,
   encodeStoredVersionsRequest,
-} from '../keyspace/passed-command-format.js'
+} from '../keyspace/forwarded-command-format.js'
+import { loadKeys } from '../keyspace/key-loading.js'
+import { type KeyList, keyName } from '../keyspace/keys.js'
+import { type FailedCondition, type RecordOperation, readRecords, withoutValue } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import { throwPartialClear } from './partition-error.js'

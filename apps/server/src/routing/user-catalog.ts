@@ -42,9 +42,9 @@ export class UserCatalog {
   /** Commands would wait until the node has joined, and then run with rights that the cluster may not give. */
   async #join(partitions: Partitions): Promise<void> {
     this.#onChange([defaultUserWhileJoining])
-    while (partitions.areShared && partitions.node.topology === undefined && !partitions.isClosed)
+    while (partitions.isClustered && partitions.node.topology === undefined && !partitions.isClosed)
       await partitions.runtime.sleep(100)
-    if (!partitions.areShared) this.#onChange(this.users)
+    if (!partitions.isClustered) this.#onChange(this.users)
   }
 
   get users(): readonly CatalogUser[] {
@@ -52,7 +52,7 @@ export class UserCatalog {
   }
 
   get #admitsClientsAsNodes(): boolean {
-    return this.#router.partitions?.areShared === true && !this.#hasOwnSecret
+    return this.#router.partitions?.isClustered === true && !this.#hasOwnSecret
   }
 
   /** There are users, and whoever knows the password can get past their rights as a node. */
@@ -63,7 +63,7 @@ export class UserCatalog {
   /** Resolves when the result is on disk, and in force at all living nodes. `edit` is called several times. */
   async change(edit: UsersEdit): Promise<void> {
     const { env, partitions } = this.#router
-    const isClustered = partitions?.areShared === true
+    const isClustered = partitions?.isClustered === true
     // Before the first catalog is written, which earlier releases cannot read.
     const preview = this.#checked(edit, this.users)
     if (preview.length === 0 && this.users.length === 0 && !isClustered) return

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { lww } from '../port/resolution.js'
 import { Command } from '../strong/commands/command.js'
-import { defaultStrongConfig, type StrongConfig } from '../strong/journal/strong-parts.js'
+import { defaultStrongConfig, type StrongConfig } from '../strong/journal/strong-deps.js'
 import { CoordinatedCluster } from '../testing/coordinated-cluster.js'
 
 /** A simulated cluster whose first node gets `rate` reads per second. */

@@ -1,8 +1,8 @@
 import { openInline, openInlineRecordLog, PowerCutStorage, rounds, SeededRandom } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
+import { type CommitOutcome, defaultStrongConfig, type StrongConfig } from '../strong/journal/strong-deps.js'
 import type { StrongMessage } from '../strong/journal/strong-message.js'
 import { StrongNode } from '../strong/journal/strong-node.js'
-import { type CommitOutcome, defaultStrongConfig, type StrongConfig } from '../strong/journal/strong-parts.js'
 import { LogJournal } from './log-journal.js'
 import { openStrongDisk, type StrongDisk } from './open-strong-disk.js'
 

@@ -1,7 +1,7 @@
 import type { MemberNumber } from '../port/identity.js'
 import { activeReplicas, type PartitionConfig } from '../port/partition-config.js'
 import type { Entry } from '../strong/journal/entry.js'
-import type { CommitOutcome } from '../strong/journal/strong-parts.js'
+import type { CommitOutcome } from '../strong/journal/strong-deps.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
 import type { Member, StrongModules } from './strong-cluster.js'
 

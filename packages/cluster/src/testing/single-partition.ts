@@ -1,8 +1,8 @@
 import type { Store } from '@caskade/engine'
 import { EngineStrongStore } from '../runtime/engine-strong-store.js'
 import type { PartitionStore } from '../strong/journal/command-view.js'
+import { defaultStrongConfig } from '../strong/journal/strong-deps.js'
 import { StrongNode } from '../strong/journal/strong-node.js'
-import { defaultStrongConfig } from '../strong/journal/strong-parts.js'
 import { ModelJournalStorage } from './model-journal.js'
 
 const fail = (error: unknown) => {

@@ -1,6 +1,6 @@
 import type { MemberNumber } from '../port/identity.js'
+import type { StrongConfig } from '../strong/journal/strong-deps.js'
 import type { StrongMessage } from '../strong/journal/strong-message.js'
-import type { StrongConfig } from '../strong/journal/strong-parts.js'
 import { StrongCluster, type StrongModules } from './strong-cluster.js'
 
 interface SentMessage {

@@ -69,7 +69,7 @@ test('a node with records grows to four nodes and shrinks again, and no request 
   const endCounting = countUp(a.redis)
 
   expect(await a.ok(`node add ${b.url} --dry-run`)).toContain('This needs 16 new copies of partitions')
-  expect([a, b].map(({ node }) => node.partitions!.areShared)).toEqual([false, false])
+  expect([a, b].map(({ node }) => node.partitions!.isClustered)).toEqual([false, false])
   await a.ok(`node add ${b.url} --wait`)
   expect(await b.ok('status')).toMatch(/a leader and 2 copies.\sNode 2 keeps a copy and does not vote/)
 
@@ -136,7 +136,7 @@ test('what is not possible is refused with the reason, and changes nothing', asy
     const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body }
     expect((await fetch(`${a.url}/api/v1/cluster/changes`, request)).status, body).toBe(400)
   }
-  expect([a, b].map(({ node }) => node.partitions!.areShared)).toEqual([false, false])
+  expect([a, b].map(({ node }) => node.partitions!.isClustered)).toEqual([false, false])
 })
 
 test('the time that is left is estimated from the progress so far', () => {

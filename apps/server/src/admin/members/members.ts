@@ -100,7 +100,7 @@ export class Members {
   async changeReplicas({ replicas, dryRun = false, confirm = false }: ReplicasChange): Promise<ReplicasPlan> {
     const problem = replicationFactorRefusal(replicas)
     if (problem !== undefined) throw refusal(problem)
-    if (this.#given?.areShared !== true)
+    if (this.#given?.isClustered !== true)
       throw refusal(`this node is standalone: restart it with --replicas ${replicas} before other nodes join it`)
     const { node, runtime, count, buckets } = this.#given
     const before = this.replicas().replicas
@@ -186,7 +186,7 @@ export class Members {
   async moves(): Promise<Moves> {
     const partitions = this.#given
     if (partitions?.node.topology === undefined)
-      return { done: partitions?.areShared !== true, copiesLeft: 0, waitsFor: [], sentBytes: 0 }
+      return { done: partitions?.isClustered !== true, copiesLeft: 0, waitsFor: [], sentBytes: 0 }
     const { copiesLeft, hasWantedOwners } = await import('@caskade/cluster/changes')
     const leaders = [partitions.copying, ...(await partitions.callOthers<Copying>({ about: 'copying' }))]
     const { topology } = partitions.node

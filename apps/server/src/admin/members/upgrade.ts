@@ -54,7 +54,7 @@ export class Upgrade {
 
   async status(): Promise<UpgradeReport> {
     const highest = highestProtocol
-    if (this.#partitions?.areShared !== true)
+    if (this.#partitions?.isClustered !== true)
       return { summary: [aloneSentence], highest, done: true, nodes: [], waiting: [] }
     const nodes = await Promise.all(
       [...presentMembers(this.#topology).values()].map(async ({ number, address }) => {

@@ -75,7 +75,7 @@ export class Scrub {
 
   get #cluster(): Partitions | undefined {
     const { partitions } = this.#options
-    return partitions?.areShared === true ? partitions : undefined
+    return partitions?.isClustered === true ? partitions : undefined
   }
 
   get #isDue(): boolean {

@@ -254,7 +254,7 @@ describe('in a cluster', () => {
   test('the memory of a transaction counts until its reply is sent', async () => {
     let answer = () => {}
     const partitions = {
-      areShared: true,
+      isClustered: true,
       requestHandlers: new Map(),
       queuedMs: () => 0,
       of: () => 0,
@@ -285,7 +285,7 @@ describe('in a cluster', () => {
     'if the outcome of EXEC is "%s", the client hears it, and the transaction has ended',
     async (outcome, reply) => {
       const partitions = {
-        areShared: true,
+        isClustered: true,
         requestHandlers: new Map(),
         queuedMs: () => 0,
         of: () => 0,
@@ -312,7 +312,7 @@ describe('in a cluster', () => {
     await replies((await listing)!, 'MULTI', 'SET a 3', 'KEYS *')
     await replies((await writing)!, 'WATCH absent', 'MULTI', 'INCR a', 'INCR b')
     await testNode({ ...config, machine: 'b', join: [`127.0.0.1:${node.peers!.port}`] })
-    while (!node.partitions!.areShared) await delay(10)
+    while (!node.partitions!.isClustered) await delay(10)
     // Nobody can say any more whether it has changed.
     expect(await (await watching)!.call('EXEC')).toBe('*-1\r\n')
     expect(await (await listing)!.call('EXEC')).toMatch(/^-EXECABORT .*KEYS uses all keys/)

@@ -1,12 +1,12 @@
 import { CommandArguments } from '../../keyspace/command-arguments.js'
-import { keyName } from '../../keyspace/keys.js'
 import {
   commandKind,
   decodeLaneCommand,
   decodeTransaction,
   hasUserFlag,
   readRedisCommand,
-} from '../../keyspace/passed-command-format.js'
+} from '../../keyspace/forwarded-command-format.js'
+import { keyName } from '../../keyspace/keys.js'
 import { findCommand, type QueuedCommand } from '../command.js'
 import { lockedKeys } from '../command-request.js'
 import type { CommandHost } from '../host/command-host.js'

@@ -1,7 +1,7 @@
 import { rounds } from '@caskade/engine/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { argumentsOf } from '../../keyspace/command-arguments.js'
-import { encodeLaneCommand, encodeRedisCommand } from '../../keyspace/passed-command-format.js'
+import { encodeLaneCommand, encodeRedisCommand } from '../../keyspace/forwarded-command-format.js'
 import { laneState } from '../../routing/reply-lanes.js'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { redisClient } from '../../testing/redis-client.js'

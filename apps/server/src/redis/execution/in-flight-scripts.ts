@@ -1,5 +1,5 @@
 import type { Asker, CommandOutcome } from '@caskade/cluster'
-import { encodeLaneCommand, type LaneToken } from '../../keyspace/passed-command-format.js'
+import { encodeLaneCommand, type LaneToken } from '../../keyspace/forwarded-command-format.js'
 import type { Partitions } from '../../routing/partitions.js'
 import { laneState } from '../../routing/reply-lanes.js'
 import { severalPartitions } from '../../routing/request.js'

@@ -1,10 +1,6 @@
 import type { PrefetchCommands, RunCommand, RunInPlace } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
-import { loadKeys } from '../../keyspace/key-loading.js'
-import { inDatabase } from '../../keyspace/key-view.js'
-import { storedKey } from '../../keyspace/keys.js'
-import { hasChanged, versionIn } from '../../keyspace/operations.js'
 import {
   commandKind,
   decodeTransaction,
@@ -14,7 +10,11 @@ import {
   hasUserFlag,
   isRedisCommand,
   readRedisCommand,
-} from '../../keyspace/passed-command-format.js'
+} from '../../keyspace/forwarded-command-format.js'
+import { loadKeys } from '../../keyspace/key-loading.js'
+import { inDatabase } from '../../keyspace/key-view.js'
+import { storedKey } from '../../keyspace/keys.js'
+import { hasChanged, versionIn } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { CommandServices } from '../../routing/partitions.js'
 import { allOrNothing, limitReply } from '../caskade-limits.js'

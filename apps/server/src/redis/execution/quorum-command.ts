@@ -1,7 +1,7 @@
 import type { CommandStore } from '@caskade/cluster'
 import { ownedCopy } from '@caskade/engine'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
-import { readRedisCommand } from '../../keyspace/passed-command-format.js'
+import { readRedisCommand } from '../../keyspace/forwarded-command-format.js'
 import type { QuorumAccess, QuorumRequest, QuorumRun } from '../../routing/buckets/quorum-run.js'
 import type { Command } from '../command.js'
 import { CommandRequest } from '../command-request.js'

@@ -1,6 +1,6 @@
 import type { Asker, CommandStore, Now } from '@caskade/cluster'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { encodeArguments, encodeRedisCommand } from '../../keyspace/passed-command-format.js'
+import { encodeArguments, encodeRedisCommand } from '../../keyspace/forwarded-command-format.js'
 import { transactionKeysMax } from '../../routing/partitions.js'
 import { messageBytes } from '../../routing/published-message-format.js'
 import { atQuorum, severalPartitions } from '../../routing/request.js'

@@ -1,6 +1,6 @@
 import type { Asker, Now } from '@caskade/cluster'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { decodeReplies, encodeCommands } from '../../keyspace/passed-command-format.js'
+import { decodeReplies, encodeCommands } from '../../keyspace/forwarded-command-format.js'
 import { type Command, findCommand } from '../command.js'
 import { CommandRequest } from '../command-request.js'
 import { failureMessage } from '../error-replies.js'

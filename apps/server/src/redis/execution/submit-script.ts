@@ -1,7 +1,7 @@
 import { type Asker, protocolOf } from '@caskade/cluster'
 import { gates } from '@caskade/cluster/internal'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
-import { readRedisCommand } from '../../keyspace/passed-command-format.js'
+import { readRedisCommand } from '../../keyspace/forwarded-command-format.js'
 import { outcomeOf } from '../../routing/partition-error.js'
 import { severalPartitions } from '../../routing/request.js'
 import { runOnce } from '../../routing/run-once.js'

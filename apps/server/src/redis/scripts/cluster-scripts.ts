@@ -1,7 +1,7 @@
 import { protocolOf } from '@caskade/cluster'
 import { gates } from '@caskade/cluster/internal'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
-import { encodeRedisCommand, hasUserFlag } from '../../keyspace/passed-command-format.js'
+import { encodeRedisCommand, hasUserFlag } from '../../keyspace/forwarded-command-format.js'
 import type { Partitions } from '../../routing/partitions.js'
 import type { Router } from '../../routing/router.js'
 import { type Command, type QueuedCommand, scriptKeyCount } from '../command.js'

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
+import { encodeOperations } from '../../keyspace/forwarded-command-format.js'
 import { withoutValue } from '../../keyspace/operations.js'
-import { encodeOperations } from '../../keyspace/passed-command-format.js'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { bucketClient } from '../../testing/bucket-client.js'
 
@@ -12,7 +12,7 @@ test('a bucket of a node alone survives a restart, joins, and the end of that no
   const first = () => bucketClient(cluster.node(1))
   await first().set('old:1', 'strong')
   expect((await first().create('old:')).body.error.code).toBe('CASKADE_BUCKET_NOT_EMPTY')
-  expect(first().node.partitions!.areShared).toBe(false)
+  expect(first().node.partitions!.isClustered).toBe(false)
   expect((await first().create('ü/')).body).toEqual({
     prefix: 'ü/',
     kind: 'multi-master',

@@ -8,7 +8,7 @@ import {
   type MultiMasterBucket,
   prefixesOverlap,
 } from '../../keyspace/bucket-table.js'
-import { encodeFence } from '../../keyspace/passed-command-format.js'
+import { encodeFence } from '../../keyspace/forwarded-command-format.js'
 import { RequestError, type RequestErrorCode } from '../../keyspace/request-error.js'
 import type { Partitions } from '../partitions.js'
 import type { BucketSettings } from './bucket-schema.js'
@@ -204,7 +204,7 @@ export class BucketChanges {
         key,
         'a new multi-master bucket would hide it: choose another prefix, or export and delete such keys first',
       )
-    if (!partitions.areShared) {
+    if (!partitions.isClustered) {
       const found = await inTurns(partitions.runtime, firstIn(partitions.node.records, range))
       if (found !== undefined) throw refuse(found.key)
       return

@@ -1,5 +1,4 @@
 import { CommandArguments } from '../../keyspace/command-arguments.js'
-import { withoutValue } from '../../keyspace/operations.js'
 import {
   decodeIndexWorkDone,
   decodeOutcome,
@@ -9,7 +8,8 @@ import {
   encodeOperations,
   encodeRedisCommand,
   type ForwardedIndexWork,
-} from '../../keyspace/passed-command-format.js'
+} from '../../keyspace/forwarded-command-format.js'
+import { withoutValue } from '../../keyspace/operations.js'
 import type { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../partitions.js'
 import { encodeLeased } from './range-job-format.js'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { decodeDeletions, encodeDeletions } from '../../keyspace/passed-command-format.js'
+import { decodeDeletions, encodeDeletions } from '../../keyspace/forwarded-command-format.js'
 import { decodeLeased, encodeLeased } from './range-job-format.js'
 
 test('leased deletions have the bytes of protocol 8', () => {

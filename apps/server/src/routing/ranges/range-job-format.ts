@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter, type Level } from '@caskade/cluster'
-import { commandKind } from '../../keyspace/passed-command-format.js'
+import { commandKind } from '../../keyspace/forwarded-command-format.js'
 
 /* docs/cluster/range-jobs.md#range-job-format. Its version is the protocol of the cluster. Keys in JSON are latin1 strings. */
 

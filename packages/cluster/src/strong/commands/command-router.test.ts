@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ByteReader } from '../../wire/byte-reader.js'
+import type { CommitOutcome } from '../journal/strong-deps.js'
 import type { StrongNode } from '../journal/strong-node.js'
-import type { CommitOutcome } from '../journal/strong-parts.js'
 import { writeStep } from '../journal/transaction-format.js'
 import { type Asker, Command } from './command.js'
 import { CommandRouter } from './command-router.js'

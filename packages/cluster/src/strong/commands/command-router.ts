@@ -4,8 +4,8 @@ import { ByteRange, sliceOf } from '../../wire/byte-range.js'
 import { ByteReader } from '../../wire/byte-reader.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
 import type { CommandView, PartitionStore } from '../journal/command-view.js'
+import type { CommitOutcome } from '../journal/strong-deps.js'
 import type { StrongNode } from '../journal/strong-node.js'
-import type { CommitOutcome } from '../journal/strong-parts.js'
 import {
   type Asker,
   bodyBytes,

@@ -4,8 +4,8 @@ import { storeErrorCode } from '../../store/store-error.js'
 import type { ByteRange } from '../../wire/byte-range.js'
 import type { ByteReader } from '../../wire/byte-reader.js'
 import { type CommandView, diskLock } from '../journal/command-view.js'
+import type { CommitOutcome } from '../journal/strong-deps.js'
 import type { StrongNode } from '../journal/strong-node.js'
-import type { CommitOutcome } from '../journal/strong-parts.js'
 import {
   Command,
   noBytes,

@@ -3,7 +3,7 @@ import type { BacklogStorage, StoredChunk } from './backlog-storage.js'
 import { type Entry, type EntryId, entryBytes } from './entry.js'
 import type { Replica } from './replica.js'
 import { ReplicaPositions } from './replica-positions.js'
-import type { StrongDeps } from './strong-parts.js'
+import type { StrongDeps } from './strong-deps.js'
 
 /** A message has about so many chunks. */
 const chunksPerMessage = 32

@@ -4,8 +4,8 @@ import { BlockCursor } from './block-format.js'
 import { column, lineLength } from './partition-table.js'
 import type { Replica } from './replica.js'
 import type { ReplicaData } from './replica-data.js'
+import type { StrongDeps } from './strong-deps.js'
 import type { Block } from './strong-message.js'
-import type { StrongDeps } from './strong-parts.js'
 
 interface AcceptedBlock {
   readonly number: number

@@ -9,8 +9,8 @@ import type { PeerWindow, Progress } from './progress.js'
 import type { Replica } from './replica.js'
 import type { ReplicaData } from './replica-data.js'
 import type { ReplicaScheduler } from './replica-scheduler.js'
+import type { StrongDeps } from './strong-deps.js'
 import type { Block, BlockAck } from './strong-message.js'
-import type { StrongDeps } from './strong-parts.js'
 
 /** After so many times `retryMs`, an answer to a block is of no use any more. */
 const ackTimeoutFactor = 20

@@ -5,8 +5,8 @@ import { type Entry, writesLength } from './entry.js'
 import type { LeaderState } from './leader-state.js'
 import type { Replica } from './replica.js'
 import type { ReplicaData } from './replica-data.js'
+import { advanceExpiryClock, type StrongDeps } from './strong-deps.js'
 import type { TimeFloor, TimeFloorAck } from './strong-message.js'
-import { advanceExpiryClock, type StrongDeps } from './strong-parts.js'
 
 /**
  * Closes time for readers of the history: no later entry of a partition has a time up to its closed one, whoever leads.

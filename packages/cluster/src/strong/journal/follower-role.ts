@@ -7,8 +7,8 @@ import type { ReplicaData } from './replica-data.js'
 import { type ResumePoint, type RetainedKeys, sameResumePoint } from './resume-point.js'
 import { RangeDeleter } from './store-pass.js'
 import type { StorePasses } from './store-passes.js'
+import type { StrongDeps } from './strong-deps.js'
 import type { Append, SnapshotChunk } from './strong-message.js'
-import type { StrongDeps } from './strong-parts.js'
 
 /** A snapshot that replaces the records of an owner. */
 export interface IncomingSnapshot {

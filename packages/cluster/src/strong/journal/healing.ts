@@ -7,7 +7,7 @@ import type { Replica } from './replica.js'
 import type { ReplicaData } from './replica-data.js'
 import { keysOutside } from './resume-point.js'
 import { keepsLogIntact, repairsInPlace } from './store-loss.js'
-import type { StrongDeps } from './strong-parts.js'
+import type { StrongDeps } from './strong-deps.js'
 
 /** If the store could not remove its damage, for example because the disk is full, it is asked again after so long. */
 const discardAgainMs = 5000

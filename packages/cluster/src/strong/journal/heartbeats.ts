@@ -3,8 +3,8 @@ import type { LeaderRole } from './leader-role.js'
 import type { Refusals } from './refusals.js'
 import type { Replica } from './replica.js'
 import type { ReplicaScheduler } from './replica-scheduler.js'
+import type { StrongDeps } from './strong-deps.js'
 import type { Heartbeat, HeartbeatAck, ResyncRequest } from './strong-message.js'
-import type { StrongDeps } from './strong-parts.js'
 
 /** The messages between two nodes that renew leases, and that tell of restarts and of full disks. */
 export class Heartbeats {

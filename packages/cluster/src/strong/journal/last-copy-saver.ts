@@ -1,6 +1,6 @@
 import { hasDamagedJournal, type Replica } from './replica.js'
 import type { ReplicaData } from './replica-data.js'
-import type { StrongDeps } from './strong-parts.js'
+import type { StrongDeps } from './strong-deps.js'
 
 /** Pause after a failed checkpoint, as a multiple of `chunkRetryMs`. */
 const retryDelayFactor = 5

@@ -5,8 +5,8 @@ import type { LastCopySaver } from './last-copy-saver.js'
 import { LeaderState } from './leader-state.js'
 import { hasDamagedJournal, type Replica } from './replica.js'
 import type { ReplicaData } from './replica-data.js'
+import type { StrongDeps } from './strong-deps.js'
 import type { FetchEntries, FetchEntriesResponse, Prepare, PrepareAck, SaveRecords } from './strong-message.js'
-import type { StrongDeps } from './strong-parts.js'
 
 /**
  * The pause between two requests for promises grows to so many times `retryMs`. Otherwise a node without a majority would

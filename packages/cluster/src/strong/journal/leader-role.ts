@@ -14,8 +14,8 @@ import type { Replica } from './replica.js'
 import type { ReplicaData } from './replica-data.js'
 import { SnapshotSender } from './snapshot-sender.js'
 import type { StorePasses } from './store-passes.js'
+import { advanceExpiryClock, type StrongDeps } from './strong-deps.js'
 import type { AppendReject, ChunkAck } from './strong-message.js'
-import { advanceExpiryClock, type StrongDeps } from './strong-parts.js'
 import { noWrites } from './write-list.js'
 
 /** A receiver that has not taken a piece for so many times `retryMs` gets no more of a snapshot. */

@@ -2,7 +2,7 @@ import { kindOf } from '@caskade/engine/internal'
 import type { Entry } from './entry.js'
 import { keyText } from './pending-writes.js'
 import type { Replica } from './replica.js'
-import type { StrongDeps } from './strong-parts.js'
+import type { StrongDeps } from './strong-deps.js'
 import { type AttemptId, lockedKeys, readLock } from './transaction-format.js'
 import { WriteCursor } from './write-list.js'
 

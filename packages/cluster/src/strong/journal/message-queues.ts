@@ -1,7 +1,7 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { JournalStorage } from './journal-storage.js'
+import type { StrongSink } from './strong-deps.js'
 import type { StrongMessage } from './strong-message.js'
-import type { StrongSink } from './strong-parts.js'
 
 /** Further messages that wait for a sync are dropped, as if the network had lost them. A stalled disk must not fill the memory. */
 const waitingMax = 1 << 16

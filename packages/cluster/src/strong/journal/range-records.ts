@@ -3,8 +3,8 @@ import { noEntry } from './entry.js'
 import { bytesOf, endOfKeys, type KeyRange, keyAfter, keyOf, lowerKey, rangesFrom } from './key-ranges.js'
 import type { Replica } from './replica.js'
 import { asScan, recordOverheadBytes } from './store-pass.js'
+import type { StrongDeps } from './strong-deps.js'
 import type { RangeCopy, RangeRequest, RangeResponse } from './strong-message.js'
-import type { StrongDeps } from './strong-parts.js'
 import { noWrites, WriteCursor, WriteListBuilder } from './write-list.js'
 
 /* One bounded step of a repair (rules 40 and 41): reading a range of keys at the source, and storing it at the receiver. */

@@ -6,8 +6,8 @@ import type { LeaderState } from './leader-state.js'
 import { canRollForward, emptyCopy, patchRange, type RangePatch, respondToRangeRequest } from './range-records.js'
 import type { Replica } from './replica.js'
 import type { ReplicaData } from './replica-data.js'
+import type { StrongDeps } from './strong-deps.js'
 import type { RangeCopy, RangeRequest, RangeResponse, RepairNotice } from './strong-message.js'
-import type { StrongDeps } from './strong-parts.js'
 
 /** Maximum number of entries by which the copies of one answer are rolled forward, if their node can catch up instead. */
 const replayedEntriesMax = 16_384

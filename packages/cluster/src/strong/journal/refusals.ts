@@ -1,7 +1,7 @@
 import type { MemberNumber } from '../../port/identity.js'
 import { storeErrorCode } from '../../store/store-error.js'
 import { type Healing, isHealing } from './healing.js'
-import type { StrongDeps } from './strong-parts.js'
+import type { StrongDeps } from './strong-deps.js'
 
 /** For so long after a refusal, a disk is taken for full. */
 const refusalMs = 5000

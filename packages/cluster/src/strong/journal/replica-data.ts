@@ -11,7 +11,7 @@ import type { Replica } from './replica.js'
 import { ReservedTimes } from './reserved-times.js'
 import type { ResumePoint } from './resume-point.js'
 import { repairsInPlace } from './store-loss.js'
-import { advanceExpiryClock, type StrongDeps } from './strong-parts.js'
+import { advanceExpiryClock, type StrongDeps } from './strong-deps.js'
 import { WriteCursor, WriteListBuilder } from './write-list.js'
 
 type SavedFields = Pick<

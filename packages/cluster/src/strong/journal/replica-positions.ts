@@ -1,7 +1,7 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Replica } from './replica.js'
+import type { StrongDeps } from './strong-deps.js'
 import type { PositionsRequest, PositionsResponse } from './strong-message.js'
-import type { StrongDeps } from './strong-parts.js'
 
 /**
  * Up to which entry the other replicas have each partition on disk. Followers need this too, because any of them may be

@@ -3,7 +3,7 @@ import { noRanges } from './key-ranges.js'
 import { Replica } from './replica.js'
 import type { ReplicaData } from './replica-data.js'
 import { reservedAhead } from './reserved-times.js'
-import type { StrongDeps } from './strong-parts.js'
+import type { StrongDeps } from './strong-deps.js'
 
 /** What a node may believe of a partition at its start, by its log and by how its last process has ended. */
 export function restoreReplica(

@@ -7,8 +7,8 @@ import type { LeaderState } from './leader-state.js'
 import type { Refusals } from './refusals.js'
 import type { Replica } from './replica.js'
 import type { ReplicaData } from './replica-data.js'
+import { advanceExpiryClock, type StrongDeps } from './strong-deps.js'
 import type { LeaseRelease } from './strong-message.js'
-import { advanceExpiryClock, type StrongDeps } from './strong-parts.js'
 
 /** Which partitions need work at the end of a turn, and that work. */
 export class ReplicaScheduler {

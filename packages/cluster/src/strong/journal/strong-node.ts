@@ -34,14 +34,14 @@ import { ReplicaScheduler } from './replica-scheduler.js'
 import { repairsInPlace } from './store-loss.js'
 import type { PassReader } from './store-pass.js'
 import { StorePasses } from './store-passes.js'
-import type { Append, AppendAck, Block, PartitionMessage, StrongMessage } from './strong-message.js'
 import {
   advanceExpiryClock,
   type ReplicaMembership,
   type StrongConfig,
   type StrongDeps,
   type StrongSink,
-} from './strong-parts.js'
+} from './strong-deps.js'
+import type { Append, AppendAck, Block, PartitionMessage, StrongMessage } from './strong-message.js'
 import type { AttemptId } from './transaction-format.js'
 
 export interface StrongNodeOptions {

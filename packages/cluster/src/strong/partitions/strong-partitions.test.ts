@@ -7,8 +7,8 @@ import { PlannedPace } from '../../rebalance/planned-pace.js'
 import { ModelJournalStorage, ModelStrongStore } from '../../testing/model-journal.js'
 import { Command } from '../commands/command.js'
 import { strongType } from '../commands/command-format.js'
+import { defaultStrongConfig } from '../journal/strong-deps.js'
 import { StrongNode } from '../journal/strong-node.js'
-import { defaultStrongConfig } from '../journal/strong-parts.js'
 import { StrongPartitions } from './strong-partitions.js'
 
 /** A member, by default with one partition. What it sends to others is lost. */

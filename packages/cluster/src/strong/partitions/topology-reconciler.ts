@@ -12,8 +12,8 @@ import {
 } from '../../rebalance/partition-config-policy.js'
 import { PlannedPace } from '../../rebalance/planned-pace.js'
 import type { Propose } from '../../rebalance/rebalance.js'
+import type { StrongConfig } from '../journal/strong-deps.js'
 import type { StrongNode } from '../journal/strong-node.js'
-import type { StrongConfig } from '../journal/strong-parts.js'
 import { LeaderPlanner } from './leader-planner.js'
 import type { MemberWatch } from './member-watch.js'
 

@@ -4,7 +4,7 @@ import { bodyBytes, noBytes, type RunCommand } from '../commands/command.js'
 import { forwardedBytesMax } from '../commands/command-format.js'
 import { type CommandView, notLent, sharedVersionOf } from '../journal/command-view.js'
 import { hiddenKind, tokenMs } from '../journal/locks.js'
-import { defaultStrongConfig } from '../journal/strong-parts.js'
+import { defaultStrongConfig } from '../journal/strong-deps.js'
 import {
   type LockedKey,
   lockedKeys,

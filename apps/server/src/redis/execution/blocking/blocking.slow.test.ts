@@ -1,7 +1,7 @@
 import { rounds } from '@caskade/engine/testing'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { argumentsOf } from '../../../keyspace/command-arguments.js'
-import { encodeRedisCommand } from '../../../keyspace/passed-command-format.js'
+import { encodeRedisCommand } from '../../../keyspace/forwarded-command-format.js'
 import { RequestError } from '../../../keyspace/request-error.js'
 import { runOnce } from '../../../routing/run-once.js'
 import { createTestCluster } from '../../../test-cluster/index.js'

@@ -4,7 +4,7 @@ import {
   decodeVersions,
   encodeRedisCommand,
   encodeStoredVersionsRequest,
-} from '../../../keyspace/passed-command-format.js'
+} from '../../../keyspace/forwarded-command-format.js'
 import { RequestError } from '../../../keyspace/request-error.js'
 import type { KeySubscriptions } from '../../../routing/key-subscriptions.js'
 import type { Partitions } from '../../../routing/partitions.js'

@@ -1,6 +1,6 @@
 import type { LargeJob, LargeRun, LargeRunEvent, LargeRunner, RecordResponse } from '@caskade/cluster/internal'
 import { CommandArguments } from '../../../keyspace/command-arguments.js'
-import { commandKind, readRedisCommand } from '../../../keyspace/passed-command-format.js'
+import { commandKind, readRedisCommand } from '../../../keyspace/forwarded-command-format.js'
 import { findCommand } from '../../command.js'
 import { findCursor, sendCursorToLeader } from '../../commands/keyspace/scan-positions.js'
 import { addRunTime } from '../../host/body-run.js'

@@ -25,7 +25,7 @@ import {
   encodeTransaction,
   encodeVersions,
   fingerprintOf,
-} from './passed-command-format.js'
+} from './forwarded-command-format.js'
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
 const args = new CommandArguments()

@@ -18,6 +18,7 @@ import {
   type Steps,
   visitRecords,
 } from '@caskade/engine/internal'
+import { decodeOutcome, encodeOperations } from '../keyspace/forwarded-command-format.js'
 import { loadKeys, loadOperations } from '../keyspace/key-loading.js'
 import type { KeyRange } from '../keyspace/keys.js'
 import {
@@ -28,7 +29,6 @@ import {
   runOperations,
   withoutValue,
 } from '../keyspace/operations.js'
-import { decodeOutcome, encodeOperations } from '../keyspace/passed-command-format.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import type { ListedRange } from './partitions.js'
 import { type CountedKeys, type KeySelection, type RangeWatcher, reportTo } from './ranges/key-selection.js'
@@ -41,7 +41,7 @@ import { writeOrSplit } from './write-steps.js'
 const keysPerStep = 1000
 
 /** The store of this node has all records, and bodies run on it directly. */
-export class AloneRoute implements Route {
+export class StandaloneRoute implements Route {
   readonly epoch = 0
   readonly localFraction = 1
   readonly runMsMax = Number.POSITIVE_INFINITY

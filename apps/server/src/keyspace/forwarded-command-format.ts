@@ -26,7 +26,7 @@ import type { Condition } from './condition.js'
 import type { FailedCondition, OperationsOutcome, RecordOperation, WatchedKey } from './operations.js'
 import { RequestError } from './request-error.js'
 
-/* docs/server/internals.md#passed-command-format */
+/* docs/server/internals.md#forwarded-command-format */
 
 /** The first byte of a command. */
 export const commandKind = {
