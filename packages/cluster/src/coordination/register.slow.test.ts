@@ -110,11 +110,11 @@ function lonelyProposer() {
   const requested: Ballot[] = []
   const sink = { prepare: (_: unknown, ballot: Ballot) => requested.push(ballot), accept() {}, chosen() {} }
   const proposer = new Proposer({ member: 1, boot: 1 }, topology, defaultProposerConfig, () => 1, sink)
-  return { asked: requested, now: { monotonicMs: 0, wallMs: 0 }, proposer, topology }
+  return { requested, now: { monotonicMs: 0, wallMs: 0 }, proposer, topology }
 }
 
 test('a node that has lost many races does not wait long once another one has won', () => {
-  const { asked: requested, now, proposer, topology } = lonelyProposer()
+  const { requested, now, proposer, topology } = lonelyProposer()
   const lose = () => {
     const ballot = requested.at(-1)!
     const promised = { ...ballot, counter: ballot.counter + 1 }
@@ -133,7 +133,7 @@ test('a node that has lost many races does not wait long once another one has wo
 })
 
 test('a read that ends after a lost race leaves no pause for the next operation', () => {
-  const { asked: requested, now, proposer } = lonelyProposer()
+  const { requested, now, proposer } = lonelyProposer()
   const reply = { done() {}, conflict() {}, failed() {} }
   proposer.read(1e9, reply, now)
   const ballot = requested[0]!
@@ -182,7 +182,7 @@ test('a read that has lost its race sees every change that was acknowledged befo
 })
 
 test('a change that comes too late is answered without the voters', () => {
-  const { asked: requested, now, proposer, topology } = lonelyProposer()
+  const { requested, now, proposer, topology } = lonelyProposer()
   const next = { ...topology, epoch: topology.epoch + 1 }
   const conflicts: Topology[] = []
   const reply = { done() {}, conflict: (newer: Topology) => conflicts.push(newer), failed() {} }

@@ -198,7 +198,7 @@ export class MultiMasterNode {
     this.#frames.receive(from, frame, inWholeMs(now))
   }
 
-  /** See `FrameReceiver.passEarly`. */
+  /** See `FrameReceiver.dispatchEarly`. */
   dispatchEarly(now: Now): void {
     this.#frames.dispatchEarly(inWholeMs(now))
   }

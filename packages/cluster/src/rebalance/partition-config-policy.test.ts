@@ -60,7 +60,7 @@ class World {
   }
 
   get last(): PartitionConfig[] {
-    return this.topology.rows.map((rows) => rows.at(-1)!)
+    return this.topology.rows.map((configs) => configs.at(-1)!)
   }
 
   isAlive = (member: number) => !this.deadSince.has(member)
@@ -401,13 +401,13 @@ test('only changes in a partition that works can wait for other steps', () => {
   const config: PartitionConfig = { term: 1, leader: 1, owners: [1, 2, 3], settled: true }
   const { topology } = new World({ seed: 1, members: 4, partitions: 1 })
   const waits = (
-    rows: PartitionConfig[],
+    configs: PartitionConfig[],
     step: { settled: true } | { leader: number; owners?: number[] },
     dead: number[] = [],
     known: Partial<ConfigPolicyView> = {},
   ) =>
     canWait(
-      { ...topology, rows: [rows] },
+      { ...topology, rows: [configs] },
       {
         self: 1,
         deadForMs: (member) => (dead.includes(member) ? 0 : undefined),
@@ -418,7 +418,7 @@ test('only changes in a partition that works can wait for other steps', () => {
         refuses: () => false,
         ...known,
       },
-      { partition: 0, term: rows.length, ...step },
+      { partition: 0, term: configs.length, ...step },
     )
   const next = { ...config, term: 2, settled: false }
   const four = [1, 2, 3, 4]
@@ -437,7 +437,7 @@ test('only changes in a partition that works can wait for other steps', () => {
 test('planned steps are limited, and hand-overs before a stop have a limit of their own', () => {
   const { topology } = new World({ seed: 1, members: 3, partitions: 16 })
   const rows = topology.rows.map(() => [{ term: 1, leader: 1, owners: [1, 2, 3], settled: true }])
-  const steps = (isStopping: boolean, plannedMax: number, handOversMax?: number) => {
+  const steps = (isStopping: boolean, plannedMax: number, leaderTransfersMax?: number) => {
     const view: ConfigPolicyView = {
       self: 1,
       deadForMs: () => undefined,
@@ -447,7 +447,7 @@ test('planned steps are limited, and hand-overs before a stop have a limit of th
       isCaughtUp: () => true,
       refuses: (member) => isStopping && member === 1,
     }
-    return nextConfigSteps({ ...topology, rows }, view, plannedMax, handOversMax).length
+    return nextConfigSteps({ ...topology, rows }, view, plannedMax, leaderTransfersMax).length
   }
   expect([0, 3, 100].map((plannedMax) => steps(false, plannedMax))).toEqual([0, 3, 10])
   expect(steps(true, 3)).toBe(16)
@@ -460,7 +460,7 @@ test('planned steps are limited, and hand-overs before a stop have a limit of th
 test('an owner stays while too few of the others are level to commit without it', () => {
   const { topology } = new World({ seed: 1, members: 5, partitions: 1 })
   const rows = [[{ term: 1, leader: 1, owners: [1, 2, 3, 4, 5], settled: true }]]
-  const replicasAfter = (level: number[]) =>
+  const replicasAfter = (caughtUp: number[]) =>
     nextConfigSteps(
       { ...topology, rows, target: [[1, 2, 3]] },
       {
@@ -469,7 +469,7 @@ test('an owner stays while too few of the others are level to commit without it'
         isSettled: () => true,
         betterLeader: () => undefined,
         hasRestarted: () => false,
-        isCaughtUp: (_, member) => level.includes(member),
+        isCaughtUp: (_, member) => caughtUp.includes(member),
         refuses: () => false,
       },
     ).flatMap((step) => ('owners' in step ? [step.owners] : []))

@@ -62,25 +62,26 @@ function check(topology: Topology): void {
   const { hasBucket, spareNodes, spareMachines, spareZones } = overviewOf(topology)
   const placed = topology.members.filter(isPlaced)
   const [machines, zones] = [groupsBy(placed, hostOf), groupsBy(placed, zoneOf)]
-  for (const [groups, spare] of [
+  for (const [groups, tolerated] of [
     [placed.map((member) => [member]), spareNodes],
     [machines, spareMachines],
     [zones, spareZones],
   ] as [Member[][], number][]) {
     assert(
-      unions(groups, spare).every((lost) => survives(topology, hasBucket, lost)),
+      unions(groups, tolerated).every((lost) => survives(topology, hasBucket, lost)),
       'status promises too much',
     )
     if (groups.length <= 12)
       assert(
-        !unions(groups, spare + 1).every((lost) => survives(topology, hasBucket, lost)),
+        !unions(groups, tolerated + 1).every((lost) => survives(topology, hasBucket, lost)),
         'status promises too little',
       )
   }
   const { replicas } = topology.settings
   // Five replicas need room for two in each of two zones.
-  const room = zones.reduce((sum, zone) => sum + Math.min(2, groupsBy(zone, hostOf).length), 0)
-  if (zones.length >= 3 && (replicas === 3 || (replicas === 5 && room >= 5))) assert(spareZones > 0, 'a zone is needed')
+  const capacity = zones.reduce((sum, zone) => sum + Math.min(2, groupsBy(zone, hostOf).length), 0)
+  if (zones.length >= 3 && (replicas === 3 || (replicas === 5 && capacity >= 5)))
+    assert(spareZones > 0, 'a zone is needed')
   if (machines.length >= 3 && replicas === 3) assert(spareMachines > 0, 'a machine is needed')
 }
 
@@ -166,7 +167,7 @@ test('while owners change, no zone has more than half of them', () => {
 })
 
 test('a broken link needs a relay that survives, and a node that catches up is no spare', () => {
-  const spare = { nodes: 1, machines: 1, zones: 1 }
+  const tolerated = { nodes: 1, machines: 1, zones: 1 }
   const membersIn = (zones: string) =>
     [...zones].map((zone, i) => ({
       node: i + 1,
@@ -175,9 +176,9 @@ test('a broken link needs a relay that survives, and a node that catches up is n
       state: 'alive' as const,
       brokenLinks: i === 0 ? [{ node: 2 }] : [],
     }))
-  expect(toleratedFailures(spare, membersIn('abc'))).toEqual({ nodes: 0, machines: 0, zones: 0 })
-  expect(toleratedFailures(spare, membersIn('abcc'))).toEqual({ nodes: 1, machines: 1, zones: 0 })
-  expect(toleratedFailures(spare, membersIn('abca'))).toEqual(spare)
+  expect(toleratedFailures(tolerated, membersIn('abc'))).toEqual({ nodes: 0, machines: 0, zones: 0 })
+  expect(toleratedFailures(tolerated, membersIn('abcc'))).toEqual({ nodes: 1, machines: 1, zones: 0 })
+  expect(toleratedFailures(tolerated, membersIn('abca'))).toEqual(tolerated)
   const behind = membersIn('abcabc').map((each) => ({ ...each, partitionsBehind: Number(each.zone === 'a') }))
   expect(toleratedFailures({ nodes: 2, machines: 2, zones: 2 }, behind)).toEqual({ nodes: 0, machines: 0, zones: 1 })
 })

@@ -29,16 +29,16 @@ function openDisk(storage: PowerCutStorage, wasMember = false): Promise<StrongDi
 }
 
 /** The only owner of a partition, on a simulated disk. */
-class Owner {
-  readonly answers = new Map<number, CommitOutcome>()
+class TestReplica {
+  readonly outcomes = new Map<number, CommitOutcome>()
   readonly sent: StrongMessage[] = []
   readonly losses: string[] = []
   #nowMs = 0
   readonly #node: StrongNode
   readonly #boot: number
 
-  static async start(storage: PowerCutStorage, boot: number, config: Partial<StrongConfig>): Promise<Owner> {
-    const replica = new Owner(await openDisk(storage, boot > 1), boot, config)
+  static async start(storage: PowerCutStorage, boot: number, config: Partial<StrongConfig>): Promise<TestReplica> {
+    const replica = new TestReplica(await openDisk(storage, boot > 1), boot, config)
     await replica.run(50)
     return replica
   }
@@ -56,7 +56,7 @@ class Owner {
       now: this.#now,
       sink: {
         send: (_, messages) => this.sent.push(...messages),
-        answer: (id, answer) => this.answers.set(id, answer),
+        answer: (id, outcome) => this.outcomes.set(id, outcome),
         settled: () => {},
         unfit: () => {},
         storageFailed: (error) => {
@@ -110,7 +110,7 @@ class Owner {
 }
 
 /** Writes, and returns what the store has after each write, and how many of them are answered. */
-async function writeSome(replica: Owner, random: SeededRandom, states: States): Promise<number> {
+async function writeSome(replica: TestReplica, random: SeededRandom, states: States): Promise<number> {
   const first = states.length
   for (let i = random.between(1, 150); i > 0; i--) {
     const key = random.pick([...keys])
@@ -120,9 +120,9 @@ async function writeSome(replica: Owner, random: SeededRandom, states: States): 
     if (random.chance(0.3)) await replica.run(1)
   }
   await replica.run(random.below(3))
-  let answered = first
-  while (replica.answers.get(answered) === 'ok') answered++
-  return answered
+  let acked = first
+  while (replica.outcomes.get(acked) === 'ok') acked++
+  return acked
 }
 
 test.each([
@@ -134,17 +134,17 @@ test.each([
     const random = new SeededRandom(seed)
     let storage = new PowerCutStorage({ mapped: random.chance(0.5) })
     let states: States = [{}]
-    let answered = 1
+    let acked = 1
     for (let boot = 1; boot <= 5; boot++) {
-      const replica = await Owner.start(storage, boot, { durability })
+      const replica = await TestReplica.start(storage, boot, { durability })
       const found = JSON.stringify(replica.contents())
       const end = states.findLastIndex((state) => sorted(state) === found)
-      expect(end, `seed ${seed}, start ${boot}`).toBeGreaterThanOrEqual(answered - 1)
+      expect(end, `seed ${seed}, start ${boot}`).toBeGreaterThanOrEqual(acked - 1)
       states = states.slice(0, end + 1)
-      answered = await writeSome(replica, random, states)
+      acked = await writeSome(replica, random, states)
       const isCut = cuts && random.chance(0.7)
       storage = isCut ? storage.crashClone(random.next(), seed) : storage.processCrashClone()
-      if (isCut && durability === 'process') answered = 1
+      if (isCut && durability === 'process') acked = 1
       if (random.chance(0.3)) {
         // A process that ends before it has done anything.
         await openDisk(storage)
@@ -161,7 +161,7 @@ test('an owner without others goes on with its records although the journal is d
     let storage = new PowerCutStorage({ mapped: random.chance(0.5) })
     const states: States = [{}]
     for (let boot = 1; boot <= 4; boot++) {
-      const replica = await Owner.start(storage, boot, { durability: 'machine' })
+      const replica = await TestReplica.start(storage, boot, { durability: 'machine' })
       expect(sorted(replica.contents()), `seed ${seed}, start ${boot}`).toBe(sorted(states.at(-1)!))
       await writeSome(replica, random, states)
       await replica.run(20)
@@ -178,7 +178,7 @@ test('an owner without others goes on with its records although the journal is d
 })
 
 test('so many bytes of the journal are kept for owners that are behind, also if they are in several segments', async () => {
-  const replica = await Owner.start(new PowerCutStorage({ mapped: true }), 1, {
+  const replica = await TestReplica.start(new PowerCutStorage({ mapped: true }), 1, {
     checkpointBytes: 3000,
     keptBytes: 1 << 20,
   })
@@ -199,14 +199,14 @@ test('so many bytes of the journal are kept for owners that are behind, also if 
 
 test('the store keeps its records after a power cut, though little else than terms was in the log since', async () => {
   const storage = new PowerCutStorage({ mapped: true })
-  const replica = await Owner.start(storage, 1, {})
+  const replica = await TestReplica.start(storage, 1, {})
   replica.write(1, 'a', 'value')
   await replica.run(10)
   for (let term = 2; term < 1000; term++) {
     replica.adopt([], term)
     await replica.run(1)
   }
-  const again = await Owner.start(storage.crashClone(0, 1), 1000, {})
+  const again = await TestReplica.start(storage.crashClone(0, 1), 1000, {})
   expect(again.contents()).toEqual({ a: 'value' })
 })
 
@@ -258,7 +258,7 @@ describe('the comparison of journal and store at a start', () => {
   /** Twenty writes that are applied, and not synced in the store. */
   async function written(config = {}) {
     const storage = new PowerCutStorage({ mapped: true })
-    const replica = await Owner.start(storage, 1, { checkpointBytes: 1e9, ...config })
+    const replica = await TestReplica.start(storage, 1, { checkpointBytes: 1e9, ...config })
     for (let i = 0; i < 20; i++) {
       replica.write(i, keys[i % keys.length]!, `value ${i};`)
       await replica.run(2)
@@ -285,14 +285,14 @@ describe('the comparison of journal and store at a start', () => {
     flip(after, '/store', 'value 5;')
     await openDisk(after)
     after = after.processCrashClone()
-    const replica = await Owner.start(after, 2, {})
+    const replica = await TestReplica.start(after, 2, {})
     expect(replica.contents()).toEqual(contents)
     expect(replica.losses).toEqual([])
   })
 
   test('does not count a journal as whole whose file system has failed, although the machine has not restarted', async () => {
     const { storage } = await written()
-    const replica = await Owner.start(storage.crashClone(0, 1, true), 2, {})
+    const replica = await TestReplica.start(storage.crashClone(0, 1, true), 2, {})
     expect(replica.losses).toEqual(['may'])
   })
 
@@ -309,7 +309,7 @@ describe('the comparison of journal and store at a start', () => {
       for (const name of after.list(directory)) after.remove(`${directory}/${name}`)
       await openDisk(after, true)
       after = after.processCrashClone()
-      expect((await Owner.start(after, 2, {})).losses).toEqual(['may'])
+      expect((await TestReplica.start(after, 2, {})).losses).toEqual(['may'])
     },
   )
 

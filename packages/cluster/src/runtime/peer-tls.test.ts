@@ -27,7 +27,7 @@ async function start(number: number, secret: PeerSecret, other?: Address) {
     },
   })
   onTestFinished(() => transport.close())
-  return { id, transport, heard: received, events, address: { host: '127.0.0.1', port: transport.port } }
+  return { id, transport, received, events, address: { host: '127.0.0.1', port: transport.port } }
 }
 
 /** Passes connections on, and keeps their bytes. */
@@ -69,10 +69,10 @@ test.each<[string, PeerSecret, PeerSecret, boolean]>([
     ...Array.from({ length: 500 }, (_, i) => `marker ${i}`),
   ]
   for (const frame of frames) caller.transport.send(called.id, Buffer.from(frame))
-  await expect.poll(() => called.heard.length).toBe(frames.length)
+  await expect.poll(() => called.received.length).toBe(frames.length)
   for (const frame of frames) called.transport.send(caller.id, Buffer.from(frame))
-  await expect.poll(() => caller.heard.length).toBe(frames.length)
-  expect([called.heard.join(), caller.heard.join()].map((text) => text === frames.join())).toEqual([true, true])
+  await expect.poll(() => caller.received.length).toBe(frames.length)
+  expect([called.received.join(), caller.received.join()].map((text) => text === frames.join())).toEqual([true, true])
   expect((await caller.transport.exchangeNodeInfo(relay.address)).id).toBe(called.id)
   expect([relay.hasSeen('marker'), relay.hasSeen('CPH1')]).toEqual([!isHidden, !isHidden])
 })

@@ -13,7 +13,7 @@ const addresses = new Map<string, Address>()
 
 class TestNode {
   readonly id: string
-  readonly heard: string[] = []
+  readonly received: string[] = []
   readonly lost: string[] = []
   /** For each of them, whether something may have arrived there. */
   readonly left: boolean[] = []
@@ -32,7 +32,7 @@ class TestNode {
       addressOf: (id) => addresses.get(id),
       peerBytesMax: 1 << 20,
       sink: {
-        received: (from, frame) => node.heard.push(`${Number(from)}: ${Buffer.from(frame)}`),
+        received: (from, frame) => node.received.push(`${Number(from)}: ${Buffer.from(frame)}`),
         disconnected(from, hasLeft) {
           node.lost.push(from)
           node.left.push(hasLeft)
@@ -78,9 +78,9 @@ test('frames arrive whole and in order, in both directions of one connection', a
   a.say(b, 'first')
   a.say(b, long)
   a.say(b, 'third')
-  await vi.waitFor(() => expect(b.heard).toEqual(['1: first', `1: ${long}`, '1: third']))
+  await vi.waitFor(() => expect(b.received).toEqual(['1: first', `1: ${long}`, '1: third']))
   b.say(a, 'answer')
-  await vi.waitFor(() => expect(a.heard).toEqual(['2: answer']))
+  await vi.waitFor(() => expect(a.received).toEqual(['2: answer']))
   expect(a.events).toEqual([])
   expect(b.events).toEqual([])
 })
@@ -89,17 +89,17 @@ test('two nodes that call each other at the same moment lose nothing, and keep o
   const [a, b] = [await TestNode.start(1), await TestNode.start(2)]
   a.say(b, 'to b')
   b.say(a, 'to a')
-  await vi.waitFor(() => expect([...a.heard, ...b.heard].sort()).toEqual(['1: to b', '2: to a']))
+  await vi.waitFor(() => expect([...a.received, ...b.received].sort()).toEqual(['1: to b', '2: to a']))
   a.say(b, 'again')
   b.say(a, 'again')
-  await vi.waitFor(() => expect([a.heard.length, b.heard.length]).toEqual([2, 2]))
+  await vi.waitFor(() => expect([a.received.length, b.received.length]).toEqual([2, 2]))
   expect([a.lost, b.lost]).toEqual([[], []])
 })
 
 test('a node hears when another one has ended, and reaches it again after its start', async () => {
   const [a, b] = [await TestNode.start(1), await TestNode.start(2)]
   a.say(b, 'hello')
-  await vi.waitFor(() => expect(b.heard).toHaveLength(1))
+  await vi.waitFor(() => expect(b.received).toHaveLength(1))
   await b.stop()
   await vi.waitFor(() => expect(a.lost).toEqual([b.id]))
   await vi.waitFor(() => expect(a.absent).toContain(b.id))
@@ -108,7 +108,7 @@ test('a node hears when another one has ended, and reaches it again after its st
   expect(a.left).toEqual([true, false])
   const again = await TestNode.start(2)
   a.say(again, 'hello again')
-  await vi.waitFor(() => expect(again.heard).toEqual(['1: hello again']))
+  await vi.waitFor(() => expect(again.received).toEqual(['1: hello again']))
   expect(a.absent).not.toContain(b.id)
 })
 
@@ -121,7 +121,7 @@ test.each([
   await vi.waitFor(() => expect(b.lost).toEqual([a.id]))
   expect(b.events).toEqual([['peer-not-reached', { peer: a.id, reason }]])
   expect(a.events).toEqual([['peer-refused', { address: '127.0.0.1', reason }]])
-  expect(a.heard).toEqual([])
+  expect(a.received).toEqual([])
 })
 
 /**
@@ -155,7 +155,7 @@ test.each(['call', 'question'])('a relayed %s does not let the relay send frames
   if (what === 'call') a.say(stopped, 'hello')
   else await a.transport.identify(address)
   await vi.waitFor(() => expect(closed).not.toEqual([]))
-  expect(b.heard).toEqual([])
+  expect(b.received).toEqual([])
 })
 
 test('a verdict that was changed on its way does not count', async () => {
@@ -190,7 +190,7 @@ test('a node of the next release is let in if it still speaks this version', asy
   ]
   expect([next.verdict, later.verdict]).toEqual(['welcome', 'no common version'])
   next.socket.write(Buffer.from('\x02\0\0\0hi'))
-  await vi.waitFor(() => expect(a.heard).toEqual(['9: hi']))
+  await vi.waitFor(() => expect(a.received).toEqual(['9: hi']))
   for (const { socket } of [next, later]) socket.destroy()
 })
 
@@ -199,7 +199,7 @@ test('a node that speaks only protocol 5 is let in until the cluster has protoco
   b.say(a, 'before')
   const before = await callWithVersions(a, 5, 5)
   expect(before.verdict).toBe('welcome')
-  await vi.waitFor(() => expect(a.heard).toEqual(['2: before']))
+  await vi.waitFor(() => expect(a.received).toEqual(['2: before']))
   const ended = new Promise((resolve) => before.socket.on('close', resolve).resume())
   a.transport.protocol = 6
   await ended
@@ -211,7 +211,7 @@ test('a node that speaks only protocol 5 is let in until the cluster has protoco
   expect((await callWithVersions(restarted, 5, 5)).verdict).toBe('no common version')
   // This one has not heard of the new protocol yet.
   b.say(restarted, 'after')
-  await vi.waitFor(() => expect(restarted.heard).toEqual(['2: after']))
+  await vi.waitFor(() => expect(restarted.received).toEqual(['2: after']))
 })
 
 test('a frame that is announced too long ends the connection before it takes memory', async () => {
@@ -249,7 +249,7 @@ test('whoever sends garbage, or nothing, gets no connection', async () => {
   const b = await TestNode.start(2)
   await vi.waitFor(() => {
     b.say(a, 'hello')
-    expect(a.heard).toContain('2: hello')
+    expect(a.received).toContain('2: hello')
   })
 })
 
@@ -299,7 +299,7 @@ test('a node whose machine does not answer is called again, and reached when it 
   expect(a.events).toEqual([['peer-not-reached', { peer: b.id, reason: 'it does not answer' }]])
   addresses.set(b.id, b.address)
   a.say(b, 'hello')
-  await vi.waitFor(() => expect(b.heard).toEqual(['1: hello']))
+  await vi.waitFor(() => expect(b.received).toEqual(['1: hello']))
   await stopped.end()
 })
 
@@ -309,7 +309,7 @@ test('connections from strangers keep no node away', async () => {
   const strangers = Array.from({ length: 200 }, () => connect(a.address).on('error', () => {}))
   await Promise.all(strangers.map((socket) => new Promise((resolve) => socket.once('connect', resolve))))
   b.say(a, 'hello')
-  await vi.waitFor(() => expect([a.heard, b.lost]).toEqual([['2: hello'], []]))
+  await vi.waitFor(() => expect([a.received, b.lost]).toEqual([['2: hello'], []]))
   for (const socket of strangers) socket.destroy()
 })
 
@@ -331,17 +331,17 @@ test('bulk has its own connection, which may stall or end without an effect on o
   const [a, b] = [await TestNode.start(1), await TestNode.start(2)]
   const { network, ends } = await proxyFor(b)
   a.transport.sendBulk(b.id, Buffer.from('piece'))
-  await vi.waitFor(() => expect(b.heard).toEqual(['1: piece']))
+  await vi.waitFor(() => expect(b.received).toEqual(['1: piece']))
   const bulk = ends.splice(0)
   for (const socket of bulk) socket.unpipe().pause()
   a.transport.sendBulk(b.id, Buffer.alloc(30 << 20))
   expect(a.transport.isFull(b.id)).toBe(false)
   a.say(b, 'command')
-  await vi.waitFor(() => expect(b.heard).toEqual(['1: piece', '1: command']))
+  await vi.waitFor(() => expect(b.received).toEqual(['1: piece', '1: command']))
   for (const socket of bulk) socket.destroy()
   await vi.waitFor(() => {
     a.transport.sendBulk(b.id, Buffer.from('again'))
-    expect(b.heard).toContain('1: again')
+    expect(b.received).toContain('1: again')
   }, 10_000)
   expect([a.lost, b.lost]).toEqual([[], []])
   network.close()
@@ -352,7 +352,7 @@ test('bulk is dropped while much of it waits', async () => {
   for (let i = 0; i < 10; i++) a.transport.sendBulk(b.id, Buffer.alloc(1 << 19))
   await vi.waitFor(() => {
     a.transport.sendBulk(b.id, Buffer.from('last'))
-    expect(b.heard.indexOf('1: last')).toBe(2)
+    expect(b.received.indexOf('1: last')).toBe(2)
   }, 10_000)
 })
 
@@ -360,7 +360,7 @@ test('a connection on which nothing comes back is replaced by a new one', async 
   const [a, b] = [await TestNode.start(1), await TestNode.start(2)]
   const { network, ends } = await proxyFor(b)
   a.say(b, 'first')
-  await vi.waitFor(() => expect(b.heard).toEqual(['1: first']))
+  await vi.waitFor(() => expect(b.received).toEqual(['1: first']))
   for (const socket of ends.splice(0)) socket.unpipe().pause()
   let nowMs = performance.now()
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
@@ -371,7 +371,7 @@ test('a connection on which nothing comes back is replaced by a new one', async 
     }
     await vi.waitFor(() => expect(a.lost).toEqual([b.id]))
     a.say(b, 'second')
-    await vi.waitFor(() => expect(b.heard).toEqual(['1: first', '1: second']))
+    await vi.waitFor(() => expect(b.received).toEqual(['1: first', '1: second']))
   } finally {
     clock.mockRestore()
     network.close()

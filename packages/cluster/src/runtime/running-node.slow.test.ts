@@ -104,8 +104,8 @@ test('a node alone writes no journals, and its records become those of a cluster
   expect(existsSync(join(data, 'cluster'))).toBe(false)
   const bulk = vi.spyOn(PeerTransport.prototype, 'sendBulk')
   const second = await Client.start(directory(), [first])
-  const answers = await Promise.all(Array.from({ length: 100 }, (_, i) => second.increment(`key${i}`)))
-  expect(answers.map(Number)).toEqual(Array.from({ length: 100 }, (_, i) => i + 1))
+  const replies = await Promise.all(Array.from({ length: 100 }, (_, i) => second.increment(`key${i}`)))
+  expect(replies.map(Number)).toEqual(Array.from({ length: 100 }, (_, i) => i + 1))
   await vi.waitFor(() => expect(second.node.records.getEntry(bytes('key7'))?.value.toString()).toBe('8'), 10_000)
   expect(bulk.mock.calls.some(([, frame]) => Buffer.from(frame).includes('key7'))).toBe(true)
   bulk.mockRestore()
@@ -118,16 +118,16 @@ test('a node alone writes no journals, and its records become those of a cluster
 
 test('commands that wait until a node takes part in the cluster take only so much memory', async () => {
   const { node } = await Client.start(directory(), [])
-  const answers: number[] = []
-  const asker = { answered: (replySlot: number) => answers.push(replySlot) }
+  const replies: number[] = []
+  const asker = { answered: (replySlot: number) => replies.push(replySlot) }
   const command = new Uint8Array(300 << 20)
   const submit = (replySlot: number, timeoutMs: number) => node.submit(asker, replySlot, 0, command, true, timeoutMs)
   submit(1, 1)
   submit(2, 60_000)
-  expect(answers).toEqual([2])
-  await vi.waitFor(() => expect(answers).toEqual([2, 1]))
+  expect(replies).toEqual([2])
+  await vi.waitFor(() => expect(replies).toEqual([2, 1]))
   submit(3, 60_000)
-  expect(answers).toEqual([2, 1])
+  expect(replies).toEqual([2, 1])
 })
 
 test('a node with records of its own cannot join', async () => {
@@ -145,8 +145,8 @@ test('two nodes join a third, and any of them runs commands on all keys', async 
   const second = await Client.start(directory(), [first])
   const third = await Client.start(directory(), [first])
   const nodes = [first, second, third]
-  const answers = await Promise.all(Array.from({ length: 300 }, (_, i) => nodes[i % 3]!.increment(`key${i % 10}`)))
-  expect(answers.map(Number).sort((a, b) => a - b)).toEqual(
+  const replies = await Promise.all(Array.from({ length: 300 }, (_, i) => nodes[i % 3]!.increment(`key${i % 10}`)))
+  expect(replies.map(Number).sort((a, b) => a - b)).toEqual(
     Array.from({ length: 300 }, (_, i) => 1 + Math.floor(i / 10)),
   )
   // Until the leaders have their places, the nodes spend their time on moves, and a new leader first waits for a lease.
@@ -272,10 +272,10 @@ test('a node knows its cluster, and asks other nodes for what only they know', a
   )
   const other = first.node.overview!.members.find(({ host }) => host === data)!
   expect(other).toMatchObject({ holds: partitions, deadForMs: undefined })
-  const ask = () => first.node.ask(other.number, bytes('where?'), 1000)
-  expect(Buffer.from((await ask())!).toString()).toBe(`where? ${data}`)
+  const request = () => first.node.ask(other.number, bytes('where?'), 1000)
+  expect(Buffer.from((await request())!).toString()).toBe(`where? ${data}`)
   await second.node.close()
-  expect(await ask()).toBeUndefined()
+  expect(await request()).toBeUndefined()
   await vi.waitFor(
     () => expect(first.node.overview).toMatchObject({ withFewerCopies: partitions, fewestCopies: 1 }),
     10_000,

@@ -99,12 +99,12 @@ describe('durability', () => {
     const store = new EngineReplicaStore(engine, { ...silent, onDurable: () => rises++ })
     store.put(5, bytes('a'), bytes('synced'))
     store.sync()
-    const asked = store.ticket
+    const requestedLsn = store.ticket
     store.sync()
     await engine.durable()
-    expect([store.durableTicket, rises]).toEqual([asked, 1])
+    expect([store.durableTicket, rises]).toEqual([requestedLsn, 1])
     store.put(5, bytes('b'), bytes('not synced'))
-    expect(store.durableTicket).toBe(asked)
+    expect(store.durableTicket).toBe(requestedLsn)
     const afterCut = await openOn(storage.crashClone(0, 1))
     const reopened = new EngineReplicaStore(afterCut, silent)
     expect([text(reopened.get(5, bytes('a'))), reopened.get(5, bytes('b'))]).toEqual(['synced', undefined])

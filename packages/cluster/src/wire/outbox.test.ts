@@ -87,11 +87,11 @@ test('messages for a peer that takes nothing wait, and are one frame when it doe
 
 test('a full queue drops further messages and counts them', () => {
   const { outbox, push } = setUp(200)
-  let taken = 0
-  for (let i = 0; i < 100; i++) if (push(i, i % 2 === 0)) taken++
-  expect(taken).toBeGreaterThan(10)
-  expect(taken).toBeLessThan(30)
-  expect(outbox.dropped).toBe(100 - taken)
+  let accepted = 0
+  for (let i = 0; i < 100; i++) if (push(i, i % 2 === 0)) accepted++
+  expect(accepted).toBeGreaterThan(10)
+  expect(accepted).toBeLessThan(30)
+  expect(outbox.dropped).toBe(100 - accepted)
 })
 
 test('a frame with any damaged or missing byte is refused', () => {
