@@ -109,8 +109,8 @@ describe('each rule finds a violation', () => {
     ]
     const allowed = at('execution/submit-command.ts', '../../routing/strong-route.js')
     expect(found(rules.bodiesImportNoRoutes, ...planted, allowed)).toEqual(planted.map(({ path }) => path))
-    const circle = [at('command.ts', './sessions/session.js'), at('sessions/session.ts', '../command.js')]
-    expect(found(rules.foldersFormNoCircle, ...circle)).toHaveLength(2)
+    const cycle = [at('command.ts', './sessions/session.js'), at('sessions/session.ts', '../command.js')]
+    expect(found(rules.foldersFormNoCircle, ...cycle)).toHaveLength(2)
   })
 
   test('an import by path from another package', () => {

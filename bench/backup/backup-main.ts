@@ -16,7 +16,7 @@ import {
   startBench,
   temporaryDirectory,
 } from '../runner/index.js'
-import type { PhaseFigures, PhaseRequest } from './backup-run.js'
+import type { PhaseRequest, PhaseStats } from './backup-run.js'
 
 const { options, report, progress, save } = startBench('backup', {
   keys: option.counts([1_000_000, 10_000_000], 'of the stores', 1000),
@@ -30,9 +30,9 @@ async function measureStore(keys: number): Promise<void> {
   for (const step of ['ingest', 'base', 'restore'] as const) {
     progress(`${step} of ${keys} keys`)
     const request = { step, directory: directory.path, keys }
-    const [figures] = await runPhase<PhaseRequest, PhaseFigures>(import.meta.resolve('./backup-run.js'), request)
-    rates[step] = figures!.opsPerSec
-    report({ bench: `backup-${step}`, ...about, ...figures })
+    const [stats] = await runPhase<PhaseRequest, PhaseStats>(import.meta.resolve('./backup-run.js'), request)
+    rates[step] = stats!.opsPerSec
+    report({ bench: `backup-${step}`, ...about, ...stats })
   }
   report({ bench: 'backup-restore', ...about, bestPeer: 'ingest', ratio: rounded(rates.restore / rates.ingest) })
 }
@@ -40,7 +40,7 @@ async function measureStore(keys: number): Promise<void> {
 /** The history is on in all rounds. */
 async function measureCluster(): Promise<void> {
   await using cluster = await startCaskadeCluster(3, 200_000)
-  const way = { pipeline: 16, connections: 48 }
+  const shape = { pipeline: 16, connections: 48 }
   const url = `127.0.0.1:${cluster.processes[0]!.ports.http}`
 
   /** Beside a runner that has made its first base. Rounds begin and end in the middle between two pieces. */
@@ -50,10 +50,10 @@ async function measureCluster(): Promise<void> {
     const runner = endWithBench(spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] }))
     await once(runner.stdout, 'data')
     runner.stdout.resume()
-    await load(cluster, way, forSeconds(2.5))
+    await load(cluster, shape, forSeconds(2.5))
     const before = cpuUsOf(`/proc/${runner.pid}`)
     let ageMs = 0
-    const round = await runRound(cluster, way, async () => {
+    const round = await runRound(cluster, shape, async () => {
       for (const endMs = performance.now() + 5000; performance.now() < endMs; await delay(250))
         ageMs = Math.max(ageMs, Date.now() - (await listBackup(target)).spans.at(-1)!.to.getTime())
     })
@@ -63,7 +63,7 @@ async function measureCluster(): Promise<void> {
   }
 
   await beside()
-  const alone = async () => ({ ...(await runRound(cluster, way, forSeconds(5))), runnerUs: 0, ageMs: 0 })
+  const alone = async () => ({ ...(await runRound(cluster, shape, forSeconds(5))), runnerUs: 0, ageMs: 0 })
   const [without, ...found] = await inTurns([alone, beside, () => beside('--base-hours', '0')], options, (run) => run())
   for (const [i, rounds] of found.entries())
     report({

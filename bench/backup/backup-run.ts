@@ -8,9 +8,9 @@ import { diskBytes, residentBytes, rounded, timed } from '../runner/index.js'
 
 export type PhaseRequest = { step: 'ingest' | 'base' | 'restore'; directory: string; keys: number }
 /** `anonymousBytes`: the most resident memory, without mapped files. */
-export type PhaseFigures = { opsPerSec: number; cpuUsPerOp: number; anonymousBytes: number }
+export type PhaseStats = { opsPerSec: number; cpuUsPerOp: number; anonymousBytes: number }
 
-export async function* phase({ step, directory, keys }: PhaseRequest): AsyncGenerator<PhaseFigures> {
+export async function* phase({ step, directory, keys }: PhaseRequest): AsyncGenerator<PhaseStats> {
   const inside = (name: string) => join(directory, name)
   const steps = {
     async ingest() {

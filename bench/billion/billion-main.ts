@@ -26,16 +26,16 @@ const { options, report, progress, save, refuse } = startBench('billion', {
 })
 const { keys, seconds } = options
 const home = options.keep === '' ? temporaryDirectory().path : resolve(process.env.INIT_CWD ?? '', options.keep)
-const [directory, notePath] = [join(home, 'data'), join(home, 'ingest.json')]
+const [directory, statePath] = [join(home, 'data'), join(home, 'ingest.json')]
 const diskBytesPerKey = 32
 
-interface Note {
+interface RunState {
   keys: number
   runs: number
   ingest: object
 }
 
-async function ingest(): Promise<Note> {
+async function ingest(): Promise<RunState> {
   mkdirSync(home, { recursive: true })
   if (existsSync(directory)) refuse(`${directory} is not from a finished ingest: remove it, or name another directory`)
   const { bavail, bsize } = statfsSync(home)
@@ -46,12 +46,12 @@ async function ingest(): Promise<Note> {
   return { keys, runs: 0, ingest: figures! }
 }
 
-const note: Note = existsSync(notePath) ? JSON.parse(readFileSync(notePath, 'utf8')) : await ingest()
-if (note.keys !== keys) refuse(`${home} has ${note.keys} keys, not ${keys}: use --keys`)
-if (++note.runs > runsMax) refuse(`${home} was used for ${runsMax} runs: name another directory`)
-writeFileSync(notePath, JSON.stringify(note))
-report({ bench: 'billion-ingest', keys, ...note.ingest })
-const load = new CheckedLoad(keys, note.runs)
+const state: RunState = existsSync(statePath) ? JSON.parse(readFileSync(statePath, 'utf8')) : await ingest()
+if (state.keys !== keys) refuse(`${home} has ${state.keys} keys, not ${keys}: use --keys`)
+if (++state.runs > runsMax) refuse(`${home} was used for ${runsMax} runs: name another directory`)
+writeFileSync(statePath, JSON.stringify(state))
+report({ bench: 'billion-ingest', keys, ...state.ingest })
+const load = new CheckedLoad(keys, state.runs)
 const most = { anonymousBytes: 0, descriptors: 0, longestTurnMs: 0 }
 
 async function start(subject: string): Promise<ServerProcess> {
@@ -110,4 +110,4 @@ const exit = await second.signal('SIGTERM')
 if (exit !== 0) throw new Error(`the server ended with ${exit}:\n${second.output}`)
 report({ bench: 'billion-verify', ...sizes, violations: load.violations })
 if (load.violations > 0) process.exit(1)
-save({ keys, seconds, run: note.runs })
+save({ keys, seconds, run: state.runs })

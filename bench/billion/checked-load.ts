@@ -87,8 +87,8 @@ export class CheckedLoad {
     const count = this.#acknowledged++
     this.#latest[count % sampledMax] = number
     // Reservoir sampling.
-    const place = count < sampledMax ? count : this.#random.below(count + 1)
-    if (place < sampledMax) this.#sampled[place] = number
+    const index = count < sampledMax ? count : this.#random.below(count + 1)
+    if (index < sampledMax) this.#sampled[index] = number
   }
 
   #check(number: number, reply: unknown, runMin: number): void {

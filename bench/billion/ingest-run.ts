@@ -9,15 +9,15 @@ export async function* phase({ directory, keys }: IngestRequest): AsyncGenerator
   await using store = await openStore(directory)
   // The new tables are opened after the last record. From then on, memory is mostly their filters and indexes.
   let anonymousBytes = 0
-  const note = (): void => {
+  const sample = (): void => {
     anonymousBytes = Math.max(anonymousBytes, residentBytes().anonymous)
   }
-  const sampler = setInterval(note, 100)
+  const sampler = setInterval(sample, 100)
   const source = records(keys, Date.now())
   const next = (): ReturnType<typeof source.next> => {
     const result = source.next()
     if (result.done) {
-      note()
+      sample()
       clearInterval(sampler)
     }
     return result

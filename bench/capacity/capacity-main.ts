@@ -22,9 +22,9 @@ import {
   type NodeSetup,
   type NodeSubject,
   type Subject,
-  startAlone,
   startMember,
   startRedisCopies,
+  startStandalone,
 } from './subjects.js'
 
 const { options, report, progress, save, refuse } = startBench('capacity', {
@@ -108,16 +108,16 @@ function reportTimes(bench: string, bestPeer: string, times: number): void {
   })
 }
 
-const storeFigures = ({ node }: NodeSubject): object => ({ keys, residentPercent: residentPercent(node.directory) })
+const storeStats = ({ node }: NodeSubject): object => ({ keys, residentPercent: residentPercent(node.directory) })
 
-async function measureAlone(): Promise<void> {
-  await using few = await startAlone(small)
+async function measureStandalone(): Promise<void> {
+  await using few = await startStandalone(small)
   await warmUp(few)
   dropFromPageCache(large.store)
-  await using many = await startAlone(large)
+  await using many = await startStandalone(large)
   await atFullSpeed(many, seconds / 2)
   for (const bench of ['alone-after-start', 'alone-warm']) {
-    const figures = storeFigures(many)
+    const figures = storeStats(many)
     const [ofMany, ofFew] = await roundsOf([many, few])
     if (bench === 'alone-warm') reportRounds('alone-few-keys', 'caskade', ofFew!, { keys: small.keys })
     reportRounds(bench, 'caskade', ofMany!, figures)
@@ -168,7 +168,7 @@ async function compareReleases(member: NodeSubject): Promise<void> {
   // A release without a warm-up verifies each block at its first read.
   await atFullSpeed(other, seconds)
   const [ours, theirs] = await roundsOf([member, other])
-  reportRounds('member-p16', 'against', theirs!, storeFigures(other))
+  reportRounds('member-p16', 'against', theirs!, storeStats(other))
   reportTimes('member-p16', 'against', medianRatio(ours!, theirs!, mainUsOf))
   await traceTail(other, theirs!)
 }
@@ -180,7 +180,7 @@ async function measureMember(): Promise<void> {
   if (against !== undefined) await compareReleases(member)
   const run = runOf(member.node)
   const before = await run.settle()
-  const figures = storeFigures(member)
+  const figures = storeStats(member)
   const found = new Map<number, Round[]>()
   for (const pipeline of [16, 64, 1]) found.set(pipeline, (await roundsOf([member], pipeline))[0]!)
   await searchRate('caskade', rateOf(found.get(16)!), (trial) => measureNodeLatency(member, run, trial))
@@ -219,7 +219,7 @@ if (rows.includes('alone') || rows.includes('member')) {
 }
 for (const row of rows) {
   progress(row)
-  await { alone: measureAlone, frames: measureFrames, member: measureMember, redis: measureRedis }[row]()
+  await { alone: measureStandalone, frames: measureFrames, member: measureMember, redis: measureRedis }[row]()
   // After each part, so that a failure loses little.
   save({
     caskade: `one of ${nodes} nodes, whose peers are stand-ins; durability os; ${memoryBytes} bytes of memory`,

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { forSeconds, latencyFigures, type Round, runRound, type Way } from '../cluster/rounds.js'
+import { forSeconds, type LoadShape, latencyStats, type Round, runRound } from '../cluster/rounds.js'
 import type { SteadyRun } from '../cluster/steady-run.js'
 import { rounded } from '../runner/index.js'
 import { traceCore } from './core-trace.js'
@@ -22,8 +22,8 @@ async function pinned<T>({ pids, standInsPid }: Subject, run: () => Promise<T>):
   return result
 }
 
-async function checkedRound(subject: Subject, way: Way, during: () => Promise<unknown>): Promise<Round> {
-  const round = await runRound(subject, way, during)
+async function checkedRound(subject: Subject, shape: LoadShape, during: () => Promise<unknown>): Promise<Round> {
+  const round = await runRound(subject, shape, during)
   if (round.absent > 0) throw new Error(`${round.absent} reads of ${subject.name} have found no value`)
   return round
 }
@@ -51,8 +51,8 @@ export interface LatencyResult {
 
 /** An open loop. It passes if p99 is below `latencyMsMax`. */
 export function measureLatency(subject: Subject, { perSecond, seconds, traces }: LatencyTrial): Promise<LatencyResult> {
-  const way = { pipeline: 16, connections: 48, perSecond }
-  const slowMax = traces ? Number.POSITIVE_INFINITY : (0.01 * seconds * perSecond) / way.pipeline
+  const shape = { pipeline: 16, connections: 48, perSecond }
+  const slowMax = traces ? Number.POSITIVE_INFINITY : (0.01 * seconds * perSecond) / shape.pipeline
   const failure = new AbortController()
   // Plain numbers, so that garbage collections do not delay the sender.
   const times: number[] = []
@@ -64,18 +64,20 @@ export function measureLatency(subject: Subject, { perSecond, seconds, traces }:
   return pinned(subject, async () => {
     let round!: Round
     const run = async (): Promise<void> => {
-      round = await checkedRound(subject, { ...way, onAnswer }, () => delay(1000 * seconds, 0, failure).catch(() => {}))
+      round = await checkedRound(subject, { ...shape, onAnswer }, () =>
+        delay(1000 * seconds, 0, failure).catch(() => {}),
+      )
     }
     const delays = delaysOf(traces ? await traceCore(subject.pids[0]!, run) : ((await run()) ?? []))
     const requests = Array.from(
       { length: times.length / 3 },
       (_, i): Request => ({ dueMs: times[3 * i]!, sentMs: times[3 * i + 1]!, answeredMs: times[3 * i + 2]! }),
     )
-    const percentOf = (count: number): number => rounded((100 * count * way.pipeline) / round.n)
+    const percentOf = (count: number): number => rounded((100 * count * shape.pipeline) / round.n)
     return {
       hasPassed: !failure.signal.aborted && round.percentilesUs[1] < 1000 * latencyMsMax,
       figures: {
-        ...latencyFigures(round),
+        ...latencyStats(round),
         seconds: rounded(round.n / round.opsPerSec, 1),
         slowPercent: percentOf(slow),
         mainUsPerOp: rounded(round.mainUs),

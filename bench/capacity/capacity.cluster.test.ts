@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { sizeFiguresOf } from '../report/size-figures.js'
-import { lacksRedis, run } from '../runner/small-run.js'
+import { isRedisMissing, run } from '../runner/small-run.js'
 
-test.skipIf(lacksRedis)(
+test.skipIf(isRedisMissing)(
   'bench capacity gives its figures to the page and to `caskade size`',
   async () => {
     const sizes = '--keys 20000 --nodes 6 --partitions 32 --memtable-mib 1 --seconds 1 --trials 1'

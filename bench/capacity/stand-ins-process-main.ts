@@ -5,13 +5,13 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import type { StrongMessage } from '@caskade/cluster/testing'
 import type { NodeConfig } from '@caskade/server'
-import { clusterModule, type FirstTopology, type FounderFacts, fixLeaders } from '../cluster/fixed-cluster.js'
+import { clusterModule, type FirstTopology, type FounderInfo, fixLeaders } from '../cluster/fixed-cluster.js'
 import { keysIn } from '../cluster/scale-records.js'
 import { StandIn } from './stand-in.js'
 
 export interface StandInsOptions {
   program: string
-  founder: FounderFacts
+  founder: FounderInfo
   configs: NodeConfig[]
   keys: number
 }
@@ -53,7 +53,7 @@ await Promise.all(nodes.map((node) => node.founder.begin(...first)))
 
 function isReplicated({ leader, owners }: (typeof rows)[number], partition: number): boolean {
   if (leader === measured)
-    return peersIn([...owners]).every((owner) => nodeOf(owner)!.strong?.status(partition)?.applied)
+    return peersIn([...owners]).every((replica) => nodeOf(replica)!.strong?.status(partition)?.applied)
   return nodeOf(leader)!.strong?.copies(partition, 0)?.followers.length === owners.length - 1
 }
 while (!rows.every(isReplicated)) await delay(100)

@@ -41,7 +41,7 @@ export interface NodeSetup {
   readonly flags: readonly string[]
 }
 
-export async function startAlone({ name, program, config, keys, store, flags }: NodeSetup): Promise<NodeSubject> {
+export async function startStandalone({ name, program, config, keys, store, flags }: NodeSetup): Promise<NodeSubject> {
   const directory = store === undefined ? temporaryDirectory() : copyStore(store)
   const targetKeys = allKeys(config.testCluster === undefined ? keys : 0)
   const node = await new NodeProcess(program, { ...config, dataDir: directory.path }, flags).start()
@@ -67,7 +67,7 @@ export async function startMember(setup: NodeSetup, nodes: number): Promise<Node
     machine: `m${member}`,
     testCluster: { isFounder: true, newId: `${member}`.padStart(16, '0') },
   })
-  const subject = await startAlone({ ...setup, config: configOf(1) })
+  const subject = await startStandalone({ ...setup, config: configOf(1) })
   const { node } = subject
   const ports = { respPort: 0, httpPort: 0, peerPort: 0 }
   const configs = Array.from({ length: nodes - 1 }, (_, i) => ({

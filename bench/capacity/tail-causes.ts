@@ -37,7 +37,7 @@ const causeIn = (stack: readonly string[]): string | undefined =>
   patterns.find(([, pattern]) => stack.some((frame) => pattern.test(frame)))?.[0]
 
 /** The innermost system call, collection and JavaScript function. */
-const placeOf = (stack: readonly string[]): string =>
+const locationOf = (stack: readonly string[]): string =>
   [/_sys_\w+|Heap::(Scavenge|MarkCompact)|IncrementalMarking|PipelineCompilationJob/, /^JS:.*(file:|worker)/]
     .flatMap(
       (pattern) =>
@@ -51,7 +51,7 @@ export function delaysOf(events: Iterable<CoreEvent>): Delay[] {
   let sleep: Pick<Delay, 'cause' | 'where'> | undefined
   let last = { atMs: Number.NaN, where: '' }
   for (const { kind, atMs, thread, stack } of events) {
-    const where = placeOf(stack)
+    const where = locationOf(stack)
     if (kind === 'sleep') {
       const isPolling = stack.some((frame) => frame.includes('epoll'))
       sleep = isPolling

@@ -9,7 +9,7 @@ import { sum, temporaryDirectory } from '../runner/index.js'
 import { RespClient } from './cluster-load.js'
 import { HttpClient } from './http-load.js'
 import { allKeys, fill, leadersAt, type MeasuredCluster, type Usage } from './measured-cluster.js'
-import type { NodeFacts, Order } from './node-process-main.js'
+import type { NodeStats, Order } from './node-process-main.js'
 
 const entry = fileURLToPath(new URL('./node-process-main.js', import.meta.url))
 
@@ -44,11 +44,11 @@ export class NodeProcess {
   }
 
   /** `profile`: a path. The first time, a profile begins. The second time, it is written there. */
-  ask(profile?: string): Promise<NodeFacts> {
+  ask(profile?: string): Promise<NodeStats> {
     return this.order({ profile })
   }
 
-  order(order: Order): Promise<NodeFacts> {
+  order(order: Order): Promise<NodeStats> {
     this.#program.child.send(order)
     return this.#program.message()
   }
@@ -78,18 +78,18 @@ export class NodeProcess {
 
 export interface CaskadeCluster extends MeasuredCluster {
   readonly processes: readonly NodeProcess[]
-  facts(): Promise<NodeFacts[]>
+  stats(): Promise<NodeStats[]>
   /** Profiles of all nodes while `run` runs. Each is also written to `PATH-n1.cpuprofile` and so on. */
   profile(path: string, run: () => Promise<unknown>): Promise<Profiler.Profile[]>
 }
 
 /** Waits until each partition has all its copies, and nothing is about to change. */
-export async function settled(ask: CaskadeCluster['facts'], quietMs = 2000): Promise<NodeFacts[]> {
+export async function settled(ask: CaskadeCluster['stats'], quietMs = 2000): Promise<NodeStats[]> {
   const start = performance.now()
   for (let quietSince = start; ; await delay(200)) {
-    const facts = await ask()
-    if (facts.some(({ isSettled }) => !isSettled)) quietSince = performance.now()
-    else if (performance.now() - quietSince > quietMs) return facts
+    const stats = await ask()
+    if (stats.some(({ isSettled }) => !isSettled)) quietSince = performance.now()
+    else if (performance.now() - quietSince > quietMs) return stats
     if (performance.now() - start > 120_000) throw new Error('the nodes have not shared the partitions')
   }
 }
@@ -106,7 +106,7 @@ export async function checkCluster({ processes }: CaskadeCluster): Promise<numbe
   }
 }
 
-export const usageOfNodes = (found: readonly NodeFacts[]): Usage => ({
+export const usageOfNodes = (found: readonly NodeStats[]): Usage => ({
   cpuUs: sum(found.map(({ cpuUs }) => cpuUs)),
   mainUs: sum(found.map(({ mainThreadUs }) => mainThreadUs)),
   compactions: Math.min(...found.map(({ compactions }) => compactions)),
@@ -129,8 +129,8 @@ export async function startCaskadeCluster(
   const members = `127.0.0.1:${first.ports.peers}`
   const others = Array.from({ length: nodes - 1 }, (_, i) => start(i + 2, members))
   const processes = [first, ...(await Promise.all(others))]
-  const facts = () => Promise.all(processes.map((node) => node.ask()))
-  if (nodes > 1) await settled(facts)
+  const stats = () => Promise.all(processes.map((node) => node.ask()))
+  if (nodes > 1) await settled(stats)
   const all = allKeys(keys)
   const anywhere = processes.map(({ ports }) => ({ port: ports.resp, keys: all }))
   const { password } = options
@@ -147,7 +147,7 @@ export async function startCaskadeCluster(
     leaders,
     anywhere,
     connect,
-    facts,
+    stats,
     processes,
     async profile(path, run) {
       const paths = processes.map((_, i) => `${path}-n${i + 1}.cpuprofile`)
@@ -157,7 +157,7 @@ export async function startCaskadeCluster(
       await toggle()
       return paths.map((each) => JSON.parse(readFileSync(each, 'utf8')))
     },
-    usage: async () => usageOfNodes(await facts()),
+    usage: async () => usageOfNodes(await stats()),
     [Symbol.asyncDispose]: async () => void (await Promise.all(processes.map((node) => node.stop()))),
   }
 }

@@ -26,7 +26,7 @@ export function writeNoise(out: Buffer, valueStart: number): void {
 
 /** Over zeros that end at `end`. */
 export function writeDigits(out: Uint8Array, end: number, number: number): void {
-  for (let place = end - 1, rest = number; rest > 0; rest = Math.floor(rest / 10)) out[place--] = 48 + (rest % 10)
+  for (let index = end - 1, rest = number; rest > 0; rest = Math.floor(rest / 10)) out[index--] = 48 + (rest % 10)
 }
 
 export const keyOf = (number: number): string => `key:${String(number).padStart(digits, '0')}`

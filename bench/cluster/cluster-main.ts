@@ -7,7 +7,16 @@ import { cpuSplit } from './cpu-split.js'
 import { startEtcdCluster } from './etcd-cluster.js'
 import type { MeasuredCluster } from './measured-cluster.js'
 import { startRedisCluster } from './redis-cluster.js'
-import { cpuUsOfRound, forSeconds, load, type Round, runTrials, type Subject, type Trial, type Way } from './rounds.js'
+import {
+  cpuUsOfRound,
+  forSeconds,
+  type LoadShape,
+  load,
+  type Round,
+  runTrials,
+  type Subject,
+  type Trial,
+} from './rounds.js'
 
 const { options, report, progress, save } = startBench('cluster', {
   rows: option.someOf(['leaders', 'any', 'transaction'], 'see above'),
@@ -70,10 +79,10 @@ function reportRatio(bench: string, bestPeer: string, ours: readonly Round[], ot
 }
 
 /** The processor time of a trial, by what it was used for. It runs again, so that profiles do not change its figures. */
-async function reportSplit({ bench, subject, way }: Trial, { mainUs, threadsUs }: Round): Promise<void> {
+async function reportSplit({ bench, subject, shape }: Trial, { mainUs, threadsUs }: Round): Promise<void> {
   const cluster = subject.cluster as CaskadeCluster
   const path = options.profiles === '' ? join(temporaryDirectory().path, bench) : `${options.profiles}-${bench}`
-  const profiles = await cluster.profile(path, () => load(cluster, way, forSeconds(seconds)))
+  const profiles = await cluster.profile(path, () => load(cluster, shape, forSeconds(seconds)))
   const parts = Object.entries(cpuSplit(profiles)).map(([part, share]) => [`${part}Us`, rounded(share * mainUs)])
   report({ bench, subject: 'caskade', ...Object.fromEntries(parts), threadsUs: rounded(threadsUs) })
 }
@@ -98,10 +107,10 @@ async function compare(trials: readonly Trial[]): Promise<void> {
   }
 }
 
-async function warmUp(subjects: readonly Subject[], way: Way): Promise<void> {
+async function warmUp(subjects: readonly Subject[], shape: LoadShape): Promise<void> {
   // Only JavaScript becomes faster.
   for (const { cluster, name } of subjects)
-    if (name !== 'redis-cluster' && name !== 'etcd') await load(cluster, way, forSeconds(options.warmUp))
+    if (name !== 'redis-cluster' && name !== 'etcd') await load(cluster, shape, forSeconds(options.warmUp))
 }
 
 /**
@@ -109,7 +118,7 @@ async function warmUp(subjects: readonly Subject[], way: Way): Promise<void> {
  * counts from the end of the first compaction, if there is a second. Before that, most of it is V8 compiling the program.
  */
 async function measureLongRun(bench: string, subjects: readonly Subject[]): Promise<void> {
-  const way = { pipeline: 64, connections, reads: 0 }
+  const shape = { pipeline: 64, connections, reads: 0 }
   /** The writes of our nodes up to each compaction. */
   const wanted: number[] = []
   for (const subject of compactions === 0 ? [] : subjects.filter(({ name }) => name !== 'etcd')) {
@@ -119,7 +128,7 @@ async function measureLongRun(bench: string, subjects: readonly Subject[]): Prom
     for (let count = 1; count <= compactions; count++) {
       const isDone = async () =>
         isRelease(subject) ? (await cluster.usage()).compactions! >= count : n >= wanted[count]!
-      while (!(await isDone())) n += sum((await load(cluster, way, forSeconds(0.5))).map(({ written }) => written))
+      while (!(await isDone())) n += sum((await load(cluster, shape, forSeconds(0.5))).map(({ written }) => written))
       wanted[count] ??= n
       const { cpuUs, mainUs } = await cluster.usage()
       if (n > start.n) subject.threadsUsPerWrite = Math.max(0, cpuUs - mainUs - start.us) / (n - start.n)
@@ -137,7 +146,7 @@ async function measureStrong(subjects: readonly Subject[]): Promise<void> {
       const trialsOf = (isAnywhere: boolean): Trial[] => {
         const bench = `cluster-strong-p${pipeline}${isAnywhere ? '-any' : ''}${distribution === 'uniform' ? '' : `-${distribution}`}`
         const able = subjects.filter(({ cluster }) => !isAnywhere || cluster.anywhere.length > 0)
-        return able.map((subject) => ({ bench, subject, way: { pipeline, connections, distribution, isAnywhere } }))
+        return able.map((subject) => ({ bench, subject, shape: { pipeline, connections, distribution, isAnywhere } }))
       }
       await compare([...trialsOf(false), ...(wants('any') ? trialsOf(true) : [])])
     }
@@ -146,10 +155,10 @@ async function measureStrong(subjects: readonly Subject[]): Promise<void> {
 async function measureTransaction(subject: Subject): Promise<void> {
   const puts = { pipeline: 2, connections, isAnywhere: true, reads: 0 }
   const trials = [
-    { bench: 'cluster-two-puts', subject, way: puts },
-    { bench: 'cluster-transaction', subject, way: { ...puts, isTogether: true } },
+    { bench: 'cluster-two-puts', subject, shape: puts },
+    { bench: 'cluster-transaction', subject, shape: { ...puts, isTogether: true } },
   ]
-  for (const { way } of trials) await warmUp([subject], way)
+  for (const { shape } of trials) await warmUp([subject], shape)
   await compare(trials)
 }
 
@@ -191,9 +200,9 @@ if (options.replicas) {
   for (const replicas of [1, 3, 5])
     await subjects.add('caskade', startCaskadeCluster(Math.max(replicas, 3), keys, { replicas }))
   for (const [i, subject] of subjects.all.entries()) await measureLongRun(`${names[i]}, long run`, [subject])
-  const way = { pipeline: 16, connections }
-  await warmUp(subjects.all, way)
-  await compare(subjects.all.map((subject, i) => ({ bench: names[i]!, subject, way })))
+  const shape = { pipeline: 16, connections }
+  await warmUp(subjects.all, shape)
+  await compare(subjects.all.map((subject, i) => ({ bench: names[i]!, subject, shape })))
   settings.caskade = 'defaults (durability os), pipeline 16'
 }
 
@@ -204,7 +213,7 @@ if (options.buckets) {
   await warmUp(subjects.all, { pipeline: 16, connections })
   for (const pipeline of pipelines) {
     const benchOf = (index: number) => `cluster-${index === 0 ? 'strong' : 'multi-master'}-p${pipeline}`
-    await compare(subjects.all.map((subject, i) => ({ bench: benchOf(i), subject, way: { pipeline, connections } })))
+    await compare(subjects.all.map((subject, i) => ({ bench: benchOf(i), subject, shape: { pipeline, connections } })))
   }
 }
 
@@ -234,7 +243,7 @@ if (kinds.includes('multi-master') && wants('leaders')) {
       subjects.all.map((subject) => ({
         bench: `cluster-multi-master-p${pipeline}`,
         subject,
-        way: { pipeline, connections },
+        shape: { pipeline, connections },
       })),
     )
 }

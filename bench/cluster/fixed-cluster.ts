@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url'
 import type { foundTogether } from '@caskade/cluster'
 
 type Founder = Parameters<typeof foundTogether>[0][number]
-export type FounderFacts = Omit<Founder, 'begin'>
+export type FounderInfo = Omit<Founder, 'begin'>
 export type FirstTopology = Parameters<Founder['begin']>
 
 /** The URL of a module of the cluster package in the checkout of `program`, which is its compiled server. */

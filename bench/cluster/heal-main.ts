@@ -9,7 +9,7 @@ const { keys } = options
 
 await using cluster = await startCaskadeCluster(3, keys, { scrubIntervalSeconds: 0 })
 const node = cluster.processes[1]!
-const sentBytes = async (): Promise<number> => sum((await cluster.facts()).map(({ bytesSent }) => bytesSent))
+const sentBytes = async (): Promise<number> => sum((await cluster.stats()).map(({ bytesSent }) => bytesSent))
 
 /** Flips a bit of the largest table. Returns the bytes of all tables. */
 function flip(offsetOf: (bytes: number) => number): number {
@@ -27,7 +27,7 @@ function flip(offsetOf: (bytes: number) => number): number {
 const places = { block: (bytes: number): number => bytes >>> 1, footer: (bytes: number): number => bytes - 1 }
 for (const [damaged, offsetOf] of Object.entries(places)) {
   await node.order({ flush: true })
-  await settled(cluster.facts, 5000)
+  await settled(cluster.stats, 5000)
   const storeBytes = flip(offsetOf)
   const before = await sentBytes()
   const found = await node.order({ findDamage: true })
@@ -37,7 +37,7 @@ for (const [damaged, offsetOf] of Object.entries(places)) {
   const seconds = rounded((performance.now() - beganMs) / 1000, 1)
   const movedBytes = (await sentBytes()) - before
   const recordsWritten = (await node.ask()).sequence - found.sequence
-  await settled(cluster.facts)
+  await settled(cluster.stats)
   await checkCluster(cluster)
   const movedPercent = rounded((100 * movedBytes) / storeBytes)
   report({ bench: 'heal', damaged, keys, storeBytes, movedBytes, movedPercent, recordsWritten, seconds })

@@ -4,7 +4,7 @@ import { Session } from 'node:inspector/promises'
 import { pathToFileURL } from 'node:url'
 import { residentBytes } from '../runner/usage.js'
 import type { DirectWrites } from './direct-writes.js'
-import { type FirstTopology, type FounderFacts, fixLeaders } from './fixed-cluster.js'
+import { type FirstTopology, type FounderInfo, fixLeaders } from './fixed-cluster.js'
 
 // `program`: the directory of the compiled server, which may be that of another release.
 const [program, options, peerPort] = process.argv.slice(2)
@@ -20,7 +20,7 @@ const { adaptHeapGrowth, prepareServerProcess = adaptHeapGrowth } = await load(
 prepareServerProcess()
 const node = await startNode({ ...JSON.parse(options!), respPort: 0, httpPort: 0, peerPort: Number(peerPort) })
 
-export interface NodeFacts {
+export interface NodeStats {
   /** Time of all threads. */
   cpuUs: number
   mainThreadUs: number
@@ -34,7 +34,7 @@ export interface NodeFacts {
   damagedPartitions: number
   member: number
   /** Present until the node has a topology. */
-  founder: FounderFacts | undefined
+  founder: FounderInfo | undefined
   /** By partition: the member that leads it. */
   leaders: readonly number[]
   /** Partitions whose commands it runs now. */
@@ -79,7 +79,7 @@ async function toggleProfile(path: string): Promise<void> {
   }
 }
 
-function facts(): NodeFacts {
+function stats(): NodeStats {
   const topology = node.partitions?.node.topology
   const { user, system } = process.cpuUsage()
   const { sequence, details, diskBytes } = node.store.stats()
@@ -89,7 +89,7 @@ function facts(): NodeFacts {
       !later &&
       settled &&
       owners.length === topology.settings.replicas &&
-      owners.every((owner) => topology.target[partition]!.includes(owner))
+      owners.every((replica) => topology.target[partition]!.includes(replica))
     )
   })
   return {
@@ -114,7 +114,7 @@ function facts(): NodeFacts {
 
 async function fillStore(keys: number, version: number): Promise<void> {
   const { ownedRecords } = await import('./scale-records.js')
-  const { member } = facts()
+  const { member } = stats()
   const isOwned = node.partitions?.node.topology?.target.map((owners) => owners.includes(member)) ?? [true]
   await node.store.ingest(ownedRecords(keys, isOwned, version))
 }
@@ -133,7 +133,7 @@ process.on('message', async ({ profile, fill, write, remove, flush, findDamage, 
   if (write !== undefined) await (await import('./direct-writes.js')).writeDirectly(node.store, write)
   if (remove !== undefined) await removeMember(remove)
   if (profile !== undefined) await toggleProfile(profile)
-  process.send!(facts())
+  process.send!(stats())
 })
 process.on('disconnect', () => process.exit())
 process.send!({

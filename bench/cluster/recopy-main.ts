@@ -28,9 +28,9 @@ const ofLost = async () => (await get<Cluster>('cluster')).nodes.find(({ node })
 
 async function totalsAt(...phases: string[]): Promise<Record<'ms' | 'records' | 'cpuUs' | 'sentBytes', number>> {
   while (!phases.includes((await ofLost()).recopy?.phase ?? '')) await delay(200)
-  const facts = await Promise.all(others.map((node) => node.ask()))
+  const stats = await Promise.all(others.map((node) => node.ask()))
   const { sentBytes } = await get<{ sentBytes: number }>('cluster/moves')
-  const [records, cpuUs] = [sum(facts.map(({ sequence }) => sequence)), sum(facts.map(({ cpuUs }) => cpuUs))]
+  const [records, cpuUs] = [sum(stats.map(({ sequence }) => sequence)), sum(stats.map(({ cpuUs }) => cpuUs))]
   return { ms: performance.now(), records, cpuUs, sentBytes }
 }
 

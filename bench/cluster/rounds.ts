@@ -11,7 +11,7 @@ export interface Subject {
   threadsUsPerWrite: number
 }
 
-export interface Way {
+export interface LoadShape {
   readonly pipeline: number
   readonly connections: number
   /** Clients go to any node, not to the leaders of their keys. */
@@ -30,23 +30,27 @@ export interface Way {
 export interface Trial {
   readonly bench: string
   readonly subject: Subject
-  readonly way: Way
+  readonly shape: LoadShape
 }
 
 /** Loads the cluster while `during` runs. */
-export async function load(cluster: MeasuredCluster, way: Way, during: () => Promise<unknown>): Promise<LoadClient[]> {
-  const { pipeline, distribution = 'uniform', perSecond, reads = 0.7, isTogether = false, isHttp = false } = way
-  const targets = way.isAnywhere ? cluster.anywhere : cluster.leaders
+export async function load(
+  cluster: MeasuredCluster,
+  shape: LoadShape,
+  during: () => Promise<unknown>,
+): Promise<LoadClient[]> {
+  const { pipeline, distribution = 'uniform', perSecond, reads = 0.7, isTogether = false, isHttp = false } = shape
+  const targets = shape.isAnywhere ? cluster.anywhere : cluster.leaders
   const next = targets.map((target) => chooseFrom(target.keys, distribution))
-  const clients = Array.from({ length: way.connections }, (_, i) => {
-    const place = i % targets.length
-    return cluster.connect(targets[place]!.port, {
+  const clients = Array.from({ length: shape.connections }, (_, i) => {
+    const index = i % targets.length
+    return cluster.connect(targets[index]!.port, {
       pipeline,
-      next: next[place]!,
+      next: next[index]!,
       reads,
       isTogether,
       isHttp,
-      onAnswer: way.onAnswer,
+      onAnswer: shape.onAnswer,
     })
   })
   // Connecting is no part of the latency.
@@ -80,12 +84,16 @@ export interface Round {
   readonly frames: number
 }
 
-export async function runRound(cluster: MeasuredCluster, way: Way, during: () => Promise<unknown>): Promise<Round> {
+export async function runRound(
+  cluster: MeasuredCluster,
+  shape: LoadShape,
+  during: () => Promise<unknown>,
+): Promise<Round> {
   const before = await cluster.usage()
   const machineUse = watchMachine()
   const startMs = performance.now()
-  const clients = await load(cluster, way, during)
-  const tookMs = performance.now() - startMs
+  const clients = await load(cluster, shape, during)
+  const elapsedMs = performance.now() - startMs
   const machine = machineUse()
   const after = await cluster.usage()
   const n = sum(clients.map(({ done }) => done))
@@ -97,7 +105,7 @@ export async function runRound(cluster: MeasuredCluster, way: Way, during: () =>
     n,
     writes: sum(clients.map(({ written }) => written)),
     absent: sum(clients.map(({ absent }) => absent)),
-    opsPerSec: (n / tookMs) * 1000,
+    opsPerSec: (n / elapsedMs) * 1000,
     percentilesUs: [percentile(0.5), percentile(0.99), percentile(0.999)],
     maxUs: Math.round(latencies.at(-1)!),
     lateP99Us: percentile(0.99, lateness),
@@ -110,7 +118,7 @@ export async function runRound(cluster: MeasuredCluster, way: Way, during: () =>
 }
 
 /** The row of an open loop, with what tells whether its latency is that of the servers. */
-export function latencyFigures(round: Round): Record<string, number> {
+export function latencyStats(round: Round): Record<string, number> {
   const { opsPerSec, percentilesUs, maxUs, lateP99Us, machine } = round
   const [p50Us, p99Us, p999Us] = percentilesUs
   const serverCores = rounded((cpuUsOfRound(round) * opsPerSec) / 1e6)
@@ -135,9 +143,9 @@ export async function runTrials(
   rounds: number,
   seconds: number,
 ): Promise<Map<Trial, Round[]>> {
-  for (const { subject, way } of trials) await load(subject.cluster, way, forSeconds(seconds / 3))
-  const found = await inTurns(trials, { rounds }, ({ subject, way }) =>
-    runRound(subject.cluster, way, forSeconds(seconds)),
+  for (const { subject, shape } of trials) await load(subject.cluster, shape, forSeconds(seconds / 3))
+  const found = await inTurns(trials, { rounds }, ({ subject, shape }) =>
+    runRound(subject.cluster, shape, forSeconds(seconds)),
   )
   return new Map(trials.map((trial, i) => [trial, withThreadsSpread(found[i]!, trial.subject.threadsUsPerWrite)]))
 }

@@ -6,7 +6,7 @@ import { diskBytes, rounded, sum } from '../runner/index.js'
 import { type CaskadeCluster, type NodeProcess, settled } from './caskade-cluster.js'
 import { chooseFrom, closedLoop, keyOf } from './cluster-load.js'
 import type { Target } from './measured-cluster.js'
-import type { NodeFacts } from './node-process-main.js'
+import type { NodeStats } from './node-process-main.js'
 import { slotOfNumber } from './scale-records.js'
 
 export const connectionsPerNode = 8
@@ -14,17 +14,17 @@ export const connectionsPerNode = 8
 const below = (count: number) => Math.floor(Math.random() * count)
 const secondsSince = (startMs: number) => rounded((performance.now() - startMs) / 1000)
 const growth = (
-  before: readonly NodeFacts[],
-  after: readonly NodeFacts[],
+  before: readonly NodeStats[],
+  after: readonly NodeStats[],
   field: 'cpuUs' | 'mainThreadUs' | 'sequence',
-) => sum(after.map((facts, i) => facts[field] - before[i]![field]))
+) => sum(after.map((stats, i) => stats[field] - before[i]![field]))
 
 /** Of all programs on this machine. */
 const loopbackBytes = () => Number(/lo: *(\d+)/.exec(readFileSync('/proc/net/dev', 'latin1'))![1])
 
 /** For each node that leads some of the keys, their numbers. */
-async function leadersOf({ processes, facts }: CaskadeCluster, keys: number): Promise<Target[]> {
-  const nodes = await settled(facts, 200)
+async function leadersOf({ processes, stats }: CaskadeCluster, keys: number): Promise<Target[]> {
+  const nodes = await settled(stats, 200)
   const { leaders } = nodes[0]!
   const led = nodes.map((): number[] => [])
   const ofPartition = leaders.map((leader) => led[nodes.findIndex(({ member }) => member === leader)]!)
@@ -51,12 +51,12 @@ async function runLoad(cluster: CaskadeCluster, keys: number, pipeline: number, 
     const load = { pipeline, next: chooseFrom(target.keys, 'uniform'), reads: 0.7 }
     return Array.from({ length: connectionsPerNode }, () => cluster.connect(target.port, load))
   })
-  const before = await cluster.facts()
+  const before = await cluster.stats()
   const [startMs, bytesBefore] = [performance.now(), loopbackBytes()]
   closedLoop(clients)
   await delay(seconds * 1000)
   await Promise.all(clients.map((client) => client.stop()))
-  const after = await cluster.facts()
+  const after = await cluster.stats()
   const n = sum(clients.map(({ done }) => done))
   return {
     n,
@@ -82,8 +82,8 @@ export async function readSome({ ports }: NodeProcess, keys: number, count: numb
 }
 
 /** Each node builds the tables of its own partitions. The records pass through no journal and no compaction. */
-export async function measureFill({ processes, facts }: CaskadeCluster, keys: number) {
-  const before = await settled(facts)
+export async function measureFill({ processes, stats }: CaskadeCluster, keys: number) {
+  const before = await settled(stats)
   const disk = () => sum(processes.map(({ directory }) => diskBytes(directory)))
   const startMs = performance.now()
   const fill = { keys, version: hybridTimeOf(Date.now()) }
@@ -94,7 +94,7 @@ export async function measureFill({ processes, facts }: CaskadeCluster, keys: nu
   }
   await Promise.all([work(), work()])
   const seconds = secondsSince(startMs)
-  const after = await facts()
+  const after = await stats()
   await readSome(processes[0]!, keys, 200)
   return {
     n: keys,
@@ -107,7 +107,7 @@ export async function measureFill({ processes, facts }: CaskadeCluster, keys: nu
 }
 
 /** After `kill -9`: from the start of the process until it answers reads, and until it leads partitions again. */
-export async function measureRestart({ processes, facts }: CaskadeCluster, keys: number) {
+export async function measureRestart({ processes, stats }: CaskadeCluster, keys: number) {
   const node = processes.at(-1)!
   await node.stop()
   const startMs = performance.now()
@@ -117,23 +117,23 @@ export async function measureRestart({ processes, facts }: CaskadeCluster, keys:
   const answersSeconds = secondsSince(startMs)
   while ((await node.ask()).leads === 0) await delay(50)
   const leadsSeconds = secondsSince(startMs)
-  await settled(facts)
+  await settled(stats)
   return { n: Math.round((3 * keys) / processes.length), listensSeconds, answersSeconds, leadsSeconds }
 }
 
 /** A node is killed and removed. `n`: the records that the others have stored since, until all is copied or the time is over. */
 export async function measureCopying({ processes }: CaskadeCluster, keys: number, secondsMax: number) {
   const [others, lost] = [processes.slice(0, -1), processes.at(-1)!]
-  const facts = () => Promise.all(others.map((node) => node.ask()))
+  const stats = () => Promise.all(others.map((node) => node.ask()))
   const { member } = await lost.ask()
   await lost.stop()
   await readSome(others[0]!, keys, 100)
-  const before = await facts()
+  const before = await stats()
   const startMs = performance.now()
   await others[0]!.order({ remove: member })
   const isComplete = async () => (await others[0]!.ask()).isSettled
   while (!(await isComplete()) && secondsSince(startMs) < secondsMax) await delay(200)
-  const after = await facts()
+  const after = await stats()
   const n = growth(before, after, 'sequence')
   const seconds = secondsSince(startMs)
   await readSome(others[0]!, keys, 200)

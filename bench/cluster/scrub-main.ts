@@ -13,9 +13,9 @@ const settleMs = 20_000
 
 /** By node: the part of a core that it uses. */
 async function sharesOf(cluster: CaskadeCluster): Promise<number[]> {
-  const before = await cluster.facts()
+  const before = await cluster.stats()
   await delay(1000 * seconds)
-  return (await cluster.facts()).map(({ cpuUs }, i) => (cpuUs - before[i]!.cpuUs) / 1e6 / seconds)
+  return (await cluster.stats()).map(({ cpuUs }, i) => (cpuUs - before[i]!.cpuUs) / 1e6 / seconds)
 }
 
 await using without = await startCaskadeCluster(3, keys, { scrubIntervalSeconds: 0 })

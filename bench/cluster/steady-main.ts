@@ -18,7 +18,7 @@ const { options, report, progress, save, refuse } = startBench('steady', {
 const { keys, memtableMib, writeSeconds, mixSeconds, checkout } = options
 const memtableBytes = memtableMib * 2 ** 20
 const fewKeys = Math.min(100_000, Math.floor(keys / 10))
-const way = { pipeline: 16, connections: 16 }
+const shape = { pipeline: 16, connections: 16 }
 const subject = 'caskade'
 
 const { bavail, bsize } = statfsSync(tmpdir())
@@ -33,8 +33,8 @@ const config = {
 {
   progress('few keys')
   await using small = await startCaskadeCluster(1, fewKeys, config)
-  await load(small, way, forSeconds(Math.min(5, mixSeconds)))
-  const { opsPerSec, mainUs } = await runRound(small, way, forSeconds(Math.min(5, mixSeconds)))
+  await load(small, shape, forSeconds(Math.min(5, mixSeconds)))
+  const { opsPerSec, mainUs } = await runRound(small, shape, forSeconds(Math.min(5, mixSeconds)))
   report({
     bench: 'steady-few-keys',
     subject,
@@ -68,7 +68,7 @@ const wasSteady = isSteady(cycles)
 let mix = { opsPerSec: 0, mainUs: 0, writes: 0, n: 0 }
 cycles.push(
   await run.cycle(async (untilEnd) => {
-    mix = await runRound(cluster, way, () => untilEnd(mixSeconds))
+    mix = await runRound(cluster, shape, () => untilEnd(mixSeconds))
   }),
 )
 const last = cycles.slice(-3)
@@ -91,6 +91,6 @@ report({
 const settings = {
   caskade: 'a node alone, defaults (durability os)',
   records: '12-byte keys, 100-byte values of which half compresses',
-  load: `${way.connections} clients, pipeline ${way.pipeline}, uniform, 70 % reads`,
+  load: `${shape.connections} clients, pipeline ${shape.pipeline}, uniform, 70 % reads`,
 }
 save(settings, checkout !== undefined && 'other')

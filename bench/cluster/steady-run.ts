@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { diskBytes, sum } from '../runner/index.js'
 import type { NodeProcess } from './caskade-cluster.js'
-import type { NodeFacts, Order } from './node-process-main.js'
+import type { NodeStats, Order } from './node-process-main.js'
 import { readSome } from './scale-run.js'
 import type { Cycle } from './steady-cycles.js'
 
@@ -10,10 +10,10 @@ const level0Tables = 4
 /** Size of a direct write in the log. */
 const logBytesPerWrite = 152
 
-const count = ({ details }: NodeFacts, name: string): number => details[`lsm.${name}`]!
-const tableBytesOf = ({ details }: NodeFacts): number =>
+const count = ({ details }: NodeStats, name: string): number => details[`lsm.${name}`]!
+const tableBytesOf = ({ details }: NodeStats): number =>
   sum(Object.entries(details).map(([name, bytes]) => (/level\d+\.bytes/.test(name) ? bytes : 0)))
-const memtablesBegun = (facts: NodeFacts): number => count(facts, 'flushes') + count(facts, 'memtables')
+const memtablesBegun = (stats: NodeStats): number => count(stats, 'flushes') + count(stats, 'memtables')
 
 /**
  * Loads a node alone in cycles. Each begins one memtable before a compaction of level 0, and ends when no work is left. So
@@ -46,12 +46,12 @@ export class SteadyRun {
 
   /** Writes until about `writesLeft` more cause a flush, and that a compaction of level 0. */
   async approachCompaction(writesLeft: number): Promise<void> {
-    let facts: NodeFacts
+    let stats: NodeStats
     do {
       await this.writeMemtables(1)
-      facts = await this.settle()
-    } while (count(facts, 'level0.tables') !== level0Tables - 1)
-    const writes = (facts.diskBytes - tableBytesOf(facts)) / logBytesPerWrite - count(facts, 'memtable.keys')
+      stats = await this.settle()
+    } while (count(stats, 'level0.tables') !== level0Tables - 1)
+    const writes = (stats.diskBytes - tableBytesOf(stats)) / logBytesPerWrite - count(stats, 'memtable.keys')
     await this.#node.order({ write: { keys: this.#keys, count: writes - writesLeft } })
   }
 
@@ -65,7 +65,7 @@ export class SteadyRun {
     const end = memtablesBegun(before) + level0Tables
     await first?.((secondsMax) => {
       const deadlineMs = performance.now() + 1000 * secondsMax
-      return this.#until((facts) => memtablesBegun(facts) >= end || performance.now() > deadlineMs)
+      return this.#until((stats) => memtablesBegun(stats) >= end || performance.now() > deadlineMs)
     })
     await this.#writeUntil(end)
     const after = await this.settle()
@@ -79,25 +79,25 @@ export class SteadyRun {
   }
 
   async #writeUntil(memtables: number): Promise<void> {
-    await this.#until((facts) => memtablesBegun(facts) >= memtables, {
+    await this.#until((stats) => memtablesBegun(stats) >= memtables, {
       write: { keys: this.#keys, count: this.#stepWrites },
     })
   }
 
   /** Waits until no flush or compaction is left. */
-  settle(): Promise<NodeFacts> {
-    return this.#until((facts) => count(facts, 'memtables') === 1 && count(facts, 'debtBytes') === 0)
+  settle(): Promise<NodeStats> {
+    return this.#until((stats) => count(stats, 'memtables') === 1 && count(stats, 'debtBytes') === 0)
   }
 
   /** Repeats the order meanwhile. */
-  async #until(isDone: (facts: NodeFacts) => boolean, order?: Order): Promise<NodeFacts> {
+  async #until(isDone: (stats: NodeStats) => boolean, order?: Order): Promise<NodeStats> {
     const { peaks } = this
     for (; ; await (order === undefined ? delay(200) : this.#node.order(order))) {
-      const facts = await this.#node.ask()
-      peaks.rssBytes = Math.max(peaks.rssBytes, facts.rssBytes)
-      peaks.anonymousBytes = Math.max(peaks.anonymousBytes, facts.anonymousBytes)
+      const stats = await this.#node.ask()
+      peaks.rssBytes = Math.max(peaks.rssBytes, stats.rssBytes)
+      peaks.anonymousBytes = Math.max(peaks.anonymousBytes, stats.anonymousBytes)
       peaks.diskBytes = Math.max(peaks.diskBytes, diskBytes(this.#node.directory))
-      if (isDone(facts)) return facts
+      if (isDone(stats)) return stats
     }
   }
 }

@@ -41,7 +41,7 @@ function outageOf(placement: Placement, dead: number) {
   return {
     atFailover: (mostOf(atFailover) * machines) / placement.length,
     balanced: (mostOf(balanced) * machines) / placement.length,
-    peers: peersOf(placement.map((owners, i) => [balanced[i]!, ...owners.filter((owner) => owner !== dead)])),
+    peers: peersOf(placement.map((replicas, i) => [balanced[i]!, ...replicas.filter((replica) => replica !== dead)])),
     sources: new Set(sources).size,
     copyHours: Math.max(sent / copyRate, ((3 * keys) / machines + sent) / readRate) / 3600,
   }
@@ -49,8 +49,8 @@ function outageOf(placement: Placement, dead: number) {
 
 /** With how many others a machine exchanges blocks, on average. */
 function peersOf(placement: Placement): number {
-  const links = placement.flatMap(([leader, ...owners]) =>
-    owners.filter((owner) => owner !== leader).map((owner) => [leader, owner].sort().join()),
+  const links = placement.flatMap(([leader, ...replicas]) =>
+    replicas.filter((replica) => replica !== leader).map((replica) => [leader, replica].sort().join()),
   )
   return (2 * new Set(links).size) / new Set(placement.flat()).size
 }

@@ -13,9 +13,9 @@ export interface Failures {
 
 /** The different sets of `size` machines that have a partition in common. */
 export function setsOf(placement: Placement, size: 2 | 3): number[][] {
-  const sets = placement.flatMap((owners) => {
-    const sorted = [...owners].sort((a, b) => a - b)
-    return size === 3 ? [sorted] : sorted.map((left) => sorted.filter((owner) => owner !== left))
+  const sets = placement.flatMap((replicas) => {
+    const sorted = [...replicas].sort((a, b) => a - b)
+    return size === 3 ? [sorted] : sorted.map((left) => sorted.filter((replica) => replica !== left))
   })
   return [...new Map(sets.map((set) => [set.join(), set])).values()]
 }
@@ -48,7 +48,7 @@ export function simulatedBurst(placement: Placement, machines: number, lost: num
   for (let i = 0; i < count; i++) {
     const dead = new Set<number>()
     while (dead.size < lost) dead.add(random.below(machines))
-    const gone = placement.filter((owners) => owners.every((owner) => dead.has(owner))).length
+    const gone = placement.filter((replicas) => replicas.every((replica) => dead.has(replica))).length
     if (gone > 0) losses++
     partitions += gone
   }

@@ -14,7 +14,7 @@ const { options, report, save } = startBench('encryption', {
 const { rows, rounds, seconds } = options
 
 const keys = 200_000
-const way = { pipeline: 16, connections: 48 }
+const shape = { pipeline: 16, connections: 48 }
 const encryption = { keys: [newEncryptionKey()] }
 const pool = randomBytes(1 << 20)
 
@@ -56,7 +56,7 @@ const requests =
   (cluster: CaskadeCluster): CpuRound =>
   async () => {
     const before = await cluster.usage()
-    const clients = await load(cluster, way, forSeconds(seconds))
+    const clients = await load(cluster, shape, forSeconds(seconds))
     const after = await cluster.usage()
     return { cpuUs: after.cpuUs - before.cpuUs, n: sum(clients.map(({ done }) => done)) }
   }
@@ -90,4 +90,4 @@ if (rows.includes('cluster')) {
   await compare('cluster', requests(plain), requests(encrypted))
 }
 
-save({ rounds, seconds, keys, ...way })
+save({ rounds, seconds, keys, ...shape })

@@ -61,7 +61,7 @@ function writeFile(path: string, { encoding, start = '', row, end = '' }: FileKi
   closeSync(file)
 }
 
-interface Figures {
+interface Stats {
   bench: string
   records: number
   fileBytes: number
@@ -75,7 +75,7 @@ const reportUsage = `data:text/javascript,import { writeSync } from 'node:fs';
   process.on('exit', () => writeSync(3, JSON.stringify(process.resourceUsage())))`
 
 /** `words`: the command, its file, and flags. */
-async function measure(bench: string, node: MeasuredServer, records: number, words: string[]): Promise<Figures> {
+async function measure(bench: string, node: MeasuredServer, records: number, words: string[]): Promise<Stats> {
   const [startedAt, nodeCpuUs] = [performance.now(), node.cpuUs()]
   const args = [...nodeFlags, '--import', reportUsage, caskadePath, ...words, '-o', 'json', '--no-progress']
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit', 'pipe'] })
@@ -99,7 +99,7 @@ async function measure(bench: string, node: MeasuredServer, records: number, wor
 }
 
 /** Has redis-server save strings of 100 bytes, and measures its start with them. */
-async function measureRedis(directory: string, records: number): Promise<Figures> {
+async function measureRedis(directory: string, records: number): Promise<Stats> {
   const start = () => startRedis(['--dir', directory, '--dbfilename', 'file', '--appendonly', 'no'])
   const writer = await start()
   const fill =

@@ -52,7 +52,7 @@ export class SteadyLoad implements Disposable {
     const errors = this.#errors
     this.#latenciesMs = []
     this.#errors = 0
-    const us = (part: number) => Math.round(1000 * sorted[Math.floor(part * (sorted.length - 1))]!)
+    const us = (quantile: number) => Math.round(1000 * sorted[Math.floor(quantile * (sorted.length - 1))]!)
     return { n: sorted.length, errors, p50Us: us(0.5), p99Us: us(0.99), maxUs: us(1) }
   }
 

@@ -23,7 +23,7 @@ const { options, report, save } = startBench('history', {
 const { rows, rounds, seconds, against: checkout } = options
 
 const keys = 200_000
-const way = { pipeline: 16, connections: 48 }
+const shape = { pipeline: 16, connections: 48 }
 
 function puts(hasHistory: boolean): CpuRound {
   return async () => {
@@ -75,7 +75,7 @@ function requests(cluster: CaskadeCluster, reader?: Reader): CpuRound {
     let read = 0
     await reader?.(cluster, ending.signal, () => read++)
     const before = await cluster.usage()
-    const clients = await load(cluster, way, forSeconds(seconds))
+    const clients = await load(cluster, shape, forSeconds(seconds))
     while (reader !== undefined && read < sum(clients.map(({ written }) => written))) await delay(5)
     const after = await cluster.usage()
     ending.abort()
@@ -105,11 +105,11 @@ if (rows.some((row) => row !== 'put')) {
     const ending = new AbortController()
     const delays: number[] = []
     await reader(on, ending.signal, (atMs) => delays.push(Date.now() - atMs))
-    await load(on, { ...way, perSecond: 10_000 }, forSeconds(2 * seconds))
+    await load(on, { ...shape, perSecond: 10_000 }, forSeconds(2 * seconds))
     ending.abort()
     const p99Ms = delays.toSorted((a, b) => a - b)[Math.floor(delays.length * 0.99)]
     report({ bench: 'history-delay', subject: `reader-${name}`, medianMs: median(delays), p99Ms })
   }
 }
 
-save({ rounds, seconds, keys, ...way })
+save({ rounds, seconds, keys, ...shape })

@@ -1,9 +1,9 @@
 import { type CaskadeCluster, startCaskadeCluster } from '../cluster/caskade-cluster.js'
 import { valueBytes } from '../cluster/cluster-load.js'
 import { allKeys, fill, type MeasuredCluster } from '../cluster/measured-cluster.js'
-import { cpuUsOfRound, forSeconds, load, type Round, runRound, type Way } from '../cluster/rounds.js'
+import { cpuUsOfRound, forSeconds, type LoadShape, load, type Round, runRound } from '../cluster/rounds.js'
 import { inTurns, medianBy, medianRatio, option, rounded, startBench } from '../runner/index.js'
-import { lacksWebdis, startBareHttp, startWebdis } from './peers.js'
+import { isWebdisMissing, startBareHttp, startWebdis } from './peers.js'
 
 const serverTexts = {
   one: 'one node',
@@ -64,9 +64,9 @@ const { options, report, progress, save, refuse } = startBench('http', {
 const { keys, seconds, rounds } = options
 const password = 'a-password-of-the-benchmark'
 
-if (lacksWebdis && options.rows.includes('webdis'))
+if (isWebdisMissing && options.rows.includes('webdis'))
   console.error('webdis or redis-server is not there: that row is left out')
-const rows = allRows.filter(({ name }) => options.rows.includes(name) && !(name === 'webdis' && lacksWebdis))
+const rows = allRows.filter(({ name }) => options.rows.includes(name) && !(name === 'webdis' && isWebdisMissing))
 if (rows.length === 0) refuse('no row is left')
 const needs = (...some: Servers[]): boolean => rows.some(({ servers }) => some.includes(servers))
 
@@ -87,7 +87,7 @@ const lww = needs('lww') ? await withBucket(three!) : undefined
 const clusterOf = ({ servers }: Row): MeasuredCluster =>
   ({ one, 'node-http': bare, webdis, strong: three, lww })[servers]!
 
-function wayOf(row: Row): Way {
+function shapeOf(row: Row): LoadShape {
   const { pipeline, connections, isHttp } = requestKinds[row.requests]
   return { pipeline, isHttp, connections: connections * clusterOf(row).anywhere.length, isAnywhere: true }
 }
@@ -96,12 +96,12 @@ function wayOf(row: Row): Way {
 progress('warming up')
 for (const row of [...rows, ...rows]) {
   const share = clusterOf(row).anywhere.length > 1 ? 1 / 2 : 1 / 4
-  await load(clusterOf(row), wayOf(row), forSeconds(share * options.warmUp))
+  await load(clusterOf(row), shapeOf(row), forSeconds(share * options.warmUp))
 }
 
 progress('measuring')
 const found = await inTurns(rows, { rounds, alternates: true }, async (row) => {
-  const round = await runRound(clusterOf(row), wayOf(row), forSeconds(seconds))
+  const round = await runRound(clusterOf(row), shapeOf(row), forSeconds(seconds))
   if (round.absent > 0) throw new Error(`${row.name}: ${round.absent} reads have found no value`)
   return round
 })
@@ -134,7 +134,7 @@ for (const [bench, bestPeer, budget] of comparisons) {
 
 for (const row of options.profiles === '' ? [] : rows.filter(({ servers }) => !isPeer(servers))) {
   const cluster = clusterOf(row) as CaskadeCluster
-  await cluster.profile(`${options.profiles}-${row.name}`, () => load(cluster, wayOf(row), forSeconds(5 * seconds)))
+  await cluster.profile(`${options.profiles}-${row.name}`, () => load(cluster, shapeOf(row), forSeconds(5 * seconds)))
 }
 
 save({

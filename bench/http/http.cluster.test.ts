@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { requestFiguresOf } from '../report/size-figures.js'
 import { run } from '../runner/small-run.js'
-import { lacksWebdis } from './peers.js'
+import { isWebdisMissing } from './peers.js'
 
-test.skipIf(lacksWebdis)('bench http gives its figures to the page and to `caskade size`', async () => {
+test.skipIf(isWebdisMissing)('bench http gives its figures to the page and to `caskade size`', async () => {
   const { lines, page } = await run('http', 'http --keys 1000 --warm-up 0 --rounds 1 --seconds 0.1')
   expect(lines.filter((row) => 'budget' in row)).toHaveLength(5)
   expect(Object.keys(requestFiguresOf({ http: { lines } }))).toHaveLength(4)

@@ -12,7 +12,8 @@ import { temporaryDirectory } from '../runner/index.js'
 
 const bareEntry = fileURLToPath(new URL('./bare-http-process-main.js', import.meta.url))
 
-export const lacksWebdis: boolean = spawnSync('sh', ['-c', 'command -v webdis && command -v redis-server']).status !== 0
+export const isWebdisMissing: boolean =
+  spawnSync('sh', ['-c', 'command -v webdis && command -v redis-server']).status !== 0
 
 const answersAt =
   (path: string) =>

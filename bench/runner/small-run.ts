@@ -5,7 +5,7 @@ import { expect } from 'vitest'
 import { withFigures } from '../report/pages.js'
 import { type Row, thisRun } from '../report/results.js'
 
-export const lacksRedis: boolean = ['redis-server', 'redis-benchmark'].some(
+export const isRedisMissing: boolean = ['redis-server', 'redis-benchmark'].some(
   (name) => spawnSync(name, ['--version']).status !== 0,
 )
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { root } from '../report/results.js'
 import { bucketFiguresOf } from '../report/size-figures.js'
-import { lacksRedis, run } from './small-run.js'
+import { isRedisMissing, run } from './small-run.js'
 
 // The long benchmarks, so small that only the form of their results means something.
 
@@ -59,7 +59,7 @@ test('bench:compaction compares flushes, compactions and opens with another chec
     expect(page).toMatch(RegExp(`\\| ${row} \\| against \\| \\*\\*`))
 })
 
-test.skipIf(lacksRedis)(
+test.skipIf(isRedisMissing)(
   'bench:redis gives the geometric mean of 14 loads over collections',
   async () => {
     const { lines } = await run(
@@ -75,23 +75,26 @@ test.skipIf(lacksRedis)(
   400_000,
 )
 
-test.skipIf(lacksRedis)('bench:jobs compares a node alone and three nodes with Redis', async () => {
+test.skipIf(isRedisMissing)('bench:jobs compares a node alone and three nodes with Redis', async () => {
   const { page } = await run('redis', 'jobs --jobs 50 --rounds 1')
   expect(page).toMatch(/\| redis \|.*\| caskade \|.*\| caskade-3 \|/s)
 })
 
-test.skipIf(lacksRedis)('bench round-trips has each call cold and warm, alone and on three nodes', async () => {
+test.skipIf(isRedisMissing)('bench round-trips has each call cold and warm, alone and on three nodes', async () => {
   const { lines, page } = await run('redis', 'round-trips --rounds 1 --cold-calls 2 --warm-up 2 --calls 2')
   expect(lines).toHaveLength(5 * 2 * 2)
   expect(page).toMatch(/\| caskade \| cold \|.*\| caskade-3 \| warm \|.*times the latency/s)
 })
 
-test.skipIf(lacksRedis)('bench:holds has a ratio for each command, alone and on three nodes', async () => {
+test.skipIf(isRedisMissing)('bench:holds has a ratio for each command, alone and on three nodes', async () => {
   const { page } = await run('redis', 'holds --members 200 --rounds 1')
   expect(page.match(/\| redis \| \*\*/g)).toHaveLength(2 * 16)
 })
 
-test.skipIf(lacksRedis)('bench eviction has a burst in each place, and hit rates beside those of Redis', async () => {
-  const { page } = await run('redis', 'eviction --keys 1000 --seconds 0.1')
-  expect(page).toMatch(/\| open\(\) \|.*\| caskade-3 \|.*Redis.*\| caskade-3 \|/s)
-})
+test.skipIf(isRedisMissing)(
+  'bench eviction has a burst in each place, and hit rates beside those of Redis',
+  async () => {
+    const { page } = await run('redis', 'eviction --keys 1000 --seconds 0.1')
+    expect(page).toMatch(/\| open\(\) \|.*\| caskade-3 \|.*Redis.*\| caskade-3 \|/s)
+  },
+)

@@ -1,5 +1,5 @@
 import { startCaskadeCluster } from '../cluster/caskade-cluster.js'
-import { forSeconds, runRound, type Way } from '../cluster/rounds.js'
+import { forSeconds, type LoadShape, runRound } from '../cluster/rounds.js'
 import { inTurns, median, medianRatio, option, rounded, startBench } from '../runner/index.js'
 
 const { options, report, save } = startBench('users', {
@@ -11,7 +11,7 @@ const { rounds, seconds, against: checkout } = options
 
 const keys = 100_000
 const rules = '~session:* %R~price:* ~cart:*:items ~key:* +@read +@write -@dangerous'
-const ways: Record<string, Way> = {
+const shapes: Record<string, LoadShape> = {
   'users-pipeline-1': { pipeline: 1, connections: 48 },
   'users-pipeline-16': { pipeline: 16, connections: 48 },
   'users-http': { pipeline: 1, connections: 48, isHttp: true },
@@ -25,9 +25,9 @@ await patterns.processes[0]!.put('users/default', { rules })
 
 /** Each is the peer of the next. */
 const subjects = Object.entries({ ...(against && { against }), none, patterns })
-for (const [bench, way] of Object.entries(ways)) {
+for (const [bench, shape] of Object.entries(shapes)) {
   const us = await inTurns(subjects, { rounds, warmUps: 2, alternates: true }, ([, cluster]) =>
-    runRound(cluster, way, forSeconds(seconds)).then(({ mainUs }) => mainUs),
+    runRound(cluster, shape, forSeconds(seconds)).then(({ mainUs }) => mainUs),
   )
   for (const [i, [subject]] of subjects.entries()) {
     const times = i > 0 && medianRatio(us[i]!, us[i - 1]!)

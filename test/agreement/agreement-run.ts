@@ -10,7 +10,7 @@ import { type Deployment, type Fault, isPassing } from './deployment.js'
 import { compareIndexes, createIndexes, expectOnlyMatches } from './index-checks.js'
 import { hourMs, type Model } from './model.js'
 import { writerNumbers } from './operations.js'
-import { allTwins, expectWholeCommits, StreamCopy } from './stream-copy.js'
+import { allTwins, expectCompleteCommits, StreamCopy } from './stream-copy.js'
 import { until } from './until.js'
 import { Writer } from './writer.js'
 
@@ -92,7 +92,7 @@ export class AgreementRun implements AsyncDisposable {
     })
     await whileReading(Promise.all([Promise.all(writing).then(due), struck]), [
       () => this.#readers[0].readPage(this.ground.history, limit),
-      async () => expectWholeCommits('a read', await this.ground.read(allTwins)),
+      async () => expectCompleteCommits('a read', await this.ground.read(allTwins)),
       () => expectOnlyMatches(this.ground.indexes),
     ])
     await this.#checkedRecords(fault?.allows === 'loss')

@@ -56,8 +56,8 @@ describe.each(Array.from({ length: rounds(3, 1) }, (_, i) => testSeed + i))('see
       for (const route of deployment === 'embedded' ? ['batch', 'atomic'] : ['batch', 'http', 'multi', 'script'])
         expect(Object.keys(report.outcomes)).toEqual(expect.arrayContaining([`${route} done`, `${route} refused`]))
       expect(report.restores).toBeGreaterThan(2 * report.rounds)
-      const ways = Object.keys(copyRules).filter((way) => (way === 'cluster') === (deployment === 'cluster'))
-      expect(report.copies.sort()).toEqual(ways.sort())
+      const methods = Object.keys(copyRules).filter((method) => (method === 'cluster') === (deployment === 'cluster'))
+      expect(report.copies.sort()).toEqual(methods.sort())
     },
   )
 })

@@ -73,9 +73,10 @@ async function partsOf(node: Node): Promise<Parts> {
 }
 
 /** What a way keeps of the records. A file has no pages, and that of Redis has one type of strings. */
-function comparable(way: CopyMethod, contents: Contents, isRdb: boolean): ReadonlyMap<string, object> {
-  if (way === 'targetToServer') return new Map([...contents].map(([key, record]) => [key, { ...record, version: 0 }]))
-  if (way !== 'export') return contents
+function comparable(method: CopyMethod, contents: Contents, isRdb: boolean): ReadonlyMap<string, object> {
+  if (method === 'targetToServer')
+    return new Map([...contents].map(([key, record]) => [key, { ...record, version: 0 }]))
+  if (method !== 'export') return contents
   const typeOf = (tag: number) => (tag === valueTag.raw || (isRdb && !isOfCollection(tag)) ? valueTag.text : tag)
   return new Map(
     [...modelOf(contents)].map(([key, { tag, content }]) => [
@@ -106,16 +107,16 @@ export class Copies {
 
   /** Each way comes once while the database has all parts that it can have there. */
   async ofDirectory(data: string): Promise<void> {
-    const alone = await this.#withNode(data, async (node) =>
+    const standalone = await this.#withNode(data, async (node) =>
       Promise.all([addUser(node), addLimit(node)]).then(() => partsOf(node)),
     )
-    await this.#backUp('checkpoint', alone, ['--data-dir', data])
-    await this.#encrypt(await this.#convert('toLsm', alone, data))
+    await this.#backUp('checkpoint', standalone, ['--data-dir', data])
+    await this.#encrypt(await this.#convert('toLsm', standalone, data))
     const member = await this.#withNode(data, async (node) => {
       // A bucket makes the node a cluster.
       await addBucket(node)
       const parts = await partsOf(node)
-      await this.#compare('inPlace', { ...alone, buckets: parts.buckets }, node)
+      await this.#compare('inPlace', { ...standalone, buckets: parts.buckets }, node)
       await this.#backUp('checkpoint', parts, urlOf(node))
       await this.#throughTarget(parts, node)
       await this.#throughFiles(parts, node)
@@ -126,17 +127,17 @@ export class Copies {
     await this.#convert('toBitcask', member, data)
   }
 
-  async #backUp(way: CopyMethod, original: Parts, source: string[]): Promise<void> {
+  async #backUp(method: CopyMethod, original: Parts, source: string[]): Promise<void> {
     const copy = this.#newPath()
     const { out, err } = await caskade('backup', ...source, '-o', 'json')
     await caskade('restore', JSON.parse(out).path, '--data-dir', copy)
-    await this.#withNode(copy, (node) => this.#compare(way, original, node, err))
+    await this.#withNode(copy, (node) => this.#compare(method, original, node, err))
   }
 
-  async #convert(way: 'toLsm' | 'toBitcask', original: Parts, data: string): Promise<string> {
-    const [copy, store] = [this.#newPath(), way === 'toLsm' ? 'lsm' : 'bitcask'] as const
+  async #convert(method: 'toLsm' | 'toBitcask', original: Parts, data: string): Promise<string> {
+    const [copy, store] = [this.#newPath(), method === 'toLsm' ? 'lsm' : 'bitcask'] as const
     const { err } = await caskade('convert', data, copy, '--store', store)
-    await this.#withNode(copy, (node) => this.#compare(way, original, node, err), { store })
+    await this.#withNode(copy, (node) => this.#compare(method, original, node, err), { store })
     return copy
   }
 
@@ -172,10 +173,10 @@ export class Copies {
     }
   }
 
-  async #compare(way: CopyMethod, original: Parts, copy: Node, warnings = '', isRdb = false): Promise<void> {
+  async #compare(method: CopyMethod, original: Parts, copy: Node, warnings = '', isRdb = false): Promise<void> {
     const parts = await partsOf(copy)
     for (const part of Object.keys(parts) as CopiedPart[]) {
-      const fate = copyRules[way][part]
+      const fate = copyRules[method][part]
       const isSame = isDeepStrictEqual(parts[part], original[part])
       const isNamed = new RegExp(`\\b${partNames[part]}\\b.* left out`).test(warnings)
       const isRight =
@@ -184,22 +185,22 @@ export class Copies {
           : isSame !== (part === 'id' && fate === 'renewed') && !isNamed
       if (!isRight)
         throw new Disagreement(
-          `the copy ${way} has ${shown(parts[part])} as its ${part}, which is not ${shown(original[part])} ${fate}. It said ${shown(warnings)}`,
+          `the copy ${method} has ${shown(parts[part])} as its ${part}, which is not ${shown(original[part])} ${fate}. It said ${shown(warnings)}`,
         )
     }
     await using client = await clientOf(copy)
     const contents = contentsOf(await recordsOfServer(client))
     expectSame(
-      `the copy ${way} differs from the records`,
-      comparable(way, contents, isRdb),
-      comparable(way, this.#contents, isRdb),
+      `the copy ${method} differs from the records`,
+      comparable(method, contents, isRdb),
+      comparable(method, this.#contents, isRdb),
     )
     if (parts.indexes !== undefined) {
       const indexes = client.indexes(call)
       await until('the indexes of a copy are ready', async () => (await indexes.list()).every(({ isReady }) => isReady))
-      await compareIndexes(`the copy ${way}`, indexes, contents)
+      await compareIndexes(`the copy ${method}`, indexes, contents)
     }
-    this.ways.add(way)
+    this.ways.add(method)
   }
 
   #newPath(): string {

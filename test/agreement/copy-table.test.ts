@@ -19,8 +19,8 @@ test('the docs say what each copy keeps as copy.ts does', () => {
   const table = /## Which copy keeps what\n.*?\n(\|.*?)\n\n/s.exec(page)![1]!
   const [head, , ...rows] = table.split('\n').map((line) => line.slice(2, -2).split(' | '))
   expect(rows.map((cells) => Object.fromEntries(cells.map((cell, i) => [head![i], cell])))).toEqual(
-    Object.entries(copyRules).map(([way, fates]) => ({
-      copy: expect.stringContaining(rowNames[way as CopyMethod]),
+    Object.entries(copyRules).map(([method, fates]) => ({
+      copy: expect.stringContaining(rowNames[method as CopyMethod]),
       ...fates,
     })),
   )

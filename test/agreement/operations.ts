@@ -3,7 +3,7 @@ import type { SeededRandom } from '@caskade/engine/testing'
 import { latin1 } from '../stored-records.js'
 import { applied, collectionTypes, hourMs, type Model, type Write } from './model.js'
 
-interface RouteFacts {
+interface RouteInfo {
   readonly types: readonly Write['type'][]
   readonly tags: readonly number[]
   /** It takes several writes, and can be refused or undone after some of them. */
@@ -13,8 +13,8 @@ interface RouteFacts {
 }
 
 const { raw, text, json, binary } = valueTag
-const plain: RouteFacts = { types: ['put', 'put', 'put', 'delete'], tags: [raw, text, json, json, binary] }
-const redis: RouteFacts = {
+const plain: RouteInfo = { types: ['put', 'put', 'put', 'delete'], tags: [raw, text, json, json, binary] }
+const redis: RouteInfo = {
   types: ['put', 'put', 'delete', 'expire', 'rename', 'copy', 'add', 'add', 'add', 'remove', 'fail'],
   tags: [raw],
   isRedis: true,
@@ -30,7 +30,7 @@ const routes = {
   command: redis,
   multi: { ...redis, isAtomic: true },
   script: { ...redis, isAtomic: true },
-} as const satisfies Record<string, RouteFacts>
+} as const satisfies Record<string, RouteInfo>
 
 export type Route = keyof typeof routes
 
@@ -68,14 +68,14 @@ export class OperationMaker {
   next(offered: readonly Route[], model: Model): Operation {
     const random = this.#random
     const route = random.pick(offered)
-    const usual: RouteFacts = routes[route]
+    const usual: RouteInfo = routes[route]
     // One collection lives long, and no transaction over partitions goes round its cached pages.
     const isCached = usual.isRedis === true && random.chance(0.3)
-    const facts: RouteFacts = isCached
+    const routeInfo: RouteInfo = isCached
       ? { ...usual, types: ['add', 'add', 'add', 'remove', 'remove', 'expire'] }
       : usual
-    const database = !isCached && (facts.isRedis || route === 'range') && random.chance(0.25) ? this.#writer : 0
-    const isUndone = facts.isAtomic === true && random.chance(0.25)
+    const database = !isCached && (routeInfo.isRedis || route === 'range') && random.chance(0.25) ? this.#writer : 0
+    const isUndone = routeInfo.isAtomic === true && random.chance(0.25)
     const mark = isUndone ? undoneMark : 'done'
     // Keys with one tag need no transaction over partitions.
     const isSpanning = !isCached && random.chance(0.7)
@@ -84,17 +84,17 @@ export class OperationMaker {
       ? [this.#key(0, keysPerWriter)]
       : random.shuffled(isSpanning ? keys : keys.filter((key) => key.endsWith('}')))
     const writes: Write[] = []
-    for (const count = facts.isAtomic ? random.between(1, 5) : 1; writes.length < count; ) {
-      const key = facts.isRedis ? random.pick(chosen) : chosen[writes.length]!
-      const write = this.#write(facts, key, random.pick(chosen), mark, model)
+    for (const count = routeInfo.isAtomic ? random.between(1, 5) : 1; writes.length < count; ) {
+      const key = routeInfo.isRedis ? random.pick(chosen) : chosen[writes.length]!
+      const write = this.#write(routeInfo, key, random.pick(chosen), mark, model)
       if (write === undefined) continue
       const isFlush = write.type === 'deleteRange' && database !== 0
       writes.push(isFlush ? { ...write, key: keys[0]!, lt: `${keys.at(-1)}~` } : write)
       model = applied(model, write)
     }
-    if (facts.isAtomic && isSpanning && database === 0) {
+    if (routeInfo.isAtomic && isSpanning && database === 0) {
       const [first, last] = twinsOf(this.#writer)
-      const put = { type: 'put', value: `${++this.#serial} ${mark}`, tag: facts.tags[0]!, expiresAt: 0 } as const
+      const put = { type: 'put', value: `${++this.#serial} ${mark}`, tag: routeInfo.tags[0]!, expiresAt: 0 } as const
       writes.unshift({ ...put, key: first })
       writes.push({ ...put, key: last })
     }
@@ -107,15 +107,15 @@ export class OperationMaker {
   }
 
   /** `undefined`: the type that was drawn does not fit the record. */
-  #write(facts: RouteFacts, key: string, other: string, mark: string, model: Model): Write | undefined {
+  #write(routeInfo: RouteInfo, key: string, other: string, mark: string, model: Model): Write | undefined {
     const random = this.#random
-    const type = random.pick(facts.types)
+    const type = random.pick(routeInfo.types)
     const old = model.get(key)
     const collection = collectionTypes.find((each) => valueTag[each] === old?.tag)
     switch (type) {
       case 'put': {
-        const expiresAt = facts.isRedis && random.chance(0.3) ? 'keep' : this.#expiry()
-        return { type, key, value: this.#value(mark), tag: random.pick(facts.tags), expiresAt }
+        const expiresAt = routeInfo.isRedis && random.chance(0.3) ? 'keep' : this.#expiry()
+        return { type, key, value: this.#value(mark), tag: random.pick(routeInfo.tags), expiresAt }
       }
       case 'delete':
       case 'fail':

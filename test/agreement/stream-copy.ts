@@ -7,7 +7,7 @@ import { twinsOf, undoneMark, writerNumbers } from './operations.js'
 export const allTwins: readonly string[] = writerNumbers.flatMap(twinsOf)
 
 /** `values`: those of `allTwins` at one moment. A cluster deletes all keys piece by piece, so one may be absent. */
-export function expectWholeCommits(reader: string, values: readonly (string | undefined)[]): void {
+export function expectCompleteCommits(reader: string, values: readonly (string | undefined)[]): void {
   for (let i = 0; i < values.length; i += 2)
     if (values[i] !== undefined && values[i + 1] !== undefined && values[i] !== values[i + 1])
       throw new Disagreement(`${reader} shows half a commit: ${shown(values)}`)
@@ -59,7 +59,7 @@ export class StreamCopy {
     this.#changes.push(change)
     this.#commit.push(change)
     if (!change.last) return
-    expectWholeCommits(
+    expectCompleteCommits(
       'the change stream',
       allTwins.map((key) => this.#records.get(key)?.value),
     )

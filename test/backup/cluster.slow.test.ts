@@ -81,7 +81,7 @@ const singlesOf = (records: Iterable<readonly [string, unknown]>) =>
 const singlesAt = (writes: Writes, atMs: number) =>
   singlesOf(new Map(writes.filter(({ ms }) => ms <= atMs).map(({ key, value }) => [key, value])))
 
-function expectWholePairs(records: Map<string, unknown>): void {
+function expectCompletePairs(records: Map<string, unknown>): void {
   for (const pair of [0, 1, 2]) expect(records.get(`a:${pair}`)).toBe(records.get(`z:${pair}`))
 }
 
@@ -120,7 +120,7 @@ test('five nodes are restored to random moments, in a directory and on three nod
     await restore(inside('target'), inside(`${i}`), { key, at })
     const records = await recordsIn(inside(`${i}`))
     expect(singlesOf(records)).toEqual(singlesAt(writes, +at))
-    expectWholePairs(records)
+    expectCompletePairs(records)
   }
 
   const three = await clusterOf(3)
@@ -138,7 +138,7 @@ test('five nodes are restored to random moments, in a directory and on three nod
   const records = new Map<string, unknown>()
   for await (const { key, value } of three.db.scan()) records.set(key, value)
   expect(singlesOf(records)).toEqual(singlesAt(writes, +at))
-  expectWholePairs(records)
+  expectCompletePairs(records)
   expect(records.size).toBe(Object.keys(singlesOf(records)).length + 6)
   await expect(restore(inside('target'), three.db, { key })).rejects.toThrow('the database has records')
 })
@@ -161,7 +161,7 @@ test('any of five members makes a backup of all records at one moment, and leave
   expect(await db.history()).toMatchObject({ isOn: false })
   for (const { path, before } of backups) {
     const records = await recordsIn(path)
-    expectWholePairs(records)
+    expectCompletePairs(records)
     // The state after some write, and not before one that was acknowledged when the backup began.
     const earliestMs = Math.max(...writes.slice(0, before).map(({ ms }) => ms))
     const found = singlesOf(records)

@@ -9,7 +9,7 @@ import { caskade, clusterOf } from './served.js'
 
 /* These faults strike sealed objects, whatever kind of bucket their records are from. So only strong keys are used. */
 
-const patience = { timeout: 60_000 }
+const pollOptions = { timeout: 60_000 }
 const regionOf = ({ headers }: IncomingMessage) => headers.authorization!.split('/')[2]
 
 function useEnv(variables: Record<string, string | undefined>): void {
@@ -35,7 +35,7 @@ withStore('minio', (s3) => {
       ['PUT', 404, 'NoSuchBucket'],
     ] as const) {
       refusal = [method, [status, code]]
-      await expect.poll(metrics, patience).toMatch(/^caskade_backup_problems [1-9]/m)
+      await expect.poll(metrics, pollOptions).toMatch(/^caskade_backup_problems [1-9]/m)
       const { restorableMs } = runner
       await db.put(code, 1)
       await runner.until('failure', runner.count('failure') + 2)
@@ -45,7 +45,7 @@ withStore('minio', (s3) => {
       refusal = ['', undefined]
       await runner.reach(Date.now())
     }
-    await expect.poll(metrics, patience).toMatch(/^caskade_backup_problems 0/m)
+    await expect.poll(metrics, pollOptions).toMatch(/^caskade_backup_problems 0/m)
     await runner.stop()
     expect(await metrics()).toContain(`caskade_backup_failures_total ${runner.count('failure')}\n`)
     expect((await caskade('status', '--url', cluster.url)).text).toMatch(/failures, the last at .*: there is no bucket/)

@@ -7,7 +7,7 @@ import { caskade, clusterOf } from './served.js'
 
 /* Only strong buckets: multi-master keys come from the base, whatever the clocks say of the recovery point. */
 
-const patience = { timeout: 60_000 }
+const pollOptions = { timeout: 60_000 }
 const hourMs = 3_600_000
 const keys = Array.from({ length: 50 }, (_, i) => `order:${i + 10}`)
 
@@ -27,9 +27,9 @@ test('after two clocks of three were ahead, later moments are not offered, and s
   const at = new Date()
   await runner.until('unsure')
   const refusal = () => restoredKeys(inside('target'), { at }).catch((error) => error.message)
-  await expect.poll(refusal, patience).toMatch('cannot be restored exactly')
+  await expect.poll(refusal, pollOptions).toMatch('cannot be restored exactly')
   await expect
-    .poll(async () => (await caskade('status', '--url', cluster.url)).text, patience)
+    .poll(async () => (await caskade('status', '--url', cluster.url)).text, pollOptions)
     .toMatch(/problem: .*ahead of the clock/)
   await runner.stop()
   expect(runner.restorableMs).toBeLessThan(at.getTime())
@@ -51,7 +51,7 @@ test.each([1, 3])('%i nodes tell a runner of a clock that was ahead while it was
   aheadMs = 0
   const at = new Date(now() + 1)
   const redis = await RespClient.connect(cluster.port)
-  await expect.poll(() => redis.call('CASKADE.BACKUP', 'SETTINGS'), patience).toMatch('"ahead"')
+  await expect.poll(() => redis.call('CASKADE.BACKUP', 'SETTINGS'), pollOptions).toMatch('"ahead"')
   redis.close()
   cluster.advance(2 * hourMs)
   const runner = new Runner(db, target, { pieceEveryMs: 100 })

@@ -57,7 +57,7 @@ export function chaosOptions(args: string[], hasMachines: boolean, hasLoopDevice
       json: flag,
     },
   })
-  const whole = (name: keyof typeof values, fallback: number, min: number, max: number) => {
+  const integer = (name: keyof typeof values, fallback: number, min: number, max: number) => {
     const value = Number(values[name] ?? fallback)
     if (Number.isInteger(value) && value >= min && value <= max) return value
     throw new RangeError(`--${name} must be a whole number from ${min} to ${max}, not ${values[name]}`)
@@ -69,7 +69,7 @@ export function chaosOptions(args: string[], hasMachines: boolean, hasLoopDevice
   )
   if (leftOut.length > 0 && leftOut.length === wanted.length)
     throw new RangeError(`this machine cannot cause ${leftOut}: run it as root on Linux, with ip, nft and loop devices`)
-  const partitions = whole(
+  const partitions = integer(
     'partitions',
     ['mixed', 'damage', 'gray', 'recopy', 'zones'].includes(plan) ? 128 : 1024,
     32,
@@ -77,7 +77,7 @@ export function chaosOptions(args: string[], hasMachines: boolean, hasLoopDevice
   )
   if (!Number.isInteger(Math.log2(partitions)))
     throw new RangeError(`--partitions must be a power of two, not ${partitions}`)
-  const seed = whole('seed', Date.now() % 2 ** 32, 0, 2 ** 32 - 1)
+  const seed = integer('seed', Date.now() % 2 ** 32, 0, 2 ** 32 - 1)
   const { layouts } = plans[plan]!
   if (layouts === undefined && (values.replicas ?? values.zones) !== undefined)
     throw new RangeError(`the plan ${plan} takes neither --replicas nor --zones`)
@@ -87,8 +87,8 @@ export function chaosOptions(args: string[], hasMachines: boolean, hasLoopDevice
     layouts &&
     drawLayout(seed, {
       ...layouts,
-      ...(values.nodes && { nodes: [whole('nodes', 5, 5, 30)] }),
-      ...(values.zones && { zones: [whole('zones', 3, 3, 5)] }),
+      ...(values.nodes && { nodes: [integer('nodes', 5, 5, 30)] }),
+      ...(values.zones && { zones: [integer('zones', 3, 3, 5)] }),
       ...(values.replicas && { replicas: [Number(values.replicas)] }),
     })
   return {
@@ -97,12 +97,12 @@ export function chaosOptions(args: string[], hasMachines: boolean, hasLoopDevice
     leftOut,
     seed,
     layout,
-    nodes: layout?.zones.length ?? whole('nodes', 3, 3, 30),
-    seconds: whole('seconds', 60, 1, 86_400),
+    nodes: layout?.zones.length ?? integer('nodes', 3, 3, 30),
+    seconds: integer('seconds', 60, 1, 86_400),
     partitions,
-    speed: whole('speed', 1, 1, 50),
-    rate: whole('rate', 50, 0, 1e6),
-    records: whole('records', 0, 0, 1e9),
+    speed: integer('speed', 1, 1, 50),
+    rate: integer('rate', 50, 0, 1e6),
+    records: integer('records', 0, 0, 1e9),
     multiMaster: values['strong-only'] !== true,
     indexes: values.indexes === true,
     history: values.history === true || values.backup === true,

@@ -26,7 +26,7 @@ export function chaosReport(
   measured: Measured,
 ) {
   const { checks = [], availability = {}, undecided, longestWithoutWrite } = verdict ?? {}
-  const { messages: own, writableWithCoresMs, ...figures } = findings
+  const { messages: own, writableWithCoresMs, ...stats } = findings
   const unproven = checks
     .filter(({ operations }) => operations === 0)
     .map(({ promise }) => `no answer shows: ${promise}`)
@@ -46,7 +46,7 @@ export function chaosReport(
     undecided,
     partitions: options.partitions,
     layout: options.layout,
-    ...figures,
+    ...stats,
     leftOut: options.leftOut,
     longestWithoutWrite,
     ...measured,
@@ -56,13 +56,13 @@ export function chaosReport(
   }
 }
 
-function phaseOf(name: string, figures: Availability, before: Availability | undefined) {
+function phaseOf(name: string, stats: Availability, before: Availability | undefined) {
   const isCompared = before !== undefined && name !== 'start' && name !== 'before'
   return {
     name,
-    ...figures,
-    answeredPercent: Math.floor(100_000 * (1 - figures.failedOnce / figures.requests)) / 1000,
-    p99TimesBefore: isCompared ? Number((figures.p99Ms / before.p99Ms).toFixed(2)) : undefined,
+    ...stats,
+    answeredPercent: Math.floor(100_000 * (1 - stats.failedOnce / stats.requests)) / 1000,
+    p99TimesBefore: isCompared ? Number((stats.p99Ms / before.p99Ms).toFixed(2)) : undefined,
   }
 }
 

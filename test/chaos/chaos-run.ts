@@ -56,8 +56,8 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     await nodes.complete()
     await clients.addStrongBucket()
     if (options.multiMaster) {
-      nodes.bucketOwnersMin = layout ? lowestReplicas(layout) : 3
-      await clients.addMultiMaster(nodes.bucketOwnersMin)
+      nodes.bucketReplicasMin = layout ? lowestReplicas(layout) : 3
+      await clients.addMultiMaster(nodes.bucketReplicasMin)
     }
     await indexed?.start()
     if (options.backup) backup = await CheckedBackup.start(nodes, directory)

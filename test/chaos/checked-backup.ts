@@ -45,8 +45,8 @@ export class CheckedBackup {
 
   #catchUp(): Promise<void> {
     const nowMs = Date.now()
-    const lack = async () => (this.#restorableMs > nowMs ? undefined : this.#failure)
-    return this.#nodes.until('the backup is behind', lack, 120_000)
+    const unmetReason = async () => (this.#restorableMs > nowMs ? undefined : this.#failure)
+    return this.#nodes.until('the backup is behind', unmetReason, 120_000)
   }
 
   /** Call it when all writes have ended. Throws if the backup has a gap or differs. Returns the number of records. */

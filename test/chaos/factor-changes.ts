@@ -22,16 +22,16 @@ export async function setReplicas(
   const { nodes, findings, print } = cluster
   const [before, change, startMs] = [nodes.replicas, findings.faults.replicas ?? 0, performance.now()]
   print(`from ${before} to ${replicas} replicas`)
-  if (change === 0) await setBucketOwners(cluster, before)
+  if (change === 0) await setBucketReplicas(cluster, before)
   await writeKeys(cluster, 2 * change)
-  if (replicas < before) await setBucketOwners(cluster, replicas)
+  if (replicas < before) await setBucketReplicas(cluster, replicas)
   await runCommand(through, `replicas ${replicas} --confirm${fault ? '' : ' --wait'}`)
   nodes.replicas = replicas
   findings.faults.replicas = change + 1
   await Promise.all([
     fault?.(),
     writeKeys(cluster, 2 * change + 1),
-    replicas > before && setBucketOwners(cluster, replicas),
+    replicas > before && setBucketReplicas(cluster, replicas),
   ])
   await nodes.complete()
   print(`  complete after ${Math.round(performance.now() - startMs)} ms`)
@@ -39,7 +39,7 @@ export async function setReplicas(
 }
 
 /** Resolves when the bucket has finished the change. */
-async function setBucketOwners({ nodes, clients }: LoadedCluster, n: number): Promise<void> {
+async function setBucketReplicas({ nodes, clients }: LoadedCluster, n: number): Promise<void> {
   if (clients.multiMaster === undefined) return
   const settings = { kind: 'multi-master', n, r: (n >> 1) + 1, w: (n >> 1) + 1 }
   await nodes.until(`the bucket does not get ${n} owners`, async () => {

@@ -16,7 +16,7 @@ export interface FaultChoices {
   readonly node: NodeProcess
   readonly forMs: number
   /** The cluster is complete, and has no other fault: so times can be compared with the goals. */
-  readonly isAlone: boolean
+  readonly isOnlyFault: boolean
   readonly random: SeededRandom
   /** A fault that makes its node unfit lasts until that node leads nothing. */
   readonly untilDemoted?: boolean
@@ -28,9 +28,9 @@ export interface FaultChoices {
 export type Fault = (cluster: LoadedCluster, choices: FaultChoices) => Promise<unknown>
 
 export const processFaults = {
-  kill: (cluster, { node, forMs, isAlone }) =>
+  kill: (cluster, { node, forMs, isOnlyFault }) =>
     cluster.nodes.killDuring(node.number, async () => {
-      await Promise.all([delay(forMs), isAlone && measureWritable(cluster, node, 'writableAfterKillMs')])
+      await Promise.all([delay(forMs), isOnlyFault && measureWritable(cluster, node, 'writableAfterKillMs')])
     }),
 
   pause: (_, { node, forMs }) => node.pause(forMs),
@@ -65,18 +65,18 @@ const halves = (nodes: readonly NodeProcess[]) =>
 
 export const networkFaults = {
   /** The cable of one node. */
-  cut: (cluster, { node, forMs, isAlone }) =>
+  cut: (cluster, { node, forMs, isOnlyFault }) =>
     cutFor(
       cluster,
       bothWays([node], othersThan(cluster, node)),
       forMs,
-      () => isAlone && measureWritable(cluster, node, 'writableAfterCutMs'),
+      () => isOnlyFault && measureWritable(cluster, node, 'writableAfterCutMs'),
     ),
 
-  split(cluster, { node, forMs, isAlone, random }) {
+  split(cluster, { node, forMs, isOnlyFault, random }) {
     const sides = halves([node, ...random.shuffled(othersThan(cluster, node))])
     const write = () => Promise.all(sides.map((side) => writeEventually(cluster, side)))
-    return cutFor(cluster, bothWays(...sides), forMs, () => isAlone && delay(forMs / 2).then(write))
+    return cutFor(cluster, bothWays(...sides), forMs, () => isOnlyFault && delay(forMs / 2).then(write))
   },
 
   'one-way'(cluster, { node, forMs, random }) {
@@ -149,12 +149,12 @@ export const memberFaults = {
   add: ({ nodes }) => nodes.add(1),
 
   async drain(cluster, { node }) {
-    await needSpareNode(cluster)
+    await requireRedundancy(cluster)
     await cluster.nodes.drainAndAdd(node)
   },
 
   async remove(cluster, { node }) {
-    await needSpareNode(cluster)
+    await requireRedundancy(cluster)
     await cluster.nodes.remove([node])
   },
 
@@ -165,7 +165,7 @@ export const memberFaults = {
   },
 } satisfies Record<string, Fault>
 
-async function needSpareNode({ nodes }: LoadedCluster): Promise<void> {
+async function requireRedundancy({ nodes }: LoadedCluster): Promise<void> {
   if (nodes.members.length === 3) await nodes.add(1)
 }
 

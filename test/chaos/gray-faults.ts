@@ -16,11 +16,11 @@ const missedBytes = 200 << 20
 
 /** Faults of a node that still answers heartbeats, or that returns after a short time. */
 export const grayFaults = {
-  rot: (cluster, choices) => rot(cluster, choices, [choices.node]),
+  rot: (cluster, choices) => corrupt(cluster, choices, [choices.node]),
 
   'rot-many'(cluster, choices) {
     const others = othersThan(cluster, choices.node).filter(({ isRunning }) => isRunning)
-    return rot(cluster, choices, [choices.node, ...choices.random.shuffled(others).slice(0, 2)])
+    return corrupt(cluster, choices, [choices.node, ...choices.random.shuffled(others).slice(0, 2)])
   },
 
   async 'hang-sync'(cluster, choices) {
@@ -69,7 +69,7 @@ export const preparations: Partial<Record<string, (cluster: LoadedCluster) => Pr
 }
 
 /** Each node gets its damage in other keys, so every record keeps two intact replicas. */
-async function rot(
+async function corrupt(
   cluster: LoadedCluster,
   { random, beside }: FaultChoices,
   hit: readonly NodeProcess[],

@@ -68,9 +68,9 @@ export async function hurryClients({ clients }: LoadedCluster): Promise<void> {
 export function measureWritable(
   cluster: LoadedCluster,
   failed: NodeProcess | readonly NodeProcess[],
-  figure: 'writableAfterKillMs' | 'writableAfterCutMs',
+  metric: 'writableAfterKillMs' | 'writableAfterCutMs',
 ): Promise<void> {
-  return measure(cluster, [othersThan(cluster, ...[failed].flat())], figure, `without ${failed}`)
+  return measure(cluster, [othersThan(cluster, ...[failed].flat())], metric, `without ${failed}`)
 }
 
 /** Call it while a link is broken. Resolves when every single node has written in all partitions. */
@@ -83,16 +83,16 @@ export function measureWritableAtEach(cluster: LoadedCluster): Promise<void> {
 async function measure(
   cluster: LoadedCluster,
   groups: readonly (readonly NodeProcess[])[],
-  figure: keyof typeof writableMsMax,
+  metric: keyof typeof writableMsMax,
   situation: string,
 ): Promise<void> {
   const pids = [process.pid, ...groups.flat().map(({ server }) => server!.pid)]
   const waitedBeforeMs = waitedMsOfAll(pids)
   const ms = Math.max(...(await Promise.all(groups.map((group) => cluster.clients.partitions.untilWritable(group)))))
-  cluster.findings[figure].push(ms)
-  cluster.findings.writableWithCoresMs[figure].push(ms - (waitedMsOfAll(pids) - waitedBeforeMs))
+  cluster.findings[metric].push(ms)
+  cluster.findings.writableWithCoresMs[metric].push(ms - (waitedMsOfAll(pids) - waitedBeforeMs))
   cluster.print(`  all partitions writable after ${ms} ms`)
-  if (ms > writableMsMax[figure])
+  if (ms > writableMsMax[metric])
     addViolation(cluster.findings, `${situation}, a partition took no writes for ${ms} ms`)
 }
 

@@ -42,15 +42,15 @@ export async function checkMarked(cluster: LoadedCluster, when: string): Promise
 /** Writes the records into tables at all members, and reads them, so that their blocks have passed a check already. */
 export async function flushMarked(cluster: LoadedCluster): Promise<void> {
   const { nodes } = cluster
-  const lacking = () => nodes.members.find((node) => [0, 1, 2].some((third) => !placeAt(node.directory, third)))
+  const missing = () => nodes.members.find((node) => [0, 1, 2].some((third) => !locationAt(node.directory, third)))
   await writeMarked(cluster)
   await nodes.until('a node has no table with the marked records', async () => {
-    if (lacking()) await writeBytes(cluster, 8 << 20)
-    return lacking()?.toString()
+    if (missing()) await writeBytes(cluster, 8 << 20)
+    return missing()?.toString()
   })
   if (cluster.clients.multiMaster)
     await nodes.until('a node has no table with the marked multi-master records', async () => {
-      const node = nodes.members.find((each) => !placeAt(bucketsOf(each), 0))
+      const node = nodes.members.find((each) => !locationAt(bucketsOf(each), 0))
       await node?.ask('cluster/compaction', {})
       return node?.toString()
     })
@@ -60,7 +60,7 @@ export async function flushMarked(cluster: LoadedCluster): Promise<void> {
 export const bucketsOf = ({ directory }: NodeProcess): string => join(directory, 'cluster/node')
 
 /** Finds a record from the middle of a third of the keys, so that different thirds share no block. Newer tables come first. */
-function placeAt(directory: string, third: number): { key: string; path: string; at: number } | undefined {
+function locationAt(directory: string, third: number): { key: string; path: string; at: number } | undefined {
   const tables = readdirSync(directory).filter((name) => name.endsWith('.sst'))
   for (const name of tables.sort().reverse()) {
     const path = join(directory, name)
@@ -75,11 +75,11 @@ function placeAt(directory: string, third: number): { key: string; path: string;
 
 /** Flips one bit of a value in place, and returns which. Throws if a compaction removes the table meanwhile. */
 export function flipMarked(node: NodeProcess, third: number, random: SeededRandom, directory = node.directory): string {
-  const place = placeAt(directory, third)
-  if (place === undefined) throw new Error(`no table of ${node} has a marked record`)
-  const at = place.at + random.below(valueAt(0).length)
-  const file = openSync(place.path, 'r+')
+  const location = locationAt(directory, third)
+  if (location === undefined) throw new Error(`no table of ${node} has a marked record`)
+  const at = location.at + random.below(valueAt(0).length)
+  const file = openSync(location.path, 'r+')
   writeSync(file, Uint8Array.of(readFileSync(file)[at]! ^ (1 << random.below(8))), 0, 1, at)
   closeSync(file)
-  return `${place.key} at ${node}, in byte ${at} of ${basename(place.path)}`
+  return `${location.key} at ${node}, in byte ${at} of ${basename(location.path)}`
 }

@@ -53,7 +53,7 @@ export class NodeProcesses {
   /** The replication factor that a complete cluster must have. */
   replicas: number
   /** The lowest N of any multi-master bucket. It also limits the failures that the cluster tolerates. */
-  bucketOwnersMin: number = Number.POSITIVE_INFINITY
+  bucketReplicasMin: number = Number.POSITIVE_INFINITY
   readonly layout: Layout | undefined
   readonly #directory: string
   readonly #count: number
@@ -143,14 +143,14 @@ export class NodeProcesses {
    * leads some, and that as many nodes may fail as the replication factor allows. With zones and redundancy, also any zone.
    */
   async complete(timeoutMs = changeMsMax): Promise<void> {
-    const lack = async () => {
+    const unmetReason = async () => {
       for (const node of this.members) {
-        const found = (await this.#movesLeft(node)) ?? this.#lackOf(await node.ask('cluster'))
+        const found = (await this.#movesLeft(node)) ?? this.#unmetReasonOf(await node.ask('cluster'))
         if (found !== undefined) return `${node} says ${found}`
       }
       return undefined
     }
-    await this.until('the cluster is not complete', lack, timeoutMs)
+    await this.until('the cluster is not complete', unmetReason, timeoutMs)
   }
 
   /** Resolves when the cluster is complete, and each node leads at least nine tenths of its share. */
@@ -200,24 +200,24 @@ export class NodeProcesses {
     return moves.done ? undefined : JSON.stringify(moves)
   }
 
-  #lackOf(cluster: Cluster): string | undefined {
+  #unmetReasonOf(cluster: Cluster): string | undefined {
     const { withoutLeader, withFewerCopies, spareNodes, spareZones } = cluster
     const nodes = cluster.nodes.filter(({ recopy }) => recopy?.phase !== 'copied')
     const allLead = nodes.length === this.members.length && nodes.every(({ leads }) => leads > 0)
-    const minority = Math.min(this.replicas, this.bucketOwnersMin) >> 1
-    const maySpareZone = this.layout === undefined || minority === 0 || spareZones > 0
-    const isRedundant = spareNodes >= minority && maySpareZone
+    const minority = Math.min(this.replicas, this.bucketReplicasMin) >> 1
+    const toleratesZoneLoss = this.layout === undefined || minority === 0 || spareZones > 0
+    const isRedundant = spareNodes >= minority && toleratesZoneLoss
     return withoutLeader + withFewerCopies === 0 && isRedundant && allLead ? undefined : JSON.stringify(cluster)
   }
 
-  /** `lack` returns or throws what is still missing. */
-  async until(failure: string, lack: () => Promise<string | undefined>, timeoutMs = changeMsMax): Promise<void> {
+  /** `unmetReason` returns or throws what is still missing. */
+  async until(failure: string, unmetReason: () => Promise<string | undefined>, timeoutMs = changeMsMax): Promise<void> {
     let last: string | undefined
-    const look = async () => {
+    const check = async () => {
       for (const node of this.all) node.throwIfCrashed()
-      last = await lack().catch(String)
+      last = await unmetReason().catch(String)
       return last === undefined
     }
-    if (!(await succeedsWithin(timeoutMs, look, pollMs))) throw new Error(`after ${timeoutMs} ms ${failure}: ${last}`)
+    if (!(await succeedsWithin(timeoutMs, check, pollMs))) throw new Error(`after ${timeoutMs} ms ${failure}: ${last}`)
   }
 }

@@ -16,7 +16,7 @@ export async function recopyWith(cluster: LoadedCluster, name: FaultName, random
   const [dead, node, asked] = random.shuffled(nodes.members) as [NodeProcess, NodeProcess, NodeProcess]
   const number = await memberNumberOf(dead)
   if (clients.multiMaster) clients.multiMaster.faults.wasAnyOut = true
-  await causeBeside(cluster, name, { node, forMs, isAlone: false, random }, (beginFault) => {
+  await causeBeside(cluster, name, { node, forMs, isOnlyFault: false, random }, (beginFault) => {
     print(`kill ${dead} until its partitions have new copies`)
     return nodes.killDuring(dead.number, async () => {
       await nodes.untilRecopy(asked, number, ['copying', 'copied'])
@@ -34,7 +34,7 @@ export function restartWith(
   name: FaultName,
   random: SeededRandom,
 ): Promise<void> {
-  const choices = { node: random.pick(othersThan(cluster, node)), forMs, isAlone: false, random: random.fork() }
+  const choices = { node: random.pick(othersThan(cluster, node)), forMs, isOnlyFault: false, random: random.fork() }
   return causeBeside(cluster, name, choices, async (beginFault) => {
     beginFault()
     await delay(random.pick([0, random.below(forMs)]))
@@ -47,14 +47,14 @@ export async function restartAsInRunbook(
   node: NodeProcess,
   random: SeededRandom,
 ): Promise<void> {
-  const untilSpare = () =>
+  const untilRedundant = () =>
     cluster.nodes.until(`${node} is not ready, or no node may end`, async () => {
       const { notReadyReasons } = await node.ask<{ notReadyReasons: string[] }>('status')
       const report = await node.ask<Cluster>('cluster')
       return report.spareNodes > 0 ? notReadyReasons[0] : JSON.stringify(report)
     })
-  await untilSpare()
-  await cause(cluster, 'restart', { node, forMs: 0, isAlone: true, random })
-  await untilSpare()
+  await untilRedundant()
+  await cause(cluster, 'restart', { node, forMs: 0, isOnlyFault: true, random })
+  await untilRedundant()
   await cluster.nodes.balanced()
 }

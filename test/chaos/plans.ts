@@ -72,7 +72,7 @@ export const plans: Readonly<Record<string, Plan>> = {
         const members = random.shuffled(nodes.members)
         beginPhase(cluster, `${members.length} to ${count}`)
         const change = count < members.length ? nodes.remove(members.slice(count)) : nodes.add(count - members.length)
-        const choices = { node: members[0]!, forMs: 2000, isAlone: false, random: random.fork() }
+        const choices = { node: members[0]!, forMs: 2000, isOnlyFault: false, random: random.fork() }
         await Promise.all([
           change,
           faults.length > 0 && delay(2000).then(() => cause(cluster, random.pick(faults), choices)),
@@ -129,7 +129,7 @@ export const plans: Readonly<Record<string, Plan>> = {
     async run(cluster, { seconds, random }) {
       await measureBefore(cluster, seconds)
       beginPhase(cluster, 'replace')
-      await cause(cluster, 'replace', { node: random.pick(cluster.nodes.members), forMs: 0, isAlone: true, random })
+      await cause(cluster, 'replace', { node: random.pick(cluster.nodes.members), forMs: 0, isOnlyFault: true, random })
     },
   },
 
@@ -162,7 +162,7 @@ export const plans: Readonly<Record<string, Plan>> = {
       }
       beginPhase(cluster, 'zone lost')
       const largest = nodes.members.filter(({ zone }) => zone === 'a')
-      await cause(cluster, 'zone-wipe', { node: random.pick(largest), forMs: 3000, isAlone: true, random })
+      await cause(cluster, 'zone-wipe', { node: random.pick(largest), forMs: 3000, isOnlyFault: true, random })
       await checkFollowingBucket(cluster)
     },
   },
@@ -215,7 +215,13 @@ async function oneAtATime(
     await cluster.nodes.complete()
     // A node that has returned gets back its share of the leaders.
     await delay(2000)
-    await cause(cluster, name, { node: random.pick(cluster.nodes.members), forMs, isAlone: true, random, untilDemoted })
+    await cause(cluster, name, {
+      node: random.pick(cluster.nodes.members),
+      forMs,
+      isOnlyFault: true,
+      random,
+      untilDemoted,
+    })
   }
 }
 
@@ -225,10 +231,10 @@ async function zones(cluster: LoadedCluster, choices: PlanChoices): Promise<void
   const { replicas, otherReplicas } = nodes.layout!
   beginPhase(cluster, 'faults')
   for (const [name, random] of rounds({ ...choices, isEachCaused: true })) {
-    const draw = (isAlone: boolean) => ({
+    const draw = (isOnlyFault: boolean) => ({
       node: random.pick(nodes.members),
       forMs: random.pick([1000, 5000]),
-      isAlone,
+      isOnlyFault,
       random,
     })
     await cause(cluster, name, draw(true))
@@ -264,7 +270,12 @@ async function mixed(cluster: LoadedCluster, choices: PlanChoices): Promise<void
     const faults = (hasSecond ? [name, random.pick(extras)] : [name]).map((each, i) => {
       // As many short times as long ones.
       const forMs = Math.min(leftMs, Math.round(faultMsMin * (longestMs / faultMsMin) ** random.next()))
-      return cause(cluster, each, { node: hit[i]!, forMs, isAlone: isComplete && !hasSecond, random: random.fork() })
+      return cause(cluster, each, {
+        node: hit[i]!,
+        forMs,
+        isOnlyFault: isComplete && !hasSecond,
+        random: random.fork(),
+      })
     })
     await Promise.all(faults)
   }

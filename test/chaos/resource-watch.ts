@@ -10,12 +10,12 @@ export interface ResourceUse {
   readonly grown: number | undefined
 }
 
-const figures = {
+const metrics = {
   /** Without mapped files, which the kernel may drop at any time. */
   memoryMiB: (pid: number) => Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))![1]) / 1024,
   descriptors: (pid: number) => readdirSync(`/proc/${pid}/fd`).length,
 }
-type Figure = keyof typeof figures
+type Metric = keyof typeof metrics
 
 /** For how long the main thread of a process could have run, but had to wait for a core. */
 const waitedMsOf = (pid: number): number => Number(readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ')[1]) / 1e6
@@ -33,7 +33,7 @@ export function waitedMsOfAll(pids: readonly number[]): number {
 /** Samples the memory and the descriptors of all nodes, once a second. */
 export class ResourceWatch {
   /** By process. */
-  readonly #samples: Record<Figure, Map<number, Sample[]>> = { memoryMiB: new Map(), descriptors: new Map() }
+  readonly #samples: Record<Metric, Map<number, Sample[]>> = { memoryMiB: new Map(), descriptors: new Map() }
   /** `node`: its number. */
   readonly #waits: { node: number; pid: number; atMs: number; waitedMs: number }[] = []
   readonly #timer: NodeJS.Timeout
@@ -46,7 +46,7 @@ export class ResourceWatch {
     }, 1000)
   }
 
-  stop(): Record<Figure, ResourceUse> {
+  stop(): Record<Metric, ResourceUse> {
     clearInterval(this.#timer)
     return { memoryMiB: this.#useOf('memoryMiB'), descriptors: this.#useOf('descriptors') }
   }
@@ -61,10 +61,10 @@ export class ResourceWatch {
 
   #sample(node: number, pid: number): void {
     try {
-      for (const figure of Object.keys(figures) as Figure[]) {
-        const samples = this.#samples[figure].get(pid) ?? []
-        samples.push({ seconds: this.#seconds, value: figures[figure](pid) })
-        this.#samples[figure].set(pid, samples)
+      for (const metric of Object.keys(metrics) as Metric[]) {
+        const samples = this.#samples[metric].get(pid) ?? []
+        samples.push({ seconds: this.#seconds, value: metrics[metric](pid) })
+        this.#samples[metric].set(pid, samples)
       }
       this.#waits.push({ node, pid, atMs: performance.now(), waitedMs: waitedMsOf(pid) })
     } catch {
@@ -72,8 +72,8 @@ export class ResourceWatch {
     }
   }
 
-  #useOf(figure: Figure): ResourceUse {
-    const lives = [...this.#samples[figure].values()]
+  #useOf(metric: Metric): ResourceUse {
+    const lives = [...this.#samples[metric].values()]
     const overTime: number[] = []
     for (const { seconds, value } of lives.flat()) {
       const tenth = Math.floor((10 * seconds) / this.#seconds)

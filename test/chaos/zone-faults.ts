@@ -13,7 +13,7 @@ export const zoneFaults = {
   /** The nodes of a zone are killed, and return with empty disks. */
   async 'zone-wipe'(cluster, choices) {
     const zone = zoneOf(cluster, choices.node)
-    if (choices.isAlone && lowestReplicas(cluster.nodes.layout!) > 1)
+    if (choices.isOnlyFault && lowestReplicas(cluster.nodes.layout!) > 1)
       return killAll(cluster, zone, choices, (node) => startEmptied(cluster, node))
     cluster.print('  the disks are kept, because the zone may hold the only copy of a record')
     return killAll(cluster, zone, choices)
@@ -33,11 +33,11 @@ export const zoneFaults = {
   },
 
   /** Two nodes cannot reach each other, but all others reach both. */
-  link(cluster, { node, forMs, isAlone, random }) {
+  link(cluster, { node, forMs, isOnlyFault, random }) {
     const other = random.pick(othersThan(cluster, node))
     cluster.print(`  to ${other}`)
     return cutFor(cluster, bothWays([node], [other]), forMs, async () => {
-      if (!isAlone) return
+      if (!isOnlyFault) return
       await measureWritableAtEach(cluster)
       // The partitions must also stay writable.
       await delay(forMs)
@@ -49,7 +49,8 @@ export const zoneFaults = {
 const zoneOf = ({ nodes }: LoadedCluster, { zone }: NodeProcess): NodeProcess[] =>
   nodes.members.filter((node) => node.zone === zone)
 
-const staysWritable = ({ nodes }: LoadedCluster, { isAlone }: FaultChoices): boolean => isAlone && nodes.replicas > 1
+const staysWritable = ({ nodes }: LoadedCluster, { isOnlyFault }: FaultChoices): boolean =>
+  isOnlyFault && nodes.replicas > 1
 
 async function killAll(
   cluster: LoadedCluster,

@@ -26,13 +26,13 @@ function startCounting(db: RemoteDatabase) {
   const acknowledged = keys.map(() => 0)
   let isStopped = false
   const count = async (i: number) => {
-    const places = i % 4 === 0 ? [i, i + 1] : [i]
-    if (places.length === 1) await db.update<number>(keys[i]!, (n = 0) => n + 1)
+    const indexes = i % 4 === 0 ? [i, i + 1] : [i]
+    if (indexes.length === 1) await db.update<number>(keys[i]!, (n = 0) => n + 1)
     else
       await db.transaction(async (tx) => {
-        for (const at of places) tx.put(keys[at]!, ((await tx.get<number>(keys[at]!)) ?? 0) + 1)
+        for (const at of indexes) tx.put(keys[at]!, ((await tx.get<number>(keys[at]!)) ?? 0) + 1)
       })
-    for (const at of places) acknowledged[at]!++
+    for (const at of indexes) acknowledged[at]!++
   }
   const counting = Promise.all(
     keys.map(async (_, i) => {

@@ -39,17 +39,17 @@ describe.each([
   function watchStores() {
     const prefetched = new Set<string>()
     const read = new Set<string>()
-    const note = (into: Set<string>, source: Uint8Array, start: number, end: number) => {
+    const record = (into: Set<string>, source: Uint8Array, start: number, end: number) => {
       const key = Buffer.from(source.subarray(start, end)).toString('latin1')
       if (/\}key\d+$/.test(key)) into.add(key)
     }
     for (const { store } of cluster.nodes.map(({ server }) => server)) {
       const prefetch = store.prefetch.bind(store)
       vi.spyOn(store, 'prefetch').mockImplementation((source, bounds, count, isForWrites) => {
-        for (let i = 0; i < count && !isForWrites; i++) note(prefetched, source, bounds[2 * i]!, bounds[2 * i + 1]!)
+        for (let i = 0; i < count && !isForWrites; i++) record(prefetched, source, bounds[2 * i]!, bounds[2 * i + 1]!)
         prefetch(source, bounds, count, isForWrites)
       })
-      store.onRead = (source, start, end) => note(read, source, start, end)
+      store.onRead = (source, start, end) => record(read, source, start, end)
     }
     onTestFinished(() => void vi.restoreAllMocks())
     return { prefetched, read }

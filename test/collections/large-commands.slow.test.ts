@@ -9,7 +9,7 @@ import { Redis, type RedisOptions } from 'ioredis'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
-const patience = { timeout: 60_000, interval: 20 }
+const pollOptions = { timeout: 60_000, interval: 20 }
 const timeout = 180_000
 const elementsOf = (count: number, bytes: number) => Array.from({ length: count }, (_, i) => `${i}`.padEnd(bytes, '.'))
 const pagesOf = ({ store }: Node) => [...store.scan({ ...pageKeys, keysOnly: true })].length
@@ -69,7 +69,7 @@ test('a large script or EXEC has messages, notifications, databases, rights and 
     return { redis.call('publish', 'news', #all), redis.call('echo', 'hello'), #redis.call('time') }`,
   )
   expect(await redis.evalsha(sha as string, 1, 'list')).toEqual([1, 'hello', 2])
-  await expect.poll(() => heard, patience).toEqual(['__keyevent@1__:set count', 'news 200'])
+  await expect.poll(() => heard, pollOptions).toEqual(['__keyevent@1__:set count', 'news 200'])
   expect(await connect(cluster.node(2), { db: 1 }).get('count')).toBe('200')
 
   await redis.acl('SETUSER', 'app', 'on', '>a long password', '+@all', '~list')
@@ -93,7 +93,7 @@ test('SCRIPT KILL and the time limit end a large script, which has written nothi
   await redis.config('SET', 'script-timeout-ms', '60000')
   const endless = "redis.call('lpop', KEYS[1], 150) while true do end"
   const running = redis.eval(endless, 1, 'list').catch(String)
-  await vi.waitFor(() => other.script('KILL'), patience)
+  await vi.waitFor(() => other.script('KILL'), pollOptions)
   expect(await running).toContain('Script killed by user')
   await redis.config('SET', 'script-timeout-ms', '400')
   await expect(redis.eval(endless, 1, 'list')).rejects.toThrow('did not end within 400 ms')
@@ -112,13 +112,13 @@ test('a backup and the change stream have each large command whole', { timeout }
   const onEvent = ({ type }: { type: string }) => void events.push(type)
   const running = backup(db, target, { encryption: false, pieceEveryMs: 50, signal: stop.signal, onEvent })
   try {
-    await vi.waitUntil(() => events.includes('base'), patience)
+    await vi.waitUntil(() => events.includes('base'), pollOptions)
     await redis.rpush('a', ...elementsOf(200, 600))
     // Too long for one commit, so the list gets a new id.
     await redis.rpush('a', ...elementsOf(130, 100_000))
     await redis.rename('a', 'b')
     const at = new Date(Date.now() + 5)
-    await vi.waitFor(() => restore(target, restored, { at }), { ...patience, interval: 500 })
+    await vi.waitFor(() => restore(target, restored, { at }), { ...pollOptions, interval: 500 })
   } finally {
     stop.abort()
     await running.catch(() => {})
@@ -142,17 +142,17 @@ test.each(cells(['the node that was asked', 'the leader of the target'], 0, 1))(
     const elements = elementsOf(200, 100_000)
     const redis = connect(third!)
     await redis.rpush('from', ...elements)
-    await vi.waitUntil(() => third!.server.store.getSync(Buffer.from('from')), patience)
+    await vi.waitUntil(() => third!.server.store.getSync(Buffer.from('from')), pollOptions)
     const ofOne = pagesOf(third!.server)
     const renamed = connect(asked!).rename('from', 'to').catch(String)
-    await vi.waitUntil(() => pagesOf(third!.server) > ofOne, { ...patience, interval: 1 })
+    await vi.waitUntil(() => pagesOf(third!.server) > ofOne, { ...pollOptions, interval: 1 })
     await cluster.kill(whom.endsWith('asked') ? asked! : leader)
     const reply = await renamed
-    const [from, to] = await vi.waitFor(() => Promise.all([redis.llen('from'), redis.llen('to')]), patience)
+    const [from, to] = await vi.waitFor(() => Promise.all([redis.llen('from'), redis.llen('to')]), pollOptions)
     expect([from + to, from * to]).toEqual([200, 0])
     expect(reply === 'OK' ? to : 200).toBe(200)
     expect((await redis.lrange(to > 0 ? 'to' : 'from', 0, -1)).join() === elements.join()).toBe(true)
     await third!.server.collectPages()
-    await expect.poll(() => pagesOf(third!.server), patience).toBe(ofOne)
+    await expect.poll(() => pagesOf(third!.server), pollOptions).toBe(ofOne)
   },
 )

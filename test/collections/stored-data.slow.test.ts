@@ -13,7 +13,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { bulkStrings } from '../backup/bulk-strings.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
-const patience = { timeout: 45_000, interval: 50 }
+const pollOptions = { timeout: 45_000, interval: 50 }
 const program = fileURLToPath(new URL('../../../apps/server/dist/bin/caskade.js', import.meta.url))
 const run = (...args: string[]) =>
   new Promise<[unknown, string]>((resolve) =>
@@ -41,7 +41,7 @@ const shown = (reply: string) =>
   reply[0] === '*' ? stringsIn(reply) : reply[0] === ':' ? Number(reply.slice(1)) : reply.slice(1, -2)
 const pagesIn = (store: Store) => [...store.scan({ ...pageKeys, keysOnly: true })].length
 
-async function alone(config: Partial<NodeConfig> = {}) {
+async function standalone(config: Partial<NodeConfig> = {}) {
   const node = await startNode({ dataDir: directory(), respPort: 0, httpPort: 0, drainMs: 100, ...config })
   onTestFinished(() => node.close())
   return use(node)
@@ -56,28 +56,28 @@ async function cluster() {
 
 /** Two levels of inner pages, so that DEL leaves its pages to the collector. */
 const elements = Array.from({ length: 400 }, (_, i) => `${i}`.padEnd(600, '.'))
-const places = [
-  ['an LSM store', () => alone()],
-  ['a Bitcask store', () => alone({ store: 'bitcask' })],
+const targets = [
+  ['an LSM store', () => standalone()],
+  ['a Bitcask store', () => standalone({ store: 'bitcask' })],
   ['a cluster', cluster],
 ] as const
 
-test.each(places)('no page stays behind in %s, and none goes too early', async (_, start) => {
+test.each(targets)('no page stays behind in %s, and none goes too early', async (_, start) => {
   const { node, call, db, pages } = await start()
   await call('RPUSH', 'kept', ...elements)
-  const ofOne = await vi.waitUntil(pages, patience)
+  const ofOne = await vi.waitUntil(pages, pollOptions)
   for (const key of ['deleted', 'replaced', 'expired', 'prefix:1', '{a}1', 'other'])
     await call('RPUSH', key, ...elements)
   await call('RENAME', '{a}1', '{a}2')
   await call('SET', 'replaced', 'text')
   await call('PEXPIRE', 'expired', '1')
-  await vi.waitUntil(async () => (await call('EXISTS', 'expired')) === 0, patience)
+  await vi.waitUntil(async () => (await call('EXISTS', 'expired')) === 0, pollOptions)
   await db.clear({ prefix: 'prefix:' })
   await call('MOVE', 'other', '1')
   await call('DEL', 'deleted')
   // Other leaders find the rest in their next round.
   if (node.partitions?.isClustered) await node.collectPages()
-  await vi.waitFor(() => expect(pages()).toBe(3 * ofOne), patience)
+  await vi.waitFor(() => expect(pages()).toBe(3 * ofOne), pollOptions)
   expect(await call('DBSIZE')).toBe(3)
   expect([await call('LRANGE', 'kept', '0', '-1'), await call('LRANGE', '{a}2', '0', '-1')]).toEqual([
     elements,
@@ -85,17 +85,17 @@ test.each(places)('no page stays behind in %s, and none goes too early', async (
   ])
 
   expect(await call('FLUSHDB')).toBe('OK')
-  await vi.waitFor(() => expect(pages()).toBe(ofOne), patience)
+  await vi.waitFor(() => expect(pages()).toBe(ofOne), pollOptions)
   await call('SELECT', '1')
   expect(await call('LRANGE', 'other', '0', '-1')).toEqual(elements)
   await call('RPUSH', 'short', ...elements.slice(0, 10))
   expect(await call('FLUSHALL')).toBe('OK')
-  await vi.waitFor(() => expect(pages()).toBe(0), patience)
+  await vi.waitFor(() => expect(pages()).toBe(0), pollOptions)
 })
 
 test.each([
-  ['a node alone', alone, cluster],
-  ['a cluster', cluster, alone],
+  ['a node alone', standalone, cluster],
+  ['a cluster', cluster, standalone],
 ] as const)('backups of %s have the pages of each moment', async (_, startSource, startTarget) => {
   const { node, call, db } = await startSource()
   await call('RPUSH', 'list', ...elements)
@@ -108,7 +108,7 @@ test.each([
     stop.abort()
     await running.catch(() => {})
   })
-  await vi.waitUntil(() => events.includes('base'), patience)
+  await vi.waitUntil(() => events.includes('base'), pollOptions)
   await call('LPOP', 'list', '100')
   await call('SADD', 'set', ...elements)
   const at = new Date(Date.now() + 5)
@@ -120,8 +120,8 @@ test.each([
   }
 
   const dataDir = join(directory(), 'restored')
-  await vi.waitFor(() => restore(target, dataDir, { at }), patience)
-  const fromDirectory = await alone({ dataDir })
+  await vi.waitFor(() => restore(target, dataDir, { at }), pollOptions)
+  const fromDirectory = await standalone({ dataDir })
   expect(fromDirectory.node.store.isFormatRaised).toBe(true)
   await expectRestored(fromDirectory, 100)
 
@@ -150,12 +150,12 @@ test.each([
     headers: { 'content-type': 'application/json' },
   })
   const { path: copy } = (await answer.json()) as { path: string }
-  const fromCopy = await alone({ dataDir: copy })
+  const fromCopy = await standalone({ dataDir: copy })
   expect(fromCopy.node.store.isFormatRaised).toBe(true)
   await expectRestored(fromCopy, 200)
 })
 
-test.each([places[0], places[2]])('readers of %s get descriptions, and no page', async (_, start) => {
+test.each([targets[0], targets[2]])('readers of %s get descriptions, and no page', async (_, start) => {
   const { node, call, db } = await start()
   await db.createIndex('all', { paths: ['type'] })
   const { newest: since } = (await db.history(true)) as { newest: string }
@@ -198,7 +198,7 @@ test.each([places[0], places[2]])('readers of %s get descriptions, and no page',
 
 test.each(['lsm', 'bitcask'] as const)('the first collection raises the format of a %s store', async (store) => {
   const dataDir = directory()
-  const { node, call } = await alone({ dataDir, store })
+  const { node, call } = await standalone({ dataDir, store })
   await call('SET', 'text', 'x')
   await call('LPOP', 'list')
   expect(node.store.isFormatRaised).toBe(false)
@@ -214,7 +214,7 @@ test.each(['lsm', 'bitcask'] as const)('the first collection raises the format o
 
 test('convert, open() and level keep the collections of a directory whole, and check finds a missing page', async () => {
   const [from, to] = [directory(), join(directory(), 'converted')]
-  const { node, call } = await alone({ dataDir: from, store: 'bitcask' })
+  const { node, call } = await standalone({ dataDir: from, store: 'bitcask' })
   await call('RPUSH', 'list', ...elements)
   await call('MSET', 'a', '1', 'b', '2', 'c', '3')
   await node.close()
@@ -248,7 +248,7 @@ test('convert, open() and level keep the collections of a directory whole, and c
 })
 
 test.each([['DEL'], ['PEXPIRE', '1']])('after %s, a long list goes in small steps', async (command, ...rest) => {
-  const { node, call, pages } = await alone()
+  const { node, call, pages } = await standalone()
   const some = Array.from({ length: 10_000 }, (_, i) => `${i}`.padEnd(30, '.'))
   for (let i = 0; i < rounds(100, 10); i++) await call('RPUSH', 'list', ...some)
   expect(pages()).toBeGreaterThan(3000)
@@ -261,30 +261,30 @@ test.each([['DEL'], ['PEXPIRE', '1']])('after %s, a long list goes in small step
   })
   onTestFinished(() => clearImmediate(turn))
   await call(command, 'list', ...rest)
-  await vi.waitUntil(async () => (await call('EXISTS', 'list')) === 0, patience)
+  await vi.waitUntil(async () => (await call('EXISTS', 'list')) === 0, pollOptions)
   await node.collectPages()
-  await vi.waitUntil(() => pages() === 0, patience)
+  await vi.waitUntil(() => pages() === 0, pollOptions)
   // The round of the collector may run beside the one that was asked for.
   expect(writesInTurnMax).toBeGreaterThan(0)
   expect(writesInTurnMax).toBeLessThan(600)
 })
 
-test.each(places)('in %s, a trim leaves no page behind', async (_, start) => {
+test.each(targets)('in %s, a trim leaves no page behind', async (_, start) => {
   const { node, call, pages } = await start()
   for (let i = 0; i < 5; i++) await call('RPUSH', 'list', ...elements)
   expect(await call('LTRIM', 'list', '400', '-1')).toBe('OK')
-  await vi.waitUntil(() => pages() > 1600 && pages() < 1700, patience)
+  await vi.waitUntil(() => pages() > 1600 && pages() < 1700, pollOptions)
   expect(await call('LTRIM', 'list', '398', '401')).toBe('OK')
   await node.collectPages()
-  await vi.waitUntil(() => pages() < 10, patience)
+  await vi.waitUntil(() => pages() < 10, pollOptions)
   expect(await call('LRANGE', 'list', '0', '-1')).toEqual([...elements.slice(-2), ...elements.slice(0, 2)])
 })
 
 test.each([
   ['the collector', (node: Node) => node.collectPages()],
   ['a listing over HTTP', (node: Node) => fetch(`http://127.0.0.1:${node.http.port}/api/v1/kv?limit=1`)],
-])('%s does not sort many new records in one turn', async (_, look) => {
-  const { node, call } = await alone()
+])('%s does not sort many new records in one turn', async (_, inspect) => {
+  const { node, call } = await standalone()
   const keys = Array.from({ length: 200_000 }, (_, i) => Buffer.from(`key${(i * 7919) % 200_000}`))
   for (const key of keys) node.store.putSync(key, key)
   await call('RPUSH', 'list', ...elements)
@@ -299,7 +299,7 @@ test.each([
     return run
   })
   onTestFinished(() => sorting.mockRestore())
-  await look(node)
+  await inspect(node)
   expect(sorted).toBeGreaterThan(50_000)
   expect(sortedInTurnMax).toBeLessThan(sorted / 2)
 })
@@ -315,14 +315,14 @@ test('in a cluster, a command that works for too long for a leader has its resul
 
 test('a collection that lacks its root page can be deleted', async () => {
   const dataDir = directory()
-  const before = await alone({ dataDir })
+  const before = await standalone({ dataDir })
   await before.call('RPUSH', 'list', ...elements.slice(0, 3))
   // So that no cache has the page.
   await before.node.close()
-  const { node, call, pages } = await alone({ dataDir })
+  const { node, call, pages } = await standalone({ dataDir })
   // The root is made when the first leaf is split.
   node.store.deleteSync([...node.store.scan(pageKeys)][2]!.key)
   expect(await call('LINDEX', 'list', '0')).toContain('page 3 is missing')
   expect(await call('DEL', 'list')).toBe(1)
-  await vi.waitFor(() => expect(pages()).toBe(0), patience)
+  await vi.waitFor(() => expect(pages()).toBe(0), pollOptions)
 })

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { SeededRandom } from '@caskade/engine/testing'
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
-import { wholeReads } from './large-steps.js'
+import { fullReads } from './large-steps.js'
 import { type Step, stepText } from './steps.js'
 
 type Value = Buffer | number | null | string | Value[]
@@ -20,12 +20,12 @@ const shown = (value: Value | undefined) =>
   Array.isArray(value) ? `${value.length} items` : JSON.stringify(`${value}`.slice(0, 300))
 
 /** The first one. */
-function differenceOf(alone: Value, cluster: Value | undefined): string | undefined {
-  if (alone === cluster || (Buffer.isBuffer(alone) && Buffer.isBuffer(cluster) && alone.equals(cluster)))
+function differenceOf(standalone: Value, cluster: Value | undefined): string | undefined {
+  if (standalone === cluster || (Buffer.isBuffer(standalone) && Buffer.isBuffer(cluster) && standalone.equals(cluster)))
     return undefined
-  if (!Array.isArray(alone) || !Array.isArray(cluster) || alone.length !== cluster.length)
-    return `\n  alone:   ${shown(alone)}\n  cluster: ${shown(cluster)}`
-  for (const [i, item] of alone.entries()) {
+  if (!Array.isArray(standalone) || !Array.isArray(cluster) || standalone.length !== cluster.length)
+    return `\n  alone:   ${shown(standalone)}\n  cluster: ${shown(cluster)}`
+  for (const [i, item] of standalone.entries()) {
     const difference = differenceOf(item, cluster[i])
     if (difference !== undefined) return `[${i}]${difference}`
   }
@@ -38,28 +38,28 @@ export class Comparison {
   isGrowing = false
   readonly #seed: number
   readonly #random: SeededRandom
-  readonly #alonePort: number
+  readonly #standalonePort: number
   readonly #clusterPorts: () => readonly number[]
   readonly #clients = new Map<number, RespClient>()
 
-  constructor(seed: number, alonePort: number, clusterPorts: () => readonly number[]) {
+  constructor(seed: number, standalonePort: number, clusterPorts: () => readonly number[]) {
     this.#seed = seed
     this.#random = new SeededRandom(seed)
-    this.#alonePort = alonePort
+    this.#standalonePort = standalonePort
     this.#clusterPorts = clusterPorts
   }
 
   /** Returns the replies. */
   async same(step: Step): Promise<Value[]> {
     const port = this.#random.pick(this.#clusterPorts())
-    const alone = await this.#send(this.#alonePort, step)
+    const standalone = await this.#send(this.#standalonePort, step)
     let cluster = await this.#send(port, step)
     const mayRetry = (reply: Value | undefined) =>
       this.isGrowing && typeof reply === 'string' && reply.startsWith('-TRYAGAIN')
     for (let tries = 1; tries < triesMax && mayRetry(cluster.at(-1)); tries++)
       cluster = await sleep(200).then(() => this.#send(port, step))
-    this.#check(port, step, alone, cluster)
-    return alone
+    this.#check(port, step, standalone, cluster)
+    return standalone
   }
 
   async allSame(steps: Iterable<Step>): Promise<void> {
@@ -69,13 +69,13 @@ export class Comparison {
   /** The names, types, times of expiry and values of all keys. */
   async sameData(): Promise<void> {
     for (const database of databases) {
-      for (const port of [this.#alonePort, ...this.#clusterPorts()]) await this.#send(port, [['SELECT', database]])
+      for (const port of [this.#standalonePort, ...this.#clusterPorts()]) await this.#send(port, [['SELECT', database]])
       await this.same([['DBSIZE']])
       const [keys] = await this.same([['KEYS', '*']])
       for (const key of keys as Buffer[]) {
         await this.same([['PEXPIRETIME', key]])
         const [type] = await this.same([['TYPE', key]])
-        const [read, ...options] = wholeReads[`${type}`]!
+        const [read, ...options] = fullReads[`${type}`]!
         await this.same([[read, key, ...options]])
         if (`${type}` === 'stream') await this.same([['XINFO', 'GROUPS', key]])
       }
@@ -101,14 +101,14 @@ export class Comparison {
     return replies
   }
 
-  #check(port: number, step: Step, alone: Value[], cluster: Value[]): void {
-    const difference = differenceOf(alone, cluster)
+  #check(port: number, step: Step, standalone: Value[], cluster: Value[]): void {
+    const difference = differenceOf(standalone, cluster)
     if (difference !== undefined) throw new Error(`${this.#where(port, step)}\nreply ${difference}`)
   }
 
   #where(port: number, step: Step): string {
     const ports = this.#clusterPorts()
-    const node = port === this.#alonePort ? 'the node alone' : `node ${ports.indexOf(port) + 1} of ${ports.length}`
+    const node = port === this.#standalonePort ? 'the node alone' : `node ${ports.indexOf(port) + 1} of ${ports.length}`
     return `CASKADE_TEST_SEED=${this.#seed}, at ${node}: ${stepText(step)}`
   }
 }

@@ -11,7 +11,7 @@ export interface Shape {
 }
 
 /** By type: the command, and its words after the key. */
-export const wholeReads: Record<string, readonly [string, ...string[]]> = {
+export const fullReads: Record<string, readonly [string, ...string[]]> = {
   string: ['GET'],
   hash: ['HGETALL'],
   list: ['LRANGE', '0', '-1'],
@@ -94,7 +94,7 @@ export class LargeSteps {
   /** Each kind of command once, and a trim last. */
   *use(): Generator<Step> {
     const { reads, stores, changes, trims } = forms[this.#shape.type]
-    const [read, ...options] = wholeReads[this.#shape.type]!
+    const [read, ...options] = fullReads[this.#shape.type]!
     yield* this.#withCounter([read, this.key, ...options])
     // A longer dump is no argument, and a busy node alone may meet the time limit before it finds that out.
     if (this.#shape.members * this.#shape.memberBytes < 8 << 20)

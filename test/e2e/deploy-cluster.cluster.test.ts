@@ -143,7 +143,7 @@ test.skipIf(!canRunContainers).each(cells(deployments, 0))(
           expect(await containers.curl(node, probes.port, path).catch(String), node.output()).toMatch(expected),
         patiently,
       )
-    const untilWhole = (nodes: Container[]) =>
+    const untilHealthy = (nodes: Container[]) =>
       vi.waitFor(async () => {
         for (const node of nodes) {
           const report = JSON.parse((await ask(node, 'cluster')).slice(4))
@@ -181,7 +181,7 @@ test.skipIf(!canRunContainers).each(cells(deployments, 0))(
     let nodes = [0, 1, 2].map(start)
     for (const node of nodes) await until(node, probes.ready, waits)
     publish(nodes)
-    await untilWhole(nodes)
+    await untilHealthy(nodes)
     expect(await lock(nodes[0]!, 'A')).toMatch(/^20/)
     // No port is plain, and the certificate names each advertised host.
     for (const node of nodes) expect(node.output()).not.toContain('unsafe-setup')
@@ -201,14 +201,14 @@ test.skipIf(!canRunContainers).each(cells(deployments, 0))(
     rmSync(volumeOf(0), { recursive: true })
     nodes[0] = start(0)
     publish(nodes)
-    await untilWhole(nodes)
+    await untilHealthy(nodes)
     expect(await lock(nodes[0], 'B')).toMatch(/^412 /)
 
     expect(await Promise.all(nodes.map((node) => node.stop()))).toEqual([0, 0, 0])
     nodes = [0, 1, 2].map(start)
     for (const node of nodes) await until(node, probes.ready, /^503 /)
     publish(nodes)
-    await untilWhole(nodes)
+    await untilHealthy(nodes)
     for (const node of nodes) expect(await ask(node, 'kv/lock', '-H', 'Accept: application/octet-stream')).toBe('200 A')
 
     // After a power cut, these two would have to wait for the third.

@@ -13,7 +13,7 @@ import { TemporaryDirectory } from '../temporary-directory.js'
 // The files for operators in deploy/.
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
-const lacks = (program: string) => spawnSync(program, ['--version']).status !== 0
+const isMissing = (program: string) => spawnSync(program, ['--version']).status !== 0
 
 /** Runs a command with a file of this name and text, and returns what it prints. */
 function check([program, ...args]: string[], name: string, text: string): string {
@@ -68,7 +68,7 @@ const histories = {
   CaskadeCertificateExpires: ['caskade_certificate_expiry_timestamp_seconds', '1211460x60'],
 }
 
-test.skipIf(lacks('promtool'))('each alert fires for its problem, and not before', () => {
+test.skipIf(isMissing('promtool'))('each alert fires for its problem, and not before', () => {
   expect(read(alertsPath).match(/(?<=alert: )\w+/g)).toEqual(Object.keys(histories))
   const expr = 'count by (alertname) (ALERTS{alertstate="firing"})'
   const tests = Object.entries(histories).map(([name, pairs]) => ({
@@ -82,7 +82,7 @@ test.skipIf(lacks('promtool'))('each alert fires for its problem, and not before
   check(['promtool', 'test', 'rules'], 'test.yml', JSON.stringify({ rule_files: [join(root, alertsPath)], tests }))
 })
 
-test.skipIf(lacks('promtool'))('the queries of the dashboard are valid', () => {
+test.skipIf(isMissing('promtool'))('the queries of the dashboard are valid', () => {
   const rules = queries.map((expr, i) => ({ record: `query${i}`, expr }))
   check(['promtool', 'check', 'rules'], 'rules.yml', JSON.stringify({ groups: [{ name: 'dashboard', rules }] }))
 })
@@ -103,7 +103,7 @@ test('the systemd unit is the one of the guide, whose commands are tested', () =
   expect(read('docs/guides/run-as-a-service.md')).toContain(`secure.conf\n${read('deploy/caskade-secure.conf')}\`\`\``)
 })
 
-test.skipIf(lacks('systemd-analyze')).each(['caskade.service', 'caskade-backup.service'])(
+test.skipIf(isMissing('systemd-analyze')).each(['caskade.service', 'caskade-backup.service'])(
   'systemd finds nothing wrong in %s',
   (name) => {
     // It looks for the programs, which need not be installed here.
@@ -127,7 +127,7 @@ test('the unit waits for addresses, and systemd never gives up on a node whose a
   expect(unit.split('[Service]')[0]).toContain('\nStartLimitIntervalSec=0\n')
 })
 
-test.skipIf(lacks('systemd-analyze')).each(['password', 'secure'])(
+test.skipIf(isMissing('systemd-analyze')).each(['password', 'secure'])(
   "systemd finds nothing wrong in the guide's %s.conf",
   (name) => {
     const [, lines] = new RegExp(`${name}\\.conf\\n(.*?)\`\`\``, 's').exec(read('docs/guides/run-as-a-service.md'))!

@@ -97,13 +97,13 @@ async function directRequests(): Promise<number> {
   return count
 }
 
-const ways: [name: string, start: () => Promise<{ url: string }>, isInstalled: boolean][] = [
+const variants: [name: string, start: () => Promise<{ url: string }>, isInstalled: boolean][] = [
   ['directly', async () => cluster, true],
   ['through haproxy', () => startHaproxy(cluster, password), hasHaproxy],
   ['through nginx', () => startNginx(httpPortsOf(cluster)), hasNginx],
 ]
 
-describe.each(ways)('%s', (_way, start, hasProxy) => {
+describe.each(variants)('%s', (_variant, start, hasProxy) => {
   test.for(clients)('small requests of %s stay on the fast path', async ([, client, hasClient], { skip }) => {
     skip(!hasProxy || !hasClient, 'the proxy or the client is not installed')
     const { url } = await start()

@@ -1,9 +1,9 @@
 import { Redis } from 'ioredis'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { places, type TestedNode } from '../places.js'
+import { type TestedNode, testedNodes } from '../tested-nodes.js'
 
 // The client has its default settings, so that its own handshake and RESP version are tested.
-describe.each(places)('ioredis $where', ({ start }) => {
+describe.each(testedNodes)('ioredis $where', ({ start }) => {
   let server: TestedNode
   let client: Redis
 

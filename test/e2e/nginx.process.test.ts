@@ -88,8 +88,8 @@ describe.skipIf(!hasNginx)('nginx in front of three nodes', () => {
 
   test('passes the largest value, raw and as JSON, and a long cursor', async () => {
     // Three copies of such values would only take longer.
-    await using alone = await createTestCluster({ config })
-    const nginx = await startNginx(Array(3).fill(httpPortsOf(alone)[0]))
+    await using standalone = await createTestCluster({ config })
+    const nginx = await startNginx(Array(3).fill(httpPortsOf(standalone)[0]))
     const value = Buffer.alloc(8 << 20, 0xfe)
     for (const body of [value, { value: value.toString('base64'), encoding: 'base64' }])
       expect((await ask(nginx, 'PUT /api/v1/kv/large', body)).status).toBe(200)
@@ -301,12 +301,12 @@ describe.skipIf(!hasNginx)('nginx in front of servers that fail', () => {
 
   test('serves other keys over reused connections while all servers answer 503 for one', async () => {
     const sockets = new Set<unknown>()
-    const lacksLeader: RequestListener = (request, response) => {
+    const hasNoLeader: RequestListener = (request, response) => {
       if (request.url!.endsWith('lost')) return refuses(request, response)
       sockets.add(request.socket)
       works(request, response)
     }
-    const { nginx } = await startWith(Array(3).fill(lacksLeader))
+    const { nginx } = await startWith(Array(3).fill(hasNoLeader))
     for (let i = 0; i < 6; i++) expect((await ask(nginx, 'GET /api/v1/kv/lost')).status).toBe(503)
     for (const line of [...reads, ...writes]) expect((await ask(nginx, line)).status).toBe(200)
     expect(sockets.size).toBeLessThanOrEqual(3)

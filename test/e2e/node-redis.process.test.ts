@@ -1,11 +1,11 @@
 import { createClient, RESP_TYPES } from 'redis'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { places, type TestedNode } from '../places.js'
+import { type TestedNode, testedNodes } from '../tested-nodes.js'
 
 const connect = (port: number) => createClient({ url: `redis://127.0.0.1:${port}` }).connect()
 
 // The client has its default settings, so that its own handshake and RESP version are tested.
-describe.each(places)('redis (node-redis) $where', ({ start }) => {
+describe.each(testedNodes)('redis (node-redis) $where', ({ start }) => {
   let server: TestedNode
   let client: Awaited<ReturnType<typeof connect>>
 

@@ -2,13 +2,13 @@ import { execFile, spawnSync } from 'node:child_process'
 import { promisify } from 'node:util'
 import { rounds } from '@caskade/engine/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { places, type TestedNode } from '../places.js'
+import { type TestedNode, testedNodes } from '../tested-nodes.js'
 
 const run = promisify(execFile)
 const installed = spawnSync('redis-benchmark', ['--version']).status === 0
 
 // Debian's package redis-tools. These tests are skipped where it is not installed.
-describe.skipIf(!installed).each(places)('redis-tools $where', ({ start }) => {
+describe.skipIf(!installed).each(testedNodes)('redis-tools $where', ({ start }) => {
   let server: TestedNode
 
   beforeAll(async () => {

@@ -18,7 +18,7 @@ const held: string[] = []
 
 const remove = (path: string): void => rmSync(path, { recursive: true, force: true, maxRetries: 3 })
 
-function noted<Path>(path: Path): Path {
+function tracked<Path>(path: Path): Path {
   if (parents.includes(dirname(String(path)))) made.add(path)
   return path
 }
@@ -38,11 +38,11 @@ function hold(path: fs.PathLike): boolean {
 }
 
 Object.assign(fs, {
-  mkdtempSync: (...args: Parameters<typeof mkdtempSync>) => noted(mkdtempSync(...args)),
+  mkdtempSync: (...args: Parameters<typeof mkdtempSync>) => tracked(mkdtempSync(...args)),
   rmSync: (...args: Parameters<typeof rmSync>) => (hold(args[0]) ? undefined : rmSync(...args)),
 })
 Object.assign(fs.promises, {
-  mkdtemp: async (...args: Parameters<typeof mkdtemp>) => noted(await mkdtemp(...args)),
+  mkdtemp: async (...args: Parameters<typeof mkdtemp>) => tracked(await mkdtemp(...args)),
   rm: async (...args: Parameters<typeof rm>) => (hold(args[0]) ? undefined : rm(...args)),
 })
 syncBuiltinESMExports()

@@ -81,7 +81,7 @@ export function writeFeatures(fixture: Fixture, port: number): Promise<void> {
 
 /** Pairs of question and answer. */
 export async function readCollectionsAndIndexes(fixture: Fixture, port: number): Promise<unknown[]> {
-  const questions = Object.keys(sizes).flatMap((name) => [
+  const requests = Object.keys(sizes).flatMap((name) => [
     `HGETALL hash:${name}`,
     `PEXPIRETIME hash:${name}`,
     `LRANGE list:${name} 0 -1`,
@@ -90,12 +90,12 @@ export async function readCollectionsAndIndexes(fixture: Fixture, port: number):
     `XRANGE stream:${name} - +`,
     `XPENDING stream:${name} group`,
   ])
-  if (hasHistory(fixture)) questions.push('CASKADE.QUERY by-town EQ "town-1" GT 4', 'CASKADE.QUERY by-tag EQ 1')
+  if (hasHistory(fixture)) requests.push('CASKADE.QUERY by-town EQ "town-1" GT 4', 'CASKADE.QUERY by-tag EQ 1')
   if (hasProtocol7Features(fixture))
-    questions.push('PFCOUNT hll:sparse', 'PFCOUNT hll:dense', 'STRLEN hll:dense', 'XINFO STREAM stream:small FULL')
-  return (await repliesTo(port, questions)).map((reply, i) => {
+    requests.push('PFCOUNT hll:sparse', 'PFCOUNT hll:dense', 'STRLEN hll:dense', 'XINFO STREAM stream:small FULL')
+  return (await repliesTo(port, requests)).map((reply, i) => {
     assert.doesNotMatch(reply, /^-/)
-    return [questions[i], reply]
+    return [requests[i], reply]
   })
 }
 
@@ -104,6 +104,6 @@ export async function readEviction(port: number): Promise<unknown> {
 }
 
 export async function readUser(port: number): Promise<unknown> {
-  const questions = ['AUTH shop wrong', 'AUTH shop secret', 'EXISTS person:1', 'GET key:0', 'DEL person:1']
-  return ['user', ...(await repliesTo(port, questions)).map((reply) => reply.split(/\s/)[0])]
+  const requests = ['AUTH shop wrong', 'AUTH shop secret', 'EXISTS person:1', 'GET key:0', 'DEL person:1']
+  return ['user', ...(await repliesTo(port, requests)).map((reply) => reply.split(/\s/)[0])]
 }

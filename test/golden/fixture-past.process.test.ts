@@ -16,7 +16,7 @@ import { configsOf, type Fixture, fixtures, hasHistory, unpack } from './fixture
 // The cursors and backup targets of released programs go on working.
 
 const call = { timeoutMs: 60_000 }
-const patience = { timeout: 60_000, interval: 100 }
+const pollOptions = { timeout: 60_000, interval: 100 }
 
 function unpacked(fixture: Fixture) {
   const directory = scratch()('')
@@ -40,7 +40,7 @@ async function started(fixture: Fixture, directory: string) {
     httpPort: http.port,
     client,
     put: async (key: string) => (await client.write([{ type: 'put', key, value: 'new' }], call))!,
-    finishUpgrade: () => expect.poll(async () => (await finish()).status, patience).toBe(200),
+    finishUpgrade: () => expect.poll(async () => (await finish()).status, pollOptions).toBe(200),
   }
 }
 
@@ -63,10 +63,10 @@ describe.each(fixtures.filter(hasHistory))('$name', (fixture) => {
     const { directory, past } = unpacked(fixture)
     const { httpPort, put, finishUpgrade } = await started(fixture, directory)
     const { changes, firstCursor, lastCursor } = past
-    const places = [0, changes.findIndex(({ last }) => !last), changes.length >> 1, changes.length - 1]
+    const indexes = [0, changes.findIndex(({ last }) => !last), changes.length >> 1, changes.length - 1]
     const cursors = [
       [firstCursor, 0] as const,
-      ...places.map((place) => [changes[place]!.cursor, place + 1] as const),
+      ...indexes.map((index) => [changes[index]!.cursor, index + 1] as const),
       [lastCursor, changes.length] as const,
     ]
     for (const key of ['before', 'after']) {

@@ -11,7 +11,7 @@ import { TemporaryDirectory } from '../temporary-directory.js'
 import { balance, missedRecords, type Ports, readBalance, readContent } from './fixture-content.js'
 import { configsOf, type Fixture, fixtures, releasedProtocolOf, unpack } from './fixture-nodes.js'
 
-const patience = { timeout: 60_000, interval: 100 }
+const pollOptions = { timeout: 60_000, interval: 100 }
 
 type Case = Fixture & { title: string; encryption?: EncryptionOptions }
 
@@ -61,7 +61,7 @@ test.each(cases)('$title opens with everything that the release has answered, an
       await vi.waitFor(async () => {
         expect(await upgradeOf(first!)).toMatchObject({ protocol, nodes: Array(fixture.nodes).fill({ highest: 9 }) })
         expect(await (await request(first!, 'cluster')).json()).toMatchObject({ withoutLeader: 0, withFewerCopies: 0 })
-      }, patience)
+      }, pollOptions)
     await findsEverything(others.at(-1) ?? first!)
     const body = JSON.stringify({ value: 'new' })
     const headers = { 'content-type': 'application/json' }
@@ -105,7 +105,7 @@ test.each(fixtures.filter(({ hasBacklog }) => hasBacklog))('$name catches its la
   try {
     const isMissing = ([key, value]: [string, string]) =>
       Buffer.from(nodes[2]!.store.getEntry(Buffer.from(key))?.value ?? []).toString() !== value
-    await expect.poll(() => missedRecords.filter(isMissing).length, patience).toBe(0)
+    await expect.poll(() => missedRecords.filter(isMissing).length, pollOptions).toBe(0)
     // On another machine, killed nodes assume a power loss, after which they may need snapshots.
     if (fixture.end === 'stopped') expect(snapshots.mock.calls.length).toBe(0)
   } finally {

@@ -6,7 +6,7 @@ import { configsOf, fixtures, unpack } from './fixture-nodes.js'
 
 // What may happen between the steps of `caskade upgrade finish`, in a cluster that release 8381557 has founded.
 
-const patience = { timeout: 60_000, interval: 100 }
+const pollOptions = { timeout: 60_000, interval: 100 }
 
 async function ask(node: Node, path: string, method = 'GET'): Promise<[number, unknown]> {
   const response = await fetch(`http://127.0.0.1:${node.http.port}/api/v1/cluster/${path}`, { method })
@@ -28,7 +28,7 @@ test('finish fails if a disk is full or a node joins in between, and works when 
     vi.waitFor(async () => {
       const all = nodes.map(() => ({ highest: 9 }))
       expect(await ask(at, 'upgrade')).toMatchObject([200, { protocol, nodes: all }])
-    }, patience)
+    }, pollOptions)
   const refusal = (text: string) => [
     409,
     { error: { code: 'CASKADE_UPGRADE_NEEDED', message: expect.stringContaining(text) } },
@@ -37,7 +37,7 @@ test('finish fails if a disk is full or a node joins in between, and works when 
   const client = await RespClient.connect(first.resp.port)
   onTestFinished(() => client.close())
   const push = () => client.call('RPUSH', 'a new list', 'element')
-  await vi.waitFor(async () => expect(await push()).toContain('need protocol 6'), patience)
+  await vi.waitFor(async () => expect(await push()).toContain('need protocol 6'), pollOptions)
 
   const { formats, member } = nodes[2]!.partitions!.node
   const raise = formats.raise.bind(formats)
@@ -56,5 +56,5 @@ test('finish fails if a disk is full or a node joins in between, and works when 
 
   expect(await ask(nodes[1]!, 'upgrade/finish', 'POST')).toMatchObject([200, { protocol: 9, done: true, waiting: [] }])
   for (const node of nodes) await allAnswer(9, node)
-  await vi.waitFor(async () => expect(await push()).toMatch(/^:/), patience)
+  await vi.waitFor(async () => expect(await push()).toMatch(/^:/), pollOptions)
 })

@@ -57,10 +57,10 @@ interface State {
 
 /** Goes through every state that can be reached within the bounds, breadth first, up to the first violation. */
 export function allStates(
-  { nodes, owners, changes = false, ...counts }: Bounds,
+  { nodes, owners: replicaCount, changes = false, ...counts }: Bounds,
   without?: Rule,
 ): { states: number } & Partial<Finding> {
-  const setting = { rates: Array<number>(nodes).fill(3), owners }
+  const setting = { rates: Array<number>(nodes).fill(3), owners: replicaCount }
   const seen = new Set<string>()
   let states: State[] = [{ world: newWorld(setting, without), left: counts, history: [] }]
   while (states.length > 0) {
@@ -102,8 +102,8 @@ function movesOf({ world, left }: State, changes: boolean): Step[][] {
   const local: Step[] = [['settle']]
   const sending: Step[] = [['resend', 0]]
   for (const changed of changes ? [-1, ...ids] : [-1]) {
-    const owners = ids.filter((id) => world.rows.at(-1)!.owners.includes(id) !== (id === changed))
-    for (const leader of owners) local.push(['row', leader, ...owners])
+    const replicas = ids.filter((id) => world.configs.at(-1)!.replicas.includes(id) !== (id === changed))
+    for (const leader of replicas) local.push(['row', leader, ...replicas])
   }
   for (const { id, journal, leaderState } of world.nodes) {
     for (const name of [
@@ -117,10 +117,10 @@ function movesOf({ world, left }: State, changes: boolean): Step[][] {
       'damageRange',
     ] as const)
       local.push([name, id])
-    for (const [i, { leader }] of world.rows.entries()) local.push([leader === id ? 'takeUp' : 'drop', id, i + 1])
+    for (const [i, { leader }] of world.configs.entries()) local.push([leader === id ? 'takeUp' : 'drop', id, i + 1])
     for (let kept = 1; kept <= Math.max(journal.length, 1); kept++) local.push(['powerCut', id, kept])
     for (const to of ids) if (to !== id) sending.push(['range', id, to])
-    if (!world.rows.some(({ leader }) => leader === id)) continue
+    if (!world.configs.some(({ leader }) => leader === id)) continue
     for (const to of ids.filter((other) => other !== id)) {
       for (const name of ['ask', 'append', 'block', 'notice', 'snapshot', 'beat', 'release'] as const)
         sending.push([name, id, to])

@@ -106,8 +106,8 @@ export function bite(rule: Rule): Finding | undefined {
 
 function exactHistory(rule: Rule): Finding | undefined {
   if (exactHistories[rule] === undefined) return undefined
-  const [owners, text] = exactHistories[rule]
-  const setting = { rates: [2, 3, 3, 3, 3].slice(0, owners), owners }
+  const [replicaCount, text] = exactHistories[rule]
+  const setting = { rates: [2, 3, 3, 3, 3].slice(0, replicaCount), owners: replicaCount }
   const history = text.split(',').map(parseStep)
   const violation = violationOf(newWorld(setting, rule), history)
   return violation === undefined ? undefined : { violation, setting, history }

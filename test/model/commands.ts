@@ -1,23 +1,31 @@
-import { type Command, isMajority, keeps, type Node, ownersIn, termOf, Violation, type World } from './world.js'
+import { type Command, isMajority, keeps, type Node, replicasIn, termOf, Violation, type World } from './world.js'
 
 /* When commands are answered, and whether the answers are true: rules 15, 22, 24 and 28. */
 
-export function serves(world: World, { leaderState, commit, damaged, needsRepair }: Node): boolean {
-  if (!leaderState?.first || damaged || (needsRepair && keeps(world, 'damaged-range-does-not-serve'))) return false
-  return leaderState.since < leaderState.term || commit >= leaderState.first || !keeps(world, 'serve-after-first-entry')
+export function isServing(world: World, { leaderState, commit, damaged, needsRepair }: Node): boolean {
+  if (!leaderState?.termStartIndex || damaged || (needsRepair && keeps(world, 'damaged-range-does-not-serve')))
+    return false
+  return (
+    leaderState.sinceTerm < leaderState.term ||
+    commit >= leaderState.termStartIndex ||
+    !keeps(world, 'serve-after-first-entry')
+  )
 }
 
 function holdsLeases(world: World, { id, leaderState, held }: Node): boolean {
-  const since = keeps(world, 'lease-names-term') ? leaderState!.since : 0
-  return isMajority(ownersIn(world, leaderState!.term), (owner) => owner === id || (held[owner]?.term ?? -1) >= since)
+  const since = keeps(world, 'lease-names-term') ? leaderState!.sinceTerm : 0
+  return isMajority(
+    replicasIn(world, leaderState!.term),
+    (replica) => replica === id || (held[replica]?.term ?? -1) >= since,
+  )
 }
 
 /** As if each leader got a read now that depends on no pending entry. */
 export function checkReads(world: World): void {
   for (const node of world.nodes) {
-    if (node.hasWrongRange && (!node.needsRepair || serves(world, node)))
+    if (node.hasWrongRange && (!node.needsRepair || isServing(world, node)))
       throw new Violation(`node ${node.id} trusts wrong records`)
-    if (!serves(world, node) || !(node.leaderState!.sawLease || holdsLeases(world, node))) continue
+    if (!isServing(world, node) || !(node.leaderState!.sawLease || holdsLeases(world, node))) continue
     if (node.commit < world.committed.length) answer(node, 'stale read')
     node.leaderState!.sawLease = !keeps(world, 'check-lease-after-read')
   }
@@ -25,7 +33,7 @@ export function checkReads(world: World): void {
 
 /** A read that depends on the last entry. */
 export function read(world: World, node: Node): void {
-  if (!serves(world, node)) return
+  if (!isServing(world, node)) return
   const command = node.journal.includes(world.committed.at(-1)!) ? 'read' : 'stale read'
   node.leaderState!.read = { command, last: node.journal.length }
 }
@@ -45,7 +53,7 @@ export function stepDown(world: World, node: Node): void {
   if (!keeps(world, 'no-repeat-if-unknown'))
     world.refused = [
       ...world.refused,
-      ...node.waits.filter((wait) => wait.command === 'write').map((wait) => wait.entry),
+      ...node.waiters.filter((wait) => wait.command === 'write').map((wait) => wait.entry),
     ]
   if (read === undefined) return
   const number = keeps(world, 'kept-read-needs-later-entry') ? read.last + 1 : read.last
@@ -54,7 +62,7 @@ export function stepDown(world: World, node: Node): void {
 
 export function waitFor(node: Node, command: Command, number: number): void {
   if (number <= node.commit) answer(node, command)
-  else node.waits = [...node.waits, { command, number, entry: node.journal[number - 1]! }]
+  else node.waiters = [...node.waiters, { command, number, entry: node.journal[number - 1]! }]
 }
 
 function answer({ id }: Node, command: Command): void {
@@ -68,7 +76,7 @@ export function apply(world: World, node: Node, end: number): void {
   if (!world.lost.includes(applied.at(-1)!) && applied.some((entry, i) => entry !== world.committed[i]))
     throw new Violation(`node ${node.id} applies an entry that is not committed`)
   node.commit = end
-  node.waits = node.waits.filter(({ command, number, entry }) => {
+  node.waiters = node.waiters.filter(({ command, number, entry }) => {
     if (number > end && termOf(entry) >= termOf(applied.at(-1))) return true
     if (termOf(applied[number - 1]) === termOf(entry)) answer(node, command)
     else if (command === 'write') world.refused = [...world.refused, entry]

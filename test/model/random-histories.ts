@@ -59,8 +59,8 @@ function randomMoves(world: World, random: SeededRandom, seed: number, setting: 
   const ids = world.nodes.map(({ id }) => id)
   const any = () => random.pick(ids)
   const leader = () => random.pick(world.nodes.filter(({ leaderState }) => leaderState))?.id ?? any()
-  const term = () => Math.max(world.rows.length - random.pick([0, 0, 0, 0, 1, 2, 3]), 1)
-  const named = (of = term()) => world.rows[of - 1]!.leader
+  const term = () => Math.max(world.configs.length - random.pick([0, 0, 0, 0, 1, 2, 3]), 1)
+  const named = (of = term()) => world.configs[of - 1]!.leader
   const number = (id: number) => random.below(world.nodes[id]!.journal.length + 1)
   const powerCut = (id: number): Step => ['powerCut', id, number(id)]
   const delays = random.pick([0.1, 0.3, 0.6])
@@ -71,8 +71,8 @@ function randomMoves(world: World, random: SeededRandom, seed: number, setting: 
   const toSome = (name: Step[0], from: number) =>
     ids.flatMap((to) => (to !== from && random.chance(0.6) ? send([name, from, to]) : []))
   const row = (...changed: number[]): Step[] => {
-    const owners = ids.filter((id) => world.rows.at(-1)!.owners.includes(id) !== changed.includes(id))
-    return owners.length > 0 ? [['row', random.pick(owners), ...owners]] : []
+    const replicas = ids.filter((id) => world.configs.at(-1)!.replicas.includes(id) !== changed.includes(id))
+    return replicas.length > 0 ? [['row', random.pick(replicas), ...replicas]] : []
   }
   const work: [number, () => Step[]][] = [
     [6, (of = term()) => [['takeUp', named(of), of]]],

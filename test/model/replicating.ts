@@ -1,5 +1,5 @@
-import { checkKept, keepRecords } from './best-copy.js'
-import { apply, serves, waitFor } from './commands.js'
+import { checkSaved, saveRecords } from './best-copy.js'
+import { apply, isServing, waitFor } from './commands.js'
 import { promise } from './promises.js'
 import {
   entryOf,
@@ -8,7 +8,7 @@ import {
   type LeaderState,
   type MessageOf,
   type Node,
-  ownersIn,
+  replicasIn,
   replyTo,
   termOf,
   Violation,
@@ -18,18 +18,19 @@ import {
 /* Rules 16 to 22, 26, 27 and 31. A leader sends to any node: one that is no owner is a learner. */
 
 export function write(world: World, node: Node): void {
-  if (!serves(world, node)) return
-  node.journal = [...node.journal, entryOf(node.promised, ++world.writes)]
+  if (!isServing(world, node)) return
+  node.journal = [...node.journal, entryOf(node.promisedTerm, ++world.writes)]
   waitFor(node, 'write', node.journal.length)
-  advance(world, node, node.leaderState!)
+  maybeCommit(world, node, node.leaderState!)
 }
 
 /** Sends the entries after `before`, up to `end`. */
 export function append(world: World, node: Node, to: number, before = 0, end = node.journal.length): void {
-  const { id: from, leaderState, commit, promised: term } = node
+  const { id: from, leaderState, commit, promisedTerm: term } = node
   const journal = node.journal.slice(0, end)
-  if (!leaderState?.first || before > journal.length) return
-  const toBoot = commit < leaderState.first && keeps(world, 'whole-only-after-report') ? 0 : (node.boots[to] ?? 0)
+  if (!leaderState?.termStartIndex || before > journal.length) return
+  const toBoot =
+    commit < leaderState.termStartIndex && keeps(world, 'whole-only-after-report') ? 0 : (node.boots[to] ?? 0)
   world.sent = { kind: 'append', from, to, term, journal, before, commit, last: node.journal.length, toBoot }
 }
 
@@ -45,15 +46,17 @@ export function onAppend(world: World, node: Node, message: MessageOf<'append'>)
   apply(world, node, Math.min(commit, keeps(world, 'apply-only-compared') ? end : node.journal.length))
   const isNew = toBoot === node.boot || !keeps(world, 'whole-only-by-new-message')
   const hasThemAgain = end >= node.acknowledged
-  if (end >= last && isNew && (hasThemAgain || !keeps(world, 'whole-only-with-forgotten-entries'))) node.whole = true
+  if (end >= last && isNew && (hasThemAgain || !keeps(world, 'whole-only-with-forgotten-entries')))
+    node.hasIntactLog = true
   syncTerm(world, node)
-  const has = keeps(world, 'acknowledge-only-compared') ? end : node.journal.length
-  acknowledge(world, node, message, has)
+  const matchIndex = keeps(world, 'acknowledge-only-compared') ? end : node.journal.length
+  acknowledge(world, node, message, matchIndex)
 }
 
 export function snapshot(world: World, node: Node, to: number): void {
   const { id, leaderState, journal, commit, damaged, needsRepair, hasWrongRange: isWrong } = node
-  if (!leaderState?.first || damaged || (needsRepair && keeps(world, 'damaged-range-is-in-no-snapshot'))) return
+  if (!leaderState?.termStartIndex || damaged || (needsRepair && keeps(world, 'damaged-range-is-in-no-snapshot')))
+    return
   world.sent = { kind: 'snapshot', from: id, to, term: leaderState.term, journal: journal.slice(0, commit), isWrong }
 }
 
@@ -66,16 +69,16 @@ export function onSnapshot(world: World, node: Node, message: MessageOf<'snapsho
     node.hasWrongRange ||= message.isWrong
     apply(world, node, journal.length)
   } else if (differs(node, journal, journal.length) || !keeps(world, 'ignore-known-snapshot')) {
-    giveUp(node)
+    discardState(node)
     return
   }
   syncTerm(world, node)
   acknowledge(world, node, message, journal.length)
 }
 
-function acknowledge(world: World, node: Node, message: MessageOf<'append' | 'snapshot'>, has: number): void {
-  node.acknowledged = Math.max(node.acknowledged, has)
-  world.sent = { kind: 'appended', ...replyTo(message), has }
+function acknowledge(world: World, node: Node, message: MessageOf<'append' | 'snapshot'>, matchIndex: number): void {
+  node.acknowledged = Math.max(node.acknowledged, matchIndex)
+  world.sent = { kind: 'appended', ...replyTo(message), matchIndex }
 }
 
 const differs = (node: Node, journal: Journal, number: number) =>
@@ -84,28 +87,28 @@ const differs = (node: Node, journal: Journal, number: number) =>
 /** Returns whether the node takes the message. It compares what it has applied from the entry `start` on. */
 function follow(world: World, node: Node, message: MessageOf<'append' | 'snapshot'>, start: number): boolean {
   const { term, from, journal } = message
-  if (term < node.promised && keeps(world, 'refuse-lower-terms')) return false
+  if (term < node.promisedTerm && keeps(world, 'refuse-lower-terms')) return false
   promise(world, node, term, from)
   node.leader = from
   if (node.damaged) {
-    if (keeps(world, 'giving-up-ends-whole')) node.whole = false
-    giveUp(node)
+    if (keeps(world, 'giving-up-ends-whole')) node.hasIntactLog = false
+    discardState(node)
   }
   const end = Math.min(node.commit, journal.length)
   if (end >= start && differs(node, journal, end) && keeps(world, 'learner-begins-anew')) {
-    if (keeps(world, 'overwritten-records-are-kept')) keepRecords(node)
-    checkKept(node, node.journal.slice(end - 1, node.commit))
-    node.whole = false
-    giveUp(node)
+    if (keeps(world, 'overwritten-records-are-kept')) saveRecords(node)
+    checkSaved(node, node.journal.slice(end - 1, node.commit))
+    node.hasIntactLog = false
+    discardState(node)
   }
   return true
 }
 
-export function giveUp(node: Node): void {
-  checkKept(node, node.lastCopies)
+export function discardState(node: Node): void {
+  checkSaved(node, node.lastCopies)
   node.orphaned = undefined
   node.lastCopies = []
-  node.journal = node.synced = node.waits = []
+  node.journal = node.synced = node.waiters = []
   node.commit = 0
   node.damaged = node.needsRepair = node.hasWrongRange = false
 }
@@ -117,34 +120,37 @@ function syncTerm(world: World, node: Node): void {
     node.synced = node.journal.slice(0, node.journal.indexOf(first) + 1)
 }
 
-export function hello(world: World, { id, whole, boot }: Node, to: number): void {
-  if (!whole) world.sent = { kind: 'hello', from: id, to, term: 0, boot }
+export function sendResyncRequest(world: World, { id, hasIntactLog, boot }: Node, to: number): void {
+  if (!hasIntactLog) world.sent = { kind: 'hello', from: id, to, term: 0, boot }
 }
 
-export function onHello(_: World, node: Node, { from, boot }: MessageOf<'hello'>): void {
+export function onResyncRequest(_: World, node: Node, { from, boot }: MessageOf<'hello'>): void {
   node.boots = { ...node.boots, [from]: Math.max(boot, node.boots[from] ?? 0) }
 }
 
-export function onAppended(world: World, node: Node, { term, from, has }: MessageOf<'appended'>): void {
+export function onAppendAck(world: World, node: Node, { term, from, matchIndex }: MessageOf<'appended'>): void {
   const { leaderState } = node
-  if (!leaderState?.first || (leaderState.term !== term && keeps(world, 'acknowledgement-names-term'))) return
-  leaderState.has = { ...leaderState.has, [from]: Math.max(has, leaderState.has[from] ?? 0) }
-  advance(world, node, leaderState)
+  if (!leaderState?.termStartIndex || (leaderState.term !== term && keeps(world, 'acknowledgement-names-term'))) return
+  leaderState.matchIndex = {
+    ...leaderState.matchIndex,
+    [from]: Math.max(matchIndex, leaderState.matchIndex[from] ?? 0),
+  }
+  maybeCommit(world, node, leaderState)
 }
 
-export function advance(world: World, node: Node, leaderState: LeaderState): void {
-  const owners = ownersIn(world, leaderState.term)
-  const counted = keeps(world, 'learners-do-not-count') ? owners : world.nodes.map(({ id }) => id)
+export function maybeCommit(world: World, node: Node, leaderState: LeaderState): void {
+  const replicas = replicasIn(world, leaderState.term)
+  const counted = keeps(world, 'learners-do-not-count') ? replicas : world.nodes.map(({ id }) => id)
   const reached = counted
-    .map((id) => (id === node.id ? node.journal.length : (leaderState.has[id] ?? 0)))
+    .map((id) => (id === node.id ? node.journal.length : (leaderState.matchIndex[id] ?? 0)))
     .sort((a, b) => b - a)
-  const end = reached[keeps(world, 'commit-needs-majority') ? owners.length >> 1 : 0]!
+  const end = reached[keeps(world, 'commit-needs-majority') ? replicas.length >> 1 : 0]!
   if (end <= node.commit || (termOf(node.journal[end - 1]) !== leaderState.term && keeps(world, 'count-only-own-term')))
     return
   syncTerm(world, node)
   checkCommit(world, leaderState, node.journal.slice(0, end))
   leaderState.mayHaveLost = false
-  node.whole = true
+  node.hasIntactLog = true
   apply(world, node, end)
 }
 

@@ -13,22 +13,22 @@ type ByNode<T> = Readonly<Record<number, T>>
 
 export interface PartitionConfig {
   readonly leader: number
-  readonly owners: readonly number[]
+  readonly replicas: readonly number[]
   readonly settled: boolean
 }
 
-export interface Promised {
+export interface PrepareAck {
   readonly last: number
   readonly lastTerm: number
-  readonly whole: boolean
+  readonly hasIntactLog: boolean
   readonly damaged: boolean
   /** Its journal is damaged, and it has not saved its records yet. */
-  readonly mustKeep: boolean
+  readonly mustSave: boolean
 }
 
 export type Message = { readonly from: number; readonly to: number; readonly term: number } & (
   | { kind: 'ask' }
-  | { kind: 'promised'; promise: Promised }
+  | { kind: 'promised'; promise: PrepareAck }
   | { kind: 'keep' }
   | { kind: 'fetch' }
   | { kind: 'fetched'; journal: Journal }
@@ -36,7 +36,7 @@ export type Message = { readonly from: number; readonly to: number; readonly ter
   | { kind: 'append'; journal: Journal; before: number; commit: number; last: number; toBoot: number }
   | { kind: 'snapshot'; journal: Journal; isWrong: boolean }
   | { kind: 'range'; journal: Journal; isWrong: boolean }
-  | { kind: 'appended'; has: number }
+  | { kind: 'appended'; matchIndex: number }
   | { kind: 'block'; boot: number; block: number; number: number; entry: Entry }
   | { kind: 'took'; boot: number; block: number; isRefused: boolean }
   | { kind: 'notice'; boot: number; after: number; upTo: number; isException: boolean }
@@ -53,14 +53,14 @@ export type Command = 'write' | 'read' | 'stale read'
 export interface LeaderState {
   term: number
   /** The first of the terms in which the node has led without interruption. */
-  since: number
+  sinceTerm: number
   /** The number of the first entry of the term. 0 while it asks for promises. */
-  first: number
-  promises: ByNode<Promised>
+  termStartIndex: number
+  promises: ByNode<PrepareAck>
   /** Whose journal it fetches. */
   source: number | undefined
   mayHaveLost: boolean
-  has: ByNode<number>
+  matchIndex: ByNode<number>
   /** A read that needs a lease, and the last entry of the journal when it ran. */
   read: { readonly command: Command; readonly last: number } | undefined
   /** Only without the rule `check-lease-after-read`. */
@@ -72,8 +72,8 @@ export const emptyMemory = {
   leaderState: undefined as LeaderState | undefined,
   /** Of the promised term. -1: not known. */
   leader: -1,
-  asked: 0,
-  released: 0,
+  requestedTerm: 0,
+  releasedTerm: 0,
   startWait: leaseTime,
   granted: {} as ByNode<number>,
   /** What is left of the last lease, if it grants no more. */
@@ -84,20 +84,20 @@ export const emptyMemory = {
   acknowledged: 0,
   /** The first one is block 1. */
   sentBlocks: [] as readonly { readonly to: number; readonly number: number; readonly term: number }[],
-  takenBlocks: [] as readonly Readonly<Record<'from' | 'boot' | 'block' | 'number' | 'term', number>>[],
+  acceptedBlocks: [] as readonly Readonly<Record<'from' | 'boot' | 'block' | 'number' | 'term', number>>[],
   /** Commands that wait until an entry is committed. */
-  waits: [] as readonly { readonly command: Command; readonly number: number; readonly entry: Entry }[],
+  waiters: [] as readonly { readonly command: Command; readonly number: number; readonly entry: Entry }[],
 }
 
 export type Node = typeof emptyMemory & {
   readonly id: number
   readonly rate: number
-  promised: number
+  promisedTerm: number
   journal: Journal
   /** The journal at its last sync. */
   synced: Journal
   commit: number
-  whole: boolean
+  hasIntactLog: boolean
   /** Its records lack something of the entries that it has applied. */
   damaged: boolean
   /** It knows that a range of its keys is damaged. */
@@ -107,7 +107,7 @@ export type Node = typeof emptyMemory & {
   /** Set while its journal is damaged: the entries that its records reflect, but that the journal no longer proves. */
   orphaned: Journal | undefined
   /** The entries in its checkpoints under `lost/`. */
-  kept: Journal
+  savedEntries: Journal
   /** For the checks: committed entries among `orphaned` that a leader has given up. */
   lastCopies: Journal
   boot: number
@@ -120,7 +120,7 @@ export interface World {
   readonly without: Rule | undefined
   readonly nodes: readonly Node[]
   /** The first one has term 1. */
-  rows: readonly PartitionConfig[]
+  configs: readonly PartitionConfig[]
   /** The newest message. It is lost unless it is passed or delayed before the next one is sent. */
   sent: Message | undefined
   delayed: Readonly<Record<number, Message>>
@@ -146,11 +146,18 @@ export interface Setting {
   readonly zones?: readonly number[]
 }
 
-export function newWorld({ rates, owners }: Setting, without: Rule | undefined): World {
+export function newWorld({ rates, owners: replicaCount }: Setting, without: Rule | undefined): World {
   const first = [entryOf(1)]
   const nodes = rates.map((rate, id): Node => {
-    const journal = id < owners ? first : []
-    const stored = { promised: journal.length, journal, synced: journal, commit: journal.length, whole: true, boot: 1 }
+    const journal = id < replicaCount ? first : []
+    const stored = {
+      promisedTerm: journal.length,
+      journal,
+      synced: journal,
+      commit: journal.length,
+      hasIntactLog: true,
+      boot: 1,
+    }
     return {
       id,
       rate,
@@ -159,51 +166,51 @@ export function newWorld({ rates, owners }: Setting, without: Rule | undefined):
       needsRepair: false,
       hasWrongRange: false,
       orphaned: undefined,
-      kept: [],
+      savedEntries: [],
       lastCopies: [],
       ...stored,
       ...emptyMemory,
-      leader: id < owners ? 0 : -1,
+      leader: id < replicaCount ? 0 : -1,
       startWait: 0,
     }
   })
-  nodes[0]!.leaderState = { ...newLeaderState(1), first: 1 }
-  const rows = [{ leader: 0, owners: [...Array(owners).keys()], settled: true }]
+  nodes[0]!.leaderState = { ...newLeaderState(1), termStartIndex: 1 }
+  const configs = [{ leader: 0, replicas: [...Array(replicaCount).keys()], settled: true }]
   const checked = { committed: first, committedIn: [1], lost: [], refused: [] }
-  return { without, nodes, rows, sent: undefined, delayed: {}, cutLinks: [], writes: 0, ...checked }
+  return { without, nodes, configs, sent: undefined, delayed: {}, cutLinks: [], writes: 0, ...checked }
 }
 
 export const newLeaderState = (term: number): LeaderState => ({
   term,
-  since: term,
-  first: 0,
+  sinceTerm: term,
+  termStartIndex: 0,
   promises: {},
   source: undefined,
   mayHaveLost: false,
-  has: {},
+  matchIndex: {},
   read: undefined,
   sawLease: false,
 })
 
-export const promiseOf = ({ journal, whole, damaged, orphaned, kept }: Node): Promised => ({
+export const prepareAckOf = ({ journal, hasIntactLog, damaged, orphaned, savedEntries }: Node): PrepareAck => ({
   last: journal.length,
   lastTerm: termOf(journal.at(-1)),
-  whole,
+  hasIntactLog,
   damaged,
-  mustKeep: orphaned?.some((entry) => !kept.includes(entry)) === true,
+  mustSave: orphaned?.some((entry) => !savedEntries.includes(entry)) === true,
 })
 
 export const keeps = (world: World, rule: Rule): boolean => world.without !== rule
-export const ownersIn = (world: World, term: number): readonly number[] => world.rows[term - 1]!.owners
-export const isMajority = (owners: readonly number[], counts: (id: number) => unknown): boolean =>
-  2 * owners.filter(counts).length > owners.length
+export const replicasIn = (world: World, term: number): readonly number[] => world.configs[term - 1]!.replicas
+export const isMajority = (replicas: readonly number[], counts: (id: number) => unknown): boolean =>
+  2 * replicas.filter(counts).length > replicas.length
 export const replyTo = ({ from, to, term }: Message) => ({ from: to, to: from, term })
 
 /** The last settled row before the term, and all since, up to that of the term. */
-export function activeConfigs({ rows }: World, term: number): readonly PartitionConfig[] {
-  return rows.slice(
+export function activeConfigs({ configs }: World, term: number): readonly PartitionConfig[] {
+  return configs.slice(
     Math.max(
-      rows.findLastIndex(({ settled }, i) => settled && i + 1 < term),
+      configs.findLastIndex(({ settled }, i) => settled && i + 1 < term),
       0,
     ),
     term,

@@ -23,21 +23,21 @@ export function zoneMoves(world: World, random: SeededRandom, zones: readonly nu
 
   /** Adds an owner in a zone that has the fewest, or removes one from a zone that has the most. Rule 6 may refuse it. */
   const approachFactor = (): Step[] => {
-    const { leader, owners } = world.rows.at(-1)!
-    if (owners.length === factor) factor = random.pick(factors)
-    if (owners.length === factor) return []
-    const grows = owners.length < factor
-    const rank = (id: number): number => (grows ? 1 : -1) * owners.filter((each) => zones[each] === zones[id]).length
-    const candidates = ids.filter((id) => owners.includes(id) !== grows)
+    const { leader, replicas } = world.configs.at(-1)!
+    if (replicas.length === factor) factor = random.pick(factors)
+    if (replicas.length === factor) return []
+    const grows = replicas.length < factor
+    const rank = (id: number): number => (grows ? 1 : -1) * replicas.filter((each) => zones[each] === zones[id]).length
+    const candidates = ids.filter((id) => replicas.includes(id) !== grows)
     const best = Math.min(...candidates.map(rank))
     const changed = random.pick(candidates.filter((id) => rank(id) === best))
-    const next = ids.filter((id) => owners.includes(id) !== (id === changed))
+    const next = ids.filter((id) => replicas.includes(id) !== (id === changed))
     const successor = next.includes(leader) ? leader : random.pick(next)
     const row: Step = ['row', successor, ...next]
     if (random.chance(0.5)) return [row]
     // Without this help, few histories would complete a change from 1 to 5.
     const toAll = (name: 'ask' | 'append'): Step[] => ids.flatMap((to): Step[] => [[name, successor, to], ['pass']])
-    return [row, ['takeUp', successor, world.rows.length + 1], ...toAll('ask'), ...toAll('append'), ['settle']]
+    return [row, ['takeUp', successor, world.configs.length + 1], ...toAll('ask'), ...toAll('append'), ['settle']]
   }
 
   const loseZone = (): Step[] => {
@@ -54,7 +54,7 @@ export function zoneMoves(world: World, random: SeededRandom, zones: readonly nu
   return [
     [4, approachFactor],
     [1, loseZone],
-    [1, () => [['cut', world.rows.at(-1)!.leader, random.pick(ids)]]],
+    [1, () => [['cut', world.configs.at(-1)!.leader, random.pick(ids)]]],
     [3, () => [['reconnect']]],
   ]
 }

@@ -6,7 +6,7 @@ import { caskadePath, ServerProcess } from '@caskade/server/processes'
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { builtRelease, whyNotBuildable } from '../released-program.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
-import { patience } from './machines.js'
+import { pollOptions } from './machines.js'
 
 const comment = '# This file is managed by a tool. Do not edit.'
 const secret = 'a1'.repeat(32)
@@ -60,7 +60,7 @@ describe.skipIf(whyNot !== undefined)(whyNot ?? 'a cluster of a release that tak
           ...(body && { method: 'PUT', body: JSON.stringify(body) }),
         })
       const nodes = await Promise.all([0, 1, 2].map((i) => start(i, released, before)))
-      const expectWhole = (step: number) =>
+      const expectHealthy = (step: number) =>
         vi.waitFor(async () => {
           expect((await ask(nodes[0]!, `kv/${step}`, { value: step })).status, nodes[0]!.output).toBe(200)
           for (const node of nodes) {
@@ -71,18 +71,18 @@ describe.skipIf(whyNot !== undefined)(whyNot ?? 'a cluster of a release that tak
             for (let value = 0; value <= step; value++)
               expect(await (await ask(node, `kv/${value}?consistency=eventual`)).json()).toMatchObject({ value })
           }
-        }, patience)
+        }, pollOptions)
 
-      await expectWhole(0)
+      await expectHealthy(0)
       for (const i of [0, 1, 2]) {
         await nodes[i]!.signal('SIGTERM')
         nodes[i] = await start(i, caskadePath, `${comment}\n${secret}\n`)
-        await expectWhole(i + 1)
+        await expectHealthy(i + 1)
       }
       const stranger = await start(3, released, `${comment}\n${'b2'.repeat(32)}\n`, [0])
       await vi.waitFor(
         () => expect(stranger.output).toMatch(/another cluster secret|not have the same secret/),
-        patience,
+        pollOptions,
       )
       expect(await (await ask(nodes[0]!, 'cluster')).json()).toHaveProperty('nodes.length', 3)
       passwords.set(nodes[0]!, comment)

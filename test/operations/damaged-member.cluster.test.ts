@@ -7,7 +7,7 @@ import { encodeCommand, freePorts, RespClient } from '@caskade/loadgen/testing'
 import { caskadePath, ServerProcess } from '@caskade/server/processes'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
-import { patience } from './machines.js'
+import { pollOptions } from './machines.js'
 
 // Real processes, because a killed one leaves its logs as they are. Damaged tables: apps/server/src/admin/scrub.
 
@@ -64,7 +64,7 @@ async function threeNodes() {
           expect(report).toMatchObject({ withoutLeader: 0, withFewerCopies: 0, spareNodes: 1 })
           expect(Math.min(...report.nodes.map(({ leads }) => leads))).toBeGreaterThan(3)
         }
-      }, patience),
+      }, pollOptions),
     async write(value: string) {
       const replies = await send(
         1,
@@ -94,7 +94,7 @@ async function threeNodes() {
   await vi.waitFor(async () => {
     const answer = await fetch(`${urlOf(1)}/api/v1/buckets/m:`, { method: 'PUT', headers, body })
     expect(await answer.json()).toMatchObject({ state: 'active' })
-  }, patience)
+  }, pollOptions)
   return cluster
 }
 
@@ -110,31 +110,32 @@ test('a node that is killed, and has a damaged log or manifest then, heals', { t
     const directory = join(cluster.directoryOf(2), folder)
     return readdirSync(directory).map((name) => join(directory, name))
   }
-  const placeOf = (folder: string, text: string) => {
+  const locationOf = (folder: string, text: string) => {
     const path = filesIn(folder).find((each) => each.endsWith('.log') && readFileSync(each).includes(text))!
     return [path, readFileSync(path).indexOf(text)] as const
   }
   const manifestOf = (folder: string) => filesIn(folder).findLast((path) => path.includes('MANIFEST'))!
   const journal = 'cluster/journal'
   const harms: [event: string | undefined, harm: (text: string) => void][] = [
-    ['store-behind', (text) => flip(...placeOf('.', text))],
-    ['journal-damaged', (text) => flip(...placeOf(journal, text))],
+    ['store-behind', (text) => flip(...locationOf('.', text))],
+    ['journal-damaged', (text) => flip(...locationOf(journal, text))],
     [undefined, () => {}],
     ['store-damaged', () => flip(manifestOf('.'), 30)],
-    ['journal-damaged', (text) => truncateSync(...placeOf(journal, text))],
+    ['journal-damaged', (text) => truncateSync(...locationOf(journal, text))],
     ['journal-damaged', () => flip(manifestOf(journal), 30)],
     // If the node has synced its own state after this write, it rejoins as a new member.
-    ['(store|state)-damaged', (text) => flip(...placeOf('cluster/node', text.replace('{', 'm:{')))],
+    ['(store|state)-damaged', (text) => flip(...locationOf('cluster/node', text.replace('{', 'm:{')))],
   ]
   for (const [round, [event, harm]] of cells(harms, 0, 1, -1).entries()) {
     const value = `value ${round}`
     await cluster.write(value)
     // Node 2 has applied the writes, and synced its journal.
-    for (const key of [keys[100], keys.at(-1)]) await vi.waitFor(() => placeOf('.', `${value} of ${key};`), patience)
-    await vi.waitFor(() => placeOf('cluster/node', `${value} of ${bucketKeys.at(-1)};`), patience)
+    for (const key of [keys[100], keys.at(-1)])
+      await vi.waitFor(() => locationOf('.', `${value} of ${key};`), pollOptions)
+    await vi.waitFor(() => locationOf('cluster/node', `${value} of ${bucketKeys.at(-1)};`), pollOptions)
     // The journal notes how far the store is only with its next record.
     await cluster.send(1, [['SET', 'later', `after ${value};`]])
-    await vi.waitFor(() => placeOf('.', `after ${value};`), patience)
+    await vi.waitFor(() => locationOf('.', `after ${value};`), pollOptions)
     await cluster.send(2, [['WAITAOF', '1', '0', '60000']])
     await cluster.nodes[2]!.signal('SIGKILL')
     harm(`${value} of ${keys[100]};`)
@@ -168,11 +169,12 @@ test.each(cells(['running', 'stopped'], 0))(
     renameSync(directoryOf(0), directoryOf(2))
     await Promise.all([3, 2].map(cluster.start))
     // After a clean stop, nothing shows that the copy is old: the two go on without the new writes.
-    if (state === 'stopped') await vi.waitFor(async () => expect(await cluster.without('old', 3)).toEqual([]), patience)
+    if (state === 'stopped')
+      await vi.waitFor(async () => expect(await cluster.without('old', 3)).toEqual([]), pollOptions)
     await cluster.start(1)
     await cluster.whole()
     if (state === 'running') expect(await cluster.without('new')).toEqual([])
-    else await vi.waitFor(() => expect(cluster.log()).toContain('writes-may-be-lost'), patience)
+    else await vi.waitFor(() => expect(cluster.log()).toContain('writes-may-be-lost'), pollOptions)
     // The copies become equal without a scrub.
     await cluster.whole()
     expect(await cluster.check()).toMatchObject({ code: 0 })
@@ -199,7 +201,7 @@ if (beyondCi('strong-node.slow.test.ts: the time of a new leader is not ahead of
     })
     const more = async () => {
       const wanted = taken + 2 * locks.length
-      await vi.waitFor(() => expect(taken).toBeGreaterThan(wanted), patience)
+      await vi.waitFor(() => expect(taken).toBeGreaterThan(wanted), pollOptions)
     }
     await more()
     await cluster.nodes[3]!.signal(signal)

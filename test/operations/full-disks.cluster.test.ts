@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { RespClient } from '@caskade/loadgen/testing'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { canRunMachines } from './machine.js'
-import { Machines, patience } from './machines.js'
+import { Machines, pollOptions } from './machines.js'
 
 describe.skipIf(!canRunMachines)('runbooks (need root and loop devices)', () => {
   test.each([
@@ -26,12 +26,12 @@ describe.skipIf(!canRunMachines)('runbooks (need root and loop devices)', () => 
     expect((await put('history', {})).status).toBe(200)
     await vi.waitFor(async () => {
       expect(await (await put('buckets/bucket:', { kind: 'multi-master' })).json()).toMatchObject({ state: 'active' })
-    }, patience)
+    }, pollOptions)
     const client = await RespClient.connect(ports.resp)
     onTestFinished(() => client.close())
     const reply = (...words: (string | Buffer)[]) => client.call(...words).then((text) => text.trim())
     const inOtherStore = `${otherPrefix}key`
-    await vi.waitFor(async () => expect(await reply('SET', inOtherStore, 'value')).toBe('+OK'), patience)
+    await vi.waitFor(async () => expect(await reply('SET', inOtherStore, 'value')).toBe('+OK'), pollOptions)
     for (const { disk } of machines.all) {
       const { bavail, bsize } = statfsSync(disk)
       execFileSync('fallocate', ['--length', `${bavail * bsize - (200 << 20)}`, join(disk, 'other')])
@@ -51,11 +51,11 @@ describe.skipIf(!canRunMachines)('runbooks (need root and loop devices)', () => 
     }
 
     for (const key of [inOtherStore, ...keys])
-      await vi.waitFor(async () => expect(await reply('DEL', key)).toMatch(/^:[01]$/), patience)
+      await vi.waitFor(async () => expect(await reply('DEL', key)).toMatch(/^:[01]$/), pollOptions)
     for (const each of [prefix, otherPrefix])
       await vi.waitFor(
         async () => expect(await reply('SET', `${each}after`, randomBytes(256 << 10))).toBe('+OK'),
-        patience,
+        pollOptions,
       )
     expect(await reply('EXISTS', ...keys)).toBe(':0')
     expect(await reply('EXISTS', inOtherStore)).toBe(':0')

@@ -5,7 +5,7 @@ import { TemporaryDirectory } from '../temporary-directory.js'
 import { Machine } from './machine.js'
 
 /** Long enough for a busy machine. */
-export const patience = { timeout: 90_000, interval: 200 }
+export const pollOptions = { timeout: 90_000, interval: 200 }
 
 export const config = { partitions: 16, memtableBytes: 4 << 20, logLevel: 'warn' }
 
@@ -46,7 +46,7 @@ export class Machines {
         const leads = cluster.nodes.map((node) => node.leads)
         expect(Math.max(...leads) - Math.min(...leads)).toBeLessThan(2)
       }
-    }, patience)
+    }, pollOptions)
   }
 
   async end(): Promise<void> {

@@ -23,8 +23,8 @@ test('a program can read the directory of a stopped member, and cannot write the
   await expect.poll(() => store.get(Buffer.from('a')), { timeout: 30_000 }).toBeDefined()
   await cluster.stop(2)
 
-  for (const hasNote of [true, false]) {
-    if (!hasNote) rmSync(join(directory, 'cluster/MEMBER'))
+  for (const hasMarker of [true, false]) {
+    if (!hasMarker) rmSync(join(directory, 'cluster/MEMBER'))
     const files = filesOf(directory)
     for (const path of [directory, join(directory, 'cluster/node')]) {
       await expect(destroyStore(path)).rejects.toThrow(refusal)

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { builtRelease, whyNotBuildable } from '../released-program.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { expectProtocol7Refusals, repliesTo } from './leader-replies.js'
-import { config, patience } from './machines.js'
+import { config, pollOptions } from './machines.js'
 import { ReleaseNode } from './release-node.js'
 import { UsedFeatures } from './used-features.js'
 
@@ -38,7 +38,7 @@ describe.skipIf(whyNot !== undefined)(whyNot ?? 'a node of this program beside t
         expect(report, node.output).toMatchObject({ withoutLeader: 0, withFewerCopies: 0, spareNodes: 1 })
         for (const { leads } of report.nodes) expect(leads).toBeGreaterThan(config.partitions / 3 - 1)
       }
-    }, patience)
+    }, pollOptions)
   }, 900_000)
 
   afterAll(async () => {

@@ -2,7 +2,7 @@ import { beyondCi } from '@caskade/engine/testing'
 import { RespClient } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { canRunMachines, Machine } from './machine.js'
-import { Machines, patience } from './machines.js'
+import { Machines, pollOptions } from './machines.js'
 import { Writer } from './writer.js'
 
 /** The prefix of a multi-master bucket. */
@@ -36,7 +36,7 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
         const path = `explain/${encodeURIComponent(key)}`
         const { copies } = await machines.at(1).get<{ copies: { record?: object }[] }>(path)
         expect(copies.map(({ record }) => record)).toEqual(Array(3).fill(copies[0]!.record))
-      }, patience)
+      }, pollOptions)
   }
 
   async function cutOne(name: string): Promise<void> {

@@ -11,7 +11,7 @@ import { builtRelease, releases, whyNotBuildable } from '../released-program.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { makeCertificates } from '../tls/certificates.js'
 import { expectProtocol7Refusals, repliesTo } from './leader-replies.js'
-import { config, patience } from './machines.js'
+import { config, pollOptions } from './machines.js'
 import { ReleaseNode } from './release-node.js'
 import { followRunbook, type RunbookCluster, type } from './runbook-steps.js'
 import { UsedFeatures } from './used-features.js'
@@ -76,7 +76,7 @@ const complete = (numbers = [1, 2, 3]) =>
       expect(report, at(number).output).toMatchObject({ withoutLeader: 0, withFewerCopies: 0, spareNodes: 1 })
       for (const { leads } of report.nodes) expect(leads).toBeGreaterThan(config.partitions / 3 - 1)
     }
-  }, patience)
+  }, pollOptions)
 
 const writers: Writer[] = []
 const carts: string[] = []
@@ -122,7 +122,7 @@ const filesOf = (path: string) =>
     )
 
 /** The ports that node 2 names to a cluster client with TLS. */
-async function toldTlsPorts(): Promise<Set<number>> {
+async function announcedTlsPorts(): Promise<Set<number>> {
   const client = await RespClient.connect(tlsPorts[0]!, '127.0.0.1', 60_000, certificates.pems)
   const reply = await client.call('CLUSTER', 'NODES').finally(() => client.close())
   return new Set(Array.from(reply.matchAll(/:(\d+)@/g), ([, port]) => Number(port)))
@@ -231,10 +231,12 @@ for (const { commit: release, protocol } of cells(withClusters, -1)) {
     test('the upgrade is finished, and finishing again does nothing', () =>
       underWrites(2, async () => {
         await follow('Restart each node', 3)
-        expect(await toldTlsPorts()).toEqual(new Set(protocol > 5 ? tlsPorts : [tlsPorts[0]]))
+        expect(await announcedTlsPorts()).toEqual(new Set(protocol > 5 ? tlsPorts : [tlsPorts[0]]))
         await follow('Finish')
-        await expect.poll(() => repliesTo(at(2), 'MULTI', 'PFMERGE KEY', 'EXEC'), patience).toEqual(['*1\r\n+OK\r\n'])
-        await expect.poll(toldTlsPorts, patience).toEqual(new Set(tlsPorts))
+        await expect
+          .poll(() => repliesTo(at(2), 'MULTI', 'PFMERGE KEY', 'EXEC'), pollOptions)
+          .toEqual(['*1\r\n+OK\r\n'])
+        await expect.poll(announcedTlsPorts, pollOptions).toEqual(new Set(tlsPorts))
         expect(await type(cluster, 'caskade upgrade finish --url http://10.0.0.3:7380')).toBe(
           'The cluster uses protocol 9. There is nothing to do.',
         )
@@ -258,7 +260,7 @@ for (const { commit: release, protocol } of cells(withClusters, -1)) {
 
     test('an old node cannot join', async () => {
       const starting = at(4).start().catch(String)
-      await vi.waitFor(() => expect(at(4).output).toContain('different versions of the protocol'), patience)
+      await vi.waitFor(() => expect(at(4).output).toContain('different versions of the protocol'), pollOptions)
       await at(4).stop('SIGKILL')
       await starting
       expect(await (await request(1, 'cluster/upgrade')).json()).toMatchObject({ nodes: { length: 3 } })

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { caskadePath } from '@caskade/server/processes'
 import { expect, vi } from 'vitest'
 import { blocksOf, patternOf, stepsOf } from '../page-blocks.js'
-import { config, patience } from './machines.js'
+import { config, pollOptions } from './machines.js'
 
 /** The cluster on which a runbook is followed. Its machines 10.0.0.1, 10.0.0.2 and so on have these numbers. */
 export interface RunbookCluster {
@@ -41,7 +41,7 @@ export async function followRunbook(cluster: RunbookCluster, name: string, readi
       expect(printed, `${command}\n${printed}`).toMatch(patternOf(output.replaceAll('1,024', `${config.partitions}`)))
     }
     await (/^caskade (status|upgrade status|node give-up[ \d]+$)/.test(command)
-      ? vi.waitFor(step, { ...patience, interval: 1000 })
+      ? vi.waitFor(step, { ...pollOptions, interval: 1000 })
       : step())
   }
 }

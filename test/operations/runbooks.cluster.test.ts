@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { RespClient } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { canRunMachines, Machine } from './machine.js'
-import { Machines, patience } from './machines.js'
+import { Machines, pollOptions } from './machines.js'
 import { followRunbook, type Reading, type RunbookCluster, type } from './runbook-steps.js'
 import { groups, Writer } from './writer.js'
 
@@ -76,7 +76,7 @@ describe.skipIf(!canRunMachines)('runbooks (need root and loop devices)', () => 
       await vi.waitFor(async () => {
         await client.call('SET', 'large', Buffer.alloc(1 << 20))
         expect((await machines.at(1).get<{ nodes: { leads: number }[] }>('cluster')).nodes[1]!.leads).toBe(0)
-      }, patience)
+      }, pollOptions)
       client.close()
       await writer.more(50)
       await follow('full-disk')
@@ -110,7 +110,7 @@ describe.skipIf(!canRunMachines)('runbooks (need root and loop devices)', () => 
       await machine.stop()
       machine.clockOffsetMs = 3_600_000
       await machine.start()
-      await vi.waitFor(() => expect(machine.output).toContain('clock-differs'), patience)
+      await vi.waitFor(() => expect(machine.output).toContain('clock-differs'), pollOptions)
       const metrics = await (await fetch(`http://127.0.0.1:${machine.ports.http}/metrics`)).text()
       expect(metrics).toMatch(/^caskade_cluster_clock_offset_seconds 3[56]\d\d/m)
       await follow('wrong-clock', { adapt: (text) => text.replace(/(?<=node |10\.0\.0\.)2/g, '4') })
@@ -120,7 +120,7 @@ describe.skipIf(!canRunMachines)('runbooks (need root and loop devices)', () => 
 
 describe.skipIf(!canRunMachines)('with one replica (needs root and loop devices)', () => {
   const statusHas = (text: string) =>
-    vi.waitFor(async () => expect(await type(cluster, 'caskade status')).toContain(text), patience)
+    vi.waitFor(async () => expect(await type(cluster, 'caskade status')).toContain(text), pollOptions)
 
   beforeAll(async () => {
     machines = await Machines.create(4)
@@ -144,14 +144,14 @@ describe.skipIf(!canRunMachines)('with one replica (needs root and loop devices)
     await writer.more(50)
     expect(await writer.lost(machines.at(1))).toEqual([])
 
-    const ownerOf = async (key: string) =>
+    const replicaOf = async (key: string) =>
       (await machines.at(1).get<{ leader: number }>(`explain/${encodeURIComponent(key)}`)).leader
-    const owners = await Promise.all(Array.from({ length: groups }, (_, group) => ownerOf(`{${group}}`)))
+    const replicas = await Promise.all(Array.from({ length: groups }, (_, group) => replicaOf(`{${group}}`)))
     await Machine.cutPower([machines.at(3)])
     await statusHas('because node 3 is dead')
     expect(await type(cluster, 'caskade node remove 3')).toContain('has the only copy of its partitions')
     await follow('lost-disk')
-    expect(await writer.lost(machines.at(4))).toEqual(writer.acknowledged.filter(({ group }) => owners[group] === 3))
+    expect(await writer.lost(machines.at(4))).toEqual(writer.acknowledged.filter(({ group }) => replicas[group] === 3))
     const again = new Writer(machines.at(4), 'again')
     await again.more(50)
     expect([await again.lost(machines.at(1)), again.errors]).toEqual([[], []])

@@ -2,7 +2,7 @@ import { RespClient, stringsIn } from '@caskade/loadgen/testing'
 import { expect, vi } from 'vitest'
 import { changesUpTo, newestCursor } from '../change-stream.js'
 import type { Ports } from './machine.js'
-import { patience } from './machines.js'
+import { pollOptions } from './machines.js'
 
 /** Sends the commands as the user of the features, and returns the last reply. */
 const asShop = (ports: Ports, ...commands: string[]): Promise<string> => call(ports, 'AUTH shop secret', ...commands)
@@ -40,7 +40,7 @@ export class UsedFeatures {
     if (this.#hasProtocol7) await call(ports, 'CONFIG SET maxmemory 1gb maxmemory-policy volatile-lru')
     await call(ports, 'CASKADE.HISTORY ON', 'CASKADE.INDEX CREATE by-number order: number')
     await call(ports, 'ACL SETUSER shop on >secret ~* +@all', 'XGROUP CREATE stream packers $ MKSTREAM')
-    await vi.waitUntil(async () => (await call(ports, 'CASKADE.INDEX LIST')).includes('"isReady":true'), patience)
+    await vi.waitUntil(async () => (await call(ports, 'CASKADE.INDEX LIST')).includes('"isReady":true'), pollOptions)
     this.#cursors = [[await newestCursor(ports.http), 0]]
   }
 
@@ -83,8 +83,8 @@ export class UsedFeatures {
     let last = ''
     for (const [cursor, before] of this.#cursors) {
       const changes = await changesUpTo(http, cursor, this.#orders.at(-1)!)
-      const told = changes.map(({ key, type }) => key ?? type).filter((each) => /^(order:|reset$)/.test(each))
-      expect(told).toEqual(this.#orders.slice(before))
+      const reported = changes.map(({ key, type }) => key ?? type).filter((each) => /^(order:|reset$)/.test(each))
+      expect(reported).toEqual(this.#orders.slice(before))
       last = changes.at(-1)!.cursor
     }
     return last

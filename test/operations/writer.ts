@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { encodeCommand, RespClient, stringsIn } from '@caskade/loadgen/testing'
 import { expect, vi } from 'vitest'
 import type { Ports } from './machine.js'
-import { patience } from './machines.js'
+import { pollOptions } from './machines.js'
 
 /** So many writes are under way at a time. */
 export const groups = 16
@@ -47,7 +47,7 @@ export class Writer {
   /** Resolves when so many more writes were acknowledged. */
   async more(count: number): Promise<void> {
     const wanted = this.acknowledged.length + count
-    await vi.waitFor(() => expect(this.acknowledged.length).toBeGreaterThanOrEqual(wanted), patience)
+    await vi.waitFor(() => expect(this.acknowledged.length).toBeGreaterThanOrEqual(wanted), pollOptions)
   }
 
   async stop(): Promise<void> {
@@ -64,7 +64,7 @@ export class Writer {
       const replies = await client.replies(this.acknowledged.length)
       expect(replies.find((reply) => reply.startsWith('-'))).toBeUndefined()
       return stringsIn(replies.join(''))
-    }, patience)
+    }, pollOptions)
     client.close()
     return this.acknowledged.filter(({ key }, i) => values[i] !== key)
   }

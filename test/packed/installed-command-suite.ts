@@ -15,9 +15,10 @@ const host = `127.20.${(process.pid >> 8) & 255}.${process.pid & 255}`
 const url = `http://${host}:7380`
 
 /** The variables of a user with this home directory, who has the credentials of the object store in this place. */
-export function userWithCredentials(home: string, place: 'environment' | 'profile'): NodeJS.ProcessEnv {
+export function userWithCredentials(home: string, location: 'environment' | 'profile'): NodeJS.ProcessEnv {
   const env = { PATH: process.env.PATH, HOME: home, AWS_EC2_METADATA_DISABLED: 'true' }
-  if (place === 'environment') return { ...env, AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey }
+  if (location === 'environment')
+    return { ...env, AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey }
   mkdirSync(join(home, '.aws'))
   const profile = `[backups]\naws_access_key_id = ${accessKeyId}\naws_secret_access_key = ${secretAccessKey}\n`
   writeFileSync(join(home, '.aws/credentials'), profile)
@@ -85,16 +86,16 @@ export function installedCommandSuite(project: string, packages: string): void {
     withStore('minio', (s3) => {
       test.each(['environment', 'profile'] as const)(
         'backs up and restores with credentials of the %s',
-        async (place) => {
+        async (location) => {
           using user = new TemporaryDirectory()
-          const env = userWithCredentials(user.path, place)
-          const target = `s3://backups/${place} --s3-endpoint ${s3.endpoint}`
-          await redis.set('place', place)
+          const env = userWithCredentials(user.path, location)
+          const target = `s3://backups/${location} --s3-endpoint ${s3.endpoint}`
+          await redis.set('place', location)
           await caskade('key new --backup', env)
           await caskade(`backup run ${target} --once --key-file write.key --url ${url}`, env)
           await caskade(`restore ${target} --key-file restore.key --data-dir restored`, env)
           await using restored = await open(join(user.path, 'restored'))
-          expect(String(await restored.get('place'))).toBe(place)
+          expect(String(await restored.get('place'))).toBe(location)
         },
       )
     })

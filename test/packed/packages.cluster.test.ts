@@ -219,7 +219,7 @@ withStore('minio', (s3) => {
     ['index.js', 'profile', 'as installed'],
     ['index.cjs', 'profile', 'as installed'],
     ['index.js', 'profile', 'bundled as CommonJS'],
-  ] as const)('%s of @caskade/backup reaches S3 with credentials of the %s, %s', async (entry, place, form) => {
+  ] as const)('%s of @caskade/backup reaches S3 with credentials of the %s, %s', async (entry, location, form) => {
     using home = new TemporaryDirectory()
     const source = join(project, `program${++programsRun}.mjs`)
     writeFileSync(
@@ -242,7 +242,7 @@ withStore('minio', (s3) => {
         '--platform=node',
         `--outfile=${program}`,
       ])
-    const options = { cwd: home.path, env: userWithCredentials(home.path, place) }
+    const options = { cwd: home.path, env: userWithCredentials(home.path, location) }
     expect((await run(process.execPath, [program], options)).stdout).toBe('1\n')
   })
 })

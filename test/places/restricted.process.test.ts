@@ -23,14 +23,14 @@ test('under the permission model, a directory is refused unchanged, and memory a
   const program = `import { open } from 'caskade'
     const use = (db) => db.put('a', 1).then(() => db.close()).then(() => 'works')
     for (const place of process.argv.slice(1)) console.log(await open(place).then(use, (error) => error.message))`
-  const places = [
+  const targets = [
     ':memory:',
     `caskade://127.0.0.1:${node.respPort}`,
     join(directory.path, 'old'),
     join(directory.path, 'new'),
   ]
   const before = readdirSync(directory.path, { recursive: true })
-  const args = [...flags, '--input-type=module', '-e', program, ...places]
+  const args = [...flags, '--input-type=module', '-e', program, ...targets]
   const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: import.meta.dirname })
   // Older versions of Node allow fsync.
   const isDenied = spawnSync(process.execPath, [...flags, '-e', 'fs.fsyncSync(1)']).stderr.includes('ERR_ACCESS_DENIED')

@@ -28,12 +28,12 @@ async function greet(instances: readonly Chat[], greeting: string): Promise<void
 }
 
 /** All users talk at once. Each must hear everything once, in the order of its speaker. */
-async function talk(instances: readonly Chat[], topic: string, goesOn = () => false): Promise<void> {
+async function talk(instances: readonly Chat[], topic: string, shouldContinue = () => false): Promise<void> {
   await Promise.all(
     instances.map(async ({ say }, speaker) => {
       const prefix = `${topic} ${speaker} `
       const said: string[] = []
-      while (said.length < 20 || goesOn()) {
+      while (said.length < 20 || shouldContinue()) {
         said.push(prefix + said.length)
         await say(said.at(-1)!)
       }

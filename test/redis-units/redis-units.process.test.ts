@@ -1,6 +1,6 @@
 import { cells, rounds } from '@caskade/engine/testing'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { leadingNothing, places, type TestedNode } from '../places.js'
+import { leadingNothing, type TestedNode, testedNodes } from '../tested-nodes.js'
 import { canRunUnits, runUnit, skippedTests } from './unit-run.js'
 
 /** With the number of tests that pass. */
@@ -29,19 +29,19 @@ const ofCollections = Object.entries({
 }).slice(0, rounds(10, 3))
 
 /** It waits for 80,000 replies, one after another. */
-const onlyAloneUnits = Object.entries({ hyperloglog: 15 }).slice(0, rounds(1, 0))
+const standaloneOnlyUnits = Object.entries({ hyperloglog: 15 }).slice(0, rounds(1, 0))
 
 /** `inCluster`: the section of `skipped-in-cluster.txt` that applies. */
 async function expectUnitToPass(unit: string, count: number, port: number, inCluster?: string): Promise<void> {
-  const onlyAlone = inCluster === undefined ? [] : skippedTests(inCluster, 'skipped-in-cluster.txt')
-  const listed = [...skippedTests(unit), ...onlyAlone]
+  const onlyStandalone = inCluster === undefined ? [] : skippedTests(inCluster, 'skipped-in-cluster.txt')
+  const listed = [...skippedTests(unit), ...onlyStandalone]
   const { passed, skipped, failures } = await runUnit(unit, port, listed)
   expect.soft(failures).toBe('')
   expect.soft(new Set(skipped)).toEqual(new Set(listed))
-  expect(passed.length).toBe(count - onlyAlone.length)
+  expect(passed.length).toBe(count - onlyStandalone.length)
 }
 
-describe.skipIf(!canRunUnits).each(places)("Redis's own tests $where", ({ start, isAlone }) => {
+describe.skipIf(!canRunUnits).each(testedNodes)("Redis's own tests $where", ({ start, isStandalone }) => {
   let server: TestedNode
 
   beforeAll(async () => {
@@ -52,8 +52,10 @@ describe.skipIf(!canRunUnits).each(places)("Redis's own tests $where", ({ start,
 
   // In a cluster, CI has scripts, channels and blocking reads. It compares other commands there with redis-server.
   test.each(
-    isAlone ? [...units, ...ofCollections, ...onlyAloneUnits] : [...cells(units, 1, 3, 4), ...cells(ofCollections, 1)],
-  )('%s', (unit, count) => expectUnitToPass(unit, count, server.respPort, isAlone ? undefined : unit), 600_000)
+    isStandalone
+      ? [...units, ...ofCollections, ...standaloneOnlyUnits]
+      : [...cells(units, 1, 3, 4), ...cells(ofCollections, 1)],
+  )('%s', (unit, count) => expectUnitToPass(unit, count, server.respPort, isStandalone ? undefined : unit), 600_000)
 })
 
 test.skipIf(!canRunUnits).each(ofCollections.filter(([unit]) => unit === 'sort'))(

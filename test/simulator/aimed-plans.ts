@@ -1,6 +1,6 @@
 import type { multiMasterBugs } from '@caskade/cluster/testing'
 import { withAlteredBuckets } from './altering-policy.js'
-import { rottingBesideLostNode, uncovering, writingAlone } from './damage-plans.js'
+import { rottingBesideLostNode, uncovering, writingIsolated } from './damage-plans.js'
 import type { Plan, PlannedOperation } from './plan.js'
 import { drawPlan } from './swarm-policy.js'
 
@@ -23,7 +23,7 @@ const each =
 /** All clients use the same two keys. */
 const contended = each((operation) => ({
   ...operation,
-  keys: [operation.keys[0]!.replace(/\d+/, (place) => String(Number(place) % 2))],
+  keys: [operation.keys[0]!.replace(/\d+/, (index) => String(Number(index) % 2))],
 }))
 const slowDisks = (plan: Plan): Plan => ({ ...plan, syncMs: [20, 300] })
 
@@ -31,13 +31,13 @@ const slowDisks = (plan: Plan): Plan => ({ ...plan, syncMs: [20, 300] })
 function deleting(plan: Plan): Plan {
   const bucket = { name: 'lww', rule: 'lww', n: 3, r: 2, w: 2 } as const
   const operations = busy(plan, { count: 30, clients: 30, keys: 1, thinkMaxMs: 1 }).operations.map(
-    (operation, place): PlannedOperation => ({
+    (operation, index): PlannedOperation => ({
       ...operation,
       bucket,
-      keys: [`key${Math.floor(place / 3)}`],
-      kind: (['put', 'delete', 'get'] as const)[place % 3]!,
-      thinkMs: [0, 4000, 11_505][place % 3]!,
-      coordinator: place % 3,
+      keys: [`key${Math.floor(index / 3)}`],
+      kind: (['put', 'delete', 'get'] as const)[index % 3]!,
+      thinkMs: [0, 4000, 11_505][index % 3]!,
+      coordinator: index % 3,
       expiresInMs: 0,
     }),
   )
@@ -117,20 +117,20 @@ function hinting(plan: Plan): Plan {
 /** Three administrators at a time change the voters, over slow links. */
 function rivalling(plan: Plan): Plan {
   const { seed, nodes } = plan
-  const rival = (round: number, place: number) => {
-    const first = seed + 5 * round + 3 * place
+  const rival = (round: number, index: number) => {
+    const first = seed + 5 * round + 3 * index
     const chosen = (seed + round) % 2 === 0 ? [first, first + 1, first + 2] : [first]
     return {
       chosen: chosen.map((each) => each % nodes),
-      id: `00000000000000${round}${place}`,
-      through: (round + 2 * place) % nodes,
+      id: `00000000000000${round}${index}`,
+      through: (round + 2 * index) % nodes,
     }
   }
   const faults = Array.from({ length: 8 }, (_, round) => ({
     kind: 'voters',
     atMs: 500 + 400 * round,
     durationMs: 1,
-    details: { rivals: [0, 1, 2].map((place) => rival(round, place)) },
+    details: { rivals: [0, 1, 2].map((index) => rival(round, index)) },
   }))
   return { ...plan, faults, latencyMs: [20, 120], operations: plan.operations.slice(0, 40) }
 }
@@ -151,12 +151,12 @@ function returning(plan: Plan): Plan {
     ...[1600, 1700, 1800].map((atMs) => ({ kind: 'join', atMs, durationMs: 1, details: {} })),
   ]
   const operations = busy(plan, { count: 160, clients: 160, keys: 40, thinkMaxMs: 1 }).operations.map(
-    (operation, place): PlannedOperation => ({
+    (operation, index): PlannedOperation => ({
       ...operation,
       bucket: plan.buckets[0]!,
-      kind: place < 80 ? 'put' : 'get',
+      kind: index < 80 ? 'put' : 'get',
       expiresInMs: 0,
-      thinkMs: place < 80 ? 0 : returnsAtMs - warmUpMs + 5,
+      thinkMs: index < 80 ? 0 : returnsAtMs - warmUpMs + 5,
       coordinator: returned,
     }),
   )
@@ -248,7 +248,7 @@ export const bugCases: BugCase[] = [
   { bug: 'hint-forgotten-when-sent', seed: 1, nodes: 5, faults: [], aim: hinting },
   { bug: 'repair-never-removes', seed: 1, nodes: 3, faults: [], aim: uncovering },
   { bug: 'unconfirmed-value-served', seed: 1, nodes: 4, faults: [], aim: (plan) => uncovering(plan, 'dead') },
-  { bug: 'absence-confirmed-without-repair', seed: 1, nodes: 3, faults: [], aim: writingAlone },
+  { bug: 'absence-confirmed-without-repair', seed: 1, nodes: 3, faults: [], aim: writingIsolated },
   { bug: 'refetch-waits-for-dead-owner', seed: 1, nodes: 4, faults: [], aim: rottingBesideLostNode },
 ]
 

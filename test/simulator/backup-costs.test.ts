@@ -5,8 +5,8 @@ import { CaskadeError } from '@caskade/engine'
 import { describe, expect, test, vi } from 'vitest'
 import { bulkStrings } from '../backup/bulk-strings.js'
 import { partitions } from './caskade-cluster.js'
-import { cluster } from './places.js'
-import { write } from './range-job-places.js'
+import { cluster } from './deployments.js'
+import { write } from './range-job-deployments.js'
 
 const fields = { kind: 'put', value: Buffer.alloc(1000), tag: 0, expiresAt: 0, stamp: 0, time: 0 } as const
 const keys = Array.from({ length: 1500 }, (_, i) => `{${1000 + i}}`)
@@ -14,8 +14,8 @@ const list = encodeRecords(keys.map((key) => ({ ...fields, key: Buffer.from(key)
 
 /** The work of a node is the bytes that it exchanges with clients and peers. */
 async function measuredCluster(nodes: number) {
-  const place = await cluster(1, nodes)
-  const { world, routers, use } = place
+  const deployment = await cluster(1, nodes)
+  const { world, routers, use } = deployment
   const members = routers.map((router) => router.partitions!.node)
   const leaders = () => members[0]!.topology!.rows.map((configs) => configs.at(-1)!.leader)
   const work = members.map(() => 0)
@@ -51,7 +51,7 @@ async function measuredCluster(nodes: number) {
     )
     return { records: records!, last: last!.length > 0 ? last : undefined }
   }
-  return { ...place, leaders, atLeader, busiest, dump }
+  return { ...deployment, leaders, atLeader, busiest, dump }
 }
 
 /** Restores the records and lists a base. */
@@ -104,14 +104,14 @@ describe('a base with multi-master buckets', () => {
   const all = [...inBuckets, ...keys.slice(0, 20)].sort()
 
   async function filled(nodes: number) {
-    const place = await measuredCluster(nodes)
+    const deployment = await measuredCluster(nodes)
     for (const { prefix, kind } of buckets)
-      await place.use(({ partitions }) => partitions!.bucketChanges.put(prefix, { kind }))
-    await write(place, all, fields.value)
-    await place.advance(500)
+      await deployment.use(({ partitions }) => partitions!.bucketChanges.put(prefix, { kind }))
+    await write(deployment, all, fields.value)
+    await deployment.advance(500)
     /** The keys of each segment, and the position after it. */
-    const segments = async (from: { after?: Uint8Array; bucket?: never } = {}, dump = place.dump) => {
-      const source = { dump: (after: Uint8Array) => dump(0, [after]), cluster: { leaders: place.leaders, dump } }
+    const segments = async (from: { after?: Uint8Array; bucket?: never } = {}, dump = deployment.dump) => {
+      const source = { dump: (after: Uint8Array) => dump(0, [after]), cluster: { leaders: deployment.leaders, dump } }
       const options = { buckets, bucket: from.bucket, windowBytes: 5000, async pace() {} }
       const found = []
       for await (const { window, ...position } of listSegments(source, from.after ?? new Uint8Array(), options))
@@ -121,7 +121,7 @@ describe('a base with multi-master buckets', () => {
         })
       return found
     }
-    return { ...place, segments }
+    return { ...deployment, segments }
   }
   const keysIn = (segments: { keys: string[] }[]) => segments.flatMap(({ keys }) => keys).sort()
 
@@ -144,13 +144,13 @@ describe('a base with multi-master buckets', () => {
       const next = bucketPages.next.bind(bucketPages)
       bucketPages.next = (bucket, range) => next(bucket, { ...range, limit: 12 })
     }
-    const whole = await use(() => segments({}, release === 'this release' ? dump : older))
-    expect(keysIn(whole)).toEqual(all)
+    const complete = await use(() => segments({}, release === 'this release' ? dump : older))
+    expect(keysIn(complete)).toEqual(all)
     world.nodes[2]!.kill()
     await advance(8000)
-    for (let at = 1; at < whole.length - 1; at += 13) {
-      const rest = await use(() => segments(whole[at]!.position as never))
-      expect(keysIn([...whole.slice(0, at + 1), ...rest])).toEqual(all)
+    for (let at = 1; at < complete.length - 1; at += 13) {
+      const rest = await use(() => segments(complete[at]!.position as never))
+      expect(keysIn([...complete.slice(0, at + 1), ...rest])).toEqual(all)
     }
   })
 })

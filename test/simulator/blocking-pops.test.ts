@@ -1,17 +1,17 @@
 import { RequestError } from '@caskade/server/simulated'
 import { describe, expect, test, vi } from 'vitest'
-import { cluster } from './places.js'
+import { cluster } from './deployments.js'
 
 /** Much less than the second after which a waiter checks its keys without a notification. */
 const promptMs = 100
 
 async function start(nodes = 3) {
-  const place = await cluster(1, nodes)
-  const { world } = place
-  const partitions = place.routers[0]!.partitions!
+  const deployment = await cluster(1, nodes)
+  const { world } = deployment
+  const partitions = deployment.routers[0]!.partitions!
   const partitionOf = (key: string) => partitions.of(Buffer.from(key), 0, key.length)
   const leaderOf = (key: string) => partitions.node.topology!.rows[partitionOf(key)]!.at(-1)!.leader
-  const nodeOf = (member: number) => place.routers.findIndex((router) => router.partitions!.node.member === member)
+  const nodeOf = (member: number) => deployment.routers.findIndex((router) => router.partitions!.node.member === member)
   let entries = 0
   world.strongLog.onCommit = () => entries++
   const transact = vi.spyOn(partitions, 'transact')
@@ -35,7 +35,7 @@ async function start(nodes = 3) {
     return call.reply
   }
   return {
-    ...place,
+    ...deployment,
     send,
     replyTo,
     leadingNode: (key: string) => nodeOf(leaderOf(key)),

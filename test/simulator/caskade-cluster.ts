@@ -19,7 +19,7 @@ import {
 import { slotOfKey } from '@caskade/engine'
 import { SimulatedServer } from '@caskade/server/simulated'
 import type { MakeCluster } from './cluster-under-test.js'
-import { inPlace } from './command-ways.js'
+import { inPlace } from './command-paths.js'
 import { firstCatalog } from './history-load.js'
 import { isIndexCommand, runIndexCommand } from './index-commands.js'
 import { locationOf, type Plan } from './plan.js'
@@ -39,7 +39,7 @@ export const partitions = 32
 
 function topologyOf(plan: Plan): Topology {
   const { seed, nodes, replicas, strong } = plan
-  const number = (place: number) => (place % nodes) + 1
+  const number = (index: number) => (index % nodes) + 1
   const buckets = plan.buckets.map(
     ({ name, rule, n, r, w }, index): ClusterBucket => ({
       name,
@@ -61,17 +61,24 @@ function topologyOf(plan: Plan): Topology {
     settings: { ...defaultSettings, replicas },
   })
   // In zones the placement is the real one.
-  const claimOf = (owners: number) =>
-    plan.locations !== undefined && owners === replicas
+  const claimOf = (replicaCount: number) =>
+    plan.locations !== undefined && replicaCount === replicas
       ? topology.claim
       : Array.from({ length: partitions }, (_, partition) =>
-          Array.from({ length: Math.min(owners, nodes) }, (_, i) => number(partition * 7 + i)),
+          Array.from({ length: Math.min(replicaCount, nodes) }, (_, i) => number(partition * 7 + i)),
         )
   const claim = claimOf(replicas)
-  const rows = strong === undefined ? [] : initialConfigs(claimOf(strong.owners))
+  const configs = strong === undefined ? [] : initialConfigs(claimOf(strong.owners))
   // The other seeds begin like an upgraded cluster, which gets its circle with the first change of members.
   const founded = (seed % 4 === 0 || plan.locations !== undefined) && { circle }
-  return { ...topology, ...founded, claim, target: claim, rows, ...(strong?.history && { catalog: firstCatalog }) }
+  return {
+    ...topology,
+    ...founded,
+    claim,
+    target: claim,
+    rows: configs,
+    ...(strong?.history && { catalog: firstCatalog }),
+  }
 }
 
 /** The real cluster. Its first nodes start with the same topology. */
@@ -154,12 +161,12 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
       if (server !== undefined) Object.assign(server.member, { core: node, replicaStore: store })
       return Object.assign(node, { server })
     },
-    owners: (world, bucket, key) => ownersOf(world.topology ?? topology, world, bucket, partitionOf(key)),
+    owners: (world, bucket, key) => replicasOf(world.topology ?? topology, world, bucket, partitionOf(key)),
     copies(world, bucket, key): ReplicaCopy[] {
       const bytes = Buffer.from(key, 'latin1')
       const partition = partitionOf(key)
       const stored = storedKey(numberOf(bucket), bytes)
-      return ownersOf(world.topology ?? topology, world, bucket, partition).map((node) => ({
+      return replicasOf(world.topology ?? topology, world, bucket, partition).map((node) => ({
         node,
         key: `${bucket.name}/${key}`,
         ...readable(() => world.nodes[node]!.disk.read(partition, stored), wallClockBeginsMs + world.nowMs),
@@ -186,10 +193,15 @@ function partitionOf(key: string): number {
   return partitionOfSlot(slotOfKey(bytes, 0, bytes.length), partitions)
 }
 
-function ownersOf({ claim, members, buckets }: Topology, world: World, { name }: Bucket, partition: number): number[] {
+function replicasOf(
+  { claim, members, buckets }: Topology,
+  world: World,
+  { name }: Bucket,
+  partition: number,
+): number[] {
   const { n } = buckets.find((each) => each.name === name)!
-  const owners = claim[partition]!.slice(0, n)
-  return owners.map((owner) => world.nodeOf(members.find(({ number }) => number === owner)!.id).index)
+  const replicas = claim[partition]!.slice(0, n)
+  return replicas.map((replica) => world.nodeOf(members.find(({ number }) => number === replica)!.id).index)
 }
 
 /** A deletion counts as no record, because some owners may have collected it already. */

@@ -76,8 +76,8 @@ export class Client {
   #begin(given: PlannedOperation): void {
     const known = this.#known.get(`${given.bucket.name}/${given.keys[0]}`)
     // A deletion of siblings needs a context. Without one, the client reads first.
-    const looks = given.kind === 'delete' && given.bucket.rule === 'siblings' && known === undefined
-    const planned: PlannedOperation = looks ? { ...given, kind: 'get' } : given
+    const readsFirst = given.kind === 'delete' && given.bucket.rule === 'siblings' && known === undefined
+    const planned: PlannedOperation = readsFirst ? { ...given, kind: 'get' } : given
     const needsContext = planned.kind === 'delete' && planned.bucket.rule === 'siblings'
     const running: Running = {
       planned,
@@ -191,7 +191,7 @@ export class Client {
       return
     }
     const results: readonly KeyResult[] = result.status === 'many' ? result.results : [result]
-    for (const [i, operation] of running.operations.entries()) this.#noteAnswer(operation, results[i])
+    for (const [i, operation] of running.operations.entries()) this.#recordResult(operation, results[i])
     this.#end(running)
   }
 
@@ -209,7 +209,7 @@ export class Client {
   }
 
   /** Stores the answer for one key, and updates the contexts of the session. */
-  #noteAnswer(operation: Operation, result: KeyResult | undefined): void {
+  #recordResult(operation: Operation, result: KeyResult | undefined): void {
     const name = `${operation.bucket.name}/${operation.key}`
     operation.endedAtMs = this.#world.nowMs
     if (result === undefined || result.status === 'error') {

@@ -80,7 +80,7 @@ export function rottingBesideLostNode(plan: Plan): Plan {
 }
 
 /** While a node is cut off, it alone acknowledges writes. It keeps no hints, so only repair rounds spread them. */
-export function writingAlone(plan: Plan): Plan {
+export function writingIsolated(plan: Plan): Plan {
   const faults = [{ kind: 'partition-full', atMs: 1450, durationMs: 400, details: { side: [0] } }]
   const shaped = withSteps(plan, () => [{ kind: 'put', level: 'eventual', thinkMs: 1000 }])
   const buckets = shaped.buckets.map((bucket) => ({ ...bucket, r: 3, w: 1 }))

@@ -2,10 +2,10 @@ import { hiddenPrefix, hiddenSpace, historyKeys, pageKeys } from '@caskade/engin
 import { restoreKey } from '@caskade/engine/internal'
 import { type Router, UserCatalog } from '@caskade/server/simulated'
 import { describe, expect, test } from 'vitest'
-import { cluster, directory, type Place, stored } from './places.js'
+import { cluster, type Deployment, directory, stored } from './deployments.js'
 
 const text = (bytes: Uint8Array) => Buffer.from(bytes).toString()
-const statuses = ({ routers }: Place, task: string) => routers.map(({ env }) => env.tasks.status(task))
+const statuses = ({ routers }: Deployment, task: string) => routers.map(({ env }) => env.tasks.status(task))
 const elements = Array.from({ length: 100 }, (_, i) => `${i}`.padEnd(100, '.'))
 const user = { name: 'reader', id: '1', isOn: true, passwords: [], selectors: [] }
 
@@ -14,8 +14,8 @@ describe.each([
   ['a cluster', cluster],
 ])('on %s', (_, start) => {
   test('an index gets older and newer records, and a dropped one leaves no entry', async () => {
-    const place = await start()
-    const { command, use, advance, routers } = place
+    const deployment = await start()
+    const { command, use, advance, routers } = deployment
     for (let n = 0; n < 60; n++) await command('SET', `{${n}}`, JSON.stringify({ n }))
     expect(await use(({ indexes }) => indexes.create('by-n', { paths: ['n'] }))).toBe(true)
     for (const { env } of routers) expect(env.catalog?.indexes).toMatchObject([{ name: 'by-n' }])
@@ -24,20 +24,20 @@ describe.each([
     await advance(3000)
     const { entries } = await use(({ indexes }) => indexes.query('by-n', { gte: 57 }), 2)
     expect(entries.map(({ key }) => text(key))).toEqual(['{57}', '{58}', '{7}'])
-    expect(statuses(place, 'index-builder').filter(({ succeededAt }) => succeededAt > 0)).toHaveLength(1)
+    expect(statuses(deployment, 'index-builder').filter(({ succeededAt }) => succeededAt > 0)).toHaveLength(1)
     const ofIndexes = { prefix: hiddenPrefix(hiddenSpace.index) }
-    expect(stored(place, ofIndexes)).toBe(59)
+    expect(stored(deployment, ofIndexes)).toBe(59)
     expect(await use(({ indexes }) => indexes.drop('by-n'), 1)).toBe(true)
     await expect(use(({ indexes }) => indexes.query('by-n'), 2)).rejects.toMatchObject({
       code: 'CASKADE_UNKNOWN_INDEX',
     })
     await advance(3000)
-    expect(stored(place, ofIndexes)).toBe(0)
+    expect(stored(deployment, ofIndexes)).toBe(0)
   })
 
   test('the history has each change until it is too old, and nothing when it is off', async () => {
-    const place = await start()
-    const { command, use, advance, routers } = place
+    const deployment = await start()
+    const { command, use, advance, routers } = deployment
     const { runtime } = routers[0]!
     await use(({ history }) => history.set({ keepMs: 10_000 }))
     await advance(10)
@@ -56,31 +56,31 @@ describe.each([
     await command('SET', '{b}', '1')
     await advance(2000)
     await expect(read(since)).rejects.toMatchObject({ code: 'CASKADE_TOO_OLD' })
-    expect([await read(later), stored(place, historyKeys)]).toEqual([['put {b}'], 1])
+    expect([await read(later), stored(deployment, historyKeys)]).toEqual([['put {b}'], 1])
     await use(({ history }) => history.set(false), 1)
     await advance(3000)
     await expect(read(later)).rejects.toMatchObject({ code: 'CASKADE_HISTORY_OFF' })
-    expect(stored(place, historyKeys)).toBe(0)
+    expect(stored(deployment, historyKeys)).toBe(0)
   })
 
   test('the collector finds the pages of replaced and expired collections by itself, but not during a restore', async () => {
-    const place = await start()
-    const { command, advance } = place
+    const deployment = await start()
+    const { command, advance } = deployment
     await command('RPUSH', '{kept}', ...elements)
     await advance(500)
-    const ofOne = stored(place, pageKeys)
+    const ofOne = stored(deployment, pageKeys)
     expect(ofOne).toBeGreaterThan(2)
     for (const key of ['{replaced}', '{expired}']) await command('RPUSH', key, ...elements)
     await command('SET', restoreKey, '{}')
     await command('SET', '{replaced}', 'text')
     await command('PEXPIRE', '{expired}', '1000')
     await advance(61_000)
-    expect(stored(place, pageKeys)).toBe(3 * ofOne)
+    expect(stored(deployment, pageKeys)).toBe(3 * ofOne)
     await command('DEL', restoreKey)
     await advance(61_000)
-    expect(stored(place, pageKeys)).toBe(ofOne)
+    expect(stored(deployment, pageKeys)).toBe(ofOne)
     expect(await command('LINDEX', '{kept}', '50')).toContain(elements[50])
-    for (const status of statuses(place, 'collector')) expect(status).toMatchObject({ state: 'idle', failures: 0 })
+    for (const status of statuses(deployment, 'collector')) expect(status).toMatchObject({ state: 'idle', failures: 0 })
   })
 
   test('a change of users is in force at every node when it returns', async () => {

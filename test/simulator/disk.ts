@@ -24,11 +24,11 @@ export interface Disk {
   /** Reads a record, for the checkers. Throws if it is damaged. */
   read(partition: number, key: Uint8Array): Uint8Array | undefined
   /**
-   * Damages up to `places` random records (whose keys satisfy `mayRot`), or random blocks. Data that the node has
+   * Damages up to `count` random records (whose keys satisfy `mayCorrupt`), or random blocks. Data that the node has
    * cached in memory stays intact until the node goes down.
    */
-  rot(places: number, mayRot?: (key: Uint8Array) => boolean): void
-  /** The node must be down when `rot` is called. */
+  corrupt(count: number, mayCorrupt?: (key: Uint8Array) => boolean): void
+  /** The node must be down when `corrupt` is called. */
   readonly rotsWhenOff: boolean
 }
 
@@ -143,11 +143,11 @@ export class ModelDisk implements Disk {
     return this.store.get(partition, key)
   }
 
-  rot(places: number, mayRot: (key: Uint8Array) => boolean = () => true): void {
-    for (let i = 0; i < places; i++) {
+  corrupt(count: number, mayCorrupt: (key: Uint8Array) => boolean = () => true): void {
+    for (let i = 0; i < count; i++) {
       const partition = this.#random.pick([-1, ...this.store.partitions()])
-      const keys = this.#keysOf(partition).filter(mayRot)
-      if (keys.length > 0) this.store.rot(partition, this.#random.pick(keys))
+      const keys = this.#keysOf(partition).filter(mayCorrupt)
+      if (keys.length > 0) this.store.corrupt(partition, this.#random.pick(keys))
     }
   }
 

@@ -122,11 +122,11 @@ export class EngineDisk implements Disk {
    * The next open undoes flips that damage a node's metadata or prevent the store from opening. Such a node would have
    * to join as a new member with an empty disk, which is the separate fault `disk-lost`.
    */
-  rot(places: number): void {
+  corrupt(count: number): void {
     const { random } = this.#options
     if (!this.#hasStore) return
     const tables = this.#storage.list(storeDirectory).filter((name) => name.endsWith('.sst'))
-    for (let i = places; i > 0 && tables.length > 0; i--) {
+    for (let i = count; i > 0 && tables.length > 0; i--) {
       const path = `${storeDirectory}/${random.pick(tables)}`
       const end = tableDataEnd(this.#storage.contentOf(path))
       if (end === 0) continue

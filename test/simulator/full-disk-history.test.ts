@@ -1,14 +1,14 @@
 import { historyKeys } from '@caskade/engine'
 import { expect, test } from 'vitest'
-import { cluster, stored } from './places.js'
+import { cluster, stored } from './deployments.js'
 
 /** Only with strong keys, because multi-master buckets have no history. */
 async function withOneFullDisk() {
-  const place = await cluster()
-  const { world, command, use, advance } = place
+  const deployment = await cluster()
+  const { world, command, use, advance } = deployment
   await use(({ history }) => history.set({}))
   await advance(10)
-  const since = place.routers[0]!.runtime.wallMs()
+  const since = deployment.routers[0]!.runtime.wallMs()
   await command('SET', '{a}', '1')
   await advance(70_000)
   const setFull = (node: number, isFull: boolean) => {
@@ -18,7 +18,7 @@ async function withOneFullDisk() {
     (await use(({ history }) => history.read({ since }), node)).changes.map(({ key }) => Buffer.from(key).toString())
   setFull(0, true)
   await advance(20_000)
-  return { ...place, setFull, read }
+  return { ...deployment, setFull, read }
 }
 
 test('one full disk leaves the history whole at every node', async () => {
@@ -32,11 +32,11 @@ test('one full disk leaves the history whole at every node', async () => {
 test.each(['is full', 'stays dead'])(
   'if a second owner %s, the history makes room, and readers are told',
   async (how) => {
-    const place = await withOneFullDisk()
-    if (how === 'is full') place.setFull(2, true)
-    else place.world.nodes[2]!.crash()
-    await place.advance(how === 'is full' ? 15_000 : 80_000)
-    expect(stored({ ...place, routers: place.routers.slice(0, 2) }, historyKeys)).toBe(0)
-    await expect(place.read(1)).rejects.toMatchObject({ code: 'CASKADE_TOO_OLD' })
+    const deployment = await withOneFullDisk()
+    if (how === 'is full') deployment.setFull(2, true)
+    else deployment.world.nodes[2]!.crash()
+    await deployment.advance(how === 'is full' ? 15_000 : 80_000)
+    expect(stored({ ...deployment, routers: deployment.routers.slice(0, 2) }, historyKeys)).toBe(0)
+    await expect(deployment.read(1)).rejects.toMatchObject({ code: 'CASKADE_TOO_OLD' })
   },
 )

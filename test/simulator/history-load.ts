@@ -28,7 +28,7 @@ export const firstCatalog: NonNullable<Topology['catalog']> = {
 }
 
 /** What a reader was told: these are all changes after `after`, up to `end`. */
-interface Told {
+interface ReadPage {
   readonly after: HistoryPosition
   readonly end: HistoryPosition
   readonly changes: readonly HistoryChange[]
@@ -36,16 +36,16 @@ interface Told {
 }
 
 /** A cursor that a node has given, and its position as it is stored. */
-interface Place {
+interface CursorPosition {
   readonly cursor: string
   readonly position: HistoryPosition
 }
 
-const placeAfter = (catalog: Catalog, time: number): Place => ({
+const cursorPositionAfter = (catalog: Catalog, time: number): CursorPosition => ({
   cursor: cursorAfter(catalog, time),
   position: endOfTime(time),
 })
-const beginning = placeAfter(firstCatalog.value, versionMin)
+const beginning = cursorPositionAfter(firstCatalog.value, versionMin)
 
 const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString('latin1')
 const describe = ({ time, order, type, key, value, version, last }: HistoryChange) =>
@@ -59,13 +59,13 @@ export class HistoryLoad {
   readonly #world: World
   readonly #partitions: number
   readonly #random: SeededRandom
-  readonly #told: Told[] = []
+  readonly #readPages: ReadPage[] = []
   #isStopped = false
   #tooOld = 0
   #trims = 0
   /** Cursors that a node has taken for those of another past. */
   #otherPasts = 0
-  readonly #places: Place[] = [beginning]
+  readonly #cursors: CursorPosition[] = [beginning]
 
   constructor(world: World, partitions: number) {
     this.#world = world
@@ -79,18 +79,18 @@ export class HistoryLoad {
     this.#isStopped = true
   }
 
-  #follow(after: Place): void {
+  #follow(after: CursorPosition): void {
     const random = this.#random
     this.#world.after(random.next() * random.pick([20, 200, 600]), () => {
       if (this.#isStopped) return
-      this.#read(random.chance(0.1) ? random.pick(this.#places) : after, random.pick([3, 1000, 1000]), (end) =>
+      this.#read(random.chance(0.1) ? random.pick(this.#cursors) : after, random.pick([3, 1000, 1000]), (end) =>
         this.#follow(comparePositions(end.position, after.position) > 0 ? end : after),
       )
     })
   }
 
   /** `ended` gets the place from which to go on, and the latest time if the page has all that there is. */
-  #read(after: Place, limit: number, ended: (end: Place, latest?: number) => void): void {
+  #read(after: CursorPosition, limit: number, ended: (end: CursorPosition, latest?: number) => void): void {
     const server = this.#random.pick(this.#world.nodes).process?.server
     if (server === undefined) return void this.#world.after(10, () => ended(after))
     const waitMs = this.#isStopped ? 0 : this.#random.pick([0, 1, 100, 100])
@@ -98,31 +98,32 @@ export class HistoryLoad {
       ({ history }) => history.read({ since: after.cursor, limit, waitMs }),
       (page, error) => {
         const { value: catalog } = this.#world.topology!.catalog!
-        if (page !== undefined) return ended(this.#note(catalog, after, page), page.isNewest ? page.latest : undefined)
+        if (page !== undefined)
+          return ended(this.#recordPage(catalog, after, page), page.isNewest ? page.latest : undefined)
         if (error?.code !== 'CASKADE_TOO_OLD') return ended(after)
         this.#tooOld++
-        ended(placeAfter(catalog, catalog.history!.since))
+        ended(cursorPositionAfter(catalog, catalog.history!.since))
       },
     )
   }
 
   /** Returns the end of the page. */
-  #note({ id, history }: Catalog, after: Place, page: HistoryPage): Place {
+  #recordPage({ id, history }: Catalog, after: CursorPosition, page: HistoryPage): CursorPosition {
     const given = [...page.changes, page.end]
-    const places = given.flatMap((each) => {
+    const cursors = given.flatMap((each) => {
       const stored = untagged(history!, each)
       return stored === undefined ? [] : [{ cursor: cursorOf(id, each), position: stored.position }]
     })
-    const end = places.at(-1)!
-    if (places.length < given.length) {
+    const end = cursors.at(-1)!
+    if (cursors.length < given.length) {
       // Unless the timeline has been trimmed away meanwhile.
       if (given[0]!.time > history!.since) this.#otherPasts++
       return after
     }
-    const changes = page.changes.map((change, i) => ({ ...change, ...places[i]!.position }))
+    const changes = page.changes.map((change, i) => ({ ...change, ...cursors[i]!.position }))
     if (changes.some(isEndOfTime)) this.#otherPasts++
-    else this.#told.push({ after: after.position, end: end.position, changes, atMs: this.#world.nowMs })
-    this.#places.push(this.#random.pick(places))
+    else this.#readPages.push({ after: after.position, end: end.position, changes, atMs: this.#world.nowMs })
+    this.#cursors.push(this.#random.pick(cursors))
     return end
   }
 
@@ -131,7 +132,7 @@ export class HistoryLoad {
     const [world, random] = [this.#world, this.#random]
     world.after(random.next() * 3000, () => {
       if (this.#isStopped) return
-      const { time } = random.pick(this.#places).position
+      const { time } = random.pick(this.#cursors).position
       const keepMs = random.pick([1000, foreverMs])
       this.#trims++
       this.#change(({ since }) => ({ keepMs, since: Math.max(since, time) }))
@@ -154,24 +155,24 @@ export class HistoryLoad {
     }
     // With a clock that was far ahead, the last changes are read only when the others have got there.
     const canEnd = world.nodes.every(({ clockErrorMaxMs }) => clockErrorMaxMs <= 5000)
-    let [isWhole, isOver] = [false, false]
+    let [isAtEnd, isOver] = [false, false]
     let wanted: number | undefined
-    const readAll = (after: Place) =>
+    const readAll = (after: CursorPosition) =>
       this.#read(after, 1000, (end, latest) => {
         wanted ??= latest
-        isWhole = wanted !== undefined && (!canEnd || end.position.time >= wanted)
-        if (!isWhole && !isOver) world.after(latest === undefined ? 1 : 300, () => readAll(end))
+        isAtEnd = wanted !== undefined && (!canEnd || end.position.time >= wanted)
+        if (!isAtEnd && !isOver) world.after(latest === undefined ? 1 : 300, () => readAll(end))
       })
-    const first = this.#told.length
+    const first = this.#readPages.length
     readAll(beginning)
-    await world.run(world.nowMs + 60_000, () => isWhole)
+    await world.run(world.nowMs + 60_000, () => isAtEnd)
     isOver = true
     // A clock that stays wrong is noted every 10 s, and the last checks need a topology that is at rest.
     for (const { process } of world.nodes) process?.server?.member.history?.close()
-    const failures = isWhole ? [] : ['after the faults, the history cannot be read to its end']
+    const failures = isAtEnd ? [] : ['after the faults, the history cannot be read to its end']
     const { lost, history, uncertain } = world.strongLog
-    const isComplete = isWhole && canEnd && kept().since === versionMin
-    const hasReset = this.#told.slice(first).some(({ changes }) => changes.some(({ type }) => type === 'reset'))
+    const isComplete = isAtEnd && canEnd && kept().since === versionMin
+    const hasReset = this.#readPages.slice(first).some(({ changes }) => changes.some(({ type }) => type === 'reset'))
     if (isComplete && uncertain.size > 0 && !hasReset) failures.push('writes may be lost, but the history has no reset')
     if (hasReset && lost.size === 0) failures.push('the history has a reset, but no loss was reported')
     if (this.#otherPasts > 0 && lost.size === 0) failures.push('a cursor is of another past, but no loss was reported')
@@ -186,7 +187,7 @@ export class HistoryLoad {
       return !lost.has(partitionOfSlot(slotOfKey(Uint8Array.of(0x7b, mark >> 8, mark, 0x7d), 0, 4), this.#partitions))
     }
     const all = committed.filter(isKept)
-    for (const { after, end, changes, atMs } of this.#told) {
+    for (const { after, end, changes, atMs } of this.#readPages) {
       const wanted = all
         .filter((each) => comparePositions(after, each) < 0 && comparePositions(each, end) <= 0)
         .map(describe)
@@ -225,7 +226,7 @@ export class HistoryLoad {
   }
 
   get counts(): Record<string, number> {
-    const changes = this.#told.reduce((sum, { changes }) => sum + changes.length, 0)
-    return { pages: this.#told.length, changes, trims: this.#trims, tooOld: this.#tooOld }
+    const changes = this.#readPages.reduce((sum, { changes }) => sum + changes.length, 0)
+    return { pages: this.#readPages.length, changes, trims: this.#trims, tooOld: this.#tooOld }
   }
 }

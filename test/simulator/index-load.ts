@@ -105,7 +105,7 @@ export class IndexLoad {
     this.#isOver = true
     if (unfinished !== undefined) return [unfinished]
     await world.run(world.nowMs + 3000)
-    const failures = [this.#model.failure, this.#wrongAtOwners(), await this.#wrongQuery()]
+    const failures = [this.#model.failure, this.#wrongAtReplicas(), await this.#wrongQuery()]
     // After a loss, one partition may have a transaction that another lacks.
     if (world.strongLog.lost.size === 0) failures.push(this.#unlocks.failure)
     return failures.filter((failure) => failure !== undefined)
@@ -126,7 +126,7 @@ export class IndexLoad {
   }
 
   /** Also at those that have got their records by a snapshot. */
-  #wrongAtOwners(): string | undefined {
+  #wrongAtReplicas(): string | undefined {
     const { topology, strongLog, nodes } = this.#world
     for (const { identity, strongDisk } of nodes) {
       const { store } = strongDisk

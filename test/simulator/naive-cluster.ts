@@ -39,14 +39,14 @@ class NaiveNode implements NodeProcess {
       return
     }
     const key = `${request.bucket}/${text(request.key)}`
-    const owner = this.#ids[Buffer.from(key).reduce((sum, byte) => sum + byte, 0) % this.#ids.length]!
+    const replica = this.#ids[Buffer.from(key).reduce((sum, byte) => sum + byte, 0) % this.#ids.length]!
     const number = this.#number++
     this.#waiting.set(number, { request, deadlineMs: request.deadlineMs })
     this.wakeAtMs = Math.min(this.wakeAtMs, request.deadlineMs)
     const value = request.type === 'put' ? text(request.value) : request.type === 'delete' ? '' : undefined
     const message: Message = { from: this.#options.identity.id, number, key, ...(value === undefined ? {} : { value }) }
-    if (owner === this.#options.identity.id) this.#take(message, now)
-    else this.#outbox.push({ to: owner, message })
+    if (replica === this.#options.identity.id) this.#take(message, now)
+    else this.#outbox.push({ to: replica, message })
   }
 
   receive(_from: NodeId, frame: Uint8Array, now: Now): void {

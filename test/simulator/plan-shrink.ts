@@ -44,11 +44,15 @@ export async function shrinkList<T>(
 ): Promise<readonly T[]> {
   let kept = list
   let attempts = 0
-  for (let part = Math.ceil(list.length / 2); part >= 1; part = part === 1 ? 0 : Math.ceil(part / 2)) {
+  for (
+    let chunkSize = Math.ceil(list.length / 2);
+    chunkSize >= 1;
+    chunkSize = chunkSize === 1 ? 0 : Math.ceil(chunkSize / 2)
+  ) {
     // Parts are removed from the end first, because the causes are usually near the start.
-    for (let end = kept.length; end > 0; end -= part) {
+    for (let end = kept.length; end > 0; end -= chunkSize) {
       if (++attempts > attemptsMax) return kept
-      const candidate = [...kept.slice(0, Math.max(0, end - part)), ...kept.slice(end)]
+      const candidate = [...kept.slice(0, Math.max(0, end - chunkSize)), ...kept.slice(end)]
       if (candidate.length < kept.length && (await stillFails(candidate))) kept = candidate
     }
   }

@@ -2,17 +2,17 @@ import { hiddenPrefix, hiddenSpace, pageKeys } from '@caskade/engine'
 import { rounds } from '@caskade/engine/testing'
 import type { Router } from '@caskade/server/simulated'
 import { describe, expect, test, vi } from 'vitest'
-import { cluster, stored } from './places.js'
-import { clear, count, faults, keysOf, type Place, workOf, write } from './range-job-places.js'
+import { cluster, stored } from './deployments.js'
+import { clear, count, type Deployment, faults, keysOf, workOf, write } from './range-job-deployments.js'
 
 async function filled(seed: number, nodes: number, keys: string[]) {
-  const place = await cluster(seed, nodes)
-  await write(place, keys)
-  await place.advance(500)
-  return place
+  const deployment = await cluster(seed, nodes)
+  await write(deployment, keys)
+  await deployment.advance(500)
+  return deployment
 }
 
-async function buildIndex({ use, advance, routers }: Place) {
+async function buildIndex({ use, advance, routers }: Deployment) {
   await use(({ indexes }) => indexes.create('by-n', { paths: ['n'] }))
   for (let i = 0; i < 300 && routers[0]!.env.catalog!.indexes![0]!.building; i++) await advance(100)
   expect(routers[0]!.env.catalog!.indexes![0]!.building).toBeUndefined()
@@ -20,12 +20,12 @@ async function buildIndex({ use, advance, routers }: Place) {
 
 test('the work of the busiest node for a count, an index and a clear falls with the number of nodes', async () => {
   const busiest = async (nodes: number) => {
-    const place = await filled(1, nodes, keysOf(3000))
-    const counting = await workOf(place, async () => expect(await count(place)).toBe(3000))
+    const deployment = await filled(1, nodes, keysOf(3000))
+    const counting = await workOf(deployment, async () => expect(await count(deployment)).toBe(3000))
     expect(counting.work[0]!.received, 'only cursors travel').toBeLessThan(100)
-    const indexing = await workOf(place, () => buildIndex(place))
-    const clearing = await workOf(place, () => clear(place))
-    expect(await count(place)).toBe(0)
+    const indexing = await workOf(deployment, () => buildIndex(deployment))
+    const clearing = await workOf(deployment, () => clear(deployment))
+    expect(await count(deployment)).toBe(0)
     return [counting.busiest, indexing.busiest, clearing.busiest]
   }
   const [ofThree, ofTen] = [await busiest(3), await busiest(10)]
@@ -34,7 +34,7 @@ test('the work of the busiest node for a count, an index and a clear falls with 
 })
 
 describe('a listing at ten nodes', () => {
-  const list = async (place: Place, range: object) => {
+  const list = async (deployment: Deployment, range: object) => {
     const sizes: number[] = []
     const listAll = async ({ partitions }: Router) => {
       // The simulator would shorten the pages.
@@ -46,35 +46,35 @@ describe('a listing at ten nodes', () => {
         after = page.last
       }
     }
-    const { work } = await workOf(place, () => place.use(listAll))
+    const { work } = await workOf(deployment, () => deployment.use(listAll))
     return { sizes, received: work[0]!.received, scanned: work.reduce((sum, { scanned }) => sum + scanned, 0) }
   }
 
   test('reads and sends little more than it uses, and filters at the leaders', async () => {
-    const place = await filled(1, 10, keysOf(3000))
-    const all = await list(place, {})
+    const deployment = await filled(1, 10, keysOf(3000))
+    const all = await list(deployment, {})
     expect(all.sizes.reduce((a, b) => a + b)).toBe(3000)
     expect(all.received).toBeLessThan(1.4 * 3000)
     expect(all.scanned).toBeLessThan(1.5 * 3 * 3000)
     const filter = { pattern: Buffer.from('*77}*'), skippedBytes: 0, tags: 1 }
-    const some = await list(place, { filter })
+    const some = await list(deployment, { filter })
     expect(some.sizes.reduce((a, b) => a + b)).toBe(30)
     expect(some.received).toBeLessThan(50)
-    expect(Math.max(...(await list(place, { filter: { ...filter, tags: 2 } })).sizes)).toBe(0)
+    expect(Math.max(...(await list(deployment, { filter: { ...filter, tags: 2 } })).sizes)).toBe(0)
   })
 
   test.each([false, true])('has full pages if one leader has all keys (reverse: %s)', async (reverse) => {
-    const place = await filled(
+    const deployment = await filled(
       1,
       10,
       keysOf(1200, (i) => `{tag}marker${i}`),
     )
-    expect((await list(place, { reverse })).sizes).toEqual([500, 500, 200])
+    expect((await list(deployment, { reverse })).sizes).toEqual([500, 500, 200])
   })
 })
 
 /** Slows the subtasks down, and calls `strike` at the third node's `nth` page. */
-function atPage({ routers, world }: Place, nth: number, strike: () => void) {
+function atPage({ routers, world }: Deployment, nth: number, strike: () => void) {
   let pages = 0
   for (const [index, { partitions, runtime }] of routers.entries()) {
     const list = partitions!.list.bind(partitions)
@@ -92,48 +92,48 @@ describe.each(Object.keys(faults))('with a leader that is %s', (name) => {
   const seeds = Array.from({ length: rounds(8, 1) }, (_, i) => i + 1)
 
   test.each(seeds)('a count is exact (seed %i)', async (seed) => {
-    const place = await filled(seed, 4, keys)
-    Object.assign(place.routers[0]!.partitions!, { requestTimeoutMs: 10_000 })
-    const strike = vi.fn(() => faults[name]!(place.world))
-    atPage(place, 5 + seed, strike)
-    expect(await count(place)).toBe(keys.length)
+    const deployment = await filled(seed, 4, keys)
+    Object.assign(deployment.routers[0]!.partitions!, { requestTimeoutMs: 10_000 })
+    const strike = vi.fn(() => faults[name]!(deployment.world))
+    atPage(deployment, 5 + seed, strike)
+    expect(await count(deployment)).toBe(keys.length)
     expect(strike).toHaveBeenCalled()
   })
 
   test.each(seeds)('an index gets all records (seed %i)', async (seed) => {
-    const place = await filled(seed, 4, keys)
-    const strike = vi.fn(() => faults[name]!(place.world))
-    atPage(place, 5 + seed, strike)
-    await buildIndex(place)
+    const deployment = await filled(seed, 4, keys)
+    const strike = vi.fn(() => faults[name]!(deployment.world))
+    atPage(deployment, 5 + seed, strike)
+    await buildIndex(deployment)
     strike.mock.results[0]!.value()
-    await place.advance(5000)
+    await deployment.advance(5000)
     let found = 0
     const range = { prefix: hiddenPrefix(hiddenSpace.index), purpose: 'derived' as const }
-    await place.use((router) => router.visit(range, () => ++found > 0))
+    await deployment.use((router) => router.visit(range, () => ++found > 0))
     expect(found).toBe(keys.length)
   })
 
   test.each(seeds)('a clear deletes everything, and nothing after its reply (seed %i)', async (seed) => {
-    const place = await filled(seed, 4, keys)
-    for (let i = 0; i < 8; i++) await place.command('RPUSH', `{${i}}list`, ...keysOf(10 * i + 1))
-    await buildIndex(place)
-    await place.advance(1000)
+    const deployment = await filled(seed, 4, keys)
+    for (let i = 0; i < 8; i++) await deployment.command('RPUSH', `{${i}}list`, ...keysOf(10 * i + 1))
+    await buildIndex(deployment)
+    await deployment.advance(1000)
     let repair!: () => void
-    atPage(place, 5 + seed, () => (repair = faults[name]!(place.world)))
-    await clear(place)
+    atPage(deployment, 5 + seed, () => (repair = faults[name]!(deployment.world)))
+    await clear(deployment)
     if (name.includes('delays')) repair()
-    expect(await count(place)).toBe(0)
-    await write(place, keys)
+    expect(await count(deployment)).toBe(0)
+    await write(deployment, keys)
     repair()
-    await place.advance(15_000)
-    expect([await count(place), stored(place, pageKeys)]).toEqual([keys.length, 0])
+    await deployment.advance(15_000)
+    expect([await count(deployment), stored(deployment, pageKeys)]).toEqual([keys.length, 0])
   })
 })
 
 test.each([1500, 20_000])('a deletion that is held up for %i ms cannot run after the reply', async (heldMs) => {
   const keys = keysOf(200)
-  const place = await filled(1, 3, keys)
-  const { partitions, runtime } = place.routers[2]!
+  const deployment = await filled(1, 3, keys)
+  const { partitions, runtime } = deployment.routers[2]!
   const ask = partitions!.execute.bind(partitions)
   vi.spyOn(partitions!, 'execute').mockImplementationOnce(async (...command) => {
     // The asking node loses track of this subtask, and begins another one at the same leader.
@@ -141,16 +141,16 @@ test.each([1500, 20_000])('a deletion that is held up for %i ms cannot run after
     await runtime.sleep(heldMs)
     return ask(...command)
   })
-  await clear(place)
-  await write(place, keys)
-  await place.advance(heldMs + 1000)
-  expect(await count(place)).toBe(keys.length)
+  await clear(deployment)
+  await write(deployment, keys)
+  await deployment.advance(heldMs + 1000)
+  expect(await count(deployment)).toBe(keys.length)
 })
 
 test('a deletion whose lease has expired does not run after the clear has given up', async () => {
   const keys = keysOf(200)
-  const place = await filled(1, 3, keys)
-  const { partitions, runtime } = place.routers[2]!
+  const deployment = await filled(1, 3, keys)
+  const { partitions, runtime } = deployment.routers[2]!
   const ask = partitions!.execute.bind(partitions)
   const poll = partitions!.requestHandlers.get('range-poll')!
   let isHeld = true
@@ -159,81 +159,81 @@ test('a deletion whose lease has expired does not run after the clear has given 
     while (isHeld) await runtime.sleep(100)
     return ask(...command)
   })
-  await expect(clear(place)).rejects.toMatchObject({ code: 'CASKADE_UNCERTAIN' })
-  await write(place, keys)
+  await expect(clear(deployment)).rejects.toMatchObject({ code: 'CASKADE_UNCERTAIN' })
+  await write(deployment, keys)
   isHeld = false
   partitions!.requestHandlers.set('range-poll', poll)
-  await place.advance(1000)
-  expect(await count(place)).toBe(keys.length)
+  await deployment.advance(1000)
+  expect(await count(deployment)).toBe(keys.length)
 })
 
 test('without a majority a clear is refused without effect, or is uncertain if it has begun', async () => {
-  const place = await filled(1, 5, keysOf(800))
-  const lost = place.world.nodes.slice(2, 4)
+  const deployment = await filled(1, 5, keysOf(800))
+  const lost = deployment.world.nodes.slice(2, 4)
   const kill = () => {
     for (const node of lost) node.kill()
   }
   kill()
-  await expect(clear(place)).rejects.toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
-  await expect(count(place)).rejects.toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
+  await expect(clear(deployment)).rejects.toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
+  await expect(count(deployment)).rejects.toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
   for (const node of lost) node.start()
-  await place.advance(20_000)
-  expect(await count(place)).toBe(800)
-  atPage(place, 3, kill)
-  await expect(clear(place)).rejects.toMatchObject({ code: 'CASKADE_UNCERTAIN' })
-  expect(place.routers[0]!.env.tasks.status('clear').state).toBe('idle')
+  await deployment.advance(20_000)
+  expect(await count(deployment)).toBe(800)
+  atPage(deployment, 3, kill)
+  await expect(clear(deployment)).rejects.toMatchObject({ code: 'CASKADE_UNCERTAIN' })
+  expect(deployment.routers[0]!.env.tasks.status('clear').state).toBe('idle')
 })
 
 test('clears at all nodes at once, as cluster clients send them, delete each key once', async () => {
-  const place = await filled(1, 3, keysOf(600))
-  for (const { process } of place.world.nodes.slice(1)) process!.server!.use((router) => router.clear(0))
-  await place.use((router) => router.clear(0))
-  await place.advance(2000)
-  expect(place.routers.reduce((sum, { env }) => sum + env.tasks.status('clear').done, 0)).toBe(600)
+  const deployment = await filled(1, 3, keysOf(600))
+  for (const { process } of deployment.world.nodes.slice(1)) process!.server!.use((router) => router.clear(0))
+  await deployment.use((router) => router.clear(0))
+  await deployment.advance(2000)
+  expect(deployment.routers.reduce((sum, { env }) => sum + env.tasks.status('clear').done, 0)).toBe(600)
 })
 
 describe('while a leader sorts its memtable for longer than the request timeout', () => {
   async function sorting(leader: number) {
-    const place = await filled(1, 3, keysOf(100))
-    const { runtime, partitions } = place.routers[leader]!
+    const deployment = await filled(1, 3, keysOf(100))
+    const { runtime, partitions } = deployment.routers[leader]!
     const sortedAtMs = runtime.nowMs() + 2.5 * partitions!.requestTimeoutMs
-    const { records } = place.world.nodes[leader]!.strongDisk.store
+    const { records } = deployment.world.nodes[leader]!.strongDisk.store
     const { borrowRange } = records
     records.borrowRange = (range) => ({
       [Symbol.iterator]: () =>
         Object.assign(borrowRange(range)[Symbol.iterator](), { prepareStep: () => runtime.nowMs() >= sortedAtMs }),
     })
-    return { place, isSorted: () => runtime.nowMs() >= sortedAtMs }
+    return { deployment, isSorted: () => runtime.nowMs() >= sortedAtMs }
   }
 
   test.each([0, 2])('a count and a listing wait for node %i', async (leader) => {
-    const { place, isSorted } = await sorting(leader)
+    const { deployment, isSorted } = await sorting(leader)
     let listed = 0
-    const [counted] = await place.use((router) =>
+    const [counted] = await deployment.use((router) =>
       Promise.all([router.count({ database: 0 }), router.visit({ purpose: 'counted' }, () => ++listed > 0)]),
     )
     expect([counted, listed, isSorted()]).toEqual([100, 100, true])
   })
 
   test('a reader of old history waits too, and no scan sorts the rest in one turn', async () => {
-    const place = await cluster(1, 3)
-    await place.use(({ history }) => history.set({}))
-    await place.advance(10)
-    const since = place.routers[0]!.runtime.wallMs()
-    await write(place, keysOf(20))
-    await place.advance(10_000)
-    const { runtime, partitions } = place.routers[2]!
+    const deployment = await cluster(1, 3)
+    await deployment.use(({ history }) => history.set({}))
+    await deployment.advance(10)
+    const since = deployment.routers[0]!.runtime.wallMs()
+    await write(deployment, keysOf(20))
+    await deployment.advance(10_000)
+    const { runtime, partitions } = deployment.routers[2]!
     const sortedAtMs = runtime.nowMs() + 2.5 * partitions!.requestTimeoutMs
-    place.world.nodes[2]!.strongDisk.store.records.prepareScan = () => runtime.nowMs() >= sortedAtMs
-    const { changes } = await place.use(({ history }) => history.read({ since }))
+    deployment.world.nodes[2]!.strongDisk.store.records.prepareScan = () => runtime.nowMs() >= sortedAtMs
+    const { changes } = await deployment.use(({ history }) => history.read({ since }))
     expect([changes.length, runtime.nowMs() >= sortedAtMs]).toEqual([20, true])
   })
 
   test('a listing still times out if the majority is lost', async () => {
-    const { place } = await sorting(2)
-    const { world, routers } = place
+    const { deployment } = await sorting(2)
+    const { world, routers } = deployment
     for (const node of world.nodes.slice(1)) world.after(routers[0]!.partitions!.requestTimeoutMs, () => node.kill())
-    await expect(place.use(({ partitions }) => partitions!.list({ limit: 10 }))).rejects.toMatchObject({
+    await expect(deployment.use(({ partitions }) => partitions!.list({ limit: 10 }))).rejects.toMatchObject({
       code: 'CASKADE_UNAVAILABLE',
     })
   })

@@ -57,7 +57,7 @@ export function oneCrash(plan: Plan): Plan {
  */
 export function longOutage(plan: Plan): Plan {
   const healAtMs = 22_000
-  const side = [1, 2, 3].map((place) => plan.nodes - place)
+  const side = [1, 2, 3].map((index) => plan.nodes - index)
   const remove = { chosen: side[plan.seed % 3], dead: true, id: '00000000000000bb', through: 0 }
   const faults = [
     { kind: 'partition-full', atMs: 1000, durationMs: 13_000, details: { side } },

@@ -18,7 +18,7 @@ import {
 } from '@caskade/cluster/testing'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { ProcessHost } from '@caskade/server/simulated'
-import { runOrPass } from './command-ways.js'
+import { runOrForward } from './command-paths.js'
 import type { After, Disk } from './disk.js'
 import type { NodeFactory, NodeProcess } from './node-process.js'
 import type { StrongDisk } from './strong-disk.js'
@@ -283,10 +283,10 @@ export class SimulatedNode {
       const read = writes ? undefined : here
       const store = read && strong.readNow(partition, read.key, 0, read.key.length, this.#now())
       const reply = store && unlessDamaged(() => read!.run(store, command, partition))
-      const whole = new Command(asker, id, partition, command, writes, deadlineMs)
+      const request = new Command(asker, id, partition, command, writes, deadlineMs)
       if (reply !== undefined) asker.answered(id, 'ok', reply, strong.status(partition)!.appliedTime)
-      else if (here === undefined || id % 4 === 0) strong.submit(whole, this.#now())
-      else runOrPass(strong, whole, here.run, this.#now())
+      else if (here === undefined || id % 4 === 0) strong.submit(request, this.#now())
+      else runOrForward(strong, request, here.run, this.#now())
     })
   }
 
@@ -296,8 +296,8 @@ export class SimulatedNode {
     timeoutMs: number,
     answered: CommandAnswered,
   ): boolean {
-    return this.#submit(timeoutMs, answered, (strong, asker, place, deadlineMs) =>
-      strong.transact({ ...transaction, asker, place, deadlineMs }, this.#now()),
+    return this.#submit(timeoutMs, answered, (strong, asker, replySlot, deadlineMs) =>
+      strong.transact({ ...transaction, asker, place: replySlot, deadlineMs }, this.#now()),
     )
   }
 

@@ -197,17 +197,17 @@ class SimulationRun {
   /** Waits until all moves have ended and all nodes know it. */
   async #waitForMoves(): Promise<void> {
     const world = this.#world
-    let looked: Topology | undefined
+    let checked: Topology | undefined
     let isAtRest = false
     // Asked before each task, but it only changes with the topology.
     const hasEnded = () => {
       const { topology } = world
       if (topology === undefined) return true
-      if (topology !== looked)
+      if (topology !== checked)
         isAtRest =
           isSettled(topology) &&
           topology.members.every(({ state, id }) => state !== 'out' || world.nodeOf(id).isRetired)
-      looked = topology
+      checked = topology
       return isAtRest
     }
     // A large collection may need a round trip for each of its thousands of small pages.
@@ -226,8 +226,8 @@ class SimulationRun {
       ({ isRetired, process, identity }) =>
         !isRetired && process?.change !== undefined && staying.some(({ id }) => id === identity.id),
     )
-    for (const place of new Set([0, serving.length >> 1, serving.length - 1])) {
-      const index = serving[place]?.index
+    for (const position of new Set([0, serving.length >> 1, serving.length - 1])) {
+      const index = serving[position]?.index
       if (index === undefined) return
       const options = { n: 1, r: 1, w: 1, resolution: lww }
       const change = { type: 'createBucket', name: `after${index}`, options } as const

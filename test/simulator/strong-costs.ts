@@ -11,7 +11,7 @@ export class StrongCosts {
   messages = 0
   bytes = 0
 
-  note(frame: Uint8Array): void {
+  record(frame: Uint8Array): void {
     const counted = strongMessagesIn(frame).filter(
       ({ message: { kind } }) => !['heartbeat', 'heartbeatAck', 'timeFloor', 'timeFloorAck'].includes(kind),
     )

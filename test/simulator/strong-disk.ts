@@ -39,7 +39,7 @@ export class StrongDisk {
   /** Call it after each turn of the node: starts the syncs that it has asked for. */
   work(): void {
     const { storage, store } = this
-    this.#noteScanned()
+    this.#recordScanned()
     if (this.#isSyncing || this.hangs.journal || !(storage.isSyncing || (store.isSyncing && !this.hangs.store))) return
     this.#isSyncing = true
     const start = this.#starts
@@ -53,7 +53,7 @@ export class StrongDisk {
     })
   }
 
-  #noteScanned(): void {
+  #recordScanned(): void {
     const { store, scannedMax } = this
     scannedMax.records = Math.max(scannedMax.records, store.scanned.records)
     scannedMax.bytes = Math.max(scannedMax.bytes, store.scanned.bytes)
@@ -74,7 +74,7 @@ export class StrongDisk {
   }
 
   stop(): void {
-    this.#noteScanned()
+    this.#recordScanned()
     this.storage.crashProcess()
     this.store.crashProcess()
     this.#starts++

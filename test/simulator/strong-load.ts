@@ -83,7 +83,7 @@ export class StrongLoad {
   /** `isCalm`: there are no faults. */
   start(isCalm: boolean): void {
     this.#isCalm = isCalm
-    if (isCalm) this.#world.onFrame = (frame) => this.#costs.note(frame)
+    if (isCalm) this.#world.onFrame = (frame) => this.#costs.record(frame)
     for (let client = this.#random.between(2, 6); client > 0; client--) this.#next(client)
   }
 
@@ -275,7 +275,7 @@ export class StrongLoad {
     await this.#world.run(this.#world.nowMs + 1000)
     if (!this.isDone) failures.push(`${this.#running} commands on strong partitions have no answer`)
     const { lost, conflicts } = this.#world.strongLog
-    failures.push(...conflicts, ...this.#wrongReads, ...this.#missingAtOwners(), ...this.#disorder())
+    failures.push(...conflicts, ...this.#wrongReads, ...this.#missingAtReplicas(), ...this.#disorder())
     const { verdict, conflict } = checkLinearizability(
       this.#operations.filter(({ key }) => !lost.has(key.charCodeAt(0))),
     )
@@ -284,18 +284,18 @@ export class StrongLoad {
   }
 
   /** By now each owner must have everything. */
-  #missingAtOwners(): string[] {
+  #missingAtReplicas(): string[] {
     const { topology, strongLog } = this.#world
     const failures: string[] = []
     for (const [partition, configs] of topology!.rows.entries()) {
       if (strongLog.lost.has(partition)) continue
-      for (const owner of configs.at(-1)!.owners) {
-        const { id } = topology!.members.find(({ number }) => number === owner)!
+      for (const replica of configs.at(-1)!.owners) {
+        const { id } = topology!.members.find(({ number }) => number === replica)!
         const since = strongLog.lastTime[partition]!
         for (const key of this.#keys.filter((each) => each.charCodeAt(0) === partition)) {
           const read = this.#world.nodeOf(id).readHere(partition, key, since)
           if (read === undefined || strongLog.timeOf(key, since, (value) => value === read.value) === undefined)
-            failures.push(`owner ${owner} of partition ${partition} lacks records: ${JSON.stringify(read)}`)
+            failures.push(`owner ${replica} of partition ${partition} lacks records: ${JSON.stringify(read)}`)
         }
       }
     }

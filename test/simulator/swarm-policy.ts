@@ -131,7 +131,7 @@ function drawStrong({ seed, nodes, strong = hasStrong(seed) }: SwarmOptions): Pi
   if (nodes >= bucketNodesMin && !strong) return { replicas: 3, strong: undefined }
   const random = randomStream(seed, 'strong partitions')
   const replicas = random.pick(nodes < bucketNodesMin ? [1, 2, 3] : [3, 3, 4, 5])
-  const owners = random.chance(0.3) ? replicas : random.between(1, 6)
+  const replicaCount = random.chance(0.3) ? replicas : random.between(1, 6)
   const config: StrongPlan['config'] = {
     durability: random.pick(['process', 'machine']),
     messageBytes: random.pick([100, 1 << 20]),
@@ -143,7 +143,7 @@ function drawStrong({ seed, nodes, strong = hasStrong(seed) }: SwarmOptions): Pi
     chunkRetryMs: 50,
   }
   const history = randomStream(seed, 'has history').chance(0.5)
-  return { replicas, strong: { config, owners: Math.min(owners, nodes), history } }
+  return { replicas, strong: { config, owners: Math.min(replicaCount, nodes), history } }
 }
 
 /** Their own random numbers leave those of all others as they are. */

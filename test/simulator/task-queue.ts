@@ -21,7 +21,7 @@ export class TaskQueue {
   }
 
   add(atMs: number, task: Task): void {
-    this.#place(this.#times.length, atMs, this.#scheduled++, task)
+    this.#setAt(this.#times.length, atMs, this.#scheduled++, task)
     this.#rise(this.#times.length - 1)
   }
 
@@ -32,13 +32,13 @@ export class TaskQueue {
     const order = this.#orders.pop()!
     const task = this.#tasks.pop()!
     if (this.#times.length > 0) {
-      this.#place(0, time, order, task)
+      this.#setAt(0, time, order, task)
       this.#sink()
     }
     return next
   }
 
-  #place(at: number, time: number, order: number, task: Task): void {
+  #setAt(at: number, time: number, order: number, task: Task): void {
     this.#times[at] = time
     this.#orders[at] = order
     this.#tasks[at] = task
@@ -53,8 +53,8 @@ export class TaskQueue {
     const time = this.#times[a]!
     const order = this.#orders[a]!
     const task = this.#tasks[a]!
-    this.#place(a, this.#times[b]!, this.#orders[b]!, this.#tasks[b]!)
-    this.#place(b, time, order, task)
+    this.#setAt(a, this.#times[b]!, this.#orders[b]!, this.#tasks[b]!)
+    this.#setAt(b, time, order, task)
   }
 
   #rise(from: number): void {

@@ -21,8 +21,8 @@ export class UnlockModel {
       const kind = bytes[keyStart + kindAt]
       const id = textOf(bytes.subarray(keyStart + kindAt + 1, keyEnd))
       if (!isDelete && tag === valueTag.hidden && kind === hiddenKind.outcome)
-        for (const part of readPartitionWrites(bytes.subarray(valueStart, valueEnd)))
-          this.#owed.set(`${part.partition} ${id}`, Uint8Array.from(part.writes))
+        for (const partitionWrites of readPartitionWrites(bytes.subarray(valueStart, valueEnd)))
+          this.#owed.set(`${partitionWrites.partition} ${id}`, Uint8Array.from(partitionWrites.writes))
       const owed = isDelete && kind === hiddenKind.lock ? this.#owed.get(`${partition} ${id}`) : undefined
       if (owed === undefined) continue
       this.#owed.delete(`${partition} ${id}`)

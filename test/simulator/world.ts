@@ -255,7 +255,7 @@ export class World {
         // Counted apart: the checkers of multi-master buckets do not excuse a reported loss.
         const isOfBuckets = event === 'writes-may-be-lost' && String(details.reason).includes('multi-master')
         const name = isOfBuckets ? 'bucket-writes-may-be-lost' : event
-        if (name === 'writes-may-be-lost') this.#noteLoss(Number(details.partition))
+        if (name === 'writes-may-be-lost') this.#recordLoss(Number(details.partition))
         if (name === 'writes-may-be-lost' && 'after' in details) this.strongLog.uncertain.add(Number(details.partition))
         this.events[name] = (this.events[name] ?? 0) + 1
         if (this.trace.isLogged) this.trace.log(this.#nowMs, `node ${node.index}: ${name} ${JSON.stringify(details)}`)
@@ -264,10 +264,10 @@ export class World {
   }
 
   /** The checks excuse a partition that reports a loss. But one bad disk is no excuse, unless it had the only copy. */
-  #noteLoss(partition: number): void {
+  #recordLoss(partition: number): void {
     const harmed = this.nodes.filter(({ strongDisk }) => strongDisk.wasHarmed).length
-    const hasOneOwner = this.topology!.rows[partition]!.some(({ owners }) => owners.length === 1)
-    if (harmed < (hasOneOwner ? 1 : 2) && !this.strongLog.lost.has(partition))
+    const hasOneReplica = this.topology!.rows[partition]!.some(({ owners }) => owners.length === 1)
+    if (harmed < (hasOneReplica ? 1 : 2) && !this.strongLog.lost.has(partition))
       this.failures.push(`strong partition ${partition} reports a loss, although only ${harmed} disks were harmed`)
     this.strongLog.lost.add(partition)
   }

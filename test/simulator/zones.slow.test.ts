@@ -92,11 +92,11 @@ test('the replication factor goes from 1 to 3, to 5 and back to 1 under load, an
   const faults = [setReplicas(3, 2000), setReplicas(5, 10_000), setReplicas(1, 20_000)]
   const copies: unknown[] = []
   await run(planOf('abcab', 34, faults, { replicas: 1, n: 1 }), (world) => {
-    const look = () => {
+    const check = () => {
       const { replicas, members } = world.nodes[0]!.process!.overview!
       copies.push([replicas, members.reduce((sum, { holds }) => sum + holds, 0) / partitions])
     }
-    for (const atMs of [1900, 9900, 19_900, 33_900]) world.at(atMs, look)
+    for (const atMs of [1900, 9900, 19_900, 33_900]) world.at(atMs, check)
   })
   expect(copies).toEqual([1, 3, 5, 1].map((replicas) => [replicas, replicas]))
 })

@@ -32,9 +32,9 @@ test.each([
   ['descriptors', 0.05],
   ['diskBytes', 0.6 * MiB],
   ['mappedBytes', MiB],
-] as const)('a leak of %s is found under its sawtooth', (figure, perSample) => {
-  const samples = run((usual, i) => ({ [figure]: usual[figure] + perSample * i }))
-  expect(checkNodes(samples)).toMatchObject({ flat: false, growing: [`node2.${figure}`] })
+] as const)('a leak of %s is found under its sawtooth', (metric, perSample) => {
+  const samples = run((usual, i) => ({ [metric]: usual[metric] + perSample * i }))
+  expect(checkNodes(samples)).toMatchObject({ flat: false, growing: [`node2.${metric}`] })
 })
 
 test('CPU time per operation grows only if that of the client does not grow with it', () => {

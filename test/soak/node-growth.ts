@@ -22,9 +22,9 @@ export interface NodeSoakResult {
 /** The judged samples are cut into so many windows. In a run of 30 minutes, each spans a tooth of the journal's sawtooth. */
 const windowCount = 10
 /** CPU time per operation may grow by this part of its median. */
-const cpuPartMax = 0.25
+const cpuFractionMax = 0.25
 /** A node is starved if its CPU time per second falls by this part. */
-const starvedPart = 0.1
+const starvedFraction = 0.1
 
 /** Checks that each node levels off. The first third of the samples does not count: caches, journals and the history fill. */
 export function checkNodes(samples: readonly NodeSample[]): NodeSoakResult {
@@ -37,17 +37,17 @@ export function checkNodes(samples: readonly NodeSample[]): NodeSoakResult {
     growthOf(windows.map((window, i) => ({ seconds: i, value: measure(window) })))
 
   const growing: string[] = []
-  const figures: NodeSoakResult['figures'] = {}
+  const metrics: NodeSoakResult['figures'] = {}
   for (const node of counted[0]!.nodes.keys()) {
-    const record = (figure: string, growth: Growth, isGrowing: boolean): void => {
-      const name = `node${node + 1}.${figure}`
-      figures[name] = { median: Math.round(growth.median), grown: Math.round(growth.grown) }
+    const record = (metric: string, growth: Growth, isGrowing: boolean): void => {
+      const name = `node${node + 1}.${metric}`
+      metrics[name] = { median: Math.round(growth.median), grown: Math.round(growth.grown) }
       if (isGrowing) growing.push(name)
     }
-    for (const figure of levels) {
+    for (const metric of levels) {
       // The low point of a window is what remains after a collection or compaction.
-      const growth = trend((window) => Math.min(...window.map(({ nodes }) => nodes[node]![figure])))
-      record(figure, growth, exceedsLimit(figure, growth))
+      const growth = trend((window) => Math.min(...window.map(({ nodes }) => nodes[node]![metric])))
+      record(metric, growth, exceedsLimit(metric, growth))
     }
 
     const cpuPer = (total: 'operations' | 'clientCpuUs' | 'seconds'): Growth =>
@@ -59,11 +59,15 @@ export function checkNodes(samples: readonly NodeSample[]): NodeSoakResult {
     const cpu = [cpuPer('operations'), cpuPer('clientCpuUs')]
     // A node that gets less of its core does fewer operations, and its timers then weigh more on each.
     const share = cpuPer('seconds')
-    const isStarved = share.grown < -starvedPart * share.median
-    record('cpuUsPerOperation', cpu[0]!, !isStarved && cpu.every(({ grown, median }) => grown > cpuPartMax * median))
+    const isStarved = share.grown < -starvedFraction * share.median
+    record(
+      'cpuUsPerOperation',
+      cpu[0]!,
+      !isStarved && cpu.every(({ grown, median }) => grown > cpuFractionMax * median),
+    )
 
     const beyondFiles = windows.at(-1)!.map(({ nodes }) => nodes[node]!.mappedBytes - nodes[node]!.diskBytes)
     if (median(beyondFiles) > otherMappedBytesMax) growing.push(`node${node + 1}.mappedBytes`)
   }
-  return { flat: growing.length === 0, growing, figures }
+  return { flat: growing.length === 0, growing, figures: metrics }
 }

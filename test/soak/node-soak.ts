@@ -100,7 +100,7 @@ async function runLoad(options: NodeSoakOptions, servers: readonly ServerProcess
   ]
   const startedMs = performance.now()
   let [operations, steps, dueMs] = [0, 0, startedMs]
-  for (let goesOn = true; goesOn; ) {
+  for (let shouldContinue = true; shouldContinue; ) {
     // New connections for each sample show what a closed one leaves behind.
     const clients = servers.map(({ respPort }) => new Redis(respPort, '127.0.0.1', { retryStrategy: null }))
     for (let i = 0; i < options.stepsPerSample; i++) {
@@ -114,7 +114,7 @@ async function runLoad(options: NodeSoakOptions, servers: readonly ServerProcess
     const { user, system } = process.cpuUsage()
     const seconds = Math.round(performance.now() - startedMs) / 1000
     const nodes = await Promise.all(servers.map(usageOf))
-    goesOn = options.onSample({ seconds, operations, clientCpuUs: user + system, nodes })
+    shouldContinue = options.onSample({ seconds, operations, clientCpuUs: user + system, nodes })
   }
   return Object.assign({}, ...(await Promise.all(workloads.map((workload) => workload.finish()))))
 }

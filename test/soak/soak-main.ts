@@ -86,7 +86,7 @@ async function onStore(directory: string): Promise<Outcome> {
   return { operations, samples: samples.length, ...checkSoak(samples) }
 }
 
-function judge(samples: readonly NodeSample[]): Outcome {
+function evaluate(samples: readonly NodeSample[]): Outcome {
   const result = checkNodes(samples)
   const { operations, seconds } = samples.at(-1)!
   return { operations, rate: Math.round(operations / seconds), samples: samples.length, ...result }
@@ -102,7 +102,7 @@ async function onNodes(directory: string): Promise<Outcome> {
   const sizes = { cacheBytes: 32 << 20, sessionMs: 10_000, stepsPerSample: 20 }
   const seen = await soakNodes({ directory, nodes, seed, rate, ...sizes, leak: values.leak, onSample })
   for (const [outcome, count] of Object.entries(seen)) if (count === 0) throw new Error(`the run had no ${outcome}`)
-  return { seen, ...judge(samples) }
+  return { seen, ...evaluate(samples) }
 }
 
 function report(outcome: Outcome): void {
@@ -112,7 +112,7 @@ function report(outcome: Outcome): void {
 
 if (values.judge !== undefined) {
   const lines = readFileSync(values.judge, 'utf8').match(/^{"seconds".*]}$/gm) ?? []
-  report(judge(lines.map((line) => JSON.parse(line))))
+  report(evaluate(lines.map((line) => JSON.parse(line))))
 } else {
   // An exit also ends the nodes.
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))

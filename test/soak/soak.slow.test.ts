@@ -21,6 +21,6 @@ test('a short run finds no wrong result, and takes samples', async () => {
   })
   expect(seen).toEqual(samples)
   expect(operations).toBeGreaterThanOrEqual(1000)
-  for (const sample of samples) for (const figure of Object.values(sample)) expect(figure).toBeGreaterThanOrEqual(0)
+  for (const sample of samples) for (const metric of Object.values(sample)) expect(metric).toBeGreaterThanOrEqual(0)
   rmSync(directory, { recursive: true })
 })

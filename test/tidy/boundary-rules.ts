@@ -81,7 +81,7 @@ export const onlyIoTouchesFiles: Rule = (tree) =>
  * In the engine and the cluster, folders do not import each other in a circle, so that a reader of a
  * folder needs to know only the folders below it. `lsm/` and `bitcask/` do not import each other.
  */
-export const foldersFormNoCircle: Rule = (tree) =>
+export const foldersFormNoCycle: Rule = (tree) =>
   ['packages/engine/src', 'packages/cluster/src', 'apps/server/src/redis'].flatMap((root) => circlesUnder(root, tree))
 
 function circlesUnder(root: string, tree: readonly SourceFile[]): Violation[] {
@@ -94,7 +94,7 @@ function circlesUnder(root: string, tree: readonly SourceFile[]): Violation[] {
   const folders = new Set([root])
   for (const { path } of sources)
     for (let folder = posix.dirname(path); folder !== root; folder = posix.dirname(folder)) folders.add(folder)
-  const circles = [...folders].flatMap((folder) => circlesIn(folder, edges))
+  const circles = [...folders].flatMap((folder) => cyclesIn(folder, edges))
   const backends = edges
     .filter(({ from, to }) => from.startsWith(`${root}/lsm/`) && to.startsWith(`${root}/bitcask/`))
     .concat(edges.filter(({ from, to }) => from.startsWith(`${root}/bitcask/`) && to.startsWith(`${root}/lsm/`)))
@@ -103,14 +103,14 @@ function circlesUnder(root: string, tree: readonly SourceFile[]): Violation[] {
 }
 
 /** Imports that are part of a circle between the files and folders in `folder`. */
-function circlesIn(folder: string, edges: readonly { from: string; to: string }[]): Violation[] {
-  const placeOf = (path: string) => (path.startsWith(`${folder}/`) ? path.slice(folder.length + 1).split('/')[0]! : '')
+function cyclesIn(folder: string, edges: readonly { from: string; to: string }[]): Violation[] {
+  const unitOf = (path: string) => (path.startsWith(`${folder}/`) ? path.slice(folder.length + 1).split('/')[0]! : '')
   const inside = edges
-    .map(({ from, to }) => ({ path: from, from: placeOf(from), to: placeOf(to) }))
+    .map(({ from, to }) => ({ path: from, from: unitOf(from), to: unitOf(to) }))
     .filter(({ from, to }) => from !== '' && to !== '' && from !== to)
   const reaches = (from: string, target: string): boolean => {
     const seen = new Set([from])
-    for (const place of seen) for (const edge of inside) if (edge.from === place) seen.add(edge.to)
+    for (const unit of seen) for (const edge of inside) if (edge.from === unit) seen.add(edge.to)
     return seen.has(target)
   }
   return inside
@@ -168,7 +168,7 @@ export const bodiesImportNoRoutes: Rule = (tree) =>
     )
 
 /** Commands and ports are the same for a node alone and in a cluster. The router chooses their route. */
-export const onlyRoutingAsksIfAlone: Rule = (tree) =>
+export const onlyRoutingChecksStandalone: Rule = (tree) =>
   serverSources(tree)
     .filter(({ path }) => !/^(routing\/|admin\/|resp\/resp-connection\.ts$)/.test(path.slice(server.length)))
     .flatMap(({ path, text }) => {
@@ -313,10 +313,10 @@ export const namesArePlain: Rule = (tree) => {
 export const rules = {
   layersPointDown,
   onlyIoTouchesFiles,
-  foldersFormNoCircle,
+  foldersFormNoCircle: foldersFormNoCycle,
   serverFoldersPointDown,
   bodiesImportNoRoutes,
-  onlyRoutingAsksIfAlone,
+  onlyRoutingAsksIfAlone: onlyRoutingChecksStandalone,
   noPathsAcrossPackages,
   formatsHavePages,
   clusterIsPure,

@@ -4,7 +4,7 @@ import { freePorts } from '@caskade/loadgen/testing'
 import { type Node, type NodeConfig, startNode } from '@caskade/server'
 import { open } from 'caskade'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { patience } from '../operations/machines.js'
+import { pollOptions } from '../operations/machines.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { makeCertificates } from './certificates.js'
 
@@ -43,7 +43,7 @@ const complete = () =>
   vi.waitFor(() => {
     for (const { partitions } of nodes)
       expect(partitions!.node.overview).toMatchObject({ withoutLeader: 0, withFewerCopies: 0, spareNodes: 1 })
-  }, patience)
+  }, pollOptions)
 
 const written: string[] = []
 
@@ -70,7 +70,7 @@ async function changeTo(step: Step, isTls: boolean): Promise<void> {
       await start(i, step)
       await complete()
       const count = written.length
-      await vi.waitFor(() => expect(written.length).toBeGreaterThan(count + 5), patience)
+      await vi.waitFor(() => expect(written.length).toBeGreaterThan(count + 5), pollOptions)
     }
   } finally {
     isDone = true

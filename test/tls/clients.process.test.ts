@@ -246,8 +246,8 @@ test.each(['resp', 'http'] as const)('the load generator works over %s', async (
     files.caFile,
   ]
   const lines: string[] = []
-  const note = (line: string) => void lines.push(line)
-  const output = { out: note, note, paint: { bold: String, dim: String, red: String, yellow: String } }
+  const record = (line: string) => void lines.push(line)
+  const output = { out: record, note: record, paint: { bold: String, dim: String, red: String, yellow: String } }
   expect(await loadgenMain([...words.split(' '), ...more], output, new AbortController().signal), `${lines}`).toBe(0)
 })
 

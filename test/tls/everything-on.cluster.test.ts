@@ -7,7 +7,7 @@ import { caskadePath } from '@caskade/server/processes'
 import { newEncryptionKey, open } from 'caskade'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { restoreKey, writeKey } from '../backup/runner.js'
-import { patience } from '../operations/machines.js'
+import { pollOptions } from '../operations/machines.js'
 import { ReleaseNode } from '../operations/release-node.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { makeCertificates } from './certificates.js'
@@ -81,7 +81,7 @@ test('with everything on, no file, log or connection shows a key, a value or a p
     (await promisify(execFile)(process.execPath, [caskadePath, ...words], { env })).stdout
   async function start(): Promise<void> {
     await Promise.all(nodes.map((node) => node.start()))
-    await vi.waitFor(async () => expect(await caskade('status', '-o', 'json')).toMatch(/"spareNodes": ?1/), patience)
+    await vi.waitFor(async () => expect(await caskade('status', '-o', 'json')).toMatch(/"spareNodes": ?1/), pollOptions)
   }
   async function stopAndSearch(signal: NodeJS.Signals): Promise<void> {
     await Promise.all(nodes.map((node) => node.stop(signal)))

@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os'
 import { option, runPhase, startBench, temporaryDirectory } from '@caskade/bench'
-import type { BitcaskFigures, BitcaskPhase, BitcaskRequest } from './bitcask-run.js'
+import type { BitcaskPhase, BitcaskRequest, BitcaskStats } from './bitcask-run.js'
 import { type Budget, checkBudgets } from './large-budgets.js'
 
 const { options, report, save } = startBench('bitcask', {
@@ -13,7 +13,7 @@ const { options, report, save } = startBench('bitcask', {
 const { keydirKeys, keys, rounds } = options
 
 /** For 100 million keys in the keydir, and 10 million in the store. */
-const bitcaskBudgets: readonly Budget<BitcaskFigures>[] = [
+const bitcaskBudgets: readonly Budget<BitcaskStats>[] = [
   { bench: 'keydir-insert', figure: 'bytesPerKeyMax', below: 16, what: 'keydir below 16 bytes a key' },
   { bench: 'keydir-insert', figure: 'maxUs', below: 5_000, what: 'longest pause of a keydir insert below 5 ms' },
   { bench: 'open-snapshot', figure: 'maxUs', below: 1_000_000, what: 'opened after a clean close in less than 1 s' },
@@ -23,14 +23,14 @@ const bitcaskBudgets: readonly Budget<BitcaskFigures>[] = [
 ]
 
 const subject = 'caskade-bitcask'
-const lines: BitcaskFigures[] = []
+const lines: BitcaskStats[] = []
 const directory = temporaryDirectory(options.directory).path
 const url = import.meta.resolve('./bitcask-run.js')
 const phases: BitcaskPhase[] = ['keydir', 'fill', 'open-snapshot', 'open-hints', 'open-killed', 'overwrite']
 for (const phase of phases) {
   const request = { phase, directory, keys: phase === 'keydir' ? keydirKeys : keys, rounds }
   if (request.keys === 0) continue
-  lines.push(...(await runPhase<BitcaskRequest, BitcaskFigures>(url, request, ['--single-threaded-gc'])))
+  lines.push(...(await runPhase<BitcaskRequest, BitcaskStats>(url, request, ['--single-threaded-gc'])))
   report({ subject, ...lines.at(-1) })
 }
 report({ bench: 'bitcask-budgets', subject, n: keys, ...checkBudgets(lines, bitcaskBudgets) })

@@ -5,9 +5,9 @@ import { expect, test } from 'vitest'
 import { runBitcaskPhase } from './bitcask-run.js'
 
 test('the keydir is measured without a store', async () => {
-  const figures = await runBitcaskPhase({ phase: 'keydir', directory: '', keys: 300_000, rounds: 0 })
-  expect(figures).toMatchObject({ bench: 'keydir-insert', n: 300_000 })
-  expect(figures.bytesPerKeyMax).toBeGreaterThan(8)
+  const stats = await runBitcaskPhase({ phase: 'keydir', directory: '', keys: 300_000, rounds: 0 })
+  expect(stats).toMatchObject({ bench: 'keydir-insert', n: 300_000 })
+  expect(stats.bytesPerKeyMax).toBeGreaterThan(8)
 })
 
 test('a small store is filled, opened and overwritten', async () => {

@@ -4,11 +4,11 @@ import { type OpenOptions, openStore, type Store } from '@caskade/engine'
 import { Keydir } from '@caskade/engine/testing'
 import { keyBytes, writeKey } from './key-bytes.js'
 import { uniformNumbers } from './key-numbers.js'
-import { type Figures, measured } from './measured.js'
+import { measured, type Stats } from './measured.js'
 import type { OperationTimer } from './operation-timer.js'
 import { halfCompressible, valueBytes } from './records.js'
 
-export interface BitcaskFigures extends Figures {
+export interface BitcaskStats extends Stats {
   bytesPerKey?: number
   /** The maximum while the second half of the keys was inserted. */
   bytesPerKeyMax?: number
@@ -37,11 +37,11 @@ const putsPerTurn = 256
 const diskSampleMs = 250
 const values = Array.from({ length: 1 << 10 }, (_, i) => halfCompressible(i))
 
-export async function* phase(request: BitcaskRequest): AsyncGenerator<BitcaskFigures> {
+export async function* phase(request: BitcaskRequest): AsyncGenerator<BitcaskStats> {
   yield runBitcaskPhase(request)
 }
 
-export async function runBitcaskPhase({ phase, directory, keys, rounds }: BitcaskRequest): Promise<BitcaskFigures> {
+export async function runBitcaskPhase({ phase, directory, keys, rounds }: BitcaskRequest): Promise<BitcaskStats> {
   switch (phase) {
     case 'keydir':
       return fillKeydir(keys)
@@ -55,10 +55,10 @@ export async function runBitcaskPhase({ phase, directory, keys, rounds }: Bitcas
 }
 
 /** Measures what a put of a new key does in the keydir. There is no store. */
-async function fillKeydir(keys: number): Promise<BitcaskFigures> {
+async function fillKeydir(keys: number): Promise<BitcaskStats> {
   const keydir = new Keydir()
   let bytesPerKeyMax = 0
-  const figures = await measured('keydir-insert', keys, async (timer) => {
+  const stats = await measured('keydir-insert', keys, async (timer) => {
     for (let i = 0; i < keys; i++) {
       const due = timer.due()
       const begun = due ? timer.begin() : 0
@@ -71,7 +71,7 @@ async function fillKeydir(keys: number): Promise<BitcaskFigures> {
     }
   })
   const bytesPerKey = keydir.byteLength / keys
-  return { ...figures, bytesPerKey: rounded(bytesPerKey), bytesPerKeyMax: rounded(bytesPerKeyMax || bytesPerKey) }
+  return { ...stats, bytesPerKey: rounded(bytesPerKey), bytesPerKeyMax: rounded(bytesPerKeyMax || bytesPerKey) }
 }
 
 /** The finalizer of MurmurHash3. Different numbers have different results. */
@@ -97,7 +97,7 @@ async function put(store: Store, count: number, number: (i: number) => number, t
 }
 
 /** Fills a store and measures the time to close it. */
-async function fill(directory: string, keys: number): Promise<BitcaskFigures> {
+async function fill(directory: string, keys: number): Promise<BitcaskStats> {
   const store = await openStore(directory, options)
   await put(store, keys, (i) => i)
   await store.flush()
@@ -112,7 +112,7 @@ const since = (begun: number) => Math.round((performance.now() - begun) * 1000)
  * Measures the time to open the store and read a key. The process is then killed. `open-snapshot` first writes a record,
  * which outdates the keydir snapshot. `open-hints` writes half a data file, which has no hint for the phase after it.
  */
-async function reopen(phase: BitcaskPhase, directory: string, keys: number): Promise<BitcaskFigures> {
+async function reopen(phase: BitcaskPhase, directory: string, keys: number): Promise<BitcaskStats> {
   const begun = performance.now()
   const cpu = process.cpuUsage()
   let source: unknown
@@ -141,22 +141,20 @@ async function reopen(phase: BitcaskPhase, directory: string, keys: number): Pro
 }
 
 /** Overwrites random keys long enough for the disk use to become stable. */
-async function overwrite(directory: string, keys: number, rounds: number): Promise<BitcaskFigures> {
+async function overwrite(directory: string, keys: number, rounds: number): Promise<BitcaskStats> {
   const store = await openStore(directory, options)
   const number = uniformNumbers(keys)
   const ratios: number[] = []
   const sampler = setInterval(() => {
     ratios.push(diskBytes(directory) / store.stats().details['bitcask.liveBytes']!)
   }, diskSampleMs)
-  const figures = await measured('overwrite-merging', keys * rounds, (timer) =>
-    put(store, keys * rounds, number, timer),
-  )
+  const stats = await measured('overwrite-merging', keys * rounds, (timer) => put(store, keys * rounds, number, timer))
   clearInterval(sampler)
   const last = ratios.slice(Math.floor((2 * ratios.length) / 3))
   const merges = store.stats().details['bitcask.merges']!
   await store.close()
   return {
-    ...figures,
+    ...stats,
     diskBytes: diskBytes(directory),
     diskRatioMax: rounded(Math.max(...ratios)),
     diskRatio: rounded(last.reduce((sum, ratio) => sum + ratio, 0) / Math.max(last.length, 1)),

@@ -3,7 +3,7 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { inTurns, median, option, startBench, temporaryDirectory } from '@caskade/bench'
-import type { EmbedFigures, EmbedRequest } from './embed-process-main.js'
+import type { EmbedRequest, EmbedStats } from './embed-process-main.js'
 import { compare, type Measurement } from './measurement.js'
 import { installPacked, type PackageSize, packageSize } from './package-size.js'
 import { objectStores } from './stores/object-stores.js'
@@ -30,7 +30,7 @@ const childPath = fileURLToPath(new URL('embed-process-main.js', import.meta.url
 const directory = temporaryDirectory().path
 const caskade = pathToFileURL(join(directory, 'node_modules/caskade/bundle/index.js')).href
 
-function run(subject: string, storeName: string, count: number): EmbedFigures {
+function run(subject: string, storeName: string, count: number): EmbedStats {
   const path = join(directory, `${subject}-${storeName}`)
   mkdirSync(path, { recursive: true })
   const request: EmbedRequest = { subject, directory: path, objects: count, caskade }
@@ -43,7 +43,7 @@ function run(subject: string, storeName: string, count: number): EmbedFigures {
 
 const medianUs = (us: readonly number[]): number => Math.round(median(us))
 
-function startLines(subject: string, runs: readonly EmbedFigures[]): (Measurement | OpenClose)[] {
+function startLines(subject: string, runs: readonly EmbedStats[]): (Measurement | OpenClose)[] {
   return [
     {
       bench: 'import',
@@ -64,8 +64,8 @@ function startLines(subject: string, runs: readonly EmbedFigures[]): (Measuremen
   ]
 }
 
-function objectLines(subject: string, runs: readonly EmbedFigures[]): Measurement[] {
-  const medianOf = (...steps: (keyof EmbedFigures)[]) => {
+function objectLines(subject: string, runs: readonly EmbedStats[]): Measurement[] {
+  const medianOf = (...steps: (keyof EmbedStats)[]) => {
     const of = (unit: 'us' | 'cpuUs') =>
       medianUs(runs.map((each) => steps.reduce((sum, step) => sum + each[step][unit], 0)))
     return { us: of('us'), cpuUs: of('cpuUs') }

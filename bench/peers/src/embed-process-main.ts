@@ -12,18 +12,18 @@ export interface EmbedRequest {
   caskade: string
 }
 
-export type EmbedFigures = Record<'import' | 'open' | 'put' | 'get' | 'close', Elapsed>
+export type EmbedStats = Record<'import' | 'open' | 'put' | 'get' | 'close', Elapsed>
 
 const inFlightMax = 1000
-const figures: Partial<EmbedFigures> = {}
+const stats: Partial<EmbedStats> = {}
 
-async function measured<T>(step: keyof EmbedFigures, run: () => Promise<T>): Promise<T> {
+async function measured<T>(step: keyof EmbedStats, run: () => Promise<T>): Promise<T> {
   const cpu = process.cpuUsage()
   const startedAt = performance.now()
   const result = await run()
   const us = (performance.now() - startedAt) * 1000
   const { user, system } = process.cpuUsage(cpu)
-  figures[step] = { us, cpuUs: user + system }
+  stats[step] = { us, cpuUs: user + system }
   return result
 }
 
@@ -68,4 +68,4 @@ await measured('get', async () => {
   }
 })
 await measured('close', async () => store.close())
-console.log(JSON.stringify(figures))
+console.log(JSON.stringify(stats))

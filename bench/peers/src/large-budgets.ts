@@ -1,4 +1,4 @@
-import type { LargeFigures } from './large-run.js'
+import type { LargeStats } from './large-run.js'
 
 /** The `figure` in the line of `bench` must be below a number. */
 export interface Budget<Line> {
@@ -9,7 +9,7 @@ export interface Budget<Line> {
 }
 
 /** For 100 million records of 100 bytes. */
-export const largeBudgets: readonly Budget<LargeFigures>[] = [
+export const largeBudgets: readonly Budget<LargeStats>[] = [
   { bench: 'large-load', figure: 'maxUs', below: 100_000, what: 'longest stall below 100 ms' },
   { bench: 'large-load', figure: 'rssBytes', below: 2 * 2 ** 30, what: 'resident memory below 2 GiB while loading' },
   { bench: 'large-reopen', figure: 'maxUs', below: 5_000_000, what: 'reopened in less than 5 s' },

@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os'
 import { option, runPhase, startBench, temporaryDirectory } from '@caskade/bench'
 import { checkBudgets, largeBudgets } from './large-budgets.js'
-import type { LargeFigures, LargeRequest } from './large-run.js'
+import type { LargeRequest, LargeStats } from './large-run.js'
 
 const { options, report, save } = startBench('large', {
   keys: option.count(100_000_000, 'each needs about 100 bytes of disk, and space for compactions', 1, 2 ** 32 - 1),
@@ -13,12 +13,12 @@ const { options, report, save } = startBench('large', {
 const { keys, store = 'lsm', quiet } = options
 
 const subject = `caskade-${store}`
-const lines: LargeFigures[] = []
+const lines: LargeStats[] = []
 const directory = temporaryDirectory(options.directory).path
 const url = import.meta.resolve('./large-run.js')
 for (const step of ['load', 'read'] as const) {
   const request = { step, store, directory, keys, quiet }
-  const found = await runPhase<LargeRequest, LargeFigures>(url, request, ['--single-threaded-gc'])
+  const found = await runPhase<LargeRequest, LargeStats>(url, request, ['--single-threaded-gc'])
   lines.push(...found)
   report(...found.map((line) => ({ subject, ...line })))
 }

@@ -2,7 +2,7 @@ import { diskBytes, residentBytes, rounded } from '@caskade/bench'
 import { openStore } from '@caskade/engine'
 import { keyBytes, writeKey } from './key-bytes.js'
 import { uniformNumbers } from './key-numbers.js'
-import { type Figures, measured } from './measured.js'
+import { measured, type Stats } from './measured.js'
 import { halfCompressible } from './records.js'
 
 /** Key and value together are 100 bytes. */
@@ -13,7 +13,7 @@ const readsMax = 200_000
 const putsPerSample = 4096
 const reportEveryMs = 1000
 
-export interface LargeFigures extends Figures {
+export interface LargeStats extends Stats {
   /** The slowest ten seconds. */
   slowestOpsPerSec?: number
 }
@@ -26,7 +26,7 @@ export interface LargeRequest {
   quiet: boolean
 }
 
-export const phase = (request: LargeRequest): AsyncGenerator<LargeFigures> =>
+export const phase = (request: LargeRequest): AsyncGenerator<LargeStats> =>
   request.step === 'load' ? load(request) : reopenAndRead(request)
 
 /** The lowest mean of `width` consecutive rates; `undefined` if there are fewer. */
@@ -40,7 +40,7 @@ export function slowestWindow(rates: readonly number[], width: number): number |
 }
 
 /** Puts the keys number 0 to `keys`, which are in random order. Leaves the store open. */
-async function* load({ directory, keys, quiet, store: kind }: LargeRequest): AsyncGenerator<LargeFigures> {
+async function* load({ directory, keys, quiet, store: kind }: LargeRequest): AsyncGenerator<LargeStats> {
   const store = await openStore(directory, { store: kind })
   const key = Buffer.alloc(keyBytes)
   const values = Array.from({ length: valuePool }, (_, i) => halfCompressible(i, largeValueBytes))
@@ -56,7 +56,7 @@ async function* load({ directory, keys, quiet, store: kind }: LargeRequest): Asy
     const mebibytes = Math.round(memory.at(-1)!.rss / 2 ** 20)
     if (!quiet) console.error(`${rounded((100 * puts) / keys, 1)} %, ${rates.at(-1)} puts/s, ${mebibytes} MiB resident`)
   }
-  const figures = await measured('large-load', keys, async (timer) => {
+  const stats = await measured('large-load', keys, async (timer) => {
     for (let i = 0; i < keys; i++) {
       const due = timer.due()
       const begun = due ? timer.begin() : 0
@@ -70,7 +70,7 @@ async function* load({ directory, keys, quiet, store: kind }: LargeRequest): Asy
   })
   memory.push(residentBytes())
   yield {
-    ...figures,
+    ...stats,
     slowestOpsPerSec: slowestWindow(rates, 10),
     rssBytes: Math.max(...memory.map(({ rss }) => rss)),
     anonymousBytes: Math.max(...memory.map(({ anonymous }) => anonymous)),
@@ -79,7 +79,7 @@ async function* load({ directory, keys, quiet, store: kind }: LargeRequest): Asy
 }
 
 /** Opens the store after the process of `load` was killed, and reads random keys. */
-async function* reopenAndRead({ directory, keys, store: kind }: LargeRequest): AsyncGenerator<LargeFigures> {
+async function* reopenAndRead({ directory, keys, store: kind }: LargeRequest): AsyncGenerator<LargeStats> {
   const openedAt = performance.now()
   const store = await openStore(directory, { store: kind })
   const key = Buffer.alloc(keyBytes)
@@ -92,7 +92,7 @@ async function* reopenAndRead({ directory, keys, store: kind }: LargeRequest): A
 
   const n = Math.min(readsMax, keys)
   const number = uniformNumbers(keys)
-  const figures = await measured('large-get', n, async (timer) => {
+  const stats = await measured('large-get', n, async (timer) => {
     for (let i = 0; i < n; i++) {
       const due = timer.due()
       const begun = due ? timer.begin() : 0
@@ -100,6 +100,6 @@ async function* reopenAndRead({ directory, keys, store: kind }: LargeRequest): A
       if (due) timer.end(begun)
     }
   })
-  yield { ...figures, anonymousBytes: residentBytes().anonymous, diskBytes: diskBytes(directory) }
+  yield { ...stats, anonymousBytes: residentBytes().anonymous, diskBytes: diskBytes(directory) }
   await store.close()
 }

@@ -1,14 +1,14 @@
 import type { Measurement } from './measurement.js'
 import { OperationTimer } from './operation-timer.js'
 
-export type Figures = Omit<Measurement, 'subject'>
+export type Stats = Omit<Measurement, 'subject'>
 
 /** Runs a workload of `n` operations and measures it. The CPU time includes all threads of the process. */
 export async function measured(
   bench: string,
   n: number,
   run: (timer: OperationTimer) => Promise<void>,
-): Promise<Figures> {
+): Promise<Stats> {
   const timer = new OperationTimer()
   const cpu = process.cpuUsage()
   const startedAt = performance.now()
@@ -27,12 +27,6 @@ export async function measured(
 }
 
 /** For operations that run many at a time: a single one has no latency. */
-export function withoutLatencies({
-  p50Us: _p50,
-  p99Us: _p99,
-  p999Us: _p999,
-  maxUs: _max,
-  ...figures
-}: Figures): Figures {
-  return figures
+export function withoutLatencies({ p50Us: _p50, p99Us: _p99, p999Us: _p999, maxUs: _max, ...stats }: Stats): Stats {
+  return stats
 }

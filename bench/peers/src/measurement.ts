@@ -26,7 +26,7 @@ export interface Comparison {
 }
 
 /** The main figure of a benchmark, as a number that is higher for a better store. */
-function mainFigure({ bench, opsPerSec, diskBytes, rssBytes, maxUs }: Measurement): number {
+function mainMetric({ bench, opsPerSec, diskBytes, rssBytes, maxUs }: Measurement): number {
   if (bench === 'disk') return 1 / diskBytes!
   if (bench === 'memory') return 1 / rssBytes!
   if (bench === 'reopen') return 1 / maxUs!
@@ -37,7 +37,7 @@ function mainFigure({ bench, opsPerSec, diskBytes, rssBytes, maxUs }: Measuremen
 export function compare(
   measurements: readonly Measurement[],
   isOurs: (subject: string) => boolean,
-  score = mainFigure,
+  score = mainMetric,
 ): Comparison[] {
   return measurements
     .filter(({ subject }) => isOurs(subject))

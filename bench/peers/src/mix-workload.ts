@@ -1,5 +1,5 @@
 import { uniformNumbers } from './key-numbers.js'
-import { type Figures, measured, withoutLatencies } from './measured.js'
+import { measured, type Stats, withoutLatencies } from './measured.js'
 import type { PeerStore } from './peer-store.js'
 import type { Records } from './records.js'
 
@@ -12,7 +12,7 @@ const roundGets = 28
  * 70 % gets and 30 % puts of random keys, while compactions run after every key was overwritten. If a store has no
  * synchronous get, 28 gets are one `getMany`, which runs at the same time as 12 puts.
  */
-export async function mix(store: PeerStore, records: Records): Promise<Figures> {
+export async function mix(store: PeerStore, records: Records): Promise<Stats> {
   const n = Math.ceil(Math.min(operationsMax, records.count) / roundOperations) * roundOperations
   const number = uniformNumbers(records.count, 7)
   const { get } = store
@@ -23,7 +23,7 @@ export async function mix(store: PeerStore, records: Records): Promise<Figures> 
 
 type Get = (key: Uint8Array) => Uint8Array | undefined
 
-function mixOneByOne(store: PeerStore, get: Get, records: Records, n: number, number: () => number): Promise<Figures> {
+function mixOneByOne(store: PeerStore, get: Get, records: Records, n: number, number: () => number): Promise<Stats> {
   return measured('mix-70-30', n, async (timer) => {
     let writes: Promise<unknown>[] = []
     for (let i = 0; i < n; i++) {
@@ -49,7 +49,7 @@ function mixOneByOne(store: PeerStore, get: Get, records: Records, n: number, nu
   })
 }
 
-function mixOfRounds(store: PeerStore, records: Records, n: number, number: () => number): Promise<Figures> {
+function mixOfRounds(store: PeerStore, records: Records, n: number, number: () => number): Promise<Stats> {
   return measured('mix-70-30', n, async () => {
     for (let at = 0; at < n; at += roundOperations) {
       const writes = Array.from({ length: roundOperations - roundGets }, (_, i) =>

@@ -83,7 +83,7 @@ export class OperationTimer {
 /** The percentiles of the samples; 0 if there are none. */
 export function percentiles(samples: Float64Array): Omit<Latencies, 'maxUs'> {
   const sorted = samples.toSorted()
-  const at = (part: number) => rounded(sorted[Math.max(0, Math.ceil(part * sorted.length) - 1)] ?? 0)
+  const at = (quantile: number) => rounded(sorted[Math.max(0, Math.ceil(quantile * sorted.length) - 1)] ?? 0)
   return { p50Us: at(0.5), p99Us: at(0.99), p999Us: at(0.999) }
 }
 

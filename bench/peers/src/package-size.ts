@@ -28,11 +28,11 @@ export function installPacked(directory: string): void {
 
 /** The directories of a package and of all that is installed with it here. `from`: a file of the program that needs it. */
 function installedWith(name: string, from: string, found = new Set<string>()): Set<string> {
-  const places = createRequire(from).resolve.paths(name) ?? []
-  const place = places.map((parent) => join(parent, name, 'package.json')).find(existsSync)
+  const directories = createRequire(from).resolve.paths(name) ?? []
+  const path = directories.map((parent) => join(parent, name, 'package.json')).find(existsSync)
   // An optional dependency for another platform is not installed.
-  if (place === undefined) return found
-  const manifest = realpathSync(place)
+  if (path === undefined) return found
+  const manifest = realpathSync(path)
   if (found.has(dirname(manifest))) return found
   found.add(dirname(manifest))
   const { dependencies, optionalDependencies } = JSON.parse(readFileSync(manifest, 'utf8'))

@@ -1,5 +1,5 @@
 import { uniformNumbers, zipfianNumbers } from './key-numbers.js'
-import { type Figures, measured, withoutLatencies } from './measured.js'
+import { measured, type Stats, withoutLatencies } from './measured.js'
 import type { PeerStore } from './peer-store.js'
 import type { Records } from './records.js'
 
@@ -14,10 +14,10 @@ function requireFound(bench: string, found: number, expected: number): void {
   if (found !== expected) throw new Error(`${bench}: ${found} of ${expected} found`)
 }
 
-async function readOneByOne(bench: string, n: number, read: () => boolean): Promise<Figures> {
+async function readOneByOne(bench: string, n: number, read: () => boolean): Promise<Stats> {
   for (let i = 0; i < warmUpReads; i++) read()
   let found = 0
-  const figures = await measured(bench, n, async (timer) => {
+  const stats = await measured(bench, n, async (timer) => {
     for (let i = 0; i < n; i++) {
       if (timer.due()) {
         const begun = timer.begin()
@@ -27,7 +27,7 @@ async function readOneByOne(bench: string, n: number, read: () => boolean): Prom
     }
   })
   requireFound(bench, found, bench === 'get-absent' ? 0 : n)
-  return figures
+  return stats
 }
 
 async function readMany(
@@ -36,24 +36,24 @@ async function readMany(
   store: PeerStore,
   key: () => Uint8Array,
   valueBytes: number,
-): Promise<Figures> {
+): Promise<Stats> {
   const count = Math.ceil(n / manyKeys) * manyKeys
   for (let i = 0; i < warmUpReads; i += manyKeys) await store.getMany!(Array.from({ length: manyKeys }, key))
   let found = 0
-  const figures = await measured(bench, count, async () => {
+  const stats = await measured(bench, count, async () => {
     for (let i = 0; i < count; i += manyKeys) {
       const values = await store.getMany!(Array.from({ length: manyKeys }, key))
       for (const value of values) if (value !== undefined && value !== null && value.length === valueBytes) found++
     }
   })
   requireFound(bench, found, bench === 'get-absent' ? 0 : count)
-  return withoutLatencies(figures)
+  return withoutLatencies(stats)
 }
 
-async function scanShort(store: PeerStore, n: number, key: () => Uint8Array): Promise<Figures> {
+async function scanShort(store: PeerStore, n: number, key: () => Uint8Array): Promise<Stats> {
   const { scanFrom } = store
   let found = 0
-  const figures = await measured('scan-100', n, async (timer) => {
+  const stats = await measured('scan-100', n, async (timer) => {
     for (let i = 0; i < n; i++) {
       const begun = timer.begin()
       found += await scanFrom!(key(), shortScanRecords)
@@ -62,11 +62,11 @@ async function scanShort(store: PeerStore, n: number, key: () => Uint8Array): Pr
   })
   // A few scans begin so near to the last key that they are shorter.
   if (found < 0.9 * n * shortScanRecords) throw new Error(`scan-100: ${found} records in ${n} scans`)
-  return figures
+  return stats
 }
 
 /** Runs every read workload that the store supports. */
-export async function* reads(store: PeerStore, records: Records): AsyncGenerator<Figures> {
+export async function* reads(store: PeerStore, records: Records): AsyncGenerator<Stats> {
   const n = Math.min(readsMax, records.count)
   const number = uniformNumbers(records.count)
   const popular = zipfianNumbers(records.count, n)

@@ -1,5 +1,5 @@
 import { diskBytes, residentBytes, runPhase } from '@caskade/bench'
-import type { Figures } from './measured.js'
+import type { Stats } from './measured.js'
 import type { Measurement } from './measurement.js'
 import { mix } from './mix-workload.js'
 import { checkSample, readOne, reads } from './read-workloads.js'
@@ -24,11 +24,11 @@ export interface PhaseRequest {
 
 /** Runs `phase` in a process of its own. */
 export async function measurePhase(request: PhaseRequest): Promise<Measurement[]> {
-  const found = await runPhase<PhaseRequest, Figures>(import.meta.url, request)
-  return found.map((figures) => ({ subject: request.subject, ...figures }))
+  const found = await runPhase<PhaseRequest, Stats>(import.meta.url, request)
+  return found.map((stats) => ({ subject: request.subject, ...stats }))
 }
 
-export async function* phase({ subject, phase, directory, keys, valueBytes }: PhaseRequest): AsyncGenerator<Figures> {
+export async function* phase({ subject, phase, directory, keys, valueBytes }: PhaseRequest): AsyncGenerator<Stats> {
   const peer = peers[subject]!
   const records = new Records(keys, valueBytes)
   if (phase === 'fill-sync') {

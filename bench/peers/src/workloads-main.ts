@@ -7,7 +7,7 @@ import { compare, type Measurement } from './measurement.js'
 import { installPacked } from './package-size.js'
 import { isOurs } from './stores/all-peers.js'
 import { byteStores } from './stores/byte-stores.js'
-import { keyOf, type WorkloadFigures, type WorkloadRequest } from './workloads-run.js'
+import { keyOf, type WorkloadRequest, type WorkloadStats } from './workloads-run.js'
 
 const { options, report, progress, save } = startBench('workloads', {
   rows: option.someOf(['process', 'scan', 'sync', 'disk'], 'to measure'),
@@ -37,9 +37,9 @@ async function run(
   subject: string,
   directory: string,
   more?: Partial<WorkloadRequest>,
-): Promise<WorkloadFigures | undefined> {
+): Promise<WorkloadStats | undefined> {
   const request = { workload, subject, directory, caskade, keys, valueBytes: 1000, operations: scans, ...more }
-  return (await runPhase<WorkloadRequest, WorkloadFigures>(runUrl, request))[0]
+  return (await runPhase<WorkloadRequest, WorkloadStats>(runUrl, request))[0]
 }
 
 function reportCompared(lines: Measurement[], score: (line: Measurement) => number): void {
@@ -49,19 +49,19 @@ function reportCompared(lines: Measurement[], score: (line: Measurement) => numb
 /** Reports the median round of each store that has the workload. */
 async function reportRounds(
   bench: string,
-  score: (figures: WorkloadFigures) => number,
-  round: (subject: string) => Promise<WorkloadFigures | undefined>,
+  score: (stats: WorkloadStats) => number,
+  round: (subject: string) => Promise<WorkloadStats | undefined>,
 ): Promise<void> {
   progress(bench)
   const found = await inTurns(stores, { rounds }, round)
   const lines = stores.flatMap((subject, i) => {
-    const measured = found[i]!.filter((figures) => figures !== undefined)
+    const measured = found[i]!.filter((stats) => stats !== undefined)
     return measured.length === 0 ? [] : [{ bench, subject, ...medianBy(measured, score) }]
   })
   reportCompared(lines, score)
 }
 
-const byCpuTime = ({ cpuUsPerOp }: WorkloadFigures): number => 1 / cpuUsPerOp!
+const byCpuTime = ({ cpuUsPerOp }: WorkloadStats): number => 1 / cpuUsPerOp!
 const filled = (subject: string): string => join(scratch, subject)
 if (rows.includes('process') || rows.includes('scan'))
   for (const subject of stores) await run('fill', subject, filled(subject))

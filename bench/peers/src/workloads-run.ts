@@ -12,7 +12,7 @@ export interface WorkloadRequest extends ByteStoreRequest {
   operations: number
 }
 
-export type WorkloadFigures = Omit<Measurement, 'bench' | 'subject'>
+export type WorkloadStats = Omit<Measurement, 'bench' | 'subject'>
 
 const scanLengthMax = 100
 /** The directory is measured after each such amount of writes. */
@@ -30,7 +30,7 @@ async function fromWriters(count: number, run: (i: number) => unknown): Promise<
 }
 
 /** Repeats `run` one call at a time, and measures the second half. */
-async function afterWarmUp(n: number, run: (i: number) => unknown): Promise<WorkloadFigures> {
+async function afterWarmUp(n: number, run: (i: number) => unknown): Promise<WorkloadStats> {
   const repeat = async (first: number) => {
     for (let i = first; i < first + n; i++) await run(i)
   }
@@ -39,7 +39,7 @@ async function afterWarmUp(n: number, run: (i: number) => unknown): Promise<Work
   return { n, opsPerSec: Math.round((n / us) * 1e6), cpuUsPerOp: rounded(cpuUs / n) }
 }
 
-type Workload = (store: ByteStore, request: WorkloadRequest) => Promise<WorkloadFigures | undefined>
+type Workload = (store: ByteStore, request: WorkloadRequest) => Promise<WorkloadStats | undefined>
 
 const workloads: Record<WorkloadRequest['workload'], Workload> = {
   async fill(store, { keys, valueBytes }) {
@@ -78,9 +78,9 @@ const workloads: Record<WorkloadRequest['workload'], Workload> = {
 }
 
 /** For `runPhase`. */
-export async function* phase(request: WorkloadRequest): AsyncGenerator<WorkloadFigures, undefined> {
+export async function* phase(request: WorkloadRequest): AsyncGenerator<WorkloadStats, undefined> {
   const store = await byteStores[request.subject]!(request)
-  const figures = await workloads[request.workload](store, request)
+  const stats = await workloads[request.workload](store, request)
   await store.close()
-  if (figures !== undefined) yield figures
+  if (stats !== undefined) yield stats
 }

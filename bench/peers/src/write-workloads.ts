@@ -1,5 +1,5 @@
 import { scattered } from './key-numbers.js'
-import { type Figures, measured, withoutLatencies } from './measured.js'
+import { measured, type Stats, withoutLatencies } from './measured.js'
 import type { OperationTimer } from './operation-timer.js'
 import type { DurablePeerStore, PeerStore } from './peer-store.js'
 import type { Records } from './records.js'
@@ -38,7 +38,7 @@ async function putAll(
 }
 
 /** Puts every key once, in random order. */
-export function put(store: PeerStore, records: Records): Promise<Figures> {
+export function put(store: PeerStore, records: Records): Promise<Stats> {
   return measured('put', records.count, (timer) =>
     putAll(
       store,
@@ -51,7 +51,7 @@ export function put(store: PeerStore, records: Records): Promise<Figures> {
 }
 
 /** Puts every key again, in another order and with another value. */
-export function overwrite(store: PeerStore, records: Records): Promise<Figures> {
+export function overwrite(store: PeerStore, records: Records): Promise<Stats> {
   return measured('overwrite', records.count, (timer) =>
     putAll(
       store,
@@ -63,7 +63,7 @@ export function overwrite(store: PeerStore, records: Records): Promise<Figures> 
   )
 }
 
-export async function putBatch(store: PeerStore, records: Records): Promise<Figures> {
+export async function putBatch(store: PeerStore, records: Records): Promise<Stats> {
   return withoutLatencies(
     await measured('put-batch', records.count, async () => {
       const window = new FlightWindow(inFlightMax / batchRecords)
@@ -84,7 +84,7 @@ export async function putBatch(store: PeerStore, records: Records): Promise<Figu
 }
 
 /** 256 writers. Each makes its next put when the last one survives a power cut. */
-export function putSync(store: DurablePeerStore, records: Records): Promise<Figures> {
+export function putSync(store: DurablePeerStore, records: Records): Promise<Stats> {
   const n = Math.min(records.count, syncPutsMax)
   return measured('put-sync', n, async (timer) => {
     let next = 0

@@ -4,59 +4,65 @@ import {
   type LeaderState,
   type Node,
   nodeCount,
-  type Owner,
-  type Promised,
+  type PrepareAck,
+  type Replica,
   Violation,
   type World,
   type Write,
 } from './world.js'
 
-const has = ({ without }: World, rule: HistoryRule) => without !== rule
+const keeps = ({ without }: World, rule: HistoryRule) => without !== rule
 
-function judge(node: Node): number {
-  node.judged = Math.max(node.judged, node.clock)
-  return node.judged
+function readClock(node: Node): number {
+  node.latestClock = Math.max(node.latestClock, node.clock)
+  return node.latestClock
 }
 
-function note(world: World, node: Node, time: number): void {
-  node.noted = Math.max(node.noted, time)
-  if (has(world, 'reserve-noted-time')) node.reserved = Math.max(node.reserved, time)
+function saveTimeFloor(world: World, node: Node, time: number): void {
+  node.timeFloor = Math.max(node.timeFloor, time)
+  if (keeps(world, 'reserve-noted-time')) node.reserved = Math.max(node.reserved, time)
 }
 
-function append(world: World, node: Node, owner: Owner, after: number, make: (time: number) => Partial<Entry>): Entry {
-  const clock = has(world, 'entries-after-noted-time') ? Math.max(judge(node), node.noted) : node.clock
-  const time = Math.max(owner.time, clock, after) + 1
-  const entry = { term: owner.promised, time, writes: [], recorded: [], ...make(time) }
-  keep(node, owner, [...owner.journal, entry])
+function append(
+  world: World,
+  node: Node,
+  replica: Replica,
+  after: number,
+  make: (time: number) => Partial<Entry>,
+): Entry {
+  const clock = keeps(world, 'entries-after-noted-time') ? Math.max(readClock(node), node.timeFloor) : node.clock
+  const time = Math.max(replica.time, clock, after) + 1
+  const entry = { term: replica.promisedTerm, time, writes: [], recorded: [], ...make(time) }
+  storeJournal(node, replica, [...replica.journal, entry])
   return entry
 }
 
-function keep(node: Node, owner: Owner, journal: readonly Entry[]): void {
+function storeJournal(node: Node, replica: Replica, journal: readonly Entry[]): void {
   const { term, time } = journal.at(-1)!
-  if (term !== owner.journal.at(-1)?.term) owner.synced = journal.length
-  owner.journal = journal
-  owner.time = Math.max(owner.time, time)
+  if (term !== replica.journal.at(-1)?.term) replica.synced = journal.length
+  replica.journal = journal
+  replica.time = Math.max(replica.time, time)
   node.reserved = Math.max(node.reserved, time)
 }
 
-function promise(world: World, node: Node, owner: Owner, term: number): Promised {
-  owner.promised = term
-  owner.leaderState = undefined
-  owner.synced = owner.journal.length
-  if (has(world, 'promise-has-noted-time')) owner.time = Math.max(owner.time, node.noted)
-  return { time: owner.time, isWhole: owner.isWhole, journal: owner.journal }
+function promise(world: World, node: Node, replica: Replica, term: number): PrepareAck {
+  replica.promisedTerm = term
+  replica.leaderState = undefined
+  replica.synced = replica.journal.length
+  if (keeps(world, 'promise-has-noted-time')) replica.time = Math.max(replica.time, node.timeFloor)
+  return { time: replica.time, hasIntactLog: replica.hasIntactLog, journal: replica.journal }
 }
 
-function finishRecovery(world: World, node: Node, owner: Owner, leaderState: LeaderState): void {
+function finishRecovery(world: World, node: Node, replica: Replica, leaderState: LeaderState): void {
   const promises = [...leaderState.promises.values()]
-  const isCertain = promises.filter(({ isWhole }) => isWhole).length >= 2
+  const isCertain = promises.filter(({ hasIntactLog }) => hasIntactLog).length >= 2
   if (!isCertain && promises.length < nodeCount) return
-  const rank = ({ journal }: Promised) => (journal.at(-1)?.term ?? 0) * 1000 + journal.length
-  owner.journal = promises.reduce((a, b) => (rank(b) > rank(a) ? b : a)).journal
-  const times = promises.filter(({ isWhole }) => isWhole || !isCertain).map(({ time }) => time)
-  owner.time = Math.max(owner.journal.at(-1)?.time ?? 0, ...times)
-  leaderState.leads = true
-  append(world, node, owner, 0, () => ({ isReset: !isCertain && has(world, 'reset-after-loss') }))
+  const rank = ({ journal }: PrepareAck) => (journal.at(-1)?.term ?? 0) * 1000 + journal.length
+  replica.journal = promises.reduce((a, b) => (rank(b) > rank(a) ? b : a)).journal
+  const times = promises.filter(({ hasIntactLog }) => hasIntactLog || !isCertain).map(({ time }) => time)
+  replica.time = Math.max(replica.journal.at(-1)?.time ?? 0, ...times)
+  leaderState.isLeading = true
+  append(world, node, replica, 0, () => ({ isReset: !isCertain && keeps(world, 'reset-after-loss') }))
 }
 
 function commit(world: World, partition: number, journal: readonly Entry[]): void {
@@ -94,20 +100,20 @@ const isLocked = (journal: readonly Entry[]) =>
   journal.findLast(({ locks, unlocks }) => locks || unlocks)?.locks === true
 
 /** The node, its copy of the partition and its leader state, if it serves. */
-function serving(world: World, id: number, partition: number): [Node, Owner, LeaderState] | [] {
+function serving(world: World, id: number, partition: number): [Node, Replica, LeaderState] | [] {
   const node = world.nodes[id]!
-  const owner = node.owners[partition]!
-  const { leaderState } = owner
-  return leaderState?.leads && owner.journal[leaderState.commit - 1]?.term === leaderState.term
-    ? [node, owner, leaderState]
+  const replica = node.replicas[partition]!
+  const { leaderState } = replica
+  return leaderState?.isLeading && replica.journal[leaderState.commit - 1]?.term === leaderState.term
+    ? [node, replica, leaderState]
     : []
 }
 
 function restart(world: World, id: number): void {
   const node = world.nodes[id]!
-  node.judged = 0
-  if (!has(world, 'note-is-in-log')) node.noted = 0
-  for (const owner of node.owners) owner.leaderState = undefined
+  node.latestClock = 0
+  if (!keeps(world, 'note-is-in-log')) node.timeFloor = 0
+  for (const replica of node.replicas) replica.leaderState = undefined
 }
 
 /** Each gets a node, another node or a small number, and a partition. One that is not possible does nothing. */
@@ -122,47 +128,47 @@ export const historySteps = {
 
   appoint(world: World, id: number, _: number, partition: number): void {
     const node = world.nodes[id]!
-    const owner = node.owners[partition]!
+    const replica = node.replicas[partition]!
     const term = ++world.terms[partition]!
-    const promises = new Map([[id, promise(world, node, owner, term)]])
-    owner.leaderState = { term, promises, leads: false, commit: 0, noted: new Map() }
+    const promises = new Map([[id, promise(world, node, replica, term)]])
+    replica.leaderState = { term, promises, isLeading: false, commit: 0, timeFloors: new Map() }
   },
 
   ask(world: World, id: number, to: number, partition: number): void {
-    const owner = world.nodes[id]!.owners[partition]!
-    const other = world.nodes[to]!.owners[partition]!
-    const { leaderState } = owner
-    if (leaderState === undefined || leaderState.leads || other.promised >= leaderState.term) return
+    const replica = world.nodes[id]!.replicas[partition]!
+    const other = world.nodes[to]!.replicas[partition]!
+    const { leaderState } = replica
+    if (leaderState === undefined || leaderState.isLeading || other.promisedTerm >= leaderState.term) return
     leaderState.promises.set(to, promise(world, world.nodes[to]!, other, leaderState.term))
   },
 
   /** A step of its own, so that other things happen while promises are under way. */
   lead(world: World, id: number, _: number, partition: number): void {
-    const owner = world.nodes[id]!.owners[partition]!
-    if (owner.leaderState?.leads === false) finishRecovery(world, world.nodes[id]!, owner, owner.leaderState)
+    const replica = world.nodes[id]!.replicas[partition]!
+    if (replica.leaderState?.isLeading === false) finishRecovery(world, world.nodes[id]!, replica, replica.leaderState)
   },
 
   copy(world: World, id: number, to: number, partition: number): void {
     const [node, follower] = [world.nodes[id]!, world.nodes[to]!]
-    const [owner, other] = [node.owners[partition]!, follower.owners[partition]!]
-    const { leaderState, journal } = owner
-    if (!leaderState?.leads || id === to || other.promised > leaderState.term) return
-    if (other.promised < leaderState.term) promise(world, follower, other, leaderState.term)
-    keep(follower, other, journal)
-    if (!other.isWhole && leaderState.commit > 0) {
-      other.isWhole = true
+    const [replica, other] = [node.replicas[partition]!, follower.replicas[partition]!]
+    const { leaderState, journal } = replica
+    if (!leaderState?.isLeading || id === to || other.promisedTerm > leaderState.term) return
+    if (other.promisedTerm < leaderState.term) promise(world, follower, other, leaderState.term)
+    storeJournal(follower, other, journal)
+    if (!other.hasIntactLog && leaderState.commit > 0) {
+      other.hasIntactLog = true
       // Its reserved time is too far ahead to keep. A heartbeat has told the time of the leader.
-      other.time = Math.max(journal.at(-1)!.time, has(world, 'whole-with-leaders-time') ? judge(node) : 0)
+      other.time = Math.max(journal.at(-1)!.time, keeps(world, 'whole-with-leaders-time') ? readClock(node) : 0)
     }
     leaderState.commit = journal.length
-    owner.isWhole = true
+    replica.hasIntactLog = true
     commit(world, partition, journal)
   },
 
   write(world: World, id: number, _: number, partition: number): void {
-    const [node, owner] = serving(world, id, partition)
-    if (node === undefined || isLocked(owner!.journal)) return
-    append(world, node, owner!, 0, (version) => {
+    const [node, replica] = serving(world, id, partition)
+    if (node === undefined || isLocked(replica!.journal)) return
+    append(world, node, replica!, 0, (version) => {
       const writes = [{ key: partition, value: ++world.values, version }]
       return { writes, recorded: writes }
     })
@@ -172,21 +178,29 @@ export const historySteps = {
   note(world: World, id: number, to: number): void {
     if (id === to) return
     const [node, follower] = [world.nodes[id]!, world.nodes[to]!]
-    const time = Math.min(judge(node), judge(follower))
-    note(world, follower, time)
-    for (const [partition, { leaderState }] of node.owners.entries())
-      if (follower.owners[partition]!.promised === leaderState?.term || !has(world, 'note-counts-in-promised-term'))
-        leaderState?.noted.set(to, time)
+    const time = Math.min(readClock(node), readClock(follower))
+    saveTimeFloor(world, follower, time)
+    for (const [partition, { leaderState }] of node.replicas.entries())
+      if (
+        follower.replicas[partition]!.promisedTerm === leaderState?.term ||
+        !keeps(world, 'note-counts-in-promised-term')
+      )
+        leaderState?.timeFloors.set(to, time)
   },
 
   close(world: World, id: number, _: number, partition: number): void {
-    const [node, owner, leaderState] = serving(world, id, partition)
+    const [node, replica, leaderState] = serving(world, id, partition)
     if (node === undefined) return
-    const noted = has(world, 'close-what-majority-noted') ? Math.max(0, ...leaderState!.noted.values()) : judge(node)
-    if (has(world, 'leader-notes-too')) note(world, node, noted)
-    const next = has(world, 'close-before-uncommitted') ? owner!.journal[leaderState!.commit]?.time : undefined
-    const closed = Math.max(owner!.journal[leaderState!.commit - 1]!.time, Math.min(noted, (next ?? Infinity) - 1))
-    const known = owner!.journal.slice(0, leaderState!.commit)
+    const timeFloor = keeps(world, 'close-what-majority-noted')
+      ? Math.max(0, ...leaderState!.timeFloors.values())
+      : readClock(node)
+    if (keeps(world, 'leader-notes-too')) saveTimeFloor(world, node, timeFloor)
+    const next = keeps(world, 'close-before-uncommitted') ? replica!.journal[leaderState!.commit]?.time : undefined
+    const closed = Math.max(
+      replica!.journal[leaderState!.commit - 1]!.time,
+      Math.min(timeFloor, (next ?? Infinity) - 1),
+    )
+    const known = replica!.journal.slice(0, leaderState!.commit)
     const missed = world.committed[partition]!.find((entry) => entry.time <= closed && !known.includes(entry))
     if (missed !== undefined && (missed.recorded.length > 0 || missed.isReset))
       throw new Violation(`a page up to ${closed} lacks the commit of ${missed.time}`)
@@ -197,27 +211,28 @@ export const historySteps = {
   transact(world: World, id: number, kind: number): void {
     const { transaction, committed } = world
     const partition = transaction !== undefined && transaction.home === undefined ? 0 : 1
-    const [node, owner] = serving(world, id, partition)
+    const [node, replica] = serving(world, id, partition)
     if (node === undefined || world.hasLost) return
     if (transaction === undefined) {
-      if (isLocked(owner!.journal)) return
-      const readValue = owner!.journal.flatMap(({ writes }) => writes).at(-1)?.value ?? 0
-      world.transaction = { lock: append(world, node, owner!, 0, () => ({ locks: true })), readValue }
+      if (isLocked(replica!.journal)) return
+      const readValue = replica!.journal.flatMap(({ writes }) => writes).at(-1)?.value ?? 0
+      world.transaction = { lock: append(world, node, replica!, 0, () => ({ locks: true })), readValue }
     } else if (transaction.home === undefined) {
       if (!committed[1]!.includes(transaction.lock)) return
-      const after = has(world, 'home-after-locks') ? transaction.lock.time : 0
-      transaction.home = append(world, node, owner!, after, (version) => {
+      const after = keeps(world, 'home-after-locks') ? transaction.lock.time : 0
+      transaction.home = append(world, node, replica!, after, (version) => {
         const writes = [{ key: 0, value: ++world.values, version }]
-        transaction.part = kind === 0 ? undefined : { key: 1, value: ++world.values, version }
-        const parts = transaction.part && has(world, 'home-has-all-writes') ? [transaction.part] : []
-        return { writes, recorded: [...writes, ...parts], readValue: transaction.readValue }
+        transaction.remoteWrite = kind === 0 ? undefined : { key: 1, value: ++world.values, version }
+        const remoteWrites =
+          transaction.remoteWrite && keeps(world, 'home-has-all-writes') ? [transaction.remoteWrite] : []
+        return { writes, recorded: [...writes, ...remoteWrites], readValue: transaction.readValue }
       })
     } else if (!isLocked(committed[1]!)) world.transaction = undefined
-    else if (committed[0]!.includes(transaction.home) && isLocked(owner!.journal)) {
-      const { home, part } = transaction
-      append(world, node, owner!, has(world, 'unlock-raises-time') ? home.time : 0, (time) => {
-        const version = has(world, 'unlock-keeps-homes-time') ? home.time : time
-        return { unlocks: true, writes: part ? [{ ...part, version }] : [] }
+    else if (committed[0]!.includes(transaction.home) && isLocked(replica!.journal)) {
+      const { home, remoteWrite } = transaction
+      append(world, node, replica!, keeps(world, 'unlock-raises-time') ? home.time : 0, (time) => {
+        const version = keeps(world, 'unlock-keeps-homes-time') ? home.time : time
+        return { unlocks: true, writes: remoteWrite ? [{ ...remoteWrite, version }] : [] }
       })
     }
   },
@@ -227,11 +242,11 @@ export const historySteps = {
   powerCut(world: World, id: number): void {
     restart(world, id)
     const node = world.nodes[id]!
-    node.noted = 0
-    for (const owner of node.owners) {
-      owner.journal = owner.journal.slice(0, owner.synced)
-      owner.isWhole = false
-      owner.time = node.reserved
+    node.timeFloor = 0
+    for (const replica of node.replicas) {
+      replica.journal = replica.journal.slice(0, replica.synced)
+      replica.hasIntactLog = false
+      replica.time = node.reserved
     }
   },
 } satisfies Record<string, (world: World, id: number, other: number, partition: number) => void>

@@ -44,40 +44,40 @@ export interface Entry {
   readonly unlocks?: boolean
 }
 
-export interface Promised {
+export interface PrepareAck {
   readonly time: number
-  readonly isWhole: boolean
+  readonly hasIntactLog: boolean
   readonly journal: readonly Entry[]
 }
 
 export interface LeaderState {
   readonly term: number
-  readonly promises: Map<number, Promised>
-  leads: boolean
+  readonly promises: Map<number, PrepareAck>
+  isLeading: boolean
   commit: number
   /** By follower: the time that it has noted. */
-  readonly noted: Map<number, number>
+  readonly timeFloors: Map<number, number>
 }
 
-export interface Owner {
-  promised: number
+export interface Replica {
+  promisedTerm: number
   time: number
   journal: readonly Entry[]
   /** So many entries survive a power cut. */
   synced: number
-  isWhole: boolean
+  hasIntactLog: boolean
   leaderState: LeaderState | undefined
 }
 
 export interface Node {
   clock: number
   /** The latest time that the clock has shown in this process. */
-  judged: number
+  latestClock: number
   /** Survives the end of the process. */
-  noted: number
+  timeFloor: number
   /** Survives a power cut. */
   reserved: number
-  readonly owners: Owner[]
+  readonly replicas: Replica[]
 }
 
 export interface World {
@@ -89,7 +89,9 @@ export interface World {
   /** Up to here a reader has been told that it has everything. */
   readonly closed: number[]
   /** The one that is under way. Its home is partition 0. */
-  transaction: { readonly lock: Entry; readonly readValue: number; home?: Entry; part?: Write | undefined } | undefined
+  transaction:
+    | { readonly lock: Entry; readonly readValue: number; home?: Entry; remoteWrite?: Write | undefined }
+    | undefined
   hasLost: boolean
   values: number
 }
@@ -99,15 +101,22 @@ export const partitionCount = 2
 
 export function newHistoryWorld(without: HistoryRule | undefined): World {
   const each = <T>(count: number, make: () => T) => Array.from({ length: count }, make)
-  const owner = (): Owner => ({ promised: 0, time: 0, journal: [], synced: 0, isWhole: true, leaderState: undefined })
+  const replica = (): Replica => ({
+    promisedTerm: 0,
+    time: 0,
+    journal: [],
+    synced: 0,
+    hasIntactLog: true,
+    leaderState: undefined,
+  })
   return {
     without,
     nodes: each(nodeCount, () => ({
       clock: 100,
-      judged: 0,
-      noted: 0,
+      latestClock: 0,
+      timeFloor: 0,
       reserved: 0,
-      owners: each(partitionCount, owner),
+      replicas: each(partitionCount, replica),
     })),
     terms: each(partitionCount, () => 0),
     committed: each(partitionCount, () => []),

@@ -178,13 +178,13 @@ export const bitRot = defineFault<{ node: number; second: number | undefined; re
     const { disk } = damaged
     if (disk.rotsWhenOff) {
       damaged.crash()
-      disk.rot(records)
+      disk.corrupt(records)
       return () => damaged.start()
     }
-    if (second === undefined) disk.rot(records)
+    if (second === undefined) disk.corrupt(records)
     else
       for (const [side, of] of [node, second].entries())
-        world.nodes[of]!.disk.rot(records, (key) => sideOf(key) === side)
+        world.nodes[of]!.disk.corrupt(records, (key) => sideOf(key) === side)
     return () => {}
   },
 })

@@ -106,11 +106,11 @@ export const badBlocks = defineFault<Record<string, never>>({
   draw: () => ({}),
   begin({ nodes }) {
     for (const { strongDisk, disk, index, isUp } of nodes) {
-      const mayRot = (key: Uint8Array): boolean => key.reduce((sum, byte) => sum + byte) % nodes.length === index
-      if (isUp) disk.rot(100, mayRot)
+      const mayCorrupt = (key: Uint8Array): boolean => key.reduce((sum, byte) => sum + byte) % nodes.length === index
+      if (isUp) disk.corrupt(100, mayCorrupt)
       // With `keysOnly` the model does not count the records as work of the protocols.
       for (const { keyBytes } of isUp ? [...strongDisk.store.records.borrowRange({ keysOnly: true })] : [])
-        if (mayRot(keyBytes)) strongDisk.store.corruptKey(keyBytes)
+        if (mayCorrupt(keyBytes)) strongDisk.store.corruptKey(keyBytes)
     }
     const scrub = (): void => {
       for (const node of nodes) {

@@ -10,7 +10,7 @@ import { fullPartition } from './partition.js'
 const detectionMs = 20_000
 /** After the end of a node, each partition must take a write within this time. */
 const recoveryMs = 15_000
-const lookEveryMs = 250
+const checkEveryMs = 250
 const nothing: Tolerance = { nodes: 0, machines: 0, zones: 0 }
 
 /** The failures that `status` at this node says are tolerated. */
@@ -50,10 +50,10 @@ interface Strike {
 function strikeRepeatedly(world: World, next: () => Strike | undefined): () => void {
   let hasEnded = false
   let open: Strike | undefined
-  const look = () => {
+  const check = () => {
     if (hasEnded) return
     open = next()
-    if (open === undefined) return world.after(lookEveryMs, look)
+    if (open === undefined) return world.after(checkEveryMs, check)
     const [{ nodes, event }, atMs] = [open, world.nowMs]
     const names = nodes.map(({ index }) => index)
     world.trace.log(atMs, `the operator ends nodes ${names}`)
@@ -64,10 +64,10 @@ function strikeRepeatedly(world: World, next: () => Strike | undefined): () => v
       world.events[event] = (world.events[event] ?? 0) + 1
       open?.end()
       open = undefined
-      world.after(lookEveryMs, look)
+      world.after(checkEveryMs, check)
     })
   }
-  look()
+  check()
   return () => {
     hasEnded = true
     open?.end()

@@ -42,8 +42,8 @@ export const crashOnAcknowledgement = defineFault<{ owner: number | 'all'; delay
   begin: (world, { owner, delayMs }) =>
     crashAt(world, delayMs, (milestone) => {
       if (milestone.type !== 'acknowledged') return undefined
-      const owners = world.options.owners(world, milestone.bucket, milestone.key)
-      return owner === 'all' ? owners : owners.slice(owner, owner + 1)
+      const replicas = world.options.owners(world, milestone.bucket, milestone.key)
+      return owner === 'all' ? replicas : replicas.slice(owner, owner + 1)
     }),
 })
 

@@ -143,7 +143,7 @@ test('a move that waits for a dead old owner does not pull from the others again
   expect(of.nodes[4]!.repair.pulls.passes).toBeLessThanOrEqual(2)
 })
 
-const damage = (of: SmallCluster, member: number, key: string) => of.stores[member]!.rot(0, storedKey(0, text(key)))
+const damage = (of: SmallCluster, member: number, key: string) => of.stores[member]!.corrupt(0, storedKey(0, text(key)))
 
 test('an old owner with a damaged record repairs it from the others, and the move continues', () => {
   const { of, run, moveTo } = cluster()

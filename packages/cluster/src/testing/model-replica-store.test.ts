@@ -100,7 +100,7 @@ test('a damaged record is an error until it is written again, and again after a 
   store.put(1, bytes('a'), bytes('1'))
   store.put(1, bytes('b'), bytes('1'))
   store.sync()
-  expect([store.rot(1, bytes('a')), store.rot(1, bytes('absent'))]).toEqual([true, false])
+  expect([store.corrupt(1, bytes('a')), store.corrupt(1, bytes('absent'))]).toEqual([true, false])
   const read = () => [codeOf(() => store.get(1, bytes('a'))), codeOf(() => store.scan(1, undefined, 9))]
   expect(read()).toEqual(['CASKADE_CORRUPTION', 'CASKADE_CORRUPTION'])
   expect(text(store.get(1, bytes('b')))).toBe('1')

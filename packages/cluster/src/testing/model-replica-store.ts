@@ -253,7 +253,7 @@ export class ModelReplicaStore implements ReplicaStore {
   /**
    * Damages a record: reads of it throw CASKADE_CORRUPTION until it is written again. Returns false if there is none.
    */
-  rot(partition: number, key: Uint8Array): boolean {
+  corrupt(partition: number, key: Uint8Array): boolean {
     const stored = this.#partitions.get(partition)?.get(nameOf(key))
     if (stored !== undefined) stored.rotten = true
     return stored !== undefined

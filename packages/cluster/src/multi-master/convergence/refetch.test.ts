@@ -5,7 +5,7 @@ import { storedKey } from '../replication/stored-key.js'
 const cluster = (options: SmallClusterOptions = {}) =>
   new SmallCluster({ ...options, config: { repairIntervalMs: 500, hintBytesMax: 0, ...options.config } })
 
-const damage = (of: SmallCluster, member: number, key: string) => of.stores[member]!.rot(0, storedKey(0, text(key)))
+const damage = (of: SmallCluster, member: number, key: string) => of.stores[member]!.corrupt(0, storedKey(0, text(key)))
 const refetches = (of: SmallCluster, member: number) =>
   of.events.filter((each) => each.startsWith(`${member} partition-refetched`)).length
 const isReadable = (of: SmallCluster, member: number, key: string) => {

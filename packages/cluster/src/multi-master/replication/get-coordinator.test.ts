@@ -128,7 +128,7 @@ test('a damaged record is never returned, and is replaced from the other owners'
   cluster.put(1, 'k', 'v')
   cluster.run(5)
   const actor = cluster.nodes[1]!.epoch.actor
-  cluster.stores[1]!.rot(0, key('k'))
+  cluster.stores[1]!.corrupt(0, key('k'))
   expect(valuesOf(cluster.get(1, 'k'))).toEqual(['v'])
   cluster.run(5)
   expect(cluster.stored(1, 'k')).toEqual(cluster.stored(2, 'k'))

@@ -1,24 +1,24 @@
 import { vi } from 'vitest'
+import type { cluster } from './deployments.js'
 import { linkOf } from './network.js'
-import type { cluster } from './places.js'
 import type { World } from './world.js'
 
-export type Place = Awaited<ReturnType<typeof cluster>>
+export type Deployment = Awaited<ReturnType<typeof cluster>>
 
 export const nobody = { session: undefined, context: undefined, setSession() {}, setContext() {} }
 export const keysOf = (count: number, name = (i: number) => `{${i}}marker`) =>
   Array.from({ length: count }, (_, i) => name(i))
-export const count = ({ use }: Place) => use((router) => router.count({ database: 0 }))
-export const clear = ({ use }: Place) => use((router) => router.clear(undefined))
+export const count = ({ use }: Deployment) => use((router) => router.count({ database: 0 }))
+export const clear = ({ use }: Deployment) => use((router) => router.clear(undefined))
 
-export function write({ use }: Place, keys: string[], value = Buffer.from('{"n":1}')): Promise<unknown> {
+export function write({ use }: Deployment, keys: string[], value = Buffer.from('{"n":1}')): Promise<unknown> {
   const put = { type: 'put' as const, value, tag: 0, expiresAt: 0, ttlMs: 0, conditions: [] }
   const puts = keys.map((key) => ({ ...put, key: Buffer.from(key) }))
   return use((router) => router.writePerPartition(puts, {}, nobody))
 }
 
 /** For each node: the records that it scans, and the keys in the frames that it receives. */
-export async function workOf({ world }: Place, run: () => Promise<unknown>) {
+export async function workOf({ world }: Deployment, run: () => Promise<unknown>) {
   const work = world.nodes.map((node) => {
     const counts = { scanned: 0, received: 0 }
     const { records } = node.strongDisk.store

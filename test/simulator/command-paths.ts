@@ -21,8 +21,8 @@ export function inPlace(run: RunCommand): RunInPlace {
 }
 
 /** Runs the command at once if this node leads, and passes it on otherwise. */
-export function runOrPass(strong: StrongPartitions, command: Command, run: RunCommand, now: Now): void {
-  const { asker, place, partition, bytes, writes } = command
+export function runOrForward(strong: StrongPartitions, command: Command, run: RunCommand, now: Now): void {
+  const { asker, place: replySlot, partition, bytes, writes } = command
   const timeoutMs = command.deadlineMs - now.monotonicMs
   const store = strong.beginHere(partition, now)
   let held: Uint8Array | undefined
@@ -34,12 +34,12 @@ export function runOrPass(strong: StrongPartitions, command: Command, run: RunCo
   const holder: Asker = {
     answered: (_, outcome, reply) =>
       outcome === 'ok'
-        ? asker.answered(place, outcome, held!, strong.status(partition)!.appliedTime)
-        : asker.answered(place, outcome, reply, 0),
-    answeredIn: (_, reply, version) => asker.answered(place, 'ok', sliceOf(reply), version),
+        ? asker.answered(replySlot, outcome, held!, strong.status(partition)!.appliedTime)
+        : asker.answered(replySlot, outcome, reply, 0),
+    answeredIn: (_, reply, version) => asker.answered(replySlot, 'ok', sliceOf(reply), version),
   }
   const encoded = amongOthers(bytes)
-  const outcome = held === undefined ? 'submit' : strong.endHere(holder, place, encoded, writes, timeoutMs)
-  if (outcome === 'submit') strong.pass(holder, place, partition, encoded, writes, timeoutMs, now)
-  else if (outcome !== 'ran') asker.answered(place, outcome, new Uint8Array(), 0)
+  const outcome = held === undefined ? 'submit' : strong.endHere(holder, replySlot, encoded, writes, timeoutMs)
+  if (outcome === 'submit') strong.pass(holder, replySlot, partition, encoded, writes, timeoutMs, now)
+  else if (outcome !== 'ran') asker.answered(replySlot, outcome, new Uint8Array(), 0)
 }

@@ -9,7 +9,7 @@ import { Trace } from './trace.js'
 import { modelDisk, World } from './world.js'
 
 /** A database in simulated time. */
-export interface Place {
+export interface Deployment {
   readonly routers: readonly Router[]
   command(...words: string[]): Promise<unknown>
   /** Lets time pass until the call has ended. */
@@ -17,7 +17,7 @@ export interface Place {
   advance(ms: number): Promise<void>
 }
 
-export async function directory(): Promise<Place> {
+export async function directory(): Promise<Deployment> {
   const runtime = new SimulatedRuntime()
   const options = { runtime, clock: runtime.wallMs, memtableBytes: 1 << 20 }
   const store = await openInline(new PowerCutStorage({ mapped: false }), options)
@@ -37,7 +37,7 @@ export async function directory(): Promise<Place> {
   }
 }
 
-export async function cluster(seed = 1, nodes = 3): Promise<Place & { world: World }> {
+export async function cluster(seed = 1, nodes = 3): Promise<Deployment & { world: World }> {
   const drawn = collectionPlan(seed, [])
   const plan = { ...drawn, nodes, replicas: 3, strong: { ...drawn.strong!, owners: 3, config: {} } }
   const times = { latencyMs: [1, 3], syncMs: [1, 3] } as const
@@ -72,5 +72,5 @@ export async function cluster(seed = 1, nodes = 3): Promise<Place & { world: Wor
 }
 
 /** How many records of the range the fullest node has. */
-export const stored = ({ routers }: Place, range: KeyRange): number =>
+export const stored = ({ routers }: Deployment, range: KeyRange): number =>
   Math.max(...routers.map(({ store }) => [...store.scan(range)].length))

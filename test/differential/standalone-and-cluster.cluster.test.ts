@@ -15,16 +15,16 @@ vi.setConfig({ testTimeout: 900_000, hookTimeout: 600_000 })
 const seed = testSeed >>> 0
 const valueBytesMax = 8 << 20
 const directories = [new TemporaryDirectory(), new TemporaryDirectory()]
-let alone: NodeProcesses
+let standalone: NodeProcesses
 let cluster: NodeProcesses
 
 beforeAll(async () => {
-  alone = await NodeProcesses.start(directories[0]!.path, 1)
+  standalone = await NodeProcesses.start(directories[0]!.path, 1)
   cluster = await NodeProcesses.start(directories[1]!.path, 1)
 })
 
 afterAll(async () => {
-  await Promise.all([alone.end(), cluster.end()])
+  await Promise.all([standalone.end(), cluster.end()])
   for (const directory of directories) directory[Symbol.dispose]()
 })
 
@@ -38,7 +38,7 @@ async function begin(nodes: number) {
   await growTo(nodes)
   const title = expect.getState().currentTestName!
   const random = new SeededRandom(Buffer.from(title).reduce((sum, byte) => (31 * sum + byte) >>> 0, seed))
-  const both = new Comparison(seed, alone.respPorts[0]!, () => cluster.respPorts)
+  const both = new Comparison(seed, standalone.respPorts[0]!, () => cluster.respPorts)
   onTestFinished(() => both.close())
   await both.allSame([[['FLUSHALL']], [['SCRIPT', 'FLUSH']]])
   return { both, random }

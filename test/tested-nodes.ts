@@ -12,7 +12,7 @@ export interface TestedNode {
 }
 
 /** `args`: more flags for `caskade server`. */
-async function alone(args: string[] = []): Promise<TestedNode> {
+async function standalone(args: string[] = []): Promise<TestedNode> {
   const directory = new TemporaryDirectory()
   let server = await ServerProcess.start({ directory: directory.path, args })
   const { respPort } = server
@@ -45,7 +45,7 @@ export async function leadingNothing(partitions: 1 | 2): Promise<TestedNode> {
 }
 
 /** For `describe.each`: tests of clients run at both. */
-export const places = [
-  { where: 'at a node alone', start: alone, isAlone: true },
-  { where: 'at a node that leads nothing', start: () => leadingNothing(2), isAlone: false },
+export const testedNodes = [
+  { where: 'at a node alone', start: standalone, isStandalone: true },
+  { where: 'at a node that leads nothing', start: () => leadingNothing(2), isStandalone: false },
 ]
