@@ -172,7 +172,7 @@ export const onlyRoutingChecksStandalone: Rule = (tree) =>
   serverSources(tree)
     .filter(({ path }) => !/^(routing\/|admin\/|resp\/resp-connection\.ts$)/.test(path.slice(server.length)))
     .flatMap(({ path, text }) => {
-      const word = /\b(areShared|isAlone|AloneRoute)\b/.exec(codeOnly(text))?.[0]
+      const word = /\b(isClustered|isAlone|StandaloneRoute)\b/.exec(codeOnly(text))?.[0]
       return word === undefined
         ? []
         : [{ path, rule: `only routing/, admin/ and the connection's loop may use ${word}` }]
