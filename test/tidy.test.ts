@@ -129,7 +129,7 @@ describe('each rule finds a violation', () => {
       { path: 'packages/engine/src/lsm/table/table-format.ts', text: '' },
       { path: 'docs/engine/table-format.md', text: '' },
       { path: 'docs/engine/hint-format.md', text: '' },
-      { path: 'apps/server/src/passed-command-format.ts', text: '' },
+      { path: 'apps/server/src/forwarded-command-format.ts', text: '' },
       { path: 'docs/server/internals.md', text: '## Forwarded command format\n' },
       { path: 'docs/cluster/peer-formats.md', text: '## Frame format\n' },
     ]
