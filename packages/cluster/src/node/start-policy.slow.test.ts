@@ -23,10 +23,10 @@ const bugs: Record<string, typeof nextStartStep> = {
     return step.do === 'promise' ? { ...step, do: 'found' } : step
   },
   'takes a majority of the list for enough': (startingNode, results, callers) => {
-    const reached = results.filter((result) => 'card' in result)
+    const reached = results.filter((result) => 'nodeInfo' in result)
     const terms = { ...startingNode.nodeInfo.terms, join: reached.map(({ entry }) => entry).sort() }
     const withTerms = reached.map((each) =>
-      each.card.state === 'new' ? { ...each, card: { ...each.card, terms } } : each,
+      each.nodeInfo.state === 'new' ? { ...each, nodeInfo: { ...each.nodeInfo, terms } } : each,
     )
     if (2 * reached.length <= results.length) return nextStartStep(startingNode, results, callers)
     return nextStartStep({ ...startingNode, nodeInfo: { ...startingNode.nodeInfo, terms } }, withTerms, callers)
@@ -41,13 +41,13 @@ test.each(Object.keys(bugs))('the world finds a node that %s', (name) => {
 
 const idOf = (name: string) => name.repeat(16)
 
-function fresh(name: string, join = ['a', 'b', 'c'], entry = name): ReachedNode & { card: NewNodeInfo } {
+function fresh(name: string, join = ['a', 'b', 'c'], entry = name): ReachedNode & { nodeInfo: NewNodeInfo } {
   const self = { id: idOf(name), host: name, zone: '', address: name }
   return {
     entry,
     address: name,
     id: self.id,
-    card: { state: 'new', self, terms: { join, partitions: 16, protocol: 6 } },
+    nodeInfo: { state: 'new', self, terms: { join, partitions: 16, protocol: 6 } },
   }
 }
 
@@ -61,14 +61,14 @@ const membersAt = (names: string, dead = ''): MemberSummary[] =>
     isDead: dead.includes(name),
   }))
 
-function member(entry: string, more: Partial<MemberNodeInfo> = {}): ReachedNode & { card: MemberNodeInfo } {
+function member(entry: string, more: Partial<MemberNodeInfo> = {}): ReachedNode & { nodeInfo: MemberNodeInfo } {
   const nodeInfo = { clusterId: 'old', address: entry, epoch: 9, members: membersAt('abc', 'a'), hasMajority: true }
-  return { entry, address: entry, id: idOf('f'), card: { state: 'member', ...nodeInfo, ...more } }
+  return { entry, address: entry, id: idOf('f'), nodeInfo: { state: 'member', ...nodeInfo, ...more } }
 }
 
 const down = (entry: string): DiscoveryResult => ({ entry, failure: 'refused' })
 const stepOf = (results: DiscoveryResult[], callers: DiscoveryResult[] = [], join?: string[]) =>
-  nextStartStep({ nodeInfo: fresh('a', join).card, clusterId: undefined, hasListened: true }, results, callers)
+  nextStartStep({ nodeInfo: fresh('a', join).nodeInfo, clusterId: undefined, hasListened: true }, results, callers)
 
 test.each([
   ['a node is down', stepOf([fresh('a'), fresh('b'), down('c')]), 'to found a cluster: c (refused)'],
@@ -104,7 +104,7 @@ test.each([
   ['a cluster that has only addresses of a cluster that works', 'ab', { members: membersAt('abcde', 'ab') }, true],
   ['a cluster that a left-over node calls', 'ab', { members: membersAt('abc', 'ab'), hasMajority: false }, false],
 ])('whether %s is a stranger', (_, names, more, expected) => {
-  expect(isStranger({ clusterId: 'own', members: membersAt(names) }, member('c', { misses: 1, ...more }).card)).toBe(
-    expected,
-  )
+  expect(
+    isStranger({ clusterId: 'own', members: membersAt(names) }, member('c', { misses: 1, ...more }).nodeInfo),
+  ).toBe(expected)
 })

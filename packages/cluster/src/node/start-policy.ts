@@ -21,7 +21,7 @@ export interface ReachedNode {
   readonly entry: string
   readonly address: string
   readonly id: NodeId
-  readonly card: NodeInfo
+  readonly nodeInfo: NodeInfo
 }
 
 export type DiscoveryResult = ReachedNode | { readonly entry: string; readonly failure: string }
@@ -48,17 +48,17 @@ export type StartStep =
       readonly replaces: MemberNumber | undefined
     }
 
-type ReachedNodeWith<Info> = ReachedNode & { readonly card: Info }
+type ReachedNodeWith<Info> = ReachedNode & { readonly nodeInfo: Info }
 
 export const awaitingFoundersReason = 'it waits for the other new nodes to found the cluster'
 
 const wait = (reason: string): StartStep => ({ do: 'wait', reason })
 const same = (a: unknown, b: unknown) => JSON.stringify(a) === JSON.stringify(b)
-const isReached = (result: DiscoveryResult): result is ReachedNode => 'card' in result
+const isReached = (result: DiscoveryResult): result is ReachedNode => 'nodeInfo' in result
 const isNew = (result: DiscoveryResult): result is ReachedNodeWith<NewNodeInfo> =>
-  isReached(result) && result.card.state === 'new'
+  isReached(result) && result.nodeInfo.state === 'new'
 const isMember = (result: DiscoveryResult): result is ReachedNodeWith<MemberNodeInfo> =>
-  isReached(result) && result.card.state === 'member'
+  isReached(result) && result.nodeInfo.state === 'member'
 
 /** Each founder computes the same one. It is random, because the ids are. */
 export const clusterIdOf = ({ ballot, founders }: FoundingPlan): string =>
@@ -77,12 +77,14 @@ export function nextStartStep(
   callers: readonly DiscoveryResult[],
 ): StartStep {
   const { nodeInfo, clusterId } = startingNode
-  const members = results.filter(isMember).filter((each) => each.card.clusterId === (clusterId ?? each.card.clusterId))
+  const members = results
+    .filter(isMember)
+    .filter((each) => each.nodeInfo.clusterId === (clusterId ?? each.nodeInfo.clusterId))
   if (members.length > 0) return stepForExistingCluster(startingNode, members)
   // A node that is alone has another cluster id after each start.
   const standalone = results
     .filter(isMember)
-    .filter((each) => each.card.members.length === 0 && each.card.address !== '')
+    .filter((each) => each.nodeInfo.members.length === 0 && each.nodeInfo.address !== '')
   if (standalone.length > 0) return stepForExistingCluster(startingNode, standalone)
   const missing = results.filter((result) => !isNew(result)).map((result) => `${result.entry} (${problemOf(result)})`)
   const newNodes = results.filter(isNew)
@@ -109,7 +111,7 @@ function problemOf(result: DiscoveryResult): string {
     joining: 'is joining a cluster',
     stranger: 'is not the member that was there',
     member: 'is of another cluster',
-  }[result.card.state]
+  }[result.nodeInfo.state]
 }
 
 /** A cluster exists. If there are several, the others are probably emptied nodes without `--join`. */
@@ -118,14 +120,14 @@ function stepForExistingCluster(
   members: readonly ReachedNodeWith<MemberNodeInfo>[],
 ): StartStep {
   const byRank = [...members].sort(
-    (a, b) => b.card.members.length - a.card.members.length || b.card.epoch - a.card.epoch,
+    (a, b) => b.nodeInfo.members.length - a.nodeInfo.members.length || b.nodeInfo.epoch - a.nodeInfo.epoch,
   )
-  const seeds = byRank.filter(({ card: nodeInfo }) => nodeInfo.clusterId === byRank[0]!.card.clusterId)
-  const { card: nodeInfo } = seeds.reduce((best, each) => (each.card.epoch > best.card.epoch ? each : best))
+  const seeds = byRank.filter(({ nodeInfo }) => nodeInfo.clusterId === byRank[0]!.nodeInfo.clusterId)
+  const { nodeInfo } = seeds.reduce((best, each) => (each.nodeInfo.epoch > best.nodeInfo.epoch ? each : best))
   const mismatch = partitionsRefusal(own.terms.partitions, nodeInfo.partitions)
   if (mismatch !== undefined) return { do: 'refuse', reason: mismatch }
   // It may have promised another plan since, but that one lacks the promise of the member.
-  const founding = [own.promise, ...seeds.map((each) => each.card.founding)].find(
+  const founding = [own.promise, ...seeds.map((each) => each.nodeInfo.founding)].find(
     (each) =>
       each !== undefined &&
       clusterIdOf(each) === nodeInfo.clusterId &&
@@ -161,12 +163,12 @@ function stepForFounding(
   // Such a node would found a second cluster each time that it is emptied.
   if (terms.join.length === 1)
     return wait('it waits for a member, and --join has one address: to found a cluster, name each of its first nodes')
-  const other = newNodes.find(({ card: nodeInfo }) => !same(nodeInfo.terms, terms))
+  const other = newNodes.find(({ nodeInfo }) => !same(nodeInfo.terms, terms))
   if (other !== undefined)
     return wait(
-      `it waits for the same --join, --etcd, --partitions, --replicas and release on all new nodes: ${other.entry} has ${JSON.stringify(other.card.terms)}`,
+      `it waits for the same --join, --etcd, --partitions, --replicas and release on all new nodes: ${other.entry} has ${JSON.stringify(other.nodeInfo.terms)}`,
     )
-  const infos = [...new Map(newNodes.map(({ id, card: nodeInfo }) => [id, nodeInfo])).values()]
+  const infos = [...new Map(newNodes.map(({ id, nodeInfo }) => [id, nodeInfo])).values()]
   const endpoints = new Set(newNodes.map(({ entry, id }) => `${entry} ${id}`))
   if (infos.length !== terms.join.length || endpoints.size !== infos.length)
     return wait(`it waits until each address of --join leads to a node of its own: ${[...endpoints].join(', ')}`)

@@ -156,7 +156,7 @@ async function untilClusterRunsWithout(
     sink.waits?.(reason)
     while (
       !(await discoverNodes(transport, addresses)).some(
-        (result) => 'card' in result && canRunWithout(result.card, former),
+        (result) => 'nodeInfo' in result && canRunWithout(result.nodeInfo, former),
       )
     ) {
       await sleepUnless(transport.runtime, retryMs, signal)

@@ -42,14 +42,14 @@ async function discoverEntry(
           entry,
           address: addressText({ host: each, port }),
           id,
-          card: nodeInfo,
+          nodeInfo,
         }),
         failed,
       ),
     ),
   )
   // `localhost` is also ::1, where the node may not listen.
-  const reached = results.filter((result) => 'card' in result)
+  const reached = results.filter((result) => 'nodeInfo' in result)
   return reached.length > 0 ? reached : results.slice(0, 1)
 }
 

@@ -66,11 +66,11 @@ export class MemberSearch {
   async #probe(entry: Address, misses: MemberNumber | undefined): Promise<void> {
     const { transport, self, found } = this.#deps
     for (const result of await discoverNodes(transport, [entry], misses)) {
-      if (this.#isClosed || !('card' in result)) continue
+      if (this.#isClosed || !('nodeInfo' in result)) continue
       if (result.id === self) this.#lastResponders.set(entry, self)
-      else if (result.card.state === 'member' && result.card.clusterId === transport.clusterId) {
+      else if (result.nodeInfo.state === 'member' && result.nodeInfo.clusterId === transport.clusterId) {
         this.#lastResponders.set(entry, result.id)
-        found(result.id, addressFrom(result.address)!, result.card)
+        found(result.id, addressFrom(result.address)!, result.nodeInfo)
       }
     }
   }

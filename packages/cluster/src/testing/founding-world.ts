@@ -132,7 +132,7 @@ export class FoundingWorld {
       ? this.#random.pick([undefined, asker, this.#random.pick(this.#machines)])
       : this.#machines[index]
     if (machine?.process === undefined) return { entry, failure: 'no answer' }
-    return { entry, address: machine.address, id: machine.process.id, card: this.#nodeInfoOf(machine) }
+    return { entry, address: machine.address, id: machine.process.id, nodeInfo: this.#nodeInfoOf(machine) }
   }
 
   #nodeInfoOf({ address, disk: { cluster, promise }, process }: Machine): NodeInfo {
