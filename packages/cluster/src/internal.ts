@@ -8,12 +8,12 @@ export { type UnfitReason, unfitReasons } from './health/verdict-policy.js'
 export type {
   QuorumScanHost,
   QuorumScanRange,
+  ScanCall,
   ScannedKey,
   ScannedPage,
-  ScanRequest,
   ScanRounds,
 } from './multi-master/listing/quorum-scan.js'
-export type { CompareQuestion, ScanQuestion } from './multi-master/listing/scan-format.js'
+export type { CompareRequest, ScanRequest } from './multi-master/listing/scan-format.js'
 export type { Tolerance } from './placement/failure-domains.js'
 export { takeoverFactor } from './placement/takeover.js'
 export { firstIndex } from './port/first-index.js'
@@ -41,4 +41,4 @@ export const evictionProtocol: number = gates.eviction.protocol
 export const handBackProtocol: number = gates.handBack.protocol
 export const largeCommandProtocol: number = gates.largeCommands.protocol
 export const redisCommandsProtocol: number = gates.redisCommands.protocol
-export type { RecordCopy } from './port/client-request.js'
+export type { RestoredRecord } from './port/client-request.js'

@@ -1,5 +1,5 @@
 import { type CommandStore, joinContexts, type KeyResult, type Level, protocolOf } from '@caskade/cluster'
-import { gates, type RecordCopy } from '@caskade/cluster/internal'
+import { gates, type RestoredRecord } from '@caskade/cluster/internal'
 import type { Entry } from '@caskade/engine'
 import { type MultiMasterBucket, needsStrongMessage } from '../keyspace/bucket-table.js'
 import { checkConditions } from '../keyspace/condition.js'
@@ -52,7 +52,7 @@ export interface QuorumWrite {
   /** A put without a context reads the key, and replaces the siblings that it finds. */
   readonly readsFirst?: boolean
   /** Written instead of the value of `operation`. */
-  readonly restoredRecord?: RecordCopy
+  readonly restoredRecord?: RestoredRecord
 }
 
 /** What a batch writes to one key. */

@@ -33,11 +33,12 @@ export function checkLinearizability(
     else others.push(operation)
   }
   const undecided: string[] = []
-  for (const [key, ofKey] of byKey) {
-    const areAnswered = ofKey.every(isAnswered)
+  for (const [key, keyOperations] of byKey) {
+    const areAnswered = keyOperations.every(isAnswered)
     for (const mayRepeat of areAnswered ? [true] : [true, false]) {
-      const { verdict, stuckAt } = new OrderSearch(ofKey, { statesMax, mayRepeat })
-      if (verdict === 'violation') return { verdict, keys: [key], conflict: findConflict(ofKey, stuckAt, mayRepeat) }
+      const { verdict, stuckAt } = new OrderSearch(keyOperations, { statesMax, mayRepeat })
+      if (verdict === 'violation')
+        return { verdict, keys: [key], conflict: findConflict(keyOperations, stuckAt, mayRepeat) }
       if (verdict === 'undecided' && mayRepeat === areAnswered) undecided.push(key)
     }
   }
@@ -46,14 +47,14 @@ export function checkLinearizability(
 
 /** Looks for a short time in which the results contradict each other, and leaves out those that are not needed. */
 function findConflict(operations: readonly KeyOperation[], stuckAt: number, mayRepeat: boolean): AnsweredOperation[] {
-  const answers = operations
+  const answerTimes = operations
     .filter(isAnswered)
     .map(({ answeredAt }) => answeredAt)
     .sort((a, b) => a - b)
-  const stuck = answers.indexOf(stuckAt)
-  const near = (reach: number) => {
-    const from = answers[stuck - reach] ?? Number.NEGATIVE_INFINITY
-    const to = answers[stuck + reach] ?? Number.POSITIVE_INFINITY
+  const stuck = answerTimes.indexOf(stuckAt)
+  const windowAround = (radius: number) => {
+    const from = answerTimes[stuck - radius] ?? Number.NEGATIVE_INFINITY
+    const to = answerTimes[stuck + radius] ?? Number.POSITIVE_INFINITY
     const later = operations.filter(({ answeredAt = Number.POSITIVE_INFINITY }) => answeredAt > from)
     const inside = later.filter(isAnswered).filter(({ invokedAt, answeredAt }) => invokedAt > from && answeredAt <= to)
     const start = from === Number.NEGATIVE_INFINITY ? null : anyValue
@@ -67,21 +68,25 @@ function findConflict(operations: readonly KeyOperation[], stuckAt: number, mayR
     }
     return { inside, isConflict }
   }
-  for (let reach = 8; reach < 2 * answers.length + 8; reach *= 2) {
-    const { inside, isConflict } = near(reach)
-    if (isConflict(inside)) return fewest(inside, isConflict)
+  for (let radius = 8; radius < 2 * answerTimes.length + 8; radius *= 2) {
+    const { inside, isConflict } = windowAround(radius)
+    if (isConflict(inside)) return minimizeConflict(inside, isConflict)
   }
-  return near(8).inside
+  return windowAround(8).inside
 }
 
 /** Leaves out smaller and smaller parts of the list while the rest remains a conflict. */
-function fewest<T>(list: readonly T[], isConflict: (fewer: readonly T[]) => boolean): T[] {
+function minimizeConflict<T>(list: readonly T[], isConflict: (fewer: readonly T[]) => boolean): T[] {
   let kept = [...list]
-  for (let part = Math.ceil(kept.length / 2); part >= 1; part = part === 1 ? 0 : Math.ceil(part / 2))
+  for (
+    let chunkSize = Math.ceil(kept.length / 2);
+    chunkSize >= 1;
+    chunkSize = chunkSize === 1 ? 0 : Math.ceil(chunkSize / 2)
+  )
     for (let start = 0; start < kept.length; ) {
-      const fewer = kept.toSpliced(start, part)
+      const fewer = kept.toSpliced(start, chunkSize)
       if (isConflict(fewer)) kept = fewer
-      else start += part
+      else start += chunkSize
     }
   return kept
 }

@@ -13,7 +13,7 @@ export interface ListCommand {
 }
 
 /** By key: what was found. `null`: nothing. */
-type Found = readonly (string | null)[]
+type ReadValues = readonly (string | null)[]
 
 const bytesOf = (text: string) => Buffer.from(text, 'latin1')
 
@@ -76,7 +76,7 @@ export class ListClients {
   readonly #pauseMs: number
   #values = 0
   /** Commands without an answer. */
-  #open = 0
+  #inFlight = 0
   #isStopped = false
 
   constructor(cluster: ListCluster, partitions: number) {
@@ -96,7 +96,7 @@ export class ListClients {
   }
 
   get isDone(): boolean {
-    return this.#open === 0
+    return this.#inFlight === 0
   }
 
   #next(client: number): void {
@@ -104,27 +104,27 @@ export class ListClients {
     this.#cluster.after(1 + random.below(this.#pauseMs), () => {
       if (this.#isStopped || this.#values > valuesMax) return
       const keys = this.#lists.filter(() => random.chance(2 / this.#lists.length))
-      if (random.chance(0.2)) this.#useMoney(client)
-      else if (keys.length > 0) this.#useLists(client, keys)
+      if (random.chance(0.2)) this.#runAccountCommand(client)
+      else if (keys.length > 0) this.#runListCommand(client, keys)
       else this.#next(client)
     })
   }
 
-  #ask(
+  #send(
     command: ListCommand,
     token: string,
-    ended: (outcome: CommandOutcome, found: Found, version: number) => void,
+    ended: (outcome: CommandOutcome, found: ReadValues, version: number) => void,
     timeoutMs = this.#cluster.random.pick([100, 1500, patienceMs]),
   ): void {
-    this.#open++
+    this.#inFlight++
     this.#cluster.ask(command, token, timeoutMs, (outcome, reply, version) => {
-      this.#open--
+      this.#inFlight--
       ended(outcome, outcome === 'ok' ? JSON.parse(Buffer.from(reply).toString()) : [], version)
     })
   }
 
   /** Transfers between accounts keep their sum. */
-  #useMoney(client: number): void {
+  #runAccountCommand(client: number): void {
     const { random } = this.#cluster
     const left = [...this.#accounts]
     const shuffled = this.#accounts.map(() => left.splice(random.below(left.length), 1)[0]!)
@@ -132,18 +132,18 @@ export class ListClients {
     const command = isTransfer
       ? { keys: shuffled.slice(0, 2), appends: [], money: 1 + random.below(9) }
       : { keys: shuffled, appends: [] }
-    this.#ask(command, '', (outcome, found) => {
+    this.#send(command, '', (outcome, found) => {
       if (outcome === 'ok' && !isTransfer) this.#checkSum(found)
       this.#next(client)
     })
   }
 
-  #checkSum(found: Found): void {
+  #checkSum(found: ReadValues): void {
     const sum = found.reduce((all, each) => all + Number(each), 0)
     if (sum !== 0) this.failures.push(`the sum of all accounts is ${sum}`)
   }
 
-  #useLists(client: number, keys: readonly string[]): void {
+  #runListCommand(client: number, keys: readonly string[]): void {
     const { random, nowMs: invokedAt, hasTokens } = this.#cluster
     const appends = keys.map(() => (random.chance(0.6) ? `v${++this.#values}` : null))
     const token = hasTokens && random.chance(0.2) ? `${keys[0]![0]}token${++this.#values}` : ''
@@ -152,7 +152,7 @@ export class ListClients {
     const transaction = { client, invokedAt, appends: appended }
     let mayHaveRun = false
     const attempt = () =>
-      this.#ask(command, token, (outcome, found, version) => {
+      this.#send(command, token, (outcome, found, version) => {
         mayHaveRun ||= outcome === 'uncertain'
         // With a token, it may be repeated.
         if (outcome !== 'ok' && token !== '' && !this.#isStopped) {
@@ -174,7 +174,7 @@ export class ListClients {
   check(done: () => void): void {
     const { keys } = this
     const attempt = (times: number) => {
-      const ended = (outcome: CommandOutcome, found: Found) => {
+      const ended = (outcome: CommandOutcome, found: ReadValues) => {
         if (outcome === 'ok') {
           this.#checkSum(found.slice(this.#lists.length))
           const lists = new Map(this.#lists.map((key, i) => [key, listOf(found[i]!)]))
@@ -187,7 +187,7 @@ export class ListClients {
           done()
         }
       }
-      this.#ask({ keys, appends: [] }, '', ended, patienceMs)
+      this.#send({ keys, appends: [] }, '', ended, patienceMs)
     }
     attempt(5)
   }

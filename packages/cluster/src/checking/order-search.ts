@@ -11,24 +11,24 @@ import { type AnsweredOperation, isAnswered, type KeyOperation } from './key-ope
 
 export type Verdict = 'ok' | 'violation' | 'undecided'
 
-type Known = KeyValue | typeof anyValue
+type PossibleValue = KeyValue | typeof anyValue
 
 /** Equal commands whose outcome is unknown. */
-interface Unanswered {
+interface UnansweredGroup {
   readonly command: KeyCommand
   /** When they were invoked, in ascending order. */
   readonly invokedAt: number[]
 }
 
 /** The value after some operations. */
-interface Reached {
-  readonly value: Known
+interface AssumedValue {
+  readonly value: PossibleValue
   /** The unanswered commands that were assumed to have happened: indexes of their groups, in ascending order. */
   readonly assumed: readonly number[]
 }
 
 /** Some operations have a place in the order. */
-interface Place extends Reached {
+interface SearchState extends AssumedValue {
   /** The first answered operation without a place. Operations are numbered in the order of their answers. */
   readonly first: number
   /** The later ones that have a place, in ascending order. */
@@ -46,7 +46,7 @@ export interface OrderSearchOptions {
    */
   readonly mayRepeat: boolean
   /** The value before the first operation. */
-  readonly start?: Known
+  readonly start?: PossibleValue
 }
 
 /**
@@ -60,12 +60,12 @@ export class OrderSearch {
   readonly #answered: readonly AnsweredOperation[]
   /** For each answered operation: the ones that were invoked before this answer, and not answered earlier. */
   readonly #running: (readonly number[])[] = []
-  readonly #unanswered: readonly Unanswered[]
+  readonly #unanswered: readonly UnansweredGroup[]
   readonly #mayRepeat: boolean
   /** If all writes are appends: the longest value that was read. Every other value begins with it, or it with them. */
   readonly #longest: string | undefined
-  readonly #visited = new Map<Known, Map<string, (readonly number[])[]>>()
-  readonly #stack: Place[] = []
+  readonly #visited = new Map<PossibleValue, Map<string, (readonly number[])[]>>()
+  readonly #stack: SearchState[] = []
   /** So many answers could be explained, in the order of their times. */
   #explained = 0
 
@@ -103,27 +103,27 @@ export class OrderSearch {
   }
 
   #run(statesMax: number): Verdict {
-    for (let place = this.#stack.pop(); place !== undefined; place = this.#stack.pop()) {
-      this.#explained = Math.max(this.#explained, place.first)
-      if (place.first === this.#answered.length) return 'ok'
+    for (let state = this.#stack.pop(); state !== undefined; state = this.#stack.pop()) {
+      this.#explained = Math.max(this.#explained, state.first)
+      if (state.first === this.#answered.length) return 'ok'
       if (this.statesVisited > statesMax) return 'undecided'
-      if (place.needsAssumption) this.#assume(place, statesMax)
-      else if (!this.#wasVisited(place)) {
-        if (this.#unanswered.length > 0) this.#stack.push({ ...place, needsAssumption: true })
-        this.#continue(place, place)
+      if (state.needsAssumption) this.#assume(state, statesMax)
+      else if (!this.#wasVisited(state)) {
+        if (this.#unanswered.length > 0) this.#stack.push({ ...state, needsAssumption: true })
+        this.#continue(state, state)
       }
     }
     return this.statesVisited > statesMax ? 'undecided' : 'violation'
   }
 
-  #wasVisited({ first, ahead, value, assumed }: Place): boolean {
-    const places = this.#visited.get(value) ?? new Map<string, (readonly number[])[]>()
-    this.#visited.set(value, places)
-    return isCovered(places, `${first} ${ahead}`, assumed)
+  #wasVisited({ first, ahead, value, assumed }: SearchState): boolean {
+    const states = this.#visited.get(value) ?? new Map<string, (readonly number[])[]>()
+    this.#visited.set(value, states)
+    return isCovered(states, `${first} ${ahead}`, assumed)
   }
 
   /** The next value, or undefined if the command can't have had this result. */
-  #next(value: Known, command: KeyCommand, expected?: CommandResult): Known | undefined {
+  #next(value: PossibleValue, command: KeyCommand, expected?: CommandResult): PossibleValue | undefined {
     if (value === anyValue) return valueAfter(command, expected)
     const { next, result } = execute(value, command)
     if (expected !== undefined && result !== expected) return undefined
@@ -132,27 +132,27 @@ export class OrderSearch {
   }
 
   /** Adds the places where one more answered operation follows. The one that was answered first is tried first. */
-  #continue(place: Place, { value, assumed }: Reached): void {
-    for (const i of this.#running[place.first]!.toReversed()) {
-      if (place.ahead.includes(i)) continue
+  #continue(state: SearchState, { value, assumed }: AssumedValue): void {
+    for (const i of this.#running[state.first]!.toReversed()) {
+      if (state.ahead.includes(i)) continue
       const { command, result } = this.#answered[i]!
       const next = this.#next(value, command, result)
       if (next === undefined) continue
       // The assumption made no difference.
-      if (value !== place.value && next === this.#next(place.value, command, result)) continue
-      this.#add({ first: place.first, ahead: [...place.ahead, i], value: next, assumed })
+      if (value !== state.value && next === this.#next(state.value, command, result)) continue
+      this.#add({ first: state.first, ahead: [...state.ahead, i], value: next, assumed })
     }
   }
 
   /** Adds the places where some unanswered commands happen, and then an answered operation. */
-  #assume(place: Place, statesMax: number): void {
-    const time = this.#answered[place.first]!.answeredAt
-    const reached: Reached[] = [place]
-    const known = new Map<Known, (readonly number[])[]>([[place.value, [place.assumed]]])
+  #assume(state: SearchState, statesMax: number): void {
+    const time = this.#answered[state.first]!.answeredAt
+    const reached: AssumedValue[] = [state]
+    const known = new Map<PossibleValue, (readonly number[])[]>([[state.value, [state.assumed]]])
     for (const from of reached)
       for (const [group, { command, invokedAt }] of this.#unanswered.entries()) {
         // After these, it makes no difference what was before.
-        if (from !== place && (command.kind === 'set' || command.kind === 'delete')) continue
+        if (from !== state && (command.kind === 'set' || command.kind === 'delete')) continue
         const count = from.assumed.filter((other) => other === group).length
         if (!(invokedAt[count]! <= time)) continue
         const value = this.#next(from.value, command)
@@ -163,28 +163,28 @@ export class OrderSearch {
         reached.push({ value, assumed })
         if (++this.statesVisited > statesMax) return
       }
-    for (const assumption of reached.slice(1).reverse()) this.#continue(place, assumption)
+    for (const assumption of reached.slice(1).reverse()) this.#continue(state, assumption)
   }
 
   /** Reads get their place as soon as the value explains them: that never excludes a later order. */
-  #add({ first, ahead, value, assumed }: Place): void {
-    const placed = new Set(ahead)
+  #add({ first, ahead, value, assumed }: SearchState): void {
+    const linearized = new Set(ahead)
     for (; first < this.#answered.length; first++) {
       for (const i of this.#running[first]!) {
         const { command, result } = this.#answered[i]!
-        if (isRead(command, result) && this.#next(value, command, result) === value) placed.add(i)
+        if (isRead(command, result) && this.#next(value, command, result) === value) linearized.add(i)
       }
-      if (!placed.delete(first)) break
+      if (!linearized.delete(first)) break
     }
     this.statesVisited++
-    this.#stack.push({ first, ahead: [...placed].sort((a, b) => a - b), value, assumed })
+    this.#stack.push({ first, ahead: [...linearized].sort((a, b) => a - b), value, assumed })
   }
 }
 
-function groupUnanswered(operations: readonly KeyOperation[]): Unanswered[] {
-  const groups = new Map<string, Unanswered>()
+function groupUnanswered(operations: readonly KeyOperation[]): UnansweredGroup[] {
+  const groups = new Map<string, UnansweredGroup>()
   const unanswered = operations.filter(({ command, answeredAt }) => answeredAt === undefined && command.kind !== 'get')
-  const rename = unseenAlike(operations)
+  const rename = unifyUnseenValues(operations)
   for (const { command, invokedAt } of unanswered.sort((a, b) => a.invokedAt - b.invokedAt)) {
     const renamed = rename(command)
     const name = JSON.stringify(renamed)
@@ -196,7 +196,7 @@ function groupUnanswered(operations: readonly KeyOperation[]): Unanswered[] {
 }
 
 /** Values that nobody has read or compared with need not be told apart, unless a command computes with them. */
-function unseenAlike(operations: readonly KeyOperation[]): (command: KeyCommand) => KeyCommand {
+function unifyUnseenValues(operations: readonly KeyOperation[]): (command: KeyCommand) => KeyCommand {
   if (operations.some(({ command: { kind } }) => kind === 'increment' || kind === 'append')) return (command) => command
   const seen = new Set(operations.map(({ command, result }) => ('from' in command ? command.from : result)))
   let unseen: string | undefined
@@ -212,17 +212,17 @@ function unseenAlike(operations: readonly KeyOperation[]): (command: KeyCommand)
 }
 
 /** Whether the same was reached with the same or fewer assumptions. If not, remembers these. */
-function isCovered<T>(known: Map<T, (readonly number[])[]>, place: T, assumed: readonly number[]): boolean {
-  const others = known.get(place)
-  if (others === undefined) known.set(place, [assumed])
-  else if (others.some((other) => isPartOf(other, assumed))) return true
+function isCovered<T>(known: Map<T, (readonly number[])[]>, key: T, assumed: readonly number[]): boolean {
+  const others = known.get(key)
+  if (others === undefined) known.set(key, [assumed])
+  else if (others.some((other) => isSubsetOf(other, assumed))) return true
   else others.push(assumed)
   return false
 }
 
 /** Both lists are in ascending order, and a number can be in them several times. */
-function isPartOf(part: readonly number[], whole: readonly number[]): boolean {
+function isSubsetOf(subset: readonly number[], superset: readonly number[]): boolean {
   let found = 0
-  for (const number of whole) if (number === part[found]) found++
-  return found === part.length
+  for (const number of superset) if (number === subset[found]) found++
+  return found === subset.length
 }

@@ -17,9 +17,9 @@ export interface ListTransaction {
 }
 
 /** In the graph: a transaction, or an answer, which later transactions follow. */
-interface Place {
+interface GraphNode {
   readonly transaction: ListTransaction | undefined
-  readonly next: Set<Place>
+  readonly next: Set<GraphNode>
 }
 
 /**
@@ -34,14 +34,14 @@ export function findAnomaly(
   transactions: readonly ListTransaction[],
   lists: ReadonlyMap<string, readonly string[]>,
 ): string | undefined {
-  const places = new Map(transactions.map((transaction) => [transaction, newPlace(transaction)]))
-  const writers = new Map<string, Place>()
-  for (const [transaction, place] of places)
-    for (const { key, value } of transaction.appends) writers.set(`${key} ${value}`, place)
+  const nodes = new Map(transactions.map((transaction) => [transaction, newNode(transaction)]))
+  const writers = new Map<string, GraphNode>()
+  for (const [transaction, node] of nodes)
+    for (const { key, value } of transaction.appends) writers.set(`${key} ${value}`, node)
 
   for (const [key, list] of lists) {
     if (new Set(list).size < list.length) return `a value is twice in ${key}: ${list}`
-    let before: Place | undefined
+    let before: GraphNode | undefined
     for (const value of list) {
       const writer = writers.get(`${key} ${value}`)
       if (writer === undefined) return `${value} is in ${key}, but its transaction was refused`
@@ -50,7 +50,7 @@ export function findAnomaly(
     }
   }
 
-  for (const [transaction, place] of places) {
+  for (const [transaction, node] of nodes) {
     const { appends, reads, answeredAt } = transaction
     const found = appends.filter(({ key, value }) => lists.get(key)?.includes(value))
     if (found.length < appends.length && (found.length > 0 || answeredAt !== undefined))
@@ -61,55 +61,55 @@ export function findAnomaly(
         return `${describe(transaction)} has read what is not the beginning of ${list}`
       const last = writers.get(`${key} ${values.at(-1)}`)
       const next = writers.get(`${key} ${list[values.length]}`)
-      last?.next.add(place)
-      if (next !== undefined && next !== place) place.next.add(next)
+      last?.next.add(node)
+      if (next !== undefined && next !== node) node.next.add(next)
     }
   }
-  addTimes(places)
-  const circle = findCircle([...places.values()])
-  return circle && `each must come before the next one, and the last before the first:\n${circle.join('\n')}`
+  addRealTimeEdges(nodes)
+  const cycle = findCycle([...nodes.values()])
+  return cycle && `each must come before the next one, and the last before the first:\n${cycle.join('\n')}`
 }
 
-const newPlace = (transaction: ListTransaction | undefined): Place => ({ transaction, next: new Set() })
+const newNode = (transaction: ListTransaction | undefined): GraphNode => ({ transaction, next: new Set() })
 
 /** Adds the answers in their order. */
-function addTimes(places: ReadonlyMap<ListTransaction, Place>): void {
-  const answered = [...places.keys()].filter(({ answeredAt }) => answeredAt !== undefined)
+function addRealTimeEdges(nodes: ReadonlyMap<ListTransaction, GraphNode>): void {
+  const answered = [...nodes.keys()].filter(({ answeredAt }) => answeredAt !== undefined)
   answered.sort((a, b) => a.answeredAt! - b.answeredAt!)
-  const begun = [...places.keys()].sort((a, b) => a.invokedAt - b.invokedAt)
-  let last: Place | undefined
+  const begun = [...nodes.keys()].sort((a, b) => a.invokedAt - b.invokedAt)
+  let last: GraphNode | undefined
   let i = 0
   for (const transaction of begun) {
     for (; i < answered.length && answered[i]!.answeredAt! < transaction.invokedAt; i++) {
-      const answer = newPlace(undefined)
+      const answer = newNode(undefined)
       last?.next.add(answer)
-      places.get(answered[i]!)!.next.add(answer)
+      nodes.get(answered[i]!)!.next.add(answer)
       last = answer
     }
-    last?.next.add(places.get(transaction)!)
+    last?.next.add(nodes.get(transaction)!)
   }
 }
 
-function findCircle(places: readonly Place[]): string[] | undefined {
-  const done = new Set<Place>()
-  for (const first of places) {
-    const path: { readonly place: Place; readonly rest: Iterator<Place> }[] = []
-    const onPath = new Set<Place>()
-    const enter = (place: Place) => {
-      onPath.add(place)
-      path.push({ place, rest: place.next.values() })
+function findCycle(nodes: readonly GraphNode[]): string[] | undefined {
+  const done = new Set<GraphNode>()
+  for (const first of nodes) {
+    const path: { readonly node: GraphNode; readonly rest: Iterator<GraphNode> }[] = []
+    const onPath = new Set<GraphNode>()
+    const enter = (node: GraphNode) => {
+      onPath.add(node)
+      path.push({ node, rest: node.next.values() })
     }
     if (!done.has(first)) enter(first)
     while (path.length > 0) {
-      const { place, rest } = path.at(-1)!
+      const { node, rest } = path.at(-1)!
       const next = rest.next()
       if (next.done) {
-        done.add(place)
-        onPath.delete(place)
+        done.add(node)
+        onPath.delete(node)
         path.pop()
       } else if (onPath.has(next.value)) {
-        const circle = path.slice(path.findIndex((each) => each.place === next.value))
-        return circle.flatMap(({ place: { transaction } }) => (transaction ? [describe(transaction)] : []))
+        const cycle = path.slice(path.findIndex((each) => each.node === next.value))
+        return cycle.flatMap(({ node: { transaction } }) => (transaction ? [describe(transaction)] : []))
       } else if (!done.has(next.value)) enter(next.value)
     }
   }

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { lww } from '../port/resolution.js'
 import type { Topology } from '../port/topology.js'
-import { type ChangeSeen, CoordinationWorld, type Faults } from '../testing/coordination-world.js'
+import { CoordinationWorld, type Faults, type ObservedChange } from '../testing/coordination-world.js'
 import { type Ballot, noBallot } from './ballot.js'
 import { createTopology } from './create-topology.js'
 import { defaultProposerConfig, Proposer } from './proposer.js'
@@ -51,7 +51,7 @@ function violations(world: CoordinationWorld): string[] {
   for (const [epoch, values] of world.topologies)
     if (values.size > 1) found.push(`${values.size} topologies of epoch ${epoch}`)
   const done = world.changes.filter(({ result }) => result?.status === 'ok')
-  const epochOf = ({ result }: ChangeSeen) => (result?.status === 'ok' ? result.epoch : 0)
+  const epochOf = ({ result }: ObservedChange) => (result?.status === 'ok' ? result.epoch : 0)
   for (const each of done) {
     const { change } = each
     if (change.type === 'createBucket' && !names(world, 1).includes(change.name)) found.push(`${change.name} is lost`)
@@ -149,7 +149,7 @@ const read = { type: 'rows', steps: [] } as const
 /** Node 1 reads again and again, while all others change the topology as often as they can. */
 function readsBesideChanges(seed: number, nodes: number, faults: Faults) {
   const world = new CoordinationWorld(seed, nodes, faults)
-  const latest: ChangeSeen[] = []
+  const latest: ObservedChange[] = []
   while (world.nowMs < 12_000) {
     for (let member = 1; member <= nodes; member++) {
       if (latest[member] !== undefined && latest[member]!.result === undefined) continue

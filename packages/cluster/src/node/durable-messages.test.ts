@@ -19,7 +19,13 @@ function withUndurableRecord(cluster: SmallCluster): void {
   cluster.put(1, 'other', 'makes the minting epoch durable', { level: 'all' })
   cluster.stores[1]!.slow = true
   cluster.link = () => false
-  cluster.ask(1, { type: 'put', key: text('key'), value: text('value'), level: 'one', deadlineMs: cluster.nowMs + 5 })
+  cluster.request(1, {
+    type: 'put',
+    key: text('key'),
+    value: text('value'),
+    level: 'one',
+    deadlineMs: cluster.nowMs + 5,
+  })
   cluster.run(10)
   cluster.link = () => true
   expect(cluster.stored(1, 'key')).toBeDefined()
@@ -43,11 +49,11 @@ test('a node does not answer a read from its own record before that is durable',
   const cluster = new SmallCluster({ config: { hintBytesMax: 0 } })
   withUndurableRecord(cluster)
   cluster.link = () => false
-  const read = cluster.ask(1, { type: 'get', key: text('key'), level: 'one' })
+  const read = cluster.request(1, { type: 'get', key: text('key'), level: 'one' })
   cluster.run(100)
   expect(cluster.results.get(read)).toBeUndefined()
   cluster.stores[1]!.becomeDurable()
-  expect(valuesOf(cluster.answer(read))).toEqual(['value'])
+  expect(valuesOf(cluster.resultOf(read))).toEqual(['value'])
 })
 
 test('a report of a repair round does not leave before its fence is durable', () => {

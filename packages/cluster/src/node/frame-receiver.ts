@@ -7,9 +7,9 @@ import type { GetCoordinator } from '../multi-master/replication/get-coordinator
 import type { HintReplay } from '../multi-master/replication/hint-replay.js'
 import type { Messenger } from '../multi-master/replication/messenger.js'
 import type { Minter } from '../multi-master/replication/minter.js'
+import type { MultiMasterDeps } from '../multi-master/replication/multi-master-deps.js'
 import type { Replica } from '../multi-master/replication/replica.js'
 import { replyStatus } from '../multi-master/replication/reply-status.js'
-import type { SharedParts } from '../multi-master/replication/shared-parts.js'
 import type { ColdReceiver } from '../port/cold-messages.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Now } from '../port/now.js'
@@ -46,7 +46,7 @@ export class FrameReceiver {
   isAwaitingTime = (_now: Now): boolean => false
   /** Reads and writes of multi-master buckets that other nodes have sent since the start. */
   requests = 0
-  readonly #deps: SharedParts
+  readonly #deps: MultiMasterDeps
   readonly #ownHeader: FrameHeader
   readonly #receivers: Receivers
   readonly #coldReceivers = new Map<number, ColdReceiver>()
@@ -60,7 +60,7 @@ export class FrameReceiver {
   readonly #reader = new ByteReader()
   readonly #early = new EarlyRequests()
 
-  constructor(deps: SharedParts, ownHeader: FrameHeader, receivers: Receivers) {
+  constructor(deps: MultiMasterDeps, ownHeader: FrameHeader, receivers: Receivers) {
     this.#deps = deps
     this.#ownHeader = ownHeader
     this.#receivers = receivers
@@ -182,7 +182,7 @@ export class FrameReceiver {
   }
 
   #onReply(from: MemberNumber, reply: Reply, now: Now): void {
-    this.#deps.peers.of(from)?.replied(now.monotonicMs)
+    this.#deps.peers.of(from)?.onReply(now.monotonicMs)
     if (reply.requester === requesterKind.reads) this.#receivers.gets.onReply(from, reply, now)
     else if (reply.requester === requesterKind.minter) this.#receivers.minter.onReply(from, reply, now)
     else if (reply.requester === requesterKind.forwarder) this.#receivers.forwarder.onReply(reply, now)

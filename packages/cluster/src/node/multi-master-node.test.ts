@@ -18,10 +18,13 @@ test('deleted and unknown keys are not found, and getMany answers in the order o
   const cluster = new SmallCluster()
   cluster.put(1, 'a', '1')
   cluster.put(2, 'b', '2')
-  expect(cluster.answer(cluster.ask(3, { type: 'delete', key: text('a') }))).toMatchObject({ status: 'ok', version: 0 })
+  expect(cluster.resultOf(cluster.request(3, { type: 'delete', key: text('a') }))).toMatchObject({
+    status: 'ok',
+    version: 0,
+  })
   expect(cluster.get(1, 'a')).toMatchObject({ status: 'notFound', version: 0 })
   expect(cluster.get(1, 'never')).toMatchObject({ status: 'notFound', version: 0 })
-  const many = cluster.answer(cluster.ask(2, { type: 'getMany', keys: ['b', 'a', 'b'].map(text) }))
+  const many = cluster.resultOf(cluster.request(2, { type: 'getMany', keys: ['b', 'a', 'b'].map(text) }))
   expect(many.status === 'many' && many.results.map((each) => valuesOf(each)[0] ?? each.status)).toEqual([
     '2',
     'notFound',

@@ -1,21 +1,21 @@
 import { HybridClock } from '../multi-master/causality/hybrid-clock.js'
 import { Repair, repairTypes } from '../multi-master/convergence/repair.js'
 import { BucketScans } from '../multi-master/listing/bucket-scans.js'
-import type { MergeFunction } from '../multi-master/replication/answer.js'
 import { Forwarder } from '../multi-master/replication/forwarder.js'
 import { GetCoordinator } from '../multi-master/replication/get-coordinator.js'
 import { HintReplay } from '../multi-master/replication/hint-replay.js'
 import { HintStore } from '../multi-master/replication/hint-store.js'
+import type { MergeFunction } from '../multi-master/replication/key-result.js'
 import { LocalReplica } from '../multi-master/replication/local-replica.js'
 import { Messenger } from '../multi-master/replication/messenger.js'
 import { Minter } from '../multi-master/replication/minter.js'
 import { MintingEpoch } from '../multi-master/replication/minting-epoch.js'
+import { isAlive, type MultiMasterDeps } from '../multi-master/replication/multi-master-deps.js'
 import { Peers } from '../multi-master/replication/peers.js'
 import { RecordLoads } from '../multi-master/replication/record-loads.js'
-import { RepairStamps } from '../multi-master/replication/repair-stamps.js'
+import { RepairWatermarks } from '../multi-master/replication/repair-watermarks.js'
 import { Replica } from '../multi-master/replication/replica.js'
 import { RoutingTable } from '../multi-master/replication/route.js'
-import { isAlive, type SharedParts } from '../multi-master/replication/shared-parts.js'
 import type { ClientRequest } from '../port/client-request.js'
 import type { ColdReceiver, SendCold } from '../port/cold-messages.js'
 import type { MemberNumber, NodeId, NodeIdentity } from '../port/identity.js'
@@ -70,7 +70,7 @@ export class MultiMasterNode {
   readonly outbox: Outbox
   readonly local: LocalReplica
   readonly epoch: MintingEpoch
-  readonly #deps: SharedParts
+  readonly #deps: MultiMasterDeps
   readonly #frames: FrameReceiver
   #ownRequests = 0
   readonly #intake: RequestIntake
@@ -88,8 +88,8 @@ export class MultiMasterNode {
     this.#store = store
     this.epoch = new MintingEpoch(store, identity.member)
     const clock = new HybridClock(config.clockSkewMaxMs)
-    const stamps = new RepairStamps(store, topology.partitions)
-    this.local = new LocalReplica(store, this.epoch, clock, stamps, sink)
+    const watermarks = new RepairWatermarks(store, topology.partitions)
+    this.local = new LocalReplica(store, this.epoch, clock, watermarks, sink)
     this.#header = {
       clusterLow: Number.parseInt(identity.clusterId.slice(8), 16),
       clusterHigh: Number.parseInt(identity.clusterId.slice(0, 8), 16),
@@ -136,7 +136,10 @@ export class MultiMasterNode {
   }
 
   get repairState(): { isRefetching: boolean; isCollectionStopped: boolean } {
-    return { isRefetching: this.local.stamps.incomplete.size > 0, isCollectionStopped: this.absences.sinceMs.size > 0 }
+    return {
+      isRefetching: this.local.watermarks.incomplete.size > 0,
+      isCollectionStopped: this.absences.sinceMs.size > 0,
+    }
   }
 
   /** By the verdicts of membership. */
@@ -221,8 +224,8 @@ export class MultiMasterNode {
   disconnected(id: NodeId, mayHaveArrived: boolean, now: Now): void {
     const peer = this.#deps.peers.of(this.#deps.routes.memberOf(id)?.number ?? 0)
     if (peer === undefined) return
-    if (!peer.isSilent) {
-      peer.isSilent = true
+    if (!peer.isUnresponsive) {
+      peer.isUnresponsive = true
       this.gets.onDisconnected(peer.member, now)
       this.minter.onDisconnected(peer.member, now)
     }

@@ -1,12 +1,12 @@
 import { checkContextKey, decodeContext, decodeSession } from '../multi-master/record/context-format.js'
-import { copySiblingsMax } from '../multi-master/record/mint-copy.js'
+import { restoredSiblingsMax } from '../multi-master/record/mint-restored.js'
 import { RecordError } from '../multi-master/record/record-error.js'
 import { expiresAtMax } from '../multi-master/record/record-format.js'
-import { errorAnswer } from '../multi-master/replication/answer.js'
 import type { Forwarder } from '../multi-master/replication/forwarder.js'
-import type { GetCoordinator, Read } from '../multi-master/replication/get-coordinator.js'
+import type { ClientRead, GetCoordinator } from '../multi-master/replication/get-coordinator.js'
+import { errorResult } from '../multi-master/replication/key-result.js'
+import type { MultiMasterDeps } from '../multi-master/replication/multi-master-deps.js'
 import { membersMax } from '../multi-master/replication/quorum.js'
-import type { SharedParts } from '../multi-master/replication/shared-parts.js'
 import { keyBytesMax, partitionOf, storedKey } from '../multi-master/replication/stored-key.js'
 import type {
   ClientRequest,
@@ -14,7 +14,7 @@ import type {
   GetManyRequest,
   GetRequest,
   PutRequest,
-  RecordCopy,
+  RestoredRecord,
 } from '../port/client-request.js'
 import type { Now } from '../port/now.js'
 import { gates, protocolOf } from '../port/protocol.js'
@@ -32,11 +32,11 @@ const writeQuorums = { one: 1, quorum: 0, all: membersMax, eventual: 0, session:
 
 /** Checks client requests, and starts the valid ones. */
 export class RequestIntake {
-  readonly #deps: SharedParts
+  readonly #deps: MultiMasterDeps
   readonly #gets: GetCoordinator
   readonly #forwarder: Forwarder
 
-  constructor(deps: SharedParts, gets: GetCoordinator, forwarder: Forwarder) {
+  constructor(deps: MultiMasterDeps, gets: GetCoordinator, forwarder: Forwarder) {
     this.#deps = deps
     this.#gets = gets
     this.#forwarder = forwarder
@@ -51,7 +51,11 @@ export class RequestIntake {
         throw new BadRequest(`there is no bucket ${JSON.stringify(request.bucket)}: create it first`)
       if (request.type === 'getMany') this.#getMany(request, bucket, now)
       else if (request.type !== 'get') {
-        if (request.type === 'put' && request.copy && protocolOf(routes.topology) < gates.recordCopies.protocol)
+        if (
+          request.type === 'put' &&
+          request.restoredRecord &&
+          protocolOf(routes.topology) < gates.recordCopies.protocol
+        )
           throw new BadRequest(`a copy of a record needs protocol ${gates.recordCopies.protocol}`)
         const key = keyOf(bucket, request.key)
         this.#write(id, bucket, key, writeOf(request, bucket, key, now), request.deadlineMs, now)
@@ -59,7 +63,7 @@ export class RequestIntake {
         this.#gets.start(readOf(request, bucket, request.key, request.sessionContext, sink, id), now)
     } catch (error) {
       if (!(error instanceof BadRequest || error instanceof RecordError)) throw error
-      sink.reply(id, errorAnswer('CASKADE_BAD_REQUEST', error.message))
+      sink.reply(id, errorResult('CASKADE_BAD_REQUEST', error.message))
     }
   }
 
@@ -101,8 +105,8 @@ export class RequestIntake {
 
   /** Answers the request if there is no room for so many reads. */
   #admitsReads(id: number, count: number): boolean {
-    if (this.#gets.table.open.size + count <= this.#deps.config.requestsInFlightMax) return true
-    this.#deps.sink.reply(id, errorAnswer('CASKADE_OVERLOADED', 'too many reads are open: retry later'))
+    if (this.#gets.table.pending.size + count <= this.#deps.config.requestsInFlightMax) return true
+    this.#deps.sink.reply(id, errorResult('CASKADE_OVERLOADED', 'too many reads are open: retry later'))
     return false
   }
 }
@@ -112,9 +116,9 @@ function readOf(
   bucket: Bucket,
   clientKey: Uint8Array,
   context: Uint8Array | undefined,
-  client: Read['client'],
+  client: ClientRead['client'],
   id: number,
-): Read {
+): ClientRead {
   const { level = 'quorum', deadlineMs } = request
   const key = keyOf(bucket, clientKey)
   const session = level === 'session' && context?.length ? decodeSession(context) : undefined
@@ -143,16 +147,16 @@ function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8
     ifVersion: ifVersion === undefined ? -1 : checkedInteger('ifVersion', ifVersion, 0, 2 ** 52),
     context,
     value,
-    copy: put?.copy && checkedCopy(put.copy, bucket),
+    restoredRecord: put?.restoredRecord && checkedRestoredRecord(put.restoredRecord, bucket),
   }
 }
 
 const expiryOf = (expiresAt: number): number =>
   checkedInteger('expiresAt', Math.min(Math.ceil(expiresAt), expiresAtMax), 0, expiresAtMax)
 
-function checkedCopy({ values, replaces }: RecordCopy, { resolution }: Bucket): RecordCopy {
+function checkedRestoredRecord({ values, replaces }: RestoredRecord, { resolution }: Bucket): RestoredRecord {
   if (resolution.rule === 'lww') throw new BadRequest('a bucket with the rule lww has no siblings')
-  checkedInteger('the number of siblings', values.length, 1, copySiblingsMax)
+  checkedInteger('the number of siblings', values.length, 1, restoredSiblingsMax)
   return { values: values.map(({ value, expiresAt }) => ({ value, expiresAt: expiryOf(expiresAt) })), replaces }
 }
 

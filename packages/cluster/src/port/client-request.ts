@@ -64,7 +64,7 @@ interface Write extends Request {
 }
 
 /** All values of a key from a backup or export. `siblingsMax` does not apply to them. */
-export interface RecordCopy {
+export interface RestoredRecord {
   /** At least one, the latest first. An `expiresAt` of 0 means never. */
   readonly values: readonly { readonly value: Uint8Array; readonly expiresAt: number }[]
   /** It also replaces the minter's siblings that the context does not cover, so repeating it is harmless. */
@@ -77,7 +77,7 @@ export interface PutRequest extends Write {
   /** Milliseconds since 1970. */
   readonly expiresAt?: number
   /** Written instead of `value`. Not for the rule `lww`. Needs the protocol gate `recordCopies`. */
-  readonly copy?: RecordCopy | undefined
+  readonly restoredRecord?: RestoredRecord | undefined
 }
 
 export interface DeleteRequest extends Write {

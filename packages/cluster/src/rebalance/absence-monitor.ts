@@ -1,4 +1,4 @@
-import { isAlive, type SharedParts } from '../multi-master/replication/shared-parts.js'
+import { isAlive, type MultiMasterDeps } from '../multi-master/replication/multi-master-deps.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
 import { heldOnlyBy } from '../port/topology.js'
@@ -15,10 +15,10 @@ export class AbsenceMonitor {
   wakeAtMs = 0
   /** The members that keep tombstones from being collected, and since when their time counts. */
   readonly sinceMs = new Map<MemberNumber, number>()
-  readonly #deps: SharedParts
+  readonly #deps: MultiMasterDeps
   #isProposing = false
 
-  constructor(deps: SharedParts) {
+  constructor(deps: MultiMasterDeps) {
     this.#deps = deps
   }
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { decodeReady, encodeReady } from './move-format.js'
 
-const message = { from: 3, to: 4, moves: [{ partition: 517, since: 9 }] }
+const message = { from: 3, to: 4, moves: [{ partition: 517, replicaEpoch: 9 }] }
 const golden = '0300000004000000010005020900000000000000'
 
 test('the encoding is unchanged', () => {

@@ -18,7 +18,7 @@ export interface ReadyMessage {
 export interface ReadyMove {
   readonly partition: number
   /** The epoch of the step that the sender has completed. */
-  readonly since: number
+  readonly replicaEpoch: number
 }
 
 const moveBytes = 10
@@ -28,9 +28,9 @@ export function encodeReady({ from, to, moves }: ReadyMessage): Uint8Array {
     writer.u32(from)
     writer.u32(to)
     writer.u16(moves.length)
-    for (const { partition, since } of moves) {
+    for (const { partition, replicaEpoch } of moves) {
       writer.u16(partition)
-      writer.u53(since)
+      writer.u53(replicaEpoch)
     }
   })
 }
@@ -41,5 +41,9 @@ export function decodeReady(body: Uint8Array): ReadyMessage {
   const [from, to, count] = [reader.u32(), reader.u32(), reader.u16()]
   if (count * moveBytes !== reader.remaining)
     throw new MalformedFrameError(reader.position, `${count} moves in ${reader.remaining} bytes`)
-  return { from, to, moves: Array.from({ length: count }, () => ({ partition: reader.u16(), since: reader.u53() })) }
+  return {
+    from,
+    to,
+    moves: Array.from({ length: count }, () => ({ partition: reader.u16(), replicaEpoch: reader.u53() })),
+  }
 }

@@ -56,10 +56,10 @@ test('during a move, reads see all acknowledged writes', () => {
   for (let i = 0; i < 100; i++) of.put(1, `key${i}`, 'old')
   moveTo([4, 2, 3])
   for (let i = 0; i < 60; i++) {
-    const written = of.ask(1 + (i % 4), { type: 'put', key: text(`key${i}`), value: text(`new${i}`) })
+    const written = of.request(1 + (i % 4), { type: 'put', key: text(`key${i}`), value: text(`new${i}`) })
     while (!of.results.has(written)) run(50)
     expect(of.results.get(written)!.status).toBe('ok')
-    const read = of.ask(1 + ((i + 1) % 4), { type: 'get', key: text(`key${i}`) })
+    const read = of.request(1 + ((i + 1) % 4), { type: 'get', key: text(`key${i}`) })
     while (!of.results.has(read)) run(50)
     expect(valuesOf(of.results.get(read))).toEqual([`new${i}`])
   }
@@ -149,7 +149,7 @@ test('an old owner with a damaged record repairs it from the others, and the mov
   const { of, run, moveTo } = cluster()
   for (let i = 0; i < 200; i++) of.put(1, `key${i}`, `value${i}`, { level: 'all' })
   of.link = () => false
-  of.answer(of.ask(1, { type: 'put', key: text('single'), value: text('alone'), level: 'one' }))
+  of.resultOf(of.request(1, { type: 'put', key: text('single'), value: text('alone'), level: 'one' }))
   of.run(1500)
   of.link = () => true
   damage(of, 1, 'key3')
@@ -180,7 +180,7 @@ test('a move continues if the only copy of a key is damaged, which is reported',
   const { of, run, moveTo } = cluster()
   for (let i = 0; i < 50; i++) of.put(1, `key${i}`, `value${i}`, { level: 'all' })
   of.link = () => false
-  of.answer(of.ask(1, { type: 'put', key: text('single'), value: text('alone'), level: 'one' }))
+  of.resultOf(of.request(1, { type: 'put', key: text('single'), value: text('alone'), level: 'one' }))
   of.run(1500)
   of.link = () => true
   damage(of, 1, 'single')
@@ -192,7 +192,7 @@ test('a move continues if the only copy of a key is damaged, which is reported',
 })
 
 test('when the driver dies, the next member drives the move', () => {
-  const { of, run, moveTo } = cluster({ owners: [2, 3, 4] })
+  const { of, run, moveTo } = cluster({ replicas: [2, 3, 4] })
   moveTo([3, 4, 2])
   run(50)
   of.nodes[1]!.rebalance.propose = undefined
@@ -339,7 +339,7 @@ test('a member that is away is reported at once and removed after its time; then
   of.put(1, 'key', 'value', { level: 'all' })
   of.link = (from, to) => from !== 3 && to !== 3
   of.verdicts.set(3, 'dead')
-  of.answer(of.ask(1, { type: 'delete', key: text('key') }))
+  of.resultOf(of.request(1, { type: 'delete', key: text('key') }))
   run(1100)
   expect(of.events).toContain('1 collection-stopped {"member":3}')
   run(2500)
@@ -408,7 +408,7 @@ test('a member that was out passes on more writes than it has room for hints, an
   const bringBack = markFirstOut(all)
   for (let i = 0; i < 200; i++) of.put(1, `key${i}`, 'alone', { level: 'one' })
   run(4000, [2, 3, 4])
-  of.answer(of.ask(2, { type: 'delete', key: text('deleted') }))
+  of.resultOf(of.request(2, { type: 'delete', key: text('deleted') }))
   run(3000, [2, 3, 4])
   expect([of.topology.claim[0]!.includes(1), records(of, 4)]).toEqual([false, 1])
   bringBack()

@@ -1,9 +1,9 @@
 import { isDeleted } from '../coordination/prefix-changes.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
-import type { PullFrom, Pulls } from '../multi-master/convergence/pulls.js'
-import type { SharedParts } from '../multi-master/replication/shared-parts.js'
-import { isAlive } from '../multi-master/replication/shared-parts.js'
+import type { PullScheduler, PullSource } from '../multi-master/convergence/pull-scheduler.js'
+import type { MultiMasterDeps } from '../multi-master/replication/multi-master-deps.js'
+import { isAlive } from '../multi-master/replication/multi-master-deps.js'
 import type { ColdReceiver, SendCold } from '../port/cold-messages.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Now } from '../port/now.js'
@@ -31,7 +31,7 @@ export type Propose = (
 
 /** This node's part in the present step of a move. It is complete once this ticket is durable. */
 interface MoveProgress {
-  readonly since: number
+  readonly replicaEpoch: number
   lsn: number
 }
 
@@ -50,18 +50,18 @@ export class Rebalance implements ColdReceiver {
   intervalFactor = (): number => 1
   /** Moves treat such a member as dead, because it would never be ready. */
   cannotStore = (_member: MemberNumber): boolean => false
-  readonly #deps: SharedParts
-  readonly #pulls: Pulls
+  readonly #deps: MultiMasterDeps
+  readonly #pulls: PullScheduler
   readonly #send: SendCold
   readonly #progress = new Map<number, MoveProgress>()
   /** On the driver: the members that have reported to be ready, by partition. */
-  readonly #readyReports = new Map<number, { since: number; members: Set<MemberNumber> }>()
+  readonly #readyReports = new Map<number, { replicaEpoch: number; members: Set<MemberNumber> }>()
   /** Moves are under way or wanted. */
   #hasMoves: boolean
   #proposing = false
   #proposesAtMs = 0
 
-  constructor(deps: SharedParts, pulls: Pulls, send: SendCold) {
+  constructor(deps: MultiMasterDeps, pulls: PullScheduler, send: SendCold) {
     this.#deps = deps
     this.#pulls = pulls
     this.#send = send
@@ -82,8 +82,8 @@ export class Rebalance implements ColdReceiver {
     const driver = driverOf(this.#topology, this.#isAlive)
     const ready: ReadyMove[] = []
     for (const move of this.#topology.moves) {
-      const since = this.#deps.routes.sinceOf(move.partition)
-      if (this.#doLocalStep(move, since)) ready.push({ partition: move.partition, since })
+      const replicaEpoch = this.#deps.routes.replicaEpochOf(move.partition)
+      if (this.#doLocalStep(move, replicaEpoch)) ready.push({ partition: move.partition, replicaEpoch })
     }
     if (driver === self) {
       this.#recordReady(self, ready)
@@ -105,20 +105,20 @@ export class Rebalance implements ColdReceiver {
   }
 
   /** Does this node's part in the present step. Returns whether it is complete and durable. */
-  #doLocalStep(move: Move, since: number): boolean {
+  #doLocalStep(move: Move, replicaEpoch: number): boolean {
     const { self, store } = this.#deps
     const { partition, to, phase } = move
     const progress = this.#progress.get(partition)
-    if (progress?.since === since) return progress.lsn <= store.durableTicket
+    if (progress?.replicaEpoch === replicaEpoch) return progress.lsn <= store.durableTicket
     if (phase === 'readNew') {
       // In this phase the node only needs to know the topology, durably. It is among the writes up to now.
-      this.#progress.set(partition, { since, lsn: store.ticket })
+      this.#progress.set(partition, { replicaEpoch, lsn: store.ticket })
       return store.ticket <= store.durableTicket
     }
     if (!to.includes(self)) return false
     const from = this.#sourcesOf(move)
     if (from === undefined || !from.every(({ member }) => isAlive(this.#deps, member))) return false
-    const begun: MoveProgress = { since, lsn: Number.POSITIVE_INFINITY }
+    const begun: MoveProgress = { replicaEpoch, lsn: Number.POSITIVE_INFINITY }
     this.#progress.set(partition, begun)
     this.#pulls.pull(partition, from, 'fill', (isComplete) => {
       if (this.#progress.get(partition) !== begun) return
@@ -134,11 +134,11 @@ export class Rebalance implements ColdReceiver {
    * are leaving and dead are left out if the others must have every write of a
    * quorum. Returns `undefined` if too few are left.
    */
-  #sourcesOf({ partition, to }: Move): PullFrom[] | undefined {
+  #sourcesOf({ partition, to }: Move): PullSource[] | undefined {
     const { routes, self } = this.#deps
     if (awaitsOutReplica(this.#topology, partition, this.#isAlive)) return undefined
     const lost = lostMembersOf(this.#topology, this.#isAlive)
-    const from: PullFrom[] = []
+    const from: PullSource[] = []
     for (const bucket of routes.topology.buckets) {
       const { n, w, change } = bucket
       const copiesMin = change?.copiesMin ?? w
@@ -166,11 +166,11 @@ export class Rebalance implements ColdReceiver {
   }
 
   #recordReady(member: MemberNumber, moves: readonly ReadyMove[]): void {
-    for (const { partition, since } of moves) {
+    for (const { partition, replicaEpoch } of moves) {
       const report = this.#readyReports.get(partition)
-      if (report === undefined || report.since < since)
-        this.#readyReports.set(partition, { since, members: new Set([member]) })
-      else if (report.since === since) report.members.add(member)
+      if (report === undefined || report.replicaEpoch < replicaEpoch)
+        this.#readyReports.set(partition, { replicaEpoch, members: new Set([member]) })
+      else if (report.replicaEpoch === replicaEpoch) report.members.add(member)
     }
   }
 
@@ -184,7 +184,7 @@ export class Rebalance implements ColdReceiver {
         isAlive: this.#isAlive,
         ready: (partition) => {
           const report = this.#readyReports.get(partition)
-          return report?.since === this.#deps.routes.sinceOf(partition) ? report.members : new Set()
+          return report?.replicaEpoch === this.#deps.routes.replicaEpochOf(partition) ? report.members : new Set()
         },
       },
       this.intervalFactor(),

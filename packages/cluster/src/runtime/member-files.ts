@@ -78,7 +78,7 @@ export class MemberFiles {
       this.#cancelHealing !== undefined || this.#cancelHealingLog !== undefined || strong?.isHealing === true
     return {
       partitions: Math.max(partitions, node?.repair.damagedPartitions ?? 0, Number(isBusy)),
-      lasting: ofOnlyCopy ?? node?.repair.obstacle ?? this.#lastingDamage ?? this.#manifestDamage,
+      lasting: ofOnlyCopy ?? node?.repair.blockedReason ?? this.#lastingDamage ?? this.#manifestDamage,
       partitionsWithLosses: Math.max(withLosses, node?.repair.partitionsWithLosses ?? 0),
       keptRecords: this.#deps.disk.store.kept.directories,
     }

@@ -17,7 +17,7 @@ const runningBytesMax = 4 << 20
 
 function bytesOf(request: ClientRequest): number {
   if (request.type !== 'put') return 0
-  return request.copy?.values.reduce((sum, { value }) => sum + value.length, 0) ?? request.value.length
+  return request.restoredRecord?.values.reduce((sum, { value }) => sum + value.length, 0) ?? request.value.length
 }
 
 const tooLate: KeyResult = {

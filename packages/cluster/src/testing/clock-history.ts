@@ -58,8 +58,8 @@ class ClockCluster {
       this.#arrivals.set(atMs, [...(this.#arrivals.get(atMs) ?? []), deliver])
       return true
     }
-    const parts = { self: number, clock: node.clock, topology: () => this.#topology, store: new ModelReplicaStore() }
-    node.health = new this.#modules.Health({ ...parts, send, event: () => {}, changed: () => {} }, this.#read(node))
+    const deps = { self: number, clock: node.clock, topology: () => this.#topology, store: new ModelReplicaStore() }
+    node.health = new this.#modules.Health({ ...deps, send, event: () => {}, changed: () => {} }, this.#read(node))
   }
 
   jump(node: ClockNode, toErrorMs: number): void {

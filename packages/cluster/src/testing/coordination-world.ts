@@ -23,7 +23,7 @@ export interface Faults {
 }
 
 /** A topology change as its caller saw it. */
-export interface ChangeSeen {
+export interface ObservedChange {
   readonly change: TopologyChange
   readonly beganAtMs: number
   endedAtMs: number
@@ -34,7 +34,7 @@ const hex = (n: number) => n.toString(16).padStart(16, '0')
 
 interface Process {
   readonly coordination: Coordination
-  readonly unsent: { ticket: number; deliver: () => void }[]
+  readonly unsent: { lsn: number; deliver: () => void }[]
 }
 
 /**
@@ -44,7 +44,7 @@ interface Process {
 export class CoordinationWorld {
   nowMs = 0
   readonly nodes: number
-  readonly changes: ChangeSeen[] = []
+  readonly changes: ObservedChange[] = []
   /** For each epoch, the encoded topologies that nodes have taken over. More than one is an error. */
   readonly topologies = new Map<number, Set<string>>()
   readonly #stores: ModelReplicaStore[] = []
@@ -83,7 +83,12 @@ export class CoordinationWorld {
   }
 
   change(member: number, change: TopologyChange, timeoutMs: number): void {
-    const seen: ChangeSeen = { change, beganAtMs: this.nowMs, endedAtMs: Number.POSITIVE_INFINITY, result: undefined }
+    const seen: ObservedChange = {
+      change,
+      beganAtMs: this.nowMs,
+      endedAtMs: Number.POSITIVE_INFINITY,
+      result: undefined,
+    }
     this.changes.push(seen)
     const id = hex(this.changes.length)
     const done = (result: ChangeResult) => {
@@ -138,8 +143,7 @@ export class CoordinationWorld {
       store.sync()
       store.becomeDurable()
     }
-    while (process.unsent.length > 0 && process.unsent[0]!.ticket <= store.durableTicket)
-      process.unsent.shift()!.deliver()
+    while (process.unsent.length > 0 && process.unsent[0]!.lsn <= store.durableTicket) process.unsent.shift()!.deliver()
     process.coordination.onDurable(this.#now())
   }
 
@@ -152,11 +156,11 @@ export class CoordinationWorld {
       coordination: new Coordination({
         identity: { clusterId: hex(1), id: hex(member), member: this.#numbers[member]!, incarnation: 1 },
         boot: ++this.#boots[member]!,
-        topology: this.#known(member),
+        topology: this.#storedTopology(member),
         store,
         send: (to, type, body) => {
           const deliver = () => this.#post(member, Number.parseInt(to, 16), type, body)
-          if (waitsForSync(type)) unsent.push({ ticket: store.ticket, deliver })
+          if (waitsForSync(type)) unsent.push({ lsn: store.ticket, deliver })
           else deliver()
           return true
         },
@@ -170,7 +174,7 @@ export class CoordinationWorld {
   }
 
   /** The topology on the node's disk, or else the first one, which is part of its configuration. */
-  #known(member: number): Topology {
+  #storedTopology(member: number): Topology {
     return storedTopology(this.#stores[member]!) ?? this.#first
   }
 

@@ -3,7 +3,7 @@
  * socket would do. So a receiver that keeps a view of them, and not a copy, fails its tests.
  */
 export function deliver(message: Uint8Array, receive: (bytes: Uint8Array) => void): void {
-  const lent = Buffer.from(message)
-  receive(lent)
-  lent.fill(0xdb)
+  const borrowed = Buffer.from(message)
+  receive(borrowed)
+  borrowed.fill(0xdb)
 }

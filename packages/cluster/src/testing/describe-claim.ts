@@ -25,11 +25,11 @@ function runsOf(claim: Claim): string[] {
   const runs: string[] = []
   for (let first = 0, next: number; first < claim.length; first = next) {
     next = first + 1
-    while (next < claim.length && sameOwners(claim[first]!, claim[next]!)) next++
+    while (next < claim.length && sameReplicas(claim[first]!, claim[next]!)) next++
     runs.push(`${first}${next - first > 1 ? `-${next - 1}` : ''}: ${claim[first]!.join(' ')}`)
   }
   return runs
 }
 
-const sameOwners = (a: readonly MemberNumber[], b: readonly MemberNumber[]) =>
+const sameReplicas = (a: readonly MemberNumber[], b: readonly MemberNumber[]) =>
   a.length === b.length && a.every((member, i) => member === b[i])

@@ -27,7 +27,7 @@ interface Process {
   nodeInfo: NewNodeInfo
   /** Of the present round. */
   answers: DiscoveryResult[]
-  unasked: number[]
+  undiscovered: number[]
   /** Decided, and not on the disk yet. */
   step: StartStep | undefined
 }
@@ -51,7 +51,7 @@ export class FoundingWorld {
   readonly #decide: typeof nextStartStep
   readonly #machines: Machine[]
   readonly #clusters = new Map<string, Cluster>()
-  #isCalm = false
+  #faultsEnded = false
   #replaced = 0
   #highestBallot = 0
 
@@ -74,7 +74,7 @@ export class FoundingWorld {
       if (this.#random.chance(faultShare)) this.#fault()
       this.#act(this.#random.pick(this.#machines))
     }
-    this.#isCalm = true
+    this.#faultsEnded = true
     const isDone = () => this.#machines.every(({ disk, process }) => disk.cluster && process)
     for (let left = 3000; left > 0 && !isDone(); left--) this.#act(this.#random.pick(this.#machines))
     const cluster = this.#machines.find(({ disk }) => disk.cluster)?.disk.cluster
@@ -100,12 +100,13 @@ export class FoundingWorld {
   #act(machine: Machine): void {
     const { process, disk } = machine
     if (process === undefined) {
-      if (this.#isCalm || this.#random.chance(0.3)) machine.process = this.#start(machine)
+      if (this.#faultsEnded || this.#random.chance(0.3)) machine.process = this.#start(machine)
     } else if (disk.cluster !== undefined) this.#readdress(machine, disk.cluster)
     else if (process.step !== undefined) {
-      this.#take(machine, process, process.step)
+      this.#applyStep(machine, process, process.step)
       Object.assign(process, this.#newRound())
-    } else if (process.unasked.length > 0) process.answers.push(this.#ask(machine, process.unasked.pop()!))
+    } else if (process.undiscovered.length > 0)
+      process.answers.push(this.#discover(machine, process.undiscovered.pop()!))
     else
       process.step = this.#decide(
         { nodeInfo: process.nodeInfo, clusterId: undefined, hasListened: true },
@@ -122,14 +123,14 @@ export class FoundingWorld {
   }
 
   #newRound() {
-    return { answers: [], unasked: this.#random.shuffled([...this.#machines.keys()]), step: undefined }
+    return { answers: [], undiscovered: this.#random.shuffled([...this.#machines.keys()]), step: undefined }
   }
 
-  #ask(asker: Machine, index: number): DiscoveryResult {
+  #discover(requester: Machine, index: number): DiscoveryResult {
     const entry = this.#machines[index]!.name
-    const isWrong = !this.#isCalm && this.#random.chance(0.05)
+    const isWrong = !this.#faultsEnded && this.#random.chance(0.05)
     const machine = isWrong
-      ? this.#random.pick([undefined, asker, this.#random.pick(this.#machines)])
+      ? this.#random.pick([undefined, requester, this.#random.pick(this.#machines)])
       : this.#machines[index]
     if (machine?.process === undefined) return { entry, failure: 'no answer' }
     return { entry, address: machine.address, id: machine.process.id, nodeInfo: this.#nodeInfoOf(machine) }
@@ -137,12 +138,12 @@ export class FoundingWorld {
 
   #nodeInfoOf({ address, disk: { cluster, promise }, process }: Machine): NodeInfo {
     if (cluster === undefined) return process!.nodeInfo
-    const members = cluster.members.map((each) => ({ ...each, isDead: !this.#runs(each.id) }))
+    const members = cluster.members.map((each) => ({ ...each, isDead: !this.#isRunning(each.id) }))
     const hasMajority = this.#hasMajority(cluster)
     return { state: 'member', clusterId: cluster.id, address, epoch: 1, members, hasMajority, founding: promise }
   }
 
-  #take({ disk, name }: Machine, process: Process, step: StartStep): void {
+  #applyStep({ disk, name }: Machine, process: Process, step: StartStep): void {
     if (step.do === 'wait' || step.do === 'refuse') return
     if (step.do === 'join') {
       this.#join(disk, process, step)
@@ -187,12 +188,12 @@ export class FoundingWorld {
     if (this.#hasMajority(cluster)) cluster.members[index] = { ...cluster.members[index]!, address }
   }
 
-  #runs(id: NodeId): boolean {
+  #isRunning(id: NodeId): boolean {
     return this.#machines.some(({ disk, process }) => process?.id === id && disk.cluster !== undefined)
   }
 
   #hasMajority({ members }: Cluster): boolean {
-    return 2 * members.filter(({ id }) => this.#runs(id)).length > members.length
+    return 2 * members.filter(({ id }) => this.#isRunning(id)).length > members.length
   }
 
   #hex(): string {

@@ -15,12 +15,12 @@ interface StoredRecord {
   key: Uint8Array
   record: Uint8Array
   /** Reads of this record throw CASKADE_CORRUPTION until it is written again. */
-  rotten: boolean
+  isCorrupt: boolean
 }
 
-/** Restores a record to its state before the write with the number `ticket`. */
+/** Restores a record to its state before the write with the number `lsn`. */
 interface Undo {
-  ticket: number
+  lsn: number
   partition: number
   name: string
   before: StoredRecord | undefined
@@ -122,7 +122,7 @@ export class ModelReplicaStore implements ReplicaStore {
 
   putReserved(partition: number, key: Uint8Array, record: Uint8Array): void {
     this.#checkWritable()
-    this.#set(++this.#lsn, partition, nameOf(key), { key: copyOf(key), record: copyOf(record), rotten: false })
+    this.#set(++this.#lsn, partition, nameOf(key), { key: copyOf(key), record: copyOf(record), isCorrupt: false })
   }
 
   remove(partition: number, key: Uint8Array): void {
@@ -169,7 +169,7 @@ export class ModelReplicaStore implements ReplicaStore {
     const names = this.#namesOf(partition)
     const first = after === undefined ? 0 : firstAfter(names, nameOf(after))
     const page = names.slice(first, first + limit).map((name) => this.#partitions.get(partition)!.get(name)!)
-    const damaged = page.filter(({ rotten }) => rotten)
+    const damaged = page.filter(({ isCorrupt }) => isCorrupt)
     for (const { key } of damaged) this.remove(partition, key)
     return { ranges: damaged.length, last: page.length < limit ? undefined : page.at(-1)!.key }
   }
@@ -208,13 +208,13 @@ export class ModelReplicaStore implements ReplicaStore {
     if (!this.slow) this.becomeDurable()
   }
 
-  /** Makes all writes durable for which `sync` was called, or those up to `ticket`. */
+  /** Makes all writes durable for which `sync` was called, or those up to `lsn`. */
   becomeDurable(lsn = this.#syncWanted): void {
     if (this.#readOnly) return
     this.#durableLsn = Math.max(this.#durableLsn, Math.min(lsn, this.#syncWanted))
-    let kept = 0
-    while (kept < this.#undo.length && this.#undo[kept]!.ticket <= this.#durableLsn) kept++
-    this.#undo.splice(0, kept)
+    let durableCount = 0
+    while (durableCount < this.#undo.length && this.#undo[durableCount]!.lsn <= this.#durableLsn) durableCount++
+    this.#undo.splice(0, durableCount)
   }
 
   /** Simulates a failed sync. Writes then throw CASKADE_READ_ONLY, and `durableTicket` no longer rises. */
@@ -229,7 +229,7 @@ export class ModelReplicaStore implements ReplicaStore {
   crash(survivingLsn = this.#durableLsn): void {
     const last = Math.max(this.#durableLsn, Math.min(survivingLsn, this.#lsn))
     for (let undo = this.#undo.pop(); undo !== undefined; undo = this.#undo.pop())
-      if (undo.ticket > last) this.#place(undo.partition, undo.name, undo.before)
+      if (undo.lsn > last) this.#setRecord(undo.partition, undo.name, undo.before)
     this.#reopen(true)
   }
 
@@ -255,7 +255,7 @@ export class ModelReplicaStore implements ReplicaStore {
    */
   corrupt(partition: number, key: Uint8Array): boolean {
     const stored = this.#partitions.get(partition)?.get(nameOf(key))
-    if (stored !== undefined) stored.rotten = true
+    if (stored !== undefined) stored.isCorrupt = true
     return stored !== undefined
   }
 
@@ -287,11 +287,11 @@ export class ModelReplicaStore implements ReplicaStore {
   }
 
   #set(lsn: number, partition: number, name: string, stored: StoredRecord | undefined): void {
-    this.#undo.push({ ticket: lsn, partition, name, before: this.#partitions.get(partition)?.get(name) })
-    this.#place(partition, name, stored)
+    this.#undo.push({ lsn, partition, name, before: this.#partitions.get(partition)?.get(name) })
+    this.#setRecord(partition, name, stored)
   }
 
-  #place(partition: number, name: string, stored: StoredRecord | undefined): void {
+  #setRecord(partition: number, name: string, stored: StoredRecord | undefined): void {
     let records = this.#partitions.get(partition)
     if ((records?.has(name) ?? false) !== (stored !== undefined)) this.#sorted.delete(partition)
     if (stored === undefined) {
@@ -336,7 +336,7 @@ const copyOf = (bytes: Uint8Array) => new Uint8Array(bytes)
 const latin1 = (name: string) => Buffer.from(name, 'latin1')
 
 function readable(stored: StoredRecord, partition: number): Uint8Array {
-  if (stored.rotten)
+  if (stored.isCorrupt)
     throw new StoreError('CASKADE_CORRUPTION', `a record of partition ${partition} does not match its checksum`)
   return stored.record
 }

@@ -6,30 +6,33 @@ const minter = inFile('minter.js')
 
 /** Deliberate bugs of multi-master buckets and of the register. The simulator must find each. */
 export const multiMasterBugs = {
-  'ack-before-write': local('this.#undurable.lsnOf(partition, key)', '0'),
+  'ack-before-write': local('this.#unsynced.lsnOf(partition, key)', '0'),
   'hint-counts-strictly': minter('write.sloppy ? [', 'true ? ['),
-  'epoch-unchecked': inFile('replica.js')('if (message.since > route.since)', 'return replyStatus.ok; if (false)'),
-  'quorum-in-new-set-only': inFile('route.js')('[mask(now), mask(next)]', '[mask(next)]'),
+  'epoch-unchecked': inFile('replica.js')(
+    'if (message.replicaEpoch > route.replicaEpoch)',
+    'return replyStatus.ok; if (false)',
+  ),
+  'quorum-in-new-set-only': inFile('route.js')('[mask(current), mask(next)]', '[mask(next)]'),
   'wall-clock-stamps': inFile('hybrid-clock.js')(
     'if (!isAccepted)',
     'this.stampMs = wallMs; this.stampLogical = 0; if (false)',
   ),
   'read-repair-without-write-back': inFile('get-coordinator.js')(
-    'this.#writeBack(request, now);',
-    'request.holders = route.everyone;',
+    'this.#readRepair(request, now);',
+    'request.holders = route.membersMask;',
   ),
   'sibling-dropped-on-merge': local('mergeRecords(a, b, bucket.resolution', 'mergeRecords(a, b, lww'),
-  'epoch-not-bumped': inFile('minting-epoch.js')('this.#keep(this.#epoch + 1,', 'this.#keep(1,'),
+  'epoch-not-bumped': inFile('minting-epoch.js')('this.#persist(this.#epoch + 1,', 'this.#persist(1,'),
   'late-reply-counted': inFile('request-table.js')(
     'this.#lastId = (this.#lastId + 1) & idMask;',
-    'for (this.#lastId = 0; this.open.has(this.#lastId); ) this.#lastId++;',
+    'for (this.#lastId = 0; this.pending.has(this.#lastId); ) this.#lastId++;',
   ),
   'retry-minted-twice': local('write.context, write,', 'write.context, { ...write, requestHigh: 0, requestLow: 0 },'),
   'tombstone-collected-by-age': inFile('repair-rounds.js')(
     'const intervalMs =',
     `for (const partition of claim.keys()) {
-      this.#parts.local.stamps.repairedMs[partition] = now.wallMs - config.tombstoneGraceMs;
-      this.#round.repaired(partition);
+      this.#deps.local.watermarks.repairedMs[partition] = now.wallMs - config.tombstoneGraceMs;
+      this.#round.onRepaired(partition);
     }
     const intervalMs =`,
   ),
@@ -47,8 +50,8 @@ export const multiMasterBugs = {
     'return { ...topology, buckets: bucketsWith({ n, r, w }) }',
   ),
   'repair-never-removes': removalPolicy('if (confirmations === 0)', 'if (true)'),
-  'absence-confirmed-without-repair': removalPolicy('value.stampMs <= answer.repairedMs &&', ''),
-  'unconfirmed-value-served': inFile('removal.js')('job.hides ?', 'false ?'),
+  'absence-confirmed-without-repair': removalPolicy('value.stampMs <= response.repairedMs &&', ''),
+  'unconfirmed-value-served': inFile('deleted-value-remover.js')('job.hides ?', 'false ?'),
   'refetch-waits-for-dead-owner': inFile('refetch.js')('>= gates.refetchWithoutDead.protocol', '< 0'),
   'whole-partition-scanned': inFile('pull-source.js')('level === 0 ? undefined : index', 'undefined'),
 }

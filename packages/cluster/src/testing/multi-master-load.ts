@@ -35,7 +35,7 @@ export class MultiMasterLoad {
   readonly #frames: { from: NodeId; to: NodeId; frame: Uint8Array }[] = []
   readonly #now = { monotonicMs: 0.5, wallMs: 1_800_000_000_000 }
   #requests = 0
-  #answers = 0
+  #responses = 0
 
   static async start(): Promise<MultiMasterLoad> {
     const directory = mkdtempSync(join(tmpdir(), 'multi-master-load-'))
@@ -58,12 +58,12 @@ export class MultiMasterLoad {
       liveness: everyoneAlive,
       sink: {
         send: (to, frame) => this.#frames.push({ from, to, frame }),
-        reply: (_, result) => (result.status === 'ok' ? this.#answers++ : fail(JSON.stringify(result))),
+        reply: (_, result) => (result.status === 'ok' ? this.#responses++ : fail(JSON.stringify(result))),
         event: fail,
       },
     })
-    for (const [partition, owners] of this.#topology.claim.entries())
-      if (owners.includes(member)) while (node.repair.trees.of(partition) === undefined) node.tick(this.#now)
+    for (const [partition, replicas] of this.#topology.claim.entries())
+      if (replicas.includes(member)) while (node.repair.trees.of(partition) === undefined) node.tick(this.#now)
     this.#nodes.push(node)
   }
 
@@ -88,6 +88,6 @@ export class MultiMasterLoad {
       for (const { from, to, frame } of this.#frames.splice(0)) this.#nodes[Number(to) - 1]!.receive(from, frame, now)
       for (const node of this.#nodes) node.tick(now)
     } while (this.#frames.length > 0)
-    if (this.#answers !== this.#requests) fail(`${this.#answers} answers to ${this.#requests} requests`)
+    if (this.#responses !== this.#requests) fail(`${this.#responses} answers to ${this.#requests} requests`)
   }
 }

@@ -77,8 +77,8 @@ export class RegisterNodes implements Disposable {
         )
         return true
       }
-      const parts = { self, key: this.#keyOf(node), send, random: Math.random, event: () => {}, chosen: () => {} }
-      this.registers.push(new EtcdRegister(this.first, parts))
+      const deps = { self, key: this.#keyOf(node), send, random: Math.random, event: () => {}, chosen: () => {} }
+      this.registers.push(new EtcdRegister(this.first, deps))
     }
     await Promise.all(nodes.map((_, node) => this.read(node)))
     return this

@@ -5,14 +5,14 @@ const bytes = (text: string) => new Uint8Array(Buffer.from(text))
 const text = (value: Uint8Array | undefined) => value && Buffer.from(value).toString()
 
 /** Opens stores for the suite. `durable` waits until everything for which `sync` was called is durable. */
-export interface ReplicaStorePlace {
+export interface ReplicaStoreFixture {
   open(): ReplicaStore
   durable(): Promise<void>
 }
 
-export function replicaStoreSuite(name: string, makePlace: () => Promise<ReplicaStorePlace>): void {
+export function replicaStoreSuite(name: string, makeFixture: () => Promise<ReplicaStoreFixture>): void {
   describe(`replica store suite: ${name}`, () => {
-    let place: ReplicaStorePlace
+    let fixture: ReplicaStoreFixture
     let store: ReplicaStore
     const get = (partition: number, key: string) => text(store.get(partition, bytes(key)))
     const put = (partition: number, key: string, record: string) => store.put(partition, bytes(key), bytes(record))
@@ -22,8 +22,8 @@ export function replicaStoreSuite(name: string, makePlace: () => Promise<Replica
         .map(({ key, record }) => `${text(key)}=${text(record)}`)
 
     beforeEach(async () => {
-      place = await makePlace()
-      store = place.open()
+      fixture = await makeFixture()
+      store = fixture.open()
     })
 
     test('a record can be read until it is overwritten or removed', () => {
@@ -164,7 +164,7 @@ export function replicaStoreSuite(name: string, makePlace: () => Promise<Replica
       rises(() => store.removeMeta('name'))
       rises(() => store.dropPartition(1))
       store.sync()
-      await place.durable()
+      await fixture.durable()
       expect(store.durableTicket).toBe(store.ticket)
     })
 

@@ -23,7 +23,7 @@ interface InFlight {
 
 export interface SmallClusterOptions {
   nodes?: number
-  owners?: readonly number[]
+  replicas?: readonly number[]
   buckets?: readonly Bucket[]
   config?: Partial<NodeConfig>
   /** Writes become durable only when the test calls `becomeDurable`. */
@@ -84,7 +84,7 @@ export class SmallCluster {
       zone: '',
       address: '',
     }))
-    const claim = [options.owners ?? [1, 2, 3].slice(0, count)]
+    const claim = [options.replicas ?? [1, 2, 3].slice(0, count)]
     this.topology = {
       ...createTopology({ nodes, partitions: 1, buckets: options.buckets ?? [defaultBucket, siblingsBucket] }),
       claim,
@@ -103,7 +103,7 @@ export class SmallCluster {
   }
 
   /** From now on exactly these members are cut off, and considered dead. */
-  away(...members: number[]): void {
+  isolate(...members: number[]): void {
     this.link = (from, to) => !members.includes(from) && !members.includes(to)
     this.verdicts.clear()
     for (const member of members) this.verdicts.set(member, 'dead')
@@ -149,16 +149,16 @@ export class SmallCluster {
   /**
    * Sends a request to a member, and returns its id. By default the bucket is `b` and the deadline is in one second.
    */
-  ask(member: number, request: Partial<ClientRequest> & { type: ClientRequest['type'] }): number {
+  request(member: number, request: Partial<ClientRequest> & { type: ClientRequest['type'] }): number {
     const id = ++this.#ids
-    const whole = { id, bucket: 'b', deadlineMs: this.nowMs + 1000, ...request } as ClientRequest
-    this.nodes[member]!.request(whole, this.now(member))
+    const complete = { id, bucket: 'b', deadlineMs: this.nowMs + 1000, ...request } as ClientRequest
+    this.nodes[member]!.request(complete, this.now(member))
     this.nodes[member]!.tick(this.now(member))
     return id
   }
 
   /** Runs the cluster until the request has been answered. */
-  answer(id: number): Result {
+  resultOf(id: number): Result {
     for (let i = 0; i < 5000 && !this.results.has(id); i++) this.run(1)
     const result = this.results.get(id)
     if (result === undefined) throw new Error(`request ${id} never ended`)
@@ -166,11 +166,13 @@ export class SmallCluster {
   }
 
   put(member: number, key: string, value: string, more: object = {}): KeyResult {
-    return this.answer(this.ask(member, { type: 'put', key: text(key), value: text(value), ...more })) as KeyResult
+    return this.resultOf(
+      this.request(member, { type: 'put', key: text(key), value: text(value), ...more }),
+    ) as KeyResult
   }
 
   get(member: number, key: string, more: object = {}): KeyResult {
-    return this.answer(this.ask(member, { type: 'get', key: text(key), ...more })) as KeyResult
+    return this.resultOf(this.request(member, { type: 'get', key: text(key), ...more })) as KeyResult
   }
 
   run(ms: number): void {

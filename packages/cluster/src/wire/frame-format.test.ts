@@ -31,8 +31,8 @@ const header = {
 }
 const key = Uint8Array.of(0, 1, 0x6b)
 const record = Uint8Array.of(0xc1, 1, 2)
-const head = { requester: requesterKind.minter, id: 2, since: 3, partition: 4, key }
-const copy = { hintFor: 6, record }
+const head = { requester: requesterKind.minter, id: 2, replicaEpoch: 3, partition: 4, key }
+const replicated = { hintFor: 6, record }
 const reply = { requester: requesterKind.reads, id: 2, status: 5, repairedMs: 1_700_000_000_123, record }
 const write = {
   endsAtMs: 1_700_000_000_900,
@@ -50,7 +50,7 @@ const write = {
 /** What is particular to each type of message: [type, how it is written, how it is read, its fields]. */
 const messages: [number, (writer: ByteWriter) => void, (reader: ByteReader) => object, object][] = [
   [messageType.get, (to) => writeKeyMessage(to, head), readKeyMessage, head],
-  [messageType.replicate, (to) => writeReplicatedRecord(to, copy), readReplicatedRecord, copy],
+  [messageType.replicate, (to) => writeReplicatedRecord(to, replicated), readReplicatedRecord, replicated],
   [messageType.forward, (to) => writeClientWrite(to, write), readClientWrite, write],
   [messageType.reply, (to) => writeReply(to, reply), readReply, reply],
 ]

@@ -1,4 +1,4 @@
-import type { RecordCopy } from '../port/client-request.js'
+import type { RestoredRecord } from '../port/client-request.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { ByteReader } from './byte-reader.js'
 import type { ByteWriter } from './byte-writer.js'
@@ -20,7 +20,7 @@ export interface RequestRef {
 /** The beginning of `replicate` and `forward`, and all of `get`. */
 export interface KeyMessage extends RequestRef {
   /** The epoch since which the partition has its present owners, as the sender knows them. */
-  readonly since: number
+  readonly replicaEpoch: number
   readonly partition: number
   readonly key: Uint8Array
 }
@@ -28,7 +28,7 @@ export interface KeyMessage extends RequestRef {
 export function writeKeyMessage(writer: ByteWriter, message: KeyMessage): void {
   writer.u8(message.requester)
   writer.u32(message.id)
-  writer.u32(message.since)
+  writer.u32(message.replicaEpoch)
   writer.u16(message.partition)
   writer.shortBytes(message.key)
 }
@@ -36,7 +36,7 @@ export function writeKeyMessage(writer: ByteWriter, message: KeyMessage): void {
 export const readKeyMessage = (reader: ByteReader): KeyMessage => ({
   requester: reader.u8(),
   id: reader.u32(),
-  since: reader.u32(),
+  replicaEpoch: reader.u32(),
   partition: reader.u16(),
   key: reader.shortBytes(),
 })
@@ -51,9 +51,9 @@ export interface ReplicatedRecord {
   readonly record: Uint8Array
 }
 
-export function writeReplicatedRecord(writer: ByteWriter, copy: ReplicatedRecord): void {
-  writer.varint(copy.hintFor)
-  writer.longBytes(copy.record)
+export function writeReplicatedRecord(writer: ByteWriter, replicated: ReplicatedRecord): void {
+  writer.varint(replicated.hintFor)
+  writer.longBytes(replicated.record)
 }
 
 export const readReplicatedRecord = (reader: ByteReader): ReplicatedRecord => ({
@@ -78,7 +78,7 @@ export interface ClientWrite {
   readonly context: Uint8Array | undefined
   readonly value: Uint8Array
   /** Written instead of `value`. */
-  readonly copy?: RecordCopy | undefined
+  readonly restoredRecord?: RestoredRecord | undefined
 }
 
 const writeKind = { put: 0, tombstone: 1, addingCopy: 2, replacingCopy: 3 } as const
@@ -86,27 +86,27 @@ const writeKind = { put: 0, tombstone: 1, addingCopy: 2, replacingCopy: 3 } as c
 const copiedFixedBytesMax = 12
 
 /** The most bytes of a write beyond `fixedBytesMax`. */
-export const variableBytesOf = ({ context, value, copy }: ClientWrite): number =>
+export const variableBytesOf = ({ context, value, restoredRecord }: ClientWrite): number =>
   (context?.length ?? 0) +
   value.length +
-  (copy?.values.reduce((sum, each) => sum + copiedFixedBytesMax + each.value.length, 0) ?? 0)
+  (restoredRecord?.values.reduce((sum, each) => sum + copiedFixedBytesMax + each.value.length, 0) ?? 0)
 
 export function writeClientWrite(writer: ByteWriter, write: ClientWrite): void {
-  const { copy } = write
+  const { restoredRecord } = write
   writer.u53(write.endsAtMs)
   writer.u8(write.w)
   writer.u8(Number(write.sloppy))
-  if (copy === undefined) writer.u8(write.tombstone ? writeKind.tombstone : writeKind.put)
-  else writer.u8(copy.replaces ? writeKind.replacingCopy : writeKind.addingCopy)
+  if (restoredRecord === undefined) writer.u8(write.tombstone ? writeKind.tombstone : writeKind.put)
+  else writer.u8(restoredRecord.replaces ? writeKind.replacingCopy : writeKind.addingCopy)
   writer.varint(write.expiresAt)
   writer.varint(write.requestHigh)
   writer.varint(write.requestLow)
   writer.varint(write.ifVersion + 1)
   writeOptional(writer, write.context)
   writer.longBytes(write.value)
-  if (copy === undefined) return
-  writer.u16(copy.values.length - 1)
-  for (const { expiresAt, value } of copy.values) {
+  if (restoredRecord === undefined) return
+  writer.u16(restoredRecord.values.length - 1)
+  for (const { expiresAt, value } of restoredRecord.values) {
     writer.varint(expiresAt)
     writer.longBytes(value)
   }
@@ -134,7 +134,7 @@ export function readClientWrite(reader: ByteReader): ClientWrite {
     expiresAt: reader.varint(),
     value: reader.longBytes(),
   }))
-  return { ...write, copy: { values, replaces: kind === writeKind.replacingCopy } }
+  return { ...write, restoredRecord: { values, replaces: kind === writeKind.replacingCopy } }
 }
 
 export interface Reply extends RequestRef {

@@ -366,9 +366,9 @@ describe('a multi-master bucket', () => {
       const store = server.partitions!.node.replicaStore!
       const gone = [[], ['m:1'], ['m:1', 'm:2']][number - 1]!
       for (let partition = 0; partition < 8; partition++) {
-        local.stamps.repaired(partition, Date.now() + 1000)
+        local.watermarks.markRepaired(partition, Date.now() + 1000)
         for (const { key, record } of store.scan(partition, undefined, own.length))
-          if (gone.includes(Buffer.from(key).toString('latin1', 4))) local.forget(partition, key, record)
+          if (gone.includes(Buffer.from(key).toString('latin1', 4))) local.purge(partition, key, record)
       }
     }
     const { code, out } = await check(cluster.node(2))

@@ -1,11 +1,11 @@
 import type { KeyResult } from '@caskade/cluster'
 import type {
-  CompareQuestion,
+  CompareRequest,
   QuorumScanHost,
   QuorumScanRange,
+  ScanCall,
   ScannedKey,
   ScannedPage,
-  ScanQuestion,
   ScanRequest,
   ScanRounds,
 } from '@caskade/cluster/internal'
@@ -31,7 +31,7 @@ export interface BucketPage {
   readonly last: Uint8Array | undefined
 }
 
-type BucketScanRequest = (ScanQuestion | CompareQuestion) & DeferrableRequest
+type BucketScanRequest = (ScanRequest | CompareRequest) & DeferrableRequest
 
 /** Number of concurrent quorum reads. The size of their values is not known before. */
 const concurrentReadsMax = 64
@@ -148,23 +148,23 @@ export class BucketPages {
     }
   }
 
-  async #send({ member, question, onAnswer }: ScanRequest, timeoutMs: number): Promise<void> {
+  async #send({ member, request, onResponse }: ScanCall, timeoutMs: number): Promise<void> {
     const partitions = this.#partitions
     const response = await whenSorted(partitions.runtime, (canWait) =>
-      partitions.callMember<Parameters<typeof onAnswer>[0] | null>(
+      partitions.callMember<Parameters<typeof onResponse>[0] | null>(
         member,
-        { ...question, canWait } as BucketScanRequest,
+        { ...request, canWait } as BucketScanRequest,
         timeoutMs,
       ),
     )
     if (response === undefined) this.#failedAtMs.set(member, partitions.runtime.nowMs())
-    else onAnswer(response)
+    else onResponse(response)
   }
 
   #handleRequest(request: BucketScanRequest): unknown {
     const { node } = this.#partitions
     if (node.isClosed) return undefined
     if (request.canWait && node.replicaStore?.prepareScan?.() === false) return null
-    return node.scans?.answer(request, node.records.clock.now())
+    return node.scans?.handleRequest(request, node.records.clock.now())
   }
 }

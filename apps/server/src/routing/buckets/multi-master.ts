@@ -1,5 +1,5 @@
 import type { ErrorResult, KeyResult, Level, ValueResult } from '@caskade/cluster'
-import type { RecordCopy } from '@caskade/cluster/internal'
+import type { RestoredRecord } from '@caskade/cluster/internal'
 import { copyBytes, type Entry, type StoreClock } from '@caskade/engine'
 import { bucketChangingError, bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
@@ -22,7 +22,7 @@ export interface MultiMasterWrite {
   readonly w?: number
   readonly condition?: { readonly ifVersion: number }
   /** Written instead of `value`. */
-  readonly restoredRecord?: RecordCopy | undefined
+  readonly restoredRecord?: RestoredRecord | undefined
 }
 
 /** A record of any bucket. Of several siblings it has the value of the latest one. */
@@ -106,7 +106,7 @@ export class MultiMaster {
             deadlineMs,
             value,
             expiresAt,
-            copy: restoredRecord,
+            restoredRecord,
           },
       (result) => {
         const pause = node.files?.bucketBackpressure()

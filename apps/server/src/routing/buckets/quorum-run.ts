@@ -1,5 +1,5 @@
 import type { CommandStore, ErrorResult, KeyResult, Level } from '@caskade/cluster'
-import type { RecordCopy } from '@caskade/cluster/internal'
+import type { RestoredRecord } from '@caskade/cluster/internal'
 import type { Partitions } from '../partitions.js'
 import type { KeyObserver } from '../route.js'
 import type { FetchedKey, FetchedStore } from './fetched-store.js'
@@ -25,7 +25,7 @@ export interface QuorumRequest {
     readonly level?: Level
     readonly w?: number
     readonly context?: Uint8Array
-    readonly restoredRecord?: RecordCopy
+    readonly restoredRecord?: RestoredRecord
   }
   /** Without a context, its write replaces no sibling. */
   readonly addsSibling?: boolean

@@ -79,7 +79,7 @@ export class BucketSubtask {
       // A clear also finds a value that too few owners have for a quorum, as after a write at the level `one`.
       ...(action.name === 'count'
         ? { detail: 'none' }
-        : { detail: 'metadata', asksAll: true, read: { level: level === 'session' ? 'quorum' : level, r: w } }),
+        : { detail: 'metadata', queriesAll: true, read: { level: level === 'session' ? 'quorum' : level, r: w } }),
     })
   }
 

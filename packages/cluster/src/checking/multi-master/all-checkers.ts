@@ -36,8 +36,8 @@ const checkers = [
 /** Runs all checkers on a history. */
 export function check(history: History): Required<Finding> {
   const operations = history.operations.map((each) => {
-    const asksOne = each.level === 'one' || (each.level === 'session' && each.kind === 'get')
-    return history.wasAnyOut && asksOne ? { ...each, strict: false } : each
+    const usesOneReplica = each.level === 'one' || (each.level === 'session' && each.kind === 'get')
+    return history.wasAnyOut && usesOneReplica ? { ...each, strict: false } : each
   })
   const findings = checkers.map((checker) => checker({ ...history, operations }))
   return {

@@ -18,7 +18,7 @@ export const backwardReads: Checker = (history) => {
   if (disksWithLoss(history) > 0) return { violations }
   for (const operations of byKey([...history.operations, ...history.finalReads]).values()) {
     const key = new KeyHistory(operations, history)
-    const reads = operations.filter(isTold)
+    const reads = operations.filter(isStrictQuorumRead)
     for (const later of reads)
       for (const earlier of reads) {
         if (earlier.endedAtMs >= later.beganAtMs || earlier.r > later.r) continue
@@ -37,7 +37,7 @@ export const backwardReads: Checker = (history) => {
   return { violations }
 }
 
-const isTold = ({ kind, outcome, strict, r }: Operation): boolean =>
+const isStrictQuorumRead = ({ kind, outcome, strict, r }: Operation): boolean =>
   kind === 'get' && outcome === 'ok' && strict && r > 1
 
 /**

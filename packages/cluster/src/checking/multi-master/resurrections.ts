@@ -36,12 +36,12 @@ export const resurrections: Checker = (history) => {
       for (const write of writes) {
         if (write.endedAtMs >= read.beganAtMs || !quorumsMeet(read, write)) continue
         if (read.r + write.w - read.bucket.n <= history.damagedNodes && !history.finalReads.includes(read)) continue
-        const back = read.values.filter((value) => value !== write.value && replaced(write, value, key))
-        if (back.length === 0) continue
+        const resurrected = read.values.filter((value) => value !== write.value && replaced(write, value, key))
+        if (resurrected.length === 0) continue
         violations.push({
           checker: 'resurrections',
-          message: `${back.join(', ')} reappeared: ${describeOperation(read)} after ${describeOperation(write)}`,
-          operations: [...back.map((value) => key.writeOf(value)!.id), write.id, read.id],
+          message: `${resurrected.join(', ')} reappeared: ${describeOperation(read)} after ${describeOperation(write)}`,
+          operations: [...resurrected.map((value) => key.writeOf(value)!.id), write.id, read.id],
         })
       }
     }

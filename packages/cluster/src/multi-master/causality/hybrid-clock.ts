@@ -52,7 +52,7 @@ export class HybridClock {
     }
     this.stampMs = this.ms
     this.stampLogical = this.logical
-    if (!isAccepted) this.#follow(afterMs, afterLogical)
+    if (!isAccepted) this.#stampAfter(afterMs, afterLogical)
   }
 
   /**
@@ -81,7 +81,7 @@ export class HybridClock {
     this.logical = 0
   }
 
-  #follow(ms: number, logical: number): void {
+  #stampAfter(ms: number, logical: number): void {
     if (compareStamps(ms, logical, this.stampMs, this.stampLogical) < 0) return
     const carries = logical === logicalMax && ms < stampMsMax
     this.stampMs = carries ? ms + 1 : ms

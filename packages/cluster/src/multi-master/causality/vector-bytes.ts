@@ -67,7 +67,7 @@ export function readVector(bytes: Uint8Array, at: number, entries: number): Vers
  * Says why the entries are not a valid vector; `undefined` if they are valid. Checks order and counters, not the
  * length.
  */
-export function vectorFault(bytes: Uint8Array, at: number, entries: number): string | undefined {
+export function findVectorProblem(bytes: Uint8Array, at: number, entries: number): string | undefined {
   let before = 0
   for (let i = 0, entry = at; i < entries; i++, entry += vectorEntryBytes) {
     const actor = readActor(bytes, entry)

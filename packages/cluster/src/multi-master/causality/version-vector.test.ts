@@ -3,11 +3,11 @@ import { describe, expect, test } from 'vitest'
 import { actorOf, epochOfActor, memberNumberMax, memberOfActor, mintingEpochMax } from './actor.js'
 import {
   findCounter,
+  findVectorProblem,
   leftKnowsMore,
   readVector,
   rightKnowsMore,
   vectorEntryBytes,
-  vectorFault,
   vectorOrder,
   writeVector,
 } from './vector-bytes.js'
@@ -83,7 +83,7 @@ describe('laws', () => {
         const left = encode(a)
         const right = encode(b)
         expect(readVector(left, 7, a.length / 2)).toEqual(a)
-        expect(vectorFault(left, 7, a.length / 2)).toBeUndefined()
+        expect(findVectorProblem(left, 7, a.length / 2)).toBeUndefined()
         const order = vectorOrder(left, 7, a.length / 2, right, 7, b.length / 2)
         expect((order & leftKnowsMore) === 0).toBe(descends(b, a))
         expect((order & rightKnowsMore) === 0).toBe(descends(a, b))

@@ -31,7 +31,7 @@ export class CollectableTimes {
   }
 
   /** Makes all leaves due. */
-  forget(): this {
+  markAllDue(): this {
     this.#byLeaf = new Float64Array(leafCount)
     return this
   }

@@ -6,7 +6,7 @@ import { leafOfKey } from '../replication/stored-key.js'
 export const treeLevels = 3
 const fanout = 16
 /** For each level, the number of nodes above it. */
-const firstOf = [0, 1, 17, 273, 4369]
+const levelOffsets = [0, 1, 17, 273, 4369]
 
 /** Leaves the 64-bit hash of a record in `hash`. Its values are not read: dots and stamps identify them. */
 export function hashRecord(key: Uint8Array, record: Uint8Array): void {
@@ -28,7 +28,7 @@ export function hashRecord(key: Uint8Array, record: Uint8Array): void {
  */
 export class HashTree {
   /** The two halves of the hash of every node, level by level from the root. */
-  readonly #hashes = new Uint32Array(2 * firstOf[treeLevels + 1]!)
+  readonly #hashes = new Uint32Array(2 * levelOffsets[treeLevels + 1]!)
 
   get isEmpty(): boolean {
     return this.#hashes[0] === 0 && this.#hashes[1] === 0
@@ -40,7 +40,7 @@ export class HashTree {
     const high = hash[0]!
     const low = hash[1]!
     for (let level = treeLevels, index = leafOfKey(key); level >= 0; level--, index >>>= 4) {
-      const at = 2 * (firstOf[level]! + index)
+      const at = 2 * (levelOffsets[level]! + index)
       this.#hashes[at]! ^= high
       this.#hashes[at + 1]! ^= low
     }
@@ -48,7 +48,7 @@ export class HashTree {
 
   /** The hashes of the given nodes of a level (0 is the root), two halves each. */
   hashesOf(level: number, indexes: readonly number[]): number[] {
-    const hashes = this.#hashes.subarray(2 * firstOf[level]!)
+    const hashes = this.#hashes.subarray(2 * levelOffsets[level]!)
     return indexes.flatMap((index) => [hashes[2 * index]!, hashes[2 * index + 1]!])
   }
 

@@ -1,9 +1,9 @@
 import type { Now } from '../../port/now.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import type { MintingEpoch } from '../replication/minting-epoch.js'
-import type { SharedParts } from '../replication/shared-parts.js'
+import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { keyPrefix } from '../replication/stored-key.js'
-import type { LeftWrites } from './left-writes.js'
+import type { PartitionHandoff } from './partition-handoff.js'
 import type { PartitionTrees } from './partition-trees.js'
 
 const retryMs = 1000
@@ -12,37 +12,37 @@ const partitionsPerTurn = 32
 /**
  * Removes the records that this node does not own: after a move has finished or was aborted, after the `n` of a bucket
  * was lowered, and after a start, if an earlier process did not get to it. The owners have pulled them before,
- * or get them from `LeftWrites`.
+ * or get them from `PartitionHandoff`.
  */
 export class PartitionDrop {
   wakeAtMs = 0
   /** Partitions that have not been checked since their owners changed. */
   readonly unchecked = new Set<number>()
-  readonly #parts: SharedParts
+  readonly #deps: MultiMasterDeps
   readonly #trees: PartitionTrees
   readonly #epoch: MintingEpoch
-  readonly #left: LeftWrites
-  #adopted = 0
+  readonly #handoff: PartitionHandoff
+  #adoptedEpoch = 0
 
-  constructor(parts: SharedParts, trees: PartitionTrees, epoch: MintingEpoch, left: LeftWrites) {
-    this.#left = left
-    this.#parts = parts
+  constructor(deps: MultiMasterDeps, trees: PartitionTrees, epoch: MintingEpoch, handoff: PartitionHandoff) {
+    this.#handoff = handoff
+    this.#deps = deps
     this.#trees = trees
     this.#epoch = epoch
     this.adopt()
   }
 
   adopt(): void {
-    const { routes } = this.#parts
+    const { routes } = this.#deps
     for (let partition = 0; partition < routes.topology.partitions; partition++)
-      if (routes.sinceOf(partition) > this.#adopted) this.unchecked.add(partition)
-    this.#adopted = routes.epoch
+      if (routes.replicaEpochOf(partition) > this.#adoptedEpoch) this.unchecked.add(partition)
+    this.#adoptedEpoch = routes.epoch
     this.wakeAtMs = 0
   }
 
   /** The store has lost writes, which may have dropped partitions. */
   checkAll(): void {
-    this.#adopted = 0
+    this.#adoptedEpoch = 0
     this.adopt()
   }
 
@@ -57,7 +57,7 @@ export class PartitionDrop {
 
   /** False: it needs more turns. */
   #check(partition: number, now: Now): boolean {
-    const { routes, self, store, sink } = this.#parts
+    const { routes, self, store, sink } = this.#deps
     for (const bucket of routes.topology.buckets) {
       const { number, n } = bucket
       if (routes.route(partition, n).members.includes(self)) continue
@@ -67,11 +67,11 @@ export class PartitionDrop {
         isEmpty = store.scan(partition, undefined, 1, keyPrefix(number)).length === 0
       })
       if (isEmpty) continue
-      const left = this.#left.step(partition, bucket)
-      if (left === 'no room') this.wakeAtMs = now.monotonicMs + retryMs
-      if (left !== 'done') return false
+      const outcome = this.#handoff.step(partition, bucket)
+      if (outcome === 'no room') this.wakeAtMs = now.monotonicMs + retryMs
+      if (outcome !== 'done') return false
       this.#epoch.raise()
-      this.#trees.forget(partition)
+      this.#trees.discard(partition)
       store.dropPartition(partition, keyPrefix(number))
       sink.event('partition-dropped', { partition, bucket: number })
     }

@@ -13,7 +13,7 @@ test('after removals a tree equals the one that a restart builds', () => {
   summary(of, 1)
   for (const key of ['stays', 'goes']) of.put(1, key, 'value')
   of.put(1, 'expires later', 'value', { expiresAt: of.wallMs + 60_000 })
-  of.answer(of.ask(1, { type: 'delete', key: text('goes') }))
+  of.resultOf(of.request(1, { type: 'delete', key: text('goes') }))
   of.run(1500)
   expect(of.stored(1, 'goes')).toBeUndefined()
   const kept = summary(of, 1)

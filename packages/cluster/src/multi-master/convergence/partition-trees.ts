@@ -63,24 +63,24 @@ export class PartitionTrees implements RecordObserver {
   changed(partition: number, key: Uint8Array, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
     const tree = this.#trees[partition]
     if (tree === undefined || (!tree.isReady && Buffer.compare(key, tree.cursor) > 0)) return
-    if (before !== undefined) this.#count(tree, key, before, -1)
-    if (after !== undefined) this.#count(tree, key, after, 1)
+    if (before !== undefined) this.#toggleRecord(tree, key, before, -1)
+    if (after !== undefined) this.#toggleRecord(tree, key, after, 1)
   }
 
   damaged(partition: number): void {
-    this.forget(partition)
+    this.discard(partition)
     this.unreadable.add(partition)
   }
 
   /** Builds the tree anew, which reads all records of the partition. */
-  readAgain(partition: number): void {
+  rebuild(partition: number): void {
     if (this.unreadable.has(partition)) return
-    this.forget(partition)
+    this.discard(partition)
     this.of(partition)
   }
 
   /** Drops the tree. It is built again when it is next asked for. */
-  forget(partition: number): void {
+  discard(partition: number): void {
     this.#trees[partition] = undefined
     this.#building.delete(partition)
     this.unreadable.delete(partition)
@@ -88,7 +88,7 @@ export class PartitionTrees implements RecordObserver {
 
   /** Drops all trees if a bucket is new or has another `n`. */
   adopt(routes: RoutingTable): void {
-    const changed = routes.topology.buckets.some(({ number, n }) => this.#routes.bucketNumbered(number)?.n !== n)
+    const changed = routes.topology.buckets.some(({ number, n }) => this.#routes.bucketByNumber(number)?.n !== n)
     this.#routes = routes
     if (!changed) return
     this.#trees.length = 0
@@ -104,7 +104,7 @@ export class PartitionTrees implements RecordObserver {
     const tree = this.#trees[partition]!
     const error = storeErrorOf(() => {
       const page = this.#store.scan(partition, tree.cursor, pageSize)
-      for (const { key, record } of page) this.#count(tree, key, record, 1)
+      for (const { key, record } of page) this.#toggleRecord(tree, key, record, 1)
       tree.isReady = page.length < pageSize
       if (tree.isReady) this.#building.delete(partition)
       else tree.cursor = page.at(-1)!.key
@@ -112,10 +112,10 @@ export class PartitionTrees implements RecordObserver {
     if (error !== undefined) this.damaged(partition)
   }
 
-  #count(tree: PartitionTree, key: Uint8Array, record: Uint8Array, records: 1 | -1): void {
-    const bucket = this.#routes.bucketNumbered(bucketOfKey(key))
+  #toggleRecord(tree: PartitionTree, key: Uint8Array, record: Uint8Array, sign: 1 | -1): void {
+    const bucket = this.#routes.bucketByNumber(bucketOfKey(key))
     if (bucket === undefined) return
-    if (records === 1) tree.collectable.add(key, record)
+    if (sign === 1) tree.collectable.add(key, record)
     tree.of(bucket.n).toggle(key, record)
   }
 }

@@ -44,7 +44,7 @@ test('damage after the tree was built is found by a write of the key', () => {
   of.run(3000)
   expect(refetches(of, 2)).toBe(1)
   expect(trees.of(0)).toBeDefined()
-  whole(of, ['key1', 'key2'])
+  intact(of, ['key1', 'key2'])
   expect(valuesOf(of.get(2, 'key1', { level: 'one' }))).toEqual(['new'])
 })
 
@@ -88,42 +88,42 @@ test('before protocol 9, a refetch waits for a dead owner, and only the damaged 
   damage(of, 2, 'damaged')
   expect(of.get(1, 'damaged').status).toBe('error')
   expect(valuesOf(of.get(1, 'readable'))).toEqual(['value'])
-  expect(of.nodes[2]!.repair.obstacle).toContain('only node 3 can have an intact copy')
+  expect(of.nodes[2]!.repair.blockedReason).toContain('only node 3 can have an intact copy')
 })
 
 test.each(['before', 'during'])('an intact replica is enough if the third one dies %s the refetch', (when) => {
   const of = cluster()
   of.put(1, 'key', 'value', { level: 'all' })
   of.link = (from, to) => from !== 3 && to !== 3
-  if (when === 'before') of.away(3)
+  if (when === 'before') of.isolate(3)
   damage(of, 2, 'key')
   const { repair } = of.start(2)
   of.run(1500)
   expect(repair.isDamaged(0)).toBe(when === 'during')
-  of.away(3)
+  of.isolate(3)
   of.run(6000)
-  expect([valuesOf(of.get(1, 'key')), repair.isDamaged(0), repair.obstacle]).toEqual([['value'], false, undefined])
+  expect([valuesOf(of.get(1, 'key')), repair.isDamaged(0), repair.blockedReason]).toEqual([['value'], false, undefined])
 })
 
 test('a write whose only other copy is on a dead owner is reported, and fetched when that one returns', () => {
   const of = cluster({ config: { repairIntervalMs: Number.POSITIVE_INFINITY } })
   of.put(1, 'key', 'old', { level: 'all' })
-  of.away(1)
+  of.isolate(1)
   of.put(2, 'key', 'new')
-  of.away(3)
+  of.isolate(3)
   damage(of, 2, 'key')
   const { repair } = of.nodes[2]!
   expect(valuesOf(of.get(2, 'key'))).toEqual(['old'])
   expect([repair.partitionsWithLosses, losses(of)]).toEqual([1, [expect.stringContaining('node 3 may have')]])
-  of.away()
+  of.isolate()
   of.run(500)
   expect([valuesOf(of.get(2, 'key', { level: 'one' })), repair.partitionsWithLosses]).toEqual([['new'], 0])
 })
 
 test('with N=5 and W=3, one damaged and one dead owner lose no write', () => {
-  const of = cluster({ nodes: 5, owners: [1, 2, 3, 4, 5], buckets: [{ ...defaultBucket, n: 5, r: 3, w: 3 }] })
+  const of = cluster({ nodes: 5, replicas: [1, 2, 3, 4, 5], buckets: [{ ...defaultBucket, n: 5, r: 3, w: 3 }] })
   of.put(1, 'key', 'value', { level: 'all' })
-  of.away(3)
+  of.isolate(3)
   damage(of, 2, 'key')
   of.start(2)
   of.run(3000)
@@ -135,22 +135,22 @@ test('an owner that has lost records withdraws its pulled time, so that no tombs
   of.put(1, 'key', 'value', { level: 'all' })
   // Member 1 gets neither the deletion nor any records, while the others pull from all and report that.
   const { pulls } = of.nodes[1]!.repair
-  const { onAnswer } = pulls
-  pulls.onAnswer = () => {}
+  const { onResponse } = pulls
+  pulls.onResponse = () => {}
   of.link = (_, to) => to !== 1
-  of.answer(of.ask(2, { type: 'delete', key: text('key'), level: 'eventual' }))
+  of.resultOf(of.request(2, { type: 'delete', key: text('key'), level: 'eventual' }))
   of.run(1500)
   of.link = () => true
   of.run(3000)
-  of.away(3)
+  of.isolate(3)
   damage(of, 2, 'key')
   of.nodes[2]!.repair.findDamage()
   of.run(7000)
   expect(valuesOf(of.get(2, 'key', { level: 'one' }))).toEqual(['value'])
   // Now member 1 pulls from all, and member 2 cannot.
-  pulls.onAnswer = onAnswer
-  of.nodes[2]!.repair.pulls.onAnswer = () => {}
-  of.away()
+  pulls.onResponse = onResponse
+  of.nodes[2]!.repair.pulls.onResponse = () => {}
+  of.isolate()
   of.run(9000)
   expect(of.get(1, 'key', { level: 'all' }).status).toBe('notFound')
 })
@@ -164,13 +164,17 @@ test('two damaged owners wait for a dead one, also if one of them does not know 
     of.start(member)
   }
   of.run(2000)
-  of.away(3)
+  of.isolate(3)
   of.run(12_000)
   expect(of.get(1, 'key').status).toBe('error')
-  expect(of.nodes[1]!.repair.obstacle).toContain('only node 3 can have an intact copy')
-  of.away()
+  expect(of.nodes[1]!.repair.blockedReason).toContain('only node 3 can have an intact copy')
+  of.isolate()
   of.run(3000)
-  expect([valuesOf(of.get(1, 'key')), of.nodes[1]!.repair.obstacle, losses(of)]).toEqual([['value'], undefined, []])
+  expect([valuesOf(of.get(1, 'key')), of.nodes[1]!.repair.blockedReason, losses(of)]).toEqual([
+    ['value'],
+    undefined,
+    [],
+  ])
 })
 
 test('a refetch reads a bounded number of records in each turn', () => {
@@ -193,7 +197,7 @@ const single = { ...defaultBucket, n: 1, r: 1, w: 1 }
 const losses = (of: SmallCluster) => of.events.filter((each) => each.includes('writes-may-be-lost'))
 
 /** Member 1 has the only copy of two keys, and cannot read one of them. */
-function withDamagedOnlyCopy(options: SmallClusterOptions): SmallCluster {
+function withDamagedSoleReplica(options: SmallClusterOptions): SmallCluster {
   const of = cluster(options)
   for (const key of ['damaged', 'readable']) of.put(1, key, 'value')
   damage(of, 1, 'damaged')
@@ -203,13 +207,13 @@ function withDamagedOnlyCopy(options: SmallClusterOptions): SmallCluster {
 }
 
 test('damage in the only copy stays although the partition is to move, until its node leaves', () => {
-  const of = withDamagedOnlyCopy({ owners: [1], buckets: [single] })
+  const of = withDamagedSoleReplica({ replicas: [1], buckets: [single] })
   const { repair } = of.nodes[1]!
   of.adopt({ ...of.topology, epoch: 2, moves: [{ partition: 0, to: [2], phase: 'readOld' }] })
   of.run(3000)
   expect(of.get(1, 'damaged').status).toBe('error')
   expect(valuesOf(of.get(1, 'readable'))).toEqual(['value'])
-  expect([repair.obstacle, repair.damagedPartitions, losses(of)]).toEqual([
+  expect([repair.blockedReason, repair.damagedPartitions, losses(of)]).toEqual([
     expect.stringContaining('the only copy'),
     0,
     [],
@@ -217,11 +221,11 @@ test('damage in the only copy stays although the partition is to move, until its
   const members = of.topology.members.map((each) => (each.number === 1 ? { ...each, state: 'leaving' as const } : each))
   of.adopt({ ...of.topology, epoch: 3, members })
   of.run(3000)
-  expect([repair.obstacle, repair.partitionsWithLosses, losses(of).length]).toEqual([undefined, 1, 1])
+  expect([repair.blockedReason, repair.partitionsWithLosses, losses(of).length]).toEqual([undefined, 1, 1])
 })
 
 test('a refetch for another bucket reports that it may have discarded an only copy', () => {
-  const of = withDamagedOnlyCopy({ buckets: [single, { ...defaultBucket, name: 'other', number: 1 }] })
+  const of = withDamagedSoleReplica({ buckets: [single, { ...defaultBucket, name: 'other', number: 1 }] })
   of.run(3000)
   expect([refetches(of, 1), losses(of).length]).toEqual([1, 1])
 })
@@ -238,7 +242,7 @@ test.each([
 })
 
 /** Expects all owners to have the same records. */
-const whole = (of: SmallCluster, keys: readonly string[]) => {
+const intact = (of: SmallCluster, keys: readonly string[]) => {
   for (const key of keys)
     for (const member of [1, 2, 3]) expect(of.stored(member, key), `${key} at ${member}`).toEqual(of.stored(1, key))
 }
@@ -257,7 +261,7 @@ test('two damaged owners refetch from each other the records that they can read'
   of.start(1)
   of.start(2)
   of.run(6000)
-  whole(of, [...keys, 'only1', 'only2'])
+  intact(of, [...keys, 'only1', 'only2'])
   for (const member of [1, 2]) expect(refetches(of, member)).toBe(1)
   for (const key of ['only1', 'only2']) expect(valuesOf(of.get(3, key, { level: 'all' }))).toEqual(['new'])
 })
@@ -274,7 +278,7 @@ test('a key that is written during a refetch is merged, not replaced', () => {
   of.link = () => true
   of.run(5000)
   expect(valuesOf(of.get(1, 'key', { level: 'all' }))).toEqual(['new'])
-  whole(of, ['key'])
+  intact(of, ['key'])
 })
 
 test('after a power cut at any step of a refetch, the next start completes it', () => {
@@ -296,7 +300,7 @@ test('after a power cut at any step of a refetch, the next start completes it', 
     // If anything was forgotten, the node must mint as a new actor.
     if (replaced.length > 0) expect(of.nodes[2]!.epoch.actor).toBeGreaterThan(actor)
     of.run(4000)
-    whole(of, keys)
+    intact(of, keys)
     expect(of.nodes[2]!.repair.trees.of(0)).toBeDefined()
     if (survives === steps) {
       expect(steps).toBeGreaterThanOrEqual(2 * damaged.length)

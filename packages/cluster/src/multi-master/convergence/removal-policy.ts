@@ -3,7 +3,7 @@ import { covers, emptyVector } from '../causality/version-vector.js'
 import type { RecordState, Sibling } from '../record/record-state.js'
 
 /** What another replica has answered about a key. One that is dead or incomplete has no answer. */
-export interface ReplicaAnswer {
+export interface ReplicaResponse {
   readonly member: MemberNumber
   readonly record: Uint8Array | undefined
   readonly state: RecordState | undefined
@@ -11,12 +11,12 @@ export interface ReplicaAnswer {
   readonly repairedMs: number
 }
 
-export const hasSeen = ({ state }: ReplicaAnswer, { actor, counter }: Sibling): boolean =>
+export const hasSeen = ({ state }: ReplicaResponse, { actor, counter }: Sibling): boolean =>
   covers(state?.history ?? emptyVector, actor, counter)
 
 /** The replica has had every write up to its repaired time. If it does not know this one, it has collected its deletion. */
-export const confirmsDeletion = (answer: ReplicaAnswer, value: Sibling): boolean =>
-  value.stampMs <= answer.repairedMs && !hasSeen(answer, value)
+export const confirmsDeletion = (response: ReplicaResponse, value: Sibling): boolean =>
+  value.stampMs <= response.repairedMs && !hasSeen(response, value)
 
 /**
  * - `live`: no replica confirms a deletion.
@@ -30,14 +30,14 @@ export type ValueVerdict = 'live' | 'deleted' | 'unconfirmed' | 'disputed'
  * Judges a stored value by the answers of the other replicas, of which there are `others`. The target of a move
  * (`isTarget`) is no replica yet, and judges in place of the one that it has copied the value from.
  */
-export function judgeValue(
+export function evaluateValue(
   value: Sibling,
-  answers: readonly ReplicaAnswer[],
+  responses: readonly ReplicaResponse[],
   others: number,
   isTarget: boolean,
 ): ValueVerdict {
-  const confirmations = answers.filter((answer) => confirmsDeletion(answer, value)).length
-  const holders = answers.filter((answer) => hasSeen(answer, value)).length
+  const confirmations = responses.filter((response) => confirmsDeletion(response, value)).length
+  const holders = responses.filter((response) => hasSeen(response, value)).length
   if (confirmations === 0) return 'live'
   if (confirmations + (isTarget && holders === 1 ? 1 : 0) === others) return 'deleted'
   return holders === 0 ? 'unconfirmed' : 'disputed'

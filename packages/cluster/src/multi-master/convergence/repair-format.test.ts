@@ -2,28 +2,44 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import {
-  decodePull,
-  decodePulled,
+  decodePullRequest,
+  decodePullResponse,
   decodeRepairReport,
-  encodePull,
-  encodePulled,
+  encodePullRequest,
+  encodePullResponse,
   encodeRepairReport,
 } from './repair-format.js'
 
 const key = Uint8Array.of(0, 1, 0x6b)
-const pull = { ask: 77, partition: 517, since: 9, n: 3, level: 1, indexes: [15], hashes: [1, 2], bucket: 1, after: key }
+const pull = {
+  requestId: 77,
+  partition: 517,
+  replicaEpoch: 9,
+  n: 3,
+  level: 1,
+  indexes: [15],
+  hashes: [1, 2],
+  bucket: 1,
+  after: key,
+}
 
 const cases = [
   {
     message: pull,
-    encode: encodePull,
-    decode: decodePull,
+    encode: encodePullRequest,
+    decode: decodePullRequest,
     golden: '4d00000005020900000000000000030101000f00020001000000020000000100030000016b',
   },
   {
-    message: { ask: 77, status: 7, differing: [15], records: [{ key, record: Uint8Array.of(0xc1) }], hasMore: true },
-    encode: encodePulled,
-    decode: decodePulled,
+    message: {
+      requestId: 77,
+      status: 7,
+      differing: [15],
+      records: [{ key, record: Uint8Array.of(0xc1) }],
+      hasMore: true,
+    },
+    encode: encodePullResponse,
+    decode: decodePullResponse,
     golden: '4d0000000701000f000100030000016b01000000c101',
   },
   {
@@ -36,7 +52,7 @@ const cases = [
 
 test('nodes that no hash tree has are refused', () => {
   for (const wrong of [{ level: 4 }, { indexes: [16] }])
-    expect(() => decodePull(encodePull({ ...pull, ...wrong }))).toThrow(MalformedFrameError)
+    expect(() => decodePullRequest(encodePullRequest({ ...pull, ...wrong }))).toThrow(MalformedFrameError)
 })
 
 test.each(cases)('golden %#: $golden', ({ message, encode, decode, golden }) => {

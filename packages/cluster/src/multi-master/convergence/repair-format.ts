@@ -7,7 +7,7 @@ import { isTreeNode } from './hash-tree.js'
 /* docs/cluster/multi-master-formats.md#repair-format: the messages with which owners compare and repair partitions. */
 
 /** With `hashes`: which of these nodes of the hash tree differ? Without: send the records of a bucket under them. */
-export interface PullQuestion {
+export interface PullQuery {
   readonly level: number
   /** Ascending. */
   readonly indexes: readonly number[]
@@ -19,17 +19,17 @@ export interface PullQuestion {
 }
 
 /** It is about the keys of buckets with `n` replicas. */
-export interface PullMessage extends PullQuestion {
+export interface PullRequest extends PullQuery {
   /** The number of the request, which its answer repeats. */
-  readonly ask: number
+  readonly requestId: number
   readonly partition: number
   /** The epoch since which the sender's topology has the present owners of the partition. */
-  readonly since: number
+  readonly replicaEpoch: number
   readonly n: number
 }
 
-export interface PulledMessage {
-  readonly ask: number
+export interface PullResponse {
+  readonly requestId: number
   readonly status: number
   readonly differing: readonly number[]
   readonly records: readonly KeyedRecord[]
@@ -48,11 +48,11 @@ export interface RepairReport {
   readonly pulledMs: ReadonlyMap<number, number>
 }
 
-export const encodePull = (message: PullMessage): Uint8Array =>
+export const encodePullRequest = (message: PullRequest): Uint8Array =>
   written((writer) => {
-    writer.u32(message.ask)
+    writer.u32(message.requestId)
     writer.u16(message.partition)
-    writer.u53(message.since)
+    writer.u53(message.replicaEpoch)
     writer.u8(message.n)
     writer.u8(message.level)
     writeList(writer, message.indexes, (index) => writer.u16(index))
@@ -61,11 +61,11 @@ export const encodePull = (message: PullMessage): Uint8Array =>
     writer.shortBytes(message.after)
   })
 
-export function decodePull(body: Uint8Array): PullMessage {
-  const message = readWhole(body, (reader) => ({
-    ask: reader.u32(),
+export function decodePullRequest(body: Uint8Array): PullRequest {
+  const message = decodeExactly(body, (reader) => ({
+    requestId: reader.u32(),
     partition: reader.u16(),
-    since: reader.u53(),
+    replicaEpoch: reader.u53(),
     n: reader.u8(),
     level: reader.u8(),
     indexes: readList(reader, () => reader.u16()),
@@ -78,9 +78,9 @@ export function decodePull(body: Uint8Array): PullMessage {
   return message
 }
 
-export const encodePulled = (message: PulledMessage): Uint8Array =>
+export const encodePullResponse = (message: PullResponse): Uint8Array =>
   written((writer) => {
-    writer.u32(message.ask)
+    writer.u32(message.requestId)
     writer.u8(message.status)
     writeList(writer, message.differing, (index) => writer.u16(index))
     writeList(writer, message.records, ({ key, record }) => {
@@ -90,9 +90,9 @@ export const encodePulled = (message: PulledMessage): Uint8Array =>
     writer.u8(message.hasMore ? 1 : 0)
   })
 
-export const decodePulled = (body: Uint8Array): PulledMessage =>
-  readWhole(body, (reader) => ({
-    ask: reader.u32(),
+export const decodePullResponse = (body: Uint8Array): PullResponse =>
+  decodeExactly(body, (reader) => ({
+    requestId: reader.u32(),
     status: reader.u8(),
     differing: readList(reader, () => reader.u16()),
     records: readList(reader, () => ({ key: reader.shortBytes(), record: reader.longBytes() })),
@@ -112,7 +112,7 @@ export const encodeRepairReport = (report: RepairReport): Uint8Array =>
   })
 
 export const decodeRepairReport = (body: Uint8Array): RepairReport =>
-  readWhole(body, (reader) => ({
+  decodeExactly(body, (reader) => ({
     epoch: reader.u53(),
     wallMs: reader.u53(),
     fencedMs: reader.u53(),
@@ -131,7 +131,7 @@ function readList<T>(reader: ByteReader, read: () => T): T[] {
   return items
 }
 
-function readWhole<T>(body: Uint8Array, read: (reader: ByteReader) => T): T {
+function decodeExactly<T>(body: Uint8Array, read: (reader: ByteReader) => T): T {
   const reader = new ByteReader()
   reader.reset(body)
   const message = read(reader)

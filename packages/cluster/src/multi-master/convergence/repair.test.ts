@@ -10,9 +10,9 @@ const cluster = (options: SmallClusterOptions = {}) =>
   new SmallCluster({ ...options, config: { ...config, ...options.config } })
 
 const records = (of: SmallCluster, member: number) => of.stores[member]!.scan(0, undefined, 10_000)
-const copies = (of: SmallCluster, key: string, bucket = 0) => [1, 2, 3].map((member) => of.stored(member, key, bucket))
+const stored = (of: SmallCluster, key: string, bucket = 0) => [1, 2, 3].map((member) => of.stored(member, key, bucket))
 const isSame = (of: SmallCluster, key: string) => {
-  const [first, ...rest] = copies(of, key)
+  const [first, ...rest] = stored(of, key)
   return first !== undefined && rest.every((each) => each !== undefined && Buffer.compare(each, first) === 0)
 }
 /** Runs `happens` while member 3 is unreachable. */
@@ -40,11 +40,18 @@ test('differences on both sides are merged, not overwritten', () => {
   of.put(1, 'key', 'first', { bucket: 's', level: 'all' })
   of.link = () => false
   for (const member of [1, 2, 3])
-    of.ask(member, { type: 'put', bucket: 's', level: 'eventual', w: 1, key: text('key'), value: text(`by ${member}`) })
+    of.request(member, {
+      type: 'put',
+      bucket: 's',
+      level: 'eventual',
+      w: 1,
+      key: text('key'),
+      value: text(`by ${member}`),
+    })
   of.run(1500)
   of.link = () => true
   of.run(1500)
-  const [one, two, three] = copies(of, 'key', 1)
+  const [one, two, three] = stored(of, 'key', 1)
   expect(Buffer.compare(one!, two!)).toBe(0)
   expect(Buffer.compare(one!, three!)).toBe(0)
   expect(valuesOf(of.get(1, 'key', { bucket: 's', level: 'one' })).sort()).toEqual(['by 1', 'by 2', 'by 3', 'first'])
@@ -88,17 +95,17 @@ test('repair rounds complete, and their results are durable', () => {
   of.put(1, 'key', 'value')
   of.run(2000)
   for (const member of [1, 2, 3]) {
-    const repairedMs = of.nodes[member]!.local.stamps.repairedMs[0]!
+    const repairedMs = of.nodes[member]!.local.watermarks.repairedMs[0]!
     expect(repairedMs).toBeGreaterThan(1_700_000_000_000)
     of.crash(member)
-    expect(of.nodes[member]!.local.stamps.repairedMs[0]).toBeGreaterThanOrEqual(repairedMs)
+    expect(of.nodes[member]!.local.watermarks.repairedMs[0]).toBeGreaterThanOrEqual(repairedMs)
   }
 })
 
 test('a tombstone is collected when all owners have it, and the value does not come back', () => {
   const of = cluster()
   of.put(1, 'key', 'value', { level: 'all' })
-  without3(of, () => of.answer(of.ask(1, { type: 'delete', key: text('key') })))
+  without3(of, () => of.resultOf(of.request(1, { type: 'delete', key: text('key') })))
   of.run(5000)
   expect([1, 2, 3].map((member) => records(of, member).length)).toEqual([0, 0, 0])
   expect(of.get(2, 'key', { level: 'all' }).status).toBe('notFound')
@@ -109,7 +116,7 @@ test('no tombstone is collected while any member is away', () => {
     const of = cluster({ nodes: 4 })
     of.put(1, 'key', 'value', { level: 'all' })
     of.link = (from, to) => from !== away && to !== away
-    of.answer(of.ask(1, { type: 'delete', key: text('key') }))
+    of.resultOf(of.request(1, { type: 'delete', key: text('key') }))
     of.run(5000)
     expect(records(of, 1)).toHaveLength(1)
     of.link = () => true
@@ -122,7 +129,7 @@ test('no tombstone is collected while a member has a hint for the partition', ()
   const of = cluster({ nodes: 4, config: { hintBytesMax: 1 << 20, hintReplayBytesPerSecond: 0 } })
   of.put(1, 'other', 'value', { level: 'all' })
   without3(of, () => of.put(1, 'key', 'value'))
-  of.answer(of.ask(1, { type: 'delete', key: text('key'), level: 'all' }))
+  of.resultOf(of.request(1, { type: 'delete', key: text('key'), level: 'all' }))
   of.run(5000)
   expect(of.nodes[1]!.hints.targets.size).toBe(1)
   expect(of.stored(3, 'key')).toBeDefined()
@@ -175,7 +182,7 @@ test('after a collection the node mints dots that no earlier context covers', ()
   of.put(1, 'key', 'value', { bucket: 's', level: 'all' })
   const read = of.get(1, 'key', { bucket: 's' })
   if (read.status !== 'ok') throw new Error(read.status)
-  of.answer(of.ask(1, { type: 'delete', bucket: 's', key: text('key'), context: read.context }))
+  of.resultOf(of.request(1, { type: 'delete', bucket: 's', key: text('key'), context: read.context }))
   of.run(4000)
   expect(of.stored(1, 'key', 1)).toBeUndefined()
   of.stores[1]!.restart()
@@ -194,7 +201,7 @@ const contextOf = (result: KeyResult): Uint8Array => {
 test('a session can read a key that was collected since it saw it', () => {
   const of = cluster({ nodes: 4 })
   let sessionContext = contextOf(of.put(1, 'key', 'value', { level: 'session' }))
-  of.answer(of.ask(2, { type: 'delete', key: text('key') }))
+  of.resultOf(of.request(2, { type: 'delete', key: text('key') }))
   of.run(5000)
   expect(of.stored(1, 'key')).toBeUndefined()
   // Once through an owner, and once through a node that is none.

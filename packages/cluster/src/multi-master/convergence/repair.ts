@@ -5,16 +5,16 @@ import { messageType } from '../../wire/message-type.js'
 import type { HintStore } from '../replication/hint-store.js'
 import type { Messenger } from '../replication/messenger.js'
 import type { MintingEpoch } from '../replication/minting-epoch.js'
-import type { SharedParts } from '../replication/shared-parts.js'
+import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
+import { DeletedValueRemover } from './deleted-value-remover.js'
 import { HiddenValues } from './hidden-values.js'
-import { LeftWrites } from './left-writes.js'
 import { PartitionDrop } from './partition-drop.js'
+import { PartitionHandoff } from './partition-handoff.js'
 import { PartitionTrees } from './partition-trees.js'
-import { answerPull } from './pull-source.js'
-import { Pulls } from './pulls.js'
+import { PullScheduler } from './pull-scheduler.js'
+import { handlePull } from './pull-source.js'
 import { Refetch } from './refetch.js'
-import { Removal } from './removal.js'
-import { decodePull, decodeRepairReport, encodePulled } from './repair-format.js'
+import { decodePullRequest, decodeRepairReport, encodePullResponse } from './repair-format.js'
 import { RepairRounds } from './repair-rounds.js'
 import { ReplicaPoll } from './replica-poll.js'
 import { ReplicaScrub, type ReplicaScrubProgress } from './replica-scrub.js'
@@ -28,7 +28,7 @@ const scrubsMax = 16
 /** Makes the owners of each partition equal, in the background. It only connects the parts that do so. */
 export class Repair implements ColdReceiver {
   readonly trees: PartitionTrees
-  readonly pulls: Pulls
+  readonly pulls: PullScheduler
   readonly collection: TombstoneCollection
   readonly poll: ReplicaPoll
   readonly #hidden: HiddenValues
@@ -36,22 +36,28 @@ export class Repair implements ColdReceiver {
   readonly #refetch: Refetch
   readonly #rounds: RepairRounds
   readonly #drop: PartitionDrop
-  readonly #parts: SharedParts
+  readonly #deps: MultiMasterDeps
   readonly #send: SendCold
   /** Partitions that are still to be read in search of damage. */
   #unread: number[] = []
 
-  constructor(parts: SharedParts, hints: HintStore, epoch: MintingEpoch, messenger: Messenger, send: SendCold) {
-    const { stamps } = parts.local
-    this.#parts = parts
+  constructor(deps: MultiMasterDeps, hints: HintStore, epoch: MintingEpoch, messenger: Messenger, send: SendCold) {
+    const { watermarks } = deps.local
+    this.#deps = deps
     this.#send = send
-    this.trees = new PartitionTrees(parts.store, parts.routes)
-    const random = parts.random()
-    this.poll = new ReplicaPoll(parts, messenger, random)
-    this.#hidden = new HiddenValues(parts, this.poll)
-    this.pulls = new Pulls(parts, this.trees, new Removal(parts, this.poll, this.#hidden), send, random)
-    this.collection = new TombstoneCollection(parts, this.trees)
-    this.#refetch = new Refetch(parts, {
+    this.trees = new PartitionTrees(deps.store, deps.routes)
+    const random = deps.random()
+    this.poll = new ReplicaPoll(deps, messenger, random)
+    this.#hidden = new HiddenValues(deps, this.poll)
+    this.pulls = new PullScheduler(
+      deps,
+      this.trees,
+      new DeletedValueRemover(deps, this.poll, this.#hidden),
+      send,
+      random,
+    )
+    this.collection = new TombstoneCollection(deps, this.trees)
+    this.#refetch = new Refetch(deps, {
       trees: this.trees,
       pulls: this.pulls,
       epoch,
@@ -60,15 +66,15 @@ export class Repair implements ColdReceiver {
         this.#rounds.invalidate(partition)
       },
     })
-    this.#drop = new PartitionDrop(parts, this.trees, epoch, new LeftWrites(parts, hints))
-    this.#rounds = new RepairRounds(parts, {
+    this.#drop = new PartitionDrop(deps, this.trees, epoch, new PartitionHandoff(deps, hints))
+    this.#rounds = new RepairRounds(deps, {
       pulls: this.pulls,
       send,
-      blocked: () => [...hints.partitions.keys(), ...this.#drop.unchecked, ...stamps.incomplete],
-      repaired: (partition) => this.collection.look(partition),
+      blocked: () => [...hints.partitions.keys(), ...this.#drop.unchecked, ...watermarks.incomplete],
+      onRepaired: (partition) => this.collection.schedule(partition),
     })
     // The fence outlives the process: the clock must be past it, whatever the wall clock says.
-    parts.clock.raise(stamps.fencedMs + 1)
+    deps.clock.raise(watermarks.fencedMs + 1)
   }
 
   get wakeAtMs(): number {
@@ -81,7 +87,7 @@ export class Repair implements ColdReceiver {
 
   onTimer(now: Now): void {
     if (this.trees.isBuilding) this.trees.build()
-    else if (this.#unread.length > 0) this.trees.readAgain(this.#unread.pop()!)
+    else if (this.#unread.length > 0) this.trees.rebuild(this.#unread.pop()!)
     else if (this.collection.cursors.size > 0) this.collection.step()
     this.#drop.onTimer(now)
     this.#refetch.onTimer(now)
@@ -94,7 +100,7 @@ export class Repair implements ColdReceiver {
 
   /** The store has a damaged block. Reads all partitions, and refetches those that it finds damaged. */
   findDamage(): void {
-    this.#unread = [...this.#parts.routes.topology.claim.keys()]
+    this.#unread = [...this.#deps.routes.topology.claim.keys()]
   }
 
   /** Call it before the store gives up writes of any partitions, and `refetchAll` afterwards, also after an error. @throws the store's errors */
@@ -110,14 +116,14 @@ export class Repair implements ColdReceiver {
 
   /** Begins the comparison with this id, unless it has begun. See `ReplicaScrub`. */
   scrub(id: string): ReplicaScrubProgress {
-    if (!this.#scrubs.has(id)) this.#scrubs.set(id, new ReplicaScrub(this.#parts, this.pulls))
+    if (!this.#scrubs.has(id)) this.#scrubs.set(id, new ReplicaScrub(this.#deps, this.pulls))
     if (this.#scrubs.size > scrubsMax) this.#scrubs.delete(this.#scrubs.keys().next().value!)
     return this.#scrubs.get(id)!.progress
   }
 
-  /** See `Refetch.obstacle`. */
-  get obstacle(): string | undefined {
-    return this.#refetch.obstacle
+  /** See `Refetch.blockedReason`. */
+  get blockedReason(): string | undefined {
+    return this.#refetch.blockedReason
   }
 
   /** See `Refetch.partitionsWithLosses`. */
@@ -131,7 +137,7 @@ export class Repair implements ColdReceiver {
   }
 
   isDamaged(partition: number): boolean {
-    return this.trees.unreadable.has(partition) || this.#parts.local.stamps.incomplete.has(partition)
+    return this.trees.unreadable.has(partition) || this.#deps.local.watermarks.incomplete.has(partition)
   }
 
   get isHealing(): boolean {
@@ -139,14 +145,19 @@ export class Repair implements ColdReceiver {
   }
 
   adopt(): void {
-    this.trees.adopt(this.#parts.routes)
+    this.trees.adopt(this.#deps.routes)
     this.#drop.adopt()
   }
 
   receive(from: NodeId, type: number, body: Uint8Array, now: Now, member: MemberNumber): void {
     if (member === 0) return
-    if (type === messageType.pulled) this.pulls.onAnswer(member, body, now)
+    if (type === messageType.pulled) this.pulls.onResponse(member, body, now)
     else if (type === messageType.repairReport) this.#rounds.onReport(member, decodeRepairReport(body))
-    else this.#send(from, messageType.pulled, encodePulled(answerPull(this.#parts, this.trees, decodePull(body))))
+    else
+      this.#send(
+        from,
+        messageType.pulled,
+        encodePullResponse(handlePull(this.#deps, this.trees, decodePullRequest(body))),
+      )
   }
 }

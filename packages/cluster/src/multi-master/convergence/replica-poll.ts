@@ -3,57 +3,57 @@ import type { Now } from '../../port/now.js'
 import { type Reply, requesterKind } from '../../wire/replication-messages.js'
 import { decodeRecord } from '../record/record-format.js'
 import type { Messenger } from '../replication/messenger.js'
+import { isAlive, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { replyStatus } from '../replication/reply-status.js'
-import { type OpenRequest, RequestTable } from '../replication/request-table.js'
+import { type PendingRequest, RequestTable } from '../replication/request-table.js'
 import type { Route } from '../replication/route.js'
-import { isAlive, type SharedParts } from '../replication/shared-parts.js'
-import type { ReplicaAnswer } from './removal-policy.js'
+import type { ReplicaResponse } from './removal-policy.js'
 
 const resendMs = 500
-const patienceMs = 3000
+const timeoutMs = 3000
 
 export interface PollResult {
-  readonly answers: ReplicaAnswer[]
+  readonly responses: ReplicaResponse[]
   /** Those that cannot read the key, or are refetching the partition. */
   readonly incomplete: MemberNumber[]
 }
 
-interface OpenPoll extends OpenRequest, PollResult {
+interface PendingPoll extends PendingRequest, PollResult {
   readonly awaited: Set<MemberNumber>
   readonly done: (result: PollResult | undefined) => void
 }
 
 /** The owners that answer reads, without `self`. Unlike the target of a move, they have the whole partition. */
 export const otherReplicas = ({ members, readSets }: Route, self: MemberNumber): MemberNumber[] =>
-  members.filter((member, place) => member !== self && readSets[0]! & (1 << place))
+  members.filter((member, index) => member !== self && readSets[0]! & (1 << index))
 
 /** Reads one key at all other living replicas. Unlike a client's read, it neither merges nor writes back. */
 export class ReplicaPoll {
-  readonly table: RequestTable<OpenPoll>
-  readonly #parts: SharedParts
+  readonly table: RequestTable<PendingPoll>
+  readonly #deps: MultiMasterDeps
   readonly #messenger: Messenger
 
   /** `random` is in [0, 1). */
-  constructor(parts: SharedParts, messenger: Messenger, random: number) {
+  constructor(deps: MultiMasterDeps, messenger: Messenger, random: number) {
     this.table = new RequestTable(random)
-    this.#parts = parts
+    this.#deps = deps
     this.#messenger = messenger
   }
 
   /** `done` gets `undefined` if a living replica does not answer, or the owners have changed. */
-  ask(route: Route, key: Uint8Array, { monotonicMs }: Now, done: OpenPoll['done']): void {
-    const { partition, since } = route
-    const awaited = new Set(otherReplicas(route, this.#parts.self).filter((member) => isAlive(this.#parts, member)))
-    const times = { wakeAtMs: monotonicMs, deadlineMs: monotonicMs + patienceMs }
+  start(route: Route, key: Uint8Array, { monotonicMs }: Now, done: PendingPoll['done']): void {
+    const { partition, replicaEpoch } = route
+    const awaited = new Set(otherReplicas(route, this.#deps.self).filter((member) => isAlive(this.#deps, member)))
+    const times = { wakeAtMs: monotonicMs, deadlineMs: monotonicMs + timeoutMs }
     const poll = {
       requester: requesterKind.repair,
       id: -1,
-      since,
+      replicaEpoch,
       partition,
       key,
       ...times,
       awaited,
-      answers: [],
+      responses: [],
       incomplete: [],
       done,
     }
@@ -63,10 +63,10 @@ export class ReplicaPoll {
   }
 
   onReply(member: MemberNumber, { id, status, record, repairedMs }: Reply): void {
-    const poll = this.table.open.get(id)
+    const poll = this.table.pending.get(id)
     if (poll === undefined || !poll.awaited.delete(member)) return
     if (status === replyStatus.ok)
-      poll.answers.push({ member, record, state: record && decodeRecord(record), repairedMs })
+      poll.responses.push({ member, record, state: record && decodeRecord(record), repairedMs })
     else if (status === replyStatus.damaged) poll.incomplete.push(member)
     const isRefused = status !== replyStatus.ok && status !== replyStatus.damaged
     if (isRefused || poll.awaited.size === 0) this.#end(poll, !isRefused)
@@ -79,13 +79,13 @@ export class ReplicaPoll {
       else this.#send(poll, monotonicMs)
   }
 
-  #send(poll: OpenPoll, nowMs: number): void {
+  #send(poll: PendingPoll, nowMs: number): void {
     for (const member of poll.awaited) this.#messenger.get(member, poll)
     this.table.wakeAt(poll, nowMs + resendMs)
   }
 
-  #end(poll: OpenPoll, isAnswered: boolean): void {
+  #end(poll: PendingPoll, isAnswered: boolean): void {
     this.table.remove(poll)
-    poll.done(isAnswered && poll.since === this.#parts.routes.sinceOf(poll.partition) ? poll : undefined)
+    poll.done(isAnswered && poll.replicaEpoch === this.#deps.routes.replicaEpochOf(poll.partition) ? poll : undefined)
   }
 }

@@ -1,8 +1,8 @@
 import type { Now } from '../../port/now.js'
-import { isAlive, type SharedParts } from '../replication/shared-parts.js'
+import { isAlive, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { clientKeyOf } from '../replication/stored-key.js'
-import type { PullFrom, Pulls } from './pulls.js'
-import { PullFindings } from './removal.js'
+import { PullFindings } from './deleted-value-remover.js'
+import type { PullScheduler, PullSource } from './pull-scheduler.js'
 import { otherReplicas } from './replica-poll.js'
 
 /** A pull fails after 5 seconds without progress, and the first hash tree of a large partition may take longer. */
@@ -31,37 +31,37 @@ export interface ReplicaScrubProgress {
 export class ReplicaScrub {
   readonly progress: ReplicaScrubProgress = { isDone: false, differences: [], unchecked: [] }
   wakeAtMs = 0
-  readonly #parts: SharedParts
-  readonly #pulls: Pulls
+  readonly #deps: MultiMasterDeps
+  readonly #pulls: PullScheduler
   #partition = 0
   #tries = 0
   #findings = new PullFindings()
 
-  constructor(parts: SharedParts, pulls: Pulls) {
-    this.#parts = parts
+  constructor(deps: MultiMasterDeps, pulls: PullScheduler) {
+    this.#deps = deps
     this.#pulls = pulls
   }
 
   onTimer({ monotonicMs }: Now): void {
     if (monotonicMs < this.wakeAtMs) return
     this.wakeAtMs = Number.POSITIVE_INFINITY
-    this.progress.isDone = this.#partition >= this.#parts.routes.topology.partitions
+    this.progress.isDone = this.#partition >= this.#deps.routes.topology.partitions
     if (this.progress.isDone) return
     const from = this.#sources()
-    const living = from.filter(({ member }) => isAlive(this.#parts, member))
+    const living = from.filter(({ member }) => isAlive(this.#deps, member))
     // A further try finds the undecided keys again.
     this.#findings.undecided = 0
-    const ended = (isComplete: boolean): void => {
+    const onDone = (isComplete: boolean): void => {
       if (isComplete || ++this.#tries >= triesMax) this.#next(isComplete && living.length === from.length)
       else this.wakeAtMs = monotonicMs + retryMs
     }
-    this.#pulls.pull(this.#partition, living, 'scrub', ended, this.#findings)
+    this.#pulls.pull(this.#partition, living, 'scrub', onDone, this.#findings)
   }
 
   /** The target of a move is left out, also if it is this node. */
-  #sources(): PullFrom[] {
-    const { routes, self } = this.#parts
-    return this.#pulls.othersOf(this.#partition).filter(({ n, member }) => {
+  #sources(): PullSource[] {
+    const { routes, self } = this.#deps
+    return this.#pulls.sourcesOf(this.#partition).filter(({ n, member }) => {
       const route = routes.route(this.#partition, n)
       return otherReplicas(route, self).includes(member) && otherReplicas(route, member).includes(self)
     })

@@ -1,6 +1,6 @@
 import { storeErrorOf } from '../../store/store-error.js'
 import { isCollectable } from '../record/collectable.js'
-import type { SharedParts } from '../replication/shared-parts.js'
+import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { keyPrefix, leafOfKey } from '../replication/stored-key.js'
 import { CollectableTimes } from './collectable-times.js'
 import type { PartitionTrees } from './partition-trees.js'
@@ -16,15 +16,15 @@ export class TombstoneCollection {
   collected = 0
   /** The partitions to scan. Each step of a scan reads one page. */
   readonly cursors = new Map<number, Iterator<void>>()
-  readonly #parts: SharedParts
+  readonly #deps: MultiMasterDeps
   readonly #trees: PartitionTrees
 
-  constructor(parts: SharedParts, trees: PartitionTrees) {
-    this.#parts = parts
+  constructor(deps: MultiMasterDeps, trees: PartitionTrees) {
+    this.#deps = deps
     this.#trees = trees
   }
 
-  look(partition: number): void {
+  schedule(partition: number): void {
     if (!this.cursors.has(partition)) this.cursors.set(partition, this.#collect(partition))
   }
 
@@ -41,20 +41,20 @@ export class TombstoneCollection {
     const trees = this.#trees
     while (trees.of(partition) === undefined && !trees.unreadable.has(partition)) yield
     // A damaged partition has no tree, so any of its leaves may have something to collect.
-    const times = trees.of(partition)?.collectable ?? new CollectableTimes().forget()
-    const leaves = times.takeDue(this.#parts.local.stamps.repairedMs[partition]!)
+    const times = trees.of(partition)?.collectable ?? new CollectableTimes().markAllDue()
+    const leaves = times.takeDue(this.#deps.local.watermarks.repairedMs[partition]!)
     if (leaves.length === 0) return
     try {
-      for (const { number } of this.#parts.routes.topology.buckets) yield* this.#scan(partition, number, leaves, times)
+      for (const { number } of this.#deps.routes.topology.buckets) yield* this.#scan(partition, number, leaves, times)
     } catch (error) {
-      times.forget()
+      times.markAllDue()
       throw error
     }
   }
 
   /** Scans these leaves of a bucket, and gives `times` the records that stay. A page may cover many leaves. */
   *#scan(partition: number, bucket: number, leaves: readonly number[], times: CollectableTimes): Generator<void> {
-    const { store, local } = this.#parts
+    const { store, local } = this.#deps
     let last: Uint8Array | undefined
     for (const leaf of leaves)
       while (last === undefined || leafOfKey(last) <= leaf) {
@@ -62,8 +62,8 @@ export class TombstoneCollection {
         const after = last !== undefined && leafOfKey(last) === leaf ? last : keyPrefix(bucket, leaf)
         const page = store.scan(partition, after, pageSize, keyPrefix(bucket))
         for (const { key, record } of page) {
-          if (isCollectable(record, local.stamps.repairedMs[partition]!)) {
-            local.forget(partition, key, record)
+          if (isCollectable(record, local.watermarks.repairedMs[partition]!)) {
+            local.purge(partition, key, record)
             this.collected++
           } else times.add(key, record)
         }

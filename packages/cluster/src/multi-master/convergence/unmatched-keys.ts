@@ -3,7 +3,7 @@ import { covers, emptyVector } from '../causality/version-vector.js'
 import { sameBytes } from '../record/merge-records.js'
 import { decodeRecord } from '../record/record-format.js'
 import { keyPrefix } from '../replication/stored-key.js'
-import type { PulledMessage, PullQuestion } from './repair-format.js'
+import type { PullQuery, PullResponse } from './repair-format.js'
 
 const pageSize = 128
 
@@ -16,21 +16,21 @@ const pageSize = 128
 export function* unmatchedKeys(
   store: ReplicaStore,
   partition: number,
-  { indexes, bucket, after }: PullQuestion,
-  { records, hasMore }: PulledMessage,
+  { indexes, bucket, after }: PullQuery,
+  { records, hasMore }: PullResponse,
   throughMs: number,
 ): Generator<Uint8Array[], void> {
   const last = hasMore ? records.at(-1)!.key : undefined
   const isBeyond = (key: Uint8Array): boolean => last !== undefined && Buffer.compare(key, last) > 0
   let keys: Uint8Array[] = []
-  let [place, work] = [0, 0]
+  let [index, work] = [0, 0]
   for (const prefix of indexes.map((leaf) => keyPrefix(bucket, leaf)))
     for (let cursor: Uint8Array | undefined = after; cursor !== undefined && !isBeyond(cursor) && !isBeyond(prefix); ) {
       const page = store.scan(partition, cursor, pageSize, prefix)
       for (const { key, record } of page) {
-        while (place < records.length && Buffer.compare(records[place]!.key, key) < 0) place++
-        const theirs = place < records.length && sameBytes(records[place]!.key, key) ? records[place] : undefined
-        if (!isBeyond(key) && hasUnseenValue(record, theirs?.record, throughMs)) keys.push(key)
+        while (index < records.length && Buffer.compare(records[index]!.key, key) < 0) index++
+        const remote = index < records.length && sameBytes(records[index]!.key, key) ? records[index] : undefined
+        if (!isBeyond(key) && hasUnseenValue(record, remote?.record, throughMs)) keys.push(key)
       }
       cursor = page.length < pageSize ? undefined : page.at(-1)!.key
       work += 1 + page.length
@@ -41,10 +41,10 @@ export function* unmatchedKeys(
   if (keys.length > 0) yield keys
 }
 
-function hasUnseenValue(own: Uint8Array, theirs: Uint8Array | undefined, throughMs: number): boolean {
-  if (theirs !== undefined && sameBytes(own, theirs)) return false
-  const history = theirs === undefined ? emptyVector : decodeRecord(theirs).history
-  return decodeRecord(own).siblings.some(
+function hasUnseenValue(local: Uint8Array, remote: Uint8Array | undefined, throughMs: number): boolean {
+  if (remote !== undefined && sameBytes(local, remote)) return false
+  const history = remote === undefined ? emptyVector : decodeRecord(remote).history
+  return decodeRecord(local).siblings.some(
     ({ tombstone, stampMs, actor, counter }) => !tombstone && stampMs <= throughMs && !covers(history, actor, counter),
   )
 }

@@ -2,21 +2,21 @@ import { compareBytes } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
 import type { KeyResult } from '../../port/result.js'
 import type { Bucket } from '../../port/topology.js'
-import { readAnswer } from '../replication/answer.js'
-import { answersNeeded, count, majority, met, reached } from '../replication/quorum.js'
+import { resultOfRead } from '../replication/key-result.js'
+import { isAlive, type MultiMasterDeps } from '../replication/multi-master-deps.js'
+import { countBits, intersectsReadQuorums, isQuorum, majority, responsesNeeded } from '../replication/quorum.js'
 import { bitOf, type Route, type RoutingTable } from '../replication/route.js'
-import { isAlive, type SharedParts } from '../replication/shared-parts.js'
 import { clientKeyOf, partitionOf, storedKey } from '../replication/stored-key.js'
 import {
-  type CompareAnswer,
-  type CompareQuestion,
+  type CompareRequest,
+  type CompareResponse,
   decodeScannedRecords,
   encodeHashes,
-  type ScanAnswer,
   type ScanDetail,
   type ScannedRecord,
-  type ScanQuestion,
   type ScanRange,
+  type ScanRequest,
+  type ScanResponse,
   scanKeyOf,
   scanKeyText,
 } from './scan-format.js'
@@ -35,7 +35,7 @@ export interface QuorumScanRange {
   readonly limit: number
   readonly bytesMax: number
   /** Also compares with the living owners that the quorum does not need. */
-  readonly asksAll?: boolean | undefined
+  readonly queriesAll?: boolean | undefined
 }
 
 export interface QuorumScanHost {
@@ -48,7 +48,7 @@ export interface ScannedKey {
   readonly key: Uint8Array
   /** True: the owners differ, so the caller must read the key at a quorum. False: the key has a value at a quorum. */
   readonly differs: boolean
-  /** With `asksAll`: a read needs this r to ask all owners that have answered. Absent: the bucket's r does that, or no r can. */
+  /** With `queriesAll`: a read needs this r to ask all owners that have answered. Absent: the bucket's r does that, or no r can. */
   readonly r?: number | undefined
   /** What a quorum read would return, as far as the detail goes. Absent if the owners differ, and with the detail `none`. */
   readonly result?: KeyResult | undefined
@@ -61,22 +61,22 @@ export interface ScannedPage {
 }
 
 /** A question to an owner, which may be this node. The caller passes on the answer, if one comes. */
-export interface ScanRequest {
+export interface ScanCall {
   readonly member: MemberNumber
-  readonly question: ScanQuestion | CompareQuestion
-  onAnswer(answer: ScanAnswer | CompareAnswer): void
+  readonly request: ScanRequest | CompareRequest
+  onResponse(response: ScanResponse | CompareResponse): void
 }
 
 /** Yields rounds of requests. It may go on when all of a round are answered or given up. */
-export type ScanRounds<Result> = Generator<ScanRequest[], Result, undefined>
+export type ScanRounds<Result> = Generator<ScanCall[], Result, undefined>
 
 type Position = Pick<ScannedRecord, 'partition' | 'key'>
 
 /** Bit i of each mask stands for `route.members[i]`. */
-interface Owners {
+interface PartitionProgress {
   readonly route: Route
-  asked: number
-  answered: number
+  queried: number
+  responded: number
 }
 
 const comparePositions = (a: Position, b: Position): number => a.partition - b.partition || compareBytes(a.key, b.key)
@@ -86,113 +86,114 @@ const comparePositions = (a: Position, b: Position): number => a.partition - b.p
  * each partition scans its records, and further owners compare their own with the hashes of these, until a read quorum has answered.
  */
 export class QuorumScan {
-  readonly #parts: SharedParts
+  readonly #deps: MultiMasterDeps
   readonly #routes: RoutingTable
   readonly #host: QuorumScanHost
   readonly #range: QuorumScanRange
   readonly #bucket: Bucket
-  readonly #question: Omit<ScanRange, 'partitions'>
-  readonly #owners = new Map<number, Owners>()
+  readonly #baseRequest: Omit<ScanRange, 'partitions'>
+  readonly #progress = new Map<number, PartitionProgress>()
   #records: ScannedRecord[] = []
   readonly #differing = new Set<ScannedRecord>()
   /** Keys that only the comparing owners have reported. */
   readonly #extra: Position[] = []
   #last: Position | undefined
 
-  constructor(parts: SharedParts, host: QuorumScanHost, range: QuorumScanRange) {
+  constructor(deps: MultiMasterDeps, host: QuorumScanHost, range: QuorumScanRange) {
     const { bucket, after, gte, lt } = range
-    this.#parts = parts
-    this.#routes = parts.routes
+    this.#deps = deps
+    this.#routes = deps.routes
     this.#host = host
     this.#range = range
-    this.#bucket = parts.routes.bucketNumbered(bucket)!
-    this.#question = {
-      epoch: parts.routes.epoch,
+    this.#bucket = deps.routes.bucketByNumber(bucket)!
+    this.#baseRequest = {
+      epoch: deps.routes.epoch,
       bucket,
       after: after && scanKeyText(storedKey(bucket, after)),
       gte: scanKeyText(gte),
       lt: lt && scanKeyText(lt),
     }
     for (const partition of range.partitions)
-      this.#owners.set(partition, { route: parts.routes.route(partition, this.#bucket.n), asked: 0, answered: 0 })
+      this.#progress.set(partition, { route: deps.routes.route(partition, this.#bucket.n), queried: 0, responded: 0 })
   }
 
   /** `undefined`: too few owners have answered. */
   *run(): ScanRounds<ScannedPage | undefined> {
-    const isScanned = yield* this.#askUntil(
-      ({ answered }) => answered !== 0,
+    const isScanned = yield* this.#queryUntil(
+      ({ responded }) => responded !== 0,
       ({ route }) => route.readSets[0]!,
       (member, partitions) => this.#scan(member, partitions),
     )
     if (!isScanned) return undefined
     this.#records = this.#records.sort((a, b) => a.partition - b.partition).filter((each) => this.#isInPage(each))
-    yield* this.#askUntil(
-      (owners) => this.#range.asksAll !== true && this.#hasQuorum(owners),
-      ({ route }) => route.everyone,
+    yield* this.#queryUntil(
+      (progress) => this.#range.queriesAll !== true && this.#hasQuorum(progress),
+      ({ route }) => route.membersMask,
       (member, partitions) => this.#compare(member, partitions),
     )
-    return this.#open.every((owners) => this.#hasQuorum(owners)) ? this.#page() : undefined
+    return this.#partitionsInPage.every((progress) => this.#hasQuorum(progress)) ? this.#page() : undefined
   }
 
   /** The partitions that the page reaches. */
-  get #open(): Owners[] {
+  get #partitionsInPage(): PartitionProgress[] {
     const lastPartition = this.#last?.partition ?? Number.POSITIVE_INFINITY
-    return [...this.#owners.values()].filter(({ route }) => route.partition <= lastPartition)
+    return [...this.#progress.values()].filter(({ route }) => route.partition <= lastPartition)
   }
 
   /** As for a read: enough owners have answered, and every later quorum read includes one of them. */
-  #hasQuorum({ route, answered }: Owners): boolean {
+  #hasQuorum({ route, responded }: PartitionProgress): boolean {
     const r = Math.min(this.#bucket.r, this.#bucket.n)
     return (
-      reached(route.readSets, answered, answersNeeded(route.n, r)) && (r === 1 || met(route.writeSets, answered, r))
+      isQuorum(route.readSets, responded, responsesNeeded(route.n, r)) &&
+      (r === 1 || intersectsReadQuorums(route.writeSets, responded, r))
     )
   }
 
   /** In each round, asks one more owner for each partition that is not done. False: some partition has no owner left. */
-  *#askUntil(
-    isDone: (owners: Owners) => boolean,
-    candidates: (owners: Owners) => number,
-    ask: (member: MemberNumber, partitions: number[]) => ScanRequest,
+  *#queryUntil(
+    isDone: (progress: PartitionProgress) => boolean,
+    candidates: (progress: PartitionProgress) => number,
+    makeCall: (member: MemberNumber, partitions: number[]) => ScanCall,
   ): ScanRounds<boolean> {
     for (;;) {
-      const lacking = this.#open.filter((owners) => !isDone(owners))
+      const unfinished = this.#partitionsInPage.filter((progress) => !isDone(progress))
       const partitionsOf = new Map<MemberNumber, number[]>()
-      for (const owners of lacking) {
-        const { route } = owners
-        const member = this.#best(route, candidates(owners) & ~owners.asked)
+      for (const progress of unfinished) {
+        const { route } = progress
+        const member = this.#bestReplica(route, candidates(progress) & ~progress.queried)
         if (member === undefined) continue
-        owners.asked |= bitOf(route, member)
+        progress.queried |= bitOf(route, member)
         if (partitionsOf.get(member)?.push(route.partition) === undefined) partitionsOf.set(member, [route.partition])
       }
-      if (partitionsOf.size === 0) return lacking.length === 0
-      yield Array.from(partitionsOf, ([member, partitions]) => ask(member, partitions))
+      if (partitionsOf.size === 0) return unfinished.length === 0
+      yield Array.from(partitionsOf, ([member, partitions]) => makeCall(member, partitions))
     }
   }
 
   /** This node first, then responsive owners. The order of equal ones differs by partition, which spreads the work. */
-  #best(route: Route, candidates: number): MemberNumber | undefined {
-    const { self, peers } = this.#parts
+  #bestReplica(route: Route, candidates: number): MemberNumber | undefined {
+    const { self, peers } = this.#deps
     const rankOf = (member: MemberNumber): number => {
       if (member === self) return -1
-      const isDoubted = peers.doubtOf(member) > 0 || this.#host.hasFailed(member)
-      return 2 * Number(isDoubted) + Number((bitOf(route, member) & route.readSets[0]!) === 0)
+      const isSuspected = peers.suspicionOf(member) > 0 || this.#host.hasFailed(member)
+      return 2 * Number(isSuspected) + Number((bitOf(route, member) & route.readSets[0]!) === 0)
     }
     const { members } = route
     const first = route.partition % members.length
     return [...members.slice(first), ...members.slice(0, first)]
-      .filter((member) => (bitOf(route, member) & candidates) !== 0 && isAlive(this.#parts, member))
+      .filter((member) => (bitOf(route, member) & candidates) !== 0 && isAlive(this.#deps, member))
       .sort((a, b) => rankOf(a) - rankOf(b))[0]
   }
 
-  #scan(member: MemberNumber, partitions: number[]): ScanRequest {
+  #scan(member: MemberNumber, partitions: number[]): ScanCall {
     const { detail, limit, bytesMax } = this.#range
     return {
       member,
-      question: { ...this.#question, about: 'bucket-scan', partitions, detail, limit, bytesMax },
-      onAnswer: (answer: ScanAnswer) => {
-        const answered = this.#note(member, partitions, answer)
-        for (const record of decodeScannedRecords(answer.records)) {
-          if (!answered.has(record.partition)) continue
+      request: { ...this.#baseRequest, about: 'bucket-scan', partitions, detail, limit, bytesMax },
+      onResponse: (response: ScanResponse) => {
+        const responded = this.#recordResponse(member, partitions, response)
+        for (const record of decodeScannedRecords(response.records)) {
+          if (!responded.has(record.partition)) continue
           this.#records.push(record)
           if (record.hash === 0) this.#differing.add(record)
         }
@@ -200,30 +201,34 @@ export class QuorumScan {
     }
   }
 
-  #compare(member: MemberNumber, partitions: number[]): ScanRequest {
-    const asked = new Set(partitions)
-    const records = this.#records.filter(({ partition }) => asked.has(partition))
+  #compare(member: MemberNumber, partitions: number[]): ScanCall {
+    const queried = new Set(partitions)
+    const records = this.#records.filter(({ partition }) => queried.has(partition))
     const last = this.#last && scanKeyText(this.#last.key)
     return {
       member,
-      question: { ...this.#question, about: 'bucket-compare', partitions, last, hashes: encodeHashes(records) },
-      onAnswer: (answer: CompareAnswer) => {
-        const answered = this.#note(member, partitions, answer)
-        for (const record of answer.missing.map((index) => records[index]!))
-          if (answered.has(record.partition)) this.#differing.add(record)
-        for (const text of answer.extra) this.#extra.push(this.#positionOf(text))
+      request: { ...this.#baseRequest, about: 'bucket-compare', partitions, last, hashes: encodeHashes(records) },
+      onResponse: (response: CompareResponse) => {
+        const responded = this.#recordResponse(member, partitions, response)
+        for (const record of response.missing.map((index) => records[index]!))
+          if (responded.has(record.partition)) this.#differing.add(record)
+        for (const text of response.extra) this.#extra.push(this.#positionOf(text))
       },
     }
   }
 
   /** Returns the partitions for which the answer counts. */
-  #note(member: MemberNumber, asked: number[], { last, refused }: ScanAnswer | CompareAnswer): Set<number> {
+  #recordResponse(
+    member: MemberNumber,
+    queried: number[],
+    { last, refused }: ScanResponse | CompareResponse,
+  ): Set<number> {
     const end = last === undefined ? undefined : this.#positionOf(last)
     if (end !== undefined && this.#isInPage(end)) this.#last = end
-    const partitions = new Set(asked.filter((partition) => !refused.includes(partition)))
+    const partitions = new Set(queried.filter((partition) => !refused.includes(partition)))
     for (const partition of partitions) {
-      const owners = this.#owners.get(partition)!
-      owners.answered |= bitOf(owners.route, member)
+      const progress = this.#progress.get(partition)!
+      progress.responded |= bitOf(progress.route, member)
     }
     return partitions
   }
@@ -238,9 +243,9 @@ export class QuorumScan {
   }
 
   #differingKey({ partition, key }: Position): ScannedKey {
-    const { route, answered } = this.#owners.get(partition)!
-    const r = count(answered & route.readSets[0]!)
-    const isWider = this.#range.asksAll === true && r > this.#bucket.r && r >= majority(route.n)
+    const { route, responded } = this.#progress.get(partition)!
+    const r = countBits(responded & route.readSets[0]!)
+    const isWider = this.#range.queriesAll === true && r > this.#bucket.r && r >= majority(route.n)
     return { key: clientKeyOf(key), differs: true, r: isWider ? r : undefined }
   }
 
@@ -270,7 +275,7 @@ export class QuorumScan {
       }
       const hasResult = record.length > 0
       const result = hasResult
-        ? readAnswer({ key, bucket: this.#bucket }, record, this.#parts.merges, wallMs)
+        ? resultOfRead({ key, bucket: this.#bucket }, record, this.#deps.merges, wallMs)
         : undefined
       keys.push({ key: clientKeyOf(key), differs: false, result })
     }

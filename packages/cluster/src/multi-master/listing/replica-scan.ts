@@ -5,17 +5,17 @@ import { storeErrorOf } from '../../store/store-error.js'
 import { hashRecord } from '../convergence/hash-tree.js'
 import { hash } from '../record/bytes-hash.js'
 import { hasVisibleSibling, withShortValues } from '../record/read-record.js'
-import type { SharedParts } from '../replication/shared-parts.js'
+import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { keyHeadBytes, keyPrefix, partitionOf } from '../replication/stored-key.js'
 import {
-  type CompareAnswer,
-  type CompareQuestion,
+  type CompareRequest,
+  type CompareResponse,
   decodeHashes,
-  type ScanAnswer,
   type ScanEnd,
   ScannedRecordsWriter,
-  type ScanQuestion,
   type ScanRange,
+  type ScanRequest,
+  type ScanResponse,
   scanKeyOf,
   scanKeyText,
 } from './scan-format.js'
@@ -24,7 +24,7 @@ import {
 const scannedMax = 4096
 const scannedBytesMax = 8 << 20
 /** A comparison may do more, so that it usually reaches the end of the scan although the owners differ. */
-const comparedShare = 1.5
+const compareWorkFactor = 1.5
 /** Maximum total length of the keys in the answer to a comparison. */
 const extraBytesMax = 128 << 10
 const noBytes = new Uint8Array()
@@ -33,11 +33,11 @@ const noBytes = new Uint8Array()
 type Visitor = (partition: number, key: Uint8Array, record: Uint8Array, hash: number) => boolean
 
 /** The next records of this owner that have a value. `undefined`: this node has another topology. */
-export function answerScan(parts: SharedParts, question: ScanQuestion, wallMs: number): ScanAnswer | undefined {
-  const { detail, limit, bytesMax } = question
+export function handleScan(deps: MultiMasterDeps, request: ScanRequest, wallMs: number): ScanResponse | undefined {
+  const { detail, limit, bytesMax } = request
   const records = new ScannedRecordsWriter()
   let count = 0
-  const end = visitRange(parts, question, 1, wallMs, (partition, key, record, hash) => {
+  const end = visitRange(deps, request, 1, wallMs, (partition, key, record, hash) => {
     records.add(
       partition,
       key,
@@ -50,18 +50,18 @@ export function answerScan(parts: SharedParts, question: ScanQuestion, wallMs: n
 }
 
 /** How the records of this owner differ from those with the given hashes. `undefined`: this node has another topology. */
-export function answerCompare(
-  parts: SharedParts,
-  question: CompareQuestion,
+export function handleCompare(
+  deps: MultiMasterDeps,
+  request: CompareRequest,
   wallMs: number,
-): CompareAnswer | undefined {
-  const hashes = decodeHashes(question.hashes)
+): CompareResponse | undefined {
+  const hashes = decodeHashes(request.hashes)
   const isFound = new Uint8Array(hashes.length)
   const extra: string[] = []
   let extraBytes = 0
   let indexes: Map<number, number> | undefined
   let next = 0
-  const end = visitRange(parts, question, comparedShare, wallMs, (_partition, key, _record, hash) => {
+  const end = visitRange(deps, request, compareWorkFactor, wallMs, (_partition, key, _record, hash) => {
     // Both owners have the same order, so the map is needed only after a difference.
     if (hashes[next] !== hash) indexes ??= new Map(hashes.map((each, index) => [each, index]))
     const index = hashes[next] === hash ? next : indexes!.get(hash)
@@ -81,9 +81,9 @@ export function answerCompare(
 
 /** Visits the records that have a value, and those that are not durable: a crash could bring a deleted value back. */
 function visitRange(
-  { routes, store, local }: SharedParts,
-  range: ScanRange & Pick<CompareQuestion, 'last'>,
-  share: number,
+  { routes, store, local }: MultiMasterDeps,
+  range: ScanRange & Pick<CompareRequest, 'last'>,
+  workFactor: number,
   wallMs: number,
   visit: Visitor,
 ): ScanEnd | undefined {
@@ -106,12 +106,12 @@ function visitRange(
     const visitor: RecordVisitor = (key, record) => {
       if (until !== undefined && compareBytes(key, until) > 0) return false
       scannedBytes += record.length
-      const mayGoOn = ++scanned < share * scannedMax && scannedBytes < share * scannedBytesMax
-      if (compareClientKey(key, gte) < 0 || (lt !== undefined && compareClientKey(key, lt) >= 0)) return mayGoOn
-      if (local.lsnOf(partition, key) > store.durableTicket) return visit(partition, key, record, 0) && mayGoOn
-      if (!hasVisibleSibling(record, wallMs)) return mayGoOn
+      const canContinue = ++scanned < workFactor * scannedMax && scannedBytes < workFactor * scannedBytesMax
+      if (compareClientKey(key, gte) < 0 || (lt !== undefined && compareClientKey(key, lt) >= 0)) return canContinue
+      if (local.lsnOf(partition, key) > store.durableTicket) return visit(partition, key, record, 0) && canContinue
+      if (!hasVisibleSibling(record, wallMs)) return canContinue
       hashRecord(key, record)
-      return visit(partition, key, record, (hash[0]! >>> 11) * 2 ** 32 + (hash[1]! >>> 0)) && mayGoOn
+      return visit(partition, key, record, (hash[0]! >>> 11) * 2 ** 32 + (hash[1]! >>> 0)) && canContinue
     }
     const stop = store.visit(partition, from, prefix, visitor, skips)
     return stop !== undefined && until !== undefined && compareBytes(stop, until) >= 0 ? undefined : stop
@@ -120,7 +120,7 @@ function visitRange(
   for (const partition of range.partitions) {
     if (partition < firstPartition || partition > lastPartition) continue
     let stop: Uint8Array | undefined
-    if (local.stamps.incomplete.has(partition)) refused.push(partition)
+    if (local.watermarks.incomplete.has(partition)) refused.push(partition)
     else if (storeErrorOf(() => (stop = visitPartition(partition))) !== undefined) {
       local.observer?.damaged(partition)
       refused.push(partition)

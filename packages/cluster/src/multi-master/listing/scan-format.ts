@@ -22,7 +22,7 @@ export interface ScanRange {
 export type ScanDetail = 'none' | 'metadata' | 'values'
 
 /** Asks an owner for its next records. */
-export interface ScanQuestion extends ScanRange {
+export interface ScanRequest extends ScanRange {
   readonly about: 'bucket-scan'
   readonly detail: ScanDetail
   readonly limit: number
@@ -30,7 +30,7 @@ export interface ScanQuestion extends ScanRange {
 }
 
 /** Asks another owner whether it has the same records. */
-export interface CompareQuestion extends ScanRange {
+export interface CompareRequest extends ScanRange {
   readonly about: 'bucket-compare'
   /** The comparison ends with this stored key. Absent: at the end of the partitions. */
   readonly last?: string | undefined
@@ -45,12 +45,12 @@ export interface ScanEnd {
   readonly refused: readonly number[]
 }
 
-export interface ScanAnswer extends ScanEnd {
+export interface ScanResponse extends ScanEnd {
   /** From `ScannedRecordsWriter`. */
   readonly records: string
 }
 
-export interface CompareAnswer extends ScanEnd {
+export interface CompareResponse extends ScanEnd {
   /** Indexes of the hashes for which this owner has no durable record. */
   readonly missing: readonly number[]
   /** Stored keys of this owner's records that match none of the hashes. */

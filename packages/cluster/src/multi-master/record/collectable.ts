@@ -32,10 +32,10 @@ export function collectableAtMs(record: Uint8Array): number {
   return atMs
 }
 
-/** Whether `copy` has a value that `own` has not seen, stamped up to `throughMs` and not expired by then. */
-export function hasUnknownValue(copy: Uint8Array, own: Uint8Array | undefined, throughMs: number): boolean {
-  const history = own === undefined ? emptyVector : decodeRecord(own).history
-  return decodeRecord(copy).siblings.some(
+/** Whether `received` has a value that `local` has not seen, stamped up to `throughMs` and not expired by then. */
+export function hasUnseenValueUpTo(received: Uint8Array, local: Uint8Array | undefined, throughMs: number): boolean {
+  const history = local === undefined ? emptyVector : decodeRecord(local).history
+  return decodeRecord(received).siblings.some(
     (each) => each.stampMs <= throughMs && isVisible(each, throughMs) && !covers(history, each.actor, each.counter),
   )
 }
@@ -51,7 +51,7 @@ export function isDeletion(record: Uint8Array, before: Uint8Array | undefined): 
 }
 
 /** Whether every sibling is stamped up to `throughMs`. */
-export function isStampedBy(record: Uint8Array, throughMs: number): boolean {
+export function isStampedUpTo(record: Uint8Array, throughMs: number): boolean {
   let at = siblingsAt(record)
   for (let left = siblingCountOf(record); left > 0; left--, at = readSiblingEnd(record, at))
     if (readStampMs(record, at) > throughMs) return false

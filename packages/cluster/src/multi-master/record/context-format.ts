@@ -3,11 +3,11 @@ import { crc32 } from 'node:zlib'
 import { compareStamps } from '../causality/hybrid-clock.js'
 import {
   copyEntries,
+  findVectorProblem,
   readU32,
   readU48,
   readVector,
   vectorEntryBytes,
-  vectorFault,
   writeU32,
   writeU48,
   writeVector,
@@ -84,8 +84,8 @@ export function decodeContext(bytes: Uint8Array): Context {
   const entries = ((bytes[entriesAt] ?? 0) << 8) | (bytes[entriesAt + 1] ?? 0)
   if (bytes[0] !== contextMagic || bytes.length !== vectorAt + entries * vectorEntryBytes)
     throw badContext(`${bytes.length} bytes of another format`)
-  const fault = vectorFault(bytes, vectorAt, entries)
-  if (fault !== undefined) throw badContext(`it has ${fault}`)
+  const problem = findVectorProblem(bytes, vectorAt, entries)
+  if (problem !== undefined) throw badContext(`it has ${problem}`)
   return {
     keyHash: readU32(bytes, keyHashAt),
     history: readVector(bytes, vectorAt, entries),
@@ -124,22 +124,22 @@ export function coversSession(
 export function joinContexts(a: Uint8Array, b: Uint8Array): Uint8Array {
   if (a.length === 0 || b.length === 0) return a.length === 0 ? b : a
   const contexts: Context[] = []
-  for (const each of [...decodeSession(a), ...decodeSession(b)]) add(contexts, each)
+  for (const each of [...decodeSession(a), ...decodeSession(b)]) addContext(contexts, each)
   contexts.sort((one, other) => compareStamps(one.stampMs, one.stampLogical, other.stampMs, other.stampLogical))
-  while (contexts.length > sessionContextsMax) contexts.splice(0, 2, joined(contexts[0]!, contexts[1]!))
+  while (contexts.length > sessionContextsMax) contexts.splice(0, 2, joinPair(contexts[0]!, contexts[1]!))
   if (contexts.length === 1) return encodeContext(contexts[0]!)
   return Buffer.concat([Uint8Array.of(sessionMagic, contexts.length), ...contexts.map(encodeContext)])
 }
 
 /** Adds a context. If one of two contexts covers the other, they become one, with the later stamp. */
-function add(contexts: Context[], more: Context): void {
-  if (contexts.some(({ keyHash }) => keyHash !== more.keyHash)) throw badContext('it belongs to another key')
-  const at = contexts.findIndex(({ history }) => descends(history, more.history) || descends(more.history, history))
-  if (at < 0) contexts.push(more)
-  else add(contexts, joined(contexts.splice(at, 1)[0]!, more))
+function addContext(contexts: Context[], added: Context): void {
+  if (contexts.some(({ keyHash }) => keyHash !== added.keyHash)) throw badContext('it belongs to another key')
+  const at = contexts.findIndex(({ history }) => descends(history, added.history) || descends(added.history, history))
+  if (at < 0) contexts.push(added)
+  else addContext(contexts, joinPair(contexts.splice(at, 1)[0]!, added))
 }
 
-function joined(a: Context, b: Context): Context {
+function joinPair(a: Context, b: Context): Context {
   const isLater = compareStamps(a.stampMs, a.stampLogical, b.stampMs, b.stampLogical) >= 0
   return { ...(isLater ? a : b), history: joinVectors(a.history, b.history) }
 }
@@ -159,8 +159,8 @@ export function decodeSession(bytes: Uint8Array): Context[] {
   return contexts
 }
 
-const badContext = (why: string) =>
+const badContext = (reason: string) =>
   new RecordError(
     'CASKADE_BAD_CONTEXT',
-    `the context is not valid (${why}): pass that of an earlier answer for this key, unchanged`,
+    `the context is not valid (${reason}): pass that of an earlier answer for this key, unchanged`,
   )

@@ -26,7 +26,7 @@ test('the history of a hot key does not grow while other keys are collected', ()
 test('epochs of crashes are folded after repair, and old copies, contexts and siblings keep their meaning', () => {
   const of = new SmallCluster({ config })
   const oldContext = contextIn(of.put(1, 'key', 'replaced', { bucket }))
-  const oldCopy = of.stored(1, 'key', 1)!
+  const oldRecord = of.stored(1, 'key', 1)!
   for (let i = 0; i < 5; i++) {
     of.crash(1)
     of.put(1, 'key', `v${i}`, { bucket, context: contextIn(of.get(1, 'key', { bucket })) })
@@ -38,7 +38,7 @@ test('epochs of crashes are folded after repair, and old copies, contexts and si
   of.put(1, 'key', 'beside', { bucket, context: oldContext, level: 'all' })
   const record = of.stored(2, 'key', 1)!
   expect(historyEntriesOf(record)).toBe(2)
-  expect(mergeRecords(record, oldCopy, siblingsBucket.resolution)).toBe(record)
+  expect(mergeRecords(record, oldRecord, siblingsBucket.resolution)).toBe(record)
   const read = of.get(2, 'key', { bucket, level: 'session', sessionContext: oldContext })
   expect(valuesOf(read)).toEqual(['beside', 'v4'])
   of.put(1, 'key', 'last', { bucket, context: contextIn(read) })
@@ -50,7 +50,7 @@ test('an epoch is not folded before repair has brought back what its crash lost'
   of.put(1, 'key', 'first', { bucket })
   of.run(1500)
   of.stores[1]!.slow = true
-  of.ask(1, { type: 'put', bucket, key: text('key'), value: text('lost here') })
+  of.request(1, { type: 'put', bucket, key: text('key'), value: text('lost here') })
   of.run(3)
   of.crash(1)
   of.put(1, 'key', 'new', { bucket })

@@ -20,7 +20,7 @@ function concurrentSiblings(a: RecordState, b: RecordState, counters?: Resolutio
   const siblings = b.siblings.filter((each) => !covers(a.history, each.actor, each.counter))
   for (const each of a.siblings) {
     const same = b.siblings.find((other) => compareDots(each, other) === 0)
-    if (same !== undefined) siblings.push(oneOfSameDot(each, same, counters))
+    if (same !== undefined) siblings.push(resolveSameDot(each, same, counters))
     else if (!covers(b.history, each.actor, each.counter)) siblings.push(each)
   }
   return siblings.sort(compareDots)
@@ -35,14 +35,14 @@ function concurrentSiblings(a: RecordState, b: RecordState, counters?: Resolutio
 function lastWriter(a: RecordState, b: RecordState, counters?: ResolutionCounters): Sibling {
   const left = winnerOf(a.siblings)
   const right = winnerOf(b.siblings)
-  if (compareDots(left, right) === 0) return oneOfSameDot(left, right, counters)
+  if (compareDots(left, right) === 0) return resolveSameDot(left, right, counters)
   const [winner, loser, winning] = compareWinners(left, right) > 0 ? [left, right, a] : [right, left, b]
   if (counters !== undefined && !covers(winning.history, loser.actor, loser.counter)) counters.lwwLosses++
   return winner
 }
 
 /** Siblings with the same dot are equal, unless data is corrupt. Then all nodes keep the same one: the later. */
-function oneOfSameDot(a: Sibling, b: Sibling, counters?: ResolutionCounters): Sibling {
+function resolveSameDot(a: Sibling, b: Sibling, counters?: ResolutionCounters): Sibling {
   const order =
     compareWinners(a, b) ||
     Buffer.compare(a.value, b.value) ||

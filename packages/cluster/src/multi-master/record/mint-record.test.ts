@@ -4,7 +4,7 @@ import { actorOf } from '../causality/actor.js'
 import { HybridClock } from '../causality/hybrid-clock.js'
 import { contextOf, decodeContext, encodeContext } from './context-format.js'
 import { mergeRecords } from './merge-records.js'
-import { type Mint, mintRecord } from './mint-record.js'
+import { type MintParams, mintRecord } from './mint-record.js'
 import { recordTimestampMs, recordVersion, visibleSiblings } from './read-record.js'
 import { checkRecord, decodeRecord } from './record-format.js'
 
@@ -17,7 +17,7 @@ const write = (value: string, requestLow = 0) => ({
   requestHigh: 0,
   requestLow,
 })
-const mintOf = (member: number, resolution: Resolution): Mint => ({
+const mintOf = (member: number, resolution: Resolution): MintParams => ({
   actor: actorOf(member, 0),
   clock: new HybridClock(1000),
   resolution,

@@ -13,15 +13,15 @@ import {
   encodedSiblingBytes,
   encodeRecord,
   expiresAtMax,
+  hasRequestId,
   historyAt,
   historyEntriesOf,
-  isRequest,
   readSiblingEnd,
   readStampLogical,
   readStampMs,
   siblingCountOf,
   siblingsAt,
-  writeRecordHead,
+  writeRecordHeader,
   writeSibling,
 } from './record-format.js'
 import { compareDots, type RecordState, type Sibling } from './record-state.js'
@@ -41,7 +41,7 @@ export interface NewWrite {
 }
 
 /** The actor that mints, and the settings of the bucket. Reused for all writes. */
-export interface Mint {
+export interface MintParams {
   actor: Actor
   /** New counters are greater. The actor may have used those up to here for a record that is collected. */
   counterFloor?: number
@@ -60,19 +60,19 @@ export function mintRecord(
   existing: Uint8Array | undefined,
   context: Uint8Array | undefined,
   write: NewWrite,
-  mint: Mint,
+  params: MintParams,
   wallMs: number,
 ): Uint8Array {
   const isBlind = context === undefined
-  if (existing !== undefined && (isBlind ? mint.resolution.rule === 'lww' : hasSeenRecord(context, existing)))
-    return overwrite(existing, write, mint, wallMs)
+  if (existing !== undefined && (isBlind ? params.resolution.rule === 'lww' : hasSeenRecord(context, existing)))
+    return overwrite(existing, write, params, wallMs)
   const before: RecordState = existing === undefined ? { history: emptyVector, siblings: [] } : decodeRecord(existing)
-  if (existing !== undefined && holdsRequest(before, write)) return existing
-  const seen = isBlind ? undefined : acceptContext(decodeContext(context), before, mint, wallMs)
-  return encodeRecord(mintState(before, seen, write, mint, wallMs))
+  if (existing !== undefined && containsRequest(before, write)) return existing
+  const seen = isBlind ? undefined : acceptContext(decodeContext(context), before, params, wallMs)
+  return encodeRecord(mintState(before, seen, write, params, wallMs))
 }
 
-const holdsRequest = ({ siblings }: RecordState, { requestHigh, requestLow }: NewWrite) =>
+const containsRequest = ({ siblings }: RecordState, { requestHigh, requestLow }: NewWrite) =>
   (requestHigh | requestLow) !== 0 &&
   siblings.some((each) => each.requestHigh === requestHigh && each.requestLow === requestLow)
 
@@ -83,7 +83,7 @@ const holdsRequest = ({ siblings }: RecordState, { requestHigh, requestLow }: Ne
 export function acceptContext(
   context: Context,
   before: RecordState,
-  { actor, counterFloor = 0, clock }: Mint,
+  { actor, counterFloor = 0, clock }: MintParams,
   wallMs: number,
 ): Context {
   if (counterOf(context.history, actor) > Math.max(counterFloor, counterOf(before.history, actor)))
@@ -107,7 +107,7 @@ export function mintState(
   before: RecordState,
   context: Context | undefined,
   write: NewWrite,
-  { actor, counterFloor = 0, clock, resolution }: Mint,
+  { actor, counterFloor = 0, clock, resolution }: MintParams,
   wallMs: number,
 ): RecordState {
   // The new stamp must be later than all stamps in the record, even if the write does not replace them. Otherwise
@@ -152,27 +152,27 @@ function siblingOf(write: NewWrite, actor: Actor, counter: number, clock: Hybrid
 function overwrite(
   existing: Uint8Array,
   write: NewWrite,
-  { actor, counterFloor = 0, clock }: Mint,
+  { actor, counterFloor = 0, clock }: MintParams,
   wallMs: number,
 ): Uint8Array {
   let at = siblingsAt(existing)
   for (let left = siblingCountOf(existing); left > 0; left--, at = readSiblingEnd(existing, at))
-    if (isRequest(existing, at, write.requestHigh, write.requestLow)) return existing
+    if (hasRequestId(existing, at, write.requestHigh, write.requestLow)) return existing
   const latest = latestSiblingAt(existing)
   clock.tick(wallMs, readStampMs(existing, latest), readStampLogical(existing, latest))
   const entries = historyEntriesOf(existing)
   let entry = historyAt
   const end = historyAt + entries * vectorEntryBytes
   while (entry < end && readActor(existing, entry) < actor) entry += vectorEntryBytes
-  const known = entry < end && readActor(existing, entry) === actor
-  const counter = Math.max(counterFloor, known ? readCounter(existing, entry) : 0) + 1
+  const hasEntry = entry < end && readActor(existing, entry) === actor
+  const counter = Math.max(counterFloor, hasEntry ? readCounter(existing, entry) : 0) + 1
   checkMintable(counter, entries + 1)
   const sibling = siblingOf(write, actor, counter, clock)
-  const behind = known ? entry + vectorEntryBytes : entry
-  const bytes = Buffer.allocUnsafe(end + (known ? 0 : vectorEntryBytes) + encodedSiblingBytes(sibling))
-  writeRecordHead(bytes, known ? entries : entries + 1, 1)
+  const restAt = hasEntry ? entry + vectorEntryBytes : entry
+  const bytes = Buffer.allocUnsafe(end + (hasEntry ? 0 : vectorEntryBytes) + encodedSiblingBytes(sibling))
+  writeRecordHeader(bytes, hasEntry ? entries : entries + 1, 1)
   copyEntries(existing, historyAt, entry, bytes, historyAt)
   const after = writeEntry(bytes, entry, actor, counter)
-  writeSibling(bytes, copyEntries(existing, behind, end, bytes, after), sibling)
+  writeSibling(bytes, copyEntries(existing, restAt, end, bytes, after), sibling)
   return bytes
 }

@@ -78,13 +78,13 @@ describe('record format', () => {
 
   test('records that are cut short, too long or not canonical are refused', () => {
     for (const [, state] of golden) {
-      const whole = encodeRecord(state)
-      for (let length = 0; length < whole.length; length++)
-        expect(() => checkRecord(whole.subarray(0, length)), `${length} bytes`).toThrow('not a valid record')
-      expect(() => checkRecord(Buffer.concat([whole, Buffer.of(0)]))).toThrow('after the last sibling')
-      for (let at = 0; at < whole.length; at++)
+      const intact = encodeRecord(state)
+      for (let length = 0; length < intact.length; length++)
+        expect(() => checkRecord(intact.subarray(0, length)), `${length} bytes`).toThrow('not a valid record')
+      expect(() => checkRecord(Buffer.concat([intact, Buffer.of(0)]))).toThrow('after the last sibling')
+      for (let at = 0; at < intact.length; at++)
         for (let bit = 0; bit < 8; bit++) {
-          const changed = Buffer.from(whole)
+          const changed = Buffer.from(intact)
           changed[at]! ^= 1 << bit
           // It must either be refused or be another canonical record.
           if (accepts(changed)) expect(hex(encodeRecord(decodeRecord(changed)))).toBe(hex(changed))

@@ -1,13 +1,13 @@
 import {
   counterMax,
   findCounter,
+  findVectorProblem,
   readActor,
   readCounter,
   readU32,
   readU48,
   readVector,
   vectorEntryBytes,
-  vectorFault,
   writeEntry,
   writeU32,
   writeU48,
@@ -58,11 +58,11 @@ export const readStampLogical = (bytes: Uint8Array, sibling: number): number =>
   (bytes[sibling + stampLogicalAt]! << 8) | bytes[sibling + stampLogicalAt + 1]!
 
 /** Size of a sibling without its value. */
-export const headBytes = (flags: number): number =>
+export const siblingHeaderBytes = (flags: number): number =>
   siblingFixedBytes + (flags & expiresFlag ? 6 : 0) + (flags & requestFlag ? requestBytes : 0) + lengthBytes
 
 export const readValueStart = (bytes: Uint8Array, sibling: number): number =>
-  sibling + headBytes(bytes[sibling + flagsAt]!)
+  sibling + siblingHeaderBytes(bytes[sibling + flagsAt]!)
 
 /** Offset of the end of a sibling, which is the end of its value. */
 export function readSiblingEnd(bytes: Uint8Array, sibling: number): number {
@@ -84,13 +84,13 @@ export const readRequestLow = (bytes: Uint8Array, sibling: number): number =>
   bytes[sibling + flagsAt]! & requestFlag ? readU32(bytes, readRequestAt(bytes, sibling) + 4) : 0
 
 /** Whether the sibling has this request id. Always false for a sibling without one. */
-export const isRequest = (bytes: Uint8Array, sibling: number, requestHigh: number, requestLow: number): boolean =>
+export const hasRequestId = (bytes: Uint8Array, sibling: number, requestHigh: number, requestLow: number): boolean =>
   (bytes[sibling + flagsAt]! & requestFlag) !== 0 &&
   readRequestLow(bytes, sibling) === requestLow &&
   readRequestHigh(bytes, sibling) === requestHigh
 
 export function encodedSiblingBytes(sibling: Sibling): number {
-  return headBytes(flagsOf(sibling)) + sibling.value.length
+  return siblingHeaderBytes(flagsOf(sibling)) + sibling.value.length
 }
 
 export function encodedRecordBytes(state: RecordState): number {
@@ -107,7 +107,7 @@ function flagsOf(sibling: Sibling): number {
   )
 }
 
-export function writeRecordHead(bytes: Uint8Array, historyEntries: number, siblings: number): void {
+export function writeRecordHeader(bytes: Uint8Array, historyEntries: number, siblings: number): void {
   if (historyEntries > historyEntriesMax)
     throw new RecordError(
       'CASKADE_BAD_CONTEXT',
@@ -146,7 +146,7 @@ export function writeSibling(bytes: Uint8Array, at: number, sibling: Sibling): n
 
 export function encodeRecord(state: RecordState): Uint8Array {
   const bytes = Buffer.allocUnsafe(encodedRecordBytes(state))
-  writeRecordHead(bytes, state.history.length / 2, state.siblings.length)
+  writeRecordHeader(bytes, state.history.length / 2, state.siblings.length)
   let end = writeVector(bytes, historyAt, state.history)
   for (const sibling of state.siblings) end = writeSibling(bytes, end, sibling)
   return bytes
@@ -183,29 +183,29 @@ export function decodeRecord(bytes: Uint8Array): RecordState {
  * siblings, not on the size of the values.
  */
 export function checkRecord(bytes: Uint8Array): void {
-  const fault = recordFault(bytes)
-  if (fault !== undefined)
-    throw new RecordError('CASKADE_CORRUPTION', `${bytes.length} bytes are not a valid record: ${fault}`)
+  const problem = findRecordProblem(bytes)
+  if (problem !== undefined)
+    throw new RecordError('CASKADE_CORRUPTION', `${bytes.length} bytes are not a valid record: ${problem}`)
 }
 
-function recordFault(bytes: Uint8Array): string | undefined {
+function findRecordProblem(bytes: Uint8Array): string | undefined {
   if (bytes.length < historyAt || bytes[0] !== recordMagic) return `the first byte is not 0x${recordMagic.toString(16)}`
   const siblings = siblingCountOf(bytes)
   const first = siblingsAt(bytes)
   if (siblings === 0) return 'no sibling'
   if (first > bytes.length) return 'the history is cut short'
-  const fault = vectorFault(bytes, historyAt, historyEntriesOf(bytes))
-  if (fault !== undefined) return `a history with ${fault}`
+  const problem = findVectorProblem(bytes, historyAt, historyEntriesOf(bytes))
+  if (problem !== undefined) return `a history with ${problem}`
   let at = first
   let actorBefore = 0
   let counterBefore = 0
   for (let i = 0; i < siblings; i++) {
     const flags = bytes[at + flagsAt] ?? 0
-    if (at + headBytes(flags) > bytes.length || readSiblingEnd(bytes, at) > bytes.length)
+    if (at + siblingHeaderBytes(flags) > bytes.length || readSiblingEnd(bytes, at) > bytes.length)
       return 'a sibling is cut short'
     if (flags > 7) return `unknown flags ${flags}`
     if (flags & expiresFlag && readExpiresAt(bytes, at) === 0) return 'an expiry of 0'
-    if (isRequest(bytes, at, 0, 0)) return 'a request id of 0'
+    if (hasRequestId(bytes, at, 0, 0)) return 'a request id of 0'
     if (flags & tombstoneFlag && readSiblingEnd(bytes, at) > readValueStart(bytes, at))
       return 'a tombstone with a value'
     const actor = readActor(bytes, at)

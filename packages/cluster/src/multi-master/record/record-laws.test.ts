@@ -7,7 +7,7 @@ import { descends } from '../causality/version-vector.js'
 import { contextOf, decodeContext } from './context-format.js'
 import { mergeByRule } from './merge-policy.js'
 import { mergeRecords, sameBytes } from './merge-records.js'
-import { type Mint, mintRecord } from './mint-record.js'
+import { type MintParams, mintRecord } from './mint-record.js'
 import { visibleSiblings } from './read-record.js'
 import { checkRecord, decodeRecord, encodeRecord } from './record-format.js'
 import { winnerOf } from './record-state.js'
@@ -59,7 +59,7 @@ const union = (a: Knowledge, b: Knowledge): Knowledge => ({
 
 interface Replica extends Knowledge {
   record: Uint8Array | undefined
-  mint: Mint
+  mint: MintParams
   epoch: number
 }
 

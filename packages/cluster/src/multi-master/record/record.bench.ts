@@ -3,7 +3,7 @@ import { actorOf } from '../causality/actor.js'
 import { HybridClock } from '../causality/hybrid-clock.js'
 import { contextOf } from './context-format.js'
 import { mergeRecords } from './merge-records.js'
-import { type Mint, mintRecord, type NewWrite } from './mint-record.js'
+import { type MintParams, mintRecord, type NewWrite } from './mint-record.js'
 import { recordVersion, visibleSiblings } from './read-record.js'
 import { checkRecord } from './record-format.js'
 
@@ -17,7 +17,7 @@ const write: NewWrite = {
   requestHigh: 1,
   requestLow: 1,
 }
-const mintOf = (member: number, resolution: Resolution): Mint => ({
+const mintOf = (member: number, resolution: Resolution): MintParams => ({
   actor: actorOf(member, 1),
   clock: new HybridClock(5000),
   resolution,

@@ -3,7 +3,7 @@ import type { KeyResult } from '../../port/result.js'
 import type { Bucket, Topology } from '../../port/topology.js'
 import { newSkipBudget, type RecordVisitor, type ReplicaStore } from '../../store/replica-store.js'
 import { hasVisibleSibling } from '../record/read-record.js'
-import { readAnswer } from './answer.js'
+import { resultOfRead } from './key-result.js'
 import { RoutingTable } from './route.js'
 import { clientKeyOf, keyBytesMax, keyPrefix, partitionOf, storedKey } from './stored-key.js'
 
@@ -46,7 +46,7 @@ export class BucketRecords {
   read(key: Uint8Array, wallMs: number): KeyResult {
     const stored = storedKey(this.#bucket.number, key)
     const record = key.length > keyBytesMax ? undefined : this.#store.get(this.#partitionOf(stored), stored)
-    return readAnswer({ key: stored, bucket: this.#bucket }, record, new Map(), wallMs)
+    return resultOfRead({ key: stored, bucket: this.#bucket }, record, new Map(), wallMs)
   }
 
   /** The keys with this prefix that follow `after`, and have a value here. */

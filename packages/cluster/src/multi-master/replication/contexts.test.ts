@@ -20,27 +20,27 @@ test('the context of another key or bucket is refused', () => {
 })
 
 /** Writes at an owner that is cut off from the others. */
-function putAlone(cluster: SmallCluster, member: number, value: string, more: object = {}) {
-  cluster.away(...[1, 2, 3].filter((other) => other !== member))
+function putIsolated(cluster: SmallCluster, member: number, value: string, more: object = {}) {
+  cluster.isolate(...[1, 2, 3].filter((other) => other !== member))
   return cluster.put(member, 'k', value, { level: 'one', ...more })
 }
 
 test('ifVersion does not hold for another value after as many writes', () => {
   const cluster = new SmallCluster()
-  const { version } = succeeded(putAlone(cluster, 1, 'a'))
-  putAlone(cluster, 2, 'b')
+  const { version } = succeeded(putIsolated(cluster, 1, 'a'))
+  putIsolated(cluster, 2, 'b')
   const condition = { ifVersion: version }
-  expect(putAlone(cluster, 2, 'c', { condition })).toMatchObject({ code: 'CASKADE_CONDITION' })
-  expect(putAlone(cluster, 1, 'c', { condition })).toMatchObject({ status: 'ok' })
+  expect(putIsolated(cluster, 2, 'c', { condition })).toMatchObject({ code: 'CASKADE_CONDITION' })
+  expect(putIsolated(cluster, 1, 'c', { condition })).toMatchObject({ status: 'ok' })
 })
 
 test('a write beyond siblingsMax is refused, and merges keep all that were acknowledged', () => {
   const cluster = new SmallCluster()
   for (const member of [1, 2]) {
-    for (let i = 0; i < 16; i++) succeeded(putAlone(cluster, member, `${member}.${i}`, siblings))
-    expect(putAlone(cluster, member, 'more', siblings)).toMatchObject({ code: 'CASKADE_TOO_MANY_SIBLINGS' })
+    for (let i = 0; i < 16; i++) succeeded(putIsolated(cluster, member, `${member}.${i}`, siblings))
+    expect(putIsolated(cluster, member, 'more', siblings)).toMatchObject({ code: 'CASKADE_TOO_MANY_SIBLINGS' })
   }
-  cluster.away()
+  cluster.isolate()
   const read = succeeded(cluster.get(3, 'k', { ...siblings, level: 'all' }))
   expect(valuesOf(read)).toHaveLength(32)
   expect(cluster.put(3, 'k', 'more', siblings)).toMatchObject({ code: 'CASKADE_TOO_MANY_SIBLINGS' })
@@ -48,9 +48,9 @@ test('a write beyond siblingsMax is refused, and merges keep all that were ackno
   expect(valuesOf(cluster.get(2, 'k', siblings))).toEqual(['merged'])
 })
 
-const copyOf = (values: readonly string[], replaces = true) => ({
+const restoreOf = (values: readonly string[], replaces = true) => ({
   ...siblings,
-  copy: { values: values.map((value) => ({ value: text(value), expiresAt: 0 })), replaces },
+  restoredRecord: { values: values.map((value) => ({ value: text(value), expiresAt: 0 })), replaces },
 })
 
 function upgradedCluster(): SmallCluster {
@@ -64,33 +64,33 @@ test('a copy has any number of siblings in their order, also equal ones, and cli
   const values = Array.from({ length: 48 }, (_, i) => `${i >> 1}`)
   succeeded(cluster.put(1, 'k', 'old', siblings))
   for (const member of [3, 1]) {
-    succeeded(cluster.put(member, 'k', '', copyOf(values)))
+    succeeded(cluster.put(member, 'k', '', restoreOf(values)))
     expect(valuesOf(cluster.get(2, 'k', siblings))).toEqual(values)
   }
   expect(cluster.put(2, 'k', 'more', siblings)).toMatchObject({ code: 'CASKADE_TOO_MANY_SIBLINGS' })
-  succeeded(cluster.put(2, 'k', '', copyOf(['0', '0'], false)))
+  succeeded(cluster.put(2, 'k', '', restoreOf(['0', '0'], false)))
   expect(valuesOf(cluster.get(3, 'k', siblings))).toEqual(['0', '0', ...values])
-  const excess = copyOf(Array(14 * 16).fill(''), false)
+  const excess = restoreOf(Array(14 * 16).fill(''), false)
   expect(cluster.put(2, 'k', '', excess)).toMatchObject({ code: 'CASKADE_TOO_MANY_SIBLINGS' })
 })
 
 test('a copy that two owners have minted independently shows each value once', () => {
   const cluster = upgradedCluster()
-  for (const member of [1, 2]) succeeded(putAlone(cluster, member, '', copyOf(['b', 'a', 'a'])))
-  cluster.away()
+  for (const member of [1, 2]) succeeded(putIsolated(cluster, member, '', restoreOf(['b', 'a', 'a'])))
+  cluster.isolate()
   expect(valuesOf(cluster.get(3, 'k', { ...siblings, level: 'all' }))).toEqual(['b', 'a', 'a'])
 })
 
 test('a copy may be as large as the merged record of five owners', () => {
   const cluster = upgradedCluster()
   const values = Array.from({ length: 5 }, (_, i) => ({ value: new Uint8Array(4 << 20).fill(i), expiresAt: 0 }))
-  const written = succeeded(cluster.put(3, 'k', '', { ...siblings, copy: { values, replaces: true } }))
+  const written = succeeded(cluster.put(3, 'k', '', { ...siblings, restoredRecord: { values, replaces: true } }))
   expect(written.values.map(({ value }) => [value.length, value[0]])).toEqual(values.map((_, i) => [4 << 20, i]))
 })
 
 test('a copy raises the counter floor past all its dots', () => {
   const cluster = upgradedCluster()
-  succeeded(cluster.put(1, 'k', '', copyOf(['c', 'b', 'a'])))
+  succeeded(cluster.put(1, 'k', '', restoreOf(['c', 'b', 'a'])))
   succeeded(cluster.put(1, 'next', 'x', siblings))
   const counters = ['k', 'next'].flatMap((key) =>
     decodeRecord(cluster.stored(1, key, 1)!).siblings.map((each) => each.counter),
@@ -101,15 +101,15 @@ test('a copy raises the counter floor past all its dots', () => {
 test('a copy is refused until the upgrade is finished', () => {
   const cluster = new SmallCluster()
   cluster.adopt({ ...cluster.topology, epoch: cluster.topology.epoch + 1, protocol: gates.recordCopies.protocol - 1 })
-  expect(cluster.put(2, 'k', '', copyOf(['a']))).toMatchObject({ code: 'CASKADE_BAD_REQUEST' })
+  expect(cluster.put(2, 'k', '', restoreOf(['a']))).toMatchObject({ code: 'CASKADE_BAD_REQUEST' })
 })
 
 test('a session that has written at two owners which know nothing of each other reads both writes', () => {
   const cluster = new SmallCluster({ config: { hintBytesMax: 0 } })
-  const [a, b] = [1, 2].map((member) => succeeded(putAlone(cluster, member, `${member}`, siblings)).context)
+  const [a, b] = [1, 2].map((member) => succeeded(putIsolated(cluster, member, `${member}`, siblings)).context)
   const session = { ...siblings, level: 'session', sessionContext: joinContexts(a!, b!) }
   for (const member of [1, 2]) expect(cluster.get(member, 'k', session)).toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
-  cluster.away()
+  cluster.isolate()
   expect(valuesOf(cluster.get(3, 'k', session)).sort()).toEqual(['1', '2'])
 })
 

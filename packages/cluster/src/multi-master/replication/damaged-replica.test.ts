@@ -9,15 +9,15 @@ test.each([1, 2])('a read of all owners through member %i repairs the damaged re
   cluster.put(1, 'k', 'v')
   cluster.run(10)
   expect(cluster.stores[2]!.corrupt(0, key)).toBe(true)
-  const read = cluster.answer(cluster.ask(reader, { type: 'get', key: text('k'), level: 'all' }))
+  const read = cluster.resultOf(cluster.request(reader, { type: 'get', key: text('k'), level: 'all' }))
   expect(valuesOf(read)).toEqual(['v'])
   expect(cluster.stores[2]!.get(0, key)).toEqual(cluster.stores[1]!.get(0, key))
 })
 
 test('a damaged key of the only owner is unavailable, not absent', () => {
-  const cluster = new SmallCluster({ owners: [2] })
+  const cluster = new SmallCluster({ replicas: [2] })
   cluster.put(2, 'k', 'v')
   expect(cluster.stores[2]!.corrupt(0, key)).toBe(true)
-  const read = cluster.answer(cluster.ask(1, { type: 'get', key: text('k'), level: 'all' }))
+  const read = cluster.resultOf(cluster.request(1, { type: 'get', key: text('k'), level: 'all' }))
   expect(read).toMatchObject({ status: 'error', code: 'CASKADE_UNAVAILABLE' })
 })

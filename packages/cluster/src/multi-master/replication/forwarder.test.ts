@@ -4,9 +4,9 @@ import { idOf, SmallCluster, succeeded, text, valuesOf } from '../../testing/sma
 
 // Members 1 to 3 are the owners, and 1 is the usual minter.
 const put = { type: 'put', key: text('k'), value: text('v') } as const
-const askedMinter = (cluster: SmallCluster) => {
+const contactedMinter = (cluster: SmallCluster) => {
   cluster.run(5)
-  cluster.ask(4, put)
+  cluster.request(4, put)
   return cluster.sent.filter(({ from }) => from === 4).at(-1)!.to
 }
 
@@ -20,12 +20,12 @@ test.each([1, 5000])('a node that is not an owner returns the answer of the mint
 test('the leader of the strong partition mints', () => {
   const cluster = new SmallCluster({ nodes: 4 })
   cluster.adopt({ ...cluster.topology, epoch: 2, rows: [[{ term: 1, leader: 3, owners: [1, 2, 3], settled: true }]] })
-  expect(askedMinter(cluster)).toBe(3)
+  expect(contactedMinter(cluster)).toBe(3)
 })
 
 test('a fallback never mints: without any owner an eventual write is UNAVAILABLE', () => {
   const cluster = new SmallCluster({ nodes: 6 })
-  cluster.away(1, 2, 3)
+  cluster.isolate(1, 2, 3)
   expect(cluster.put(4, 'k', 'v', { level: 'eventual' })).toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
   expect(cluster.nodes[4]!.hints.bytes).toBe(0)
 })
@@ -33,7 +33,7 @@ test('a fallback never mints: without any owner an eventual write is UNAVAILABLE
 test('a write that the minter may have is UNCERTAIN when the connection ends, and the next one goes elsewhere', () => {
   const cluster = new SmallCluster({ nodes: 4 })
   cluster.link = (from, to) => from !== 1 && to !== 1
-  const id = cluster.ask(4, put)
+  const id = cluster.request(4, put)
   cluster.nodes[4]!.disconnected(idOf(1), true, cluster.now())
   expect(cluster.results.get(id)).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
   const beganAtMs = cluster.nowMs
@@ -44,7 +44,7 @@ test('a write that the minter may have is UNCERTAIN when the connection ends, an
 test('a write that has never reached the minter goes to the next owner at once', () => {
   const cluster = new SmallCluster({ nodes: 4 })
   cluster.link = (from, to) => from !== 1 && to !== 1
-  const id = cluster.ask(4, put)
+  const id = cluster.request(4, put)
   cluster.nodes[4]!.disconnected(idOf(1), false, cluster.now())
   cluster.run(5)
   expect(cluster.results.get(id)).toMatchObject({ status: 'ok' })
@@ -54,45 +54,45 @@ test('a write that is still in the outbox when a connection fails is minted once
   const cluster = new SmallCluster({ nodes: 4 })
   cluster.nodes[4]!.request({ ...put, id: 99, bucket: 's', deadlineMs: 9999 }, cluster.now())
   cluster.nodes[4]!.disconnected(idOf(1), false, cluster.now())
-  expect(cluster.answer(99)).toMatchObject({ status: 'ok' })
+  expect(cluster.resultOf(99)).toMatchObject({ status: 'ok' })
   expect(valuesOf(cluster.get(4, 'k', { bucket: 's', level: 'all' }))).toEqual(['v'])
 })
 
 test('a minter that has stopped replying is avoided until it replies to a ping', () => {
   const cluster = new SmallCluster({ nodes: 4 })
   cluster.link = (from, to) => from !== 1 && to !== 1
-  const id = cluster.ask(4, put)
+  const id = cluster.request(4, put)
   cluster.run(defaultNodeConfig.resendIntervalMs)
   const beganAtMs = cluster.nowMs
   succeeded(cluster.put(4, 'other', 'w'))
   expect(cluster.nowMs - beganAtMs).toBe(4)
-  expect(cluster.answer(id)).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
+  expect(cluster.resultOf(id)).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
   expect(cluster.stored(2, 'k')).toBeUndefined()
-  cluster.away()
+  cluster.isolate()
   cluster.run(defaultNodeConfig.resendIntervalMs)
-  expect(askedMinter(cluster)).toBe(1)
+  expect(contactedMinter(cluster)).toBe(1)
 })
 
 test('a write waits while its node has an old topology', () => {
   const cluster = new SmallCluster({ nodes: 4 })
   cluster.adopt({ ...cluster.topology, epoch: 2, changedAt: [2] }, [1, 2, 3])
-  const id = cluster.ask(4, put)
+  const id = cluster.request(4, put)
   cluster.run(100)
   expect(cluster.results.has(id)).toBe(false)
   cluster.adopt(cluster.topology, [4])
-  expect(cluster.answer(id)).toMatchObject({ status: 'ok' })
+  expect(cluster.resultOf(id)).toMatchObject({ status: 'ok' })
 })
 
 test.each([1, 4])('replies to the previous write through member %i do not count for the next one', (member) => {
   const cluster = new SmallCluster({ nodes: 4 })
-  cluster.ask(member, { ...put, deadlineMs: cluster.nowMs + 10 })
+  cluster.request(member, { ...put, deadlineMs: cluster.nowMs + 10 })
   while (!cluster.sent.some(({ to }) => to === member)) cluster.run(1)
   const late = cluster.sent.splice(0)
   cluster.link = () => false
   cluster.run(20)
-  const id = cluster.ask(member, put)
+  const id = cluster.request(member, put)
   cluster.sent.push(...late)
-  expect(cluster.answer(id)).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
+  expect(cluster.resultOf(id)).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
 })
 
 test.each([
@@ -100,9 +100,9 @@ test.each([
   [defaultNodeConfig.clockSkewMaxMs, 'new'],
 ])('an UNCERTAIN write that arrives %i ms after its deadline leaves the value %s', (lateMs, value) => {
   const cluster = new SmallCluster({ nodes: 4 })
-  const id = cluster.ask(4, { ...put, value: text('old') })
+  const id = cluster.request(4, { ...put, value: text('old') })
   const late = cluster.sent.splice(0)
-  expect(cluster.answer(id)).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
+  expect(cluster.resultOf(id)).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
   cluster.put(2, 'k', 'new')
   cluster.wallMs += lateMs
   cluster.sent.push(...late)
@@ -117,13 +117,13 @@ test('a node that has lost its disk does not take itself for the owner that it w
   )
   cluster.adopt({ ...cluster.topology, epoch: 2, members })
   cluster.start(4)
-  expect(askedMinter(cluster)).toBe(2)
+  expect(contactedMinter(cluster)).toBe(2)
 })
 
 test.each(['b', 's'])('a write of bucket %s waits for a silent minter only until it is unreachable', (bucket) => {
   const cluster = new SmallCluster({ nodes: 4 })
   cluster.link = (from, to) => from !== 1 && to !== 1
-  const id = cluster.ask(4, { ...put, bucket, deadlineMs: cluster.nowMs + 5000 })
+  const id = cluster.request(4, { ...put, bucket, deadlineMs: cluster.nowMs + 5000 })
   cluster.verdicts.set(1, 'suspect')
   cluster.run(2000)
   expect(cluster.results.has(id)).toBe(false)
@@ -136,13 +136,13 @@ test.each(['b', 's'])('a write of bucket %s waits for a silent minter only until
 
 test('a write waits for a minter with a slow disk', () => {
   const cluster = new SmallCluster({ nodes: 4, slowStores: true })
-  const id = cluster.ask(4, { ...put, deadlineMs: cluster.nowMs + 5000 })
+  const id = cluster.request(4, { ...put, deadlineMs: cluster.nowMs + 5000 })
   cluster.run(4000)
   for (const store of cluster.stores.slice(1)) {
     store.slow = false
     store.becomeDurable()
   }
-  expect(cluster.answer(id)).toMatchObject({ status: 'ok' })
+  expect(cluster.resultOf(id)).toMatchObject({ status: 'ok' })
 })
 
 test('a write is not sent to unreachable owners, so it is UNAVAILABLE and not UNCERTAIN', () => {

@@ -33,7 +33,7 @@ test('a read is answered only when the record that it found is durable on enough
   for (const member of [1, 2]) cluster.stores[member]!.remove(0, key('k'))
   cluster.verdicts.set(2, 'dead')
   cluster.stores[1]!.slow = true
-  const id = cluster.ask(1, { type: 'get', key: text('k') })
+  const id = cluster.request(1, { type: 'get', key: text('k') })
   cluster.run(3)
   expect(cluster.stored(1, 'k')).toEqual(record)
   cluster.stores[1]!.becomeDurable()
@@ -63,14 +63,14 @@ test('without a quorum a read fails at its deadline, and a read at level one suc
 test('a reply that arrives after the deadline does not count, even if no timer has run since', () => {
   const cluster = new SmallCluster()
   cluster.put(1, 'k', 'v')
-  const id = cluster.ask(1, { type: 'get', key: text('k'), deadlineMs: cluster.nowMs + 50 })
-  const [asked] = cluster.sent.splice(0)
-  cluster.nodes[2]!.receive(idOf(1), asked!.frame, cluster.now())
+  const id = cluster.request(1, { type: 'get', key: text('k'), deadlineMs: cluster.nowMs + 50 })
+  const [query] = cluster.sent.splice(0)
+  cluster.nodes[2]!.receive(idOf(1), query!.frame, cluster.now())
   cluster.nodes[2]!.tick(cluster.now())
-  const [answer] = cluster.sent.splice(0)
+  const [response] = cluster.sent.splice(0)
   // The process is paused while the reply arrives.
   cluster.nowMs += 60
-  cluster.nodes[1]!.receive(idOf(2), answer!.frame, cluster.now())
+  cluster.nodes[1]!.receive(idOf(2), response!.frame, cluster.now())
   expect(cluster.results.get(id)).toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
 })
 
@@ -78,19 +78,19 @@ test('a late reply is ignored', () => {
   const cluster = new SmallCluster()
   cluster.put(1, 'k', 'old')
   cluster.run(5)
-  cluster.ask(1, { type: 'get', key: text('k'), deadlineMs: cluster.nowMs + 5 })
-  const [asked] = cluster.sent.splice(0)
-  cluster.nodes[asked!.to]!.receive(idOf(1), asked!.frame, cluster.now())
-  cluster.nodes[asked!.to]!.tick(cluster.now())
+  cluster.request(1, { type: 'get', key: text('k'), deadlineMs: cluster.nowMs + 5 })
+  const [query] = cluster.sent.splice(0)
+  cluster.nodes[query!.to]!.receive(idOf(1), query!.frame, cluster.now())
+  cluster.nodes[query!.to]!.tick(cluster.now())
   const [late] = cluster.sent.splice(0)
   cluster.run(10)
   cluster.verdicts.set(late!.from === 2 ? 3 : 2, 'suspect')
   const old = cluster.stored(1, 'k')!
   cluster.put(2, 'k', 'new', { w: 3 })
   cluster.stores[1]!.put(0, key('k'), old)
-  const id = cluster.ask(1, { type: 'get', key: text('k') })
+  const id = cluster.request(1, { type: 'get', key: text('k') })
   cluster.nodes[1]!.receive(idOf(late!.from), late!.frame, cluster.now())
-  expect(valuesOf(cluster.answer(id))).toEqual(['new'])
+  expect(valuesOf(cluster.resultOf(id))).toEqual(['new'])
 })
 
 test('a session read continues until it finds the write of its session', () => {
@@ -114,7 +114,7 @@ test('a session read of many keys uses a context for each key', () => {
   const sessionContext = written.status === 'ok' ? written.context : undefined
   const many = (sessionContexts?: (Uint8Array | undefined)[]) => {
     const keys = ['other', 'k', 'never'].map(text)
-    return cluster.answer(cluster.ask(1, { type: 'getMany', level: 'session', keys, sessionContexts }))
+    return cluster.resultOf(cluster.request(1, { type: 'getMany', level: 'session', keys, sessionContexts }))
   }
   const values = (result: Result) => (result.status === 'many' ? result.results.map((each) => valuesOf(each)[0]) : [])
   expect(values(many())).toEqual(['value', 'old', undefined])
@@ -142,7 +142,7 @@ test('a read does not return a record before it is durable', () => {
   cluster.put(1, 'k', 'v')
   cluster.verdicts.set(3, 'dead')
   cluster.link = (_, to) => to !== 3
-  const id = cluster.ask(1, { type: 'get', key: text('k') })
+  const id = cluster.request(1, { type: 'get', key: text('k') })
   cluster.run(10)
   expect(cluster.results.has(id)).toBe(false)
   cluster.stores[2]!.becomeDurable()
@@ -151,7 +151,7 @@ test('a read does not return a record before it is durable', () => {
 })
 
 test('during a move, a write needs a quorum of the old and of the new owners', () => {
-  const cluster = new SmallCluster({ nodes: 5, owners: [1, 2, 3] })
+  const cluster = new SmallCluster({ nodes: 5, replicas: [1, 2, 3] })
   cluster.adopt({
     ...cluster.topology,
     epoch: 2,
@@ -165,7 +165,7 @@ test('during a move, a write needs a quorum of the old and of the new owners', (
 })
 
 test('a node with an old topology is refused', () => {
-  const cluster = new SmallCluster({ nodes: 4, owners: [1, 2, 3] })
+  const cluster = new SmallCluster({ nodes: 4, replicas: [1, 2, 3] })
   cluster.put(1, 'k', 'old', { w: 3 })
   cluster.stores[4]!.put(0, key('k'), cluster.stored(1, 'k')!)
   // Member 1 does not get the new topology, and member 2 does not get the next write.
@@ -174,7 +174,7 @@ test('a node with an old topology is refused', () => {
   expect(cluster.put(4, 'k', 'new')).toMatchObject({ status: 'ok' })
   cluster.verdicts.delete(2)
   cluster.verdicts.set(3, 'suspect')
-  const id = cluster.ask(1, { type: 'get', key: text('k') })
+  const id = cluster.request(1, { type: 'get', key: text('k') })
   cluster.run(50)
   expect(valuesOf(cluster.results.get(id))).toEqual([])
   expect(cluster.results.has(id)).toBe(false)
@@ -184,9 +184,9 @@ test('a node with an old topology is refused', () => {
 })
 
 test('a request that is open when the owners change continues with the new ones', () => {
-  const cluster = new SmallCluster({ nodes: 6, owners: [1, 2, 3] })
+  const cluster = new SmallCluster({ nodes: 6, replicas: [1, 2, 3] })
   cluster.link = (from, to) => ![2, 3].includes(from) && ![2, 3].includes(to)
-  const write = cluster.ask(1, { type: 'put', key: text('k'), value: text('v') })
+  const write = cluster.request(1, { type: 'put', key: text('k'), value: text('v') })
   cluster.run(20)
   expect(cluster.results.has(write)).toBe(false)
   cluster.adopt({ ...cluster.topology, epoch: 2, claim: [[1, 4, 5]], changedAt: [2] })

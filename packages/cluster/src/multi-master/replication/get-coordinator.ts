@@ -5,17 +5,17 @@ import type { Bucket } from '../../port/topology.js'
 import { type Reply, requesterKind } from '../../wire/replication-messages.js'
 import { type Context, coversSession } from '../record/context-format.js'
 import { sameBytes } from '../record/merge-records.js'
-import { errorAnswer, readAnswer } from './answer.js'
+import { errorResult, resultOfRead } from './key-result.js'
 import type { Messenger } from './messenger.js'
-import { answersNeeded, met, reached } from './quorum.js'
-import { isOtherTopology, replyStatus } from './reply-status.js'
-import { type OpenRequest, RequestTable, retryMs } from './request-table.js'
+import type { MultiMasterDeps } from './multi-master-deps.js'
+import { intersectsReadQuorums, isQuorum, responsesNeeded } from './quorum.js'
+import { isTopologyMismatch, replyStatus } from './reply-status.js'
+import { type PendingRequest, RequestTable, retryMs } from './request-table.js'
 import { bitOf, type Route } from './route.js'
-import type { SharedParts } from './shared-parts.js'
 import { partitionOf } from './stored-key.js'
 
 /** A client's read of one key that has been checked. */
-export interface Read {
+export interface ClientRead {
   /** Gets the result, with `id`. */
   readonly client: { reply(id: number, result: KeyResult): void }
   readonly id: number
@@ -29,30 +29,30 @@ export interface Read {
 }
 
 /** Bit i of each mask stands for `route.members[i]`. */
-interface OpenRead extends OpenRequest {
-  readonly read: Read
+interface PendingRead extends PendingRequest {
+  readonly read: ClientRead
   readonly route: Route
   readonly bucket: Bucket
   readonly r: number
   readonly beganAtMs: number
   readonly avoided: number
-  asked: number
+  queried: number
   /** Those that were asked at the beginning. Only their answers are timed. */
-  askedFirst: number
-  answered: number
+  queriedFirst: number
+  responded: number
   /** Those that were asked and cannot answer at present. */
   failed: number
   /** Those whose full disk has refused the write-back. */
-  full: number
+  diskFull: number
   /** The merge of all answers, and those that have it durably. */
   merged: Uint8Array | undefined
   holders: number
   /** The latest time up to which an owner knows the partition to be repaired. */
   repairedMs: number
-  isWritingBack: boolean
+  isRepairing: boolean
   /** This node's record, which counts once the ticket is durable. Infinity: it does not wait for that. */
-  own: Uint8Array | undefined
-  ownLsn: number
+  localRecord: Uint8Array | undefined
+  localLsn: number
 }
 
 /**
@@ -65,28 +65,28 @@ export class GetCoordinator {
   repairs = 0
   /** How often further owners were asked because some were slow. */
   hedges = 0
-  readonly table: RequestTable<OpenRead>
-  readonly #parts: SharedParts
+  readonly table: RequestTable<PendingRead>
+  readonly #deps: MultiMasterDeps
   readonly #messenger: Messenger
   /** Smoothed time of all answers. */
-  #usualMs = 0
+  #meanLatencyMs = 0
 
-  constructor(parts: SharedParts, messenger: Messenger) {
-    this.table = new RequestTable(parts.random())
-    this.#parts = parts
+  constructor(deps: MultiMasterDeps, messenger: Messenger) {
+    this.table = new RequestTable(deps.random())
+    this.#deps = deps
     this.#messenger = messenger
   }
 
   /** `avoided`: owners that are asked only if the others are too few. */
-  start(read: Read, now: Now, avoided = 0): void {
-    const { routes } = this.#parts
+  start(read: ClientRead, now: Now, avoided = 0): void {
+    const { routes } = this.#deps
     const { key, deadlineMs } = read
-    const bucket = routes.bucketNumbered(read.bucket.number) ?? read.bucket
+    const bucket = routes.bucketByNumber(read.bucket.number) ?? read.bucket
     const route = routes.route(partitionOf(key, routes.topology.partitions), bucket.n)
-    const request: OpenRead = {
+    const request: PendingRead = {
       requester: requesterKind.reads,
       id: -1,
-      since: route.since,
+      replicaEpoch: route.replicaEpoch,
       partition: route.partition,
       key,
       wakeAtMs: deadlineMs,
@@ -97,205 +97,206 @@ export class GetCoordinator {
       r: Math.min(read.r || bucket.r, bucket.n),
       beganAtMs: now.monotonicMs,
       avoided,
-      asked: avoided,
-      askedFirst: 0,
-      answered: 0,
+      queried: avoided,
+      queriedFirst: 0,
+      responded: 0,
       failed: avoided,
-      full: 0,
+      diskFull: 0,
       merged: undefined,
       holders: 0,
       repairedMs: 0,
-      isWritingBack: false,
-      own: undefined,
-      ownLsn: Number.POSITIVE_INFINITY,
+      isRepairing: false,
+      localRecord: undefined,
+      localLsn: Number.POSITIVE_INFINITY,
     }
     this.table.add(request)
-    this.#askEnough(request)
-    request.askedFirst = request.asked & ~avoided
-    this.#wait(request, now)
+    this.#queryEnough(request)
+    request.queriedFirst = request.queried & ~avoided
+    this.#scheduleHedge(request, now)
     this.#check(request, now)
   }
 
   /** If there are owners left to ask, it waits only a little longer than answers usually take. */
-  #wait(request: OpenRead, now: Now): void {
-    const { hedgeDelayMinMs, hedgeDelayMaxMs, resendIntervalMs } = this.#parts.config
-    const hedgeMs = Math.min(hedgeDelayMaxMs, Math.max(hedgeDelayMinMs, 3 * this.#usualMs))
-    this.table.wakeAt(request, now.monotonicMs + (unasked(request) === 0 ? resendIntervalMs : hedgeMs))
+  #scheduleHedge(request: PendingRead, now: Now): void {
+    const { hedgeDelayMinMs, hedgeDelayMaxMs, resendIntervalMs } = this.#deps.config
+    const hedgeMs = Math.min(hedgeDelayMaxMs, Math.max(hedgeDelayMinMs, 3 * this.#meanLatencyMs))
+    this.table.wakeAt(request, now.monotonicMs + (unqueried(request) === 0 ? resendIntervalMs : hedgeMs))
   }
 
-  #askEnough(request: OpenRead): void {
-    while (!isEnough(request, request.asked & ~request.failed) && unasked(request) !== 0) this.#askBest(request)
+  #queryEnough(request: PendingRead): void {
+    while (!hasEnoughResponses(request, request.queried & ~request.failed) && unqueried(request) !== 0)
+      this.#queryBest(request)
   }
 
   /** This node comes first, then others by their speed, and dead ones last, because a verdict may be wrong. */
-  #askBest(request: OpenRead): void {
-    const { peers, self } = this.#parts
+  #queryBest(request: PendingRead): void {
+    const { peers, self } = this.#deps
     const { members } = request.route
-    let best = unasked(request) & bitOf(request.route, self)
-    const candidates = best === 0 ? unasked(request) : 0
+    let best = unqueried(request) & bitOf(request.route, self)
+    const candidates = best === 0 ? unqueried(request) : 0
     let bestRank = Number.POSITIVE_INFINITY
     for (let i = 0; i < members.length; i++) {
       if (!(candidates & (1 << i))) continue
-      const rank = peers.doubtOf(members[i]!) * 1e6 + (peers.of(members[i]!)?.scoreMs ?? 0)
+      const rank = peers.suspicionOf(members[i]!) * 1e6 + (peers.of(members[i]!)?.scoreMs ?? 0)
       if (rank >= bestRank) continue
       best = 1 << i
       bestRank = rank
     }
-    this.#ask(request, best)
+    this.#sendTo(request, best)
   }
 
   /** Asks these owners for their records, or during the write-back, to store the merged one. */
-  #ask(request: OpenRead, owners: number): void {
+  #sendTo(request: PendingRead, replicaMask: number): void {
     const { members } = request.route
-    request.asked |= owners
+    request.queried |= replicaMask
     for (let i = 0; i < members.length; i++) {
       const bit = 1 << i
-      if (!(owners & bit)) continue
-      if (members[i] === this.#parts.self) this.#askSelf(request, bit)
-      else if (request.isWritingBack) this.#messenger.replicate(members[i]!, request, request.merged!)
+      if (!(replicaMask & bit)) continue
+      if (members[i] === this.#deps.self) this.#sendToSelf(request, bit)
+      else if (request.isRepairing) this.#messenger.replicate(members[i]!, request, request.merged!)
       else if (!this.#messenger.get(members[i]!, request)) request.failed |= bit
     }
   }
 
-  #askSelf(request: OpenRead, bit: number): void {
-    const { local, loads } = this.#parts
+  #sendToSelf(request: PendingRead, bit: number): void {
+    const { local, loads } = this.#deps
     const { partition, key, bucket } = request
-    if (request.ownLsn !== Number.POSITIVE_INFINITY) return
+    if (request.localLsn !== Number.POSITIVE_INFINITY) return
     if (loads.mustWait(partition, key)) {
-      this.#askSelfLater(request, bit)
+      this.#postponeSelf(request, bit)
       return
     }
-    const status = request.isWritingBack
-      ? local.absorbCopy(partition, key, request.merged!, bucket)
-      : local.readCopy(partition, key)
+    const status = request.isRepairing
+      ? local.applyRepair(partition, key, request.merged!, bucket)
+      : local.readOwned(partition, key)
     if (status !== replyStatus.ok && status !== replyStatus.absent) {
-      this.#note(request, bit, status, undefined)
+      this.#recordResponse(request, bit, status, undefined)
       return
     }
-    request.repairedMs = Math.max(request.repairedMs, local.stamps.repairedMsFor(partition, bucket))
-    request.own = request.isWritingBack ? undefined : local.record
-    request.ownLsn = local.lsnOf(partition, key)
-    this.#countOwn(request)
+    request.repairedMs = Math.max(request.repairedMs, local.watermarks.repairedMsFor(partition, bucket))
+    request.localRecord = request.isRepairing ? undefined : local.record
+    request.localLsn = local.lsnOf(partition, key)
+    this.#countLocal(request)
   }
 
   /** Meanwhile a slow disk counts as a slow owner, so the read hedges with another one. */
-  #askSelfLater(request: OpenRead, bit: number): void {
-    this.#parts.loads.postpone(request.key, 0, request.deadlineMs, (now) => {
-      if (this.table.open.get(request.id) !== request || now.monotonicMs >= request.deadlineMs) return
-      this.#askSelf(request, bit)
-      if (!request.isWritingBack) this.#askEnough(request)
+  #postponeSelf(request: PendingRead, bit: number): void {
+    this.#deps.loads.postpone(request.key, 0, request.deadlineMs, (now) => {
+      if (this.table.pending.get(request.id) !== request || now.monotonicMs >= request.deadlineMs) return
+      this.#sendToSelf(request, bit)
+      if (!request.isRepairing) this.#queryEnough(request)
       this.#check(request, now)
     })
   }
 
   /** Returns false as long as a crash could undo this node's record. */
-  #countOwn(request: OpenRead): boolean {
-    if (request.ownLsn > this.#parts.store.durableTicket) return false
-    request.ownLsn = Number.POSITIVE_INFINITY
-    this.#note(request, bitOf(request.route, this.#parts.self), replyStatus.ok, request.own)
+  #countLocal(request: PendingRead): boolean {
+    if (request.localLsn > this.#deps.store.durableTicket) return false
+    request.localLsn = Number.POSITIVE_INFINITY
+    this.#recordResponse(request, bitOf(request.route, this.#deps.self), replyStatus.ok, request.localRecord)
     return true
   }
 
-  #note(request: OpenRead, bit: number, status: number, record: Uint8Array | undefined): void {
-    if (request.isWritingBack) {
+  #recordResponse(request: PendingRead, bit: number, status: number, record: Uint8Array | undefined): void {
+    if (request.isRepairing) {
       if (status === replyStatus.ok) request.holders |= bit
-      else if (status === replyStatus.diskFull) request.full |= bit
+      else if (status === replyStatus.diskFull) request.diskFull |= bit
     } else if (status === replyStatus.ok) {
-      request.answered |= bit
+      request.responded |= bit
       if (record !== undefined) this.#merge(request, bit, record)
     } else {
       request.failed |= bit
     }
   }
 
-  #merge(request: OpenRead, bit: number, record: Uint8Array): void {
+  #merge(request: PendingRead, bit: number, record: Uint8Array): void {
     const before = request.merged
     const isEqual = before !== undefined && sameBytes(before, record)
-    if (!isEqual) request.merged = before ? this.#parts.local.merge(before, record, request.bucket) : record
+    if (!isEqual) request.merged = before ? this.#deps.local.merge(before, record, request.bucket) : record
     if (request.merged !== before) request.holders = 0
     if (isEqual || request.merged === record) request.holders |= bit
   }
 
   onReply(from: MemberNumber, { id, status, record, repairedMs }: Reply, now: Now): void {
-    const request = this.table.open.get(id)
+    const request = this.table.pending.get(id)
     if (request === undefined) return
     const bit = bitOf(request.route, from)
-    if (request.askedFirst & bit) {
-      request.askedFirst &= ~bit
-      this.#usualMs += (now.monotonicMs - request.beganAtMs - this.#usualMs) / 16
-      this.#parts.peers.of(from)?.took(now.monotonicMs - request.beganAtMs)
+    if (request.queriedFirst & bit) {
+      request.queriedFirst &= ~bit
+      this.#meanLatencyMs += (now.monotonicMs - request.beganAtMs - this.#meanLatencyMs) / 16
+      this.#deps.peers.of(from)?.recordLatency(now.monotonicMs - request.beganAtMs)
     }
-    if (isOtherTopology(status)) this.table.wakeBy(request, now.monotonicMs + retryMs)
+    if (isTopologyMismatch(status)) this.table.wakeNoLaterThan(request, now.monotonicMs + retryMs)
     request.repairedMs = Math.max(request.repairedMs, repairedMs)
-    this.#note(request, bit, status, record)
-    if (status !== replyStatus.ok && !request.isWritingBack) this.#askEnough(request)
+    this.#recordResponse(request, bit, status, record)
+    if (status !== replyStatus.ok && !request.isRepairing) this.#queryEnough(request)
     this.#check(request, now)
   }
 
-  #check(request: OpenRead, now: Now): void {
+  #check(request: PendingRead, now: Now): void {
     const { route, r, read } = request
     if (now.monotonicMs >= request.deadlineMs) {
       this.#fail(request)
       return
     }
-    if (!request.isWritingBack) {
-      if (!isEnough(request, request.answered)) return
+    if (!request.isRepairing) {
+      if (!hasEnoughResponses(request, request.responded)) return
       if (read.session !== undefined && !coversSession(request.merged, read.session, request.repairedMs)) {
-        this.#askBest(request)
-        this.table.wakeBy(request, now.monotonicMs + retryMs)
+        this.#queryBest(request)
+        this.table.wakeNoLaterThan(request, now.monotonicMs + retryMs)
         return
       }
-      if (request.merged !== undefined) this.#writeBack(request, now)
+      if (request.merged !== undefined) this.#readRepair(request, now)
     }
-    if (!isEnough(request, request.answered | request.holders)) return
+    if (!hasEnoughResponses(request, request.responded | request.holders)) return
     // A read of one owner does not wait for its write-back.
-    if (request.merged === undefined || r === 1 || met(route.writeSets, request.holders, r))
-      this.#finish(request, readAnswer(request, request.merged, this.#parts.merges, now.wallMs))
-    else if (request.full !== 0) this.#readAroundHolders(request, now)
+    if (request.merged === undefined || r === 1 || intersectsReadQuorums(route.writeSets, request.holders, r))
+      this.#finish(request, resultOfRead(request, request.merged, this.#deps.merges, now.wallMs))
+    else if (request.diskFull !== 0) this.#retryWithoutHolders(request, now)
   }
 
   /**
    * If full disks make the write-back impossible, the owners that lack the record are a read quorum. The read starts again with
    * them, once. Otherwise the key could be neither read nor deleted.
    */
-  #readAroundHolders(request: OpenRead, now: Now): void {
-    const { route, holders, full, r } = request
-    if (request.avoided !== 0 || holders === 0 || met(route.writeSets, ~full, r)) return
+  #retryWithoutHolders(request: PendingRead, now: Now): void {
+    const { route, holders, diskFull, r } = request
+    if (request.avoided !== 0 || holders === 0 || intersectsReadQuorums(route.writeSets, ~diskFull, r)) return
     this.table.remove(request)
     this.start(request.read, now, holders)
   }
 
   /** Sends the merged record to those that have answered with another one, and to all if these are too few. */
-  #writeBack(request: OpenRead, now: Now): void {
-    const { route, r, answered, holders } = request
-    const owners = r === 1 || met(route.writeSets, answered, r) ? answered : route.everyone
-    if (owners === holders) return
+  #readRepair(request: PendingRead, now: Now): void {
+    const { route, r, responded, holders } = request
+    const targets = r === 1 || intersectsReadQuorums(route.writeSets, responded, r) ? responded : route.membersMask
+    if (targets === holders) return
     this.repairs++
     this.table.add(request)
-    request.isWritingBack = true
-    request.asked = holders
-    request.askedFirst = 0
-    request.ownLsn = Number.POSITIVE_INFINITY
-    this.#ask(request, owners & ~holders)
-    this.#wait(request, now)
+    request.isRepairing = true
+    request.queried = holders
+    request.queriedFirst = 0
+    request.localLsn = Number.POSITIVE_INFINITY
+    this.#sendTo(request, targets & ~holders)
+    this.#scheduleHedge(request, now)
   }
 
   onDurable(now: Now): void {
-    for (const request of this.table.open.values()) if (this.#countOwn(request)) this.#check(request, now)
+    for (const request of this.table.pending.values()) if (this.#countLocal(request)) this.#check(request, now)
   }
 
   /** Starts the reads of partitions with new owners again. */
   onTopology(now: Now): void {
-    for (const request of [...this.table.open.values()]) {
-      if (this.#parts.routes.route(request.partition, request.bucket.n).since === request.since) continue
+    for (const request of [...this.table.pending.values()]) {
+      if (this.#deps.routes.route(request.partition, request.bucket.n).replicaEpoch === request.replicaEpoch) continue
       this.table.remove(request)
       this.start(request.read, now)
     }
   }
 
   onDisconnected(member: MemberNumber, now: Now): void {
-    for (const request of this.table.open.values())
-      if (bitOf(request.route, member) & request.asked) this.table.wakeAt(request, now.monotonicMs)
+    for (const request of this.table.pending.values())
+      if (bitOf(request.route, member) & request.queried) this.table.wakeAt(request, now.monotonicMs)
   }
 
   onTimer(now: Now): void {
@@ -306,30 +307,31 @@ export class GetCoordinator {
   }
 
   /** Some owners are slow. Asks one more, or if there is none, again all that are missing. */
-  #hedge(request: OpenRead, now: Now): void {
+  #hedge(request: PendingRead, now: Now): void {
     const { route, read } = request
     this.hedges++
     for (const [i, member] of route.members.entries())
-      if (request.askedFirst & (1 << i)) this.#parts.peers.of(member)?.took(4 * (now.monotonicMs - request.beganAtMs))
-    if (request.isWritingBack) this.#ask(request, route.everyone & ~request.holders)
-    else if (unasked(request) !== 0) this.#askBest(request)
+      if (request.queriedFirst & (1 << i))
+        this.#deps.peers.of(member)?.recordLatency(4 * (now.monotonicMs - request.beganAtMs))
+    if (request.isRepairing) this.#sendTo(request, route.membersMask & ~request.holders)
+    else if (unqueried(request) !== 0) this.#queryBest(request)
     // Owners that lacked what the session has seen may have it by now.
-    else this.#ask(request, request.asked & ~(read.session === undefined ? request.answered : 0))
-    this.#wait(request, now)
+    else this.#sendTo(request, request.queried & ~(read.session === undefined ? request.responded : 0))
+    this.#scheduleHedge(request, now)
   }
 
-  #fail(request: OpenRead): void {
+  #fail(request: PendingRead): void {
     const message = `too few owners of partition ${request.partition} answered: retry, or lower the level or r`
-    this.#finish(request, errorAnswer('CASKADE_UNAVAILABLE', message))
+    this.#finish(request, errorResult('CASKADE_UNAVAILABLE', message))
   }
 
-  #finish(request: OpenRead, result: KeyResult): void {
+  #finish(request: PendingRead, result: KeyResult): void {
     this.table.remove(request)
     request.read.client.reply(request.read.id, result)
   }
 }
 
-const unasked = ({ route, asked }: OpenRead): number => route.readSets[0]! & ~asked
+const unqueried = ({ route, queried }: PendingRead): number => route.readSets[0]! & ~queried
 
-const isEnough = ({ route, r }: OpenRead, answers: number): boolean =>
-  reached(route.readSets, answers, answersNeeded(route.n, r))
+const hasEnoughResponses = ({ route, r }: PendingRead, responded: number): boolean =>
+  isQuorum(route.readSets, responded, responsesNeeded(route.n, r))

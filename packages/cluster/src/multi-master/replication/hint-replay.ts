@@ -4,11 +4,11 @@ import { storeErrorOf } from '../../store/store-error.js'
 import { fixedBytesMax, type Reply, requesterKind } from '../../wire/replication-messages.js'
 import type { Hint, HintStore } from './hint-store.js'
 import type { Messenger } from './messenger.js'
-import { doubt } from './peers.js'
+import type { MultiMasterDeps } from './multi-master-deps.js'
+import { suspicion } from './peers.js'
 import { replyStatus } from './reply-status.js'
-import { type OpenRequest, RequestTable } from './request-table.js'
+import { type PendingRequest, RequestTable } from './request-table.js'
 import { bitOf, type Route } from './route.js'
-import type { SharedParts } from './shared-parts.js'
 import { bucketOfKey } from './stored-key.js'
 
 const intervalMs = 100
@@ -25,30 +25,30 @@ const ackTimeoutMs = 2000
  */
 export class HintReplay {
   wakeAtMs = Number.POSITIVE_INFINITY
-  readonly #parts: SharedParts
+  readonly #deps: MultiMasterDeps
   readonly #messenger: Messenger
   readonly #hints: HintStore
-  readonly #sent: RequestTable<Hint & OpenRequest>
+  readonly #sent: RequestTable<Hint & PendingRequest>
   /** For each target, the name of the last hint that was looked at. */
-  readonly #after = new Map<MemberNumber, string>()
+  readonly #cursors = new Map<MemberNumber, string>()
   #bytesLeft = 0
 
-  constructor(parts: SharedParts, messenger: Messenger, hints: HintStore) {
-    this.#parts = parts
+  constructor(deps: MultiMasterDeps, messenger: Messenger, hints: HintStore) {
+    this.#deps = deps
     this.#messenger = messenger
     this.#hints = hints
-    this.#sent = new RequestTable(parts.random())
+    this.#sent = new RequestTable(deps.random())
   }
 
   onTimer(now: Now): void {
     const nextMs = now.monotonicMs + intervalMs
     this.wakeAtMs = this.#hints.targets.size === 0 ? Number.POSITIVE_INFINITY : Math.min(this.wakeAtMs, nextMs)
     if (now.monotonicMs < this.wakeAtMs) return
-    const { config, peers, routes, store } = this.#parts
+    const { config, peers, routes, store } = this.#deps
     const targets = [...this.#hints.targets.keys()].filter(
       (target) =>
         peers.of(target) === undefined ||
-        peers.doubtOf(target) === doubt.none ||
+        peers.suspicionOf(target) === suspicion.none ||
         routes.member(target)!.state === 'out',
     )
     if (targets.length > 0 && store.prepareScan?.() === false) return
@@ -57,29 +57,29 @@ export class HintReplay {
     // The allowance may become negative: a hint larger than the allowance of one interval delays the next ones.
     this.#bytesLeft = Math.min(perInterval, this.#bytesLeft + perInterval)
     for (const sent of this.#sent.due(now.monotonicMs)) this.#sent.remove(sent)
-    const underWay = new Set([...this.#sent.open.values()].map(({ name }) => name))
-    for (const target of targets) storeErrorOf(() => this.#replay(target, underWay, now))
+    const inFlight = new Set([...this.#sent.pending.values()].map(({ name }) => name))
+    for (const target of targets) storeErrorOf(() => this.#replay(target, inFlight, now))
   }
 
-  #replay(target: MemberNumber, underWay: ReadonlySet<string>, now: Now): void {
+  #replay(target: MemberNumber, inFlight: ReadonlySet<string>, now: Now): void {
     for (let read = 0; read < windowMax; read += pageSize) {
-      const page = this.#hints.page(target, this.#after.get(target), pageSize)
+      const page = this.#hints.page(target, this.#cursors.get(target), pageSize)
       for (const hint of page) {
-        if (this.#bytesLeft <= 0 || this.#sent.open.size >= windowMax) return
-        this.#after.set(target, hint.name)
-        if (!underWay.has(hint.name)) this.#send(hint, now)
+        if (this.#bytesLeft <= 0 || this.#sent.pending.size >= windowMax) return
+        this.#cursors.set(target, hint.name)
+        if (!inFlight.has(hint.name)) this.#send(hint, now)
       }
       if (page.length < pageSize) {
-        this.#after.delete(target)
+        this.#cursors.delete(target)
         return
       }
     }
   }
 
   #send(hint: Hint, now: Now): void {
-    const { routes, self, local, peers } = this.#parts
+    const { routes, self, local, peers } = this.#deps
     const { partition, key, record } = hint
-    const bucket = routes.bucketNumbered(bucketOfKey(key))
+    const bucket = routes.bucketByNumber(bucketOfKey(key))
     if (bucket === undefined) {
       this.#hints.remove(hint)
       return
@@ -87,14 +87,14 @@ export class HintReplay {
     const route = routes.writeRoute(partition, bucket)
     const to = receiverOf(hint, route)
     this.#bytesLeft -= fixedBytesMax + key.length + record.length
-    if (to === self && local.absorbCopy(partition, key, record, bucket) === replyStatus.ok) this.#hints.remove(hint)
-    if (to === self || to === undefined || peers.doubtOf(to) === doubt.dead) return
+    if (to === self && local.applyRepair(partition, key, record, bucket) === replyStatus.ok) this.#hints.remove(hint)
+    if (to === self || to === undefined || peers.suspicionOf(to) === suspicion.dead) return
     const deadlineMs = now.monotonicMs + ackTimeoutMs
     const sent = {
       ...hint,
       requester: requesterKind.hints,
       id: -1,
-      since: route.since,
+      replicaEpoch: route.replicaEpoch,
       wakeAtMs: deadlineMs,
       deadlineMs,
     }
@@ -103,7 +103,7 @@ export class HintReplay {
   }
 
   onReply({ id, status }: Reply): void {
-    const sent = this.#sent.open.get(id)
+    const sent = this.#sent.pending.get(id)
     if (sent === undefined) return
     this.#sent.remove(sent)
     if (status === replyStatus.ok) storeErrorOf(() => this.#hints.remove(sent))
@@ -115,6 +115,6 @@ export class HintReplay {
  * not, it goes to the first owner when the move has ended.
  */
 function receiverOf({ target }: Hint, route: Route): MemberNumber | undefined {
-  if (route.stayingSets.every((set) => set & bitOf(route, target))) return target
+  if (route.retainedSets.every((set) => set & bitOf(route, target))) return target
   return route.writeSets.length === 1 ? route.members[0] : undefined
 }

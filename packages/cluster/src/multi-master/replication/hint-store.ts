@@ -3,8 +3,8 @@ import type { Bucket } from '../../port/topology.js'
 import type { NamedBytes } from '../../store/replica-store.js'
 import { isDeletion } from '../record/collectable.js'
 import { sameBytes } from '../record/merge-records.js'
+import type { MultiMasterDeps } from './multi-master-deps.js'
 import { type ReplyStatus, replyStatus, statusOf } from './reply-status.js'
-import type { SharedParts } from './shared-parts.js'
 
 const prefix = 'hint/'
 const pageSize = 256
@@ -28,20 +28,20 @@ export class HintStore {
   readonly targets = new Map<MemberNumber, number>()
   /** Number of hints by partition. */
   readonly partitions = new Map<number, number>()
-  readonly #parts: SharedParts
+  readonly #deps: MultiMasterDeps
 
-  constructor(parts: SharedParts) {
-    this.#parts = parts
+  constructor(deps: MultiMasterDeps) {
+    this.#deps = deps
     let page: Hint[] = []
     do {
-      page = parts.store.scanMeta(prefix, page.at(-1)?.name, pageSize).map(hintOf)
+      page = deps.store.scanMeta(prefix, page.at(-1)?.name, pageSize).map(hintOf)
       for (const { target, partition, name, record } of page)
         this.#count(target, partition, name.length + record.length, 1)
     } while (page.length === pageSize)
   }
 
   /** `freesSpace`: the caller will drop the record, so a nearly full disk takes the hint too. */
-  keep(
+  add(
     target: MemberNumber,
     partition: number,
     key: Uint8Array,
@@ -49,7 +49,7 @@ export class HintStore {
     bucket: Bucket,
     freesSpace = false,
   ): ReplyStatus {
-    const { store, local, config } = this.#parts
+    const { store, local, config } = this.#deps
     const name = `${prefixOf(target)}${hex(partition, 4)}/${Buffer.from(key).toString('hex')}`
     try {
       const before = store.getMeta(name)
@@ -68,28 +68,28 @@ export class HintStore {
 
   /** Up to `limit` hints for a target, ordered by name, starting after the name `after`. @throws the store's errors */
   page(target: MemberNumber, after: string | undefined, limit: number): Hint[] {
-    return this.#parts.store.scanMeta(prefixOf(target), after, limit).map(hintOf)
+    return this.#deps.store.scanMeta(prefixOf(target), after, limit).map(hintOf)
   }
 
   /** Removes a hint that was delivered, unless a later write was merged into it meanwhile. @throws the store's errors */
   remove({ name, target, partition, record }: Hint): void {
-    const kept = this.#parts.store.getMeta(name)
-    if (kept === undefined || !sameBytes(kept, record)) return
-    this.#parts.store.removeMeta(name)
-    this.#count(target, partition, -name.length - kept.length, -1)
+    const stored = this.#deps.store.getMeta(name)
+    if (stored === undefined || !sameBytes(stored, record)) return
+    this.#deps.store.removeMeta(name)
+    this.#count(target, partition, -name.length - stored.length, -1)
   }
 
   #count(target: MemberNumber, partition: number, bytes: number, hints: number): void {
     this.bytes += bytes
-    add(this.targets, target, hints)
-    add(this.partitions, partition, hints)
+    addCount(this.targets, target, hints)
+    addCount(this.partitions, partition, hints)
   }
 }
 
-function add(counts: Map<number, number>, of: number, more: number): void {
-  const left = (counts.get(of) ?? 0) + more
-  if (left > 0) counts.set(of, left)
-  else counts.delete(of)
+function addCount(counts: Map<number, number>, id: number, delta: number): void {
+  const count = (counts.get(id) ?? 0) + delta
+  if (count > 0) counts.set(id, count)
+  else counts.delete(id)
 }
 
 const hex = (value: number, digits: number) => value.toString(16).padStart(digits, '0')

@@ -56,7 +56,7 @@ test('hints survive a restart, and a hint is sent again if its acknowledgement i
 test('a hint waits until a crash can no longer make this node give its dot to another write', () => {
   const cluster = new SmallCluster({ slowStores: true })
   cluster.verdicts.set(3, 'dead')
-  cluster.ask(1, { type: 'put', key: text('k'), value: text('old') })
+  cluster.request(1, { type: 'put', key: text('k'), value: text('old') })
   cluster.run(10)
   cluster.verdicts.clear()
   cluster.run(2000)
@@ -86,7 +86,7 @@ test('a hint that changes while it is handed over stays, and is sent again', () 
   back(cluster)
   while (missing(cluster) > 0) cluster.run(1)
   const acknowledgements = cluster.sent.splice(0)
-  cluster.away(3)
+  cluster.isolate(3)
   cluster.put(1, 'k0', 'newer')
   cluster.sent.push(...acknowledgements)
   cluster.run(5)
@@ -114,9 +114,9 @@ test('answered writes that make room in a full table leave their hints', () => {
 
 test('a fallback acknowledges a hint only when a crash can no longer lose it', () => {
   const cluster = new SmallCluster({ nodes: 4 })
-  cluster.away(2, 3)
+  cluster.isolate(2, 3)
   cluster.stores[4]!.slow = true
-  const id = cluster.ask(1, { type: 'put', key: text('k'), value: text('v'), level: 'eventual' })
+  const id = cluster.request(1, { type: 'put', key: text('k'), value: text('v'), level: 'eventual' })
   cluster.run(20)
   expect(cluster.nodes[4]!.hints.bytes).toBeGreaterThan(0)
   cluster.crash(4)
@@ -127,18 +127,18 @@ test('a fallback acknowledges a hint only when a crash can no longer lose it', (
   expect(cluster.nodes[4]!.hints.bytes).toBeGreaterThan(0)
 })
 
-test.each([4, 5])('the last copy of a write, in a hint for a former owner, reaches the new owner %i', (owner) => {
+test.each([4, 5])('the last copy of a write, in a hint for a former owner, reaches the new owner %i', (replica) => {
   const cluster = new SmallCluster({ nodes: 5 })
-  cluster.away(2, 3, 5)
+  cluster.isolate(2, 3, 5)
   succeeded(cluster.put(1, 'k', 'v', { level: 'eventual' }))
-  cluster.away(1)
-  const moves = [{ partition: 0, to: [owner], phase: 'readOld' } as const]
+  cluster.isolate(1)
+  const moves = [{ partition: 0, to: [replica], phase: 'readOld' } as const]
   cluster.adopt({ ...cluster.topology, epoch: 2, moves, changedAt: [2] })
   cluster.run(500)
   // Either set of owners may drop its records in the end.
   expect(cluster.nodes[4]!.hints.bytes).toBeGreaterThan(0)
-  cluster.adopt({ ...cluster.topology, epoch: 3, claim: [[owner]], target: [[owner]], moves: [], changedAt: [3] })
+  cluster.adopt({ ...cluster.topology, epoch: 3, claim: [[replica]], target: [[replica]], moves: [], changedAt: [3] })
   cluster.run(500)
-  expect(cluster.stored(owner, 'k')).toBeDefined()
+  expect(cluster.stored(replica, 'k')).toBeDefined()
   expect(cluster.nodes[4]!.hints.bytes).toBe(0)
 })

@@ -6,16 +6,16 @@ import type { ReplicaStore } from '../../store/replica-store.js'
 import { recordBytesMax } from '../../wire/frame-format.js'
 import type { ClientWrite } from '../../wire/replication-messages.js'
 import type { HybridClock } from '../causality/hybrid-clock.js'
-import { hasUnknownValue, isCollectable, isDeletion, isStampedBy } from '../record/collectable.js'
+import { hasUnseenValueUpTo, isCollectable, isDeletion, isStampedUpTo } from '../record/collectable.js'
 import { foldEpochs } from '../record/fold-epochs.js'
 import { mergeRecords } from '../record/merge-records.js'
-import { copyBytesMax, mintCopy } from '../record/mint-copy.js'
-import { type Mint, mintRecord } from '../record/mint-record.js'
+import { type MintParams, mintRecord } from '../record/mint-record.js'
+import { mintRestored, restoredBytesMax } from '../record/mint-restored.js'
 import { recordVersion } from '../record/read-record.js'
 import { RecordError } from '../record/record-error.js'
 import { siblingCountOf } from '../record/record-format.js'
 import type { MintingEpoch } from './minting-epoch.js'
-import type { RepairStamps } from './repair-stamps.js'
+import type { RepairWatermarks } from './repair-watermarks.js'
 import { type ReplyStatus, replyStatus, statusOf } from './reply-status.js'
 import { leafOfKey } from './stored-key.js'
 
@@ -28,32 +28,38 @@ export interface RecordObserver {
 
 /** Reads, merges and mints the records of this node, and turns the store's errors into statuses. */
 export class LocalReplica {
-  /** What the last call has found or stored. It is borrowed from the store, except after `readCopy` and `mint`. */
+  /** What the last call has found or stored. It is borrowed from the store, except after `readOwned` and `mint`. */
   record: Uint8Array | undefined
   observer: RecordObserver | undefined
-  readonly stamps: RepairStamps
+  readonly watermarks: RepairWatermarks
   readonly counters: ResolutionCounters = { lwwLosses: 0, reusedDots: 0 }
   readonly #store: ReplicaStore
   readonly #epoch: MintingEpoch
-  readonly #undurable = new UndurableKeys()
-  readonly #mint: Mint
+  readonly #unsynced = new UnsyncedKeys()
+  readonly #mintParams: MintParams
   readonly #sink: NodeSink
 
-  constructor(store: ReplicaStore, epoch: MintingEpoch, clock: HybridClock, stamps: RepairStamps, sink: NodeSink) {
-    this.stamps = stamps
+  constructor(
+    store: ReplicaStore,
+    epoch: MintingEpoch,
+    clock: HybridClock,
+    watermarks: RepairWatermarks,
+    sink: NodeSink,
+  ) {
+    this.watermarks = watermarks
     this.#sink = sink
     this.#store = store
     this.#epoch = epoch
-    this.#mint = { actor: epoch.actor, counterFloor: 0, clock, resolution: lww }
+    this.#mintParams = { actor: epoch.actor, counterFloor: 0, clock, resolution: lww }
   }
 
   /** Reads a record into `record`. Returns `ok`, `absent`, or `damaged`: also for all keys of a partition during its refetch. */
   read(partition: number, key: Uint8Array): ReplyStatus {
-    return this.stamps.incomplete.has(partition) ? replyStatus.damaged : this.#read(partition, key)
+    return this.watermarks.incomplete.has(partition) ? replyStatus.damaged : this.#read(partition, key)
   }
 
   /** As `read`, for a caller that keeps the record. */
-  readCopy(partition: number, key: Uint8Array): ReplyStatus {
+  readOwned(partition: number, key: Uint8Array): ReplyStatus {
     const status = this.read(partition, key)
     if (status === replyStatus.ok) this.record = ownedCopy(this.record!, 0, this.record!.length)
     return status
@@ -72,7 +78,7 @@ export class LocalReplica {
 
   /** The ticket that must be durable before anybody may learn the result of `read`. */
   lsnOf(partition: number, key: Uint8Array): number {
-    return this.#undurable.lsnOf(partition, key)
+    return this.#unsynced.lsnOf(partition, key)
   }
 
   /**
@@ -82,20 +88,20 @@ export class LocalReplica {
    * If the record contains only a deletion that was collected here, the result is `ok` and nothing is stored.
    * If one of its siblings was deleted and collected here, it is refused. Repair brings the others from their minters.
    */
-  absorb(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
-    if (this.stamps.incomplete.has(partition)) return replyStatus.damaged
+  applyWrite(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
+    if (this.watermarks.incomplete.has(partition)) return replyStatus.damaged
     const hasDeletedSibling =
       siblingCountOf(record) > 1 &&
       this.#read(partition, key) !== replyStatus.damaged &&
-      hasUnknownValue(record, this.record, this.stamps.repairedMsFor(partition, bucket))
-    return hasDeletedSibling ? replyStatus.overloaded : this.fill(partition, key, record, bucket)
+      hasUnseenValueUpTo(record, this.record, this.watermarks.repairedMsFor(partition, bucket))
+    return hasDeletedSibling ? replyStatus.overloaded : this.mergeAndStore(partition, key, record, bucket)
   }
 
-  /** As `absorb`, also during a refetch. */
-  fill(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
+  /** As `applyWrite`, also during a refetch. */
+  mergeAndStore(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
     const status = this.#read(partition, key)
     const before = this.record
-    if (status === replyStatus.absent && isCollectable(record, this.stamps.repairedMs[partition]!))
+    if (status === replyStatus.absent && isCollectable(record, this.watermarks.repairedMs[partition]!))
       return replyStatus.ok
     if (status === replyStatus.absent) return this.put(partition, key, before, record)
     if (status !== replyStatus.ok) return status
@@ -104,21 +110,21 @@ export class LocalReplica {
   }
 
   /**
-   * As `absorb`, for a record that was in an owner's store before, and may have been delayed for any time. If every owner
+   * As `applyWrite`, for a record that was in an owner's store before, and may have been delayed for any time. If every owner
    * has had it and this one does not know it now, it was deleted and collected. Storing the copy would bring it back, also
    * beside a value that was written since.
    */
-  absorbCopy(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
+  applyRepair(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
     const isObsolete =
       this.isRepaired(partition, record, bucket) &&
       this.read(partition, key) !== replyStatus.damaged &&
-      (this.record === undefined || hasUnknownValue(record, this.record, this.stamps.repairedMs[partition]!))
-    return isObsolete ? replyStatus.ok : this.absorb(partition, key, record, bucket)
+      (this.record === undefined || hasUnseenValueUpTo(record, this.record, this.watermarks.repairedMs[partition]!))
+    return isObsolete ? replyStatus.ok : this.applyWrite(partition, key, record, bucket)
   }
 
   /** Whether a repair round has shown that every owner has had all writes of the record. */
   isRepaired(partition: number, record: Uint8Array, bucket: Bucket): boolean {
-    return isStampedBy(record, this.stamps.repairedMsFor(partition, bucket))
+    return isStampedUpTo(record, this.watermarks.repairedMsFor(partition, bucket))
   }
 
   /** Merges two records without storing the result. */
@@ -142,36 +148,36 @@ export class LocalReplica {
     wallMs: number,
     other?: Uint8Array,
   ): ReplyStatus {
-    const { copy } = write
-    const dots = copy?.values.length ?? 1
+    const { restoredRecord } = write
+    const dots = restoredRecord?.values.length ?? 1
     try {
-      this.#epoch.ensure(dots)
+      this.#epoch.reserve(dots)
     } catch (error) {
       return statusOf(error)
     }
     if (this.read(partition, key) === replyStatus.damaged) return replyStatus.damaged
     const before = this.record
-    const known = before && other ? this.merge(before, other, bucket) : (before ?? other)
+    const base = before && other ? this.merge(before, other, bucket) : (before ?? other)
     let record: Uint8Array
     try {
-      this.#mint.actor = this.#epoch.actor
-      this.#mint.counterFloor = this.#epoch.counterFloor + 1 - dots
-      this.#mint.resolution = bucket.resolution
+      this.#mintParams.actor = this.#epoch.actor
+      this.#mintParams.counterFloor = this.#epoch.counterFloor + 1 - dots
+      this.#mintParams.resolution = bucket.resolution
       record =
-        copy === undefined
-          ? mintRecord(known, write.context, write, this.#mint, wallMs)
-          : mintCopy(known, write.context, copy, this.#mint, wallMs)
+        restoredRecord === undefined
+          ? mintRecord(base, write.context, write, this.#mintParams, wallMs)
+          : mintRestored(base, write.context, restoredRecord, this.#mintParams, wallMs)
     } catch (error) {
       if (!(error instanceof RecordError)) throw error
       return error.code === 'CASKADE_TOO_MANY_SIBLINGS' ? replyStatus.tooManySiblings : replyStatus.badContext
     }
     // A retry of a write that is in the record. Its condition held when it was minted.
-    if (record === before) return this.readCopy(partition, key)
-    if (write.ifVersion >= 0 && write.ifVersion !== (known ? recordVersion(known, wallMs) : 0))
+    if (record === before) return this.readOwned(partition, key)
+    if (write.ifVersion >= 0 && write.ifVersion !== (base ? recordVersion(base, wallMs) : 0))
       return replyStatus.condition
-    if (this.#epoch.mayFold(this.stamps.repairedMsFor(partition, bucket), this.#mint.clock.ms))
+    if (this.#epoch.mayFold(this.watermarks.repairedMsFor(partition, bucket), this.#mintParams.clock.ms))
       record = foldEpochs(record, this.#epoch.actor)
-    return record.length > (copy === undefined ? recordBytesMax : copyBytesMax)
+    return record.length > (restoredRecord === undefined ? recordBytesMax : restoredBytesMax)
       ? replyStatus.tooLarge
       : this.put(partition, key, before, record)
   }
@@ -188,7 +194,7 @@ export class LocalReplica {
       return statusOf(error)
     }
     this.record = record
-    this.#undurable.note(partition, key, this.#store.ticket)
+    this.#unsynced.record(partition, key, this.#store.ticket)
     return replyStatus.ok
   }
 
@@ -208,23 +214,23 @@ export class LocalReplica {
    *
    * @throws the store's errors
    */
-  forget(partition: number, key: Uint8Array, record: Uint8Array): void {
+  purge(partition: number, key: Uint8Array, record: Uint8Array): void {
     this.#store.remove(partition, key)
-    this.#undurable.note(partition, key, this.#store.ticket)
+    this.#unsynced.record(partition, key, this.#store.ticket)
     this.observer?.changed(partition, key, record, undefined)
   }
 }
 
-const undurableCells = 4096
+const unsyncedCells = 4096
 
 /**
  * Tells which keys have writes that are not durable yet, so that only answers about these keys must wait. It is a small
  * hash table without keys. Two keys in the same cell wait for each other's writes, which is safe.
  */
-class UndurableKeys {
-  readonly #lsns = new Float64Array(undurableCells)
+class UnsyncedKeys {
+  readonly #lsns = new Float64Array(unsyncedCells)
 
-  note(partition: number, key: Uint8Array, lsn: number): void {
+  record(partition: number, key: Uint8Array, lsn: number): void {
     this.#lsns[cellOf(partition, key)] = lsn
   }
 
@@ -234,4 +240,4 @@ class UndurableKeys {
   }
 }
 
-const cellOf = (partition: number, key: Uint8Array) => (leafOfKey(key) ^ partition) & (undurableCells - 1)
+const cellOf = (partition: number, key: Uint8Array) => (leafOfKey(key) ^ partition) & (unsyncedCells - 1)

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
 import { idOf, SmallCluster, succeeded, text, valuesOf } from '../../testing/small-cluster.js'
-import { RepairStamps } from './repair-stamps.js'
+import { RepairWatermarks } from './repair-watermarks.js'
 
 const requestId = { high: 7, low: 9 }
 
 test('a put is acknowledged when w owners have it durably, and not earlier', () => {
   const cluster = new SmallCluster({ slowStores: true })
-  const id = cluster.ask(1, { type: 'put', key: text('k'), value: text('v') })
+  const id = cluster.request(1, { type: 'put', key: text('k'), value: text('v') })
   cluster.run(10)
   expect(cluster.results.get(id)).toBeUndefined()
   // The owner's own copy counts as one.
@@ -27,7 +27,7 @@ test('a write that may have happened is UNCERTAIN, and its retry does not repeat
   const again = { bucket: 's', requestId }
   const { version } = succeeded(cluster.get(1, 'k', { bucket: 's' }))
   expect(cluster.put(1, 'k', 'v', again)).toMatchObject({ status: 'ok', version })
-  cluster.away(1)
+  cluster.isolate(1)
   expect(cluster.put(2, 'k', 'v', again)).toMatchObject({ status: 'ok', version })
   expect(valuesOf(cluster.get(3, 'k', { bucket: 's' }))).toEqual(['v'])
 })
@@ -41,7 +41,7 @@ test('with too few owners alive a write fails as UNAVAILABLE and changes nothing
 })
 
 test('another owner mints if the disk of the first is full; if all are full, the client gets DISK_FULL', () => {
-  const cluster = new SmallCluster({ nodes: 4, owners: [1, 2, 3] })
+  const cluster = new SmallCluster({ nodes: 4, replicas: [1, 2, 3] })
   cluster.stores[1]!.full = true
   expect(cluster.put(1, 'k', 'v')).toMatchObject({ status: 'ok' })
   expect(cluster.stored(1, 'k')).toBeUndefined()
@@ -53,14 +53,14 @@ test('another owner mints if the disk of the first is full; if all are full, the
 })
 
 test('a strict write does not count hints', () => {
-  const cluster = new SmallCluster({ nodes: 5, owners: [1, 2, 3] })
+  const cluster = new SmallCluster({ nodes: 5, replicas: [1, 2, 3] })
   cluster.link = (from, to) => ![2, 3].includes(from) && ![2, 3].includes(to)
   const result = cluster.put(1, 'k', 'v')
   expect(result.status === 'error' && result.code).toBe('CASKADE_UNCERTAIN')
 })
 
 test('eventual: fallbacks keep hints for dead owners, and deliver them later', () => {
-  const cluster = new SmallCluster({ nodes: 5, owners: [1, 2, 3] })
+  const cluster = new SmallCluster({ nodes: 5, replicas: [1, 2, 3] })
   cluster.verdicts.set(2, 'dead').set(3, 'dead')
   cluster.link = (from, to) => ![2, 3].includes(from) && ![2, 3].includes(to)
   expect(cluster.put(1, 'k', 'v', { level: 'eventual' })).toMatchObject({ status: 'ok' })
@@ -80,7 +80,7 @@ test('conditions are checked against the record of the minting owner', () => {
   expect(cluster.put(2, 'k', 'b', ifAbsent)).toMatchObject({ code: 'CASKADE_CONDITION' })
   expect(cluster.put(2, 'k', 'c', { condition: { ifVersion: version } })).toMatchObject({ status: 'ok' })
   expect(cluster.put(2, 'k', 'd', { condition: { ifVersion: version } })).toMatchObject({ code: 'CASKADE_CONDITION' })
-  cluster.answer(cluster.ask(3, { type: 'delete', key: text('k') }))
+  cluster.resultOf(cluster.request(3, { type: 'delete', key: text('k') }))
   expect(cluster.put(1, 'k', 'e', ifAbsent)).toMatchObject({ status: 'ok' })
 })
 
@@ -107,8 +107,10 @@ test('a malformed context, an unknown bucket and an impossible w are refused', (
 test('the number of open requests is bounded', () => {
   const cluster = new SmallCluster({ config: { requestsInFlightMax: 4 } })
   cluster.link = () => false
-  const ids = Array.from({ length: 6 }, (_, i) => cluster.ask(1, { type: 'put', key: text(`k${i}`), value: text('v') }))
-  const results = ids.map((id) => cluster.answer(id))
+  const ids = Array.from({ length: 6 }, (_, i) =>
+    cluster.request(1, { type: 'put', key: text(`k${i}`), value: text('v') }),
+  )
+  const results = ids.map((id) => cluster.resultOf(id))
   const codes = results.map((result) => result.status === 'error' && result.code)
   expect(codes.filter((code) => code === 'CASKADE_OVERLOADED').length).toBe(2)
   expect(codes.filter((code) => code === 'CASKADE_UNCERTAIN').length).toBe(4)
@@ -120,7 +122,7 @@ test('after a crash the dots of lost writes are not reused', () => {
   for (const store of cluster.stores) store?.becomeDurable()
   cluster.run(3)
   // Only the node that minted the write loses it.
-  cluster.ask(1, { type: 'put', bucket: 's', key: text('k'), value: text('lost here') })
+  cluster.request(1, { type: 'put', bucket: 's', key: text('k'), value: text('lost here') })
   for (const member of [2, 3]) cluster.stores[member]!.slow = false
   cluster.run(5)
   expect(cluster.stored(2, 'k', 1)).toBeDefined()
@@ -134,7 +136,7 @@ test('after a crash the dots of lost writes are not reused', () => {
 
 test('a record is not sent before its minting epoch is durable', () => {
   const cluster = new SmallCluster({ slowStores: true })
-  cluster.ask(1, { type: 'put', key: text('k'), value: text('v') })
+  cluster.request(1, { type: 'put', key: text('k'), value: text('v') })
   cluster.run(5)
   expect(cluster.stored(2, 'k')).toBeUndefined()
   cluster.stores[1]!.becomeDurable()
@@ -143,18 +145,18 @@ test('a record is not sent before its minting epoch is durable', () => {
 })
 
 test('messages are ignored if the sender is not the member that the frame names', () => {
-  const cluster = new SmallCluster({ nodes: 4, owners: [1, 2, 3] })
-  const id = cluster.ask(1, { type: 'put', key: text('k'), value: text('v') })
+  const cluster = new SmallCluster({ nodes: 4, replicas: [1, 2, 3] })
+  const id = cluster.request(1, { type: 'put', key: text('k'), value: text('v') })
   // The frames arrive from another node than the one they name.
   for (const { to, frame } of cluster.sent.splice(0)) cluster.nodes[to]!.receive(idOf(4), frame, cluster.now())
   cluster.run(5)
   expect(cluster.stored(2, 'k')).toBeUndefined()
-  expect(cluster.answer(id)).toMatchObject({ status: 'ok' })
+  expect(cluster.resultOf(id)).toMatchObject({ status: 'ok' })
 })
 
 test('an owner acknowledges a write from before its fence once it has received it as a hint', () => {
   const cluster = new SmallCluster()
-  new RepairStamps(cluster.stores[3]!, 1).fence(cluster.wallMs + 50)
+  new RepairWatermarks(cluster.stores[3]!, 1).raiseFence(cluster.wallMs + 50)
   cluster.start(3)
   expect(cluster.put(1, 'k', 'v', { level: 'all' })).toMatchObject({ status: 'ok' })
   expect(cluster.stored(3, 'k')).toEqual(cluster.stored(1, 'k'))

@@ -13,7 +13,7 @@ function open(store: ModelReplicaStore): number {
 test('an open that may have lost writes raises the epoch, even if nothing is minted afterwards', () => {
   const store = new ModelReplicaStore()
   const epoch = new MintingEpoch(store, 1)
-  epoch.ensure()
+  epoch.reserve()
   store.sync()
   const before = epochOfActor(epoch.actor)
   store.restart()
@@ -27,25 +27,25 @@ test('an open that may have lost writes raises the epoch, even if nothing is min
 
 test('a node with a full disk starts, but cannot mint until there is room', () => {
   const store = new ModelReplicaStore()
-  new MintingEpoch(store, 1).ensure()
+  new MintingEpoch(store, 1).reserve()
   store.sync()
   store.crash()
   store.full = true
   const epoch = new MintingEpoch(store, 1)
-  expect(() => epoch.ensure()).toThrow('disk is full')
+  expect(() => epoch.reserve()).toThrow('disk is full')
   store.full = false
   const before = epoch.actor
-  epoch.ensure()
+  epoch.reserve()
   expect(epoch.actor).toBeGreaterThan(before)
 })
 
 test('after a clean stop the epoch goes on, above all counters that were used', () => {
   const store = new ModelReplicaStore()
   const epoch = new MintingEpoch(store, 1)
-  for (let i = 0; i < 1_100_000; i++) epoch.ensure()
+  for (let i = 0; i < 1_100_000; i++) epoch.reserve()
   store.restart()
   const next = new MintingEpoch(store, 1)
-  next.ensure()
+  next.reserve()
   expect(next.actor).toBe(epoch.actor)
   expect(next.counterFloor).toBeGreaterThan(epoch.counterFloor)
 })

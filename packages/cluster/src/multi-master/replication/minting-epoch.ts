@@ -26,11 +26,11 @@ export class MintingEpoch {
   readonly #member: MemberNumber
   #epoch: number
   /** The stored floor. Nothing waits for it to be durable, because a crash raises the epoch. */
-  #reserved: number
+  #reservedFloor: number
   /** The epoch must be raised before the next dot is minted. */
   #isStale: boolean
   /** Earlier epochs ended before this time. */
-  #beganByMs: number | undefined
+  #earlierEpochsEndMs: number | undefined
 
   /** @throws CASKADE_CORRUPTION or CASKADE_IO if the epoch is unreadable. The node must then join as a new member. */
   constructor(store: ReplicaStore, member: MemberNumber) {
@@ -40,7 +40,7 @@ export class MintingEpoch {
     const stored = new Uint8Array(10)
     stored.set(store.getMeta(metaName) ?? [])
     this.#epoch = readU32(stored, 0)
-    this.#reserved = this.counterFloor = readU48(stored, 4)
+    this.#reservedFloor = this.counterFloor = readU48(stored, 4)
     this.actor = actorOf(member, this.#epoch)
     this.#isStale = this.#epoch === 0 || store.lostUnsynced
     // Now, because after a clean stop the next start would not know of the loss. A full disk cannot record one either.
@@ -48,17 +48,17 @@ export class MintingEpoch {
   }
 
   /** Call this before minting so many dots. @throws the store's errors: then nothing may be minted */
-  ensure(dots = 1): void {
+  reserve(dots = 1): void {
     if (this.#isStale || this.counterFloor > counterMax / 2) this.raise()
     this.counterFloor += dots
-    if (this.counterFloor >= this.#reserved) this.#keep(this.#epoch, this.counterFloor + reservedCounters)
+    if (this.counterFloor >= this.#reservedFloor) this.#persist(this.#epoch, this.counterFloor + reservedCounters)
   }
 
   /** @throws the store's errors: then no records may be given up */
   raise(): void {
-    this.#keep(this.#epoch + 1, reservedCounters)
+    this.#persist(this.#epoch + 1, reservedCounters)
     this.#isStale = false
-    this.#beganByMs = undefined
+    this.#earlierEpochsEndMs = undefined
     this.counterFloor = 0
     this.ticket = this.#store.ticket
     this.actor = actorOf(this.#member, this.#epoch)
@@ -66,16 +66,16 @@ export class MintingEpoch {
 
   /** Whether all owners have seen all dots of the earlier epochs, in a partition that is repaired up to this time. */
   mayFold(repairedMs: number, clockMs: number): boolean {
-    this.#beganByMs ??= clockMs
-    return repairedMs > this.#beganByMs
+    this.#earlierEpochsEndMs ??= clockMs
+    return repairedMs > this.#earlierEpochsEndMs
   }
 
-  #keep(epoch: number, reserved: number): void {
+  #persist(epoch: number, reserved: number): void {
     const bytes = new Uint8Array(10)
     writeU32(bytes, 0, epoch)
     writeU48(bytes, 4, reserved)
     this.#store.putMeta(metaName, bytes)
     this.#epoch = epoch
-    this.#reserved = reserved
+    this.#reservedFloor = reserved
   }
 }

@@ -13,7 +13,7 @@ export class Peer {
    * Its connection has ended, or it has stopped replying. This is known seconds before membership suspects it. Others
    * are asked first until it replies again.
    */
-  isSilent = false
+  isUnresponsive = false
   #repliedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(member: MemberNumber, queue: PeerQueue) {
@@ -21,17 +21,17 @@ export class Peer {
     this.queue = queue
   }
 
-  replied(nowMs: number): void {
+  onReply(nowMs: number): void {
     this.#repliedAtMs = nowMs
-    this.isSilent = false
+    this.isUnresponsive = false
   }
 
   /** The reply to a request is overdue. If it has replied to others since, it is only slow. */
-  missed(sentAtMs: number): void {
-    if (this.#repliedAtMs <= sentAtMs) this.isSilent = true
+  onTimeout(sentAtMs: number): void {
+    if (this.#repliedAtMs <= sentAtMs) this.isUnresponsive = true
   }
 
-  took(ms: number): void {
+  recordLatency(ms: number): void {
     this.scoreMs += (ms - this.scoreMs) / 8
   }
 }
@@ -80,13 +80,13 @@ export class Peers {
   }
 
   /** How unlikely a reply of the member is. */
-  doubtOf(member: MemberNumber): number {
+  suspicionOf(member: MemberNumber): number {
     const peer = this.all[member]
-    if (peer === undefined) return doubt.dead
+    if (peer === undefined) return suspicion.dead
     const verdict = this.verdict(peer)
-    if (verdict === 'alive') return peer.isSilent ? doubt.silent : doubt.none
-    return verdict === 'suspect' ? doubt.silent : doubt.dead
+    if (verdict === 'alive') return peer.isUnresponsive ? suspicion.unresponsive : suspicion.none
+    return verdict === 'suspect' ? suspicion.unresponsive : suspicion.dead
   }
 }
 
-export const doubt = { none: 0, silent: 1, dead: 2 } as const
+export const suspicion = { none: 0, unresponsive: 1, dead: 2 } as const

@@ -8,41 +8,41 @@
 /** The most nodes of one request, old and new owners together. */
 export const membersMax = 30
 
-export function count(mask: number): number {
+export function countBits(mask: number): number {
   let bits = mask - ((mask >>> 1) & 0x55555555)
   bits = (bits & 0x33333333) + ((bits >>> 2) & 0x33333333)
   return (((bits + (bits >>> 4)) & 0x0f0f0f0f) * 0x01010101) >>> 24
 }
 
 /**
- * Whether at least `need` members of every set have answered. Of a set that is smaller than `need`, all must answer.
+ * Whether at least `needed` members of every set have answered. Of a set that is smaller than `needed`, all must answer.
  */
-export function reached(sets: readonly number[], answers: number, need: number): boolean {
+export function isQuorum(sets: readonly number[], responded: number, needed: number): boolean {
   for (let i = 0; i < sets.length; i++) {
     const set = sets[i]!
-    const missing = set & ~answers
-    if (missing !== 0 && count(set) - count(missing) < need) return false
+    const missing = set & ~responded
+    if (missing !== 0 && countBits(set) - countBits(missing) < needed) return false
   }
   return true
 }
 
 /** Whether the quorum can still be reached if the nodes in `failed` never answer. */
-export function reachable(sets: readonly number[], failed: number, need: number): boolean {
-  return reached(sets, ~failed, need)
+export function canReachQuorum(sets: readonly number[], failed: number, needed: number): boolean {
+  return isQuorum(sets, ~failed, needed)
 }
 
 /** If r is at most half of n, more than r owners must have the result of a read. Asking them at once saves the write-back. */
-export const answersNeeded = (n: number, r: number): number => (r === 1 ? 1 : Math.max(r, n - r + 1))
+export const responsesNeeded = (n: number, r: number): number => (r === 1 ? 1 : Math.max(r, n - r + 1))
 
 export function majority(n: number): number {
   return (n >>> 1) + 1
 }
 
 /** Whether every read of `r` owners in every set includes one of the holders: fewer than `r` owners lack the record. */
-export function met(sets: readonly number[], holders: number, r: number): boolean {
+export function intersectsReadQuorums(sets: readonly number[], holders: number, r: number): boolean {
   for (let i = 0; i < sets.length; i++) {
     const set = sets[i]!
-    if (count(set & ~holders) >= Math.min(r, count(set))) return false
+    if (countBits(set & ~holders) >= Math.min(r, countBits(set))) return false
   }
   return true
 }

@@ -14,8 +14,8 @@ test.each([1, 2, 4])('no owner blocks on its disk for a request through member %
   const of = new SmallCluster({ nodes: 4 })
   of.put(1, 'read', 'old', { level: 'all' })
   const endLoads = coldDisks(of, 1, 2, 3)
-  const read = of.ask(through, { type: 'get', key: text('read'), level: 'all' })
-  const write = of.ask(through, { type: 'put', key: text('written'), value: text('new'), level: 'all' })
+  const read = of.request(through, { type: 'get', key: text('read'), level: 'all' })
+  const write = of.request(through, { type: 'put', key: text('written'), value: text('new'), level: 'all' })
   of.run(20)
   expect([of.results.has(read), of.results.has(write)]).toEqual([false, false])
   for (let i = 0; i < 20; i++) {
@@ -31,11 +31,11 @@ test.each([1, 2, 4])('no owner blocks on its disk for a request through member %
 test('writes of one key keep their order, also if one arrives just after the load', () => {
   const of = new SmallCluster()
   const endLoads = coldDisks(of, 1)
-  const put = (value: string) => of.ask(1, { type: 'put', key: text('key'), value: text(value) })
+  const put = (value: string) => of.request(1, { type: 'put', key: text('key'), value: text(value) })
   put('first')
   put('second')
   endLoads()
-  of.answer(put('third'))
+  of.resultOf(put('third'))
   expect(valuesOf(of.get(2, 'key'))).toEqual(['third'])
 })
 

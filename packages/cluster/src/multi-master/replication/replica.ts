@@ -6,26 +6,26 @@ import { hasSameWinner, latestSiblingAt } from '../record/read-record.js'
 import { readStampLogical, readStampMs } from '../record/record-format.js'
 import type { HintStore } from './hint-store.js'
 import type { Messenger } from './messenger.js'
+import type { MultiMasterDeps } from './multi-master-deps.js'
 import { type ReplyStatus, replyStatus } from './reply-status.js'
-import type { SharedParts } from './shared-parts.js'
 import { bucketOfKey } from './stored-key.js'
 
 /** Answers other nodes that read or send records, in the role of an owner or a fallback. */
 export class Replica {
-  readonly #parts: SharedParts
+  readonly #deps: MultiMasterDeps
   readonly #messenger: Messenger
   readonly #hints: HintStore
 
-  constructor(parts: SharedParts, messenger: Messenger, hints: HintStore) {
-    this.#parts = parts
+  constructor(deps: MultiMasterDeps, messenger: Messenger, hints: HintStore) {
+    this.#deps = deps
     this.#messenger = messenger
     this.#hints = hints
   }
 
   onGet(from: MemberNumber, message: KeyMessage): void {
-    const { local, loads, routes } = this.#parts
+    const { local, loads, routes } = this.#deps
     const { partition, key } = message
-    let status = agreement(this.#parts, message, true)
+    let status = checkTopology(this.#deps, message, true)
     if (status === replyStatus.ok && loads.mustWait(partition, key)) {
       this.#postpone(from, message)
       return
@@ -35,58 +35,67 @@ export class Replica {
       this.#messenger.reply(from, message, status)
       return
     }
-    const repairedMs = local.stamps.repairedMsFor(partition, routes.bucketNumbered(bucketOfKey(key))!)
-    this.#messenger.confirmRecord(from, message, local.record, repairedMs)
+    const repairedMs = local.watermarks.repairedMsFor(partition, routes.bucketByNumber(bucketOfKey(key))!)
+    this.#messenger.replyWhenDurable(from, message, local.record, repairedMs)
   }
 
-  onReplicate(from: MemberNumber, message: KeyMessage, copy: ReplicatedRecord, now: Now): void {
-    const { local, loads, routes } = this.#parts
-    const bucket = routes.bucketNumbered(bucketOfKey(message.key))
-    let status = agreement(this.#parts, message, copy.hintFor === 0)
-    if (status === replyStatus.ok && copy.hintFor === 0 && loads.mustWait(message.partition, message.key)) {
-      this.#postpone(from, message, new Uint8Array(copy.record))
+  onReplicate(from: MemberNumber, message: KeyMessage, replicated: ReplicatedRecord, now: Now): void {
+    const { local, loads, routes } = this.#deps
+    const bucket = routes.bucketByNumber(bucketOfKey(message.key))
+    let status = checkTopology(this.#deps, message, replicated.hintFor === 0)
+    if (status === replyStatus.ok && replicated.hintFor === 0 && loads.mustWait(message.partition, message.key)) {
+      this.#postpone(from, message, new Uint8Array(replicated.record))
       return
     }
-    if (status === replyStatus.ok) status = this.#store(message, copy, bucket!, now)
+    if (status === replyStatus.ok) status = this.#store(message, replicated, bucket!, now)
     // A minter must learn that its write has lost: see `Minter`.
-    const kept =
+    const localRecord =
       message.requester === requesterKind.minter && bucket?.resolution.rule === 'lww' ? local.record : undefined
     if (status !== replyStatus.ok) this.#messenger.reply(from, message, status)
-    else if (copy.hintFor !== 0) this.#messenger.confirmHint(from, message)
-    else this.#messenger.confirmRecord(from, message, kept && !hasSameWinner(kept, copy.record) ? kept : undefined)
+    else if (replicated.hintFor !== 0) this.#messenger.ackHintWhenDurable(from, message)
+    else
+      this.#messenger.replyWhenDurable(
+        from,
+        message,
+        localRecord && !hasSameWinner(localRecord, replicated.record) ? localRecord : undefined,
+      )
   }
 
   /** Handles the message again when its record is in memory. The key is copied, because it is a view of the frame. */
   #postpone(from: MemberNumber, received: KeyMessage, record?: Uint8Array): void {
     const message = { ...received, key: new Uint8Array(received.key) }
-    this.#parts.loads.postpone(message.key, record?.length ?? 0, Number.POSITIVE_INFINITY, (now) => {
+    this.#deps.loads.postpone(message.key, record?.length ?? 0, Number.POSITIVE_INFINITY, (now) => {
       if (record === undefined) this.onGet(from, message)
       else this.onReplicate(from, message, { hintFor: 0, record }, now)
     })
   }
 
   #store(message: KeyMessage, { record, hintFor }: ReplicatedRecord, bucket: Bucket, now: Now): ReplyStatus {
-    const { local, clock } = this.#parts
+    const { local, clock } = this.#deps
     const { partition, key } = message
     const latest = latestSiblingAt(record)
     const stampMs = readStampMs(record, latest)
     clock.observe(stampMs, readStampLogical(record, latest), now.wallMs)
-    if (message.requester !== requesterKind.minter) return local.absorbCopy(partition, key, record, bucket)
+    if (message.requester !== requesterKind.minter) return local.applyRepair(partition, key, record, bucket)
     // A repair round relies on its fence: no new write with an earlier stamp may follow (docs/cluster/repair.md).
-    if (stampMs <= local.stamps.fencedMs) {
-      const own = hintFor === 0 && local.read(partition, key) === replyStatus.ok ? local.record : undefined
-      return own !== undefined && local.merge(own, record, bucket) === own ? replyStatus.ok : replyStatus.overloaded
+    if (stampMs <= local.watermarks.fencedMs) {
+      const stored = hintFor === 0 && local.read(partition, key) === replyStatus.ok ? local.record : undefined
+      return stored !== undefined && local.merge(stored, record, bucket) === stored
+        ? replyStatus.ok
+        : replyStatus.overloaded
     }
-    if (hintFor !== 0) return this.#hints.keep(hintFor, partition, key, record, bucket)
-    return local.absorb(partition, key, record, bucket)
+    if (hintFor !== 0) return this.#hints.add(hintFor, partition, key, record, bucket)
+    return local.applyWrite(partition, key, record, bucket)
   }
 }
 
 /** `ok` if this node knows the bucket and the same owners as the sender, and with `asOwner`, if it is one of them. */
-export function agreement({ routes, self }: SharedParts, message: KeyMessage, asOwner: boolean): ReplyStatus {
-  const bucket = routes.bucketNumbered(bucketOfKey(message.key))
+export function checkTopology({ routes, self }: MultiMasterDeps, message: KeyMessage, asOwner: boolean): ReplyStatus {
+  const bucket = routes.bucketByNumber(bucketOfKey(message.key))
   if (bucket === undefined || message.partition >= routes.topology.partitions) return replyStatus.behind
   const route = routes.route(message.partition, bucket.n)
-  if (message.since > route.since) return replyStatus.behind
-  return message.since < route.since || (asOwner && !route.members.includes(self)) ? replyStatus.stale : replyStatus.ok
+  if (message.replicaEpoch > route.replicaEpoch) return replyStatus.behind
+  return message.replicaEpoch < route.replicaEpoch || (asOwner && !route.members.includes(self))
+    ? replyStatus.stale
+    : replyStatus.ok
 }

@@ -25,7 +25,7 @@ export const replyStatus = {
 
 export type ReplyStatus = (typeof replyStatus)[keyof typeof replyStatus]
 
-export const isOtherTopology = (status: number): boolean =>
+export const isTopologyMismatch = (status: number): boolean =>
   status === replyStatus.stale || status === replyStatus.behind
 
 /** The status for a store's error. Other errors are thrown on. */

@@ -1,6 +1,6 @@
 import type { KeyMessage } from '../../wire/replication-messages.js'
 
-export interface OpenRequest extends KeyMessage {
+export interface PendingRequest extends KeyMessage {
   /** Set by the table. -1 before that. */
   id: number
   /** The monotonic time at which `due` returns it. */
@@ -19,9 +19,9 @@ export const retryMs = 20
  * The requests of a state machine that wait for other nodes. Ids rise from a random number, so that a late reply, also
  * one to the previous process, matches no other request.
  */
-export class RequestTable<Request extends OpenRequest> {
+export class RequestTable<Request extends PendingRequest> {
   /** By id, the oldest first. */
-  readonly open = new Map<number, Request>()
+  readonly pending = new Map<number, Request>()
   /** No request is due before this time. It may be too early until the next call of `due`. */
   wakeAtMs = Number.POSITIVE_INFINITY
   #lastId: number
@@ -36,11 +36,11 @@ export class RequestTable<Request extends OpenRequest> {
     this.remove(request)
     this.#lastId = (this.#lastId + 1) & idMask
     request.id = this.#lastId
-    this.open.set(request.id, request)
+    this.pending.set(request.id, request)
   }
 
   remove(request: Request): void {
-    if (request.id >= 0) this.open.delete(request.id)
+    if (request.id >= 0) this.pending.delete(request.id)
   }
 
   wakeAt(request: Request, ms: number): void {
@@ -49,7 +49,7 @@ export class RequestTable<Request extends OpenRequest> {
   }
 
   /** As `wakeAt`, unless it is due earlier. */
-  wakeBy(request: Request, ms: number): void {
+  wakeNoLaterThan(request: Request, ms: number): void {
     if (ms < request.wakeAtMs) this.wakeAt(request, ms)
   }
 
@@ -57,7 +57,7 @@ export class RequestTable<Request extends OpenRequest> {
   due(nowMs: number): Request[] {
     const due: Request[] = []
     this.wakeAtMs = Number.POSITIVE_INFINITY
-    for (const request of this.open.values())
+    for (const request of this.pending.values())
       if (request.wakeAtMs <= nowMs) due.push(request)
       else this.wakeAtMs = Math.min(this.wakeAtMs, request.wakeAtMs)
     return due

@@ -9,12 +9,12 @@ import { membersMax } from './quorum.js'
 export interface Route {
   readonly partition: number
   /** The epoch since which these are the owners. Two nodes with the same value have the same owners. */
-  readonly since: number
+  readonly replicaEpoch: number
   readonly n: number
   /** All owners; during a move the old ones first. Bit i of a mask stands for `members[i]`. */
   readonly members: readonly MemberNumber[]
   /** The mask of all members. */
-  readonly everyone: number
+  readonly membersMask: number
   /**
    * A read needs r answers in each of `readSets`, a write w in each of `writeSets`. During a move there are two write
    * sets.
@@ -22,7 +22,7 @@ export interface Route {
   readonly readSets: readonly number[]
   readonly writeSets: readonly number[]
   /** `writeSets` without those that will drop their records because the bucket's n is being lowered. */
-  readonly stayingSets: readonly number[]
+  readonly retainedSets: readonly number[]
   /**
    * The places in `members` of those that may mint: the read set, which has the whole partition. The usual minter is
    * first. It is the leader of the strong partition if possible, because clients send their requests there.
@@ -77,12 +77,12 @@ export class RoutingTable {
     return this.#buckets.get(name)
   }
 
-  bucketNumbered(number: number): Bucket | undefined {
+  bucketByNumber(number: number): Bucket | undefined {
     return this.#bucketNumbers[number]
   }
 
   /** See `Route.since`. */
-  sinceOf(partition: number): number {
+  replicaEpochOf(partition: number): number {
     return this.topology.changedAt?.[partition] ?? 1
   }
 
@@ -92,7 +92,7 @@ export class RoutingTable {
     return this.#routes[n][partition]
   }
 
-  /** As `route`, with the `minters` and `stayingSets` of this bucket. */
+  /** As `route`, with the `minters` and `retainedSets` of this bucket. */
   writeRoute(partition: number, { number, n, change }: Bucket): Route {
     if (change === undefined) return this.route(partition, n)
     this.#alteredRoutes[number] ??= []
@@ -102,25 +102,26 @@ export class RoutingTable {
 }
 
 function routeOf(topology: Topology, partition: number, n: number, change?: Bucket['change']): Route {
-  const now = (topology.claim[partition] ?? []).slice(0, n)
+  const current = (topology.claim[partition] ?? []).slice(0, n)
   const move = topology.moves.find((each) => each.partition === partition)
   const next = move?.to.slice(0, n)
-  const members = [...new Set([...now, ...(next ?? [])])]
+  const members = [...new Set([...current, ...(next ?? [])])]
   if (members.length > membersMax)
     throw new RangeError(`partition ${partition} has ${members.length} owners, at most ${membersMax} are possible`)
-  const mask = (owners: readonly MemberNumber[]) => owners.reduce((set, each) => set | (1 << members.indexOf(each)), 0)
-  const writeSets = next === undefined ? [mask(now)] : [mask(now), mask(next)]
-  const readers = move?.phase === 'readNew' ? next! : now
+  const mask = (replicas: readonly MemberNumber[]) =>
+    replicas.reduce((set, each) => set | (1 << members.indexOf(each)), 0)
+  const writeSets = next === undefined ? [mask(current)] : [mask(current), mask(next)]
+  const readers = move?.phase === 'readNew' ? next! : current
   const leader = topology.rows[partition]?.at(-1)?.leader
   return {
     partition,
-    since: topology.changedAt?.[partition] ?? 1,
-    n: now.length,
+    replicaEpoch: topology.changedAt?.[partition] ?? 1,
+    n: current.length,
     members,
-    everyone: 2 ** members.length - 1,
+    membersMask: 2 ** members.length - 1,
     readSets: [mask(readers)],
     writeSets,
-    stayingSets: change ? [now, next ?? now].map((owners) => mask(owners.slice(0, change.n))) : writeSets,
+    retainedSets: change ? [current, next ?? current].map((replicas) => mask(replicas.slice(0, change.n))) : writeSets,
     minters: readers
       .slice(0, change?.ownersMin)
       .toSorted((a, b) => Number(b === leader) - Number(a === leader))
@@ -130,9 +131,9 @@ function routeOf(topology: Topology, partition: number, n: number, change?: Buck
 }
 
 /** All other members that are up. The first one differs between partitions, so that hints are spread over all nodes. */
-function fallbacksOf(topology: Topology, partition: number, owners: readonly MemberNumber[]): MemberNumber[] {
+function fallbacksOf(topology: Topology, partition: number, replicas: readonly MemberNumber[]): MemberNumber[] {
   const others = topology.members
-    .filter(({ number, state }) => state === 'up' && !owners.includes(number))
+    .filter(({ number, state }) => state === 'up' && !replicas.includes(number))
     .map(({ number }) => number)
     .toSorted((a, b) => a - b)
   const first = others.length === 0 ? 0 : partition % others.length

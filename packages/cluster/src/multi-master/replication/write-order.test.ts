@@ -16,9 +16,9 @@ test.each([30, 7_200_000])('a minter that has missed a write from a clock %i ms 
   cluster.link = (from, to) => !(from === 1 && to === 2)
   cluster.clockErrorsMs.set(1, aheadMs)
   expect(cluster.put(1, 'k', 'first')).toMatchObject({ status: 'ok' })
-  cluster.away(1)
+  cluster.isolate(1)
   expect(cluster.put(2, 'k', 'second')).toMatchObject({ status: 'ok' })
-  cluster.away()
+  cluster.isolate()
   expect(valuesOf(cluster.get(3, 'k', { level: 'all' }))).toEqual(['second'])
 })
 
@@ -32,13 +32,13 @@ test('writes at the level one through different owners keep their order while on
 
 test('reads do not go backwards where r is half of n', () => {
   const buckets = [{ ...defaultBucket, n: 4, r: 2, w: 3 }]
-  const cluster = new SmallCluster({ nodes: 4, owners: [1, 2, 3, 4], buckets, config: { hintBytesMax: 0 } })
+  const cluster = new SmallCluster({ nodes: 4, replicas: [1, 2, 3, 4], buckets, config: { hintBytesMax: 0 } })
   cluster.put(1, 'k', 'old', { level: 'all' })
   cluster.link = (from, to) => from <= 2 === to <= 2
   expect(cluster.put(1, 'k', 'new')).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
   // Members 1 and 2 agree, but a later read of 3 and 4 would not find their value.
   expect(cluster.get(1, 'k')).toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
-  cluster.away(4)
+  cluster.isolate(4)
   expect(valuesOf(cluster.get(1, 'k'))).toEqual(['new'])
   expect(cluster.stored(3, 'k')).toEqual(cluster.stored(1, 'k'))
 })
@@ -49,7 +49,7 @@ test('what a read of the old owners has shown during a move, the new owners have
   cluster.adopt({ ...cluster.topology, epoch: 2, moves, changedAt: [2] })
   cluster.link = (from, to) => from <= 3 && to <= 3
   expect(cluster.put(1, 'k', 'v')).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
-  cluster.away(1)
+  cluster.isolate(1)
   expect(valuesOf(cluster.get(2, 'k'))).toEqual(['v'])
   expect(cluster.stored(4, 'k')).toEqual(cluster.stored(2, 'k'))
 })
@@ -70,10 +70,10 @@ test('a forwarded write that is minted again keeps its key, value and expiry', (
   cluster.link = (from, to) => !(from === 1 && to === 2)
   cluster.clockErrorsMs.set(1, 30)
   expect(cluster.put(1, 'k', 'first')).toMatchObject({ status: 'ok' })
-  cluster.away(1)
+  cluster.isolate(1)
   const expiresAt = cluster.wallMs + 60_000
   expect(cluster.put(4, 'k', 'second', { expiresAt })).toMatchObject({ status: 'ok' })
-  cluster.away()
+  cluster.isolate()
   const read = cluster.get(3, 'k', { level: 'all' })
   expect([valuesOf(read), read]).toMatchObject([['second'], { values: [{ expiresAt }] }])
 })
@@ -81,13 +81,13 @@ test('a forwarded write that is minted again keeps its key, value and expiry', (
 test('a conditional deletion does not replace a later value that its minter has missed', () => {
   const cluster = new SmallCluster()
   const { version } = cluster.put(1, 'k', 'listed', { level: 'all' }) as { version: number }
-  cluster.away(1)
+  cluster.isolate(1)
   cluster.clockErrorsMs.set(2, 1000)
   expect(cluster.put(2, 'k', 'later')).toMatchObject({ status: 'ok' })
   cluster.link = (from, to) => from !== 2 && to !== 2
   expect(
-    cluster.answer(cluster.ask(1, { type: 'delete', key: Buffer.from('k'), condition: { ifVersion: version } })),
+    cluster.resultOf(cluster.request(1, { type: 'delete', key: Buffer.from('k'), condition: { ifVersion: version } })),
   ).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
-  cluster.away()
+  cluster.isolate()
   expect(valuesOf(cluster.get(3, 'k', { level: 'all' }))).toEqual(['later'])
 })

@@ -36,7 +36,7 @@ export interface ReconcilerOptions {
   readonly propose: Propose
   /** Multi-master requests since the start. They count as commands for the pace of moves. */
   readonly multiMasterRequests?: () => number
-  /** See `Pulls.filledBytes`. */
+  /** See `PullScheduler.filledBytes`. */
   readonly filledBytes?: () => number
   /** Whether the cluster makes new copies in place of a member that is out. */
   readonly isRecopying?: () => boolean

@@ -8,7 +8,7 @@ import { replyStatus } from './reply-status.js'
 
 /** Combines concurrent values, the latest first, into one. The result may depend only on the values. */
 export type MergeFunction = (values: readonly Uint8Array[]) => Uint8Array
-export type Merges = ReadonlyMap<string, MergeFunction>
+export type MergeFunctions = ReadonlyMap<string, MergeFunction>
 
 interface KeyInBucket {
   readonly key: Uint8Array
@@ -16,10 +16,10 @@ interface KeyInBucket {
 }
 
 const noValues: readonly ResultValue[] = []
-const unknown: KeyResult = { status: 'notFound', version: 0, context: new Uint8Array(0) }
+const notFound: KeyResult = { status: 'notFound', version: 0, context: new Uint8Array(0) }
 
 /** Everything but the values is computed when it is read, because many clients do not need it. */
-class RecordAnswer implements ValueResult {
+class RecordResult implements ValueResult {
   readonly status = 'ok'
   readonly values: readonly ResultValue[]
   readonly #key: Uint8Array
@@ -46,23 +46,33 @@ class RecordAnswer implements ValueResult {
   }
 }
 
-export function readAnswer(of: KeyInBucket, record: Uint8Array | undefined, merges: Merges, wallMs: number): KeyResult {
-  if (record === undefined) return unknown
-  const values = valuesOf(record, of.bucket, merges, wallMs)
-  if (values.length === 0) return { status: 'notFound', version: 0, context: contextOf(of.key, record) }
-  return new RecordAnswer(of.key, record, values, wallMs)
+export function resultOfRead(
+  target: KeyInBucket,
+  record: Uint8Array | undefined,
+  merges: MergeFunctions,
+  wallMs: number,
+): KeyResult {
+  if (record === undefined) return notFound
+  const values = valuesOf(record, target.bucket, merges, wallMs)
+  if (values.length === 0) return { status: 'notFound', version: 0, context: contextOf(target.key, record) }
+  return new RecordResult(target.key, record, values, wallMs)
 }
 
 /**
  * If the record has other siblings beside the written one, the answer lists all values, because its context covers
  * them. Otherwise the client's next write would replace values that it has never seen.
  */
-export function writeAnswer(of: KeyInBucket, record: Uint8Array, merges: Merges, wallMs: number): ValueResult {
-  const values = siblingCountOf(record) === 1 ? noValues : valuesOf(record, of.bucket, merges, wallMs)
-  return new RecordAnswer(of.key, record, values, wallMs)
+export function resultOfWrite(
+  target: KeyInBucket,
+  record: Uint8Array,
+  merges: MergeFunctions,
+  wallMs: number,
+): ValueResult {
+  const values = siblingCountOf(record) === 1 ? noValues : valuesOf(record, target.bucket, merges, wallMs)
+  return new RecordResult(target.key, record, values, wallMs)
 }
 
-function valuesOf(record: Uint8Array, { resolution }: Bucket, merges: Merges, wallMs: number): ResultValue[] {
+function valuesOf(record: Uint8Array, { resolution }: Bucket, merges: MergeFunctions, wallMs: number): ResultValue[] {
   const found = visibleSiblings(record, wallMs).map(({ value, stampMs, expiresAt }) => ({
     value,
     timestampMs: stampMs,
@@ -74,17 +84,17 @@ function valuesOf(record: Uint8Array, { resolution }: Bucket, merges: Merges, wa
   return [{ value: merge(found.map((each) => each.value)), timestampMs: found[0]!.timestampMs, expiresAt }]
 }
 
-export const errorAnswer = (code: ResultCode, message: string): ErrorResult => ({ status: 'error', code, message })
+export const errorResult = (code: ResultCode, message: string): ErrorResult => ({ status: 'error', code, message })
 
 export function writeError(status: number, partition: number): ErrorResult {
-  const owners = `owners of partition ${partition}`
-  const refused = (code: ResultCode, why: string, advice: string) =>
-    errorAnswer(code, `${why}; nothing was written: ${advice}`)
+  const replicasText = `owners of partition ${partition}`
+  const refused = (code: ResultCode, reason: string, advice: string) =>
+    errorResult(code, `${reason}; nothing was written: ${advice}`)
   switch (status) {
     case replyStatus.uncertain:
-      return errorAnswer(
+      return errorResult(
         'CASKADE_UNCERTAIN',
-        `too few ${owners} confirmed the write; it may have happened: read the key`,
+        `too few ${replicasText} confirmed the write; it may have happened: read the key`,
       )
     case replyStatus.condition:
       return refused('CASKADE_CONDITION', 'the condition does not hold', 'read the key again')
@@ -103,12 +113,12 @@ export function writeError(status: number, partition: number): ErrorResult {
         'read them, and write with the context of that read',
       )
     case replyStatus.diskFull:
-      return refused('CASKADE_DISK_FULL', `the ${owners} have no disk space`, 'free some')
+      return refused('CASKADE_DISK_FULL', `the ${replicasText} have no disk space`, 'free some')
     case replyStatus.readOnly:
-      return refused('CASKADE_READ_ONLY', `the ${owners} are read-only after a failed sync`, 'restart them')
+      return refused('CASKADE_READ_ONLY', `the ${replicasText} are read-only after a failed sync`, 'restart them')
     case replyStatus.overloaded:
       return refused('CASKADE_OVERLOADED', 'too many requests are open', 'retry later')
     default:
-      return refused('CASKADE_UNAVAILABLE', `too few ${owners} can be reached`, 'retry, or lower the level or w')
+      return refused('CASKADE_UNAVAILABLE', `too few ${replicasText} can be reached`, 'retry, or lower the level or w')
   }
 }

@@ -7,7 +7,7 @@ const repairedPrefix = 'repaired/'
 const incompletePrefix = 'incomplete/'
 
 /** What a node stores about repair (docs/cluster/repair.md). A method that throws a store's error has no effect. */
-export class RepairStamps {
+export class RepairWatermarks {
   /** This node mints nothing with a stamp up to this time, and accepts no late write with such a stamp. */
   fencedMs: number
   /** By partition: all owners have everything stamped up to this time. */
@@ -27,13 +27,13 @@ export class RepairStamps {
   }
 
   /** Writes the fence even if it has not risen: metadata takes all earlier writes to the disk, at any durability. */
-  fence(throughMs: number): void {
+  raiseFence(throughMs: number): void {
     const fencedMs = Math.max(this.fencedMs, throughMs)
     this.#store.putMeta(fenceName, bytesOf(fencedMs))
     this.fencedMs = fencedMs
   }
 
-  repaired(partition: number, throughMs: number): void {
+  markRepaired(partition: number, throughMs: number): void {
     this.#store.putMeta(repairedPrefix + partition, bytesOf(throughMs))
     this.repairedMs[partition] = throughMs
   }

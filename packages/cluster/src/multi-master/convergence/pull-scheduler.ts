@@ -7,14 +7,14 @@ import type { KeyedRecord } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import { messageType } from '../../wire/message-type.js'
 import { checkRecord, readStampLogical, readStampMs, siblingsAt } from '../record/record-format.js'
+import { isAlive, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { type ReplyStatus, replyStatus } from '../replication/reply-status.js'
 import { bitOf } from '../replication/route.js'
-import { isAlive, type SharedParts } from '../replication/shared-parts.js'
 import { bucketOfKey } from '../replication/stored-key.js'
+import { type DeletedValueRemover, PullFindings } from './deleted-value-remover.js'
 import type { PartitionTrees } from './partition-trees.js'
 import { type PullPass, pullPass } from './pull-pass.js'
-import { PullFindings, type Removal } from './removal.js'
-import { decodePulled, encodePull, type PulledMessage, type PullQuestion } from './repair-format.js'
+import { decodePullResponse, encodePullRequest, type PullQuery, type PullResponse } from './repair-format.js'
 import { otherReplicas } from './replica-poll.js'
 import { unmatchedKeys } from './unmatched-keys.js'
 
@@ -28,54 +28,54 @@ const [fillsMin, fillsMax, fillBytes] = [8, 64, 256 << 10]
 /** After an idle time, at most the bytes allowed for this time may be pulled at once. */
 const burstMs = 100
 /** A request without an answer is sent again after this time. */
-const answerTimeoutMs = 1000
+const responseTimeoutMs = 1000
 /** The pause if the tree of either side is not ready. */
 const busyRetryMs = 50
 /** A pass fails if it has not advanced for this time, so that others can run. */
-const patienceMs = 5000
+const stallTimeoutMs = 5000
 /** The most received keys about which the other replicas are asked at once. */
 const checkedKeysMax = 128
 
 /** The member to pull from, and which keys: those of buckets with `n` replicas. */
-export interface PullFrom {
+export interface PullSource {
   readonly n: number
   readonly member: MemberNumber
 }
 
 /**
- * With `fill` (for a move) and `refetch`, this node may lack records that all owners once had. These are urgent. With
+ * With `mergeAndStore` (for a move) and `refetch`, this node may lack records that all owners once had. These are urgent. With
  * `repair` and `scrub`, it has had them.
  */
-type Purpose = 'fill' | 'refetch' | 'repair' | 'scrub'
+type PullPurpose = 'fill' | 'refetch' | 'repair' | 'scrub'
 
-const isUrgent = (purpose: Purpose | undefined): boolean => purpose === 'fill' || purpose === 'refetch'
+const isUrgent = (purpose: PullPurpose | undefined): boolean => purpose === 'fill' || purpose === 'refetch'
 
-interface Pass extends PullFrom {
+interface PassState extends PullSource {
   readonly partition: number
-  readonly since: number
-  readonly purpose: Purpose
-  readonly ended: (isComplete: boolean) => void
+  readonly replicaEpoch: number
+  readonly purpose: PullPurpose
+  readonly onDone: (isComplete: boolean) => void
   readonly findings: PullFindings
   /** No other source was asked before. */
-  readonly isFirst: boolean
+  readonly isFirstSource: boolean
   /** A record was refused. The pass goes on, but will not be complete. */
   isPartial?: boolean
   /** The keys that may have deleted values, in the range of the last answer. */
-  search?: { pages: Generator<Uint8Array[], void>; answer: PulledMessage; bucket: Bucket } | undefined
+  deletionCheck?: { pages: Generator<Uint8Array[], void>; answer: PullResponse; bucket: Bucket } | undefined
   steps?: PullPass
-  question?: PullQuestion
+  query?: PullQuery
   /** The number of the request that waits for its answer. */
-  ask: number | undefined
+  requestId: number | undefined
   wakeAtMs: number
-  failsAtMs: number | undefined
+  deadlineMs: number | undefined
 }
 
 /**
  * Runs passes (`pullPass`), with a limit on bytes per second, merges the records that they bring, and hands own values
- * that the source lacks to `Removal`. All state is in
+ * that the source lacks to `DeletedValueRemover`. All state is in
  * memory: a pass that is interrupted leaves nothing behind but the records it has already merged.
  */
-export class Pulls {
+export class PullScheduler {
   /** Completed passes, and bytes of the answers received. */
   passes = 0
   bytes = 0
@@ -84,53 +84,68 @@ export class Pulls {
   /** Multiplies the limit for moves. */
   boost = (): number => 1
   wakeAtMs = Number.POSITIVE_INFINITY
-  readonly #parts: SharedParts
+  readonly #deps: MultiMasterDeps
   readonly #trees: PartitionTrees
   readonly #send: SendCold
-  readonly #removal: Removal
-  readonly #queued: Record<'fill' | 'repair', Pass[]> = { fill: [], repair: [] }
-  readonly #running = new Set<Pass>()
-  #asks: number
+  readonly #remover: DeletedValueRemover
+  readonly #queued: Record<'fill' | 'repair', PassState[]> = { fill: [], repair: [] }
+  readonly #running = new Set<PassState>()
+  #nextRequestId: number
   /** The length of the longest recent answers. */
-  #answerBytes = fillBytes / fillsMin
+  #responseBytes = fillBytes / fillsMin
   /** The bytes received so far allow the next request at this time. */
   #allowedAtMs = Number.NEGATIVE_INFINITY
 
   /** `random` is in [0, 1). */
-  constructor(parts: SharedParts, trees: PartitionTrees, removal: Removal, send: SendCold, random: number) {
-    this.#removal = removal
-    this.#parts = parts
+  constructor(
+    deps: MultiMasterDeps,
+    trees: PartitionTrees,
+    remover: DeletedValueRemover,
+    send: SendCold,
+    random: number,
+  ) {
+    this.#remover = remover
+    this.#deps = deps
     this.#trees = trees
     this.#send = send
-    this.#asks = Math.floor(random * 2 ** 32)
+    this.#nextRequestId = Math.floor(random * 2 ** 32)
   }
 
   /** Pulls everything that the given members have now. Calls `done` once, with whether all of it was received. */
   pull(
     partition: number,
-    from: readonly PullFrom[],
-    purpose: Purpose,
+    from: readonly PullSource[],
+    purpose: PullPurpose,
     done: (isComplete: boolean) => void,
     findings = new PullFindings(),
   ): void {
     const removedBefore = findings.removed
     const outcomes: boolean[] = []
-    const ended = (isComplete: boolean): void => {
+    const onDone = (isComplete: boolean): void => {
       if (outcomes.push(isComplete) === from.length) {
         const keys = findings.removed - removedBefore
-        if (keys > 0) this.#parts.sink.event('deleted-values-removed', { partition, keys })
+        if (keys > 0) this.#deps.sink.event('deleted-values-removed', { partition, keys })
         done(!outcomes.includes(false))
       } else if (isUrgent(purpose)) this.#queued.fill.unshift(passAt(outcomes.length))
     }
-    const since = this.#parts.routes.sinceOf(partition)
-    const pass = { partition, since, purpose, ended, findings, ask: undefined, wakeAtMs: 0, failsAtMs: undefined }
-    const passAt = (place: number): Pass => ({
-      ...from[place]!,
+    const replicaEpoch = this.#deps.routes.replicaEpochOf(partition)
+    const pass = {
+      partition,
+      replicaEpoch,
+      purpose,
+      onDone,
+      findings,
+      requestId: undefined,
+      wakeAtMs: 0,
+      deadlineMs: undefined,
+    }
+    const passAt = (index: number): PassState => ({
+      ...from[index]!,
       ...pass,
-      isFirst: from[place]!.n !== from[place - 1]?.n,
+      isFirstSource: from[index]!.n !== from[index - 1]?.n,
     })
     // One source after the other, so that the later ones send only what is still lacking.
-    if (!isUrgent(purpose)) this.#queued.repair.push(...from.map((_, place) => passAt(place)))
+    if (!isUrgent(purpose)) this.#queued.repair.push(...from.map((_, index) => passAt(index)))
     else if (from.length > 0) this.#queued.fill.push(passAt(0))
     if (from.length === 0) done(true)
     else this.wakeAtMs = 0
@@ -143,8 +158,8 @@ export class Pulls {
   }
 
   /** The other owners of the partition, once for each `n` of a bucket for which this node is an owner. */
-  othersOf(partition: number): PullFrom[] {
-    const { routes, self } = this.#parts
+  sourcesOf(partition: number): PullSource[] {
+    const { routes, self } = this.#deps
     return [...new Set(routes.topology.buckets.map(({ n }) => n))].flatMap((n) => {
       const { members } = routes.route(partition, n)
       return members.includes(self) ? members.filter((each) => each !== self).map((member) => ({ n, member })) : []
@@ -155,48 +170,49 @@ export class Pulls {
     const nowMs = now.monotonicMs
     if (nowMs < this.wakeAtMs) return
     const { fill, repair } = this.#queued
-    const fills = Math.min(Math.max(fillBytes / this.#answerBytes, fillsMin), fillsMax)
+    const fills = Math.min(Math.max(fillBytes / this.#responseBytes, fillsMin), fillsMax)
     while (fill.length > 0 && this.#running.size < fills) this.#running.add(fill.shift()!)
     while (repair.length > 0 && this.#running.size < passesMax) this.#running.add(repair.shift()!)
     this.wakeAtMs = Number.POSITIVE_INFINITY
     for (const pass of this.#running) {
-      if (nowMs >= Math.max(pass.wakeAtMs, this.#allowedAtMs)) this.#ask(pass, now)
+      if (nowMs >= Math.max(pass.wakeAtMs, this.#allowedAtMs)) this.#step(pass, now)
       this.wakeAtMs = Math.min(this.wakeAtMs, Math.max(pass.wakeAtMs, this.#allowedAtMs))
     }
   }
 
   /** @throws MalformedFrameError, RecordError */
-  onAnswer(from: MemberNumber, body: Uint8Array, now: Now): void {
+  onResponse(from: MemberNumber, body: Uint8Array, now: Now): void {
     // The answer may be needed in later turns.
-    const answer = decodePulled(new Uint8Array(body))
-    const pass = [...this.#running].find(({ ask, member }) => ask === answer.ask && member === from)
+    const response = decodePullResponse(new Uint8Array(body))
+    const pass = [...this.#running].find(({ requestId, member }) => requestId === response.requestId && member === from)
     const isFill = isUrgent(pass?.purpose)
     if (isFill) this.filledBytes += body.length
-    const costMs = (1000 * body.length) / this.#parts.config.repairBytesPerSecond / (isFill ? this.boost() : 1)
+    const costMs = (1000 * body.length) / this.#deps.config.repairBytesPerSecond / (isFill ? this.boost() : 1)
     this.#allowedAtMs = Math.max(this.#allowedAtMs, now.monotonicMs - burstMs) + costMs
     this.bytes += body.length
-    this.#answerBytes = Math.max(body.length, 0.95 * this.#answerBytes)
+    this.#responseBytes = Math.max(body.length, 0.95 * this.#responseBytes)
     if (pass === undefined) return
-    pass.ask = undefined
+    pass.requestId = undefined
     this.wakeAtMs = 0
     // An incomplete source may have deleted values. Only another damaged owner needs its records, and checks them.
-    const isUsable = answer.status === replyStatus.damaged && pass.purpose === 'refetch'
+    const isUsable = response.status === replyStatus.damaged && pass.purpose === 'refetch'
     if (isUsable) pass.findings.incomplete.add(from)
-    if (answer.status === replyStatus.overloaded) pass.wakeAtMs = now.monotonicMs + busyRetryMs
-    else if ((answer.status === replyStatus.ok || isUsable) && !this.#isOutdated(pass)) this.#take(pass, answer, now)
+    if (response.status === replyStatus.overloaded) pass.wakeAtMs = now.monotonicMs + busyRetryMs
+    else if ((response.status === replyStatus.ok || isUsable) && !this.#isOutdated(pass))
+      this.#applyResponse(pass, response, now)
     else this.#end(pass, false)
   }
 
-  #ask(pass: Pass, now: Now): void {
+  #step(pass: PassState, now: Now): void {
     const nowMs = now.monotonicMs
-    const { partition, since, n, member } = pass
-    const { routes } = this.#parts
-    pass.failsAtMs ??= nowMs + patienceMs
+    const { partition, replicaEpoch, n, member } = pass
+    const { routes } = this.#deps
+    pass.deadlineMs ??= nowMs + stallTimeoutMs
     // Few passes run at once, so the timeouts of hundreds of moves would add up to minutes.
-    const hasLostSource = pass.purpose === 'fill' && !isAlive(this.#parts, member)
-    if (nowMs > pass.failsAtMs || hasLostSource || this.#isOutdated(pass)) this.#end(pass, false)
-    else if (pass.search !== undefined) this.#search(pass, now)
-    else if (pass.question === undefined) {
+    const hasLostSource = pass.purpose === 'fill' && !isAlive(this.#deps, member)
+    if (nowMs > pass.deadlineMs || hasLostSource || this.#isOutdated(pass)) this.#end(pass, false)
+    else if (pass.deletionCheck !== undefined) this.#checkDeletedValues(pass, now)
+    else if (pass.query === undefined) {
       pass.wakeAtMs = nowMs + busyRetryMs
       const tree = this.#trees.of(partition)?.of(n)
       if (tree === undefined) return
@@ -205,34 +221,34 @@ export class Pulls {
       this.#advance(pass, pass.steps.next())
     } else {
       // A repeated request keeps its number, so that a slow answer to the first one counts.
-      pass.ask ??= this.#asks++ >>> 0
-      pass.wakeAtMs = nowMs + answerTimeoutMs
-      const body = encodePull({ ...pass.question, ask: pass.ask, partition, since, n })
+      pass.requestId ??= this.#nextRequestId++ >>> 0
+      pass.wakeAtMs = nowMs + responseTimeoutMs
+      const body = encodePullRequest({ ...pass.query, requestId: pass.requestId, partition, replicaEpoch, n })
       this.#send(routes.member(member)!.id, messageType.pull, body)
     }
   }
 
-  #advance(pass: Pass, step: IteratorResult<PullQuestion, void>): void {
+  #advance(pass: PassState, step: IteratorResult<PullQuery, void>): void {
     pass.wakeAtMs = 0
-    pass.failsAtMs = undefined
+    pass.deadlineMs = undefined
     if (step.done) this.#end(pass, pass.isPartial !== true)
-    else pass.question = step.value
+    else pass.query = step.value
   }
 
-  #isOutdated({ partition, since }: Pass): boolean {
-    return since !== this.#parts.routes.sinceOf(partition) || this.#trees.unreadable.has(partition)
+  #isOutdated({ partition, replicaEpoch }: PassState): boolean {
+    return replicaEpoch !== this.#deps.routes.replicaEpochOf(partition) || this.#trees.unreadable.has(partition)
   }
 
   /** Merges the records of an answer, and starts the search for deleted values among them and among the own ones. */
-  #take(pass: Pass, answer: PulledMessage, now: Now): void {
-    const { store, local, routes } = this.#parts
-    const { partition, purpose, question } = pass
+  #applyResponse(pass: PassState, response: PullResponse, now: Now): void {
+    const { store, local, routes } = this.#deps
+    const { partition, purpose, query } = pass
     const newKeys: Uint8Array[] = []
     // The pass from the next owner will not compare these with the earlier ones.
-    const checksNew = !pass.isFirst && (purpose === 'fill' || answer.status === replyStatus.damaged)
-    for (const each of answer.records) {
+    const checksNew = !pass.isFirstSource && (purpose === 'fill' || response.status === replyStatus.damaged)
+    for (const each of response.records) {
       const { ticket: lsn } = store
-      const status = this.#absorb(pass, each, now)
+      const status = this.#applyRecord(pass, each, now)
       // The source has a deleted sibling, which it must remove itself. Its other records are still worth having.
       if (status === replyStatus.overloaded) pass.isPartial ||= purpose !== 'scrub'
       else if (status !== replyStatus.ok) {
@@ -241,33 +257,33 @@ export class Pulls {
       }
       if (checksNew && store.ticket !== lsn) newKeys.push(each.key)
     }
-    const compares = question!.hashes.length === 0 && question!.level > 0 && this.#compares(pass, answer)
-    if (!compares && newKeys.length === 0) {
-      this.#advance(pass, pass.steps!.next(answer))
+    const shouldCompare = query!.hashes.length === 0 && query!.level > 0 && this.#shouldCompare(pass, response)
+    if (!shouldCompare && newKeys.length === 0) {
+      this.#advance(pass, pass.steps!.next(response))
       return
     }
-    const throughMs = purpose === 'repair' ? local.stamps.fencedMs : Number.POSITIVE_INFINITY
+    const throughMs = purpose === 'repair' ? local.watermarks.fencedMs : Number.POSITIVE_INFINITY
     function* pages(): Generator<Uint8Array[], void> {
       for (let i = 0; i < newKeys.length; i += checkedKeysMax) yield newKeys.slice(i, i + checkedKeysMax)
-      if (compares) yield* unmatchedKeys(store, partition, question!, answer, throughMs)
+      if (shouldCompare) yield* unmatchedKeys(store, partition, query!, response, throughMs)
     }
-    pass.search = { pages: pages(), answer, bucket: routes.bucketNumbered(question!.bucket)! }
-    this.#search(pass, now)
+    pass.deletionCheck = { pages: pages(), answer: response, bucket: routes.bucketByNumber(query!.bucket)! }
+    this.#checkDeletedValues(pass, now)
   }
 
   /** A repair round removes only what all other replicas lack, so the comparison with one of them finds it all. */
-  #compares({ partition, n, member, purpose }: Pass, { status }: PulledMessage): boolean {
-    const others = otherReplicas(this.#parts.routes.route(partition, n), this.#parts.self)
-    if (purpose === 'repair') return member === others[0] && others.every((each) => isAlive(this.#parts, each))
+  #shouldCompare({ partition, n, member, purpose }: PassState, { status }: PullResponse): boolean {
+    const others = otherReplicas(this.#deps.routes.route(partition, n), this.#deps.self)
+    if (purpose === 'repair') return member === others[0] && others.every((each) => isAlive(this.#deps, each))
     return status === replyStatus.ok && others.includes(member)
   }
 
   /** Checks one page of keys that may have deleted values. The pass waits meanwhile. */
-  #search(pass: Pass, now: Now): void {
+  #checkDeletedValues(pass: PassState, now: Now): void {
     const { partition, purpose, findings, member: source } = pass
-    const { pages, answer, bucket } = pass.search!
+    const { pages, answer: response, bucket } = pass.deletionCheck!
     pass.wakeAtMs = 0
-    pass.failsAtMs = undefined
+    pass.deadlineMs = undefined
     if (!this.#trees.prepareScan()) return
     let page: IteratorResult<Uint8Array[], void> | undefined
     storeErrorOf(() => {
@@ -277,13 +293,12 @@ export class Pulls {
       this.#trees.damaged(partition)
       this.#end(pass, false)
     } else if (page.done) {
-      pass.search = undefined
-      this.#advance(pass, pass.steps!.next(answer))
+      pass.deletionCheck = undefined
+      this.#advance(pass, pass.steps!.next(response))
     } else if (page.value.length > 0) {
-      const hides =
-        purpose === 'refetch' && protocolOf(this.#parts.routes.topology) >= gates.refetchWithoutDead.protocol
+      const hides = purpose === 'refetch' && protocolOf(this.#deps.routes.topology) >= gates.refetchWithoutDead.protocol
       pass.wakeAtMs = Number.POSITIVE_INFINITY
-      this.#removal.check({ partition, bucket, source, hides, findings }, page.value, now, (isComplete) => {
+      this.#remover.check({ partition, bucket, source, hides, findings }, page.value, now, (isComplete) => {
         this.wakeAtMs = pass.wakeAtMs = 0
         // A round and a move have pulled everything even so.
         if (!isComplete && (purpose === 'refetch' || purpose === 'scrub')) this.#end(pass, false)
@@ -291,25 +306,28 @@ export class Pulls {
     }
   }
 
-  #absorb({ partition, purpose, question, n }: Pass, { key, record }: KeyedRecord, now: Now): ReplyStatus {
-    const { local, clock, routes, self } = this.#parts
+  #applyRecord({ partition, purpose, query, n }: PassState, { key, record }: KeyedRecord, now: Now): ReplyStatus {
+    const { local, clock, routes, self } = this.#deps
     checkRecord(record)
-    const bucket = routes.bucketNumbered(question!.bucket)
+    const bucket = routes.bucketByNumber(query!.bucket)
     if (bucket?.number !== bucketOfKey(key)) return replyStatus.stale
     const first = siblingsAt(record)
     clock.observe(readStampMs(record, first), readStampLogical(record, first), now.wallMs)
     const route = routes.route(partition, n)
-    const lacksOldRecords = purpose === 'refetch' || (purpose === 'fill' && !(route.readSets[0]! & bitOf(route, self)))
-    if (lacksOldRecords) return local.fill(partition, key, record, bucket)
-    const status = local.absorbCopy(partition, key, record, bucket)
+    const isMissingOldRecords =
+      purpose === 'refetch' || (purpose === 'fill' && !(route.readSets[0]! & bitOf(route, self)))
+    if (isMissingOldRecords) return local.mergeAndStore(partition, key, record, bucket)
+    const status = local.applyRepair(partition, key, record, bucket)
     // A move must not wait for a source that has a deleted sibling: no repair round runs meanwhile.
-    return status === replyStatus.overloaded && purpose === 'fill' ? local.fill(partition, key, record, bucket) : status
+    return status === replyStatus.overloaded && purpose === 'fill'
+      ? local.mergeAndStore(partition, key, record, bucket)
+      : status
   }
 
-  #end(pass: Pass, isComplete: boolean): void {
+  #end(pass: PassState, isComplete: boolean): void {
     if (!this.#running.delete(pass)) return
     this.wakeAtMs = 0
     if (isComplete) this.passes++
-    pass.ended(isComplete)
+    pass.onDone(isComplete)
   }
 }

@@ -19,7 +19,8 @@ import {
 const config: Partial<NodeConfig> = { repairIntervalMs: 500, tombstoneGraceMs: 50, hintBytesMax: 1 << 20 }
 const cluster = (options: SmallClusterOptions = {}) =>
   new SmallCluster({ ...options, config: { ...config, ...options.config } })
-const remove = (of: SmallCluster, through: number) => of.answer(of.ask(through, { type: 'delete', key: text('key') }))
+const remove = (of: SmallCluster, through: number) =>
+  of.resultOf(of.request(through, { type: 'delete', key: text('key') }))
 const isGone = (of: SmallCluster, ...members: number[]) =>
   members.every((member) => of.stored(member, 'key') === undefined)
 /**
@@ -46,7 +47,7 @@ test('a late write-back of a read', () => {
   of.run(50)
   of.link = () => true
   // Read through member 4, which is no owner, so that it writes back to member 3, which has no record.
-  const id = of.ask(4, { type: 'get', key: text('key'), level: 'all', deadlineMs: of.nowMs + 100 })
+  const id = of.request(4, { type: 'get', key: text('key'), level: 'all', deadlineMs: of.nowMs + 100 })
   of.run(2)
   const late = taken(of, 4, 3)
   of.run(200)
@@ -65,7 +66,7 @@ test('a late hint that is sent to other owners than its target', () => {
     [1, 2, 4],
   ]) {
     const of = cluster({ nodes: 4, config: { resendIntervalMs: 3000 } })
-    of.ask(1, { type: 'put', key: text('key'), value: text('value'), deadlineMs: of.nowMs + 10_000 })
+    of.request(1, { type: 'put', key: text('key'), value: text('value'), deadlineMs: of.nowMs + 10_000 })
     taken(of, 1, 3)
     of.run(3)
     expect(of.stored(3, 'key')).toBeUndefined()
@@ -85,7 +86,7 @@ test('a write whose acknowledgements are missing when the owners change', () => 
   const of = cluster({ nodes: 4, config: { resendIntervalMs: 8000 } })
   // No acknowledgement reaches member 1.
   of.link = (_, to) => to !== 1
-  of.ask(1, { type: 'put', key: text('key'), value: text('value'), deadlineMs: of.nowMs + 30_000 })
+  of.request(1, { type: 'put', key: text('key'), value: text('value'), deadlineMs: of.nowMs + 30_000 })
   of.run(20)
   of.link = () => true
   remove(of, 2)
@@ -143,13 +144,13 @@ test('an owner added by a larger n may lack records that were never deleted, and
 test('a late copy of a deleted value does not become a sibling of a new value', () => {
   const of = cluster({ nodes: 4, config: { hintBytesMax: 0 } })
   const key = { bucket: 's', key: text('key') }
-  of.away(1)
+  of.isolate(1)
   const context = contextOf(of.put(2, 'key', 'deleted', key))
-  of.away()
-  of.ask(4, { type: 'get', ...key, level: 'all', deadlineMs: of.nowMs + 100 })
+  of.isolate()
+  of.request(4, { type: 'get', ...key, level: 'all', deadlineMs: of.nowMs + 100 })
   of.run(2)
   const late = taken(of, 4, 1)
-  of.answer(of.ask(1, { type: 'delete', ...key, context }))
+  of.resultOf(of.request(1, { type: 'delete', ...key, context }))
   of.run(5000)
   expect(of.stored(1, 'key', 1)).toBeUndefined()
   of.put(1, 'key', 'new', key)
@@ -160,13 +161,13 @@ test('a late copy of a deleted value does not become a sibling of a new value', 
 test('a read that merges a deleted value with a new one does not write it back', () => {
   const of = cluster({ nodes: 4, config: { resendIntervalMs: 20_000 } })
   const key = { bucket: 's', key: text('key') }
-  of.away(1)
+  of.isolate(1)
   const context = contextOf(of.put(2, 'key', 'deleted', key))
-  of.away()
-  of.ask(4, { type: 'get', ...key, level: 'all', deadlineMs: of.nowMs + 10_000 })
+  of.isolate()
+  of.request(4, { type: 'get', ...key, level: 'all', deadlineMs: of.nowMs + 10_000 })
   const late = taken(of, 4, 1)
   of.run(5)
-  of.answer(of.ask(1, { type: 'delete', ...key, context }))
+  of.resultOf(of.request(1, { type: 'delete', ...key, context }))
   of.run(5000)
   expect(of.stored(1, 'key', 1)).toBeUndefined()
   of.put(1, 'key', 'new', key)

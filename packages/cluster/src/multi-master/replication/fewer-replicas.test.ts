@@ -19,12 +19,12 @@ test('while n is lowered, a write is not acknowledged if only owners that leave 
   cluster.put(1, 'other', 'makes the minting epoch durable')
   const finish = lowerN(cluster)
   cluster.stores[1]!.slow = true
-  const id = cluster.ask(1, { type: 'put', key: text('k'), value: text('v'), level: 'one' })
+  const id = cluster.request(1, { type: 'put', key: text('k'), value: text('v'), level: 'one' })
   cluster.run(10)
   expect(cluster.results.has(id)).toBe(false)
   cluster.stores[1]!.slow = false
   cluster.stores[1]!.sync()
-  succeeded(cluster.answer(id))
+  succeeded(cluster.resultOf(id))
   cluster.crash(1)
   finish()
   expect(valuesOf(cluster.get(1, 'k'))).toEqual(['v'])
@@ -33,14 +33,14 @@ test('while n is lowered, a write is not acknowledged if only owners that leave 
 test('while n is lowered, the last copies of a write are not handed to owners that leave', () => {
   const cluster = new SmallCluster({ nodes: 5 })
   cluster.put(1, 'other', 'makes the minting epoch durable', { level: 'all' })
-  cluster.away(2, 3)
+  cluster.isolate(2, 3)
   cluster.stores[1]!.slow = true
   succeeded(cluster.put(1, 'k', 'v', { level: 'eventual' }))
   cluster.stores[1]!.slow = false
   cluster.crash(1)
-  cluster.away(4, 5)
+  cluster.isolate(4, 5)
   const finish = lowerN(cluster)
-  cluster.away()
+  cluster.isolate()
   cluster.run(3000)
   finish()
   expect(valuesOf(cluster.get(1, 'k'))).toEqual(['v'])
@@ -49,6 +49,6 @@ test('while n is lowered, the last copies of a write are not handed to owners th
 test('while n is lowered, another bucket with the same n can still do without any one owner', () => {
   const cluster = new SmallCluster()
   lowerN(cluster)
-  cluster.away(1)
+  cluster.isolate(1)
   succeeded(cluster.put(2, 'k', 'v', { bucket: 's' }))
 })

@@ -2,17 +2,17 @@ import { openInline, PowerCutStorage } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { EngineReplicaStore } from '../../store/engine-replica-store.js'
 import { text } from '../../testing/small-cluster.js'
-import { RepairStamps } from './repair-stamps.js'
+import { RepairWatermarks } from './repair-watermarks.js'
 
 test('what was pulled before a report survives a power cut, also while the fence stands still', async () => {
   const options = { onDurable() {}, onSyncFailed() {}, mustReachDisk: () => true }
   const storage = new PowerCutStorage({ mapped: true })
   const engine = await openInline(storage, { durability: 'os' })
   const store = new EngineReplicaStore(engine, options)
-  const stamps = new RepairStamps(store, 1)
+  const watermarks = new RepairWatermarks(store, 1)
   for (const key of ['first', 'second']) {
     store.put(0, text(key), text('tombstone'))
-    stamps.fence(1000)
+    watermarks.raiseFence(1000)
     store.sync()
     await expect.poll(() => store.durableTicket).toBe(store.ticket)
   }

@@ -1,18 +1,18 @@
 import { crc32 } from 'node:zlib'
-import type { RecordCopy } from '../../port/client-request.js'
+import type { RestoredRecord } from '../../port/client-request.js'
 import type { Resolution } from '../../port/resolution.js'
 import { emptyVector, withDot } from '../causality/version-vector.js'
 import { decodeContext } from './context-format.js'
-import { acceptContext, type Mint, mintState } from './mint-record.js'
+import { acceptContext, type MintParams, mintState } from './mint-record.js'
 import { isVisible } from './read-record.js'
 import { RecordError } from './record-error.js'
 import { checkMintable, decodeRecord, encodeRecord, expiresAtMax } from './record-format.js'
 import { compareDots, type RecordState, type Sibling } from './record-state.js'
 
 /** Limits of a copied record. They are above what 15 owners can accept independently: 255 siblings and 4 MiB each. */
-export const copySiblingsMax = 4096
-export const copyBytesMax: number = 64 << 20
-const ownersMax = 15
+export const restoredSiblingsMax = 4096
+export const restoredBytesMax: number = 64 << 20
+const replicasMax = 15
 /** Five replicas can accept 20 MiB. */
 const addedBytesMax = 24 << 20
 
@@ -23,24 +23,24 @@ const addedBytesMax = 24 << 20
  * Two owners may mint the same copy, if it is retried after UNCERTAIN. So a replacing copy derives request ids from its
  * values, and reads return each value once.
  */
-export function mintCopy(
+export function mintRestored(
   existing: Uint8Array | undefined,
   context: Uint8Array | undefined,
-  { values, replaces }: RecordCopy,
-  mint: Mint,
+  { values, replaces }: RestoredRecord,
+  params: MintParams,
   wallMs: number,
 ): Uint8Array {
   const before: RecordState = existing === undefined ? { history: emptyVector, siblings: [] } : decodeRecord(existing)
-  const seen = context && acceptContext(decodeContext(context), before, mint, wallMs)
+  const seen = context && acceptContext(decodeContext(context), before, params, wallMs)
   // An ordinary write yields the history, the first dot and stamp, and the siblings that the context does not cover.
-  const unlimited = { ...mint, resolution: { rule: 'siblings', siblingsMax: Number.POSITIVE_INFINITY } as const }
+  const unlimited = { ...params, resolution: { rule: 'siblings', siblingsMax: Number.POSITIVE_INFINITY } as const }
   const { history, siblings } = mintState(before, seen, placeholder, unlimited, wallMs)
   const first = siblings.find(({ value }) => value === placeholder.value)!
   const kept = replaces ? [] : siblings.filter((each) => isVisible(each, wallMs))
-  if (kept.length > 0 && exceedsMerges([...kept, ...values], mint.resolution))
+  if (kept.length > 0 && exceedsMergeLimits([...kept, ...values], params.resolution))
     throw new RecordError('CASKADE_TOO_MANY_SIBLINGS', `the key has ${kept.length} other siblings`)
-  const { clock, actor } = mint
-  const copied = values.toReversed().map(({ value, expiresAt }, index): Sibling => {
+  const { clock, actor } = params
+  const restored = values.toReversed().map(({ value, expiresAt }, index): Sibling => {
     if (index > 0) clock.tick(wallMs, clock.stampMs, clock.stampLogical)
     return {
       actor,
@@ -54,16 +54,16 @@ export function mintCopy(
       value,
     }
   })
-  const { counter } = copied.at(-1)!
+  const { counter } = restored.at(-1)!
   checkMintable(counter, history.length / 2)
-  return encodeRecord({ history: withDot(history, actor, counter), siblings: [...kept, ...copied].sort(compareDots) })
+  return encodeRecord({ history: withDot(history, actor, counter), siblings: [...kept, ...restored].sort(compareDots) })
 }
 
 /** A copy that adds to a record can be repeated, so it must not grow it much beyond what merges can. */
-function exceedsMerges(values: RecordCopy['values'], resolution: Resolution): boolean {
+function exceedsMergeLimits(values: RestoredRecord['values'], resolution: Resolution): boolean {
   const siblingsMax = resolution.rule === 'lww' ? 1 : resolution.siblingsMax
   const bytes = values.reduce((sum, { value }) => sum + value.length, 0)
-  return values.length > ownersMax * siblingsMax || bytes > addedBytesMax
+  return values.length > replicasMax * siblingsMax || bytes > addedBytesMax
 }
 
 const placeholder = { value: new Uint8Array(0), tombstone: true, expiresAt: 0, requestHigh: 0, requestLow: 0 }

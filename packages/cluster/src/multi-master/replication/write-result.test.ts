@@ -9,7 +9,7 @@ const contextOf = (result: KeyResult) => (result.status === 'error' ? undefined 
 test.each([1, 4])(
   'the answer to a concurrent write through member %i lists all values, because its context covers them',
   (member) => {
-    const cluster = new SmallCluster({ nodes: 4, owners: [1, 2, 3] })
+    const cluster = new SmallCluster({ nodes: 4, replicas: [1, 2, 3] })
     expect(valuesOf(cluster.put(member, 'k', 'a', siblings))).toEqual([])
     const beside = cluster.put(member, 'k', 'b', siblings)
     expect(valuesOf(beside).sort()).toEqual(['a', 'b'])
@@ -20,7 +20,7 @@ test.each([1, 4])(
 )
 
 test.each([1, 4])('a retry through member %i after its write was replaced does not replace the new value', (member) => {
-  const cluster = new SmallCluster({ nodes: 4, owners: [1, 2, 3] })
+  const cluster = new SmallCluster({ nodes: 4, replicas: [1, 2, 3] })
   const retried = { ...siblings, requestId: { high: 1, low: 2 } }
   const context = contextOf(cluster.put(member, 'k', 'a', retried))
   cluster.put(member, 'k', 'b', { ...siblings, context })
@@ -28,11 +28,11 @@ test.each([1, 4])('a retry through member %i after its write was replaced does n
 })
 
 test.each([1, 4])('the answer to a deletion through member %i lists the values that remain', (member) => {
-  const cluster = new SmallCluster({ nodes: 4, owners: [1, 2, 3] })
+  const cluster = new SmallCluster({ nodes: 4, replicas: [1, 2, 3] })
   const context = contextOf(cluster.put(1, 'k', 'a', siblings))
   cluster.put(1, 'k', 'b', siblings)
-  const deleted = cluster.answer(
-    cluster.ask(member, { type: 'delete', ...siblings, key: text('k'), context: context! }),
+  const deleted = cluster.resultOf(
+    cluster.request(member, { type: 'delete', ...siblings, key: text('k'), context: context! }),
   )
   expect(valuesOf(deleted)).toEqual(['b'])
 })
@@ -44,10 +44,10 @@ test('an owner that had no room for a write does not acknowledge its retry witho
   const retried = { type: 'put', key: text('k'), value: text('v'), requestId: { high: 1, low: 2 } } as const
   cluster.stores[2]!.full = true
   cluster.link = (from, to) => from === 1 && to === 2
-  const tried = cluster.answer(cluster.ask(1, { ...retried, deadlineMs: cluster.nowMs + 300 }))
+  const tried = cluster.resultOf(cluster.request(1, { ...retried, deadlineMs: cluster.nowMs + 300 }))
   expect(tried).toMatchObject({ status: 'error', code: 'CASKADE_UNCERTAIN' })
   cluster.stores[2]!.full = false
-  cluster.away(1)
-  expect(cluster.answer(cluster.ask(2, retried))).toMatchObject({ status: 'ok' })
+  cluster.isolate(1)
+  expect(cluster.resultOf(cluster.request(2, retried))).toMatchObject({ status: 'ok' })
   expect(valuesOf(cluster.get(3, 'k'))).toEqual(['v'])
 })
