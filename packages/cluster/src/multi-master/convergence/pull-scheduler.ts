@@ -61,7 +61,7 @@ interface PassState extends PullSource {
   /** A record was refused. The pass goes on, but will not be complete. */
   isPartial?: boolean
   /** The keys that may have deleted values, in the range of the last answer. */
-  deletionCheck?: { pages: Generator<Uint8Array[], void>; answer: PullResponse; bucket: Bucket } | undefined
+  deletionCheck?: { pages: Generator<Uint8Array[], void>; response: PullResponse; bucket: Bucket } | undefined
   steps?: PullPass
   query?: PullQuery
   /** The number of the request that waits for its answer. */
@@ -267,7 +267,7 @@ export class PullScheduler {
       for (let i = 0; i < newKeys.length; i += checkedKeysMax) yield newKeys.slice(i, i + checkedKeysMax)
       if (shouldCompare) yield* unmatchedKeys(store, partition, query!, response, throughMs)
     }
-    pass.deletionCheck = { pages: pages(), answer: response, bucket: routes.bucketByNumber(query!.bucket)! }
+    pass.deletionCheck = { pages: pages(), response, bucket: routes.bucketByNumber(query!.bucket)! }
     this.#checkDeletedValues(pass, now)
   }
 
@@ -281,7 +281,7 @@ export class PullScheduler {
   /** Checks one page of keys that may have deleted values. The pass waits meanwhile. */
   #checkDeletedValues(pass: PassState, now: Now): void {
     const { partition, purpose, findings, member: source } = pass
-    const { pages, answer: response, bucket } = pass.deletionCheck!
+    const { pages, response, bucket } = pass.deletionCheck!
     pass.wakeAtMs = 0
     pass.deadlineMs = undefined
     if (!this.#trees.prepareScan()) return

@@ -84,8 +84,8 @@ export class ReplicaPoll {
     this.table.wakeAt(poll, nowMs + resendMs)
   }
 
-  #end(poll: PendingPoll, isAnswered: boolean): void {
+  #end(poll: PendingPoll, isComplete: boolean): void {
     this.table.remove(poll)
-    poll.done(isAnswered && poll.replicaEpoch === this.#deps.routes.replicaEpochOf(poll.partition) ? poll : undefined)
+    poll.done(isComplete && poll.replicaEpoch === this.#deps.routes.replicaEpochOf(poll.partition) ? poll : undefined)
   }
 }

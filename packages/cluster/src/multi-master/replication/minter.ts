@@ -316,8 +316,8 @@ export class Minter {
       const route = routes.writeRoute(partition, bucket)
       if (route.replicaEpoch === request.replicaEpoch || request.phase === 'answered') continue
       Object.assign(request, { bucket, route, replicaEpoch: route.replicaEpoch })
-      const isOwner = route.members.includes(self)
-      this.#replicate(request, isOwner && local.applyRepair(partition, key, record, bucket) === replyStatus.ok, now)
+      const isReplica = route.members.includes(self)
+      this.#replicate(request, isReplica && local.applyRepair(partition, key, record, bucket) === replyStatus.ok, now)
     }
   }
 

@@ -89,13 +89,13 @@ export class Replica {
   }
 }
 
-/** `ok` if this node knows the bucket and the same owners as the sender, and with `asOwner`, if it is one of them. */
-export function checkTopology({ routes, self }: MultiMasterDeps, message: KeyMessage, asOwner: boolean): ReplyStatus {
+/** `ok` if this node knows the bucket and the same owners as the sender, and with `asReplica`, if it is one of them. */
+export function checkTopology({ routes, self }: MultiMasterDeps, message: KeyMessage, asReplica: boolean): ReplyStatus {
   const bucket = routes.bucketByNumber(bucketOfKey(message.key))
   if (bucket === undefined || message.partition >= routes.topology.partitions) return replyStatus.behind
   const route = routes.route(message.partition, bucket.n)
   if (message.replicaEpoch > route.replicaEpoch) return replyStatus.behind
-  return message.replicaEpoch < route.replicaEpoch || (asOwner && !route.members.includes(self))
+  return message.replicaEpoch < route.replicaEpoch || (asReplica && !route.members.includes(self))
     ? replyStatus.stale
     : replyStatus.ok
 }

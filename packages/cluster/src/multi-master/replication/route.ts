@@ -81,7 +81,7 @@ export class RoutingTable {
     return this.#bucketNumbers[number]
   }
 
-  /** See `Route.since`. */
+  /** See `Route.replicaEpoch`. */
   replicaEpochOf(partition: number): number {
     return this.topology.changedAt?.[partition] ?? 1
   }
