@@ -173,7 +173,10 @@ describe('each rule finds a violation', () => {
       path: `packages/engine/src/${path}`,
       text: `import type { X } from '${from}'`,
     })
-    const planted = [at('lsm/tree.ts', '../database/tasks.js'), at('database/history/follow.ts', '../../log/record.js')]
+    const planted = [
+      at('lsm/version-set.ts', '../database/tasks.js'),
+      at('database/history/follow.ts', '../../log/record.js'),
+    ]
     const allowed = [at('open.ts', './database/tasks.js'), at('lsm/lsm-store.ts', '../store-features.js')]
     expect(found(rules.backendsAndFeaturesStayApart, ...planted, ...allowed)).toEqual(planted.map(({ path }) => path))
   })

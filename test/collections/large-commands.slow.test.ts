@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { backup, restore } from '@caskade/backup'
 import { damagedCollections, openStore, pageKeys, storedCollection } from '@caskade/engine'
-import { cells } from '@caskade/engine/testing'
+import { ciCases } from '@caskade/engine/testing'
 import type { Node } from '@caskade/server'
 import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
@@ -132,7 +132,7 @@ test('a backup and the change stream have each large command whole', { timeout }
   expect(changes.sort()).toEqual(['a false', 'a true', 'a true', 'b true'])
 })
 
-test.each(cells(['the node that was asked', 'the leader of the target'], 0, 1))(
+test.each(ciCases(['the node that was asked', 'the leader of the target'], 0, 1))(
   'if %s is killed while pages are written, a RENAME is whole or absent, and no page stays behind',
   { timeout },
   async (whom) => {

@@ -1,5 +1,5 @@
 import { newEncryptionKey } from '@caskade/engine'
-import { cells, rounds } from '@caskade/engine/testing'
+import { ciCases, rounds } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { testSeed } from '../test-seed.js'
@@ -17,7 +17,7 @@ const targets = [
   ['server with history', historyTarget(), rounds(4, 2)],
 ] as const
 
-test.each(cells(targets, 0, 1, 2, -1))(
+test.each(ciCases(targets, 0, 1, 2, -1))(
   'kill -9 of the %s under load loses no acknowledged write',
   async (_name, target, rounds) => {
     // On a busy machine, all kills of a run may come before the first write.

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { cells, rounds } from '@caskade/engine/testing'
+import { ciCases, rounds } from '@caskade/engine/testing'
 import { loadgenMain } from '@caskade/loadgen'
 import { RespClient, stringsIn } from '@caskade/loadgen/testing'
 import { caskadePath, ServerProcess } from '@caskade/server/processes'
@@ -38,7 +38,7 @@ async function backUp({ httpPort }: ServerProcess, name: string): Promise<void> 
 }
 
 const title = 'a backup under load has every write acknowledged before it, and the node goes on, store %s'
-test.each(cells(['lsm', 'bitcask'], 0))(title, async (store) => {
+test.each(ciCases(['lsm', 'bitcask'], 0))(title, async (store) => {
   using directory = new TemporaryDirectory()
   const inside = (name: string) => join(directory.path, name)
   const server = await start(inside('data'), store)

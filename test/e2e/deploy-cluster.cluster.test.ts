@@ -3,7 +3,7 @@ import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { createRequire } from 'node:module'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { cells } from '@caskade/engine/testing'
+import { ciCases } from '@caskade/engine/testing'
 import { caskadePath } from '@caskade/server/processes'
 import { expect, test, vi } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
@@ -121,7 +121,7 @@ const deployments = [
   ['Compose', ofCompose],
 ] as const
 
-test.skipIf(!canRunContainers).each(cells(deployments, 0))(
+test.skipIf(!canRunContainers).each(ciCases(deployments, 0))(
   'the nodes of %s found a cluster, and keep it when the first is emptied, when all addresses change, and when two crash',
   async (_, deploymentIn) => {
     using directory = new TemporaryDirectory()

@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
-import { cells } from '@caskade/engine/testing'
+import { ciCases } from '@caskade/engine/testing'
 import { freePorts } from '@caskade/loadgen/testing'
 import { caskadePath, Program } from '@caskade/server/processes'
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
@@ -33,7 +33,7 @@ const tried: (Runtime & { isMissing?: boolean })[] = [
   ...runtimes.filter(({ name }) => !name.startsWith('Node')),
 ]
 
-for (const { name, command, install, isMissing } of new Set(cells(tried, 0, -2, -1)))
+for (const { name, command, install, isMissing } of new Set(ciCases(tried, 0, -2, -1)))
   describe.skipIf(isMissing)(name, () => {
     const isOldBun = name.startsWith('Bun 1.3.')
     let cwd: string

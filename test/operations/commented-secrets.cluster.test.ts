@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { cells } from '@caskade/engine/testing'
+import { ciCases } from '@caskade/engine/testing'
 import { freePorts } from '@caskade/loadgen/testing'
 import { caskadePath, ServerProcess } from '@caskade/server/processes'
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -25,7 +25,7 @@ describe.skipIf(whyNot !== undefined)(whyNot ?? 'a cluster of a release that tak
     ['password-file', `${comment}\n${secret}\n`],
   ] as const
 
-  test.each(cells(files, 0))(
+  test.each(ciCases(files, 0))(
     'is upgraded node by node, and then the comment admits nobody: %s with %j',
     async (flag, before) => {
       const directory = new TemporaryDirectory()

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { beyondCi, cells } from '@caskade/engine/testing'
+import { beyondCi, ciCases } from '@caskade/engine/testing'
 import { encodeCommand, freePorts, RespClient } from '@caskade/loadgen/testing'
 import { caskadePath, ServerProcess } from '@caskade/server/processes'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -126,7 +126,7 @@ test('a node that is killed, and has a damaged log or manifest then, heals', { t
     // If the node has synced its own state after this write, it rejoins as a new member.
     ['(store|state)-damaged', (text) => flip(...locationOf('cluster/node', text.replace('{', 'm:{')))],
   ]
-  for (const [round, [event, harm]] of cells(harms, 0, 1, -1).entries()) {
+  for (const [round, [event, harm]] of ciCases(harms, 0, 1, -1).entries()) {
     const value = `value ${round}`
     await cluster.write(value)
     // Node 2 has applied the writes, and synced its journal.
@@ -149,7 +149,7 @@ test('a node that is killed, and has a damaged log or manifest then, heals', { t
   expect(cluster.log()).not.toContain('writes-may-be-lost')
 })
 
-test.each(cells(['running', 'stopped'], 0))(
+test.each(ciCases(['running', 'stopped'], 0))(
   'a node that starts from an old copy, taken while it was %s, loses no write in silence',
   { timeout: 300_000 },
   async (state) => {

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { highestProtocol, waitingMends } from '@caskade/cluster'
-import { cells } from '@caskade/engine/testing'
+import { ciCases } from '@caskade/engine/testing'
 import { freePorts, RespClient } from '@caskade/loadgen/testing'
 import { caskadePath } from '@caskade/server/processes'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
@@ -133,7 +133,7 @@ const runOld = (...args: string[]) =>
 
 // The tests of a release share one cluster, and run in this order.
 // CI upgrades from the latest release only; old-leaders.cluster.test.ts has the rules that need protocol 6.
-for (const { commit: release, protocol } of cells(withClusters, -1)) {
+for (const { commit: release, protocol } of ciCases(withClusters, -1)) {
   const obstacle = whyNotBuildable(release)
   const title = `from release ${release} to this program${obstacle ? ` (${obstacle})` : ''}`
   describe.skipIf(obstacle !== undefined)(title, () => {

@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { beyondCi, cells } from '@caskade/engine/testing'
+import { beyondCi, ciCases } from '@caskade/engine/testing'
 import { createTestCluster } from '@caskade/server/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { withStore } from '../backup/object-stores.js'
@@ -104,7 +104,7 @@ async function runProgram([command, ...args]: [string, ...string[]], extension: 
   return stdout + stderr
 }
 
-describe.each(cells(runtimes, 0))('$name', ({ install, command }) => {
+describe.each(ciCases(runtimes, 0))('$name', ({ install, command }) => {
   beforeAll(install)
 
   test.each(Object.entries(uses))('require and import of %s', async (name, use) => {
@@ -141,7 +141,7 @@ test.each(['esm', 'cjs'])(
     expect(stderr).not.toMatch(/warning/i)
     const { stdout } = await run(process.execPath, [program], { env })
     expect(stdout).toBe('true true\n')
-    for (const { name, install, command } of cells(runtimes, 0).slice(1)) {
+    for (const { name, install, command } of ciCases(runtimes, 0).slice(1)) {
       install()
       const other = await run(command[0], [...command.slice(1), program], { env })
       // Only Node is sure to tell of its threads.
@@ -198,7 +198,7 @@ test('npx @caskade/server runs a node, and its other commands', async () => {
 
 test('the guide to test clusters runs with node:test, in the oldest and the newest Node', async () => {
   const [, text] = /^```js\n(.*?)^```/ms.exec(readFileSync(join(root, 'docs/guides/test-cluster.md'), 'utf8'))!
-  for (const { install, command } of cells(
+  for (const { install, command } of ciCases(
     [runtimes[0]!, runtimes.findLast(({ name }) => name.startsWith('Node'))!],
     0,
   )) {
@@ -256,7 +256,7 @@ test('npm refuses to publish from the directory of a package', async () => {
   }
 })
 
-describe.each([...cells(libraries, -1), ...cells(serverParts, 0)])('%s', (name) => {
+describe.each([...ciCases(libraries, -1), ...ciCases(serverParts, 0)])('%s', (name) => {
   const check = (tool: string, ...args: string[]) => {
     return run(join(root, 'node_modules/.bin', tool), [...args, tarballOf(name)])
   }

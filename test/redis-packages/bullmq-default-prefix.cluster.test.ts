@@ -1,4 +1,4 @@
-import { cells, rounds } from '@caskade/engine/testing'
+import { ciCases, rounds } from '@caskade/engine/testing'
 import { createTestCluster } from '@caskade/server/testing'
 import { FlowProducer, type JobsOptions, type Processor, Queue, Worker, type WorkerOptions } from 'bullmq'
 import { Redis } from 'ioredis'
@@ -89,7 +89,7 @@ const cases = [
   { when: 'of which a leader is killed', killsLeader: true },
 ]
 
-describe.each(cells(cases, -1))(
+describe.each(ciCases(cases, -1))(
   'BullMQ with its default prefix, on three nodes $when',
   { timeout: 2 * patiently.timeout },
   ({ killsLeader }) => {

@@ -1,4 +1,4 @@
-import { cells, rounds } from '@caskade/engine/testing'
+import { ciCases, rounds } from '@caskade/engine/testing'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { leadingNothing, type TestedNode, testedNodes } from '../tested-nodes.js'
 import { canRunUnits, runUnit, skippedTests } from './unit-run.js'
@@ -54,7 +54,7 @@ describe.skipIf(!canRunUnits).each(testedNodes)("Redis's own tests $where", ({ s
   test.each(
     isStandalone
       ? [...units, ...ofCollections, ...standaloneOnlyUnits]
-      : [...cells(units, 1, 3, 4), ...cells(ofCollections, 1)],
+      : [...ciCases(units, 1, 3, 4), ...ciCases(ofCollections, 1)],
   )('%s', (unit, count) => expectUnitToPass(unit, count, server.respPort, isStandalone ? undefined : unit), 600_000)
 })
 

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { cells } from '@caskade/engine/testing'
+import { ciCases } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { isolatingCommand } from '../chaos/isolation.js'
 import { clientNames } from './clients.js'
@@ -19,7 +19,7 @@ async function expectAllToGoOn(fault: string): Promise<void> {
 
 test('Sentinel clients go on after kill -9 of their node', () => expectAllToGoOn('kill'))
 
-test.skipIf('reason' in isolatingCommand()).each(cells(['cable', 'split'], 0))(
+test.skipIf('reason' in isolatingCommand()).each(ciCases(['cable', 'split'], 0))(
   'Sentinel clients go on after a fault of the network: %s',
   expectAllToGoOn,
 )

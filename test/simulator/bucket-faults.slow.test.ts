@@ -1,4 +1,4 @@
-import { cells } from '@caskade/engine/testing'
+import { ciCases } from '@caskade/engine/testing'
 import { expect, test, vi } from 'vitest'
 import { caskadeCluster } from './caskade-cluster.js'
 import { rottingBesideLostNode, uncovering } from './damage-plans.js'
@@ -9,7 +9,7 @@ import { nobody } from './range-job-deployments.js'
 import { simulationRun } from './simulation-run.js'
 import { drawPlan } from './swarm-policy.js'
 
-const seeds = cells([1, 2, 3, 4], 0)
+const seeds = ciCases([1, 2, 3, 4], 0)
 const planOf = (seed: number, nodes: number): Plan => drawPlan({ seed, nodes, strong: false, faults: [] })
 
 async function run(plan: Plan) {
@@ -38,7 +38,7 @@ const silences = [
   { kind: 'partition-full', details: { side: [0] } },
 ]
 
-test.for(cells(silences, 0))(
+test.for(ciCases(silences, 0))(
   'with a $kind of one of five nodes, buckets are writable again within 3 s',
   async (silence) => {
     const buckets = (['lww', 'siblings'] as const).map((rule) => ({ name: rule, rule, n: 3, r: 2, w: 2 }))

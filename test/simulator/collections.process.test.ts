@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { cells, rounds } from '@caskade/engine/testing'
+import { ciCases, rounds } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { cacheBugs } from '../cache-bugs.js'
 import { caskadeCluster } from './caskade-cluster.js'
@@ -98,7 +98,7 @@ const staleCaches = [
   ...each,
 }))
 
-test.each([...cells(bugs, 2, 3, 4), ...cells(staleCaches, 0, 2)].map(({ name, ...each }) => [name, each] as const))(
+test.each([...ciCases(bugs, 2, 3, 4), ...ciCases(staleCaches, 0, 2)].map(({ name, ...each }) => [name, each] as const))(
   'the checks notice that %s',
   { timeout },
   async (_, { bug, ...search }) => {

@@ -141,7 +141,7 @@ export class EngineDisk implements Disk {
     const content = this.#storage.contentOf(path).slice()
     content[at]! ^= bit
     // The change is durable: another power cut does not undo it.
-    this.#storage.place(path, content)
+    this.#storage.putFile(path, content)
   }
 
   async #open(opening: number, ready: (store: ReplicaStore) => void): Promise<void> {

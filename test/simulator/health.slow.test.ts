@@ -1,6 +1,6 @@
 import { CoordinatedNode, healthBugs, heldBy, withHealthBug } from '@caskade/cluster/testing'
 import { wallMsOf } from '@caskade/engine'
-import { cells } from '@caskade/engine/testing'
+import { ciCases } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { clusterOf } from './caskade-cluster.js'
 import type { PlannedFault } from './fault.js'
@@ -74,7 +74,7 @@ const hangs = [allFiles, ['journal'], ['store'], ['register']].flatMap((files) =
   (['process', 'machine'] as const).map((durability) => ({ files, durability })),
 )
 
-test.for(cells(hangs, 1, 2, 4, 6))(
+test.for(ciCases(hangs, 1, 2, 4, 6))(
   'the first voter gives way if syncs of $files hang, with $durability',
   async ({ files, durability }) => {
     const plan = planOf(3, 36, [fault('hanging-sync', { node: 0, files })], durability)
@@ -93,7 +93,7 @@ const cycles = [
   [190, 10],
 ] as const
 
-test.for(cells(cycles, 0, 3))(
+test.for(ciCases(cycles, 0, 3))(
   'a node that stops for %i ms and runs for %i ms gives way',
   async ([stoppedMs, runningMs]) => {
     await expectUnfit('starved', planOf(3, 45, [fault('starvation', { node: 0, stoppedMs, runningMs })]))
@@ -111,7 +111,7 @@ async function wrongClock(details: object, Node = CoordinatedNode) {
   expect(Math.max(...seen.map(({ aheadMs, errorMs }) => Math.max(aheadMs, Math.abs(errorMs))))).toBeLessThan(100)
 }
 
-test.for(cells(clocks, 0, 3))('a clock that is off by $byMs ms stamps nothing (restart: $restarts)', (details) =>
+test.for(ciCases(clocks, 0, 3))('a clock that is off by $byMs ms stamps nothing (restart: $restarts)', (details) =>
   wrongClock(details),
 )
 
@@ -174,7 +174,7 @@ test('leadership does not follow a node that is starved again and again', async 
   expect(leads.filter((each, i) => each !== leads[i - 1])).toEqual([true, false, true, false])
 })
 
-test.for(cells([1, 2, 3, 4, 5, 6, 7, 8], 0, 1))('gray failures during a rolling restart, seed %i', async (seed) => {
+test.for(ciCases([1, 2, 3, 4, 5, 6, 7, 8], 0, 1))('gray failures during a rolling restart, seed %i', async (seed) => {
   await run(grayPlan(seed))
 })
 
@@ -186,7 +186,7 @@ const withBadBlocks = [1, 2, 3, 4, 5].flatMap((seed) =>
   Object.entries(operations).map(([name, each]) => ({ seed, name, each })),
 )
 
-test.for(cells(withBadBlocks, 0, 1))(
+test.for(ciCases(withBadBlocks, 0, 1))(
   'bad blocks at all nodes lose nothing during $name, seed $seed',
   async ({ seed, each }) => {
     const plan = healthPlan(seed, 4, 20_000, [each, fault('bad-blocks', {}, 6000 + 500 * seed, 6000)])

@@ -1,5 +1,5 @@
 import { indexBugs, unlockBug, withStrongNodeBug } from '@caskade/cluster/testing'
-import { cells } from '@caskade/engine/testing'
+import { ciCases } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { caskadeCluster, clusterOf } from './caskade-cluster.js'
 import { withIndexes } from './index-plans.js'
@@ -27,7 +27,7 @@ test('indexes equal a full scan through kills and moves, and the same seed gives
 /** The first seed finds each bug now. Any change of the nodes may change that. */
 const seedsMax = 20
 
-test.each(cells(Object.entries(indexBugs), 0))('the checks notice that %s', { timeout: 600_000 }, async (_, bug) => {
+test.each(ciCases(Object.entries(indexBugs), 0))('the checks notice that %s', { timeout: 600_000 }, async (_, bug) => {
   const { CoordinatedNode } = await withStrongNodeBug(bug)
   for (let seed = 1; seed <= seedsMax; seed++) {
     const plan = indexPlan(seed, [])

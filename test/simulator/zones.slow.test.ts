@@ -1,5 +1,5 @@
 import { CoordinatedNode, withZoneBug, zoneBugs } from '@caskade/cluster/testing'
-import { cells } from '@caskade/engine/testing'
+import { ciCases } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { clusterOf, partitions } from './caskade-cluster.js'
 import type { PlannedFault } from './fault.js'
@@ -56,7 +56,7 @@ async function loseZone(zone: string, Node = CoordinatedNode) {
   await expectWrites(plan, [zone === 'c' ? 0 : 5], 9100, 16_500, Node)
 }
 
-test.for(cells([...'abc'], 0))('a cluster that has grown zone by zone loses zone %s', (zone) => loseZone(zone))
+test.for(ciCases([...'abc'], 0))('a cluster that has grown zone by zone loses zone %s', (zone) => loseZone(zone))
 
 test('a zone fails while it has two of the four owners of moving partitions', async () => {
   const down: string[][] = []
@@ -124,7 +124,7 @@ test('the partitions of a dead node with one replica wait for it, and are never 
   expect(topology!.members[2]!.outages).toBeUndefined()
 })
 
-test.for(cells([1, 2, 3, 4, 5, 6], 2))('whatever status says is tolerated may happen, seed %i', async (seed) => {
+test.for(ciCases([1, 2, 3, 4, 5, 6], 2))('whatever status says is tolerated may happen, seed %i', async (seed) => {
   await run(statusPlan(seed))
 })
 

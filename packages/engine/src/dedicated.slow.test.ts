@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { dedicateProcess } from './dedicated-process.js'
 import { enableCpuYield, yieldCpu } from './jobs/cpu-yield.js'
-import { RecordSums } from './lsm/memtable/record-sums.js'
+import { RecordChecksums } from './lsm/memtable/record-checksums.js'
 
 // These tests change the process into that of a server.
 
@@ -28,7 +28,7 @@ test('a background thread pauses often only while other threads use its pauses',
 
 test('a memtable does not see the checksums in the chunks that it reuses', () => {
   dedicateProcess()
-  const [old, next] = [new RecordSums(1 << 20), new RecordSums(1 << 20)]
+  const [old, next] = [new RecordChecksums(1 << 20), new RecordChecksums(1 << 20)]
   old.set(4096, 7)
   old.set(4096 + (1 << 18), 8)
   expect([old.get(4096), old.get(4116), old.get(4096 + (1 << 18))]).toEqual([7, 0, 8])

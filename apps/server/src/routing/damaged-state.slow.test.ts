@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { cells } from '@caskade/engine/testing'
+import { ciCases } from '@caskade/engine/testing'
 import { expect, test, vi } from 'vitest'
 import { copyDirectory } from '../test-cluster/directories.js'
 import { caskade } from '../testing/caskade-process.js'
@@ -51,7 +51,7 @@ const damages: [string, (state: string) => void][] = [
   ['no directory', (state) => rmSync(state, { recursive: true })],
 ]
 
-test.each(cells(damages, 1, 2, 7))(
+test.each(ciCases(damages, 1, 2, 7))(
   'a member with %s of its own state takes the place of its former self',
   async (_, damage) => {
     const { start, run, data, state } = await withEndedFirst()

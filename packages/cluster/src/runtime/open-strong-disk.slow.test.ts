@@ -171,7 +171,7 @@ test('an owner without others goes on with its records although the journal is d
       // Behind the header.
       const start = 4096 + random.below(content.length - 4096)
       content.fill(0x5a, start, start + 512)
-      storage.place(path, content)
+      storage.putFile(path, content)
     }
   }
   expect(damages).toBeGreaterThan(before)

@@ -178,7 +178,7 @@ describe('damage', () => {
     const path = `${storeDirectory}/${disk.list(storeDirectory).find((name) => name.endsWith('.sst'))}`
     const content = disk.contentOf(path).slice()
     content[tableDataEnd(content) >>> 1]! ^= 1
-    disk.place(path, content)
+    disk.putFile(path, content)
     return disk
   }
 

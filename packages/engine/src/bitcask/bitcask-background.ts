@@ -14,8 +14,14 @@ import type { FileTable } from './file-table.js'
 import type { Keydir } from './keydir/keydir.js'
 import type { KeydirLog } from './keydir-log.js'
 import { Merge } from './merge.js'
-import { outputsAtMost } from './merge-outputs.js'
-import { chooseMerge, chooseOwedMerge, type MergeCandidate, type MergePolicyOptions, upTo } from './merge-policy.js'
+import { outputCountMax } from './merge-outputs.js'
+import {
+  chooseMerge,
+  chooseOwedMerge,
+  firstFitting,
+  type MergeCandidate,
+  type MergePolicyOptions,
+} from './merge-policy.js'
 
 export interface BitcaskBackgroundOptions extends BackgroundWorkOptions {
   directory: string
@@ -36,7 +42,7 @@ export interface BitcaskBackgroundOptions extends BackgroundWorkOptions {
 /** An open waits for the hints of so many files. Each process that is killed leaves one or two without. */
 const owedHints = 3
 /** Each process that writes leaves a file, however small, and a store has a limited number of files. */
-const keptFilesMax = 1024
+const retainedFilesMax = 1024
 
 interface RunningMerge {
   readonly merge: Merge
@@ -44,9 +50,9 @@ interface RunningMerge {
   /** A job copies the records. Until it ends there are no steps. */
   isCopying: boolean
   /** False: the store was cleared meanwhile. */
-  isWanted: boolean
+  isNeeded: boolean
   /** Inputs that have to be closed. */
-  released: DataFile[]
+  inputsToClose: DataFile[]
   /** Set once the manifest lists the copies instead of the inputs. */
   unpin: (() => void) | undefined
 }
@@ -65,20 +71,20 @@ export class BitcaskBackground extends BackgroundWork {
   /** Finalized files whose hint is missing or damaged. */
   #unhinted: DataFile[]
   /** Number of running `compactAll` calls. They choose the files, so no other merge is started. */
-  #manual = 0
+  #manualCompactions = 0
   readonly counters = { finalized: 0, merges: 0, bytesMerged: 0, tombstonesDropped: 0 }
 
   constructor(
-    parts: { log: KeydirLog; keydir: Keydir; files: FileTable; live: LiveFiles },
+    deps: { log: KeydirLog; keydir: Keydir; files: FileTable; live: LiveFiles },
     { flusher, compactor }: StoreRunners,
     unhinted: DataFile[],
     options: BitcaskBackgroundOptions,
   ) {
     super(options)
-    this.#log = parts.log
-    this.#keydir = parts.keydir
-    this.#files = parts.files
-    this.#live = parts.live
+    this.#log = deps.log
+    this.#keydir = deps.keydir
+    this.#files = deps.files
+    this.#live = deps.live
     this.#finalizer = flusher
     this.#merger = compactor
     this.#unhinted = unhinted
@@ -91,7 +97,7 @@ export class BitcaskBackground extends BackgroundWork {
     const now = this.#options.clock()
     this.wakeAt(this.#nextExpiry(now), now)
     const { allowedCompactions } = this
-    if (allowedCompactions === 'none' || this.#merging !== undefined || this.#manual > 0) return
+    if (allowedCompactions === 'none' || this.#merging !== undefined || this.#manualCompactions > 0) return
     const chosen =
       allowedCompactions === 'all'
         ? chooseMerge(this.#candidates(), this.#policy)
@@ -148,19 +154,19 @@ export class BitcaskBackground extends BackgroundWork {
 
   /** Merges all files, some at a time, the oldest first. */
   async compactAll({ signal, onProgress }: CompactOptions = {}): Promise<void> {
-    this.#manual++
+    this.#manualCompactions++
     try {
       while (this.#merging !== undefined) await this.progress()
-      let left = new Set([...this.#finalized()].map(({ number }) => number))
+      let remaining = new Set([...this.#finalized()].map(({ number }) => number))
       for (let totalBytes = 0; ; ) {
         while (this.#merging !== undefined) await this.progress()
         signal?.throwIfAborted()
-        const candidates = this.#candidates().filter(({ number }) => left.has(number))
+        const candidates = this.#candidates().filter(({ number }) => remaining.has(number))
         const bytesLeft = candidates.reduce((sum, { bytes }) => sum + bytes, 0)
         totalBytes ||= bytesLeft
         onProgress?.({ doneBytes: totalBytes - bytesLeft, totalBytes })
-        const chosen = upTo(candidates, this.#policy.copyBytesMax)
-        left = new Set(candidates.map(({ number }) => number).filter((number) => !chosen.includes(number)))
+        const chosen = firstFitting(candidates, this.#policy.copyBytesMax)
+        remaining = new Set(candidates.map(({ number }) => number).filter((number) => !chosen.includes(number)))
         if (chosen.length === 0) return
         await new Promise<void>((resolve, reject) => {
           this.#beginMerge(chosen, (error) => (error === undefined ? resolve() : reject(error)))
@@ -168,12 +174,12 @@ export class BitcaskBackground extends BackgroundWork {
         if (this.failure !== undefined) throw this.failure
       }
     } finally {
-      this.#manual--
+      this.#manualCompactions--
     }
   }
 
   /** Call it after the store was cleared. Results of running jobs will be discarded. */
-  cleared(): void {
+  onCleared(): void {
     this.#unhinted = []
     this.#endMerge()
   }
@@ -202,31 +208,31 @@ export class BitcaskBackground extends BackgroundWork {
   }
 
   /** The files that are not merged because `changes` reads them. */
-  keptFiles(): DataFile[] {
+  retainedFiles(): DataFile[] {
     let bytes = 0
     const logs = [...this.#finalized()].filter(({ merged }) => !merged).sort((a, b) => b.number - a.number)
-    const firstFree = logs.findIndex(({ end }, i) => {
+    const firstUnretained = logs.findIndex(({ end }, i) => {
       bytes += end
-      return bytes > this.#options.changesBytes || i >= keptFilesMax
+      return bytes > this.#options.changesBytes || i >= retainedFilesMax
     })
-    return firstFree < 0 ? logs : logs.slice(0, firstFree)
+    return firstUnretained < 0 ? logs : logs.slice(0, firstUnretained)
   }
 
   /** The files that may be merged, the oldest first. */
   #candidates(): MergeCandidate[] {
     const now = this.#options.clock()
-    const present = this.#live.manifest.state.segments
-    const kept = new Set(this.keptFiles())
+    const segments = this.#live.manifest.state.segments
+    const retained = new Set(this.retainedFiles())
     return [...this.#finalized()]
-      .filter((file) => !kept.has(file))
+      .filter((file) => !retained.has(file))
       .sort((a, b) => a.summary.smallestSequence - b.summary.smallestSequence)
       .map(({ number, summary, liveBytes, pinnedBytes, pinnedBy }) => {
-        const pinned = pinnedBy.some((other) => present.has(other)) ? pinnedBytes : 0
+        const pinned = pinnedBy.some((other) => segments.has(other)) ? pinnedBytes : 0
         const dead = Math.max(summary.bytes - liveBytes - pinned, 0)
         const { expiringBytes, expiresFrom, expiresBy } = summary
         // Assumes that they expire evenly between the first and the last time.
-        const part = (now - expiresFrom) / Math.max(expiresBy - expiresFrom, 1)
-        const expired = Math.min(Math.max(part, 0), 1) * Math.min(expiringBytes, liveBytes)
+        const expiredShare = (now - expiresFrom) / Math.max(expiresBy - expiresFrom, 1)
+        const expired = Math.min(Math.max(expiredShare, 0), 1) * Math.min(expiringBytes, liveBytes)
         const deadBytes = Math.min(dead + expired, summary.bytes)
         return { number, bytes: summary.bytes, deadBytes, largestSequence: summary.largestSequence }
       })
@@ -251,11 +257,11 @@ export class BitcaskBackground extends BackgroundWork {
     const hint = hintPath(directory, number)
     const job: FinalizeJob = { type: 'finalize', data: { path, number, salt, end }, hint, secret, bytes: end }
     this.#finalizer.run(job, (error) => {
-      const isWanted =
+      const isNeeded =
         active === undefined ? this.#live.manifest.state.segments.has(number) : this.#log.sealed.includes(active)
-      this.#attempt(() => {
-        if (!isWanted) {
-          if (error !== undefined) this.#failedUnwanted(error)
+      this.#reportingErrors(() => {
+        if (!isNeeded) {
+          if (error !== undefined) this.#reportObsoleteJobFailure(error)
           storage.remove(hint)
         } else if (error !== undefined && active === undefined) this.onJobError(error)
         else if (error !== undefined) throw error
@@ -273,7 +279,7 @@ export class BitcaskBackground extends BackgroundWork {
           this.counters.finalized++
         }
       })
-      if (error !== undefined && active === undefined && isWanted && this.failure === undefined)
+      if (error !== undefined && active === undefined && isNeeded && this.failure === undefined)
         this.#unhinted.push(file)
       this.changed()
     })
@@ -296,7 +302,7 @@ export class BitcaskBackground extends BackgroundWork {
     const chosen = new Set(numbers)
     const inputs = [...this.#finalized()].filter(({ number }) => chosen.has(number))
     const merge = new Merge(inputs, this.#keydir)
-    this.#merging = { merge, done, isCopying: false, isWanted: true, released: [], unpin: undefined }
+    this.#merging = { merge, done, isCopying: false, isNeeded: true, inputsToClose: [], unpin: undefined }
     this.#stepLater()
   }
 
@@ -314,11 +320,11 @@ export class BitcaskBackground extends BackgroundWork {
   #step(): void {
     const merging = this.#merging
     if (merging === undefined || merging.isCopying || this.#log.inAtomic) return
-    if (merging.released.length > 0) this.#releaseInput(merging)
+    if (merging.inputsToClose.length > 0) this.#releaseInput(merging)
     else {
       const next = merging.merge.step()
       if (next === 'copy') this.#copy(merging)
-      else if (next === 'release') merging.released = [...merging.merge.inputs]
+      else if (next === 'release') merging.inputsToClose = [...merging.merge.inputs]
     }
   }
 
@@ -326,15 +332,15 @@ export class BitcaskBackground extends BackgroundWork {
   #endMerge(): void {
     const merging = this.#merging
     if (merging === undefined) return
-    merging.isWanted = false
+    merging.isNeeded = false
     if (merging.isCopying) return
     if (merging.unpin === undefined) this.#finishMerge(merging, undefined)
     else while (this.#merging === merging) this.#step()
   }
 
-  #finishMerge({ done }: RunningMerge, error: unknown, isOfJob = false): void {
+  #finishMerge({ done }: RunningMerge, error: unknown, isJobError = false): void {
     this.#merging = undefined
-    if (error !== undefined && isOfJob) this.onJobError(error)
+    if (error !== undefined && isJobError) this.onJobError(error)
     else if (error !== undefined) this.onError(error)
     done(error)
     this.changed()
@@ -354,16 +360,16 @@ export class BitcaskBackground extends BackgroundWork {
       merging.isCopying = false
       for (const details of result?.unusableHints ?? [])
         this.#options.onEvent({ level: 'warn', name: 'hint-unusable', details })
-      if (!merging.isWanted || result === undefined) {
+      if (!merging.isNeeded || result === undefined) {
         this.#discard(job.outputs)
-        if (!merging.isWanted && error !== undefined) this.#failedUnwanted(error)
-        this.#finishMerge(merging, merging.isWanted ? error : undefined, true)
+        if (!merging.isNeeded && error !== undefined) this.#reportObsoleteJobFailure(error)
+        this.#finishMerge(merging, merging.isNeeded ? error : undefined, true)
         return
       }
       // The inputs are pinned until they are closed in steps: removing a mapped file would stop this thread for 10 ms.
       const unpin = this.#live.pin()
       try {
-        merge.enter(result.moved, this.#enter(result, merge.inputs))
+        merge.beginRepointing(result.moved, this.#installOutputs(result, merge.inputs))
         merging.unpin = unpin
       } catch (failure) {
         unpin()
@@ -376,11 +382,11 @@ export class BitcaskBackground extends BackgroundWork {
   }
 
   #releaseInput(merging: RunningMerge): void {
-    const input = merging.released[0]!
+    const input = merging.inputsToClose[0]!
     if (input.releasePages()) return
     this.#files.release(input)
-    merging.released.shift()
-    if (merging.released.length > 0) return
+    merging.inputsToClose.shift()
+    if (merging.inputsToClose.length > 0) return
     merging.unpin?.()
     this.#finishMerge(merging, undefined)
   }
@@ -388,7 +394,7 @@ export class BitcaskBackground extends BackgroundWork {
   #discard(outputs: readonly MergeOutputFile[]): void {
     if (this.failure !== undefined) return
     for (const { path, hint } of outputs) {
-      this.#attempt(() => {
+      this.#reportingErrors(() => {
         this.#options.storage.remove(path)
         this.#options.storage.remove(hint)
       })
@@ -412,7 +418,7 @@ export class BitcaskBackground extends BackgroundWork {
         hint: hintPath(directory, number),
         smallestSequence: summary.smallestSequence,
       })),
-      outputs: Array.from({ length: outputsAtMost(bytes, dataFileBytes) }, () => {
+      outputs: Array.from({ length: outputCountMax(bytes, dataFileBytes) }, () => {
         const number = this.#live.manifest.allocateFile()
         return { number, salt: salt(), path: dataPath(directory, number, true), hint: hintPath(directory, number) }
       }),
@@ -424,7 +430,7 @@ export class BitcaskBackground extends BackgroundWork {
     }
   }
 
-  #enter({ written, tombstonesDropped }: MergeResult, inputs: readonly DataFile[]): DataFile[] {
+  #installOutputs({ written, tombstonesDropped }: MergeResult, inputs: readonly DataFile[]): DataFile[] {
     const { storage, directory, window } = this.#options
     const opened: DataFile[] = []
     try {
@@ -441,7 +447,7 @@ export class BitcaskBackground extends BackgroundWork {
           throw error
         }
         Object.assign(file, { summary, pinnedBytes, pinnedBy, isFinalized: true })
-        this.#files.enter(file)
+        this.#files.add(file)
         opened.push(file)
       }
       this.#live.apply(
@@ -464,12 +470,12 @@ export class BitcaskBackground extends BackgroundWork {
   }
 
   /** Reports the failure of a job whose result is not needed. It may be a sign of a failing disk. */
-  #failedUnwanted({ message }: CaskadeError): void {
+  #reportObsoleteJobFailure({ message }: CaskadeError): void {
     if (this.failure !== undefined) return
     this.#options.onEvent({ level: 'warn', name: 'cleared-work-failed', details: { message } })
   }
 
-  #attempt(action: () => void): void {
+  #reportingErrors(action: () => void): void {
     try {
       action()
     } catch (error) {

@@ -9,7 +9,7 @@ import type { KeydirLog } from './keydir-log.js'
 
 /** Reads changes from the data files that were log segments: they have the writes in their order, until a merge. */
 export function bitcaskChanges(storage: Storage, state: ManifestState, files: FileTable, log: KeydirLog): LogChanges {
-  const partOf = (file: DataFile): LogPart => ({
+  const logPartOf = (file: DataFile): LogPart => ({
     number: file.number,
     smallestSequence: file.summary.smallestSequence,
     largestSequence: file.summary.largestSequence,
@@ -30,7 +30,7 @@ export function bitcaskChanges(storage: Storage, state: ManifestState, files: Fi
       const { smallestSequence, largestSequence, records } = file.summary
       // More records than sequences: an ingest, whose records share one. Changes before it cannot be read.
       if (largestSequence - smallestSequence + 1 < records) return
-      yield partOf(file)
+      yield logPartOf(file)
     }
   })
 }

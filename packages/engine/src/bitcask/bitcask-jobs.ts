@@ -1,24 +1,24 @@
 import type { Job } from '../jobs/job-runner.js'
 import type { VerifyReport } from '../store.js'
 import type { DataSummary } from './data-summary.js'
-import type { HintOwner } from './hint-format.js'
+import type { DataFileId } from './hint-format.js'
 
 export type BitcaskJob = FinalizeJob | MergeJob | VerifyDataJob
 
 /** A data file, whose records lie before `end`. */
-export interface DataPlace extends HintOwner {
+export interface DataFileExtent extends DataFileId {
   path: string
 }
 
 /** Syncs a sealed file, verifies every frame, writes its hint file, and cuts off the unused space. */
 export interface FinalizeJob extends Job<void> {
   type: 'finalize'
-  data: DataPlace
+  data: DataFileExtent
   hint: string
   secret: readonly [number, number]
 }
 
-export interface MergeInput extends DataPlace {
+export interface MergeInput extends DataFileExtent {
   /** Offsets of the records that the keydir points at, unsorted, in shared memory. */
   live: Uint32Array[]
 }
@@ -28,7 +28,7 @@ export interface MergeJob extends Job<MergeResult> {
   type: 'merge'
   inputs: MergeInput[]
   /** All other finalized files. A tombstone is still needed while one of them has an older record of its key. */
-  others: { data: DataPlace; hint: string; smallestSequence: number }[]
+  others: { data: DataFileExtent; hint: string; smallestSequence: number }[]
   outputs: MergeOutputFile[]
   outputBytes: number
   secret: readonly [number, number]
@@ -50,11 +50,11 @@ export interface MergeOutputFile {
 
 export interface VerifyDataJob extends Job<VerifyReport> {
   type: 'verify-data'
-  data: DataPlace
+  data: DataFileExtent
   hint: string
 }
 
-export interface MergedFile extends HintOwner {
+export interface MergedFile extends DataFileId {
   summary: DataSummary
   /** Bytes of its tombstones, and the numbers of the files that have older records of their keys. */
   pinnedBytes: number

@@ -78,7 +78,7 @@ import { compareInKeydirOrder, KeydirScan } from './keydir-scan.js'
 import { writeKeydirSnapshot } from './keydir-snapshot.js'
 import { defaultMergePolicy, type MergePolicyOptions, mergeDelayPerMiB } from './merge-policy.js'
 import { ReadView } from './read-view.js'
-import { type Recovered, recover } from './recovery.js'
+import { type RecoveredStore, recover } from './recovery.js'
 
 export interface BitcaskOptions extends LogStoreOptions {
   dataFileBytes: number
@@ -106,7 +106,7 @@ export const bitcaskDefaults = {
 } as const satisfies Partial<BitcaskOptions>
 
 /** Empty parts that recovery fills. */
-interface Contents {
+interface StoreContents {
   files: FileTable
   keydir: Keydir
   window: ReadWindow
@@ -114,7 +114,7 @@ interface Contents {
 
 const noBytes = new Uint8Array(0)
 /** `getMany` looks up so many keys at a time: their records and entries fit in the L1 cache. */
-const stagedKeys = 64
+const lookupBatchKeys = 64
 /** The size of a range is estimated from so many keys. */
 const sampleKeys = 1000
 
@@ -135,12 +135,12 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   protected readonly throttle: WriteThrottle
   protected readonly feed: LogChanges
   readonly #snapshots = new OpenSnapshots<ReadView>((view) => view.release())
-  readonly #stagedSlots = new Uint16Array(stagedKeys)
-  readonly #stagedHashes = new Uint32Array(stagedKeys)
-  readonly #stagedFiles = new Int16Array(stagedKeys)
-  readonly #stagedOffsets = new Uint32Array(stagedKeys)
-  readonly #found = new RecordView()
-  readonly #written = new RecordView()
+  readonly #batchSlots = new Uint16Array(lookupBatchKeys)
+  readonly #batchHashes = new Uint32Array(lookupBatchKeys)
+  readonly #batchFiles = new Int16Array(lookupBatchKeys)
+  readonly #batchOffsets = new Uint32Array(lookupBatchKeys)
+  readonly #foundRecord = new RecordView()
+  readonly #writeRecord = new RecordView()
   readonly #borrowed = newBorrowed()
   /** The sequence at the last `reclaim`. */
   #reclaimedAt = 0
@@ -150,8 +150,8 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     directory: string,
     options: BitcaskOptions,
     lock: StorageLock,
-    { files, keydir, window }: Contents,
-    { manifest, unhinted, sequence, sequenceFloor }: Recovered,
+    { files, keydir, window }: StoreContents,
+    { manifest, unhinted, sequence, sequenceFloor }: RecoveredStore,
     runners: StoreRunners,
     clockFile: ClockFile,
   ) {
@@ -225,7 +225,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
         ...contents,
         secret: () => [salt(), salt()],
         readOnly,
-        leap: sequenceJumpInputs(options),
+        jumpInputs: sequenceJumpInputs(options),
         onEvent,
       })
       const store = new BitcaskStore(
@@ -259,10 +259,10 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
     if (!this.#find(source, start, end)) return undefined
     this.onRead?.(source, start, end)
-    return this.#found.fillBorrowed(this.#borrowed)
+    return this.#foundRecord.fillBorrowed(this.#borrowed)
   }
 
-  /** Whether the key has a record that has not expired. If so, `#found` has it. */
+  /** Whether the key has a record that has not expired. If so, `#foundRecord` has it. */
   #find(source: Uint8Array, start: number, end: number, snapshot?: Snapshot, isPlain = reads.arePlain): boolean {
     if (this.isClosed) throw closedError()
     checkKeyLength(end - start)
@@ -291,29 +291,36 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     const view = snapshot === undefined ? 0 : this.#snapshots.readViewOf(snapshot).keydirView
     if (!keydir.find(slot, hash, view)) return false
     do {
-      if (this.#holds(keydir.file, keydir.offset, source, start, end, isPlain)) return this.#isVisible()
+      if (this.#recordHasKey(keydir.file, keydir.offset, source, start, end, isPlain)) return this.#isVisible()
     } while (keydir.findNext())
     return false
   }
 
-  /** Whether a record has this key. If so, `#found` has it. */
-  #holds(index: number, offset: number, source: Uint8Array, start: number, end: number, isPlain: boolean): boolean {
+  /** Whether a record has this key. If so, `#foundRecord` has it. */
+  #recordHasKey(
+    index: number,
+    offset: number,
+    source: Uint8Array,
+    start: number,
+    end: number,
+    isPlain: boolean,
+  ): boolean {
     const file = this.#files.at(index)
     const position = isPlain ? file.load(offset) : file.loadVerified(offset)
     if (!recordKeyEquals(file, position, source, start, end)) return false
-    readRecord(file, position, this.#found)
+    readRecord(file, position, this.#foundRecord)
     return true
   }
 
   #isVisible(): boolean {
-    const { expiresAt } = this.#found
+    const { expiresAt } = this.#foundRecord
     return expiresAt === 0 || !this.clock.hasExpired(expiresAt)
   }
 
   getSync(key: Uint8Array, options?: ReadOptions): Uint8Array | undefined {
     checkKey(key)
     if (!this.#find(key, 0, key.length, checkedSnapshot(options), !this.log.inAtomic)) return undefined
-    return this.#found.ownedValue()
+    return this.#foundRecord.ownedValue()
   }
 
   async get(key: Uint8Array, options?: ReadOptions): Promise<Uint8Array | undefined> {
@@ -324,12 +331,12 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     if (this.isClosed) throw closedError()
     for (const key of keys) checkKey(key)
     const values = new Array<Uint8Array | undefined>(keys.length)
-    for (let from = 0; from < keys.length; from += stagedKeys)
-      this.#getStaged(keys, from, Math.min(keys.length - from, stagedKeys), values, checkedSnapshot(options))
+    for (let from = 0; from < keys.length; from += lookupBatchKeys)
+      this.#getBatch(keys, from, Math.min(keys.length - from, lookupBatchKeys), values, checkedSnapshot(options))
     return values
   }
 
-  #getStaged(
+  #getBatch(
     keys: readonly Uint8Array[],
     from: number,
     count: number,
@@ -338,10 +345,10 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   ): void {
     const keydir = this.#keydir
     const isPlain = !this.log.inAtomic
-    const slots = this.#stagedSlots
-    const hashes = this.#stagedHashes
-    const files = this.#stagedFiles
-    const offsets = this.#stagedOffsets
+    const slots = this.#batchSlots
+    const hashes = this.#batchHashes
+    const files = this.#batchFiles
+    const offsets = this.#batchOffsets
     const view = snapshot === undefined ? 0 : this.#snapshots.readViewOf(snapshot).keydirView
     for (let i = 0; i < count; i++) {
       const key = keys[from + i]!
@@ -357,10 +364,10 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     for (let i = 0; i < count; i++) {
       if (files[i]! < 0) continue
       const key = keys[from + i]!
-      const found = this.#holds(files[i]!, offsets[i]!, key, 0, key.length, isPlain)
+      const found = this.#recordHasKey(files[i]!, offsets[i]!, key, 0, key.length, isPlain)
         ? this.#isVisible()
         : this.#findHashed(slots[i]!, hashes[i]!, key, 0, key.length, snapshot, isPlain)
-      if (found) values[from + i] = this.#found.ownedValue()
+      if (found) values[from + i] = this.#foundRecord.ownedValue()
     }
   }
 
@@ -368,7 +375,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     checkKey(key)
     if (!this.#find(key, 0, key.length, checkedSnapshot(options))) return undefined
     this.onRead?.(key, 0, key.length)
-    return this.#found.ownedEntry(key)
+    return this.#foundRecord.ownedEntry(key)
   }
 
   snapshot(): Snapshot {
@@ -397,7 +404,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     return { [Symbol.iterator]: () => scan, prepareStep: () => scan.prepareStep() }
   }
 
-  #scan<T extends object>(options: ScanOptions & ReadOptions, take: (record: RecordView) => T): KeydirScan<T> {
+  #scan<T extends object>(options: ScanOptions & ReadOptions, mapRecord: (record: RecordView) => T): KeydirScan<T> {
     checkScan(options)
     if (this.isClosed) throw closedError()
     const view =
@@ -408,7 +415,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
       after: options.after,
       reverse: options.reverse ?? false,
       limit: options.limit ?? Infinity,
-      take,
+      mapRecord,
       now: this.clock.now(),
       clock: this.clock,
     })
@@ -458,7 +465,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     this.admitPut()
     if (expiresAt !== 0) this.clock.observeExpiry(expiresAt)
     this.marks?.notePut(keySource, keyStart, keyEnd)
-    const record = this.#written
+    const record = this.#writeRecord
     record.keyBytes = keySource
     record.keyStart = keyStart
     record.keyEnd = keyEnd
@@ -475,7 +482,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   override deleteFrom(source: Uint8Array, start: number, end: number): number {
     checkKeyLength(end - start)
     this.admitWrite()
-    const record = this.#written
+    const record = this.#writeRecord
     record.keyBytes = source
     record.keyStart = start
     record.keyEnd = end
@@ -503,8 +510,8 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     })
   }
 
-  async clear(...given: []): Promise<void> {
-    checkClear(given)
+  async clear(...args: []): Promise<void> {
+    checkClear(args)
     this.admitMaintenance('clear')
     try {
       this.#dropAll()
@@ -520,17 +527,17 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     this.log.rotate()
     const { active, sealed } = this.log
     const { segments } = this.live.manifest.state
-    const gone = [...this.#files].filter((file) => file !== active.data && segments.has(file.number))
+    const dropped = [...this.#files].filter((file) => file !== active.data && segments.has(file.number))
     this.live.apply(
-      { sequence: this.log.nextSequence, dropSegments: gone.map(({ number }) => number) },
-      gone.flatMap(({ path, number }) => [path, hintPath(this.directory, number)]),
+      { sequence: this.log.nextSequence, dropSegments: dropped.map(({ number }) => number) },
+      dropped.flatMap(({ path, number }) => [path, hintPath(this.directory, number)]),
     )
     // There is no record of this write. Readers of `changes` find that its sequence is missing, and get an error.
     this.log.allocateSequence()
-    this.background.cleared()
+    this.background.onCleared()
     this.#keydir.clear()
     this.log.drop(sealed)
-    for (const file of gone) this.#files.release(file)
+    for (const file of dropped) this.#files.release(file)
   }
 
   /** A merge copies the live records of its inputs before it removes them. */
@@ -550,7 +557,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
         capacityMin,
         (number, file, salt) => new ActiveFile(number, index, file, salt, this.#window),
       )
-      this.#files.enter(active.data)
+      this.#files.add(active.data)
       return active
     } catch (error) {
       this.#files.free(index)
@@ -561,7 +568,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   /** Stands for the active file before the first write. */
   #blankActive(): ActiveFile {
     const active = new ActiveFile(0, this.#files.reserve(), blankSegment(this.directory), 0, this.#window)
-    this.#files.enter(active.data)
+    this.#files.add(active.data)
     return active
   }
 
@@ -639,7 +646,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
       'bitcask.recordBytes': sum(files.map(({ summary }) => summary.bytes)),
       'bitcask.liveBytes': sum(files.map(({ liveBytes }) => liveBytes)),
       'bitcask.keptDeadBytes': sum(
-        this.background.keptFiles().map(({ summary, liveBytes }) => Math.max(summary.bytes - liveBytes, 0)),
+        this.background.retainedFiles().map(({ summary, liveBytes }) => Math.max(summary.bytes - liveBytes, 0)),
       ),
       'bitcask.pausedMs': this.throttle.pauses.totalMs,
       'bitcask.bytesWritten': bytesWritten,
@@ -691,17 +698,17 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   async #saveKeydir(): Promise<KeydirEntry | undefined> {
     const { manifest } = this.live
     const files = [...this.#files].filter((file) => file !== this.log.active.data)
-    const isWhole = files.every((file) => file.isFinalized && manifest.state.segments.has(file.number))
-    if (this.#keydir.size < this.#options.snapshotKeysMin || !isWhole) return undefined
-    const listed = { number: manifest.allocateFile(), salt: this.#options.salt() }
-    const path = keydirPath(this.directory, listed.number)
+    const isAllFinalized = files.every((file) => file.isFinalized && manifest.state.segments.has(file.number))
+    if (this.#keydir.size < this.#options.snapshotKeysMin || !isAllFinalized) return undefined
+    const entry = { number: manifest.allocateFile(), salt: this.#options.salt() }
+    const path = keydirPath(this.directory, entry.number)
     try {
       await writeKeydirSnapshot(this.storage, path, this.#keydir, {
-        ...listed,
+        ...entry,
         sequence: this.log.sequence,
         files,
       })
-      return listed
+      return entry
     } catch (error) {
       if (!(error instanceof CaskadeError)) throw error
       this.#options.onEvent({ level: 'warn', name: 'keydir-unsaved', details: { reason: error.message } })

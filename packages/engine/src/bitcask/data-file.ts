@@ -18,13 +18,13 @@ export class DataFile extends SegmentReader {
   pinnedBy: readonly number[] = []
 
   constructor(
-    place: { number: number; index: number; merged: boolean; salt: number },
+    identity: { number: number; index: number; merged: boolean; salt: number },
     source: SegmentFile | ReadFile,
     window: ReadWindow,
     extent: { readonly end: number },
   ) {
-    super(place, source, window, extent)
-    this.index = place.index
-    this.merged = place.merged
+    super(identity, source, window, extent)
+    this.index = identity.index
+    this.merged = identity.merged
   }
 }

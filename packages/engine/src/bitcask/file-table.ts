@@ -7,7 +7,7 @@ export class FileTable {
   readonly #files: (DataFile | undefined)[] = []
   readonly #free: number[] = []
 
-  /** Returns an index for a new file: pass it to `enter` with the file, or give it back with `free`. */
+  /** Returns an index for a new file: pass it to `add` with the file, or give it back with `free`. */
   reserve(): number {
     const index = this.#free.pop() ?? this.#files.push(undefined) - 1
     if (index < fileIndexCount) return index
@@ -18,8 +18,8 @@ export class FileTable {
     )
   }
 
-  /** Reserves these indices of an empty table, for files that `enter` will bring. */
-  reserveThese(indices: ReadonlySet<number>): void {
+  /** Reserves these indices of an empty table, for files that `add` will bring. */
+  reserveIndices(indices: ReadonlySet<number>): void {
     for (let index = 0; index <= Math.max(-1, ...indices); index++) {
       this.#files.push(undefined)
       if (!indices.has(index)) this.#free.push(index)
@@ -31,7 +31,7 @@ export class FileTable {
     this.#free.push(index)
   }
 
-  enter(file: DataFile): void {
+  add(file: DataFile): void {
     this.#files[file.index] = file
   }
 

@@ -2,16 +2,16 @@ import { expect, test } from 'vitest'
 import { viewOf } from '../bytes/bytes.js'
 import type { DataSummary } from './data-summary.js'
 import {
+  type DataFileId,
   finishHint,
   type HintEntry,
-  type HintOwner,
   HintReader,
   hintEntryBytes,
   hintHeaderBytes,
   writeHintEntry,
 } from './hint-format.js'
 
-const owner: HintOwner = { number: 2 ** 33 + 12, salt: 0xfedcba98, end: 0x7ffffff0 }
+const dataFile: DataFileId = { number: 2 ** 33 + 12, salt: 0xfedcba98, end: 0x7ffffff0 }
 const summary: DataSummary = {
   records: 2,
   tombstones: 1,
@@ -48,7 +48,7 @@ const entries: HintEntry[] = [
 function hintOf(list: readonly HintEntry[]): Uint8Array {
   const bytes = new Uint8Array(hintHeaderBytes + list.length * hintEntryBytes + 4)
   for (const [i, entry] of list.entries()) writeHintEntry(viewOf(bytes), hintHeaderBytes + i * hintEntryBytes, entry)
-  finishHint(bytes, owner, summary, list.length)
+  finishHint(bytes, dataFile, summary, list.length)
   return bytes
 }
 
@@ -71,8 +71,8 @@ const golden =
 
 test('a hint of version 1 is read, and written again with the same bytes', () => {
   const bytes = new Uint8Array(Buffer.from(golden, 'base64'))
-  const hint = new HintReader(bytes, owner, 'hint')
-  expect(hint.owner).toEqual(owner)
+  const hint = new HintReader(bytes, dataFile, 'hint')
+  expect(hint.dataFile).toEqual(dataFile)
   expect(hint.summary).toEqual(summary)
   expect(entriesOf(hint)).toEqual(entries)
   expect(Buffer.from(hintOf(entries)).toString('base64')).toBe(golden)
@@ -83,7 +83,7 @@ const largestRecord = 2 ** 28 + 2 ** 16 + 64
 
 test('sizes are rounded up by less than 1/2000', () => {
   const sizes = [16, 20, 4 * 0xfff, 4 * 0x1000, 65_544, 1_000_000, largestRecord]
-  const hint = new HintReader(hintOf(sizes.map((size) => ({ ...entries[0]!, size }))), owner, 'hint')
+  const hint = new HintReader(hintOf(sizes.map((size) => ({ ...entries[0]!, size }))), dataFile, 'hint')
   for (const [i, size] of sizes.entries()) {
     expect(hint.size(i)).toBeGreaterThanOrEqual(size)
     expect(hint.size(i)).toBeLessThanOrEqual(size + (size > 4 * 0xfff ? size / 2000 : 0))
@@ -92,7 +92,7 @@ test('sizes are rounded up by less than 1/2000', () => {
 
 test('a hint that is damaged, cut off, or of another data file is refused', () => {
   const bytes = hintOf(entries)
-  const refused = (hint: Uint8Array, of = owner) =>
+  const refused = (hint: Uint8Array, of = dataFile) =>
     expect(() => new HintReader(hint, of, '/store/000012.hint')).toThrow(
       expect.objectContaining({ code: 'CASKADE_CORRUPTION', file: '/store/000012.hint', offset: expect.any(Number) }),
     )
@@ -102,7 +102,7 @@ test('a hint that is damaged, cut off, or of another data file is refused', () =
     refused(damaged)
     refused(bytes.subarray(0, at))
   }
-  refused(bytes, { ...owner, number: 12 })
-  refused(bytes, { ...owner, salt: 1 })
-  refused(bytes, { ...owner, end: 4096 })
+  refused(bytes, { ...dataFile, number: 12 })
+  refused(bytes, { ...dataFile, salt: 1 })
+  refused(bytes, { ...dataFile, end: 4096 })
 })

@@ -21,7 +21,7 @@ export const hintEntryBytes = 24
 export const hintFileBytes = (entries: number) => hintHeaderBytes + entries * hintEntryBytes + 4
 
 /** The data file of a hint, and where its records ended when the hint was written. */
-export interface HintOwner {
+export interface DataFileId {
   number: number
   salt: number
   end: number
@@ -76,13 +76,13 @@ function encodeSize(size: number): number {
 const decodeSize = (code: number) => ((code & 0xfff) << (code >>> 12)) * 4
 
 /** Writes the header and the checksum into `bytes`, which has the `count` entries already. */
-export function finishHint(bytes: Uint8Array, owner: HintOwner, summary: DataSummary, count: number): void {
+export function finishHint(bytes: Uint8Array, dataFile: DataFileId, summary: DataSummary, count: number): void {
   const view = viewOf(bytes)
   view.setBigUint64(0, hintMagic, true)
   view.setUint32(8, hintVersion, true)
-  view.setUint32(12, owner.salt, true)
-  view.setBigUint64(16, BigInt(owner.number), true)
-  view.setUint32(24, owner.end, true)
+  view.setUint32(12, dataFile.salt, true)
+  view.setBigUint64(16, BigInt(dataFile.number), true)
+  view.setUint32(24, dataFile.end, true)
   view.setUint32(28, count, true)
   view.setFloat64(32, summary.records, true)
   view.setFloat64(40, summary.tombstones, true)
@@ -119,15 +119,15 @@ export const recordSizeOf = (words: Uint32Array, entry: number) => decodeSize(wo
 
 /** Reads the entries of a hint file in place. */
 export class HintReader {
-  readonly owner: HintOwner
+  readonly dataFile: DataFileId
   readonly count: number
   readonly summary: DataSummary
   /** All entries, `hintEntryWords` words each. */
   readonly words: Uint32Array
   readonly #view: DataView
 
-  /** Throws `CorruptionError` if the hint is damaged, or not of `owner`. `owner` undefined: any data file will do. */
-  constructor(bytes: Uint8Array, owner: HintOwner | undefined, file: string) {
+  /** Throws `CorruptionError` if the hint is damaged, or not of `dataFile`. `dataFile` undefined: any data file will do. */
+  constructor(bytes: Uint8Array, dataFile: DataFileId | undefined, file: string) {
     const view = viewOf(bytes)
     if (bytes.length < hintHeaderBytes + 4) throw new CorruptionError(file, 0, `only ${bytes.length} bytes long`)
     if (view.getBigUint64(0, true) !== hintMagic) throw new CorruptionError(file, 0, 'not a hint file (bad magic)')
@@ -136,14 +136,17 @@ export class HintReader {
       throw new CorruptionError(file, 0, 'it does not match its checksum')
     const version = view.getUint32(8, true)
     if (version > hintVersion) throw new NewerFormatError(file, version, hintVersion)
-    const found = {
+    const stored = {
       number: Number(view.getBigUint64(16, true)),
       salt: view.getUint32(12, true),
       end: view.getUint32(24, true),
     }
-    if (owner !== undefined && (found.number !== owner.number || found.salt !== owner.salt || found.end !== owner.end))
-      throw new CorruptionError(file, 12, `it is of another data file (${found.number}, end ${found.end})`)
-    this.owner = found
+    if (
+      dataFile !== undefined &&
+      (stored.number !== dataFile.number || stored.salt !== dataFile.salt || stored.end !== dataFile.end)
+    )
+      throw new CorruptionError(file, 12, `it is of another data file (${stored.number}, end ${stored.end})`)
+    this.dataFile = stored
     this.count = view.getUint32(28, true)
     if (hintFileBytes(this.count) !== bytes.length)
       throw new CorruptionError(file, 28, `it lists ${this.count} records, but has ${bytes.length} bytes`)

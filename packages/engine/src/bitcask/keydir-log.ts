@@ -12,7 +12,7 @@ import type { FileTable } from './file-table.js'
 import type { Keydir } from './keydir/keydir.js'
 
 /** What it takes to undo a write of an open batch. */
-interface Undo {
+interface UndoRecord {
   slot: number
   hash: number
   offset: number
@@ -30,7 +30,7 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
   readonly #keydir: Keydir
   readonly #files: FileTable
   /** One for each write of the open batch, in order. */
-  #undo: Undo[] = []
+  #undo: UndoRecord[] = []
   #sequenceBefore = 0
   /** The sequence that all records of the running ingest get. 0: no ingest is running. */
   #ingestSequence = 0
@@ -115,11 +115,11 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
     }
   }
 
-  protected override rollBack(kept: number): void {
+  protected override rollBack(keptCount: number): void {
     const { active } = this
     const { summary } = active.data
-    const taken = this.#undo.splice(kept)
-    for (const { slot, hash, offset, file: oldFile, fileOffset, fileSize } of taken.reverse()) {
+    const undone = this.#undo.splice(keptCount)
+    for (const { slot, hash, offset, file: oldFile, fileOffset, fileSize } of undone.reverse()) {
       this.#restore(slot, hash, offset, oldFile, fileOffset)
       summary.records--
       summary.bytes -= sizeOf(active.data, offset)
@@ -128,8 +128,8 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
     summary.largestSequence =
       this.#sequenceBefore + (this.#ingestSequence === 0 ? this.#undo.length : Math.min(this.#undo.length, 1))
     if (summary.records === 0) summary.smallestSequence = summary.largestSequence = 0
-    const first = taken.at(-1)
-    if (first !== undefined) active.truncateFrame(first.offset, kept)
+    const first = undone.at(-1)
+    if (first !== undefined) active.truncateFrame(first.offset, keptCount)
   }
 
   #restore(slot: number, hash: number, offset: number, oldFile: number, oldOffset: number): void {

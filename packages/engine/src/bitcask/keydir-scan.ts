@@ -25,14 +25,14 @@ export interface KeydirScanOptions<T extends object> {
   reverse: boolean
   limit: number
   /** Makes what the scan yields of a record, which is valid until the next step. */
-  take: (record: RecordView) => T
+  mapRecord: (record: RecordView) => T
   /** Records that expire at or before this time of `clock` are not seen. */
   now: number
   clock: Pick<StoreClock, 'hasExpired'>
 }
 
 /** A sort key is the fingerprint of an entry, times this, plus the entry's position: more than any slot has entries. */
-const positions = 2 ** 30
+const sortKeyStride = 2 ** 30
 const noOrder = new Float64Array(0)
 /** `prepareStep` passes so many records that have expired or are outside of the range. */
 const skippedPerStep = 1024
@@ -50,17 +50,17 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
   readonly #record = new RecordView()
   readonly #firstSlot: number
   readonly #lastSlot: number
-  #left: number
+  #remaining: number
   #slot: number
   #entries: PackedEntries = new Uint32Array(0)
   /** Sort keys of `#entries`, ascending in the order of the scan. */
   #order: Float64Array = new Float64Array(0)
   #next = 0
   /** The key to continue after, until its slot has been entered. */
-  #resume: Uint8Array | undefined
+  #resumeAfter: Uint8Array | undefined
   #released = false
   /** The result of the next step, if `prepareStep` has found it. */
-  #ahead: T | undefined | typeof paused = paused
+  #pending: T | undefined | typeof paused = paused
   #skipsLeft = skippedPerStep
   #passedKey: Uint8Array | undefined
 
@@ -68,7 +68,7 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
     this.#keydir = keydir
     this.#view = view
     this.#options = options
-    this.#left = options.limit
+    this.#remaining = options.limit
     const { after, reverse, slot } = options
     this.#firstSlot = slot ?? 0
     this.#lastSlot = slot ?? slotCount - 1
@@ -76,25 +76,25 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
     const begin = reverse ? this.#lastSlot : this.#firstSlot
     const resumed = after === undefined ? begin : slotOfKey(after, 0, after.length)
     const isWithin = (resumed - begin) * step >= 0
-    this.#resume = isWithin ? after : undefined
+    this.#resumeAfter = isWithin ? after : undefined
     this.#slot = (isWithin ? resumed : begin) - step
   }
 
   next(): IteratorResult<T, undefined> {
     while (!this.prepareStep());
-    const entry = this.#ahead
-    this.#ahead = paused
+    const entry = this.#pending
+    this.#pending = paused
     if (this.#released || entry === undefined) return this.return()
-    this.#left--
+    this.#remaining--
     return { done: false, value: entry as T }
   }
 
   /** See `Scan.prepareStep`. */
   prepareStep(): boolean {
-    if (this.#released || this.#ahead !== paused) return true
+    if (this.#released || this.#pending !== paused) return true
     try {
-      this.#ahead = this.#left > 0 ? this.#step() : undefined
-      return this.#ahead !== paused
+      this.#pending = this.#remaining > 0 ? this.#step() : undefined
+      return this.#pending !== paused
     } catch (error) {
       this.return()
       throw error
@@ -116,9 +116,9 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
   #step(): T | undefined | typeof paused {
     for (;;) {
       while (this.#next < this.#order.length) {
-        const i = this.#order[this.#next++]! % positions
+        const i = this.#order[this.#next++]! % sortKeyStride
         this.#load(i)
-        if (this.#isVisible()) return this.#options.take(this.#record)
+        if (this.#isVisible()) return this.#options.mapRecord(this.#record)
         if (--this.#skipsLeft > 0) continue
         this.#skipsLeft = skippedPerStep
         this.#passedKey = this.#keyOf(i)
@@ -143,8 +143,8 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
   }
 
   #nextSlot(): boolean {
-    const resume = this.#resume
-    this.#resume = undefined
+    const resume = this.#resumeAfter
+    this.#resumeAfter = undefined
     const step = this.#options.reverse ? -1 : 1
     const { keydirView } = this.#view
     do {
@@ -155,14 +155,14 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
       this.#entries = this.#keydir.entries(this.#slot, keydirView)
     } while (this.#entries.length === 0 && resume === undefined)
     this.#order = this.#entries.length === 0 ? noOrder : this.#sorted()
-    this.#next = resume === undefined ? 0 : this.#skip(resume)
+    this.#next = resume === undefined ? 0 : this.#indexAfter(resume)
     return true
   }
 
   #sorted(): Float64Array {
     const count = this.#entries.length / 2
     const order = new Float64Array(count)
-    for (let i = 0; i < count; i++) order[i] = entryFingerprint(this.#entries, 2 * i) * positions + i
+    for (let i = 0; i < count; i++) order[i] = entryFingerprint(this.#entries, 2 * i) * sortKeyStride + i
     order.sort()
     for (let start = 0; start < count; ) {
       let end = start + 1
@@ -174,9 +174,9 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
   }
 
   #sortByKey(order: Float64Array): void {
-    const keyed = Array.from(order, (place) => ({ place, key: this.#keyOf(place % positions) }))
+    const keyed = Array.from(order, (sortKey) => ({ sortKey, key: this.#keyOf(sortKey % sortKeyStride) }))
     keyed.sort((a, b) => compareBytes(a.key, b.key))
-    for (const [i, { place }] of keyed.entries()) order[i] = place
+    for (const [i, { sortKey }] of keyed.entries()) order[i] = sortKey
   }
 
   #keyOf(i: number): Uint8Array {
@@ -186,25 +186,25 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
   }
 
   /** Index in `#order` of the first entry after a key of this slot. */
-  #skip(after: Uint8Array): number {
+  #indexAfter(after: Uint8Array): number {
     const fingerprint = fingerprintOf(hashKey(after, 0, after.length))
     const sign = this.#options.reverse ? -1 : 1
     let at = 0
     for (; at < this.#order.length; at++) {
       const difference = (fingerprintAt(this.#order, at) - fingerprint) * sign
       if (difference > 0) break
-      if (difference === 0 && compareBytes(this.#keyOf(this.#order[at]! % positions), after) * sign > 0) break
+      if (difference === 0 && compareBytes(this.#keyOf(this.#order[at]! % sortKeyStride), after) * sign > 0) break
     }
     return at
   }
 }
 
-const fingerprintAt = (order: Float64Array, i: number) => Math.floor(order[i]! / positions)
+const fingerprintAt = (order: Float64Array, i: number) => Math.floor(order[i]! / sortKeyStride)
 
 /** Compares two keys in the order of `KeydirScan`. */
 export function compareInKeydirOrder(a: Uint8Array, b: Uint8Array): number {
   const slots = slotOfKey(a, 0, a.length) - slotOfKey(b, 0, b.length)
   if (slots !== 0) return slots
-  const prints = fingerprintOf(hashKey(a, 0, a.length)) - fingerprintOf(hashKey(b, 0, b.length))
-  return prints === 0 ? compareBytes(a, b) : prints
+  const fingerprints = fingerprintOf(hashKey(a, 0, a.length)) - fingerprintOf(hashKey(b, 0, b.length))
+  return fingerprints === 0 ? compareBytes(a, b) : fingerprints
 }

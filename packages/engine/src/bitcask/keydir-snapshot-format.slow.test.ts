@@ -94,7 +94,7 @@ test('a snapshot with a flipped bit, one that is cut off and one that is too lon
   const intact = (await written(filled(30, 5))).contentOf(path).slice()
   const refused = (content: Uint8Array, what: string) => {
     const storage = disk()
-    storage.place(path, content)
+    storage.putFile(path, content)
     expect(() => restored(storage), what).toThrow(CorruptionError)
     expect(storage.openFiles, what).toBe(0)
   }

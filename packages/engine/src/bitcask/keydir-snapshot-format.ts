@@ -109,8 +109,9 @@ export function snapshotHeadBytes(header: Uint8Array, fileLength: number, file: 
   const view = viewOf(header)
   if (header.length < snapshotHeaderBytes) throw new CorruptionError(file, 0, `only ${header.length} bytes long`)
   if (view.getBigUint64(0, true) !== magic) throw new CorruptionError(file, 0, 'not a keydir snapshot (bad magic)')
-  const found = view.getUint32(8, true)
-  if (found !== version) throw new CorruptionError(file, 8, `it has format version ${found}, this is ${version}`)
+  const fileVersion = view.getUint32(8, true)
+  if (fileVersion !== version)
+    throw new CorruptionError(file, 8, `it has format version ${fileVersion}, this is ${version}`)
   const length = headBytes(view.getUint32(32, true), view.getUint32(36, true), view.getUint32(40, true))
   if (length > fileLength) throw new CorruptionError(file, 32, `its head has ${length} bytes, the file ${fileLength}`)
   return length

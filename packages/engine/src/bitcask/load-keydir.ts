@@ -14,7 +14,7 @@ import {
 } from './hint-format.js'
 import { fingerprintOf, type Keydir, writeEntry } from './keydir/keydir.js'
 
-export interface Hinted {
+export interface HintedFile {
   file: DataFile
   hint: HintReader
 }
@@ -24,7 +24,7 @@ export interface Hinted {
  * unless it is a tombstone. So the order of the files does not matter, also after merges. No data file is read. It
  * takes some 30 ns for each entry of the hints.
  */
-export function loadKeydir(keydir: Keydir, hinted: readonly Hinted[]): void {
+export function loadKeydir(keydir: Keydir, hinted: readonly HintedFile[]): void {
   const entries = new SlotEntries(hinted)
   while (entries.gather()) keydir.load(entries.slot, entries.newest())
   for (const [source, { file }] of hinted.entries()) file.liveBytes += entries.liveBytes[source]!
@@ -48,7 +48,7 @@ class SlotEntries {
   #table = new Uint32Array(128)
   #packed = new Uint32Array(2 * 64)
 
-  constructor(hinted: readonly Hinted[]) {
+  constructor(hinted: readonly HintedFile[]) {
     this.#hints = hinted.map(({ hint }) => hint.words)
     this.#files = hinted.map(({ file }) => file.index)
     this.#positions = new Uint32Array(hinted.length)

@@ -23,7 +23,7 @@ const outputOverhead = framesStart + 2 * frameHeaderBytes + 16
  * The largest number of files that so many bytes of records can need. A record that does not fit begins a new file, so
  * two files in a row together hold more than one file has room for.
  */
-export function outputsAtMost(bytes: number, outputBytes: number): number {
+export function outputCountMax(bytes: number, outputBytes: number): number {
   return 2 * Math.ceil(bytes / Math.max(outputBytes - outputOverhead - 8, 1)) + 1
 }
 
@@ -31,7 +31,7 @@ export function outputsAtMost(bytes: number, outputBytes: number): number {
  * Records are written in frames of about this size. That takes an eighth less space than a frame for each, and the
  * first read of a record has to verify no more than this.
  */
-const frameBytesWanted = 1024
+const targetFrameBytes = 1024
 
 export type OutputPlan = Pick<MergeJob, 'outputs' | 'outputBytes' | 'secret'>
 
@@ -40,7 +40,7 @@ export class MergeOutputs {
   readonly #storage: Storage
   readonly #plan: OutputPlan
   readonly #written: MergedFile[] = []
-  readonly #begun: MergeOutputFile[] = []
+  readonly #started: MergeOutputFile[] = []
   #file: OutputFile | undefined
   /** Where the last record was written: index of the file among the outputs, offset in it, and bytes. */
   index = 0
@@ -63,8 +63,8 @@ export class MergeOutputs {
   }
 
   #begin(bytes: number): OutputFile {
-    const output = this.#plan.outputs[this.#begun.length]!
-    this.#begun.push(output)
+    const output = this.#plan.outputs[this.#started.length]!
+    this.#started.push(output)
     const needed = Math.max(segmentCapacityFor(align8(frameHeaderBytes + bytes)), allocationBytesMin)
     const capacity = Math.max(needed, this.#plan.outputBytes)
     // A nearly full disk may have room for the records, but not for a whole file.
@@ -90,7 +90,7 @@ export class MergeOutputs {
 
   abandon(): void {
     this.#file?.file.close()
-    for (const { path, hint } of this.#begun) {
+    for (const { path, hint } of this.#started) {
       this.#storage.remove(path)
       this.#storage.remove(hint)
     }
@@ -110,7 +110,7 @@ class OutputFile extends SegmentWriter {
 
   /** `bytes`: length of the record. Returns its offset. */
   add(record: RecordView, bytes: number, pinnedBy: readonly number[] | undefined): number {
-    if (this.openFrameStart !== 0 && this.end - this.openFrameStart + bytes > frameBytesWanted) this.commitFrame()
+    if (this.openFrameStart !== 0 && this.end - this.openFrameStart + bytes > targetFrameBytes) this.commitFrame()
     if (this.openFrameStart === 0) this.openFrame()
     if (pinnedBy !== undefined) {
       this.#pinnedBytes += align8(frameHeaderBytes + bytes)

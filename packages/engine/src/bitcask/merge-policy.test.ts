@@ -3,9 +3,9 @@ import {
   chooseMerge,
   chooseOwedMerge,
   defaultMergePolicy,
+  firstFitting,
   type MergeCandidate,
   mergeDelayPerMiB,
-  upTo,
 } from './merge-policy.js'
 
 const options = { ...defaultMergePolicy, smallBytes: 100, copyBytesMax: 4000 }
@@ -64,9 +64,9 @@ describe('chooseMerge', () => {
 
 test('upTo returns at least one file, and otherwise no more live bytes than the bound', () => {
   const files = [file(1000, 0), file(1000, 900), file(1000, 0)]
-  expect(upTo(files, 1)).toEqual(numbers(files.slice(0, 1)))
-  expect(upTo(files, 1100)).toEqual(numbers(files.slice(0, 2)))
-  expect(upTo(files, 1e9)).toEqual(numbers(files))
+  expect(firstFitting(files, 1)).toEqual(numbers(files.slice(0, 1)))
+  expect(firstFitting(files, 1100)).toEqual(numbers(files.slice(0, 2)))
+  expect(firstFitting(files, 1e9)).toEqual(numbers(files))
 })
 
 describe('mergeDelayPerMiB', () => {

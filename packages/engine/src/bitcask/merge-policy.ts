@@ -43,7 +43,7 @@ export const defaultMergePolicy = {
 export function chooseMerge(files: readonly MergeCandidate[], options: MergePolicyOptions): number[] {
   const bytes = files.reduce((sum, file) => sum + file.bytes, 0)
   const dead = files.reduce((sum, file) => sum + file.deadBytes, 0)
-  const newest = files.reduce((most, file) => Math.max(most, file.largestSequence), 1)
+  const newest = files.reduce((max, file) => Math.max(max, file.largestSequence), 1)
   const ratio = (file: MergeCandidate) => file.deadBytes / Math.max(file.bytes, 1)
   const score = (file: MergeCandidate) => {
     const age = 0.1 + (newest - file.largestSequence) / newest
@@ -51,19 +51,19 @@ export function chooseMerge(files: readonly MergeCandidate[], options: MergePoli
   }
   const tooDead = dead > options.totalDeadRatioMax * bytes
   // A file without dead bytes would be chosen again and again.
-  const worth = files.filter(
+  const eligible = files.filter(
     (file) => file.deadBytes > 0 && ratio(file) >= (tooDead ? options.deadRatioMin : options.deadRatioMax),
   )
   // On a nearly full disk only some files may have few enough live bytes.
-  const fitting = worth.filter(({ bytes, deadBytes }) => bytes - deadBytes <= options.copyBytesMax)
-  const chosen = upTo(
-    (fitting.length > 0 ? fitting : worth).sort((a, b) => score(b) - score(a)),
+  const fitting = eligible.filter(({ bytes, deadBytes }) => bytes - deadBytes <= options.copyBytesMax)
+  const chosen = firstFitting(
+    (fitting.length > 0 ? fitting : eligible).sort((a, b) => score(b) - score(a)),
     options.copyBytesMax,
   )
   if (chosen.length > 0) return chosen
   const small = files.filter((file) => file.bytes < options.smallBytes)
-  const together = small.length >= options.smallFiles ? upTo(small, options.copyBytesMax) : []
-  return together.length > 1 ? together : []
+  const smallMerge = small.length >= options.smallFiles ? firstFitting(small, options.copyBytesMax) : []
+  return smallMerge.length > 1 ? smallMerge : []
 }
 
 /** Less than the space that a merge's own files take. */
@@ -85,12 +85,15 @@ export function chooseOwedMerge(
   const small = files.filter((file) => file.bytes < options.smallBytes).sort((a, b) => a.bytes - b.bytes)
   if (chosen.length > 0 || small.length <= Math.max(options.smallFiles / 2, 1)) return chosen
   const sizes = small.map((file) => file.bytes)
-  const together = upTo(small.slice(0, tieredCount(sizes, Math.ceil(options.smallFiles / 4))), options.copyBytesMax)
-  return together.length > 1 ? together : []
+  const smallMerge = firstFitting(
+    small.slice(0, tieredCount(sizes, Math.ceil(options.smallFiles / 4))),
+    options.copyBytesMax,
+  )
+  return smallMerge.length > 1 ? smallMerge : []
 }
 
 /** The first files, as many as have no more than `copyBytesMax` live bytes together, but at least one. */
-export function upTo(files: readonly MergeCandidate[], copyBytesMax: number): number[] {
+export function firstFitting(files: readonly MergeCandidate[], copyBytesMax: number): number[] {
   const chosen: number[] = []
   let copied = 0
   for (const { number, bytes, deadBytes } of files) {

@@ -96,8 +96,8 @@ class MergePlan {
     this.#hash = new KeyedHash(job.secret)
     this.#tombstones = job.inputs.map(() => new Map())
     this.#next = job.inputs.map(() => 0)
-    this.#live = job.inputs.map(({ live }) => joined(live).sort())
-    this.#moves = movesOf(this.#live.reduce((sum, { length }) => sum + length, 0))
+    this.#live = job.inputs.map(({ live }) => concatChunks(live).sort())
+    this.#moves = allocateMoves(this.#live.reduce((sum, { length }) => sum + length, 0))
   }
 
   #isExpired(): boolean {
@@ -115,11 +115,11 @@ class MergePlan {
     // Overwritten: the newer record of the key hides the older ones.
     if (record.kind === kindPut && !live) return
     const key = Buffer.from(keyBytes.buffer, keyBytes.byteOffset + keyStart, keyEnd - keyStart).toString('latin1')
-    const known = this.#newest.get(key)
-    if (known !== undefined) {
+    const previous = this.#newest.get(key)
+    if (previous !== undefined) {
       this.tombstonesDropped++
-      if (known.sequence > sequence) return
-      this.#tombstones[known.input]!.delete(known.offset)
+      if (previous.sequence > sequence) return
+      this.#tombstones[previous.input]!.delete(previous.offset)
     }
     this.#newest.set(key, { input, offset, sequence })
     this.#hash.update(keyBytes, keyStart, keyEnd)
@@ -154,7 +154,7 @@ class MergePlan {
       if (list === undefined) bySlot.set(tombstone.slot, [tombstone])
       else list.push(tombstone)
     }
-    const newest = all.reduce((most, { sequence }) => Math.max(most, sequence), 0)
+    const newest = all.reduce((max, { sequence }) => Math.max(max, sequence), 0)
     for (const { data, hint: path, smallestSequence } of this.#job.others) {
       if (smallestSequence === 0 || smallestSequence > newest) continue
       const hint = readHint(storage, path, data, this.#job.secret, this.unusableHints)
@@ -210,7 +210,7 @@ class MergePlan {
     for (let slot = 1; slot < starts.length; slot++) starts[slot]! += starts[slot - 1]!
     const order = new Uint32Array(count)
     for (let i = 0; i < count; i++) order[starts[slots[i]!]!++] = i
-    const target = movesOf(count)
+    const target = allocateMoves(count)
     for (const name of Object.keys(target) as (keyof MovedRecords)[]) {
       const from = this.#moves[name]
       const to = target[name]
@@ -220,18 +220,18 @@ class MergePlan {
   }
 }
 
-function joined(pieces: readonly Uint32Array[]): Uint32Array {
-  const whole = new Uint32Array(pieces.reduce((sum, { length }) => sum + length, 0))
+function concatChunks(chunks: readonly Uint32Array[]): Uint32Array {
+  const result = new Uint32Array(chunks.reduce((sum, { length }) => sum + length, 0))
   let at = 0
-  for (const piece of pieces) {
-    whole.set(piece, at)
-    at += piece.length
+  for (const chunk of chunks) {
+    result.set(chunk, at)
+    at += chunk.length
   }
-  return whole
+  return result
 }
 
 /** In shared memory, so that the result is not copied between threads. */
-function movesOf(count: number): MovedRecords {
+function allocateMoves(count: number): MovedRecords {
   const words = () => new SharedArrayBuffer(4 * count)
   const halves = () => new SharedArrayBuffer(2 * count)
   return {

@@ -9,9 +9,9 @@ const movedPerStep = 4000
 
 /**
  * What the caller must do after a step. `step`: call `step` again. `copy`: the live records of the inputs are known:
- * copy them to new files, then call `enter`. `release`: the keydir no longer points at the inputs: close them.
+ * copy them to new files, then call `beginRepointing`. `release`: the keydir no longer points at the inputs: close them.
  */
-export type AfterStep = 'step' | 'copy' | 'release'
+export type MergeAction = 'step' | 'copy' | 'release'
 
 /**
  * What a merge does to the keydir, in steps short enough to run between writes. First it collects the offsets of the
@@ -34,11 +34,11 @@ export class Merge {
   }
 
   /** Not inside an atomic batch: rolling it back would undo changes of the merge. */
-  step(): AfterStep {
-    return this.#copies === undefined ? this.#collect() : this.#move(this.#copies)
+  step(): MergeAction {
+    return this.#copies === undefined ? this.#collect() : this.#repoint(this.#copies)
   }
 
-  #collect(): AfterStep {
+  #collect(): MergeAction {
     for (let seen = 0; seen < collectedPerStep; ) {
       const slot = this.#keydir.nextSlot(this.#slot, 1, 0)
       this.#slot = slot + 1
@@ -56,19 +56,19 @@ export class Merge {
   }
 
   /** The manifest lists the copies: `written` are their files. The next steps point the keydir at them. */
-  enter(moved: MovedRecords, written: readonly DataFile[]): void {
+  beginRepointing(moved: MovedRecords, written: readonly DataFile[]): void {
     this.#copies = { moved, written, next: 0 }
   }
 
-  #move(copies: { moved: MovedRecords; written: readonly DataFile[]; next: number }): AfterStep {
+  #repoint(copies: { moved: MovedRecords; written: readonly DataFile[]; next: number }): MergeAction {
     const { moved, written } = copies
     const end = Math.min(copies.next + movedPerStep, moved.slots.length)
-    for (let i = copies.next; i < end; i++) this.#moveOne(moved, i, written)
+    for (let i = copies.next; i < end; i++) this.#repointOne(moved, i, written)
     copies.next = end
     return end === moved.slots.length ? 'release' : 'step'
   }
 
-  #moveOne(
+  #repointOne(
     { slots, hashes, inputs, oldOffsets, outputs, offsets, sizes }: MovedRecords,
     i: number,
     written: readonly DataFile[],
@@ -89,11 +89,11 @@ export class Merge {
 }
 
 /** Memory is allocated for so many offsets at a time: zeroing it for all records of a file would stop this thread. */
-const offsetsPerPieceMax = 1 << 15
+const offsetsPerChunkMax = 1 << 15
 
 /** Offsets in shared memory, unsorted. The merge job sorts them in its own thread. */
 class OffsetList {
-  readonly #pieces: Uint32Array[] = []
+  readonly #chunks: Uint32Array[] = []
   #last: Uint32Array = new Uint32Array(0)
   #length = 0
 
@@ -103,13 +103,13 @@ class OffsetList {
   }
 
   #grow(): void {
-    const length = Math.min(Math.max(2 * this.#last.length, 64), offsetsPerPieceMax)
+    const length = Math.min(Math.max(2 * this.#last.length, 64), offsetsPerChunkMax)
     this.#last = new Uint32Array(new SharedArrayBuffer(4 * length))
-    this.#pieces.push(this.#last)
+    this.#chunks.push(this.#last)
     this.#length = 0
   }
 
   take(): Uint32Array[] {
-    return this.#pieces.map((piece) => (piece === this.#last ? piece.subarray(0, this.#length) : piece))
+    return this.#chunks.map((chunk) => (chunk === this.#last ? chunk.subarray(0, this.#length) : chunk))
   }
 }

@@ -18,9 +18,9 @@ import { HintReader, hintFileBytes } from './hint-format.js'
 import type { Keydir } from './keydir/keydir.js'
 import { KeydirSnapshotReader } from './keydir-snapshot.js'
 import type { SnapshotFile, SnapshotHead } from './keydir-snapshot-format.js'
-import { type Hinted, loadKeydir } from './load-keydir.js'
+import { type HintedFile, loadKeydir } from './load-keydir.js'
 
-export interface Recovered {
+export interface RecoveredStore {
   manifest: ManifestLog
   /** Files whose hint is missing, or was damaged. */
   unhinted: DataFile[]
@@ -38,7 +38,7 @@ export interface RecoveryTarget {
   secret: () => readonly [number, number]
   readOnly: boolean
   /** Absent: the sequence goes on without a gap. */
-  leap: Pick<SequenceJumpInputs, 'nowMs' | 'random'> | undefined
+  jumpInputs: Pick<SequenceJumpInputs, 'nowMs' | 'random'> | undefined
   onEvent: (event: StoreEvent) => void
 }
 
@@ -56,16 +56,16 @@ export interface RecoveryTarget {
  * A keydir snapshot is used until the first write: the new manifest does not list it, and nothing is written to the
  * store before that manifest is on disk. After a clean close, the first write begins that manifest.
  */
-export async function recover(storage: Storage, directory: string, target: RecoveryTarget): Promise<Recovered> {
+export async function recover(storage: Storage, directory: string, target: RecoveryTarget): Promise<RecoveredStore> {
   const { files, keydir, readOnly, onEvent } = target
-  const { state, isNew, manifest: read } = readDirectory(storage, directory, 'bitcask', readOnly)
+  const { state, isNew, manifest: loadedManifest } = readDirectory(storage, directory, 'bitcask', readOnly)
   state.bitcask = { secret: state.bitcask?.secret ?? target.secret() }
   const recovery = new Recovery(storage, directory, target, state, state.bitcask)
   try {
     const { sequence, unhinted, source } = recovery.fromSnapshot() ?? (await recovery.fromHints())
-    const { leap } = target
+    const { jumpInputs } = target
     const hasCrashed = segmentsWithoutEnd(storage, directory, state).length > 0
-    const sequenceFloor = leap ? recordSequenceJump(state, { ...leap, sequence, isNew, hasCrashed }).to : 0
+    const sequenceFloor = jumpInputs ? recordSequenceJump(state, { ...jumpInputs, sequence, isNew, hasCrashed }).to : 0
     const listed = [...state.segments.values()]
     const isUnchanged =
       listed.length === [...files].length &&
@@ -76,7 +76,7 @@ export async function recover(storage: Storage, directory: string, target: Recov
     )
     const manifest = readOnly
       ? ManifestLog.readOnly(storage, directory, state)
-      : beginManifest(storage, directory, state, isUnchanged ? read : undefined)
+      : beginManifest(storage, directory, state, isUnchanged ? loadedManifest : undefined)
     const details = { files: state.segments.size, keys: keydir.size, sequence, source }
     if (!isNew) onEvent({ level: 'info', name: 'recovered', details })
     return { manifest, unhinted, sequence, sequenceFloor }
@@ -86,7 +86,7 @@ export async function recover(storage: Storage, directory: string, target: Recov
   }
 }
 
-interface Loaded {
+interface LoadedKeydir {
   unhinted: DataFile[]
   sequence: number
   source: 'snapshot' | 'hints'
@@ -97,7 +97,7 @@ class Recovery {
   readonly #directory: string
   readonly #target: RecoveryTarget
   readonly #state: ManifestState
-  readonly #facts: BitcaskMetadata
+  readonly #metadata: BitcaskMetadata
   /** Hints of the files that were replayed. */
   readonly #builtHints = new Map<DataFile, Uint8Array>()
   /** Replayed files that are being synced. */
@@ -110,21 +110,21 @@ class Recovery {
     directory: string,
     target: RecoveryTarget,
     state: ManifestState,
-    facts: BitcaskMetadata,
+    metadata: BitcaskMetadata,
   ) {
     this.#storage = storage
     this.#directory = directory
     this.#target = target
     this.#state = state
-    this.#facts = facts
+    this.#metadata = metadata
   }
 
   /** Fills the keydir from the snapshot of the last close. `undefined`: there is none that can be used. */
-  fromSnapshot(): Loaded | undefined {
+  fromSnapshot(): LoadedKeydir | undefined {
     const head = this.#restoreKeydir()
     if (head === undefined) return undefined
     const { files } = this.#target
-    files.reserveThese(new Set(head.files.map(({ index }) => index)))
+    files.reserveIndices(new Set(head.files.map(({ index }) => index)))
     this.#openFinalized(new Map(head.files.map((file) => [file.number, file])))
     const unhinted = [...files].filter(
       ({ number, summary }) => this.#storage.size(hintPath(this.#directory, number)) !== hintFileBytes(summary.records),
@@ -153,7 +153,7 @@ class Recovery {
     }
   }
 
-  async fromHints(): Promise<Loaded> {
+  async fromHints(): Promise<LoadedKeydir> {
     this.#openFinalized()
     try {
       this.#replay()
@@ -169,28 +169,28 @@ class Recovery {
     }
   }
 
-  #enter(entry: SegmentEntry, salt: number, source: ReadFile, end: number, known?: SnapshotFile): DataFile {
+  #addFile(entry: SegmentEntry, salt: number, source: ReadFile, end: number, snapshotFile?: SnapshotFile): DataFile {
     const { files, window } = this.#target
-    const index = known?.index ?? files.reserve()
-    const place = { number: entry.number, index, merged: entry.merged ?? false, salt }
-    const file = new DataFile(place, source, window, { end })
+    const index = snapshotFile?.index ?? files.reserve()
+    const identity = { number: entry.number, index, merged: entry.merged ?? false, salt }
+    const file = new DataFile(identity, source, window, { end })
     file.isFinalized = true
-    if (known !== undefined) {
-      const { summary, liveBytes, pinnedBytes, pinnedBy } = known
+    if (snapshotFile !== undefined) {
+      const { summary, liveBytes, pinnedBytes, pinnedBy } = snapshotFile
       Object.assign(file, { summary, liveBytes, pinnedBytes, pinnedBy })
     }
-    files.enter(file)
+    files.add(file)
     return file
   }
 
   /** Opens the finalized files. Their records are not verified here, but when they are read. */
-  #openFinalized(known?: ReadonlyMap<number, SnapshotFile>): void {
+  #openFinalized(snapshotFiles?: ReadonlyMap<number, SnapshotFile>): void {
     for (const entry of this.#state.segments.values()) {
       if (entry.end === undefined) continue
       const path = dataPath(this.#directory, entry.number, entry.merged ?? false)
       const { source, salt } = openSynced(this.#storage, path, entry)
       try {
-        this.#enter(entry, salt, source, entry.end, known?.get(entry.number))
+        this.#addFile(entry, salt, source, entry.end, snapshotFiles?.get(entry.number))
       } catch (error) {
         source.close()
         throw error
@@ -204,7 +204,7 @@ class Recovery {
     const numbers = segmentsWithoutEnd(this.#storage, this.#directory, this.#state)
     const replayed = replayLog(this.#storage, this.#directory, numbers, segments, onEvent, (segment) => {
       const { file, salt, path, limit } = segment
-      const builder = new HintBuilder(this.#facts.secret)
+      const builder = new HintBuilder(this.#metadata.secret)
       const source = { bytes: file.bytes, view: viewOf(file.bytes) }
       const walk = walkFrames(source, salt, path, limit, (offset) => builder.add(source, offset, offset))
       return { walk, index: builder }
@@ -217,19 +217,19 @@ class Recovery {
       const { number, salt, path } = segment
       // Cut it before it is mapped for reads: reading a page that was cut off after mapping kills the process.
       if (!readOnly) truncateAfter(this.#storage, path, walk.end)
-      const file = this.#enter({ number, salt }, salt, this.#storage.open(path), walk.end)
-      this.#builtHints.set(file, builder.finish(ownerOf(file)))
+      const file = this.#addFile({ number, salt }, salt, this.#storage.open(path), walk.end)
+      this.#builtHints.set(file, builder.finish(idOf(file)))
     }
   }
 
-  #hints(): { hinted: Hinted[]; unhinted: DataFile[] } {
+  #hints(): { hinted: HintedFile[]; unhinted: DataFile[] } {
     const unhinted: DataFile[] = []
-    const hinted: Hinted[] = []
+    const hinted: HintedFile[] = []
     for (const file of this.#target.files) {
       const path = hintPath(this.#directory, file.number)
-      const read = this.#builtHints.has(file) ? undefined : this.#readHint(file, path)
-      const hint = read ?? new HintReader(this.#builtHints.get(file) ?? this.#hintFromData(file), ownerOf(file), path)
-      if (read === undefined) unhinted.push(file)
+      const stored = this.#builtHints.has(file) ? undefined : this.#readHint(file, path)
+      const hint = stored ?? new HintReader(this.#builtHints.get(file) ?? this.#hintFromData(file), idOf(file), path)
+      if (stored === undefined) unhinted.push(file)
       file.summary = hint.summary
       hinted.push({ file, hint })
     }
@@ -239,7 +239,7 @@ class Recovery {
   #readHint(file: DataFile, path: string): HintReader | undefined {
     try {
       if (this.#storage.size(path) === undefined) throw new CaskadeError('CASKADE_IO', `${path} is missing`)
-      return new HintReader(this.#hintBytes(path), ownerOf(file), path)
+      return new HintReader(this.#hintBytes(path), idOf(file), path)
     } catch (error) {
       if (!(error instanceof CaskadeError) || error.code === 'CASKADE_NEWER_FORMAT') throw error
       this.#target.onEvent({ level: 'warn', name: 'hint-unusable', details: { file: path, reason: error.message } })
@@ -259,11 +259,11 @@ class Recovery {
 
   #hintFromData(file: DataFile): Uint8Array {
     const bytes = readWhole(this.#storage, file.path, file.end)
-    return buildHint({ bytes, view: viewOf(bytes) }, ownerOf(file), this.#facts.secret, file.path)
+    return buildHint({ bytes, view: viewOf(bytes) }, idOf(file), this.#metadata.secret, file.path)
   }
 }
 
-const ownerOf = ({ number, salt, end }: DataFile) => ({ number, salt, end })
+const idOf = ({ number, salt, end }: DataFile) => ({ number, salt, end })
 
 /** Throws if the manifest lists other data files than the snapshot. */
 function requireSameFiles(files: readonly SnapshotFile[], { segments }: ManifestState, path: string): void {

@@ -142,11 +142,11 @@ describe('a changed byte', async () => {
     const plain = await makeIntact(lsm, true)
     const [first, second] = encryptableFiles.filter(([name]) => name.endsWith('.log'))
     const swapped = copyOf(intact)
-    swapped.place(`/store/${first![0]}`, second![1])
+    swapped.putFile(`/store/${first![0]}`, second![1])
     expect(await readAll(swapped)).toBe('CASKADE_CORRUPTION')
     for (const [name] of encryptableFiles) {
       const disk = copyOf(intact)
-      disk.place(`/store/${name}`, plain.files.get(name)!)
+      disk.putFile(`/store/${name}`, plain.files.get(name)!)
       expect(await readAll(disk), name).toMatch(name.endsWith('.sst') ? /WRONG_KEY|CORRUPTION/ : /WRONG_KEY/)
       expect(() => checkKeys(disk, '/store', ringOf(testKey))).toThrow(`${name} is not encrypted`)
     }
@@ -288,7 +288,7 @@ describe.each([
     const disk = copyOf(await makeIntact(backend, true))
     disk.makeDirectory('/store/lost')
     for (const name of disk.list('/store').filter((each) => /^\d/.test(each)))
-      disk.place(`/store/lost/${name}.1`, disk.contentOf(`/store/${name}`))
+      disk.putFile(`/store/lost/${name}.1`, disk.contentOf(`/store/${name}`))
     await rewrite(disk)
     expect(await rewrite(disk)).toEqual([])
     expect(filesWith(disk, ['/store/lost'], /of round/)).toEqual([])

@@ -70,10 +70,13 @@ function* inspectManifest(storage: Storage, path: string): Generator<string> {
 function* inspectHint(bytes: Uint8Array, path: string, number: number): Generator<string> {
   yield line(0, `hint ${number}, ${bytes.length} bytes`)
   const hint = new HintReader(bytes, undefined, path)
-  const { owner, summary, count } = hint
-  if (owner.number !== number)
-    yield line(16, `DAMAGED: it is the hint of data file ${owner.number}, not of the one that its name says`)
-  yield line(12, `of data file ${owner.number}, salt ${hex(owner.salt)}, records up to ${owner.end}, checksum ok`)
+  const { dataFile, summary, count } = hint
+  if (dataFile.number !== number)
+    yield line(16, `DAMAGED: it is the hint of data file ${dataFile.number}, not of the one that its name says`)
+  yield line(
+    12,
+    `of data file ${dataFile.number}, salt ${hex(dataFile.salt)}, records up to ${dataFile.end}, checksum ok`,
+  )
   const { tombstones, smallestSequence, largestSequence } = summary
   yield line(
     28,

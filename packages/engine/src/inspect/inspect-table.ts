@@ -25,8 +25,8 @@ export function* inspectTable(storage: Storage, path: string, number: number): G
     } catch (error) {
       yield line(0, `DAMAGED: ${(error as Error).message}`)
     }
-    const { ranges, records } = salvageTable(file, number, 0)
-    for (const { lower, upper, sequences } of ranges.fragments) {
+    const { rangeTombstones, records } = salvageTable(file, number, 0)
+    for (const { lower, upper, sequences } of rangeTombstones.fragments) {
       const end = upper === undefined ? 'the end' : escaped(upper)
       yield line(0, `delete range from ${escaped(lower)} to ${end} sequences ${sequences.join(', ')}`)
     }

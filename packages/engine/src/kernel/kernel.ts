@@ -83,31 +83,31 @@ export class Kernel {
 
   constructor(module: object) {
     const host: KernelHost = {
-      readBlocks: (...given) => this.host!.readBlocks(...given),
-      refuse: (...given) => this.host!.refuse(...given),
-      beginTable: (...given) => this.host!.beginTable(...given),
-      chooseDictionary: (...given) => this.host!.chooseDictionary(...given),
-      noteExpiries: (...given) => this.host!.noteExpiries(...given),
-      noteLongValue: (...given) => this.host!.noteLongValue(...given),
-      writeBlock: (...given) => this.host!.writeBlock(...given),
-      endTable: (...given) => this.host!.endTable(...given),
+      readBlocks: (...args) => this.host!.readBlocks(...args),
+      refuse: (...args) => this.host!.refuse(...args),
+      beginTable: (...args) => this.host!.beginTable(...args),
+      chooseDictionary: (...args) => this.host!.chooseDictionary(...args),
+      noteExpiries: (...args) => this.host!.noteExpiries(...args),
+      noteLongValue: (...args) => this.host!.noteLongValue(...args),
+      writeBlock: (...args) => this.host!.writeBlock(...args),
+      endTable: (...args) => this.host!.endTable(...args),
     }
     this.code = new WebAssembly.Instance(module, { host }).exports
   }
 
   /** All of its memory. Ask again after a call that may allocate: when the memory grows, the array becomes empty. */
   get bytes(): Uint8Array {
-    if (this.#bytes.length === 0) this.#renewArrays()
+    if (this.#bytes.length === 0) this.#refreshViews()
     return this.#bytes
   }
 
   /** As `bytes`. */
   get view(): DataView {
-    if (this.#bytes.length === 0) this.#renewArrays()
+    if (this.#bytes.length === 0) this.#refreshViews()
     return this.#view
   }
 
-  #renewArrays(): void {
+  #refreshViews(): void {
     this.#bytes = new Uint8Array(this.code.memory.buffer)
     this.#view = new DataView(this.code.memory.buffer)
   }
@@ -146,10 +146,10 @@ export class KernelBuffer {
 }
 
 /** The memory of an instance never shrinks, so one with more than this is not kept for the next job. */
-const keptBytesMax = 128 << 20
+const cachedBytesMax = 128 << 20
 
 let compiled: object | undefined
-let kept: Kernel | undefined
+let cachedKernel: Kernel | undefined
 let cannotStart: boolean | undefined
 
 function start(): Kernel | undefined {
@@ -167,7 +167,7 @@ function start(): Kernel | undefined {
 
 /** Lets the garbage collector free the memory of this thread's kernel. Its compiled code stays. */
 export function dropKernel(): void {
-  kept = undefined
+  cachedKernel = undefined
 }
 
 /**
@@ -175,9 +175,9 @@ export function dropKernel(): void {
  * memory. Then the caller does the work in JavaScript.
  */
 export function withKernel<T>(work: (kernel: Kernel) => T): T | undefined {
-  const kernel = kept ?? start()
+  const kernel = cachedKernel ?? start()
   if (kernel === undefined) return undefined
-  kept = undefined
+  cachedKernel = undefined
   let hasTrapped = false
   try {
     kernel.code.reset()
@@ -188,6 +188,6 @@ export function withKernel<T>(work: (kernel: Kernel) => T): T | undefined {
     throw error
   } finally {
     kernel.host = undefined
-    if (!hasTrapped && kernel.bytes.length <= keptBytesMax) kept = kernel
+    if (!hasTrapped && kernel.bytes.length <= cachedBytesMax) cachedKernel = kernel
   }
 }

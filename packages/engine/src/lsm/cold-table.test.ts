@@ -74,10 +74,10 @@ test.for([
     const loader = store.loader as LsmLoader
     for (const key of coldKeys) store.getSync(key)
     expect(loader.isNeeded).toBe(false)
-    loader.lookForEvictions()
+    loader.sampleEvictions()
     expect(loader.isNeeded).toBe(false)
     mincore.mockReturnValue({ residentPages: 0, pages: 1 })
-    loader.lookForEvictions()
+    loader.sampleEvictions()
     const loading = load(store, warmKeys[5]!)
     expect([loader.isNeeded, loading !== undefined]).toEqual([finds, finds])
     mincore.mockRestore()

@@ -1,22 +1,22 @@
 import type { Scan } from '../store.js'
 
 /** What a scan keeps until it ends. */
-interface Resources {
+interface ScanResources {
   release: () => void
 }
 
-type OpenScan<T> = Iterator<T, undefined> & Resources & Required<Pick<Scan, 'prepareStep' | 'passedKey'>>
+type OpenScan<T> = Iterator<T, undefined> & ScanResources & Required<Pick<Scan, 'prepareStep' | 'passedKey'>>
 
 /** Releases the resources of scans that the garbage collector found before they had ended. */
-const abandoned = new FinalizationRegistry<Resources>((resources) => resources.release())
+const abandoned = new FinalizationRegistry<ScanResources>((resources) => resources.release())
 /**
  * Open scans that are not in `abandoned` yet. Most end before the next microtask, and are never registered. V8 keeps a
  * registered object until its next full collection, so every minor one would copy the cursors of all ended scans.
  */
-const unregistered = new Map<object, Resources>()
+const unregistered = new Map<object, ScanResources>()
 let isRegistrationQueued = false
 
-function registerSoon(scan: object, resources: Resources): void {
+function registerSoon(scan: object, resources: ScanResources): void {
   unregistered.set(scan, resources)
   if (isRegistrationQueued) return
   isRegistrationQueued = true
@@ -37,7 +37,7 @@ function registerOpenScans(): void {
 export class LazyScan<T> implements Iterator<T, undefined> {
   readonly #open: () => OpenScan<T>
   readonly #prepareOpen: () => boolean
-  readonly #resources: Resources
+  readonly #resources: ScanResources
   #scan: OpenScan<T> | undefined
   #ended = false
 

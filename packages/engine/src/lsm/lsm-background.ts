@@ -8,21 +8,21 @@ import { segmentPath, tablePath } from '../manifest/file-names.js'
 import { inNextTurn, setImmediate } from '../real-timers.js'
 import { type KeyInterval, successor } from '../scan-range.js'
 import type { CompactOptions } from '../store.js'
-import { type CompactionPiece, splitCompaction } from './compaction/compaction-pieces.js'
 import { chooseCompaction, chooseCovered, chooseExpired, nextExpiry } from './compaction/compaction-policy.js'
+import { independentRanges, ManualCompaction, spanOfRange } from './compaction/manual-compaction.js'
 import { chooseOwed, hasManySmallTables, owedBytesMax } from './compaction/owed-policy.js'
 import type { CompactionChoice, Levels, PolicyOptions } from './compaction/policy-tables.js'
-import { independentRanges, RangeCompaction, spanOfRange } from './compaction/range-compaction.js'
+import { type Subcompaction, splitCompaction } from './compaction/subcompactions.js'
 import { overlap, spanOf, union } from './compaction/table-span.js'
 import type { RunningCompaction } from './ingest/ingest-policy.js'
-import { chooseDropped } from './lsm-changes.js'
-import type { CompactJob, FlushJob, OutputFile, Salvaged, SalvageJob, WrittenTable } from './lsm-jobs.js'
+import { chooseSegmentsToDrop } from './lsm-changes.js'
+import type { CompactJob, FlushJob, OutputFile, SalvageJob, SalvageResult, WrittenTable } from './lsm-jobs.js'
 import type { Memtable } from './memtable/memtable.js'
 import type { MemtableLog } from './memtable-log.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
 import type { TableOptions } from './table/table-format.js'
 import { openedBytesPerStep } from './table-opener.js'
-import type { PreparedChange, Tree, TreeChange } from './tree.js'
+import type { PreparedEdit, VersionEdit, VersionSet } from './version-set.js'
 
 export interface LsmBackgroundOptions extends BackgroundWorkOptions {
   directory: string
@@ -46,46 +46,46 @@ export interface LsmBackgroundOptions extends BackgroundWorkOptions {
 }
 
 /** The new tables of a compaction, while they are opened step by step. */
-interface Installation {
+interface PendingInstall {
   step: () => void
   abandon: () => void
 }
 
-type RangeOptions = Pick<CompactOptions, 'signal' | 'onProgress'> & Pick<CompactJob, 'renewsDictionaries'>
-type JobOptions = Pick<CompactJob, 'aborted' | 'renewsDictionaries'>
+type ManualCompactionOptions = Pick<CompactOptions, 'signal' | 'onProgress'> & Pick<CompactJob, 'rebuildsDictionaries'>
+type JobOptions = Pick<CompactJob, 'aborted' | 'rebuildsDictionaries'>
 
 /** Decides when to flush and compact, has workers do it, and installs the results in the tree. */
 export class LsmBackground extends BackgroundWork {
   readonly #log: MemtableLog
   readonly #snapshots: SnapshotSequences
-  readonly #tree: Tree
+  readonly #versionSet: VersionSet
   readonly #flusher: JobRunner
   readonly #compactor: JobRunner
   readonly #healer: JobRunner
   readonly #options: LsmBackgroundOptions
   #running: RunningCompaction | undefined
-  #installing: Installation | undefined
+  #installing: PendingInstall | undefined
   /** Number of steps of `compactRanges` that wait for the compactor. */
-  #stepsWaiting = 0
+  #manualStepsWaiting = 0
   /**
    * Tables in which a compaction found damage. They are not compacted before another range has been deleted, which may
    * cover the damage.
    */
-  readonly #aside = new Set<number>()
-  #asideSince = 0
+  readonly #quarantined = new Set<number>()
+  #quarantinedAtSequence = 0
   /** Writes up to this sequence may leave the log: a call of `beforeFlush` covers them. */
-  #coveredSequence: number
-  #covering: Promise<void> | undefined
+  #flushableSequence: number
+  #beforeFlushCall: Promise<void> | undefined
   /** How many compactions found the disk full. */
-  #disksFull = 0
+  #diskFullCount = 0
   /** The inputs of the largest of them. 0: the disk has had room for that since. */
-  #refusedBytes = 0
+  #diskFullInputBytes = 0
   /** A flush has met damage, and waits for `flushReadable`. */
-  #isFlushHeld = false
+  #isFlushBlocked = false
   /** Memtables up to this one are flushed without their damaged frames. */
   #salvagedThrough = 0
   /** Hears of damage. See `StoreHealing.onDamage`. */
-  willHeal: (error: Error, isInLog?: boolean) => boolean = () => false
+  reportDamage: (error: Error, isInLog?: boolean) => boolean = () => false
   readonly counters = {
     flushes: 0,
     compactions: 0,
@@ -99,7 +99,7 @@ export class LsmBackground extends BackgroundWork {
 
   constructor(
     log: MemtableLog,
-    tree: Tree,
+    versionSet: VersionSet,
     snapshots: SnapshotSequences,
     { flusher, compactor, healer }: StoreRunners,
     options: LsmBackgroundOptions,
@@ -107,31 +107,35 @@ export class LsmBackground extends BackgroundWork {
     super(options)
     this.#log = log
     this.#snapshots = snapshots
-    this.#tree = tree
+    this.#versionSet = versionSet
     this.#flusher = flusher
     this.#compactor = compactor
     this.#healer = healer
     this.#options = options
-    this.#coveredSequence = options.beforeFlush === undefined || options.readOnly !== undefined ? Infinity : 0
+    this.#flushableSequence = options.beforeFlush === undefined || options.readOnly !== undefined ? Infinity : 0
   }
 
   /** Starts whatever is due. Call after anything that may have made something due. */
   schedule(): void {
-    if (this.#options.isSpaceShort()) this.#tree.closeSome(Infinity)
+    if (this.#options.isSpaceShort()) this.#versionSet.closeSome(Infinity)
     if (this.isHalted) return
     const oldest = this.#log.sealed[0]
-    if (oldest !== undefined && !this.#flusher.busy && !this.#isFlushHeld) {
-      if (this.covers(oldest.largestSequence)) this.#flush(oldest)
-      else this.cover(oldest.largestSequence).catch(() => {})
+    if (oldest !== undefined && !this.#flusher.busy && !this.#isFlushBlocked) {
+      if (this.mayFlush(oldest.largestSequence)) this.#flush(oldest)
+      else this.whenFlushable(oldest.largestSequence).catch(() => {})
     }
     const now = this.#options.clock()
     if (!this.#compacting) this.#dropObsolete(now)
-    if (this.#aside.size > 0 && this.#tree.version.ranges.latest > this.#asideSince) this.#aside.clear()
-    for (const number of this.#aside) if (!this.#tree.has(number)) this.#aside.delete(number)
+    if (
+      this.#quarantined.size > 0 &&
+      this.#versionSet.version.rangeTombstones.largestSequence > this.#quarantinedAtSequence
+    )
+      this.#quarantined.clear()
+    for (const number of this.#quarantined) if (!this.#versionSet.has(number)) this.#quarantined.delete(number)
     const { allowedCompactions } = this
-    while (allowedCompactions !== 'none' && !this.#compacting && !this.isHalted && !this.#yieldsToStep) {
+    while (allowedCompactions !== 'none' && !this.#compacting && !this.isHalted && !this.#yieldsToManual) {
       const choose = allowedCompactions === 'all' ? chooseCompaction : chooseOwed
-      const choice = choose(this.#levels, this.#aside, this.#policy, this.#snapshots.oldest, now)
+      const choice = choose(this.#levels, this.#quarantined, this.#policy, this.#snapshots.oldest, now)
       if (choice === undefined) break
       this.#compact(choice)
     }
@@ -150,31 +154,31 @@ export class LsmBackground extends BackgroundWork {
   }
 
   /** Regular compactions take turns with the steps of `compactRanges`, unless level 0 is far behind. */
-  get #yieldsToStep(): boolean {
-    return this.#stepsWaiting > 0 && this.#levels[0]!.length < 4 * this.#policy.level0Tables
+  get #yieldsToManual(): boolean {
+    return this.#manualStepsWaiting > 0 && this.#levels[0]!.length < 4 * this.#policy.level0Tables
   }
 
   /** Whether the writes up to `sequence` may leave the log. */
-  covers(sequence: number): boolean {
-    return sequence <= this.#coveredSequence
+  mayFlush(sequence: number): boolean {
+    return sequence <= this.#flushableSequence
   }
 
   /** Resolves when the writes up to `sequence` may leave the log. */
-  async cover(sequence: number): Promise<void> {
-    while (!this.covers(sequence)) {
-      this.#covering ??= this.#coverAll()
-      await this.#covering
+  async whenFlushable(sequence: number): Promise<void> {
+    while (!this.mayFlush(sequence)) {
+      this.#beforeFlushCall ??= this.#runBeforeFlush()
+      await this.#beforeFlushCall
     }
   }
 
-  async #coverAll(): Promise<void> {
+  async #runBeforeFlush(): Promise<void> {
     try {
       await this.callBeforeFlush()
     } catch (error) {
       this.retryLater(error, 'before-flush-failed')
       throw error
     } finally {
-      this.#covering = undefined
+      this.#beforeFlushCall = undefined
       this.changed()
     }
   }
@@ -188,11 +192,11 @@ export class LsmBackground extends BackgroundWork {
     if (this.failure !== undefined) throw this.failure
     const { sequence } = this.#log
     await beforeFlush()
-    this.#coveredSequence = Math.max(this.#coveredSequence, sequence)
+    this.#flushableSequence = Math.max(this.#flushableSequence, sequence)
   }
 
   get #levels(): Levels {
-    return this.#tree.version.metas
+    return this.#versionSet.version.metasByLevel
   }
 
   /**
@@ -208,13 +212,13 @@ export class LsmBackground extends BackgroundWork {
       unflushedSequence:
         this.#log.sealed.find(({ largestSequence }) => largestSequence > 0)?.smallestSequence ?? Infinity,
     }
-    if (!this.#options.isSpaceShort()) return { ...policy, isTableByTable: this.#refusedBytes > 0 }
+    if (!this.#options.isSpaceShort()) return { ...policy, isTableByTable: this.#diskFullInputBytes > 0 }
     return {
       ...policy,
       isTableByTable: true,
       growth: Math.max(policy.growth, 10),
       level0Tables: 1,
-      level0InputsMax: this.#disksFull % 2 === 0 ? 1 : Infinity,
+      level0InputsMax: this.#diskFullCount % 2 === 0 ? 1 : Infinity,
     }
   }
 
@@ -232,19 +236,19 @@ export class LsmBackground extends BackgroundWork {
   #dropObsolete(now: number): void {
     const levels = this.#levels
     const expired = chooseExpired(levels, now)
-    const covered = chooseCovered(levels, this.#tree.version.ranges, this.#snapshots.distinct)
+    const covered = chooseCovered(levels, this.#versionSet.version.rangeTombstones, this.#snapshots.distinct)
     const dropTables = [...new Set([...expired, ...covered])]
     if (dropTables.length === 0) return
     try {
-      this.#tree.apply({ dropTables })
+      this.#versionSet.apply({ dropTables })
     } catch (error) {
       this.onError(error)
     }
   }
 
   pump(): void {
-    this.#log.spareCells.clearSome()
-    this.#tree.closeSome()
+    this.#log.pooledCells.clearSome()
+    this.#versionSet.closeSome()
     this.#flusher.pump()
     this.#pumpCompactor()
   }
@@ -268,7 +272,7 @@ export class LsmBackground extends BackgroundWork {
   async flushed(): Promise<void> {
     const sealed = this.#log.sealed
     while (sealed.some((memtable) => this.#log.sealed.includes(memtable))) {
-      if (this.#isFlushHeld) throw new CaskadeError('CASKADE_CORRUPTION', 'a segment of the log is damaged')
+      if (this.#isFlushBlocked) throw new CaskadeError('CASKADE_CORRUPTION', 'a segment of the log is damaged')
       await this.progress()
     }
   }
@@ -293,14 +297,14 @@ export class LsmBackground extends BackgroundWork {
 
   /** Whether a compaction of the range would have to read a table that is set aside. */
   hasDamageIn(range: KeyInterval): boolean {
-    const damaged = [...this.#aside].flatMap((number) => this.#tree.table(number)?.meta ?? [])
+    const damaged = [...this.#quarantined].flatMap((number) => this.#versionSet.table(number)?.meta ?? [])
     return damaged.some((table) => table.level === 0 || overlap(spanOf(table), spanOfRange(range)))
   }
 
   /** Rewrites the tables of the ranges, which are in key order, into the last level. */
-  async compactRanges(ranges: readonly KeyInterval[], options: RangeOptions): Promise<void> {
+  async compactRanges(ranges: readonly KeyInterval[], options: ManualCompactionOptions): Promise<void> {
     await this.flushed()
-    const steps = new RangeCompaction(ranges, this.#tree.version.largestSequence)
+    const steps = new ManualCompaction(ranges, this.#versionSet.version.largestSequence)
     const choose = () => steps.next(this.#levels, this.#policy)
     do {
       const doneBytes = steps.chosenBytes
@@ -311,13 +315,13 @@ export class LsmBackground extends BackgroundWork {
   /** Runs a compaction as soon as no other one runs. Returns whether there was one to run. */
   async #compactNext(
     choose: () => CompactionChoice | undefined,
-    { signal, renewsDictionaries = false }: RangeOptions,
+    { signal, rebuildsDictionaries = false }: ManualCompactionOptions,
   ): Promise<boolean> {
-    this.#stepsWaiting++
+    this.#manualStepsWaiting++
     try {
       while (this.#compacting) await this.progress()
     } finally {
-      this.#stepsWaiting--
+      this.#manualStepsWaiting--
     }
     if (this.failure !== undefined) throw this.failure
     const choice = signal?.aborted ? undefined : choose()
@@ -329,7 +333,7 @@ export class LsmBackground extends BackgroundWork {
     const onAbort = () => Atomics.store(aborted, 0, 1)
     signal?.addEventListener('abort', onAbort)
     await new Promise<void>((resolve, reject) => {
-      this.#compact(choice, { aborted, renewsDictionaries }, (error) =>
+      this.#compact(choice, { aborted, rebuildsDictionaries }, (error) =>
         error === undefined ? resolve() : reject(error),
       )
     }).finally(() => signal?.removeEventListener('abort', onAbort))
@@ -340,27 +344,27 @@ export class LsmBackground extends BackgroundWork {
    * Returns the keys of a table's damaged blocks. A table with the other blocks takes its place. That waits
    * for no compaction: of two jobs with the same input, the later one is discarded. The caller pins the file.
    */
-  async salvage(number: number): Promise<Salvaged['lost']> {
+  async salvage(number: number): Promise<SalvageResult['lost']> {
     const { directory, tables } = this.#options
     this.throwIfHalted()
-    const table = this.#tree.table(number)
+    const table = this.#versionSet.table(number)
     if (table === undefined) return []
     const { sections, sequenceShift } = table.reader.contents
     const { index, dictionary, properties } = sections
-    const { smallestKey, largestKey, baseStamp, ranges } = properties
+    const { smallestKey, largestKey, baseStamp, rangeTombstones } = properties
     const job: SalvageJob = {
       type: 'salvage',
       input: { number, path: tablePath(directory, number), sequenceShift },
-      outline: { index, dictionary, smallestKey, largestKey, baseStamp, ranges: ranges.fragments },
+      outline: { index, dictionary, smallestKey, largestKey, baseStamp, rangeTombstones: rangeTombstones.fragments },
       output: this.#outputFile(),
       tables,
     }
     const { written, lost } = await resultOf(this.#healer, job)
     try {
-      const level = this.#tree.table(number)?.meta.level
+      const level = this.#versionSet.table(number)?.meta.level
       if (level === undefined) return []
       if (this.failure !== undefined) throw this.failure
-      this.#tree.apply({ dropTables: [number], addTables: written.map((each) => ({ ...each, level })) })
+      this.#versionSet.apply({ dropTables: [number], addTables: written.map((each) => ({ ...each, level })) })
       return lost
     } finally {
       this.#discard(written)
@@ -368,15 +372,15 @@ export class LsmBackground extends BackgroundWork {
   }
 
   /** Call it when the damage has been removed: no table is set aside any more. */
-  healed(): void {
-    this.#aside.clear()
+  onHealed(): void {
+    this.#quarantined.clear()
     this.changed()
   }
 
   /** As `flushed`, but records in damaged frames are left out. */
   flushReadable(): Promise<void> {
     this.#salvagedThrough = this.#log.sealed.at(-1)?.number ?? 0
-    this.#isFlushHeld = false
+    this.#isFlushBlocked = false
     return this.flushed()
   }
 
@@ -384,12 +388,12 @@ export class LsmBackground extends BackgroundWork {
     this.halt()
     this.#installing?.abandon()
     await Promise.all([this.#flusher.stop(), this.#compactor.stop()])
-    this.#tree.closeSome(Infinity)
+    this.#versionSet.closeSome(Infinity)
     this.changed()
   }
 
   #outputFile(): OutputFile {
-    const number = this.#tree.allocateFile()
+    const number = this.#versionSet.allocateFile()
     return { number, path: tablePath(this.#options.directory, number) }
   }
 
@@ -403,7 +407,7 @@ export class LsmBackground extends BackgroundWork {
       end: memtable.end,
       bytes: memtable.end,
       cells: memtable.cells,
-      ranges: memtable.ranges.fragments,
+      rangeTombstones: memtable.rangeTombstones.fragments,
       // A snapshot that sees all of the memtable, or nothing of it, needs no older records.
       snapshots: this.#snapshots.distinct.filter(
         (sequence) => sequence >= smallestSequence && sequence < largestSequence,
@@ -411,7 +415,7 @@ export class LsmBackground extends BackgroundWork {
       output: this.#outputFile(),
       // Read often and rewritten soon: compression would cost more than it saves.
       tables: { ...tables, compression: 'none' },
-      keep: this.#options.changesBytes > 0,
+      retainsSegment: this.#options.changesBytes > 0,
       ...(memtable.number <= this.#salvagedThrough && { salvageSalt: memtable.salt }),
     }
     this.#releasePages(memtable)
@@ -419,20 +423,24 @@ export class LsmBackground extends BackgroundWork {
       try {
         // `clear` may have dropped the memtable meanwhile. Then nobody needs its table, and an error does not matter.
         if (!this.#log.sealed.includes(memtable)) this.#discard(written)
-        else if (error?.code === 'CASKADE_CORRUPTION' && job.salvageSalt === undefined && this.willHeal(error, true))
-          this.#isFlushHeld = memtable.number > this.#salvagedThrough
-        // A job with `keep` syncs the segment, and a failed sync must not be repeated.
-        else if (error !== undefined && !job.keep) this.onJobError(error)
+        else if (
+          error?.code === 'CASKADE_CORRUPTION' &&
+          job.salvageSalt === undefined &&
+          this.reportDamage(error, true)
+        )
+          this.#isFlushBlocked = memtable.number > this.#salvagedThrough
+        // A job with `retainsSegment` syncs the segment, and a failed sync must not be repeated.
+        else if (error !== undefined && !job.retainsSegment) this.onJobError(error)
         else if (error !== undefined) throw error
         else {
-          this.#tree.apply({
+          this.#versionSet.apply({
             sequence: largestSequence,
             addTables: written.map((table) => ({ ...table, level: 0 })),
             dropSegments: [memtable.number],
-            ...this.#keep(memtable),
+            ...this.#retentionEdit(memtable),
           })
           this.#log.drop([memtable])
-          this.#log.spareCells.give(memtable.cells)
+          this.#log.pooledCells.recycle(memtable.cells)
           memtable.release()
           this.counters.flushes++
           for (const { fileBytes, entries, byKernel } of written) {
@@ -457,25 +465,25 @@ export class LsmBackground extends BackgroundWork {
   }
 
   /** Decides whether a flushed segment is kept for `changes`, and which older ones are removed. */
-  #keep({ number, salt, end, file, smallestSequence, largestSequence }: Memtable): TreeChange {
+  #retentionEdit({ number, salt, end, file, smallestSequence, largestSequence }: Memtable): VersionEdit {
     const { changesBytes } = this.#options
     // One without records would look like a gap in the changes. A write larger than the segment leaves such a one.
     if (largestSequence === 0) return {}
-    const kept = [...this.#tree.keptSegments]
+    const retained = [...this.#versionSet.retainedSegments]
     // A segment of an earlier process is open for reading only, and does not tell how much of it is allocated.
     const bytes = Math.max(file.allocated, end, firstAllocation(file.capacity))
     const segment = { number, salt, end, bytes, smallestSequence, largestSequence }
-    const dropKept = new Set(chooseDropped([...kept, segment], changesBytes))
+    const dropKept = new Set(chooseSegmentsToDrop([...retained, segment], changesBytes))
     if (dropKept.delete(number)) return dropKept.size === 0 ? {} : { dropKept: [...dropKept] }
     return { addKept: [segment], dropKept: [...dropKept] }
   }
 
   #compact(choice: CompactionChoice, jobOptions: JobOptions = {}, done?: (error: unknown) => void): void {
     const { outputLevel } = choice
-    const inputs = choice.inputs.map((number) => this.#tree.table(number)!.meta)
-    if (choice.move) {
+    const inputs = choice.inputs.map((number) => this.#versionSet.table(number)!.meta)
+    if (choice.isTrivialMove) {
       try {
-        this.#tree.apply({
+        this.#versionSet.apply({
           dropTables: choice.inputs,
           addTables: inputs.map((meta) => ({ ...meta, level: outputLevel })),
         })
@@ -487,40 +495,43 @@ export class LsmBackground extends BackgroundWork {
     }
     this.#running = { span: inputs.map(spanOf).reduce(union), outputLevel }
     const { free } = this.#options.storage.space(this.#options.directory)
-    if (free > 2 * this.#refusedBytes) this.#refusedBytes = 0
-    const pieces = splitCompaction(inputs, outputLevel, this.#outputBytesMax)
+    if (free > 2 * this.#diskFullInputBytes) this.#diskFullInputBytes = 0
+    const subcompactions = splitCompaction(inputs, outputLevel, this.#outputBytesMax)
     const end = (failure: unknown) => {
       this.#running = undefined
       this.changed()
       done?.(failure)
     }
     const runNext = () => {
-      const piece = pieces.shift()
-      if (piece === undefined) end(undefined)
-      else this.#runPiece(choice, piece, jobOptions, (failure) => (failure === undefined ? runNext() : end(failure)))
+      const subcompaction = subcompactions.shift()
+      if (subcompaction === undefined) end(undefined)
+      else
+        this.#runSubcompaction(choice, subcompaction, jobOptions, (failure) =>
+          failure === undefined ? runNext() : end(failure),
+        )
     }
     runNext()
   }
 
-  #runPiece(
+  #runSubcompaction(
     choice: CompactionChoice,
-    piece: CompactionPiece,
+    subcompaction: Subcompaction,
     jobOptions: JobOptions,
     end: (failure: unknown) => void,
   ): void {
     const { directory, tables, tableBytes, clock } = this.#options
-    const { inputs, from, to } = piece
-    const isWanted = () => inputs.every(({ number }) => this.#tree.has(number))
-    if (!isWanted()) {
+    const { inputs, from, to } = subcompaction
+    const areInputsLive = () => inputs.every(({ number }) => this.#versionSet.has(number))
+    if (!areInputsLive()) {
       end(undefined)
       return
     }
     const span = inputs.map(spanOf).reduce(union)
     const bytes = inputs.reduce((sum, { fileBytes }) => sum + fileBytes, 0)
-    const { cuts = [] } = choice
+    const { splitKeys = [] } = choice
     // A merge within level 0 writes one table, and as a flush does.
     const isInLevel0 = choice.outputLevel === 0
-    const outputCount = isInLevel0 ? 1 : Math.ceil(bytes / tableBytes) + cuts.length + 2
+    const outputCount = isInLevel0 ? 1 : Math.ceil(bytes / tableBytes) + splitKeys.length + 2
     const job: CompactJob = {
       type: 'compact',
       inputs: inputs.map(({ number, sequenceShift = 0 }) => ({
@@ -533,31 +544,35 @@ export class LsmBackground extends BackgroundWork {
       to,
       outputs: Array.from({ length: outputCount }, () => this.#outputFile()),
       tableBytes,
-      cuts,
-      bottom: choice.bottom,
+      splitKeys,
+      isBottommost: choice.isBottommost,
       snapshots: this.#snapshots.distinct,
-      deleted: this.#tree.version.ranges.within(span.lower, span.upper && successor(span.upper)).fragments,
+      overlappingRangeTombstones: this.#versionSet.version.rangeTombstones.within(
+        span.lower,
+        span.upper && successor(span.upper),
+      ).fragments,
       now: clock(),
       tables: isInLevel0 ? { ...tables, compression: 'none' } : tables,
       buildsIndexes: true,
       ...jobOptions,
     }
     this.#compactor.run(job, (error, written = []) => {
-      if (error === undefined) return this.#installInSteps(choice.outputLevel, piece, written, isWanted, end)
+      if (error === undefined)
+        return this.#installInSteps(choice.outputLevel, subcompaction, written, areInputsLive, end)
       if (job.aborted?.[0] === 1) return end(error)
-      if (!isWanted()) return end(undefined)
+      if (!areInputsLive()) return end(undefined)
       if (
         error.code === 'CASKADE_CORRUPTION' &&
-        (this.willHeal(error) || this.#options.damagedTables === 'set-aside')
+        (this.reportDamage(error) || this.#options.damagedTables === 'set-aside')
       ) {
-        this.#setAside(choice, error)
+        this.#quarantine(choice, error)
         return end(error)
       }
       if (isDiskFull(error)) {
-        this.#disksFull++
-        this.#refusedBytes = Math.max(this.#refusedBytes, bytes)
+        this.#diskFullCount++
+        this.#diskFullInputBytes = Math.max(this.#diskFullInputBytes, bytes)
         // A short-lived process gets no later attempt, so its open also tries the two ways of `#policy` that need less space.
-        if (this.awaitsOwed && this.#disksFull <= 2 && bytes > this.#outputBytesMax) {
+        if (this.awaitsOwed && this.#diskFullCount <= 2 && bytes > this.#outputBytesMax) {
           this.#options.checkSpace()
           return end(error)
         }
@@ -570,27 +585,27 @@ export class LsmBackground extends BackgroundWork {
   /** Opens the new tables in steps. Until all are open, reads use the inputs, and no other compaction begins. */
   #installInSteps(
     outputLevel: number,
-    { obsolete }: CompactionPiece,
+    { obsolete }: Subcompaction,
     written: readonly WrittenTable[],
-    isWanted: () => boolean,
+    areInputsLive: () => boolean,
     end: (failure: unknown) => void,
   ): void {
-    let prepared: PreparedChange | undefined
-    const over = (failure?: unknown) => {
+    let prepared: PreparedEdit | undefined
+    const finish = (failure?: unknown) => {
       this.#installing = undefined
       if (failure !== undefined) this.onError(failure)
       end(failure)
     }
-    const installation: Installation = {
+    const install: PendingInstall = {
       step: () => {
         try {
-          if (isWanted()) {
-            prepared ??= this.#tree.prepare({
+          if (areInputsLive()) {
+            prepared ??= this.#versionSet.prepare({
               dropTables: obsolete.map(({ number }) => number),
               addTables: written.map((table) => ({ ...table, level: outputLevel })),
             })
-            if (!this.#tree.openTables(prepared, openedBytesPerStep)) return
-            this.#tree.install(prepared)
+            if (!this.#versionSet.openTables(prepared, openedBytesPerStep)) return
+            this.#versionSet.install(prepared)
             this.counters.compactions++
             for (const { fileBytes, entries, byKernel } of written) {
               this.counters.bytesCompacted += fileBytes
@@ -598,37 +613,38 @@ export class LsmBackground extends BackgroundWork {
               if (byKernel) this.counters.recordsByKernel += entries
             }
           } else {
-            if (prepared !== undefined) this.#tree.abandon(prepared)
+            if (prepared !== undefined) this.#versionSet.abandon(prepared)
             this.#discard(written)
           }
         } catch (failure) {
           this.#discard(written)
-          return over(failure)
+          return finish(failure)
         }
-        over()
+        finish()
       },
       abandon: () => {
-        if (prepared !== undefined) this.#tree.abandon(prepared)
-        over(this.failure)
+        if (prepared !== undefined) this.#versionSet.abandon(prepared)
+        finish(this.failure)
       },
     }
-    this.#installing = installation
+    this.#installing = install
     const run = () => {
-      if (this.#installing !== installation) return
-      installation.step()
-      if (this.#installing === installation) inNextTurn(run)
+      if (this.#installing !== install) return
+      install.step()
+      if (this.#installing === install) inNextTurn(run)
     }
     run()
   }
 
-  #setAside({ inputs }: CompactionChoice, error: CaskadeError): void {
+  #quarantine({ inputs }: CompactionChoice, error: CaskadeError): void {
     // The sound inputs must stay free, or level 0 could have no level to go to.
     const file = error instanceof CorruptionError ? error.file : undefined
-    const named = inputs.filter((number) => tablePath(this.#options.directory, number) === file)
-    for (const number of named.length > 0 ? named : inputs) this.#aside.add(number)
+    const damagedInputs = inputs.filter((number) => tablePath(this.#options.directory, number) === file)
+    for (const number of damagedInputs.length > 0 ? damagedInputs : inputs) this.#quarantined.add(number)
     // Plain reads trust the mapped blocks that were checked before.
-    for (const { meta, reader } of this.#tree.version.tables()) if (this.#aside.has(meta.number)) reader.distrust()
-    this.#asideSince = this.#tree.version.ranges.latest
+    for (const { meta, reader } of this.#versionSet.version.tables())
+      if (this.#quarantined.has(meta.number)) reader.distrust()
+    this.#quarantinedAtSequence = this.#versionSet.version.rangeTombstones.largestSequence
     this.#options.onEvent({ level: 'error', name: 'tables-set-aside', details: { reason: error.message } })
   }
 
@@ -636,7 +652,7 @@ export class LsmBackground extends BackgroundWork {
   #discard(written: readonly WrittenTable[]): void {
     try {
       for (const { number } of written)
-        if (!this.#tree.has(number)) this.#options.storage.remove(tablePath(this.#options.directory, number))
+        if (!this.#versionSet.has(number)) this.#options.storage.remove(tablePath(this.#options.directory, number))
     } catch (error) {
       this.onError(error)
     }

@@ -14,8 +14,8 @@ export function lsmChanges(storage: Storage, directory: string, state: ManifestS
   return new LogChanges(log, state.leap, function* () {
     for (const memtable of [log.active, ...log.sealed.toReversed()])
       if (memtable.largestSequence > 0) yield memtablePart(memtable)
-    for (const kept of [...state.kept.values()].reverse()) {
-      const { number, salt, end, smallestSequence, largestSequence } = kept
+    for (const retained of [...state.kept.values()].reverse()) {
+      const { number, salt, end, smallestSequence, largestSequence } = retained
       const path = segmentPath(directory, number)
       const open = () => {
         const file = storage.openSegment(path)
@@ -28,23 +28,26 @@ export function lsmChanges(storage: Storage, directory: string, state: ManifestS
 }
 
 /** Returns which of the kept segments (oldest first) to remove, so that the others take at most `bytesMax`. */
-export function chooseDropped(kept: readonly { number: number; bytes: number }[], bytesMax: number): number[] {
+export function chooseSegmentsToDrop(
+  retained: readonly { number: number; bytes: number }[],
+  bytesMax: number,
+): number[] {
   let bytes = 0
-  const firstTooMany = kept.findLastIndex((segment) => {
+  const lastDropped = retained.findLastIndex((segment) => {
     bytes += segment.bytes
     return bytes > bytesMax
   })
-  return kept.slice(0, firstTooMany + 1).map(({ number }) => number)
+  return retained.slice(0, lastDropped + 1).map(({ number }) => number)
 }
 
 function memtablePart(memtable: Memtable): LogPart {
   const { number, smallestSequence, largestSequence, bytes, view, salt, file } = memtable
   const open = () => {
     memtable.retain()
-    let retained = true
+    let isHeld = true
     const release = () => {
-      if (retained) memtable.release()
-      retained = false
+      if (isHeld) memtable.release()
+      isHeld = false
     }
     return { segment: { bytes, view, salt, path: file.path }, end: () => memtable.committedEnd, release }
   }

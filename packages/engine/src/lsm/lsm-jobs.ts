@@ -19,13 +19,13 @@ export interface FlushJob extends Job<WrittenTable[]> {
   end: number
   /** The cells of the memtable's index, in shared memory: they have the newest record of each key. */
   cells: Uint32Array
-  ranges: readonly RangeFragment[]
+  rangeTombstones: readonly RangeFragment[]
   /** Snapshot sequences, ascending. Records that are visible there are kept. */
   snapshots: readonly number[]
   output: OutputFile
   tables: TableOptions
   /** The segment is kept for `changes`, so it has to be synced. */
-  keep: boolean
+  retainsSegment: boolean
   /** The salt of the segment, if records in damaged frames are to be left out. Otherwise they are an error. */
   salvageSalt?: number
 }
@@ -41,17 +41,17 @@ export interface CompactJob extends Job<WrittenTable[]> {
   outputs: OutputFile[]
   tableBytes: number
   /** Ascending. No new table covers keys both before such a key and from it on. */
-  cuts?: readonly Uint8Array[]
+  splitKeys?: readonly Uint8Array[]
   /** Nothing older exists below the inputs: tombstones and expired records are dropped. */
-  bottom: boolean
+  isBottommost: boolean
   /** Snapshot sequences, ascending. Records that are visible there are kept. */
   snapshots: readonly number[]
   /** Deleted ranges, with those of other tables. A damaged block is skipped if they delete all of its records. */
-  deleted: readonly RangeFragment[]
+  overlappingRangeTombstones: readonly RangeFragment[]
   now: number
   tables: TableOptions
   /** No dictionary of the inputs is taken over: it may have pieces of deleted values. */
-  renewsDictionaries?: boolean
+  rebuildsDictionaries?: boolean
   /** See `WrittenTable.index`. */
   buildsIndexes?: boolean
   /** In shared memory: not 0 when the result is no longer wanted. */
@@ -63,7 +63,7 @@ export interface VerifyJob extends Job<VerifyReport> {
   type: 'verify'
   tables: OutputFile[]
   /** Flushed segments that are kept for `changes`; their records are in tables too, and counted there. */
-  kept: SegmentExtent[]
+  segments: SegmentExtent[]
 }
 
 /** Loads a table into the mapping of the store's thread. It answers whether reads may trust all blocks. */
@@ -94,10 +94,10 @@ export interface SampledRecord {
 }
 
 /** Writes what is readable of a damaged table as a new one. */
-export interface SalvageJob extends Job<Salvaged> {
+export interface SalvageJob extends Job<SalvageResult> {
   type: 'salvage'
   input: InputTable
-  /** Absent: the table is not open, and `Salvaged.lost` stays empty. */
+  /** Absent: the table is not open, and `SalvageResult.lost` stays empty. */
   outline?: TableOutline
   output: OutputFile
   tables: TableOptions
@@ -109,10 +109,10 @@ export interface TableOutline extends Pick<TableSummary, 'smallestKey' | 'larges
   index: Uint8Array
   dictionary: Uint8Array
   baseStamp: number
-  ranges: readonly RangeFragment[]
+  rangeTombstones: readonly RangeFragment[]
 }
 
-export interface Salvaged {
+export interface SalvageResult {
   /** None if nothing is readable. */
   written: WrittenTable[]
   /** One for each damaged block. */

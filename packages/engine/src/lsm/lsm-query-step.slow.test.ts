@@ -130,7 +130,7 @@ test('a query that meets a damaged block fails each time, and others work', asyn
   for (const name of storage.list(storeDirectory)) {
     const content = Buffer.from(storage.contentOf(`${storeDirectory}/${name}`))
     const at = content.indexOf(entry!.key)
-    if (at >= 0) storage.place(`${storeDirectory}/${name}`, content.fill(1, at, at + 1))
+    if (at >= 0) storage.putFile(`${storeDirectory}/${name}`, content.fill(1, at, at + 1))
   }
   const { store } = await indexed(large, 0, storage)
   for (let round = 0; round < 2; round++) {

@@ -9,7 +9,7 @@ import { keyBytesMax, type RecordLoader } from '../store.js'
 import type { LsmReads } from './lsm-reads.js'
 import type { MemtableLog } from './memtable-log.js'
 import { RangeMerge } from './merge/range-merge.js'
-import type { Tree } from './tree.js'
+import type { VersionSet } from './version-set.js'
 
 const entriesMax = 1000
 const entryBytesMax = 128 << 10
@@ -17,13 +17,13 @@ const entryBytesMax = 128 << 10
  * A step passes so many entries, and so many more for each that it finds. If more are deleted, a scan does better: it pauses, and
  * remembers empty ranges.
  */
-const passedMax = 128
-const passedPerEntry = 6
+const scannedMax = 128
+const scannedPerEntry = 6
 
 /** See `queryStep`. It first collects the keys of the entries, and then reads their records together. */
 export class LsmQueryStep {
   readonly #log: MemtableLog
-  readonly #tree: Tree
+  readonly #versionSet: VersionSet
   readonly #reads: LsmReads
   readonly #loader: RecordLoader
   /** The key of entry `i` is `#keys[#starts[i], #starts[i + 1])`. */
@@ -33,9 +33,9 @@ export class LsmQueryStep {
   #count = 0
   readonly #bounds = new Int32Array(2 * keysPerPrefetch)
 
-  constructor(log: MemtableLog, tree: Tree, reads: LsmReads, loader: RecordLoader) {
+  constructor(log: MemtableLog, versionSet: VersionSet, reads: LsmReads, loader: RecordLoader) {
     this.#log = log
-    this.#tree = tree
+    this.#versionSet = versionSet
     this.#reads = reads
     this.#loader = loader
   }
@@ -48,9 +48,9 @@ export class LsmQueryStep {
     try {
       if (log.inAtomic || !log.sortSome(Infinity, hiddenSpace.index)) return undefined
       const merge = new RangeMerge(lower!, upper!, range.reverse)
-      merge.add(log.active.entries.keptCursors())
-      for (const memtable of log.sealed) merge.add(memtable.entries.keptCursors())
-      merge.add(this.#tree.version.keptCursors())
+      merge.add(log.active.indexEntries.cachedCursors())
+      for (const memtable of log.sealed) merge.add(memtable.indexEntries.cachedCursors())
+      merge.add(this.#versionSet.version.cachedCursors())
       if (!this.#collect(merge, limit, sink)) return undefined
     } catch (error) {
       // A scan finds out whether the damage matters for this range.
@@ -67,28 +67,28 @@ export class LsmQueryStep {
   /** False: it has passed too many entries. */
   #collect(merge: RangeMerge, limit: number, sink: QueryStepSink): boolean {
     const keys = this.#keys
-    const { shared } = merge
-    let passed = 0
+    const { prefixLength } = merge
+    let scanned = 0
     this.#count = 0
     for (let entry = merge.current; entry !== undefined && !this.#isFull(limit); ) {
       const start = this.#starts[this.#count]!
       const end = start + entry.keyEnd - entry.keyStart
       copyWide(entry.keyView, entry.keyBytes.length, entry.keyStart, entry.keyEnd, this.#view, start)
       let newest = -1
-      let isWanted = false
+      let isMatch = false
       do {
-        if (++passed > passedMax + passedPerEntry * this.#count) return false
+        if (++scanned > scannedMax + scannedPerEntry * this.#count) return false
         if (entry.sequence > newest) {
           newest = entry.sequence
-          isWanted = this.#reads.isVisible(entry, false, Infinity) && (sink.wants?.(entry) ?? true)
+          isMatch = this.#reads.isVisible(entry, false, Infinity) && (sink.wants?.(entry) ?? true)
         }
         merge.next()
         entry = merge.current
       } while (
         entry !== undefined &&
-        sameSlices(entry.keyBytes, entry.keyStart + shared, entry.keyEnd, keys, start + shared, end)
+        sameSlices(entry.keyBytes, entry.keyStart + prefixLength, entry.keyEnd, keys, start + prefixLength, end)
       )
-      if (isWanted) this.#starts[++this.#count] = end
+      if (isMatch) this.#starts[++this.#count] = end
     }
     return true
   }
@@ -99,10 +99,10 @@ export class LsmQueryStep {
     const mayWait = this.#loader.isNeeded
     let bytes = 0
     for (let entry = 0; entry < this.#count; entry++) {
-      const place = entry % keysPerPrefetch
-      if (place === 0) this.#prefetchFrom(entry)
-      const start = bounds[2 * place]!
-      const end = bounds[2 * place + 1]!
+      const slot = entry % keysPerPrefetch
+      if (slot === 0) this.#prefetchFrom(entry)
+      const start = bounds[2 * slot]!
+      const end = bounds[2 * slot + 1]!
       if (mayWait && this.#loader.load(keys, start, end) !== undefined) return undefined
       const record = this.#reads.borrow(keys, start, end)
       if (record === undefined) continue

@@ -25,14 +25,14 @@ import { LazyScan } from './lazy-scan.js'
 import type { MemtableLog } from './memtable-log.js'
 import { UnwrittenKeys } from './merge/empty-ranges.js'
 import { MergeCursor } from './merge/merge-cursor.js'
-import { lendInTurn, VisibleScan } from './merge/visible-scan.js'
+import { borrowedEntryMapper, VisibleScan } from './merge/visible-scan.js'
 import { ReadView } from './read-view.js'
 import type { RecordCursor } from './record-cursor.js'
 import { ResidencyPolicy } from './residency-policy.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
 import { PrefetchedKeys, TablePrefetch } from './table-prefetch.js'
-import type { Tree } from './tree.js'
 import type { Version } from './version/version.js'
+import type { VersionSet } from './version-set.js'
 
 /** One call loads at most so many blocks at the same time. */
 const fetchesMax = 256
@@ -53,13 +53,13 @@ export class LsmReads {
   readonly residency: ResidencyPolicy = new ResidencyPolicy()
   readonly skipped: SkippedKeys
   readonly #log: MemtableLog
-  readonly #tree: Tree
+  readonly #versionSet: VersionSet
   readonly #sequences: SnapshotSequences
   readonly #clock: StoreClock
   readonly #onRelease: () => void
   readonly #snapshots: OpenSnapshots<() => void>
   #closed = false
-  readonly #found = new RecordView()
+  readonly #foundRecord = new RecordView()
   readonly #borrowed = newBorrowed()
   readonly #prefetched = new PrefetchedKeys()
   readonly #tablePrefetch = new TablePrefetch()
@@ -70,7 +70,7 @@ export class LsmReads {
   /** `onRelease` is called when a snapshot sequence was removed: there may be something to compact now. */
   constructor(
     log: MemtableLog,
-    tree: Tree,
+    versionSet: VersionSet,
     sequences: SnapshotSequences,
     clock: StoreClock,
     skipped: SkippedKeys,
@@ -78,7 +78,7 @@ export class LsmReads {
   ) {
     this.skipped = skipped
     this.#log = log
-    this.#tree = tree
+    this.#versionSet = versionSet
     this.#sequences = sequences
     this.#clock = clock
     this.#onRelease = onRelease
@@ -86,11 +86,11 @@ export class LsmReads {
   }
 
   /** Adds a snapshot sequence, and returns its release. One that sees all of every table holds back no compaction. */
-  #hold(sequence: number): () => void {
+  #pinSequence(sequence: number): () => void {
     const remove = this.#sequences.add(sequence)
     return () => {
       remove()
-      if (sequence < this.#tree.version.largestSequence) this.#onRelease()
+      if (sequence < this.#versionSet.version.largestSequence) this.#onRelease()
     }
   }
 
@@ -119,7 +119,7 @@ export class LsmReads {
     this.#log.prefetch(keys)
     if (keys.count < 2 || this.#prefetchCredit <= 0 || this.residency.isEvicting) return
     this.#prefetchCredit -= keys.count
-    this.#tablePrefetch.run(this.#tree.version, keys, source, bounds, this.#skipsOldestFilter)
+    this.#tablePrefetch.run(this.#versionSet.version, keys, source, bounds, this.#skipsOldestFilter)
   }
 
   /** While most keys exist, the filter of the oldest candidate table is only one more cache miss. */
@@ -169,7 +169,7 @@ export class LsmReads {
     keys: readonly Uint8Array[],
     options: ReadOptions | undefined,
   ): Promise<(Uint8Array | undefined)[]> | undefined {
-    const { version } = this.#tree
+    const { version } = this.#versionSet
     // For one key of a mapped table, prefetching its block takes as long as the page fault.
     const isDue = keys.length > 1 ? version.anyCold : version.anyUnmapped
     if (!isDue || this.#log.inAtomic) return undefined
@@ -184,8 +184,8 @@ export class LsmReads {
     options: ReadOptions | undefined,
   ): Promise<(Uint8Array | undefined)[]> {
     const sequenceMax = Math.min(this.#log.sequence, this.#sequenceMax(options))
-    const releaseSequence = this.#hold(sequenceMax)
-    const version = this.#tree.version.retain()
+    const releaseSequence = this.#pinSequence(sequenceMax)
+    const version = this.#versionSet.version.retain()
     try {
       await this.#fetch(cold, version)
       if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', 'this store was closed before the read ended')
@@ -201,8 +201,8 @@ export class LsmReads {
     const pending: Promise<void>[] = []
     for (const key of keys) {
       const hash = hashKey(key, 0, key.length)
-      if (this.#log.find(hash, key, 0, key.length, Infinity, this.#found)) continue
-      const likely = version.search.candidates(key, 0, key.length).find((table) => table.mayHave(hash))
+      if (this.#log.find(hash, key, 0, key.length, Infinity, this.#foundRecord)) continue
+      const likely = version.search.candidates(key, 0, key.length).find((table) => table.mayContain(hash))
       const fetched = likely?.fetch(key, 0, key.length)
       if (fetched === undefined || pending.push(fetched) < fetchesMax) continue
       await Promise.allSettled(pending.splice(0))
@@ -215,8 +215,8 @@ export class LsmReads {
   #find(source: Uint8Array, start: number, end: number, sequenceMax: number): RecordView | undefined {
     checkKeyLength(end - start)
     const hash = hashKey(source, start, end)
-    const inMemory = this.#log.find(hash, source, start, end, sequenceMax, this.#found)
-    const found = inMemory ? this.#found : this.#findInTables(hash | 0, source, start, end, sequenceMax)
+    const inMemory = this.#log.find(hash, source, start, end, sequenceMax, this.#foundRecord)
+    const found = inMemory ? this.#foundRecord : this.#findInTables(hash | 0, source, start, end, sequenceMax)
     if (!inMemory) this.#countTableRead(found !== undefined)
     return found !== undefined && this.isVisible(found, inMemory, sequenceMax) ? found : undefined
   }
@@ -230,10 +230,11 @@ export class LsmReads {
   isVisible(found: RecordFields, inMemory: boolean, sequenceMax: number): boolean {
     if (found.kind !== kindPut || (found.expiresAt !== 0 && this.#clock.hasExpired(found.expiresAt))) return false
     const { keyBytes, keyStart, keyEnd, sequence } = found
-    const { ranges } = this.#log
-    if (!ranges.isEmpty && ranges.newestCovering(keyBytes, keyStart, keyEnd, sequenceMax) > sequence) return false
+    const { rangeTombstones } = this.#log
+    if (!rangeTombstones.isEmpty && rangeTombstones.newestCovering(keyBytes, keyStart, keyEnd, sequenceMax) > sequence)
+      return false
     // Deleted ranges in tables are older than all records in memory.
-    const older = this.#tree.version.ranges
+    const older = this.#versionSet.version.rangeTombstones
     return inMemory || older.isEmpty || older.newestCovering(keyBytes, keyStart, keyEnd, sequenceMax) <= sequence
   }
 
@@ -244,16 +245,20 @@ export class LsmReads {
     end: number,
     sequenceMax: number,
   ): RecordView | undefined {
-    const { version } = this.#tree
-    const taken = reads.arePlain ? this.#tablePrefetch.take(version, hash, source, start, end, sequenceMax) : undefined
-    if (taken !== undefined) return taken
+    const { version } = this.#versionSet
+    const prefetched = reads.arePlain
+      ? this.#tablePrefetch.take(version, hash, source, start, end, sequenceMax)
+      : undefined
+    if (prefetched !== undefined) return prefetched
     try {
       const skips = reads.arePlain && this.#skipsOldestFilter
-      return version.find(hash, source, start, end, sequenceMax, this.#found, skips) ? this.#found : undefined
+      return version.find(hash, source, start, end, sequenceMax, this.#foundRecord, skips)
+        ? this.#foundRecord
+        : undefined
     } catch (error) {
-      const noneDeleted = version.ranges.isEmpty && this.#log.ranges.isEmpty
+      const noneDeleted = version.rangeTombstones.isEmpty && this.#log.rangeTombstones.isEmpty
       if (noneDeleted || !(error instanceof CorruptionError)) throw error
-      return this.#findPastDamage(keptCopy(source, start, end), sequenceMax) ? this.#found : undefined
+      return this.#findPastDamage(keptCopy(source, start, end), sequenceMax) ? this.#foundRecord : undefined
     }
   }
 
@@ -268,14 +273,14 @@ export class LsmReads {
     const { value } = scan.next()
     scan.release()
     if (value === undefined) return false
-    this.#found.setFromEntry(value)
+    this.#foundRecord.setFromEntry(value)
     return true
   }
 
   snapshot(): Snapshot {
     if (this.#log.inAtomic) throw new TypeError('snapshot() cannot be part of an atomic batch: call it before or after')
     const { sequence } = this.#log
-    return this.#snapshots.open(sequence, this.#hold(sequence))
+    return this.#snapshots.open(sequence, this.#pinSequence(sequence))
   }
 
   #sequenceMax(options: ReadOptions | undefined): number {
@@ -300,22 +305,22 @@ export class LsmReads {
 
   borrowRange(options: ScanOptions & ReadOptions): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep'> {
     const { keysOnly = false, reverse = false } = options
-    const scan = this.#scan(options, lendInTurn(reverse, keysOnly))
+    const scan = this.#scan(options, borrowedEntryMapper(reverse, keysOnly))
     return { [Symbol.iterator]: () => scan, prepareStep: () => scan.prepareStep() }
   }
 
-  #scan<T extends object>(options: ScanOptions & ReadOptions, take: (record: RecordCursor) => T): LazyScan<T> {
+  #scan<T extends object>(options: ScanOptions & ReadOptions, mapRecord: (record: RecordCursor) => T): LazyScan<T> {
     checkScan(options)
     const { snapshot } = options
     const sequenceMax = snapshot === undefined ? this.#log.sequence : this.#sequenceOf(snapshot)
     const range = scanRange(options)
     const now = this.#clock.now()
-    const open = () => this.#openScan(range, options, sequenceMax, take, now)
+    const open = () => this.#openScan(range, options, sequenceMax, mapRecord, now)
     const space = spaceContaining(range)
     const prepare = () => this.#closed || this.#log.sortSome(sequenceMax, space)
     const scan = new LazyScan(open, prepare, this.#sequences.add(sequenceMax))
     if (options.sortsAhead !== false && space !== hiddenSpace.index && this.#log.active.mayHaveSpace(space))
-      this.#log.noteScan()
+      this.#log.recordScan()
     // Within an atomic batch the scan has to begin now: records of the batch may still be removed.
     if (this.#log.inAtomic) scan.begin()
     return scan
@@ -325,12 +330,12 @@ export class LsmReads {
     range: KeyInterval,
     options: ScanOptions,
     sequenceMax: number,
-    take: (record: RecordCursor) => T,
+    mapRecord: (record: RecordCursor) => T,
     now = this.#clock.now(),
   ): VisibleScan<T> {
     const { reverse = false, limit = Infinity, onDamage } = options
-    const view = new ReadView(this.#log, this.#tree.version)
-    const cursors = view.cursors(range, sequenceMax, view.guard(range, sequenceMax, onDamage))
+    const view = new ReadView(this.#log, this.#versionSet.version)
+    const cursors = view.cursors(range, sequenceMax, view.damageGuard(range, sequenceMax, onDamage))
     const { emptyRanges, hasOpenRecords } = this.#log
     // Records of an open batch may still be removed, and a skipped block may have had visible records.
     const isCertain = !hasOpenRecords && onDamage === undefined
@@ -341,11 +346,11 @@ export class LsmReads {
       range,
       reverse,
       limit,
-      take,
+      mapRecord,
       sequenceMax,
       now,
       clock: this.#clock,
-      isDeleted: view.deletedUpTo(sequenceMax),
+      isDeleted: view.rangeDeletedPredicate(sequenceMax),
       empty: emptyRanges.at(sequenceMax, now),
       skipped: this.skipped,
       emptyKeysMin: emptyRanges.keysMin,
@@ -376,7 +381,7 @@ export class LsmReads {
     checkRange(range)
     const interval = keysWithin(scanRange(range))
     if (interval === undefined) return 0
-    let bytes = this.#tree.version.approximateSize(interval)
+    let bytes = this.#versionSet.version.approximateSize(interval)
     for (const memtable of [...this.#log.sealed, this.#log.active]) bytes += memtable.approximateSize(interval)
     return bytes
   }

@@ -77,16 +77,16 @@ import { LsmQueryStep } from './lsm-query-step.js'
 import { LsmReads } from './lsm-reads.js'
 import { lsmStats } from './lsm-stats.js'
 import { Memtable } from './memtable/memtable.js'
-import type { SpareCells } from './memtable/memtable-index.js'
+import type { PooledCells } from './memtable/memtable-index.js'
 import { MemtableLog } from './memtable-log.js'
 import { EmptyRanges } from './merge/empty-ranges.js'
-import { type Recovered, recover } from './recovery.js'
+import { type RecoveredStore, recover } from './recovery.js'
 import { LsmHealing } from './repair/lsm-healing.js'
 import { SnapshotSequences } from './snapshot-sequences.js'
 import type { TableOptions } from './table/table-format.js'
 import { openedBytesPerStep, TableOpener } from './table-opener.js'
-import { type PreparedChange, Tree } from './tree.js'
 import type { LiveTable } from './version/live-table.js'
+import { type PreparedEdit, VersionSet } from './version-set.js'
 import { Warmup } from './warmup.js'
 
 export interface LsmOptions extends LogStoreOptions {
@@ -148,7 +148,7 @@ const noBytes = new Uint8Array(0)
 export class LsmStore extends LogStore<Memtable> implements Store {
   readonly capabilities: StoreCapabilities = { ordered: true, snapshots: true }
   readonly #options: LsmOptions
-  readonly #tree: Tree
+  readonly #versionSet: VersionSet
   readonly #snapshots = new SnapshotSequences()
   protected readonly log: MemtableLog
   protected readonly background: LsmBackground
@@ -161,17 +161,17 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   readonly healing: LsmHealing
   override readonly catalog: StoreFeatures
   /** Only while the store has a catalog of its own. */
-  #commits: CommitHook | undefined
+  #commitHook: CommitHook | undefined
   readonly loader: LsmLoader
   readonly reclaimer: Reclaimer
-  readonly #stopLooking: () => void
+  readonly #stopEvictionTimer: () => void
 
   private constructor(
     storage: Storage,
     directory: string,
     options: LsmOptions,
     lock: StorageLock,
-    { manifest, memtables, sequence, sequenceFloor, wasIdle }: Recovered,
+    { manifest, memtables, sequence, sequenceFloor, wasIdle }: RecoveredStore,
     opener: TableOpener,
     tables: readonly LiveTable[],
     runners: StoreRunners,
@@ -180,30 +180,30 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     super(storage, directory, options, lock, manifest, runners, options.memtableBytes, clockFile)
     this.#options = options
     const host = {
-      create: (capacityMin: number) => this.#createMemtable(capacityMin, this.log.active.keys, this.log.spareCells),
+      create: (capacityMin: number) => this.#createMemtable(capacityMin, this.log.active.keys, this.log.pooledCells),
       discard: (memtable: Memtable) => {
         memtable.release()
         this.dropUnused(memtable)
       },
       onSealed: () => this.background.schedule(),
     }
-    let tree: Tree | undefined
+    let versionSet: VersionSet | undefined
     try {
-      tree = new Tree(storage, directory, this.live, opener, tables, this.#snapshots)
-      this.#tree = tree
+      versionSet = new VersionSet(storage, directory, this.live, opener, tables, this.#snapshots)
+      this.#versionSet = versionSet
       const active = manifest.hasBegun ? this.#createMemtable(0, 0) : Memtable.create(0, blankSegment(directory), 0)
       const emptyRanges = new EmptyRanges(options.emptyKeysMin)
       this.log = new MemtableLog(host, active, memtables, sequence, this.#snapshots, emptyRanges)
       this.log.sequenceFloor = sequenceFloor
     } catch (error) {
       for (const memtable of memtables) memtable.release()
-      tree?.close()
+      versionSet?.close()
       manifest.close()
       throw error
     }
     // `beforeFlush` may wait for the result of the open.
     const isServer = options.isServer === true || options.beforeFlush !== undefined
-    this.background = new LsmBackground(this.log, this.#tree, this.#snapshots, runners, {
+    this.background = new LsmBackground(this.log, this.#versionSet, this.#snapshots, runners, {
       ...options,
       policy: () => this.#sizes.policy,
       clock: this.clock.now,
@@ -219,20 +219,20 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       beforeRetry: () => this.rotateForSpace(),
     })
     const skipped = new SkippedKeys(this.log, options.garbageBytesMin / 16)
-    this.#reads = new LsmReads(this.log, this.#tree, this.#snapshots, this.clock, skipped, () =>
+    this.#reads = new LsmReads(this.log, this.#versionSet, this.#snapshots, this.clock, skipped, () =>
       this.background.schedule(),
     )
     this.loader = new LsmLoader(
       this.log,
-      this.#tree,
+      this.#versionSet,
       this.#reads.residency,
-      (source, start, end) => this.#commits?.isIndexed(source, start, end) === true,
+      (source, start, end) => this.#commitHook?.isIndexed(source, start, end) === true,
     )
     this.reclaimer = new Reclaimer({
       ...options,
       directory,
       log: this.log,
-      tree: this.#tree,
+      versionSet: this.#versionSet,
       snapshots: this.#snapshots,
       loader: this.loader,
       sampler: runners.builder,
@@ -248,14 +248,14 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.healing = new LsmHealing({
       directory,
       live: this.live,
-      tree: this.#tree,
+      versionSet: this.#versionSet,
       log: this.log,
       background: this.background,
       runners,
-      checkOpen: () => void this.#open,
+      checkOpen: () => void this.#openReads,
       mayLoseRecords: () => this.catalog.rebuildIndexes(),
     })
-    this.warmup = new Warmup(this.#tree, directory, runners.warmer, options)
+    this.warmup = new Warmup(this.#versionSet, directory, runners.warmer, options)
     this.feed = lsmChanges(storage, directory, manifest.state, this.log)
     this.throttle = new WriteThrottle({
       everyBytes: Math.min(throttleBytesMax, options.memtableBytes >>> 3),
@@ -264,7 +264,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       delayPerMiB: () =>
         delayPerMiB({
           memtables: this.log.sealed.length,
-          level0Tables: this.#tree.version.levels[0]!.length,
+          level0Tables: this.#versionSet.version.tablesByLevel[0]!.length,
           isCompacting: this.background.runningCompaction !== undefined,
         }),
       wait: (ms) => this.background.wait(ms),
@@ -279,24 +279,24 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       isReadOnly: options.readOnly,
       witnesses: storage.witnesses,
       admit: () => this.admitMaintenance('catalog.change'),
-      persist: (catalog, isUrgent) => this.#noteCatalog(catalog, isUrgent),
-      setCommitHook: (commits) => {
-        this.#commits = commits
-        this.#reads.hidesDerived = commits !== undefined
+      persist: (catalog, isUrgent) => this.#persistCatalog(catalog, isUrgent),
+      setCommitHook: (commitHook) => {
+        this.#commitHook = commitHook
+        this.#reads.hidesDerived = commitHook !== undefined
       },
       isDiskFull: () => this.isSpaceShort,
       everySecond: (run) => storage.everySecond(run),
       onEvent: options.onEvent,
     })
     this.catalog.open()
-    this.#stopLooking = storage.everySecond(() => this.loader.lookForEvictions())
+    this.#stopEvictionTimer = storage.everySecond(() => this.loader.sampleEvictions())
   }
 
   get bareCatalog(): Store['bareCatalog'] {
     return this.catalog.bare
   }
 
-  #noteCatalog(catalog: CatalogState, isUrgent: boolean): Promise<void> {
+  #persistCatalog(catalog: CatalogState, isUrgent: boolean): Promise<void> {
     const append = () => {
       this.live.raiseFormat()
       this.live.manifest.append({ catalog })
@@ -332,7 +332,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     const { readOnly, durability, onEvent, sequenceMax } = options
     if (!readOnly) storage.makeDirectory(directory)
     const disk = storage.space(directory)
-    const fitting = {
+    const fittedOptions = {
       ...options,
       memtableBytes: fileBytesFor(disk, options.memtableBytes),
       memtableBytesMax: fileBytesFor(disk, options.memtableBytesMax),
@@ -341,12 +341,12 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     }
     const open = async (lock: StorageLock) => {
       const clockFile = new ClockFile(storage, directory, readOnly, onEvent)
-      const leap = sequenceJumpInputs(options)
+      const jumpInputs = sequenceJumpInputs(options)
       const recovered = recover(storage, directory, {
         readOnly,
         durable: durability !== 'os',
         sequenceMax,
-        leap,
+        jumpInputs,
         onEvent,
       })
       const { manifest, memtables } = recovered
@@ -356,7 +356,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         manifest.close()
         throw error
       })
-      const store = new LsmStore(storage, directory, fitting, lock, recovered, opener, tables, runners, clockFile)
+      const store = new LsmStore(storage, directory, fittedOptions, lock, recovered, opener, tables, runners, clockFile)
       await store.background.start(() => store.#finishOwed())
       store.warmup.start()
       return store
@@ -367,7 +367,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       } catch (error) {
         if (options.repairs !== true || readOnly || !(error instanceof CorruptionError)) throw error
         const { repairLocked } = await import('./repair/repair-run.js')
-        const { damage, lost } = await repairLocked(storage, directory, fitting)
+        const { damage, lost } = await repairLocked(storage, directory, fittedOptions)
         onEvent({
           level: 'warn',
           name: 'repaired',
@@ -381,9 +381,9 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   /** The owed work besides flushes and compactions. */
   async #finishOwed(): Promise<void> {
     const { counters } = this.background
-    await this.catalog.finishOwed((range) => this.#tree.version.approximateSize(range))
+    await this.catalog.finishOwed((range) => this.#versionSet.version.approximateSize(range))
     await this.reclaimer.finishOwed(counters.compactions > 0)
-    await this.#tree.closed()
+    await this.#versionSet.whenDroppedClosed()
     await this.live.removed()
   }
 
@@ -393,38 +393,38 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     if (!this.isClosed) this.#reads.prefetch(source, bounds, count, isForWrites)
   }
 
-  get #open(): LsmReads {
+  get #openReads(): LsmReads {
     if (this.isClosed) throw closedError()
     return this.#reads
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
-    const record = this.#open.borrow(source, start, end)
+    const record = this.#openReads.borrow(source, start, end)
     if (record !== undefined) this.onRead?.(source, start, end)
     return record
   }
 
   getSync(key: Uint8Array, options?: ReadOptions): Uint8Array | undefined {
-    return this.#open.getSync(key, options)
+    return this.#openReads.getSync(key, options)
   }
 
   async get(key: Uint8Array, options?: ReadOptions): Promise<Uint8Array | undefined> {
-    const later = this.#open.getLater([key], options)
+    const later = this.#openReads.getLater([key], options)
     return later === undefined ? this.getSync(key, options) : (await later)[0]
   }
 
   async getMany(keys: readonly Uint8Array[], options?: ReadOptions): Promise<(Uint8Array | undefined)[]> {
-    return this.#open.getLater(keys, options) ?? this.#reads.getManySync(keys, options)
+    return this.#openReads.getLater(keys, options) ?? this.#reads.getManySync(keys, options)
   }
 
   getEntry(key: Uint8Array, options?: ReadOptions): Entry | undefined {
-    const entry = this.#open.getEntry(key, options)
+    const entry = this.#openReads.getEntry(key, options)
     if (entry !== undefined) this.onRead?.(key, 0, key.length)
     return entry
   }
 
   snapshot(): Snapshot {
-    return this.#open.snapshot()
+    return this.#openReads.snapshot()
   }
 
   compareKeys(a: Uint8Array, b: Uint8Array): number {
@@ -432,30 +432,30 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   scan(options: ScanOptions & ReadOptions = {}): Scan {
-    return this.#open.scan(options)
+    return this.#openReads.scan(options)
   }
 
   borrowRange(options: ScanOptions & ReadOptions = {}): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep'> {
-    return this.#open.borrowRange(options)
+    return this.#openReads.borrowRange(options)
   }
 
   [runQueryStep](range: QueryStepRange, sink: QueryStepSink): QueryStepResult | undefined {
-    const reads = this.#open
-    this.#queryStep ??= new LsmQueryStep(this.log, this.#tree, reads, this.loader)
+    const reads = this.#openReads
+    this.#queryStep ??= new LsmQueryStep(this.log, this.#versionSet, reads, this.loader)
     return withPlainReads(true, () => this.#queryStep!.run(range, sink))
   }
 
   [runKeyCensus](scope: CensusScope): Steps<KeyCount[]> {
-    this.#censuses[scope] ??= new LsmCensus(scope, this.log, this.#tree, this.clock, () => this.#open)
+    this.#censuses[scope] ??= new LsmCensus(scope, this.log, this.#versionSet, this.clock, () => this.#openReads)
     return this.#censuses[scope].run()
   }
 
   prepareScan(): boolean {
-    return this.#open.prepareScan()
+    return this.#openReads.prepareScan()
   }
 
   approximateSize(range: KeyRange): number {
-    return this.#open.approximateSize(range)
+    return this.#openReads.approximateSize(range)
   }
 
   // Writing
@@ -481,8 +481,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     else this.admitPut()
     if (expiresAt !== 0) this.clock.observeExpiry(expiresAt)
     this.marks?.notePut(keySource, keyStart, keyEnd)
-    if (this.#commits !== undefined)
-      return this.#commits.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, stamp)
+    if (this.#commitHook !== undefined)
+      return this.#commitHook.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, stamp)
     const hash = hashKey(keySource, keyStart, keyEnd)
     return this.log.put(
       hash,
@@ -505,7 +505,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.admitWrite()
     this.marks?.notePut(source, start, end)
     const put = (): number =>
-      this.#commits?.put(source, start, end, value, 0, value.length, 0, 0, 0) ??
+      this.#commitHook?.put(source, start, end, value, 0, value.length, 0, 0, 0) ??
       this.log.put(hashKey(source, start, end), source, start, end, value, 0, value.length, kindPut, 0, 0, 0)
     try {
       return put()
@@ -525,14 +525,14 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   #delete(source: Uint8Array, start: number, end: number): number {
-    if (this.#commits !== undefined) return this.#commits.delete(source, start, end)
+    if (this.#commitHook !== undefined) return this.#commitHook.delete(source, start, end)
     return this.log.put(hashKey(source, start, end), source, start, end, noBytes, 0, 0, kindDelete, 0, 0, 0)
   }
 
   override atomic<T>(apply: () => T): T {
-    if (this.#commits === undefined) return super.atomic(apply)
+    if (this.#commitHook === undefined) return super.atomic(apply)
     this.admitWrite()
-    return this.#commits.atomic(apply)
+    return this.#commitHook.atomic(apply)
   }
 
   override deleteRangeSync(range: KeyRange): number {
@@ -540,7 +540,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.admitWrite()
     const keys = keysWithin(scanRange(range))
     if (keys === undefined) return this.log.sequence
-    const writer = this.#commits ?? this.log
+    const writer = this.#commitHook ?? this.log
     try {
       return writer.deleteRange(keys.lower, keys.upper)
     } catch (error) {
@@ -548,15 +548,15 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     }
   }
 
-  async clear(...given: []): Promise<void> {
-    checkClear(given)
+  async clear(...args: []): Promise<void> {
+    checkClear(args)
     this.admitMaintenance('clear')
     const { active, sealed } = this.log
-    const isInActive = sealed.length === 0 && this.#tree.version.tables().next().done === true
+    const isInActive = sealed.length === 0 && this.#versionSet.version.tables().next().done === true
     // First delete all keys with a normal write: a crash in between, open snapshots and `changes` need its record.
     this.deleteRangeSync({})
     // The records of a small memtable go with its next flush.
-    if (!isInActive || active.end >= smallClearBytes) await this.#dropEverything()
+    if (!isInActive || active.end >= smallClearBytes) await this.#reclaimCleared()
     this.restoreReserve()
     await this.durable()
   }
@@ -565,13 +565,13 @@ export class LsmStore extends LogStore<Memtable> implements Store {
    * Gives the space of deleted records back. Without free space or descriptors they stay deleted, and the background
    * does it later.
    */
-  async #dropEverything(): Promise<void> {
+  async #reclaimCleared(): Promise<void> {
     const { changesBytes, beforeFlush } = this.#options
-    const isSeen = this.#snapshots.oldest < Infinity || changesBytes > 0 || beforeFlush !== undefined
+    const areRecordsNeeded = this.#snapshots.oldest < Infinity || changesBytes > 0 || beforeFlush !== undefined
     for (let done = false; !done; ) {
       try {
-        if (this.#commits !== undefined) await this.#compactAroundDerived()
-        else if (isSeen) await this.flush()
+        if (this.#commitHook !== undefined) await this.#compactAroundDerived()
+        else if (areRecordsNeeded) await this.flush()
         else this.#dropAll()
         done = true
       } catch (error) {
@@ -590,7 +590,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
 
   /** Resolves when the files that are no longer needed are removed. */
   async #drain(): Promise<void> {
-    await this.#tree.closed()
+    await this.#versionSet.whenDroppedClosed()
     await this.live.drain()
   }
 
@@ -598,9 +598,9 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   #dropAll(): void {
     this.log.rotate()
     const memtables = this.log.sealed
-    this.#tree.apply({
+    this.#versionSet.apply({
       sequence: this.log.sequence,
-      dropTables: [...this.#tree.version.tables()].map(({ meta }) => meta.number),
+      dropTables: [...this.#versionSet.version.tables()].map(({ meta }) => meta.number),
       dropSegments: memtables.map(({ number }) => number),
     })
     this.log.drop(memtables)
@@ -615,13 +615,13 @@ export class LsmStore extends LogStore<Memtable> implements Store {
 
   /** The tables of level 0 stay on disk until the last piece of their compaction has ended. */
   protected override debtBytes(): number {
-    const { tables, bytes } = this.#tree.version.parts[0]!
+    const { tables, bytes } = this.#versionSet.version.levels[0]!
     return tables.length >= this.#options.policy.level0Tables ? bytes : 0
   }
 
   /** `sequenceMax` cannot drop writes of a checkpoint later. So `beforeFlush` must cover all of them. */
   protected override async syncFiles(memtables: readonly Memtable[]): Promise<void> {
-    await this.background.cover(this.log.sequence)
+    await this.background.whenFlushable(this.log.sequence)
     await super.syncFiles(memtables)
   }
 
@@ -631,14 +631,14 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   get #sizes(): ReturnType<typeof sizesFor> {
-    return sizesFor(this.#tree.bytes, this.#options)
+    return sizesFor(this.#versionSet.bytes, this.#options)
   }
 
   /** `keysExpected`: the number of keys in the memtable before it. */
-  #createMemtable(capacityMin: number, keysExpected: number, spare?: SpareCells): Memtable {
+  #createMemtable(capacityMin: number, keysExpected: number, pooled?: PooledCells): Memtable {
     this.preallocator.capacityMax = this.#sizes.memtableBytes
     return this.createSegment(capacityMin, (number, file, salt) =>
-      Memtable.create(number, file, salt, keysExpected, spare),
+      Memtable.create(number, file, salt, keysExpected, pooled),
     )
   }
 
@@ -647,7 +647,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   async compactRange(options: CompactOptions = {}): Promise<void> {
     await this.flushForCompaction(options)
     const range = { lower: options.gte, upper: options.lt }
-    await abortable(this.background.compactRanges([range], { ...options, renewsDictionaries: true }), options)
+    await abortable(this.background.compactRanges([range], { ...options, rebuildsDictionaries: true }), options)
     await this.#drain()
   }
 
@@ -665,7 +665,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     const { tables, tableBytes } = this.#options
     const outputs: OutputFile[] = []
     const build = async (records: Uint8Array) => {
-      const number = this.#tree.allocateFile()
+      const number = this.#versionSet.allocateFile()
       const output = { number, path: tablePath(this.directory, number) }
       outputs.push(output)
       const job: BuildJob = { type: 'build', records, output, tables }
@@ -673,32 +673,34 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       return resultOf(onDemand.busy ? builder : onDemand, job)
     }
     let sequence: number
-    let prepared: PreparedChange | undefined
-    let tellReaders: (() => void) | undefined
+    let prepared: PreparedEdit | undefined
+    let endReset: (() => void) | undefined
     try {
-      const stampOf = this.#commits?.beginIngest() ?? checkedStamp
+      const stampOf = this.#commitHook?.beginIngest() ?? checkedStamp
       const written = await buildTables(records, stampOf, tableBytes, build, signal)
       if (written.length === 0) return this.log.sequence
-      prepared = this.#tree.prepare({ addTables: written.map((table) => ({ ...table, level: this.#levelOf(table) })) })
-      while (!this.#tree.openTables(prepared, openedBytesPerStep)) {
+      prepared = this.#versionSet.prepare({
+        addTables: written.map((table) => ({ ...table, level: this.#levelOf(table) })),
+      })
+      while (!this.#versionSet.openTables(prepared, openedBytesPerStep)) {
         await nextTurn()
         signal.throwIfAborted()
       }
-      tellReaders = this.catalog.beginReset()
+      endReset = this.catalog.beginReset()
       await this.#flushBefore(signal)
       // Call it at least once: the caller's journal may have the ingest itself. Nothing may be written between the last
       // check and the installation.
       do {
         await this.background.callBeforeFlush()
         signal.throwIfAborted()
-      } while (!this.background.covers(this.log.sequence))
+      } while (!this.background.mayFlush(this.log.sequence))
       sequence = this.#installIngested(written, prepared)
     } catch (error) {
-      if (prepared !== undefined) this.#tree.abandon(prepared)
+      if (prepared !== undefined) this.#versionSet.abandon(prepared)
       for (const { path } of outputs) this.storage.remove(path)
       throw error
     } finally {
-      tellReaders?.()
+      endReset?.()
     }
     this.background.schedule()
     await this.#drain()
@@ -721,7 +723,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
    * first, so no memtable may have an older record between the ingested ones. And older records must be on disk first:
    * a crash may lose the end of the log, but never leave a hole.
    */
-  #installIngested(written: readonly WrittenTable[], prepared: PreparedChange): number {
+  #installIngested(written: readonly WrittenTable[], prepared: PreparedEdit): number {
     this.admitWrite()
     // The tables are in key order.
     const { smallestKey } = written[0]!
@@ -745,15 +747,15 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     }
     this.catalog.rebuildIndexes(smallestKey, largestKey)
     const sequence = this.log.nextSequence
-    this.#tree.placeIngested(prepared, sequence, (table) => this.#levelOf(table))
-    this.#tree.install(prepared)
+    this.#versionSet.assignIngested(prepared, sequence, (table) => this.#levelOf(table))
+    this.#versionSet.install(prepared)
     this.log.allocateSequence()
     this.marks?.clear()
     return sequence
   }
 
   #levelOf(ingested: SpannedTable): number {
-    return ingestLevel(ingested, this.#tree.version.metas, this.background.runningCompaction)
+    return ingestLevel(ingested, this.#versionSet.version.metasByLevel, this.background.runningCompaction)
   }
 
   get warmupBytesLeft(): number {
@@ -761,11 +763,11 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   stats(): StoreStats {
-    const figures = lsmStats(this.log, this.#tree, this.background, this.throttle, this.#sizes.policy)
+    const baseStats = lsmStats(this.log, this.#versionSet, this.background, this.throttle, this.#sizes.policy)
     return {
-      ...figures,
+      ...baseStats,
       details: {
-        ...figures.details,
+        ...baseStats.details,
         'lsm.loads': this.loader.loads.count,
         'lsm.garbageCompactions': this.reclaimer.count,
         'lsm.skippedKeys': this.#reads.skipped.count,
@@ -779,21 +781,21 @@ export class LsmStore extends LogStore<Memtable> implements Store {
 
   protected override verifyJobs(): Job<VerifyReport>[] {
     const { directory } = this
-    const tables = [...this.#tree.version.tables()].map(
+    const tables = [...this.#versionSet.version.tables()].map(
       ({ meta: { number } }): VerifyJob => ({
         type: 'verify',
         tables: [{ number, path: tablePath(directory, number) }],
-        kept: [],
+        segments: [],
       }),
     )
-    const kept = [...this.#tree.keptSegments].map(
+    const retained = [...this.#versionSet.retainedSegments].map(
       ({ number, salt, end }): VerifyJob => ({
         type: 'verify',
         tables: [],
-        kept: [{ path: segmentPath(directory, number), salt, end }],
+        segments: [{ path: segmentPath(directory, number), salt, end }],
       }),
     )
-    return [...tables, ...kept]
+    return [...tables, ...retained]
   }
 
   override close(): Promise<void> {
@@ -802,14 +804,14 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   protected override async dropActive(): Promise<void> {
-    this.#tree.apply({ dropSegments: [this.log.active.number] })
+    this.#versionSet.apply({ dropSegments: [this.log.active.number] })
   }
 
   protected override closeFiles(): void {
     this.#reads.close()
     this.loader.isClosed = true
-    this.#stopLooking()
+    this.#stopEvictionTimer()
     for (const memtable of [...this.log.sealed, this.log.active]) memtable.release()
-    this.#tree.close()
+    this.#versionSet.close()
   }
 }

@@ -26,26 +26,26 @@ afterEach(() => void vi.restoreAllMocks())
 test('a flush and `stats` do not visit all tables', async () => {
   await using store = await filled()
   const retained = vi.spyOn(LiveTable.prototype, 'retain')
-  const asked = vi.spyOn(TableReader.prototype, 'memoryBytes', 'get')
+  const spy = vi.spyOn(TableReader.prototype, 'memoryBytes', 'get')
   store.putSync(keyOf(keys), keyOf(0))
   await store.flush()
   expect(store.stats().keysEstimate).toBe(keys + 1)
   expect(retained).toHaveBeenCalledTimes(1)
-  expect(asked.mock.calls.length).toBeLessThan(tables / 2)
+  expect(spy.mock.calls.length).toBeLessThan(tables / 2)
 })
 
 test('the size of a range is that of all its tables, but asks only the two at its ends', async () => {
   const opened = vi.spyOn(TableReader, 'open')
   await using store = await filled()
   const readers: TableReader[] = opened.mock.results.map((result) => result.value)
-  const asked = vi.spyOn(TableReader.prototype, 'approximateSize')
+  const spy = vi.spyOn(TableReader.prototype, 'approximateSize')
   const bounds = [0, 1, 3, 4, 5, 8, 77, keys - 1, keys, keys + 1].map(keyOf)
   for (const [i, lower] of [undefined, ...bounds].entries())
     for (const upper of [...bounds.slice(i), undefined]) {
       const expected = readers.reduce((sum, reader) => sum + reader.approximateSize({ lower, upper }), 0)
-      asked.mockClear()
+      spy.mockClear()
       expect(store.approximateSize({ gte: lower, lt: upper })).toBe(expected)
-      expect(asked.mock.calls.length).toBeLessThanOrEqual(2)
+      expect(spy.mock.calls.length).toBeLessThanOrEqual(2)
     }
 })
 
@@ -70,9 +70,9 @@ test('a start opens its tables in steps', async () => {
   await first.close()
   const { open } = TableReader
   let openedBefore = 0
-  const opened = vi.spyOn(TableReader, 'open').mockImplementationOnce((...given) => {
+  const opened = vi.spyOn(TableReader, 'open').mockImplementationOnce((...args) => {
     setImmediate(() => (openedBefore = opened.mock.calls.length))
-    return open(...given)
+    return open(...args)
   })
   await using store = await disk.open()
   expect([openedBefore, store.stats().keysEstimate]).toEqual([1, 2])
@@ -84,14 +84,14 @@ test.each(['write', 'abort', 'close'])('a large ingest opens its tables in steps
   const controller = new AbortController()
   const { open } = TableReader
   let openedBefore = 0
-  const opened = vi.spyOn(TableReader, 'open').mockImplementationOnce((...given) => {
+  const opened = vi.spyOn(TableReader, 'open').mockImplementationOnce((...args) => {
     queueMicrotask(() => {
       openedBefore = opened.mock.calls.length
       if (event === 'write') store.putSync(keyOf(0), keyOf(0))
       else if (event === 'abort') controller.abort()
       else void store.close()
     })
-    return open(...given)
+    return open(...args)
   })
   const ingested = store.ingest(long, { signal: controller.signal })
   if (event === 'write') {

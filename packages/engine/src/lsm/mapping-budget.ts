@@ -59,19 +59,19 @@ export class MappingBudget {
     return this.#mapped.has(number)
   }
 
-  /** The size of the largest table that `take` would accept. */
-  roomBytes(leavesRoom: boolean): number {
+  /** The size of the largest table that `tryReserve` would accept. */
+  availableBytes(keepsHeadroom: boolean): number {
     let free = this.#bytesMax
     for (const each of this.#group) free -= each.#bytes
-    return Math.min(free, this.shareOf(this.#bytesMax) * (leavesRoom ? 0.875 : 1) - this.#bytes)
+    return Math.min(free, this.shareOf(this.#bytesMax) * (keepsHeadroom ? 0.875 : 1) - this.#bytes)
   }
 
   /**
    * Returns whether to map a table, and counts it if so. Moving the table to another level changes nothing.
-   * `leavesRoom`: it must not use the last eighth.
+   * `keepsHeadroom`: it must not use the last eighth.
    */
-  take(number: number, fileBytes: number, leavesRoom: boolean): boolean {
-    if (fileBytes > this.roomBytes(leavesRoom)) return false
+  tryReserve(number: number, fileBytes: number, keepsHeadroom: boolean): boolean {
+    if (fileBytes > this.availableBytes(keepsHeadroom)) return false
     this.#mapped.set(number, fileBytes)
     this.#bytes += fileBytes
     return true

@@ -8,7 +8,7 @@ import { frameBytes, timeFlags } from '../log/segment-format.js'
 import { SegmentLog } from '../log/segment-log.js'
 import { readRecord } from '../log/segment-record.js'
 import type { Memtable } from './memtable/memtable.js'
-import { SpareCells } from './memtable/memtable-index.js'
+import { PooledCells } from './memtable/memtable-index.js'
 import { recordsPerSort } from './memtable/run-set.js'
 import type { EmptyRanges } from './merge/empty-ranges.js'
 import { RangeTombstones } from './range/range-tombstones.js'
@@ -26,19 +26,19 @@ const putsPerAttempt = 64
  */
 export class MemtableLog extends SegmentLog<Memtable> {
   readonly #snapshots: SnapshotSequences
-  #ranges: RangeTombstones
+  #rangeTombstones: RangeTombstones
   /** If set, plain reads verify checksums too. */
   #onDamage: ((error: Error) => void) | undefined
   /** Of the whole store. */
   readonly emptyRanges: EmptyRanges
-  readonly spareCells = new SpareCells()
+  readonly pooledCells = new PooledCells()
   /** Sequence of the last deletion since the store was opened, or 0. */
   lastDeletion = 0
   /** These are sequences: of the last scan, of the next put that sorts, and after which no put does. */
   #scannedAt = -Infinity
   #sortAt = Infinity
   #sortUntil = 0
-  #entrySortsAsked = 0
+  #entrySortRequests = 0
 
   constructor(
     host: SegmentChainHost<Memtable>,
@@ -51,10 +51,10 @@ export class MemtableLog extends SegmentLog<Memtable> {
     super(host, active, sealed, sequence)
     this.emptyRanges = emptyRanges
     this.#snapshots = snapshots
-    this.#ranges = this.#mergedRanges()
+    this.#rangeTombstones = this.#mergedRangeTombstones()
   }
 
-  /** See `MemtableCheck`. */
+  /** See `MemtableVerifier`. */
   verifyReads(onDamage: (error: Error) => void): void {
     this.#onDamage = onDamage
     for (const memtable of [...this.sealed, this.active]) memtable.verifyReads(onDamage)
@@ -80,7 +80,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
   ): number {
     const bytes = frameBytes(keyEnd - keyStart, valueEnd - valueStart, timeFlags(expiresAt, stamp))
     if (this.sequence >= this.#sortAt) this.#sortForScans()
-    if (this.active.entries.unsorted >= writesPerSort) this.#sortEntries()
+    if (this.active.indexEntries.unsorted >= writesPerSort) this.#sortIndexEntries()
     if (!this.active.hasRoom(bytes)) this.makeRoom(bytes)
     const sequence = this.nextSequence
     this.active.put(
@@ -115,7 +115,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
    * While scans come regularly, the writer sorts in small steps what the next one would have to sort at once. It does so for
    * twice as many writes as lay between the last two scans, so it wastes little when they end.
    */
-  noteScan(): void {
+  recordScan(): void {
     const { sequence } = this
     const gap = sequence - this.#scannedAt
     this.#scannedAt = sequence
@@ -139,9 +139,9 @@ export class MemtableLog extends SegmentLog<Memtable> {
   }
 
   /** Not at every put: entries stay unsorted while their batch is open, or if one is damaged. */
-  #sortEntries(): void {
-    this.#entrySortsAsked = (this.#entrySortsAsked + 1) % putsPerAttempt
-    if (this.#entrySortsAsked === 0) this.#sortAhead(hiddenSpace.index)
+  #sortIndexEntries(): void {
+    this.#entrySortRequests = (this.#entrySortRequests + 1) % putsPerAttempt
+    if (this.#entrySortRequests === 0) this.#sortAhead(hiddenSpace.index)
   }
 
   #sortAhead(space: number): void {
@@ -170,7 +170,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
     const sequence = this.nextSequence
     const snapshots = this.#snapshots.distinct
     this.active.deleteRange(lower, upper, sequence, snapshots)
-    this.#ranges = this.#ranges.with(lower, upper, sequence, snapshots)
+    this.#rangeTombstones = this.#rangeTombstones.with(lower, upper, sequence, snapshots)
     this.sequence = sequence
     this.lastDeletion = sequence
     this.bytesWritten += bytes
@@ -178,9 +178,9 @@ export class MemtableLog extends SegmentLog<Memtable> {
     return sequence
   }
 
-  protected override rollBack(kept: number): void {
-    this.active.rollBack(kept)
-    if (!this.#ranges.isEmpty) this.#ranges = this.#mergedRanges()
+  protected override rollBack(keptCount: number): void {
+    this.active.rollBack(keptCount)
+    if (!this.#rangeTombstones.isEmpty) this.#rangeTombstones = this.#mergedRangeTombstones()
   }
 
   protected override rewriteRecord(from: Memtable, offset: number): void {
@@ -193,7 +193,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
       const upper = valueEnd > valueStart ? keptCopy(valueBytes, valueStart, valueEnd) : undefined
       const snapshots = this.#snapshots.distinct
       this.active.deleteRange(lower, upper, sequence, snapshots)
-      this.#ranges = this.#ranges.with(lower, upper, sequence, snapshots)
+      this.#rangeTombstones = this.#rangeTombstones.with(lower, upper, sequence, snapshots)
       return
     }
     this.active.put(
@@ -213,12 +213,12 @@ export class MemtableLog extends SegmentLog<Memtable> {
   }
 
   /** Ranges deleted in any of the memtables. */
-  get ranges(): RangeTombstones {
-    return this.#ranges
+  get rangeTombstones(): RangeTombstones {
+    return this.#rangeTombstones
   }
 
-  #mergedRanges(): RangeTombstones {
-    const parts = [...this.sealed, this.active].map(({ ranges }) => ranges)
+  #mergedRangeTombstones(): RangeTombstones {
+    const parts = [...this.sealed, this.active].map(({ rangeTombstones }) => rangeTombstones)
     return RangeTombstones.merged(parts, this.#snapshots.distinct)
   }
 
@@ -251,6 +251,6 @@ export class MemtableLog extends SegmentLog<Memtable> {
 
   override drop(memtables: readonly Memtable[]): void {
     super.drop(memtables)
-    if (!this.#ranges.isEmpty) this.#ranges = this.#mergedRanges()
+    if (!this.#rangeTombstones.isEmpty) this.#rangeTombstones = this.#mergedRangeTombstones()
   }
 }

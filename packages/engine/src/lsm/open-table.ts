@@ -4,7 +4,8 @@ import type { BuiltIndex } from './table/block-index.js'
 import { TableReader } from './table/table-reader.js'
 
 /** The digest of a table is not the one that the manifest lists. */
-export const otherTable = 'it is not the table that the manifest lists, but one of another store or an older copy'
+export const digestMismatchMessage =
+  'it is not the table that the manifest lists, but one of another store or an older copy'
 
 /** Opens a table by its path. If it is damaged, its file is closed again. */
 export function openTable(

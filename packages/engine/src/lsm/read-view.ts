@@ -15,12 +15,12 @@ import type { Version } from './version/version.js'
 export class ReadView {
   readonly #memtables: readonly Memtable[]
   readonly #version: Version
-  readonly #ranges: readonly RangeTombstones[]
+  readonly #rangeTombstones: readonly RangeTombstones[]
 
   constructor(log: MemtableLog, version: Version) {
     this.#memtables = [...log.sealed, log.active].map((memtable) => memtable.retain())
     this.#version = version.retain()
-    this.#ranges = [log.ranges, version.ranges].filter(({ isEmpty }) => !isEmpty)
+    this.#rangeTombstones = [log.rangeTombstones, version.rangeTombstones].filter(({ isEmpty }) => !isEmpty)
   }
 
   release(): void {
@@ -40,14 +40,19 @@ export class ReadView {
    * ranges deleted later cover all its keys in the interval. If there is `onDamage`, the scan skips every other damaged
    * block too, and `onDamage` gets the keys it may have missed.
    */
-  guard(interval: KeyInterval, sequenceMax: number, onDamage: ((range: KeyRange) => void) | undefined): DamageGuard {
+  damageGuard(
+    interval: KeyInterval,
+    sequenceMax: number,
+    onDamage: ((range: KeyRange) => void) | undefined,
+  ): DamageGuard {
     return (block) => {
       const { lower, upper } = block.span
       const bounds = new RangeTombstones([{ lower, upper, sequences: [0] }]).within(interval.lower, interval.upper)
       const span = bounds.fragments[0]
       if (span === undefined) return true
       const sequences = [sequenceMax]
-      if (RangeTombstones.merged(this.#ranges, sequences).coversBlock({ ...block, span }, sequences)) return true
+      if (RangeTombstones.merged(this.#rangeTombstones, sequences).coversBlock({ ...block, span }, sequences))
+        return true
       if (onDamage === undefined) return false
       onDamage({ gte: span.lower, ...(span.upper && { lt: span.upper }) })
       return true
@@ -58,10 +63,10 @@ export class ReadView {
    * Returns a function that tells whether a record lies in a range deleted after it, up to `sequenceMax`. `undefined`:
    * no range was deleted.
    */
-  deletedUpTo(sequenceMax: number): ((record: RecordFields) => boolean) | undefined {
-    const all = this.#ranges
+  rangeDeletedPredicate(sequenceMax: number): ((record: RecordFields) => boolean) | undefined {
+    const all = this.#rangeTombstones
     if (all.length === 0) return undefined
     return ({ keyBytes, keyStart, keyEnd, sequence }) =>
-      all.some((ranges) => ranges.newestCovering(keyBytes, keyStart, keyEnd, sequenceMax) > sequence)
+      all.some((rangeTombstones) => rangeTombstones.newestCovering(keyBytes, keyStart, keyEnd, sequenceMax) > sequence)
   }
 }

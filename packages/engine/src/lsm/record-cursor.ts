@@ -24,7 +24,7 @@ export interface RecordCursor extends RecordFields {
   nextKey?(): void
   previous(): void
   /** As `previous`, past the versions of the key but the newest one up to `sequenceMax`. Memtables have it. */
-  previousSeen?(sequenceMax: number): void
+  previousVisible?(sequenceMax: number): void
 }
 
 /** Moves a cursor to the last record whose key is less than `bound`. */

@@ -10,7 +10,7 @@ import { beginManifest, readDirectory, unlistedSegments } from '../manifest/stor
 import type { StoreEvent } from '../store.js'
 import { Memtable } from './memtable/memtable.js'
 
-export interface Recovered {
+export interface RecoveredStore {
   manifest: ManifestLog
   /** Memtables of the segments found, oldest first. They take no writes. */
   memtables: Memtable[]
@@ -33,7 +33,7 @@ export interface RecoveryOptions {
   /** See `OpenOptions`. */
   sequenceMax: number | undefined
   /** Absent: the sequence goes on without a gap. */
-  leap: Pick<SequenceJumpInputs, 'nowMs' | 'random'> | undefined
+  jumpInputs: Pick<SequenceJumpInputs, 'nowMs' | 'random'> | undefined
   onEvent: (event: StoreEvent) => void
 }
 
@@ -46,19 +46,22 @@ export interface RecoveryOptions {
  * 3. A new manifest with this state comes into force. Then files that it does not list are removed.
  * 4. The last segment is sealed. Segments that were written after its end, if that was lost, must be gone by then.
  */
-export function recover(storage: Storage, directory: string, options: RecoveryOptions): Recovered {
+export function recover(storage: Storage, directory: string, options: RecoveryOptions): RecoveredStore {
   const { readOnly, onEvent, sequenceMax = Infinity } = options
   // Only the manifest tells where the log was cut, and it lists the end of a segment only after a sync.
   const durable = options.durable || sequenceMax < Infinity
-  const { state, isNew, manifest: read } = readDirectory(storage, directory, 'lsm', readOnly)
-  const inTables = Math.max(state.sequence, ...[...state.tables.values()].map(({ largestSequence }) => largestSequence))
-  if (inTables > sequenceMax)
+  const { state, isNew, manifest: loadedManifest } = readDirectory(storage, directory, 'lsm', readOnly)
+  const flushedSequence = Math.max(
+    state.sequence,
+    ...[...state.tables.values()].map(({ largestSequence }) => largestSequence),
+  )
+  if (flushedSequence > sequenceMax)
     throw new CaskadeError(
       'CASKADE_TOO_OLD',
-      `${directory} cannot go back to sequence ${sequenceMax} (sequenceMax): its tables have writes up to ${inTables}. ` +
+      `${directory} cannot go back to sequence ${sequenceMax} (sequenceMax): its tables have writes up to ${flushedSequence}. ` +
         'Open it without sequenceMax, or restore an older copy',
     )
-  dropMissingKept(storage, directory, state, onEvent)
+  dropMissingRetained(storage, directory, state, onEvent)
   const numbers = [...new Set([...state.segments.keys(), ...unlistedSegments(storage, directory, state)])]
   const replayed = replayLog(
     storage,
@@ -73,18 +76,18 @@ export function recover(storage: Storage, directory: string, options: RecoveryOp
     sequenceMax,
   )
   const memtables = replayed.map(({ index }) => index)
-  const sequence = Math.max(inTables, ...memtables.map(({ largestSequence }) => largestSequence))
+  const sequence = Math.max(flushedSequence, ...memtables.map(({ largestSequence }) => largestSequence))
   const wasIdle = [...state.segments.keys()].some((number) => number > (memtables.at(-1)?.number ?? 0))
-  const { leap } = options
-  const sequenceFloor = leap
-    ? recordSequenceJump(state, { ...leap, sequence, isNew, hasCrashed: numbers.length > 0 }).to
+  const { jumpInputs } = options
+  const sequenceFloor = jumpInputs
+    ? recordSequenceJump(state, { ...jumpInputs, sequence, isNew, hasCrashed: numbers.length > 0 }).to
     : 0
   let manifest: ManifestLog | undefined
   try {
     for (const memtable of memtables) {
-      const isListedWhole = state.segments.get(memtable.number)?.end !== undefined
+      const hasListedEnd = state.segments.get(memtable.number)?.end !== undefined
       if (durable && !readOnly) memtable.file.sync()
-      if (isListedWhole || (durable && !readOnly)) memtable.markSynced(memtable.end)
+      if (hasListedEnd || (durable && !readOnly)) memtable.markSynced(memtable.end)
     }
     state.segments = new Map(
       memtables.map(({ number, salt, end, syncedEnd }) => [
@@ -94,7 +97,7 @@ export function recover(storage: Storage, directory: string, options: RecoveryOp
     )
     manifest = readOnly
       ? ManifestLog.readOnly(storage, directory, state)
-      : beginManifest(storage, directory, state, memtables.length === 0 ? read : undefined)
+      : beginManifest(storage, directory, state, memtables.length === 0 ? loadedManifest : undefined)
     if (!readOnly) for (const memtable of memtables) sealOnDisk(storage, memtable)
   } catch (error) {
     manifest?.close()
@@ -110,7 +113,7 @@ export function recover(storage: Storage, directory: string, options: RecoveryOp
  * Drops kept segments whose files are missing. Their records are in tables too, so no data is lost. But `changes` can
  * no longer begin before the end of such a segment.
  */
-function dropMissingKept(
+function dropMissingRetained(
   storage: Storage,
   directory: string,
   state: ManifestState,

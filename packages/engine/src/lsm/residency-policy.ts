@@ -22,7 +22,7 @@ export class ResidencyPolicy {
     return true
   }
 
-  noteEviction(): void {
+  recordEviction(): void {
     this.#checksLeft = checkedLoads
   }
 }

@@ -42,17 +42,17 @@ beforeEach(async () => {
   work = { sorted: 0, merged: 0, passed: 0 }
   observe(Uint32Array, 'from', (offsets: number[]) => (work.sorted += offsets.length))
   observe(RunMerge.prototype, 'step', (_: never, count: number) => (work.merged += count))
-  for (const move of ['next', 'nextKey', 'previous', 'previousSeen'])
+  for (const move of ['next', 'nextKey', 'previous', 'previousVisible'])
     observe(RunCursor.prototype, move, () => work.passed++)
 })
 
 /** Returns the keys, and the most work of one call. */
 function inSteps(scan: Scan, between = () => {}) {
-  const most = { sorted: 0, merged: 0, passed: 0 }
+  const peak = { sorted: 0, merged: 0, passed: 0 }
   const counted = <T>(call: () => T): T => {
     work = { sorted: 0, merged: 0, passed: 0 }
     const result = call()
-    for (const kind of ['sorted', 'merged', 'passed'] as const) most[kind] = Math.max(most[kind], work[kind])
+    for (const kind of ['sorted', 'merged', 'passed'] as const) peak[kind] = Math.max(peak[kind], work[kind])
     return result
   }
   const entries = scan[Symbol.iterator]()
@@ -60,7 +60,7 @@ function inSteps(scan: Scan, between = () => {}) {
   for (;;) {
     while (!counted(() => scan.prepareStep!())) between()
     const step = counted(() => entries.next())
-    if (step.done) return { keys, most }
+    if (step.done) return { keys, peak }
     keys.push(textOf(step.value))
   }
 }
@@ -92,12 +92,12 @@ describe.each([false, true])('reverse: %s', (reverse) => {
     histories[name]!()
     store.putSync(Buffer.from('z'), value)
     const writeMore = () => store.atomic(() => Array.from({ length: 3000 }, (_, i) => store.putSync(keyOf(i), value)))
-    const { keys, most } = inSteps(store.scan({ reverse }), writeMore)
+    const { keys, peak } = inSteps(store.scan({ reverse }), writeMore)
     expect(keys).toEqual(reverse ? ['z', 'b'] : ['b', 'z'])
-    expect(most.sorted).toBeGreaterThan(0)
-    expect(most.sorted).toBeLessThanOrEqual(4096)
-    expect(most.merged).toBeLessThan(100_000)
-    expect(most.passed).toBeLessThan(10_000)
+    expect(peak.sorted).toBeGreaterThan(0)
+    expect(peak.sorted).toBeLessThanOrEqual(4096)
+    expect(peak.merged).toBeLessThan(100_000)
+    expect(peak.passed).toBeLessThan(10_000)
   })
 
   const firstKey = () => Array.from(store.scan({ reverse, limit: 1 }), textOf)
@@ -152,13 +152,13 @@ test('while scans come regularly the writer sorts for them, and it stops when th
 test.each([false, true])('a visible record now and then does not put off the pause (reverse: %s)', (reverse) => {
   for (let i = 0; i < records; i++) i % 1000 === 0 ? store.putSync(keyOf(i), value) : store.deleteSync(keyOf(i))
   while (!store.prepareScan());
-  let most = 0
+  let peak = 0
   work.passed = 0
   for (const entry of scanSteps(store.scan({ reverse }))) {
-    most = Math.max(most, work.passed)
+    peak = Math.max(peak, work.passed)
     if (entry === undefined) work.passed = 0
   }
-  expect(most).toBeLessThan(5000)
+  expect(peak).toBeLessThan(5000)
 })
 
 test('a scan within a hidden space sorts only the memtables that have records of that space', () => {

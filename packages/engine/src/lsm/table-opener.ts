@@ -5,7 +5,7 @@ import type { TableMeta } from '../manifest/manifest-state.js'
 import { nextTurn } from '../real-timers.js'
 import { bytesOf } from './compaction/policy-tables.js'
 import { MappingBudget } from './mapping-budget.js'
-import { openTable, otherTable } from './open-table.js'
+import { digestMismatchMessage, openTable } from './open-table.js'
 import { BlockCache } from './table/block-cache.js'
 import type { BuiltIndex } from './table/block-index.js'
 import type { TableReader } from './table/table-reader.js'
@@ -57,9 +57,9 @@ export class TableOpener {
 
   /** Maps the table if the limit allows it. */
   open(meta: TableMeta, storeBytes: number, index?: BuiltIndex): TableReader {
-    const leavesRoom = meta.level === levelCount - 1 && !this.mapping.fits(storeBytes)
+    const keepsHeadroom = meta.level === levelCount - 1 && !this.mapping.fits(storeBytes)
     try {
-      return this.openAs(meta, this.mapping.take(meta.number, meta.fileBytes, leavesRoom), index)
+      return this.openAs(meta, this.mapping.tryReserve(meta.number, meta.fileBytes, keepsHeadroom), index)
     } catch (error) {
       this.mapping.release(meta.number)
       throw error
@@ -71,9 +71,9 @@ export class TableOpener {
     const reader = openTable(this.#storage, path, meta.number, this.cache, meta.sequenceShift, mapped, index)
     if (reader.summary.digest !== meta.digest) {
       reader.close()
-      throw new CorruptionError(path, 0, otherTable)
+      throw new CorruptionError(path, 0, digestMismatchMessage)
     }
-    if (meta.checked) reader.trust()
+    if (meta.checked) reader.markVerified()
     return reader
   }
 }

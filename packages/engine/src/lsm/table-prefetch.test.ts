@@ -21,13 +21,13 @@ const changes: Record<string, (store: Store, source: Buffer) => unknown> = {
   'a compaction': (store) => store.compactRange({}),
   'other keys in the same memory': (_, source) => source.set(keyOf(20), 7 * keyBytes),
   'a put with the sequence of one that was taken back': (store, source) => {
-    const takenBack = () => {
+    const rolledBack = () => {
       store.putSync(keyOf(99), long('gone'))
       store.prefetch(source, bounds, count)
       throw new Error('taken back')
     }
     for (let i = 0; i < count; i++) store.getSync(keyOf(i))
-    expect(() => store.atomic(takenBack)).toThrow('taken back')
+    expect(() => store.atomic(rolledBack)).toThrow('taken back')
     store.putSync(keyOf(7), long('new'))
   },
 }

@@ -2,7 +2,7 @@ import { sameSlices } from '../bytes/bytes.js'
 import { GroupSearch } from '../bytes/key-layers.js'
 import { RecordView } from '../log/record.js'
 import { recordWithFingerprint } from './table/block-layout.js'
-import { newPlace, touchLines } from './table/block-memory.js'
+import { newBlockRef, touchLines } from './table/block-memory.js'
 import { filterLine } from './table/bloom-filter.js'
 import type { TableReader } from './table/table-reader.js'
 import type { Version } from './version/version.js'
@@ -33,7 +33,7 @@ class Lookup {
   table: TableReader | undefined
   readonly search = new GroupSearch()
   block = 0
-  readonly place = newPlace()
+  readonly blockRef = newBlockRef()
   readonly record = new RecordView()
   /** See `TableReader.findInBlock`. */
   size = -1
@@ -53,7 +53,7 @@ export class TablePrefetch {
   /** It is not retained: the records are only used while it is the present one. */
   #version: Version | undefined
   /** The touched bytes are stored, or else the compiler would remove the reads. */
-  #read = 0
+  #touched = 0
 
   /** `bounds` has the start and end of all keys in `source`. */
   run(
@@ -95,14 +95,14 @@ export class TablePrefetch {
         offsets[lines++] = filterLine(filter, hash)
       }
     }
-    let read = 0
-    for (let i = 0; i < lines; i++) read ^= filters[i]![offsets[i]!]!
-    this.#read ^= read
+    let touched = 0
+    for (let i = 0; i < lines; i++) touched ^= filters[i]![offsets[i]!]!
+    this.#touched ^= touched
     for (let i = 0; i < this.#count; i++) {
       const lookup = lookups[i]!
       const { candidates, hash } = lookup
       let at = 0
-      while (at < candidates.length - skipped && !candidates[at]!.mayHave(hash)) at++
+      while (at < candidates.length - skipped && !candidates[at]!.mayContain(hash)) at++
       lookup.table = at < candidates.length && candidates[at]!.mapped ? candidates[at] : undefined
     }
   }
@@ -118,18 +118,18 @@ export class TablePrefetch {
       open = 0
       for (let i = 0; i < count; i++) open |= lookups[i]!.search.step()
     }
-    let read = 0
+    let touched = 0
     for (let i = 0; i < count; i++) {
       const { table, search } = lookups[i]!
-      if (table !== undefined) read ^= table.index.touch(search.group)
+      if (table !== undefined) touched ^= table.index.touch(search.group)
     }
-    this.#read ^= read & 0xff
+    this.#touched ^= touched & 0xff
     for (let i = 0; i < count; i++) {
       const lookup = lookups[i]!
       const { table } = lookup
       if (table === undefined) continue
       lookup.block = table.index.locate(source, lookup.start, lookup.end, lookup.search.group)
-      if (!table.peek(lookup.block, lookup.place)) lookup.table = undefined
+      if (!table.peek(lookup.block, lookup.blockRef)) lookup.table = undefined
     }
   }
 
@@ -137,29 +137,29 @@ export class TablePrefetch {
     const lookups = this.#lookups
     const offsets = this.#offsets
     const count = this.#count
-    let read = 0
+    let touched = 0
     for (let i = 0; i < count; i++) {
       if (lookups[i]!.table === undefined) continue
-      const { bytes, start, length } = lookups[i]!.place
-      read ^= touchLines(bytes, start, start + length)
+      const { bytes, start, length } = lookups[i]!.blockRef
+      touched ^= touchLines(bytes, start, start + length)
     }
     for (let i = 0; i < count; i++) {
-      const { table, place, hash } = lookups[i]!
-      if (table !== undefined) offsets[i] = recordWithFingerprint(place, hash)
+      const { table, blockRef, hash } = lookups[i]!
+      if (table !== undefined) offsets[i] = recordWithFingerprint(blockRef, hash)
     }
     for (let i = 0; i < count; i++) {
       if (lookups[i]!.table === undefined) continue
-      const { bytes, start, length } = lookups[i]!.place
-      read ^= touchLines(bytes, start + offsets[i]!, start + length)
+      const { bytes, start, length } = lookups[i]!.blockRef
+      touched ^= touchLines(bytes, start + offsets[i]!, start + length)
     }
-    this.#read ^= read
+    this.#touched ^= touched
   }
 
   #findRecords(source: Uint8Array): void {
     for (let i = 0; i < this.#count; i++) {
       const lookup = this.#lookups[i]!
-      const { table, place, hash, start, end, record } = lookup
-      lookup.size = table === undefined ? -1 : table.findInBlock(place, hash, source, start, end, Infinity, record)
+      const { table, blockRef, hash, start, end, record } = lookup
+      lookup.size = table === undefined ? -1 : table.findInBlock(blockRef, hash, source, start, end, Infinity, record)
       if (lookup.size >= 0) this.#slots[hash & (slotCount - 1)] = i
     }
   }
@@ -180,12 +180,12 @@ export class TablePrefetch {
     const number = this.#slots[hash & (slotCount - 1)]!
     if (number >= this.#count) return undefined
     const lookup = this.#lookups[number]!
-    const { table, place, record, size } = lookup
+    const { table, blockRef, record, size } = lookup
     if (size < 0 || lookup.hash !== (hash | 0) || record.sequence > sequenceMax) return undefined
     // Another read may have found damage in the block since.
-    if (!table!.peek(lookup.block, place)) return undefined
+    if (!table!.peek(lookup.block, blockRef)) return undefined
     if (!sameSlices(record.keyBytes, record.keyStart, record.keyEnd, source, start, end)) return undefined
     lookup.size = -1
-    return size === 0 || table!.decompress(place, record, size) ? record : undefined
+    return size === 0 || table!.decompress(blockRef, record, size) ? record : undefined
   }
 }

@@ -5,7 +5,7 @@ import type { VerifyJob } from './lsm-jobs.js'
 import { openTable } from './open-table.js'
 import { BlockCache } from './table/block-cache.js'
 
-export function runVerify(storage: Storage, { tables, kept }: VerifyJob): VerifyReport {
+export function runVerify(storage: Storage, { tables, segments }: VerifyJob): VerifyReport {
   const result: VerifyReport = { files: 0, bytes: 0, records: 0, errors: [], unusable: [] }
   for (const { path, number } of tables) {
     verifyFile(result, () => {
@@ -19,7 +19,7 @@ export function runVerify(storage: Storage, { tables, kept }: VerifyJob): Verify
       }
     })
   }
-  for (const segment of kept) {
+  for (const segment of segments) {
     verifyFile(result, () => verifySegment(storage, segment, () => {}))
     result.bytes += segment.end
   }

@@ -5,7 +5,7 @@ import { checkInKernel } from './kernel/table-run.js'
 import type { WarmupJob } from './lsm-jobs.js'
 import { openTable } from './open-table.js'
 import { BlockCache } from './table/block-cache.js'
-import { newPlace } from './table/block-memory.js'
+import { newBlockRef } from './table/block-memory.js'
 import { BlockScratch } from './table/table-blocks.js'
 import type { TableContents } from './table/table-cursor.js'
 
@@ -52,9 +52,9 @@ function verify(table: TableContents, beforeRead: (end: number) => void): void {
     return true
   })
   if (isDone) return
-  const [place, scratch] = [newPlace(), new BlockScratch('sequential')]
+  const [blockRef, scratch] = [newBlockRef(), new BlockScratch('sequential')]
   for (let block = 0; block < table.index.blocks; block++) {
     beforeRead(table.blocks.offsetOf(block + 1))
-    table.blocks.readPastCache(block, place, scratch, false)
+    table.blocks.readUncached(block, blockRef, scratch, false)
   }
 }

@@ -15,9 +15,9 @@ import { PartChecksum } from './table/checksum.js'
 
 const keys = Array.from({ length: 5000 }, (_, i) => Buffer.from(`key${1000 + i}`))
 const warmupBytes = 2 ** 30
-const patience = { timeout: 30_000 }
-const figure = (store: Store, name: string) => store.stats().details[`lsm.${name}`]!
-const warm = (store: Store) => expect.poll(() => figure(store, 'warmupBytesLeft'), patience).toBe(0)
+const waitOptions = { timeout: 30_000 }
+const stat = (store: Store, name: string) => store.stats().details[`lsm.${name}`]!
+const warm = (store: Store) => expect.poll(() => stat(store, 'warmupBytesLeft'), waitOptions).toBe(0)
 const tablesOf = (directory: string) => readdirSync(directory).filter((name) => name.endsWith('.sst'))
 
 function fill(store: Store): void {
@@ -82,7 +82,7 @@ describe.skipIf(!mmap.available())('the warm-up', () => {
   test('leaves no checksum to plain reads, and logs its start and end', async () => {
     const events: string[] = []
     await using store = await openStore(await stored(), { warmupBytes, onEvent: ({ name }) => events.push(name) })
-    expect(figure(store, 'warmupBytesLeft')).toBeGreaterThan(5e6)
+    expect(stat(store, 'warmupBytesLeft')).toBeGreaterThan(5e6)
     await warm(store)
     expect(store.loader!.isNeeded).toBe(false)
     expect(events.filter((name) => name.startsWith('warmup'))).toEqual(['warmup-started', 'warmup-finished'])
@@ -100,7 +100,7 @@ describe.skipIf(!mmap.available())('the warm-up', () => {
       const ingest = () => store.ingest(keys.map((key) => ({ key, value: randomBytes(1000) })))
       for (const change of [() => {}, () => store.flush(), () => store.compactRange(), ingest]) {
         await change()
-        await expect.poll(() => absentKib(directory), patience).toBe(0)
+        await expect.poll(() => absentKib(directory), waitOptions).toBe(0)
         fill(store)
       }
     }),
@@ -113,7 +113,7 @@ describe.skipIf(!mmap.available())('the warm-up', () => {
     ['with encryption', { warmupBytes, encryption: { keys: [newEncryptionKey()] } }],
   ])('is off %s', async ([, options]) => {
     await using store = await openStore(await stored(options), options)
-    expect([figure(store, 'warmupBytesLeft'), store.loader!.isNeeded]).toEqual([0, true])
+    expect([stat(store, 'warmupBytesLeft'), store.loader!.isNeeded]).toEqual([0, true])
   })
 
   test('is made up for when a store that was too large has shrunk', async () => {
@@ -121,18 +121,18 @@ describe.skipIf(!mmap.available())('the warm-up', () => {
     const range = { gte: keys[2000]! }
     await store.deleteRange(range)
     await store.compactRange(range)
-    await expect.poll(() => store.loader!.isNeeded, patience).toBe(false)
+    await expect.poll(() => store.loader!.isNeeded, waitOptions).toBe(false)
   })
 
   test('reports damage as a read does', async () => {
     const directory = await stored()
     damage(directory)
     await using store = await openStore(directory, { warmupBytes })
-    const heard: string[] = []
-    store.healing!.onDamage = ({ message }) => heard.push(message) > 0
+    const reported: string[] = []
+    store.healing!.onDamage = ({ message }) => reported.push(message) > 0
     await warm(store)
-    expect(heard).toHaveLength(1)
-    expect(() => keys.map((key) => store.getSync(key))).toThrow(heard[0])
+    expect(reported).toHaveLength(1)
+    expect(() => keys.map((key) => store.getSync(key))).toThrow(reported[0])
     expect((await store.healing!.discardDamagedBlocks())!.ranges).toHaveLength(1)
   })
 
@@ -194,19 +194,19 @@ describe.skipIf(!mmap.available())('a store that just fits', () => {
 
   test('maps all of its last level, also after a compaction', async () => {
     await using store = await openStore(await stored(options), options)
-    expect(figure(store, 'unmappedBytes')).toBe(0)
+    expect(stat(store, 'unmappedBytes')).toBe(0)
     await store.compactRange()
-    expect(figure(store, 'unmappedBytes')).toBe(0)
+    expect(stat(store, 'unmappedBytes')).toBe(0)
   })
 
   test('maps and warms up all tables again after it was too large', async () => {
     await using store = await openStore(await stored(options), options)
     fill(store)
     await store.flush()
-    expect(figure(store, 'unmappedBytes')).toBeGreaterThan(0)
+    expect(stat(store, 'unmappedBytes')).toBeGreaterThan(0)
     const values = await store.getMany(keys)
     await store.compactRange()
-    await expect.poll(() => [figure(store, 'unmappedBytes'), store.loader!.isNeeded], patience).toEqual([0, false])
+    await expect.poll(() => [stat(store, 'unmappedBytes'), store.loader!.isNeeded], waitOptions).toEqual([0, false])
     expect(keys.every((key, i) => Buffer.compare(store.getSync(key)!, values[i]!) === 0)).toBe(true)
   })
 })

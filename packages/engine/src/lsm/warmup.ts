@@ -4,9 +4,9 @@ import { tablePath } from '../manifest/file-names.js'
 import type { StoreEvent } from '../store.js'
 import type { WarmupJob } from './lsm-jobs.js'
 import type { TableBlocks } from './table/table-blocks.js'
-import type { Tree } from './tree.js'
 import type { Level } from './version/level.js'
 import type { LiveTable } from './version/live-table.js'
+import type { VersionSet } from './version-set.js'
 
 export interface WarmupOptions {
   /** See `OpenOptions.warmupBytes`. */
@@ -26,7 +26,7 @@ interface QueuedTable {
 export class Warmup {
   /** Bytes of the tables that are still to be verified. */
   bytesLeft = 0
-  readonly #tree: Tree
+  readonly #versionSet: VersionSet
   readonly #directory: string
   readonly #runner: JobRunner
   readonly #options: WarmupOptions
@@ -38,8 +38,8 @@ export class Warmup {
   /** Set during the warm-up that follows the open. */
   #startedAtMs: number | undefined
 
-  constructor(tree: Tree, directory: string, runner: JobRunner, options: WarmupOptions) {
-    this.#tree = tree
+  constructor(versionSet: VersionSet, directory: string, runner: JobRunner, options: WarmupOptions) {
+    this.#versionSet = versionSet
     this.#directory = directory
     this.#runner = runner
     this.#options = options
@@ -47,7 +47,7 @@ export class Warmup {
 
   start(): void {
     if (this.#options.warmupBytes === 0) return
-    this.#tree.onVersion = () => this.#addNewTables()
+    this.#versionSet.onVersionChange = () => this.#addNewTables()
     this.#addNewTables()
     if (this.bytesLeft === 0) return
     this.#startedAtMs = performance.now()
@@ -61,8 +61,8 @@ export class Warmup {
 
   #addNewTables(): void {
     // In a store that is larger than memory, the warm-up would evict what clients read.
-    if (!this.#tree.fitsInto(this.#options.warmupBytes)) return
-    const levels = this.#tree.version.parts.filter((level) => !this.#seen.has(level))
+    if (!this.#versionSet.fitsInto(this.#options.warmupBytes)) return
+    const levels = this.#versionSet.version.levels.filter((level) => !this.#seen.has(level))
     for (const level of levels) this.#seen.add(level)
     // The upper levels come first. They get the most reads for each byte.
     for (const { meta, reader } of levels.flatMap(({ tables }) => tables)) {
@@ -84,7 +84,7 @@ export class Warmup {
   #runNext(): void {
     while (!this.#isRunning && !this.#isStopped && this.#queue.length > 0) {
       const table = this.#queue.shift()!
-      const live = this.#tree.table(table.job.number)
+      const live = this.#versionSet.table(table.job.number)
       // A table that was unmapped meanwhile has another reader.
       if (live?.reader.contents.blocks === table.blocks) this.#run(table, live)
       else this.#end(table, false)
@@ -95,14 +95,14 @@ export class Warmup {
     // The job has the addresses of the mapping.
     live.retain()
     this.#isRunning = true
-    this.#runner.run(table.job, (error, isSound) => {
+    this.#runner.run(table.job, (error, isIntact) => {
       live.release()
       this.#isRunning = false
       if (this.#isStopped) return
-      if (error !== undefined && this.#tree.has(table.job.number)) this.#report(table, error)
+      if (error !== undefined && this.#versionSet.has(table.job.number)) this.#report(table, error)
       // A page could not be loaded. A trusted read of it would raise SIGBUS.
-      if (isSound === false) table.blocks.distrust()
-      this.#end(table, isSound === true)
+      if (isIntact === false) table.blocks.distrust()
+      this.#end(table, isIntact === true)
       this.#runNext()
     })
   }
@@ -114,11 +114,11 @@ export class Warmup {
     this.#options.onEvent({ level: isDamage ? 'error' : 'warn', name: 'warmup-failed', details })
     if (!isDamage) return
     blocks.distrust()
-    this.#tree.cache.onDamage?.(error)
+    this.#versionSet.cache.onDamage?.(error)
   }
 
-  #end({ job, blocks }: QueuedTable, isSound: boolean): void {
-    blocks.endWarmup(isSound && this.#tree.has(job.number))
+  #end({ job, blocks }: QueuedTable, isIntact: boolean): void {
+    blocks.endWarmup(isIntact && this.#versionSet.has(job.number))
     if (job.verifies) this.bytesLeft -= job.bytes
     if (this.bytesLeft > 0 || this.#startedAtMs === undefined) return
     const ms = Math.round(performance.now() - this.#startedAtMs)

@@ -59,16 +59,16 @@ describe.skipIf(!canMount())('a sector that the disk cannot read', () => {
     ['encrypted', { encryption: { keys: [newEncryptionKey()] } }],
   ])('heals in a table that is %s', async ([, options]) => {
     await using store = await openStore(await withBadSector('.sst', 100, filled(options)), options)
-    let heard = 0
-    store.healing!.onDamage = () => ++heard > 0
-    for (const meet of [
+    let reported = 0
+    store.healing!.onDamage = () => ++reported > 0
+    for (const encounter of [
       () => keys.map((key) => store.getSync(key)),
       () => [...store.scan()],
       () => store.compactRange(),
     ]) {
-      heard = 0
-      await expect(async () => meet()).rejects.toThrow(/is damaged.*EIO/)
-      expect(heard).toBeGreaterThan(0)
+      reported = 0
+      await expect(async () => encounter()).rejects.toThrow(/is damaged.*EIO/)
+      expect(reported).toBeGreaterThan(0)
     }
     expect((await store.verify()).errors).toHaveLength(1)
     expect((await store.healing!.discardDamagedBlocks())!.ranges).toHaveLength(1)
@@ -83,9 +83,9 @@ describe.skipIf(!canMount())('a sector that the disk cannot read', () => {
       return store
     })
     await using store = await openStore(directory, { warmupBytes: 2 ** 30 })
-    const heard: string[] = []
-    store.healing!.onDamage = ({ message }) => heard.push(message) > 0
-    await expect.poll(() => heard, { timeout: 30_000 }).toEqual([expect.stringContaining('EIO')])
+    const reported: string[] = []
+    store.healing!.onDamage = ({ message }) => reported.push(message) > 0
+    await expect.poll(() => reported, { timeout: 30_000 }).toEqual([expect.stringContaining('EIO')])
     expect(() => keys.map((key) => store.getSync(key))).toThrow(/is damaged.*EIO/)
     await store.healing!.discardDamagedBlocks()
     await expectMostlySaved(store)
@@ -93,12 +93,12 @@ describe.skipIf(!canMount())('a sector that the disk cannot read', () => {
 
   test('ends the load of its block, for which a command would wait', async () => {
     await using store = await openStore(await withBadSector('.sst', 100, filled({})))
-    const heard: string[] = []
-    store.healing!.onDamage = ({ message }) => heard.push(message) > 0
+    const reported: string[] = []
+    store.healing!.onDamage = ({ message }) => reported.push(message) > 0
     for (const key of keys)
-      if (heard.length === 0)
-        await store.loader!.load(key, 0, key.length)?.then(() => heard.length === 0 && store.getSync(key))
-    expect(heard).toEqual([expect.stringContaining('EIO')])
+      if (reported.length === 0)
+        await store.loader!.load(key, 0, key.length)?.then(() => reported.length === 0 && store.getSync(key))
+    expect(reported).toEqual([expect.stringContaining('EIO')])
   })
 
   test.for([
@@ -133,9 +133,9 @@ describe.skipIf(!canMount())('a sector that the disk cannot read', () => {
       await log.close()
       return log
     })
-    const heard: Error[] = []
-    await using log = await openRecordLog(directory, { onDamage: (error) => heard.push(error) })
+    const reported: Error[] = []
+    await using log = await openRecordLog(directory, { onDamage: (error) => reported.push(error) })
     expect([...log.records()].length).toBeGreaterThan(keys.length - 30)
-    expect(heard).toHaveLength(1)
+    expect(reported).toHaveLength(1)
   })
 })

@@ -144,10 +144,10 @@ test('a hint that cannot be used is no damage, and the next open writes it anew'
   for (let i = 0; i < 30; i++) store.putSync(bytes(`key ${i}`), bytes('value'))
   await store.flush()
   const hint = `/store/${disk.list('/store').find((name) => name.endsWith('.hint'))}`
-  const whole = disk.contentOf(hint).slice()
+  const intact = disk.contentOf(hint).slice()
   await store.close()
-  for (const length of [0, 50, 200, whole.length - 1]) {
-    disk.place(hint, whole.subarray(0, length))
+  for (const length of [0, 50, 200, intact.length - 1]) {
+    disk.putFile(hint, intact.subarray(0, length))
     const reader = await openInlineBitcask(disk, { readOnly: true })
     const { errors, unusable } = await reader.verify()
     expect(errors).toEqual([])
@@ -156,7 +156,7 @@ test('a hint that cannot be used is no damage, and the next open writes it anew'
     const writer = await openInlineBitcask(disk)
     await writer.sync()
     expect(await writer.verify()).toMatchObject({ errors: [], unusable: [] })
-    expect(disk.contentOf(hint)).toEqual(whole)
+    expect(disk.contentOf(hint)).toEqual(intact)
     await writer.close()
   }
 })

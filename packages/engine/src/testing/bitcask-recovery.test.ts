@@ -2,10 +2,10 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import type { StoreEvent } from '../store.js'
 import { bitcask } from './backends.js'
 import { openInlineBitcask } from './inline-bitcask.js'
-import { bytes, copyOf, type Intact, makeIntact, usedBytes } from './intact-store.js'
+import { bytes, copyOf, type IntactStore, makeIntact, usedBytes } from './intact-store.js'
 import type { PowerCutStorage } from './power-cut-storage.js'
 
-let intact: Intact
+let intact: IntactStore
 const named = (pattern: RegExp) => [...intact.files.keys()].filter((name) => pattern.test(name))
 const events: StoreEvent[] = []
 const open = (disk: PowerCutStorage) => {
@@ -13,7 +13,7 @@ const open = (disk: PowerCutStorage) => {
   return openInlineBitcask(disk, { onEvent: (event) => events.push(event) })
 }
 
-async function expectWhole(disk: PowerCutStorage): Promise<void> {
+async function expectIntact(disk: PowerCutStorage): Promise<void> {
   const store = await open(disk)
   for (const [key, value] of intact.model) expect(store.getSync(bytes(key)), key).toEqual(Buffer.from(value))
   expect([...store.scan()]).toHaveLength(intact.model.size)
@@ -29,7 +29,7 @@ describe('without a hint', () => {
     for (const hint of named(/\.hint$/)) {
       const disk = copyOf(intact)
       disk.remove(`/store/${hint}`)
-      await expectWhole(disk)
+      await expectIntact(disk)
       expect(events).toContainEqual(expect.objectContaining({ name: 'hint-unusable' }))
     }
   })
@@ -58,8 +58,8 @@ describe('cut off at any length', () => {
     const content = intact.files.get(name)!
     for (let length = 0; length < content.length; length += 29) {
       const disk = copyOf(intact)
-      disk.place(`/store/${name}`, content.subarray(0, length))
-      await expectWhole(disk)
+      disk.putFile(`/store/${name}`, content.subarray(0, length))
+      await expectIntact(disk)
       expect(events).toContainEqual(expect.objectContaining({ name: 'hint-unusable' }))
     }
   })
@@ -69,7 +69,7 @@ describe('cut off at any length', () => {
       const content = intact.files.get(name)!
       for (let length = 0; length < content.length; length += 457) {
         const disk = copyOf(intact)
-        disk.place(`/store/${name}`, content.subarray(0, length))
+        disk.putFile(`/store/${name}`, content.subarray(0, length))
         await expect(open(disk), `${name} cut to ${length}`).rejects.toMatchObject({
           code: 'CASKADE_CORRUPTION',
           file: `/store/${name}`,
@@ -82,9 +82,9 @@ describe('cut off at any length', () => {
     const [data, hint] = [named(/\.data$/)[0]!, named(/\.hint$/)[0]!]
     for (const length of [0, 1, 32, 4096, 5000, intact.files.get(data)!.length]) {
       const disk = copyOf(intact)
-      disk.place('/store/000900.data', intact.files.get(data)!.subarray(0, length))
-      disk.place('/store/000900.hint', intact.files.get(hint)!.subarray(0, length))
-      await expectWhole(disk)
+      disk.putFile('/store/000900.data', intact.files.get(data)!.subarray(0, length))
+      disk.putFile('/store/000900.hint', intact.files.get(hint)!.subarray(0, length))
+      await expectIntact(disk)
       expect(disk.list('/store').filter((name) => name.startsWith('000900'))).toEqual([])
     }
   })
@@ -94,17 +94,17 @@ describe('junk at the end', () => {
   const junk = Buffer.alloc(3000, 'junk')
   const withJunk = (name: string) => {
     const disk = copyOf(intact)
-    disk.place(`/store/${name}`, Buffer.concat([intact.files.get(name)!, junk]))
+    disk.putFile(`/store/${name}`, Buffer.concat([intact.files.get(name)!, junk]))
     return disk
   }
 
   test('of a data file is never read', async () => {
-    for (const name of named(/\.data$/)) await expectWhole(withJunk(name))
+    for (const name of named(/\.data$/)) await expectIntact(withJunk(name))
   })
 
   test('of a hint makes it unusable', async () => {
     for (const name of named(/\.hint$/)) {
-      await expectWhole(withJunk(name))
+      await expectIntact(withJunk(name))
       expect(events).toContainEqual(
         expect.objectContaining({
           name: 'hint-unusable',
@@ -120,7 +120,7 @@ describe('junk at the end', () => {
     const content = disk.contentOf(`/store/${name}`)
     const end = (usedBytes(content) + 7) & ~7
     content.set(junk, end)
-    await expectWhole(disk)
+    await expectIntact(disk)
     expect(events).toContainEqual(
       expect.objectContaining({ name: 'tail-cut', details: expect.objectContaining({ file: `/store/${name}` }) }),
     )

@@ -22,13 +22,13 @@ test('a scan of a prefix yields its keys in the order of a full scan, also after
   const { store, scanned } = await filled()
   const all = scanned({})
   for (const prefix of [...tags, '{user1}4', 'x{user1}', '{none}', '{user', '{}', '']) {
-    const wanted = all.filter((key) => key.startsWith(prefix))
-    expect(scanned({ prefix: bytes(prefix) }), prefix).toEqual(wanted)
-    expect(scanned({ prefix: bytes(prefix), reverse: true }), prefix).toEqual(wanted.toReversed())
+    const expected = all.filter((key) => key.startsWith(prefix))
+    expect(scanned({ prefix: bytes(prefix) }), prefix).toEqual(expected)
+    expect(scanned({ prefix: bytes(prefix), reverse: true }), prefix).toEqual(expected.toReversed())
     for (const after of all) {
-      const rest = wanted.filter((key) => all.indexOf(key) > all.indexOf(after))
+      const rest = expected.filter((key) => all.indexOf(key) > all.indexOf(after))
       expect(scanned({ prefix: bytes(prefix), after: bytes(after) }), `${prefix} after ${after}`).toEqual(rest)
-      const before = wanted.filter((key) => all.indexOf(key) < all.indexOf(after)).toReversed()
+      const before = expected.filter((key) => all.indexOf(key) < all.indexOf(after)).toReversed()
       expect(scanned({ prefix: bytes(prefix), after: bytes(after), reverse: true })).toEqual(before)
     }
   }

@@ -37,7 +37,7 @@ function expectContent(store: BitcaskStore, label = ''): void {
 }
 
 const snapshots = (disk: PowerCutStorage) => disk.list('/store').filter((name) => name.endsWith('.keydir'))
-const accounts = (store: BitcaskStore) => {
+const byteCounts = (store: BitcaskStore) => {
   const { details, sequence, keysEstimate } = store.stats()
   return [sequence, keysEstimate, details['bitcask.recordBytes'], details['bitcask.liveBytes']]
 }
@@ -54,7 +54,7 @@ test('after a clean close, the next open reads the snapshot, finds the same as i
   expect(source).toBe('snapshot')
   expect(named('keydir-unusable')).toEqual([])
   expectContent(store)
-  expect(accounts(store)).toEqual(accounts(hinted.store))
+  expect(byteCounts(store)).toEqual(byteCounts(hinted.store))
   expect((await opened(disk.processCrashClone())).source).toBe('snapshot')
   await store.compactRange()
   expectContent(store, 'merged')
@@ -71,7 +71,7 @@ test('after a later crash the snapshot is not used, even if its removal was undo
   const { store } = await opened(disk)
   store.putSync(bytes('key 0'), bytes('after'))
   const crashed = disk.processCrashClone()
-  crashed.place(`/store/${name}`, old)
+  crashed.putFile(`/store/${name}`, old)
   const again = await opened(crashed)
   expect(again.source).toBe('hints')
   expect(text(again.store.getSync(bytes('key 0')))).toBe('after')
@@ -100,7 +100,7 @@ test('a damaged or missing snapshot is reported, and hints are read instead', as
   for (const [label, damaged] of damages) {
     const disk = intact.processCrashClone()
     if (damaged === undefined) disk.remove(path)
-    else disk.place(path, damaged)
+    else disk.putFile(path, damaged)
     const { store, source, named } = await opened(disk)
     expect(source, label).toBe('hints')
     expect(named('keydir-unusable'), label).toMatchObject([{ level: 'warn', details: { file: path } }])

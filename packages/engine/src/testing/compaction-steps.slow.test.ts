@@ -9,7 +9,7 @@ const keyOf = (i: number) => Buffer.from(`key${String(i).padStart(3, '0')}`)
 const values = Array.from({ length: count }, () => randomBytes(128 << 10))
 
 /** A store in the middle of a compaction: ten tables of 2 MiB are written, but not all of them are open yet. */
-async function halfEntered() {
+async function halfInstalled() {
   const disk = new PowerCutStorage({ mapped: true })
   const storage = new FaultStorage(disk)
   const options = {
@@ -40,7 +40,7 @@ function expectAll(store: { getSync(key: Uint8Array): Uint8Array | undefined }):
 }
 
 test('the tables of a compaction are opened a few at a time, and replace the old ones together', async () => {
-  const { disk, store, compacted, tables, input } = await halfEntered()
+  const { disk, store, compacted, tables, input } = await halfInstalled()
   expectAll(store)
   store.putSync(keyOf(count), Buffer.from('meanwhile'))
   expect(await compacted).toBeUndefined()
@@ -53,7 +53,7 @@ test('the tables of a compaction are opened a few at a time, and replace the old
 })
 
 test('if the caller never yields to the event loop, its writes run the steps', async () => {
-  const { store } = await halfEntered()
+  const { store } = await halfInstalled()
   for (let i = 0; i < 16; i++) store.putSync(keyOf(i), values[i]!)
   expect(store.stats().details['lsm.compactions']).toBe(1)
   expectAll(store)
@@ -61,7 +61,7 @@ test('if the caller never yields to the event loop, its writes run the steps', a
 })
 
 test('a clear meanwhile removes the new tables too', async () => {
-  const { disk, store, compacted, tables } = await halfEntered()
+  const { disk, store, compacted, tables } = await halfInstalled()
   await store.clear()
   expect(await compacted).toBeUndefined()
   expect(store.getSync(keyOf(1))).toBeUndefined()
@@ -71,7 +71,7 @@ test('a clear meanwhile removes the new tables too', async () => {
 })
 
 test('a close meanwhile keeps the old tables', async () => {
-  const { disk, store, compacted, tables, input, reopen } = await halfEntered()
+  const { disk, store, compacted, tables, input, reopen } = await halfInstalled()
   await store.close()
   expect(await compacted).toMatchObject({ code: 'CASKADE_CLOSED' })
   expect(disk.openFiles).toBe(0)
@@ -82,7 +82,7 @@ test('a close meanwhile keeps the old tables', async () => {
 })
 
 test('if a new table cannot be opened, the store becomes read-only, and nothing is lost', async () => {
-  const { disk, storage, store, compacted, reopen } = await halfEntered()
+  const { disk, storage, store, compacted, reopen } = await halfInstalled()
   storage.rule = ({ operation, kind }) => (operation === 'open' && kind === 'table' ? 'EIO' : undefined)
   expect(await compacted).toMatchObject({ code: 'CASKADE_IO' })
   storage.rule = () => undefined

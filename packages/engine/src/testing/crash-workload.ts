@@ -8,7 +8,7 @@ import { stampOptions } from './stamp-options.js'
  * and is always the same. Each step leads to a different content of the store, so that the content found after a crash
  * tells how many steps it contains.
  */
-export interface Step {
+export interface WorkloadStep {
   name: string
   run(store: Store): Promise<unknown>
   /** Does the same on the model. */
@@ -21,9 +21,9 @@ export interface Step {
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text))
 
-export function crashWorkload(steps: number, seed = 1): Step[] {
+export function crashWorkload(steps: number, seed = 1): WorkloadStep[] {
   const random = new SeededRandom(seed)
-  const workload: Step[] = []
+  const workload: WorkloadStep[] = []
   for (let i = 0; i < steps; i++) {
     workload.push(mark(i, random.chance(0.4)))
     if (i % 40 === 17) workload.push(step('flush', (store) => store.flush()))
@@ -39,7 +39,7 @@ export function crashWorkload(steps: number, seed = 1): Step[] {
   return workload
 }
 
-const step = (name: string, run: (store: Store) => Promise<unknown>): Step => ({
+const step = (name: string, run: (store: Store) => Promise<unknown>): WorkloadStep => ({
   name,
   run,
   apply: () => {},
@@ -47,7 +47,7 @@ const step = (name: string, run: (store: Store) => Promise<unknown>): Step => ({
   acknowledged: true,
 })
 
-function deleteRange(random: SeededRandom): Step {
+function deleteRange(random: SeededRandom): WorkloadStep {
   const [lower, upper] = [randomKey(random), randomKey(random)].sort() as [string, string]
   const acknowledged = random.chance(0.4)
   return {
@@ -64,7 +64,7 @@ function deleteRange(random: SeededRandom): Step {
 const snapshots = new WeakMap<Store, { snapshot: Snapshot; state: string }>()
 
 /** Reads the snapshot that the last such step has opened, and opens a new one. */
-function useSnapshot(): Step {
+function useSnapshot(): WorkloadStep {
   return {
     ...step('snapshot', async (store) => {
       const last = snapshots.get(store)
@@ -83,7 +83,7 @@ function useSnapshot(): Step {
 }
 
 /** Ingests records over keys that are in memory and in tables. */
-function ingest(i: number, random: SeededRandom): Step {
+function ingest(i: number, random: SeededRandom): WorkloadStep {
   const from = random.below(30)
   const records = Array.from({ length: 15 }, (_, n) => ({ key: `key${from + n}`, value: `${randomValue(i, random)}!` }))
   records.sort((a, b) => (a.key < b.key ? -1 : 1))
@@ -98,7 +98,7 @@ function ingest(i: number, random: SeededRandom): Step {
 }
 
 /** Writes the number of the step, so that no two steps lead to the same content. */
-function mark(i: number, acknowledged: boolean): Step {
+function mark(i: number, acknowledged: boolean): WorkloadStep {
   return {
     name: `mark ${i}`,
     run: (store) => write(store, acknowledged, () => store.putSync(bytes('mark'), bytes(String(i)))),
@@ -125,7 +125,7 @@ const randomKey = (random: SeededRandom) => `key${random.below(40)}`
 const randomValue = (i: number, random: SeededRandom) =>
   `${i} `.repeat(1 + random.below(random.chance(0.1) ? 1500 : 80))
 
-function single(i: number, random: SeededRandom): Step {
+function single(i: number, random: SeededRandom): WorkloadStep {
   const key = randomKey(random)
   const acknowledged = random.chance(0.4)
   if (random.chance(0.25)) {
@@ -148,7 +148,7 @@ function single(i: number, random: SeededRandom): Step {
   }
 }
 
-function batch(i: number, random: SeededRandom): Step {
+function batch(i: number, random: SeededRandom): WorkloadStep {
   const writes = Array.from({ length: 2 + random.below(12) }, () => ({
     key: randomKey(random),
     value: random.chance(0.25) ? undefined : randomValue(i, random),
@@ -186,7 +186,10 @@ export function storeState(store: Store, snapshot?: Snapshot): string {
 }
 
 /** The content after each number of steps, and for each content the numbers of steps that lead to it. */
-export function workloadStates(workload: readonly Step[]): { states: string[]; stepsTo: Map<string, number[]> } {
+export function workloadStates(workload: readonly WorkloadStep[]): {
+  states: string[]
+  stepsTo: Map<string, number[]>
+} {
   const model = new Map<string, string>()
   const states = [stateOf(model)]
   for (const { apply } of workload) {

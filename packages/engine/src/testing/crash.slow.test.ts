@@ -6,7 +6,7 @@ import { isPassing, TooOldError } from '../errors.js'
 import { reserveName } from '../manifest/file-names.js'
 import type { Durability, Store } from '../store.js'
 import { type Backend, type BackendOptions, backends, encryptedLsm } from './backends.js'
-import { crashWorkload, type Step, storeState, workloadStates } from './crash-workload.js'
+import { crashWorkload, storeState, type WorkloadStep, workloadStates } from './crash-workload.js'
 import { storeDirectory } from './inline-store.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 import { rounds } from './rounds.js'
@@ -39,11 +39,11 @@ type OnCrash = (crash: Crash) => Promise<void>
 
 /** Runs the workload, and simulates each kind of crash after the storage calls that changed something. */
 async function crashEverywhere(
-  workload: readonly Step[],
+  workload: readonly WorkloadStep[],
   mapped: boolean,
   { backend, durability }: Subject,
   onCrash: OnCrash,
-  isWanted = () => true,
+  shouldCrash = () => true,
 ): Promise<number> {
   let calls = 0
   let started = 0
@@ -70,7 +70,7 @@ async function crashEverywhere(
       calls++
       if (calls % everyCall !== 0) return
       const label = `call ${calls} (${operation} ${path}) in step ${started} (${workload[started - 1]?.name})`
-      if (isWanted())
+      if (shouldCrash())
         crashes.push({
           disk: storage.processCrashClone(),
           label: `process crash after ${label}`,
@@ -78,7 +78,7 @@ async function crashEverywhere(
           stepsMax: started,
           syncedSteps,
         })
-      for (const p of [0, 0.5, 1].filter(isWanted)) {
+      for (const p of [0, 0.5, 1].filter(shouldCrash)) {
         crashes.push({
           disk: storage.crashClone(p, calls),
           label: `power cut with p ${p} after ${label}`,
@@ -93,7 +93,7 @@ async function crashEverywhere(
     for (const crash of crashes.splice(0)) await onCrash(crash)
   }
   /** Some steps find little disk space, few descriptors or many open snapshots. What is refused is tried again. */
-  const runShort = async (run: Step['run']) => {
+  const runShort = async (run: WorkloadStep['run']) => {
     if (random.chance(0.3)) storage.totalBytes = storage.usedBytes + random.below(40 << 10)
     if (random.chance(0.3)) storage.openFilesMax = storage.openFiles + random.below(4)
     if (random.chance(0.3)) store.snapshot()
@@ -232,7 +232,7 @@ describe.each(cases)('$name, mapped $mapped, durability $durability', ({ backend
     // Odd numbers, so that the four kinds of crash take turns.
     const every = rounds(249, 25)
     let crashes = random.below(every)
-    const isWanted = () => recoveries < rounds(Infinity, 1) && ++crashes % every === 0
+    const shouldCrash = () => recoveries < rounds(Infinity, 1) && ++crashes % every === 0
     const onCrash: OnCrash = async (crash) => {
       recoveries++
       let depth = 0
@@ -263,7 +263,7 @@ describe.each(cases)('$name, mapped $mapped, durability $durability', ({ backend
       }
       await recoverCrashing(crash)
     }
-    await crashEverywhere(workload, mapped, subject, onCrash, isWanted)
+    await crashEverywhere(workload, mapped, subject, onCrash, shouldCrash)
     expect(recoveries).toBeGreaterThan(rounds(3, 0))
   })
 })

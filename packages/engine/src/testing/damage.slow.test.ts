@@ -5,7 +5,7 @@ import { CaskadeError, CorruptionError } from '../errors.js'
 import { filterAlignment, footerBytes } from '../lsm/table/table-format.js'
 import type { Store, StoreEvent } from '../store.js'
 import { type Backend, backends, lsm } from './backends.js'
-import { bytes, copyOf, type Intact, makeIntact, options, usedBytes } from './intact-store.js'
+import { bytes, copyOf, type IntactStore, makeIntact, options, usedBytes } from './intact-store.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 import { rounds } from './rounds.js'
 import { SeededRandom } from './seeded-random.js'
@@ -18,7 +18,7 @@ type Outcome = 'refused' | 'read error' | 'clean' | 'older'
  * Opens the store and reads everything: each value must be right, or an error must name the file and the offset.
  * `older`: the newest writes are missing, and an event has reported it.
  */
-async function readAll({ open }: Backend, disk: PowerCutStorage, intact: Intact): Promise<Outcome> {
+async function readAll({ open }: Backend, disk: PowerCutStorage, intact: IntactStore): Promise<Outcome> {
   const events: StoreEvent[] = []
   const named = (error: unknown) => {
     if (!(error instanceof CaskadeError)) throw error
@@ -114,7 +114,7 @@ describe.each(cases)('$name, mapped $mapped', ({ backend, mapped }) => {
       for (const length of lengths) {
         if (length < 0 || length >= used) continue
         const disk = copyOf(intact)
-        disk.place(`/store/${name}`, content.subarray(0, length))
+        disk.putFile(`/store/${name}`, content.subarray(0, length))
         try {
           const outcome = await readAll(backend, disk, intact)
           if (name.endsWith('.log') && length < 4096 && outcome === 'clean') throw new Error('no record is missing')
@@ -155,7 +155,7 @@ describe.each(cases)('$name, mapped $mapped', ({ backend, mapped }) => {
     ]) {
       if (intact.files.has(name)) continue
       const disk = copyOf(intact)
-      disk.place(`/store/${name}`, new Uint8Array(10_000))
+      disk.putFile(`/store/${name}`, new Uint8Array(10_000))
       expect(await readAll(backend, disk, intact), name).toBe('clean')
       const foreign = name === 'notes.txt' || name === '000002.sst.bak'
       expect(disk.list('/store').includes(name), name).toBe(foreign)
@@ -169,8 +169,8 @@ describe.each(cases)('$name, mapped $mapped', ({ backend, mapped }) => {
       for (const b of names) {
         if (a === b) continue
         const disk = copyOf(intact)
-        disk.place(`/store/${a}`, intact.files.get(b)!)
-        disk.place(`/store/${b}`, intact.files.get(a)!)
+        disk.putFile(`/store/${a}`, intact.files.get(b)!)
+        disk.putFile(`/store/${b}`, intact.files.get(a)!)
         if (isHint(a) && isHint(b)) {
           expect(await readAll(backend, disk, intact), `${a} and ${b}`).toBe('clean')
           continue
@@ -195,7 +195,7 @@ describe.each(cases)('$name, mapped $mapped', ({ backend, mapped }) => {
         if (!/^\d/.test(name) || foreign === undefined || Buffer.compare(foreign, content) === 0) continue
         compared++
         const disk = copyOf(intact)
-        disk.place(`/store/${name}`, foreign)
+        disk.putFile(`/store/${name}`, foreign)
         if (isHint(name)) {
           expect(await readAll(backend, disk, intact), name).toBe('clean')
           continue
@@ -243,7 +243,7 @@ test('verify reads the flushed segments that are kept for changes()', async () =
   const segment = `/store/${disk.list('/store').find((name) => name.endsWith('.log'))}`
   const content = Buffer.from(disk.contentOf(segment))
   content[content.indexOf('value 20')]! ^= 1
-  disk.place(segment, content)
+  disk.putFile(segment, content)
   expect((await store.verify()).errors).toEqual([
     expect.objectContaining({ file: segment, offset: expect.any(Number) }),
   ])

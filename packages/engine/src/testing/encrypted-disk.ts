@@ -28,7 +28,7 @@ export function checkedCipher(name: CipherName): NewAesGcm {
         sealed.set(keyText, contents.set(nonceText, content))
         cipher.seal(nonce, source, start, length, target, at)
       },
-      open: (...given) => cipher.open(...given),
+      open: (...args) => cipher.open(...args),
       close: () => cipher.close(),
     }
   }

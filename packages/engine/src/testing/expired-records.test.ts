@@ -44,8 +44,12 @@ async function emptyStore(options: Partial<LsmOptions> = {}) {
   const disk = new PowerCutStorage({ mapped: false })
   const storage = new FaultStorage(disk)
   const clock = new ManualClock()
-  const whole = { ...clock.options, tables: { ...lsmDefaults.tables, compression: 'none' as const }, ...options }
-  const store = await openInline(storage, whole)
+  const resolvedOptions = {
+    ...clock.options,
+    tables: { ...lsmDefaults.tables, compression: 'none' as const },
+    ...options,
+  }
+  const store = await openInline(storage, resolvedOptions)
   const tables = () => disk.list(storeDirectory).filter((name) => name.endsWith('.sst'))
   return {
     storage,
@@ -54,7 +58,7 @@ async function emptyStore(options: Partial<LsmOptions> = {}) {
     count: (name: string) => store.stats().details[`lsm.${name}`]!,
     tables: () => tables().length,
     tableBytes: () => tables().reduce((sum, name) => sum + disk.size(`${storeDirectory}/${name}`)!, 0),
-    reopen: () => openInline(disk, whole),
+    reopen: () => openInline(disk, resolvedOptions),
   }
 }
 
@@ -62,17 +66,17 @@ const value = new Uint8Array(400)
 
 test('records under ever newer keys leave no tables behind when they expire', async () => {
   const { store, clock, tables, count } = await emptyStore()
-  let most = 0
+  let tablesMax = 0
   for (let round = 0; round < 16; round++) {
     for (let i = 0; i < 100; i++) {
       store.putSync(bytes(`event:${clock.now + i}`), value, { expiresAt: clock.now + i + 5 * day })
     }
     clock.now += day
     await store.flush()
-    if (round >= 8) most = Math.max(most, tables())
+    if (round >= 8) tablesMax = Math.max(tablesMax, tables())
   }
   // Five rounds are alive, each some 40 KiB in tables of 16 KiB.
-  expect(most).toBeLessThan(30)
+  expect(tablesMax).toBeLessThan(30)
   expect([...store.scan()]).toHaveLength(499)
   // Each record is written by one flush, and by one compaction at most.
   expect(count('bytesCompacted')).toBeLessThanOrEqual(count('bytesFlushed'))

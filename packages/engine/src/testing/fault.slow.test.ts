@@ -129,8 +129,8 @@ describe.each(withEncrypted)('$title', ({ backend }) => {
           expect(storage.injected.length, 'the fault was injected').toBeGreaterThan(0)
           const surfaced = errors.length > 0 || events.some(({ level }) => level !== 'info')
           // After ENOSPC the store has tried again with a smaller segment.
-          const isMended = fault === 'ENOSPC' && !lasting && ['allocate', 'createSegment'].includes(operation)
-          expect(surfaced || isMended, 'the error surfaced').toBe(true)
+          const isRecovered = fault === 'ENOSPC' && !lasting && ['allocate', 'createSegment'].includes(operation)
+          expect(surfaced || isRecovered, 'the error surfaced').toBe(true)
           expect(disk.openFiles, 'files left open').toBe(0)
           // Without faults, everything acknowledged must be there.
           storage.rule = () => undefined

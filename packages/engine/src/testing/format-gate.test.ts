@@ -86,7 +86,7 @@ describe.each(backends)('$name', (backend) => {
     const { path } = readManifest(disk, '/store')!
     const content = disk.contentOf(path).slice()
     content.set(encodeManifestHeader(manifestVersion + 1))
-    disk.place(path, content)
+    disk.putFile(path, content)
     if (!hasCurrent) disk.remove('/store/CURRENT')
     const before = filesOf(disk)
     const refusal = { code: 'CASKADE_NEWER_FORMAT' }

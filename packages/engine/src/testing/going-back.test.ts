@@ -97,12 +97,12 @@ describe.each(backends)('$name: uniqueVersions', (backend) => {
   ])('no version comes twice through copies, power cuts and repairs, if the clock %s', async (_name, stepMs) => {
     let nowMs = Date.UTC(2030, 0)
     vi.spyOn(Date, 'now').mockImplementation(() => nowMs)
-    const given = new Set<number>()
+    const issued = new Set<number>()
     const first = new PowerCutStorage({ mapped: true })
     // What a store may be started from, and whether that needs a repair.
     const pasts: { disk: PowerCutStorage; directory: string; isDamaged?: boolean }[] = []
-    for (let life = 0; life < rounds(40, 12); life++) {
-      const past = pasts[life === 1 ? 0 : random.below(pasts.length || 1)] ?? { disk: first, directory: '/store' }
+    for (let restart = 0; restart < rounds(40, 12); restart++) {
+      const past = pasts[restart === 1 ? 0 : random.below(pasts.length || 1)] ?? { disk: first, directory: '/store' }
       const { directory } = past
       const disk = past.disk.processCrashClone()
       if (past.isDamaged) {
@@ -114,22 +114,22 @@ describe.each(backends)('$name: uniqueVersions', (backend) => {
       const write = () => {
         for (let i = 0; i < 20; i++) {
           const before = store.getEntry(key)?.version ?? 0
-          const version = store.putSync(key, bytes(`${life} ${i}`))
-          assert(version > before && !given.has(version), `life ${life} gives ${version} after ${before}`)
-          given.add(version)
+          const version = store.putSync(key, bytes(`${restart} ${i}`))
+          assert(version > before && !issued.has(version), `life ${restart} gives ${version} after ${before}`)
+          issued.add(version)
         }
       }
       // The first one is of an empty store.
-      await store.checkpoint(`/backup-${life}`)
-      pasts.push({ disk, directory: `/backup-${life}` })
+      await store.checkpoint(`/backup-${restart}`)
+      pasts.push({ disk, directory: `/backup-${restart}` })
       write()
-      pasts.push({ disk: disk.crashClone(0, life), directory })
+      pasts.push({ disk: disk.crashClone(0, restart), directory })
       await store.flush()
       pasts.push({ disk: disk.processCrashClone(), directory, isDamaged: true })
       write()
       await store.close()
       // Nothing tells a copy of a closed store from the store, but the time.
-      if (stepMs > 0 && life === 0) pasts.push({ disk, directory }, { disk, directory })
+      if (stepMs > 0 && restart === 0) pasts.push({ disk, directory }, { disk, directory })
     }
   })
 

@@ -28,12 +28,12 @@ function flipBlock(disk: PowerCutStorage, table = 2): void {
 }
 
 function listen(store: LsmStore, willHeal = true): string[] {
-  const heard: string[] = []
+  const reported: string[] = []
   store.healing.onDamage = ({ message }) => {
-    heard.push(message)
+    reported.push(message)
     return willHeal
   }
-  return heard
+  return reported
 }
 
 async function damageOf(store: LsmStore): Promise<string[]> {
@@ -73,7 +73,7 @@ describe('with verifyLogReads, no flipped bit of a memtable gives a wrong result
       let failed = 0
       for (let at = 4096; at < 4096 + 380; at += 3) {
         const store = await written(`/${at}`)
-        const heard = listen(store)
+        const reported = listen(store)
         if (wasRead) read(store)
         const name = disk.list(`/${at}`).findLast((each) => each.endsWith('.log'))
         disk.contentOf(`/${at}/${name}`)[at]! ^= 1 << (at % 8)
@@ -81,7 +81,7 @@ describe('with verifyLogReads, no flipped bit of a memtable gives a wrong result
           expect(read(store), `byte ${at}`).toEqual(expected)
         } catch (error) {
           if (!(error instanceof CorruptionError)) throw error
-          expect(heard).toEqual([error.message])
+          expect(reported).toEqual([error.message])
           failed++
         }
       }
@@ -105,14 +105,14 @@ test.each<[string, (store: LsmStore) => unknown]>([
   ['a get', (store) => keys.map((key) => store.getSync(key))],
   ['a scan', (store) => [...store.scan()]],
   ['a compaction', (store) => store.put(keys[0]!, Buffer.from(`value of ${keys[0]}`)).then(() => store.compactRange())],
-])('damage that %s meets is reported, and can be removed while the store is open', async (_, meet) => {
+])('damage that %s meets is reported, and can be removed while the store is open', async (_, encounter) => {
   const { disk, store: first } = await filled()
   await first.close()
   flipBlock(disk)
   const store = await openInline(disk)
-  const heard = listen(store)
-  await expect(async () => meet(store)).rejects.toMatchObject({ code: 'CASKADE_CORRUPTION' })
-  expect(heard[0]).toContain('does not match its checksum')
+  const reported = listen(store)
+  await expect(async () => encounter(store)).rejects.toMatchObject({ code: 'CASKADE_CORRUPTION' })
+  expect(reported[0]).toContain('does not match its checksum')
   const left = await expectHealed(store)
   expect(left).toBeGreaterThan(800)
   expect(left).toBeLessThan(1000)
@@ -122,23 +122,23 @@ test('after a check has found damage in a block that was read before, reads find
   const { disk, store } = await filled()
   expect(await damageOf(store)).toEqual([])
   flipBlock(disk)
-  const heard = listen(store)
-  expect(await damageOf(store)).toEqual(heard)
-  expect(heard).toHaveLength(1)
+  const reported = listen(store)
+  expect(await damageOf(store)).toEqual(reported)
+  expect(reported).toHaveLength(1)
   expect(() => [...store.scan()]).toThrow('is damaged')
   expect(await expectHealed(store)).toBeLessThan(1000)
 })
 
 test('a flush that meets damage waits, and then leaves only the damaged write out', async () => {
   const { disk, store } = await filled()
-  const heard = listen(store)
+  const reported = listen(store)
   for (const name of ['first', 'second', 'third']) store.putSync(Buffer.from(name), Buffer.from(`${name} value`))
   const content = disk.contentOf(
     pathsOf(disk, '.log').find((path) => Buffer.from(disk.contentOf(path)).includes('second'))!,
   )
   content[Buffer.from(content).indexOf('second value')]! ^= 1
   await expect(store.flush()).rejects.toMatchObject({ code: 'CASKADE_CORRUPTION' })
-  expect(heard).toHaveLength(1)
+  expect(reported).toHaveLength(1)
   expect(await expectHealed(store)).toBe(1000)
   expect(['first', 'second', 'third'].filter((name) => store.getSync(Buffer.from(name)))).toEqual(['first', 'third'])
 })
@@ -169,11 +169,11 @@ describe('discardDamagedBlocks', () => {
       expect(await damageOf(store)).toHaveLength(1)
       const lost = (await store.healing.discardDamagedBlocks())!
       outcomes.add(String(lost.ranges![0]?.gte ?? 'none'))
-      const told = within(lost)
+      const lostKeys = within(lost)
       const after = valuesOf(store)
       const changed = keys.filter((_, i) => after[i] !== before[i])
-      expect(told.slice(0, changed.length)).toEqual(changed)
-      expect(told.length).toBeLessThanOrEqual(changed.length + 1)
+      expect(lostKeys.slice(0, changed.length)).toEqual(changed)
+      expect(lostKeys.length).toBeLessThanOrEqual(changed.length + 1)
       expect(await damageOf(store)).toEqual([])
     }
     expect(outcomes).toContain('none')

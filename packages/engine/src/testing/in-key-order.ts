@@ -25,8 +25,8 @@ class SortedScan implements Iterator<Entry, undefined> {
 
   constructor(store: Store, options: ScanOptions & ReadOptions) {
     checkScan(options)
-    const { limit, ...whole } = options
-    this.#iterator = store.scan(whole)[Symbol.iterator]()
+    const { limit, ...unlimited } = options
+    this.#iterator = store.scan(unlimited)[Symbol.iterator]()
     this.#reverse = options.reverse ?? false
     this.#limit = limit ?? Infinity
   }

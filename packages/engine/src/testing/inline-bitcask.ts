@@ -11,7 +11,7 @@ export function openInlineBitcask(
   directory = storeDirectory,
 ): Promise<BitcaskStore> {
   let salt = 1
-  const whole: BitcaskOptions = {
+  const resolvedOptions: BitcaskOptions = {
     ...bitcaskDefaults,
     dataFileBytes: 16 << 10,
     policy: { smallFiles: 4 },
@@ -24,5 +24,5 @@ export function openInlineBitcask(
     startDelayMs: 0,
     ...options,
   }
-  return BitcaskStore.open(storage, directory, whole, inlineRunners(storage, later))
+  return BitcaskStore.open(storage, directory, resolvedOptions, inlineRunners(storage, later))
 }

@@ -45,13 +45,13 @@ export class InlineJobs implements JobRunner {
 
   #runFirst(): void {
     const { job, callback } = this.#queue[0]!
-    const answer = this.#answer(job)
+    const response = this.#execute(job)
     this.#queue.shift()
-    callback(answer.error, answer.result)
+    callback(response.error, response.result)
   }
 
   /** An error is passed on as from a worker thread. */
-  #answer(job: StoreJob) {
+  #execute(job: StoreJob) {
     try {
       return { error: undefined, result: runJob(this.#storage, job) }
     } catch (error) {

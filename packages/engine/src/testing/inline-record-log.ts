@@ -13,8 +13,8 @@ export function openUnwrappedRecordLog(
   directory = '/records',
 ): Promise<RecordLog> {
   let salt = 1
-  const whole = { segmentBytes: 16 << 10, salt: () => salt++, onEvent: () => {}, later, ...options }
-  return StoredRecordLog.open(storage, directory, whole, inlineRunners(storage, later))
+  const resolvedOptions = { segmentBytes: 16 << 10, salt: () => salt++, onEvent: () => {}, later, ...options }
+  return StoredRecordLog.open(storage, directory, resolvedOptions, inlineRunners(storage, later))
 }
 
 /** As `openUnwrappedRecordLog`, but the log overwrites lent bytes at its next call. */

@@ -15,7 +15,7 @@ export function openInline(
   directory = storeDirectory,
 ): Promise<LsmStore> {
   let salt = 1
-  const whole: LsmOptions = {
+  const resolvedOptions: LsmOptions = {
     ...lsmDefaults,
     memtableBytes: 16 << 10,
     tableBytes: 16 << 10,
@@ -29,7 +29,7 @@ export function openInline(
     addFeatures: (host) => new ManifestCatalog(host, options.runtime),
     ...options,
   }
-  return LsmStore.open(storage, directory, whole, inlineRunners(storage, later))
+  return LsmStore.open(storage, directory, resolvedOptions, inlineRunners(storage, later))
 }
 
 /** A disk in memory with one store on it. */

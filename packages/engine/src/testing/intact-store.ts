@@ -8,7 +8,7 @@ export const bytes = (text: string) => new Uint8Array(Buffer.from(text))
 /** All values that each key has had. A damaged store must not return any other. */
 export type History = Map<string, Set<string>>
 
-export interface Intact {
+export interface IntactStore {
   disk: PowerCutStorage
   /** The content of the store. */
   model: Map<string, string>
@@ -25,7 +25,7 @@ export async function makeIntact(
   { open }: Backend,
   mapped: boolean,
   { firstSalt = 1, word = 'of' } = {},
-): Promise<Intact> {
+): Promise<IntactStore> {
   const disk = new PowerCutStorage({ mapped })
   let salt = firstSalt
   const salted = { ...options, salt: () => salt++ }
@@ -48,17 +48,17 @@ export async function makeIntact(
   const crashed = disk.processCrashClone()
   store = await open(crashed, { ...salted, segmentBytes: 16 << 10 }, () => {})
   for (let i = 2; i < 60; i += 7) await put(i, 3)
-  const left = crashed.processCrashClone()
+  const afterCrash = crashed.processCrashClone()
   // The reserve file has no data, so that damage to it would not be noticed.
-  const names = left.list('/store').filter((name) => name !== reserveName)
-  const files = new Map(names.map((name) => [name, left.contentOf(`/store/${name}`).slice()]))
-  return { disk: left, model, history, files }
+  const names = afterCrash.list('/store').filter((name) => name !== reserveName)
+  const files = new Map(names.map((name) => [name, afterCrash.contentOf(`/store/${name}`).slice()]))
+  return { disk: afterCrash, model, history, files }
 }
 
-export function copyOf(intact: Intact): PowerCutStorage {
+export function copyOf(intact: IntactStore): PowerCutStorage {
   const disk = new PowerCutStorage({ mapped: intact.disk.mapped })
   disk.makeDirectory('/store')
-  for (const [name, content] of intact.files) disk.place(`/store/${name}`, content)
+  for (const [name, content] of intact.files) disk.putFile(`/store/${name}`, content)
   return disk
 }
 

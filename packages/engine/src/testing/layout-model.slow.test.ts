@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest'
 import { openInline } from './inline-store.js'
 import { layoutKeys, layoutOperations } from './layout-operations.js'
-import { type Operation, perform, plain, type Run } from './operations.js'
+import { type Operation, perform, plain, type StoreRun } from './operations.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 import { rounds } from './rounds.js'
 import { SeededRandom } from './seeded-random.js'
 import { modelRun, newRun } from './subjects.js'
 
 const keys = layoutKeys.map((key) => Buffer.from(key))
-const contents = ({ store }: Run) =>
+const contents = ({ store }: StoreRun) =>
   [
     ...Array.from(store.scan(), (entry) => plain(entry).join()),
     ...keys.map((key, i) => `${layoutKeys[i]} is read at ${store.getEntry(key)?.sequence}`),
@@ -39,11 +39,11 @@ test.each([
       if (type === 'ingest' && details['lsm.level0.tables']! > 2) reached.ingestsOverLevel0++
     }
     for (const [i, operation] of [...layoutOperations(random, 200)].entries()) {
-      const place = `seed ${seed}, operation ${i}, ${operation.type}`
+      const label = `seed ${seed}, operation ${i}, ${operation.type}`
       const isWrite = operation.type === 'put' || operation.type === 'delete'
       if (!isWrite) count(operation)
-      expect(await perform(operation, run), place).toEqual(await perform(operation, model))
-      if (!isWrite) expect(contents(run), place).toBe(contents(model))
+      expect(await perform(operation, run), label).toEqual(await perform(operation, model))
+      if (!isWrite) expect(contents(run), label).toBe(contents(model))
     }
     await run.store.close()
     expect(disk.openFiles, 'files left open').toBe(0)

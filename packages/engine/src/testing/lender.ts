@@ -26,7 +26,7 @@ export function lendingLog(log: RecordLog): RecordLog {
     end: 1 + end - start,
   })
   const reads: Pick<RecordLog, 'read' | 'records'> = {
-    read: (place, from, to) => lend(log.read(place, from, to)),
+    read: (position, from, to) => lend(log.read(position, from, to)),
     *records(from): Generator<PlacedRecord> {
       for (const record of log.records(from)) {
         try {

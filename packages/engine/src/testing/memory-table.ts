@@ -46,7 +46,7 @@ export function sorted(records: readonly ModelRecord[]): ModelRecord[] {
   return records.toSorted((a, b) => compareBytes(a.key, b.key) || b.sequence - a.sequence)
 }
 
-export function lend(record: ModelRecord): RecordFields {
+export function asRecordFields(record: ModelRecord): RecordFields {
   // Key and value lie at odd offsets of one buffer, as in a log segment.
   const source = Buffer.concat([bytes('<'), record.key, bytes('|'), record.value, bytes('>')])
   const keyEnd = 1 + record.key.length
@@ -103,7 +103,7 @@ export function buildTable(
 ): { bytes: Uint8Array; summary: TableSummary; estimatedBytes: number } {
   const file = new MemoryAppendFile('000007.sst')
   const builder = new TableBuilder(file, { ...defaultOptions, ...options }, number)
-  for (const record of records) builder.add(lend(record), hashOf(record.key))
+  for (const record of records) builder.add(asRecordFields(record), hashOf(record.key))
   const { estimatedBytes } = builder
   return { summary: builder.finish(), bytes: file.bytes(), estimatedBytes }
 }
@@ -118,11 +118,11 @@ export function openTable(
 }
 
 /** A copy of the record that `find` lends; `undefined` if it finds none. */
-export function find(reader: TableReader, key: Uint8Array, maxSequence = 2 ** 48 - 1): ModelRecord | undefined {
-  const target = lend(put(''))
+export function find(reader: TableReader, key: Uint8Array, sequenceMax = 2 ** 48 - 1): ModelRecord | undefined {
+  const target = asRecordFields(put(''))
   // Inside a larger buffer, so that a lookup that ignores its bounds is caught.
   const source = Buffer.concat([bytes('??'), key, bytes('??')])
-  const found = reader.find(hashOf(key), source, 2, 2 + key.length, maxSequence, target)
+  const found = reader.find(hashOf(key), source, 2, 2 + key.length, sequenceMax, target)
   return found ? owned(target) : undefined
 }
 

@@ -9,7 +9,7 @@ import { WorkerPool } from '../jobs/worker-pool.js'
 import { openOn } from '../open.js'
 import { inKeyOrder } from './in-key-order.js'
 import { memoryDirectory } from './memory-directory.js'
-import { everything, type Operation, operation, perform, type Run } from './operations.js'
+import { type Operation, operation, perform, readEverything, type StoreRun } from './operations.js'
 import { rounds } from './rounds.js'
 import { bitcask, lsm, modelRun, newRun, type Subject, subjectRun } from './subjects.js'
 
@@ -35,7 +35,7 @@ function isRefusal(operation: Operation, error: unknown): boolean {
 }
 
 /** Performs an operation on both, or on none if the store refuses it. */
-async function compareOne(operation: Operation, model: Run, subject: Run): Promise<void> {
+async function compareOne(operation: Operation, model: StoreRun, subject: StoreRun): Promise<void> {
   let result: unknown
   try {
     result = await perform(operation, subject)
@@ -49,8 +49,8 @@ async function compareOne(operation: Operation, model: Run, subject: Run): Promi
 
 async function compare(
   operations: readonly Operation[],
-  model: Run,
-  subject: Run,
+  model: StoreRun,
+  subject: StoreRun,
   prepare = async (_index: number, _operation: Operation) => {},
 ): Promise<void> {
   for (const [i, each] of operations.entries()) {
@@ -61,7 +61,7 @@ async function compare(
       throw new Error(`operation ${i}, ${each.type}: ${(error as Error).message}`, { cause: error })
     }
   }
-  expect(await everything(subject.store)).toEqual(await everything(model.store))
+  expect(await readEverything(subject.store)).toEqual(await readEverything(model.store))
   await subject.store.close()
 }
 

@@ -21,7 +21,7 @@ export type Operation =
 export type RangeShape = 'between' | 'within' | 'prefix' | 'from' | 'to'
 
 /** A store on which operations are performed, with its open snapshots and its clock. */
-export interface Run {
+export interface StoreRun {
   store: Store
   snapshots: Snapshot[]
   now: number
@@ -128,7 +128,7 @@ function consume(entry: Entry): unknown {
  * Performs an operation and returns its result, which must be the same for every store. Then it overwrites the keys, values and
  * bounds that it passed, so a store that keeps them differs from the model.
  */
-export async function perform(operation: Operation, run: Run): Promise<unknown> {
+export async function perform(operation: Operation, run: StoreRun): Promise<unknown> {
   const lender = new Lender()
   try {
     return await performWith((each) => lender.lend(Buffer.from(each, 'latin1')), operation, run)
@@ -137,7 +137,7 @@ export async function perform(operation: Operation, run: Run): Promise<unknown> 
   }
 }
 
-async function performWith(bytes: Bytes, operation: Operation, run: Run): Promise<unknown> {
+async function performWith(bytes: Bytes, operation: Operation, run: StoreRun): Promise<unknown> {
   const { store } = run
   switch (operation.type) {
     case 'put': {
@@ -167,7 +167,7 @@ async function performWith(bytes: Bytes, operation: Operation, run: Run): Promis
       return undefined
     case 'read-snapshot': {
       const snapshot = run.snapshots[operation.at % run.snapshots.length]
-      return snapshot && everythingAt(store, snapshot)
+      return snapshot && readEverythingAt(store, snapshot)
     }
     case 'ingest': {
       const sorted = operation.records.toSorted((a, b) => (a.key < b.key ? -1 : 1))
@@ -190,7 +190,7 @@ async function performWith(bytes: Bytes, operation: Operation, run: Run): Promis
   }
 }
 
-const takenBack = new Error('taken back')
+const rolledBack = new Error('taken back')
 
 function performBatch(
   bytes: Bytes,
@@ -205,11 +205,11 @@ function performBatch(
   try {
     return store.atomic(() => {
       store.writeSync(batch)
-      throw takenBack
+      throw rolledBack
     })
   } catch (error) {
-    if (error !== takenBack) throw error
-    return takenBack.message
+    if (error !== rolledBack) throw error
+    return rolledBack.message
   }
 }
 
@@ -218,10 +218,10 @@ function performDeleteRange(
   { lower, upper, shape, fails }: Operation & { type: 'delete-range' },
   store: Store,
 ): number | string {
-  const [least, greatest] = [bytes(lower), bytes(upper)].sort(compareBytes) as [Uint8Array, Uint8Array]
+  const [smallest, greatest] = [bytes(lower), bytes(upper)].sort(compareBytes) as [Uint8Array, Uint8Array]
   const ranges: Record<RangeShape, KeyRange> = {
-    between: { gt: least, lte: greatest },
-    within: { gte: least, lt: greatest },
+    between: { gt: smallest, lte: greatest },
+    within: { gte: smallest, lt: greatest },
     prefix: { prefix: bytes(lower) },
     from: { gte: bytes(lower) },
     to: { lt: bytes(lower) },
@@ -231,15 +231,15 @@ function performDeleteRange(
     return store.atomic(() => {
       store.putSync(bytes(lower), bytes('taken back'))
       store.deleteRangeSync(ranges[shape])
-      throw takenBack
+      throw rolledBack
     })
   } catch (error) {
-    if (error !== takenBack) throw error
-    return takenBack.message
+    if (error !== rolledBack) throw error
+    return rolledBack.message
   }
 }
 
-async function everythingAt(store: Store, snapshot: Snapshot): Promise<unknown> {
+async function readEverythingAt(store: Store, snapshot: Snapshot): Promise<unknown> {
   const entries = [...store.scan({ snapshot })]
   const keys = entries.map((entry) => entry.key)
   return {
@@ -257,7 +257,7 @@ async function everythingAt(store: Store, snapshot: Snapshot): Promise<unknown> 
 }
 
 /** The whole content of the store, read in every possible way. */
-export async function everything(store: Store): Promise<unknown> {
+export async function readEverything(store: Store): Promise<unknown> {
   const entries = [...store.scan()]
   const keys = entries.map((entry) => entry.key)
   return {

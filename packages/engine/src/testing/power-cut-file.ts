@@ -74,11 +74,11 @@ export class PowerCutFile {
       if (start < content.length) length = Math.max(length, Math.min(end, content.length))
     }
     if (this.isBlank) return blankFile(content.subarray(0, length))
-    const left = new Uint8Array(length)
-    left.set(durable.subarray(0, length))
+    const surviving = new Uint8Array(length)
+    surviving.set(durable.subarray(0, length))
     for (const start of kept)
-      left.set(content.subarray(start, Math.min(start + pageBytes, length)), Math.min(start, length))
-    return new PowerCutFile(left, left.slice())
+      surviving.set(content.subarray(start, Math.min(start + pageBytes, length)), Math.min(start, length))
+    return new PowerCutFile(surviving, surviving.slice())
   }
 }
 

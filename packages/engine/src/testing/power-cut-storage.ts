@@ -10,12 +10,12 @@ import { SeededRandom } from './seeded-random.js'
 type Entries = Map<string, PowerCutFile>
 
 /** A change of a directory. Until the directory is synced, a power cut may undo it. */
-type Change =
+type DirectoryChange =
   | { type: 'enter'; name: string; file: PowerCutFile }
   | { type: 'remove'; name: string }
   | { type: 'rename'; from: string; to: string; file: PowerCutFile }
 
-function make(entries: Entries, change: Change): void {
+function applyChange(entries: Entries, change: DirectoryChange): void {
   if (change.type === 'rename') entries.delete(change.from)
   if (change.type === 'remove') entries.delete(change.name)
   else entries.set(change.type === 'rename' ? change.to : change.name, change.file)
@@ -24,20 +24,20 @@ function make(entries: Entries, change: Change): void {
 class Directory {
   readonly entries: Entries
   readonly durable: Entries
-  readonly pending: Change[] = []
+  readonly pending: DirectoryChange[] = []
 
   constructor(entries: Entries = new Map(), durable: Entries = new Map()) {
     this.entries = entries
     this.durable = durable
   }
 
-  change(change: Change): void {
-    make(this.entries, change)
+  change(change: DirectoryChange): void {
+    applyChange(this.entries, change)
     this.pending.push(change)
   }
 
   sync(): void {
-    for (const change of this.pending.splice(0)) make(this.durable, change)
+    for (const change of this.pending.splice(0)) applyChange(this.durable, change)
   }
 }
 
@@ -122,9 +122,9 @@ export class PowerCutStorage implements Storage {
       return clone
     }
     for (const [path, { durable, pending }] of this.#directories) {
-      const left: Entries = new Map(durable)
-      for (const change of pending) if (random.chance(p)) make(left, change)
-      const files = [...left].map(([name, file]) => [name, cloneOf(file)] as const)
+      const surviving: Entries = new Map(durable)
+      for (const change of pending) if (random.chance(p)) applyChange(surviving, change)
+      const files = [...surviving].map(([name, file]) => [name, cloneOf(file)] as const)
       directories.set(path, new Directory(new Map(files), new Map(files)))
     }
     return new PowerCutStorage({ mapped: this.mapped }, directories, isSameBoot ? this.#witnessed : [])
@@ -136,7 +136,7 @@ export class PowerCutStorage implements Storage {
   }
 
   /** Creates or replaces a file. It counts as synced. */
-  place(path: string, content: Uint8Array): void {
+  putFile(path: string, content: Uint8Array): void {
     const file = new PowerCutFile(content.slice(), content.slice())
     this.#directory('place', path).entries.set(basename(path), file)
     this.#directory('place', path).durable.set(basename(path), file)
@@ -170,13 +170,13 @@ export class PowerCutStorage implements Storage {
   }
 
   /** Throws if the disk has no room for so many more bytes. */
-  take(operation: string, path: string, bytes: number): void {
+  checkSpace(operation: string, path: string, bytes: number): void {
     if (bytes > this.space().free) throw failure(operation, path, 'ENOSPC', 'no space left on device')
   }
 
   allocate(path: string, file: PowerCutFile, end: number): void {
     if (end <= file.allocated) return
-    this.take('allocate space for', path, end - file.allocated)
+    this.checkSpace('allocate space for', path, end - file.allocated)
     file.allocated = end
   }
 
@@ -270,7 +270,7 @@ export class PowerCutStorage implements Storage {
 
   create(path: string): AppendFile {
     this.#admitOpen('create', path)
-    const file = this.#enter(path)
+    const file = this.#createFile(path)
     this.onChange('create', path)
     return new PowerCutAppendFile(this, path, file, 0)
   }
@@ -299,8 +299,8 @@ export class PowerCutStorage implements Storage {
     if (!Number.isSafeInteger(capacity) || capacity < 1)
       throw new RangeError(`capacity must be 1 or more, not ${capacity}`)
     this.#admitOpen('create', path)
-    this.take('create', path, allocated)
-    const file = this.#enter(path)
+    this.checkSpace('create', path, allocated)
+    const file = this.#createFile(path)
     file.allocated = allocated
     file.resize(capacity)
     // It is larger than all other files of a small store together.
@@ -340,7 +340,7 @@ export class PowerCutStorage implements Storage {
       throw failure(operation, path, 'EEXIST', 'file already exists')
   }
 
-  #enter(path: string): PowerCutFile {
+  #createFile(path: string): PowerCutFile {
     this.#refuseExisting('create', path)
     const file = new PowerCutFile()
     this.#directory('create', path).change({ type: 'enter', name: basename(path), file })
@@ -399,7 +399,7 @@ class PowerCutAppendFile extends OpenFile implements AppendFile {
 
   append(bytes: Uint8Array): void {
     this.check()
-    this.storage.take('append to', this.path, bytes.length)
+    this.storage.checkSpace('append to', this.path, bytes.length)
     this.file.write(bytes, this.length)
     this.length += bytes.length
     this.storage.onChange('append', this.path)

@@ -106,10 +106,17 @@ export class RandomJobs {
       memtable.commitFrame()
     }
     memtable.seal()
-    const { end, cells, ranges } = memtable
+    const { end, cells, rangeTombstones } = memtable
     memtable.release()
-    const written = { segment, segmentNumber, end, cells, ranges: ranges.fragments, snapshots: [...this.#snapshots] }
-    return { type: 'flush', ...written, output: this.#file(), tables: this.#tableOptions(), keep: false }
+    const written = {
+      segment,
+      segmentNumber,
+      end,
+      cells,
+      rangeTombstones: rangeTombstones.fragments,
+      snapshots: [...this.#snapshots],
+    }
+    return { type: 'flush', ...written, output: this.#file(), tables: this.#tableOptions(), retainsSegment: false }
   }
 
   #write(memtable: Memtable, key: Uint8Array, value: Uint8Array): void {
@@ -165,13 +172,13 @@ export class RandomJobs {
       to: random.chance(0.15) ? to : undefined,
       outputs: Array.from({ length: random.pick([1, 12]) }, () => this.#file()),
       tableBytes: random.pick([1, 20_000, 200_000, 32 << 20]),
-      cuts: Array.from({ length: random.pick([0, 0, 5]) }, () => random.pick(this.#keys)).sort(Buffer.compare),
-      bottom: random.chance(0.5),
+      splitKeys: Array.from({ length: random.pick([0, 0, 5]) }, () => random.pick(this.#keys)).sort(Buffer.compare),
+      isBottommost: random.chance(0.5),
       snapshots: this.#snapshots.filter(() => random.chance(0.7)),
-      deleted: [],
+      overlappingRangeTombstones: [],
       now,
       tables: this.#tableOptions(),
-      renewsDictionaries: random.chance(0.2),
+      rebuildsDictionaries: random.chance(0.2),
       buildsIndexes: true,
     }
   }

@@ -23,7 +23,7 @@ async function crashed({ open }: Backend, mapped: boolean): Promise<{ disk: Powe
   const segment = left.list('/store').findLast((name) => name.endsWith('.log'))!
   const written = left.contentOf(`/store/${segment}`)
   written[written.findLastIndex((byte) => byte !== 0)]! ^= 1
-  left.place('/store/000900.sst', new Uint8Array(100))
+  left.putFile('/store/000900.sst', new Uint8Array(100))
   return { disk: left, content }
 }
 

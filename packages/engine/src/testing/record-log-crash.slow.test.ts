@@ -18,7 +18,7 @@ const contentOf = (log: RecordLog): Content =>
   ])
 
 /** What a caller knows of a log. */
-interface Known {
+interface WorkloadState {
   /** Every record that was appended since the log was created. */
   appended: Content
   /** Number of records that were committed, or dropped. */
@@ -30,25 +30,29 @@ interface Known {
 }
 
 /** Records of different sizes in turns of different lengths, with syncs, drops and new opens between them. */
-async function runWorkload(known: Known, open: () => Promise<RecordLog>, use: (log: RecordLog) => void): Promise<void> {
+async function runWorkload(
+  state: WorkloadState,
+  open: () => Promise<RecordLog>,
+  use: (log: RecordLog) => void,
+): Promise<void> {
   const random = new SeededRandom(3)
   let log = await open()
   use(log)
   for (let turn = 0; turn < 60; turn++) {
     for (let i = random.below(8); i > 0; i--) {
-      const text = `${known.appended.length} `.repeat(1 + random.below(random.chance(0.1) ? 1200 : 60))
+      const text = `${state.appended.length} `.repeat(1 + random.below(random.chance(0.1) ? 1200 : 60))
       // `end` is at most the place that `append` is about to return.
-      known.appended.push([log.end, text])
+      state.appended.push([log.end, text])
       const place = log.append(Buffer.from(text), 0, text.length)
-      known.appended[known.appended.length - 1] = [place, text]
+      state.appended[state.appended.length - 1] = [place, text]
     }
-    known.commits.add(known.appended.length)
+    state.commits.add(state.appended.length)
     log.commit()
-    known.committed = known.appended.length
+    state.committed = state.appended.length
     if (turn % 7 === 3) await log.sync()
     if (turn % 9 === 8) {
-      known.dropped = known.appended[Math.floor(known.appended.length * 0.7)]![0]
-      log.dropBefore(known.dropped)
+      state.dropped = state.appended[Math.floor(state.appended.length * 0.7)]![0]
+      log.dropBefore(state.dropped)
     }
     // Background work ends here and there.
     if (turn % 5 === 4) await new Promise((resolve) => setImmediate(resolve))
@@ -61,7 +65,7 @@ async function runWorkload(known: Known, open: () => Promise<RecordLog>, use: (l
   await log.close()
 }
 
-interface Crash extends Known {
+interface Crash extends WorkloadState {
   disk: PowerCutStorage
   label: string
   /** All records before it survive a power cut. */
@@ -98,7 +102,7 @@ async function expectNoHole(
 
 describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
   test('a crash after any storage call loses at most the end of the log, and no synced record', async () => {
-    const known: Known = { appended: [], committed: 0, commits: new Set(), dropped: 0 }
+    const state: WorkloadState = { appended: [], committed: 0, commits: new Set(), dropped: 0 }
     const crashes: Crash[] = []
     let log: RecordLog | undefined
     let calls = 0
@@ -112,7 +116,7 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
         if (++calls % rounds(1, 6) !== 0) return
         const label = `call ${calls} (${operation} ${path})`
         const syncedEnd = log?.syncedEnd ?? 0
-        const now = { ...known, appended: [...known.appended], commits: new Set(known.commits), syncedEnd }
+        const now = { ...state, appended: [...state.appended], commits: new Set(state.commits), syncedEnd }
         crashes.push({ ...now, disk: storage.processCrashClone(), label, kept: Infinity, isPowerCut: false })
         for (const p of [0, 0.5, 1]) {
           const disk = storage.crashClone(p, calls)
@@ -121,7 +125,7 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
       },
     })
     await runWorkload(
-      known,
+      state,
       () => openLog(storage, {}, later),
       (opened) => {
         log = opened
@@ -194,9 +198,9 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
 
   test('after a flipped bit anywhere, no record is wrong, and none is missing without an error', async () => {
     const intact = new PowerCutStorage({ mapped })
-    const known: Known = { appended: [], committed: 0, commits: new Set(), dropped: 0 }
+    const state: WorkloadState = { appended: [], committed: 0, commits: new Set(), dropped: 0 }
     await runWorkload(
-      known,
+      state,
       () => openLog(intact),
       () => {},
     )
@@ -250,7 +254,7 @@ describe.each([
         return isHit && (fault !== 'short' || operation === 'append' || operation === 'commit') ? fault : undefined
       }
       const label = `call ${n}`
-      const known: Known = { appended: [], committed: 0, commits: new Set(), dropped: 0 }
+      const state: WorkloadState = { appended: [], committed: 0, commits: new Set(), dropped: 0 }
       let log: RecordLog | undefined
       /** Returns whether it succeeded. The error must have a code. */
       const attempt = async (action: () => unknown) => {
@@ -265,9 +269,9 @@ describe.each([
       /** What was not committed may be there or not. */
       const checkOpened = (opened: RecordLog) => {
         const found = contentOf(opened)
-        expect(found, label).toEqual(known.appended.slice(0, found.length))
-        expect(found.length, label).toBeGreaterThanOrEqual(known.committed)
-        known.appended = found
+        expect(found, label).toEqual(state.appended.slice(0, found.length))
+        expect(found.length, label).toBeGreaterThanOrEqual(state.committed)
+        state.appended = found
       }
       for (let turn = 0; turn < 40; turn++) {
         if (log === undefined) {
@@ -283,9 +287,9 @@ describe.each([
         const opened: RecordLog = log
         for (let i = 0; i < 5; i++) {
           const text = `${turn} ${i} `.repeat(40)
-          await attempt(() => known.appended.push([opened.append(Buffer.from(text), 0, text.length), text]))
+          await attempt(() => state.appended.push([opened.append(Buffer.from(text), 0, text.length), text]))
         }
-        if (await attempt(() => opened.commit())) known.committed = known.appended.length
+        if (await attempt(() => opened.commit())) state.committed = state.appended.length
         if (turn % 6 === 5) await attempt(() => opened.sync())
         if (turn % 20 === 19) {
           await attempt(() => opened.close())
@@ -310,11 +314,11 @@ describe('a full disk', () => {
     const disk = new PowerCutStorage({ mapped: true })
     const storage = new FaultStorage(disk)
     const log = await openInlineRecordLog(storage)
-    const places: number[] = []
+    const positions: number[] = []
     const add = (count: number) => {
       for (let i = 0; i < count; i++) {
-        places.push(log.append(Buffer.from(text), 0, text.length))
-        if (places.length % 5 === 0) log.commit()
+        positions.push(log.append(Buffer.from(text), 0, text.length))
+        if (positions.length % 5 === 0) log.commit()
       }
     }
     const fill = () => add(Infinity)
@@ -330,20 +334,20 @@ describe('a full disk', () => {
       expect(fill).toThrow(expect.objectContaining({ code: 'CASKADE_DISK_FULL' }))
       expect(fill).toThrow(expect.objectContaining({ code: 'CASKADE_DISK_FULL' }))
       log.commit()
-      expect(Array.from(log.records(), ({ place }) => place)).toEqual(places)
+      expect(Array.from(log.records(), ({ place }) => place)).toEqual(positions)
       const { bytes } = log
       log.dropBefore(log.end)
       expect(log.bytes).toBeLessThan(bytes / 2)
       const left = Array.from(log.records(), ({ place }) => place)
-      expect(left).toEqual(places.slice(places.length - left.length))
-      places.splice(0, places.length - left.length)
+      expect(left).toEqual(positions.slice(positions.length - left.length))
+      positions.splice(0, positions.length - left.length)
       storage.rule = () => undefined
     }
     await log.close()
     expect(disk.openFiles).toBe(0)
     const events: StoreEvent[] = []
     const reopened = await openInlineRecordLog(disk, { onEvent: (event) => events.push(event) })
-    expect(Array.from(reopened.records(), ({ place }) => place)).toEqual(places)
+    expect(Array.from(reopened.records(), ({ place }) => place)).toEqual(positions)
     expect(events.map(({ name }) => name)).toEqual(['recovered'])
   })
 })

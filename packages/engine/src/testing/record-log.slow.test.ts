@@ -41,7 +41,7 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
       let log = await openLog(disk)
       let model: Model = []
       let committed = 0
-      /** Forgets what `dropBefore` has removed: whole segments without a record from `place` on. */
+      /** Forgets what `dropBefore` has removed: whole segments without a record from `putFile` on. */
       const drop = (place: number) => {
         log.commit()
         log.dropBefore(place)
@@ -138,13 +138,13 @@ test.each([true, false])('damaged records are left out and reported, mapped %s',
     // Behind the header.
     const start = 4096 + random.below(content.length - 4096)
     for (let at = start; at < Math.min(start + random.pick([1, 512, 4096]), content.length); at++) content[at]! ^= 0x5a
-    disk.place(path, content)
+    disk.putFile(path, content)
     let reports = 0
     const options = { onDamage: () => reports++ }
     let again = await openInlineRecordLog(disk, options)
     const left = contentOf(again)
-    const places = new Set(left.map(([place]) => place))
-    expect(left, label).toEqual(model.filter(([place]) => places.has(place)))
+    const positions = new Set(left.map(([place]) => place))
+    expect(left, label).toEqual(model.filter(([place]) => positions.has(place)))
     expect(reports > 0, label).toBe(left.length < model.length)
     for (const [place, text] of left) expect(textOf(again.read(place)), label).toBe(text)
     if (reports > 0) damaged++

@@ -8,7 +8,7 @@ import { repairDirectory } from '../lsm/repair/repair-run.js'
 import type { RepairReport } from '../manifest/manifest-salvage.js'
 import { destroyDirectory } from '../repair.js'
 import { type Backend, backends, bitcask, lsm } from './backends.js'
-import { bytes, copyOf, type Intact, makeIntact, options, usedBytes } from './intact-store.js'
+import { bytes, copyOf, type IntactStore, makeIntact, options, usedBytes } from './intact-store.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 import { rounds } from './rounds.js'
 import { SeededRandom } from './seeded-random.js'
@@ -24,7 +24,11 @@ function repairOf(backend: Backend, disk: PowerCutStorage): Promise<RepairReport
 }
 
 /** Opens the repaired store and returns its content. Each value must have been written once, and writes must work. */
-async function contentAfter({ open }: Backend, disk: PowerCutStorage, intact: Intact): Promise<Map<string, string>> {
+async function contentAfter(
+  { open }: Backend,
+  disk: PowerCutStorage,
+  intact: IntactStore,
+): Promise<Map<string, string>> {
   const store = await open(disk, options)
   const found = new Map(
     [...store.scan()].map(({ key, value }) => [Buffer.from(key).toString(), Buffer.from(value).toString()]),
@@ -44,7 +48,7 @@ async function contentAfter({ open }: Backend, disk: PowerCutStorage, intact: In
 }
 
 /** Keys of the model whose newest value is lost. */
-const missed = (found: Map<string, string>, intact: Intact) =>
+const missed = (found: Map<string, string>, intact: IntactStore) =>
   [...intact.model].filter(([key, value]) => found.get(key) !== value).map(([key]) => key)
 
 const cases = backends.flatMap((backend) => [true, false].map((mapped) => ({ name: backend.name, backend, mapped })))
@@ -105,7 +109,7 @@ describe.each(cases)('repair, $name, mapped $mapped', ({ backend, mapped }) => {
           if (length === undefined) disk.remove(`/store/${name}`)
           else {
             const damaged = zeroed ? content.slice().fill(0, length, length + 700) : content.subarray(0, length)
-            disk.place(`/store/${name}`, damaged)
+            disk.putFile(`/store/${name}`, damaged)
           }
           const damage = length === undefined ? 'missing' : `${zeroed ? 'zeroed from' : 'cut to'} ${length}`
           const label = `${name} ${damage}`
@@ -133,7 +137,7 @@ describe.each(cases)('repair, $name, mapped $mapped', ({ backend, mapped }) => {
       const disk = copyOf(intact)
       const damaged = intact.files.get(tables[0]!)!.slice()
       damaged[backend === lsm ? 60 : 4200]! ^= 1
-      disk.place(`/store/${tables[0]}`, damaged)
+      disk.putFile(`/store/${tables[0]}`, damaged)
       for (const name of intact.files.keys())
         if (name === 'CURRENT' || (name.startsWith('MANIFEST') && without !== 'CURRENT')) disk.remove(`/store/${name}`)
       disk.syncDirectory('/store')
@@ -216,7 +220,7 @@ test('after a repair of a bitcask store, readers of changes() get an error inste
 test('destroy removes only the files of the store', async () => {
   const intact = await makeIntact(lsm, true)
   const disk = copyOf(intact)
-  disk.place('/store/notes.txt', bytes('precious'))
+  disk.putFile('/store/notes.txt', bytes('precious'))
   const store = await lsm.open(disk, options)
   await expect(destroyDirectory(disk, '/store')).rejects.toMatchObject({ code: 'CASKADE_LOCKED' })
   await store.close()

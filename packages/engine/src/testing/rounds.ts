@@ -6,13 +6,13 @@ export const rounds = (all: number, few: number): number => (process.env.CASKADE
 const isCi = (): boolean => process.env.CASKADE_TEST_CI === '1'
 
 /** The cases of one test. `.ci/run` has only those at these places, where -1 is the last. */
-export function cells<Cell>(all: readonly Cell[], ...inCi: [number, ...number[]]): Cell[] {
-  if (inCi.some((place) => all.at(place) === undefined)) throw new RangeError(`${all.length} cases lack one of ${inCi}`)
-  return isCi() ? inCi.map((place) => all.at(place)!) : [...all]
+export function ciCases<Case>(all: readonly Case[], ...inCi: [number, ...number[]]): Case[] {
+  if (inCi.some((index) => all.at(index) === undefined)) throw new RangeError(`${all.length} cases lack one of ${inCi}`)
+  return isCi() ? inCi.map((index) => all.at(index)!) : [...all]
 }
 
 /**
  * False in `.ci/run`: the condition for declaring a test that it leaves out. Each argument names a test that has the rule
  * there, as `end/of/path.test.ts: words of its title`. test/tiers.test.ts checks them.
  */
-export const beyondCi = (..._holders: [string, ...string[]]): boolean => !isCi()
+export const beyondCi = (..._coveringTests: [string, ...string[]]): boolean => !isCi()

@@ -26,7 +26,7 @@ async function sequencesOf(): Promise<number[]> {
 }
 
 /** The store takes writes with the next sequences, and a later open without `sequenceMax` has them, and nothing else. */
-async function expectToGoOn(store: LsmStore, disk: PowerCutStorage, random: SeededRandom, label: string) {
+async function expectToContinue(store: LsmStore, disk: PowerCutStorage, random: SeededRandom, label: string) {
   const state = storeState(store)
   const { sequence } = store.stats()
   const snapshot = store.snapshot()
@@ -108,10 +108,10 @@ test.each([true, false])(
         const steps = sequences.findLastIndex((last) => last <= sequence)
         expect(sequences[steps], `${named}: a batch is split`).toBe(sequence)
         expect(storeState(opened), named).toBe(states[steps])
-        const wanted = sequences.findLast((last) => last <= sequenceMax)!
-        expect(sequence, named).toBeGreaterThanOrEqual(Math.min(wanted, kept))
+        const expected = sequences.findLast((last) => last <= sequenceMax)!
+        expect(sequence, named).toBeGreaterThanOrEqual(Math.min(expected, kept))
         if (sequenceMax < to) cuts++
-        await expectToGoOn(opened, disk, random, named)
+        await expectToContinue(opened, disk, random, named)
       }
     }
     await store.close()

@@ -39,8 +39,8 @@ const sliced: Open = (storage, options, later) =>
 const both = Object.entries({ lsm, bitcask })
 
 const keyOf = (i: number): string => `key:${String(i).padStart(6, '0')}`
-const figure = (store: Store, name: string): number => store.stats().details[name] ?? 0
-const mergesOf = (store: Store): number => figure(store, 'lsm.compactions') + figure(store, 'bitcask.merges')
+const stat = (store: Store, name: string): number => store.stats().details[name] ?? 0
+const mergesOf = (store: Store): number => stat(store, 'lsm.compactions') + stat(store, 'bitcask.merges')
 const settle = async (): Promise<void> => {
   for (let turn = 0; turn < 20; turn++) await nextTurn()
 }
@@ -94,7 +94,7 @@ class Sessions {
     await work(store)
     if (ending === 'close') await store.close()
     else if (ending === 'natural exit') await settle()
-    this.mergedBytes += figure(store, 'lsm.bytesCompacted') + figure(store, 'bitcask.bytesMerged')
+    this.mergedBytes += stat(store, 'lsm.bytesCompacted') + stat(store, 'bitcask.bytesMerged')
     if (ending !== 'close') this.disk = kill()
     // A real directory also has the file LOCK.
     this.filesMax = Math.max(this.filesMax, this.disk.list(storeDirectory).length + 1)
@@ -226,7 +226,7 @@ describe.each(both)('%s', (_, open) => {
   })
 
   /** The next open has to merge. All of it is synced. */
-  async function indebted(ending: Ending): Promise<Sessions> {
+  async function withCompactionDebt(ending: Ending): Promise<Sessions> {
     const sessions = new Sessions(open)
     await sessions.fill(keys)
     for (let n = 0; ; n++) {
@@ -242,7 +242,7 @@ describe.each(both)('%s', (_, open) => {
   test.each(['close', 'exit at once'] as const)(
     'a crash after any storage call of the owed work loses nothing; sessions ended by %s',
     async (ending) => {
-      const sessions = await indebted(ending)
+      const sessions = await withCompactionDebt(ending)
       const { disk } = sessions
       const crashes: [string, PowerCutStorage][] = []
       disk.onChange = (operation, path) => {
@@ -261,7 +261,7 @@ describe.each(both)('%s', (_, open) => {
   )
 
   test.each(['EIO', 'ENOSPC'] as const)('an open survives %s at any storage call of the owed work', async (fault) => {
-    const sessions = await indebted('close')
+    const sessions = await withCompactionDebt('close')
     const counting = new FaultStorage(sessions.disk.processCrashClone())
     await open(counting, { isServer: true }, () => {})
     let failed = 0
@@ -282,7 +282,7 @@ describe.each(both)('%s', (_, open) => {
   })
 
   test.each(['EIO', 'ENOSPC'] as const)('after a merge that fails with %s, a session works as usual', async (fault) => {
-    const sessions = await indebted('close')
+    const sessions = await withCompactionDebt('close')
     const storage = new FaultStorage(sessions.disk)
     storage.rule = ({ operation, path }) =>
       /\.(sst|data)$/.test(path) && operation.startsWith('create') ? fault : undefined
@@ -300,7 +300,7 @@ describe.each(both)('%s', (_, open) => {
   })
 
   test('a server does not wait for owed work, and starts it at once', async () => {
-    const sessions = await indebted('exit at once')
+    const sessions = await withCompactionDebt('exit at once')
     const jobs: (() => void)[] = []
     await using store = await open(sessions.disk, { isServer: true }, (run) => jobs.push(run))
     expect(mergesOf(store)).toBe(0)
@@ -448,7 +448,7 @@ describe('lsm', () => {
     }
     const expectMerged = async () => {
       expect(mergesOf(store)).toBe(1)
-      expect(figure(store, 'lsm.bytesCompacted')).toBeLessThan(10_000)
+      expect(stat(store, 'lsm.bytesCompacted')).toBeLessThan(10_000)
       sessions.check(store)
       await store.close()
       await sessions.run('close', (reopened) => sessions.check(reopened))
@@ -463,7 +463,7 @@ describe('lsm', () => {
     await ingest(sessions, store, keyOf(5))
     sessions.put(store, keyOf(9))
     await store.flush()
-    expect(figure(store, 'lsm.level0.tables')).toBe(8)
+    expect(stat(store, 'lsm.level0.tables')).toBe(8)
     await release()
     await expectMerged()
   })

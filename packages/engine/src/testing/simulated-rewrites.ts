@@ -18,13 +18,13 @@ function tableOf(from: number, to: number, entries: number, bytes: number): Tabl
 
 const sum = (tables: Table[], field: 'entries' | 'fileBytes') => tables.reduce((all, table) => all + table[field], 0)
 
-function merged(inputs: Table[], cutKeys: readonly Uint8Array[] = []): Table[] {
+function merged(inputs: Table[], splitKeyBytes: readonly Uint8Array[] = []): Table[] {
   const full = (32 * MiB) / recordBytes.compacted
   const edges = inputs.flatMap(({ from, to }) => [from, to])
-  const cuts = cutKeys
+  const splitKeys = splitKeyBytes
     .map((key) => Number(String(key)))
-    .filter((cut) => cut > Math.min(...edges) && cut < Math.max(...edges))
-  const [first, ...bounds] = [...new Set([...edges, ...cuts])].sort((a, b) => a - b)
+    .filter((splitKey) => splitKey > Math.min(...edges) && splitKey < Math.max(...edges))
+  const [first, ...bounds] = [...new Set([...edges, ...splitKeys])].sort((a, b) => a - b)
   const outputs: Table[] = []
   let [from, at, entries] = [first!, first!, 0]
   for (const bound of bounds) {
@@ -38,7 +38,7 @@ function merged(inputs: Table[], cutKeys: readonly Uint8Array[] = []): Table[] {
     }
     entries += (bound - at) * density
     at = bound
-    if (!cuts.includes(at) || from === at) continue
+    if (!splitKeys.includes(at) || from === at) continue
     outputs.push(tableOf(from, at, entries, recordBytes.compacted))
     from = at
     entries = 0
@@ -73,9 +73,9 @@ export function simulatedCompactions(keys: number, memoryBytes: number): Simulat
       const choice = chooseCompaction(levels, new Set(), sizes().policy)
       if (choice === undefined) break
       const inputs = levels.flat().filter((table) => choice.inputs.includes(table.number))
-      const outputs = choice.move ? inputs : merged(inputs, choice.cuts)
-      if (!choice.move) rewrites += sum(outputs, 'entries')
-      if (!choice.move) largestJobBytes = Math.max(largestJobBytes, sum(inputs, 'fileBytes'))
+      const outputs = choice.isTrivialMove ? inputs : merged(inputs, choice.splitKeys)
+      if (!choice.isTrivialMove) rewrites += sum(outputs, 'entries')
+      if (!choice.isTrivialMove) largestJobBytes = Math.max(largestJobBytes, sum(inputs, 'fileBytes'))
       levels = levels.map((tables) => tables.filter((table) => !inputs.includes(table)))
       levels[choice.outputLevel]!.push(...outputs)
       if (choice.outputLevel > 0) levels[choice.outputLevel]!.sort((a, b) => a.from - b.from)

@@ -1,10 +1,10 @@
 import { testKey } from './encrypted-disk.js'
-import { cells } from './rounds.js'
-import { bitcaskInTemporaryDirectory, lsmInTemporaryDirectory } from './store-places.js'
+import { ciCases } from './rounds.js'
+import { bitcaskInTemporaryDirectory, lsmInTemporaryDirectory } from './store-locations.js'
 import { storeSuite } from './store-suite.js'
 
 // In CI, stores without mapped files run on the simulated disk.
-for (const mmap of cells(['auto', 'off'] as const, 0)) {
+for (const mmap of ciCases(['auto', 'off'] as const, 0)) {
   storeSuite(`LSM, mmap ${mmap}`, lsmInTemporaryDirectory({ mmap }))
   storeSuite(`Bitcask, mmap ${mmap}`, bitcaskInTemporaryDirectory({ mmap }))
 }

@@ -6,15 +6,15 @@ import { inKeyOrder } from './in-key-order.js'
 import { openInlineBitcask } from './inline-bitcask.js'
 import { InlineStoreDisk, openInline } from './inline-store.js'
 import { PowerCutStorage } from './power-cut-storage.js'
-import { beyondCi, cells } from './rounds.js'
+import { beyondCi, ciCases } from './rounds.js'
 import { storeSuite } from './store-suite.js'
-import type { StorePlace } from './suite/suite-store.js'
+import type { StoreLocation } from './suite/suite-store.js'
 
 // The store suite on a simulated disk, with background jobs on the calling thread.
 const memtableBytes = 64 << 10
 const changesBytes = 2 << 20
 
-function onInlineDisk(mapped: boolean, options: Partial<LsmOptions> = {}): () => StorePlace {
+function onInlineDisk(mapped: boolean, options: Partial<LsmOptions> = {}): () => StoreLocation {
   return () => {
     const disk = new InlineStoreDisk({ mapped })
     return {
@@ -25,7 +25,7 @@ function onInlineDisk(mapped: boolean, options: Partial<LsmOptions> = {}): () =>
   }
 }
 
-function bitcaskOnInlineDisk(mapped: boolean, options: Partial<BitcaskOptions> = {}): () => StorePlace {
+function bitcaskOnInlineDisk(mapped: boolean, options: Partial<BitcaskOptions> = {}): () => StoreLocation {
   return () => {
     const storage = new PowerCutStorage({ mapped })
     return {
@@ -40,7 +40,7 @@ function bitcaskOnInlineDisk(mapped: boolean, options: Partial<BitcaskOptions> =
 storeSuite('LSM, jobs in place, mapped, sync', onInlineDisk(true, { durability: 'sync' }))
 if (beyondCi('store-suite-inline.slow.test.ts: cache of 8 blocks'))
   storeSuite('LSM, jobs in place, not mapped', onInlineDisk(false))
-for (const mapped of cells([true, false], 1)) {
+for (const mapped of ciCases([true, false], 1)) {
   const tables = { blockBytes: 300, bloomBitsPerKey: 10, compression: 'lz4' } as const
   storeSuite(
     `LSM, jobs in place, ${mapped ? 'mapped' : 'not mapped'}, cache of 8 blocks`,

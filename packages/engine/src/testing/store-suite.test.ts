@@ -1,5 +1,5 @@
 import { MemoryStore } from '../memory-store.js'
-import { changesBytes } from './store-places.js'
+import { changesBytes } from './store-locations.js'
 import { storeSuite } from './store-suite.js'
 
 // The .slow files beside this one run the suite on both kinds of store, with real files and on a simulated disk.

@@ -12,7 +12,7 @@ import { recordSuite } from './suite/record-suite.js'
 import { scanSuite } from './suite/scan-suite.js'
 import { sequenceSuite } from './suite/sequence-suite.js'
 import { snapshotSuite } from './suite/snapshot-suite.js'
-import { type StorePlace, SuiteStore } from './suite/suite-store.js'
+import { type StoreLocation, SuiteStore } from './suite/suite-store.js'
 
 const suites = [
   recordSuite,
@@ -31,11 +31,11 @@ const suites = [
 ]
 
 /** The tests that every store must pass. */
-export function storeSuite(name: string, makePlace: () => StorePlace): void {
+export function storeSuite(name: string, makeLocation: () => StoreLocation): void {
   describe(`store suite: ${name}`, () => {
-    const use = new SuiteStore(makePlace)
-    beforeEach(() => use.begin())
-    afterEach(() => use.end())
-    for (const suite of suites) suite(use)
+    const fixture = new SuiteStore(makeLocation)
+    beforeEach(() => fixture.begin())
+    afterEach(() => fixture.end())
+    for (const suite of suites) suite(fixture)
   })
 }

@@ -6,13 +6,13 @@ import type { KeyRange, Store } from '../store.js'
 import { inKeyOrder } from './in-key-order.js'
 import { openInlineBitcask } from './inline-bitcask.js'
 import { openInline } from './inline-store.js'
-import type { Run } from './operations.js'
+import type { StoreRun } from './operations.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 
 /** The store in memory that a subject is compared with. */
-export function modelRun({ deletesByKey }: Pick<Subject, 'deletesByKey'>): Run {
+export function modelRun({ deletesByKey }: Pick<Subject, 'deletesByKey'>): StoreRun {
   const memory = new MemoryStore({ clock: () => run.now })
-  const run: Run = {
+  const run: StoreRun = {
     store: deletesByKey ? byKey(memory) : memory,
     snapshots: [],
     now: 1000,
@@ -61,9 +61,9 @@ export const bitcask = (options: Partial<BitcaskOptions> = {}, mapped = true): S
   open: async (storage, clock) => inKeyOrder(await openInlineBitcask(storage, { clock, ...options })),
 })
 
-export async function newRun(open: (clock: () => number) => Promise<Store>): Promise<Run> {
+export async function newRun(open: (clock: () => number) => Promise<Store>): Promise<StoreRun> {
   const opened = () => open(() => run.now)
-  const run: Run = {
+  const run: StoreRun = {
     store: undefined as never,
     snapshots: [],
     now: 1000,
@@ -76,7 +76,7 @@ export async function newRun(open: (clock: () => number) => Promise<Store>): Pro
   return run
 }
 
-export async function subjectRun({ open, mapped = true }: Subject): Promise<{ run: Run; disk: PowerCutStorage }> {
+export async function subjectRun({ open, mapped = true }: Subject): Promise<{ run: StoreRun; disk: PowerCutStorage }> {
   const disk = new PowerCutStorage({ mapped })
   const run = await newRun((clock) => {
     expect(disk.openFiles, 'files left open').toBe(0)

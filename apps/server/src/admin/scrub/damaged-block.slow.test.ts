@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { hiddenPrefix, hiddenSpace, newEncryptionKey, type Store } from '@caskade/engine'
-import { cells } from '@caskade/engine/testing'
+import { ciCases } from '@caskade/engine/testing'
 import { expect, test, vi } from 'vitest'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { redisClient } from '../../testing/redis-client.js'
@@ -40,7 +40,7 @@ const spaceOf = (key: Uint8Array): string =>
   Object.entries(hiddenSpace).find(([, space]) => Buffer.from(key).indexOf(hiddenPrefix(space)) === 0)?.[0] ?? 'plain'
 
 // Only strong partitions have pages, index entries and history. Blocks of multi-master records: damage.slow.test.ts.
-test.each(cells(['encrypted', 'plain'], 0))(
+test.each(ciCases(['encrypted', 'plain'], 0))(
   'a block of pages, index entries, history or values in %s files heals with less than a twentieth of the records',
   async (files) => {
     await using cluster = await createTestCluster({

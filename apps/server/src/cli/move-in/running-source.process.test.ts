@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { cells, rounds } from '@caskade/engine/testing'
+import { ciCases, rounds } from '@caskade/engine/testing'
 import { freePort } from '@caskade/loadgen/testing'
 import { describe, expect, test, vi } from 'vitest'
 import { nodeWithCommands, startServer } from '../../testing/caskade-process.js'
@@ -34,7 +34,7 @@ function startLoad(port: number) {
   }
 }
 
-describe.for(cells(sourcePrograms, -1))('$name', ({ program, isInstalled }) => {
+describe.for(ciCases(sourcePrograms, -1))('$name', ({ program, isInstalled }) => {
   test.skipIf(!isInstalled)(
     'under load, nothing is lost or applied twice when the import, the connection or the node is killed',
     async () => {

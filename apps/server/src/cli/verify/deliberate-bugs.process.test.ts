@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { cells } from '@caskade/engine/testing'
+import { ciCases } from '@caskade/engine/testing'
 import { test } from 'vitest'
 import type { BugRun } from '../../testing/verify-with-bug.js'
 
@@ -53,7 +53,7 @@ const bugs: Record<string, [Omit<BugRun, 'roundsMax'>, RegExp]> = {
   ],
 }
 
-test.for(cells(Object.entries(bugs), 3, 4))('the clients find over TCP: %s', async ([, [run, said]], { expect }) => {
+test.for(ciCases(Object.entries(bugs), 3, 4))('the clients find over TCP: %s', async ([, [run, said]], { expect }) => {
   expect(await verdictOf({ ...run, roundsMax: 40, until: said.source })).toMatch(said)
 })
 

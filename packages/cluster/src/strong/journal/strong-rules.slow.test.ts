@@ -1,4 +1,4 @@
-import { cells, rounds } from '@caskade/engine/testing'
+import { ciCases, rounds } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
 import { blockBugs, blockHistories } from '../../testing/block-bugs.js'
 import { Violation } from '../../testing/checked-partition.js'
@@ -27,7 +27,7 @@ test('a damaged owner also heals if its leader sends all entries in place of a s
 const others = Object.entries(bugs).filter(([name]) => !(name in histories))
 
 // These test the checks. strong-node.slow.test.ts and blocks.slow.test.ts run the histories without a bug.
-test.each(cells(others, 0))('random histories find that %s', async (name, bug) => {
+test.each(ciCases(others, 0))('random histories find that %s', async (name, bug) => {
   const modules = await withStrongBug(bug)
   const runAll = () => {
     for (let seed = 3301; seed <= 4300; seed++) runStrongHistory({ seed, modules, hasBlocks: name in blockBugs })

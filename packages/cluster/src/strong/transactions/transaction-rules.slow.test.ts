@@ -1,4 +1,4 @@
-import { cells } from '@caskade/engine/testing'
+import { ciCases } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { Violation } from '../../testing/checked-partition.js'
 import { ModelJournalStorage, ModelStrongStore } from '../../testing/model-journal.js'
@@ -112,7 +112,7 @@ const exact = [withoutLimit, givenUp, readAfterCommit, keptLock]
 const others = Object.entries(transactionBugs).filter(([name]) => !exact.includes(name))
 
 // These test the checks. transactions.slow.test.ts runs the histories without a bug. Some bugs need hundreds of seeds.
-test.each(cells(others, 0))('random histories find that %s', { timeout: 900_000 }, async (_, bug) => {
+test.each(ciCases(others, 0))('random histories find that %s', { timeout: 900_000 }, async (_, bug) => {
   const modules = await withStrongBug(bug)
   const runAll = () => {
     for (let seed = 1; seed <= 1000; seed++) runTransactionHistory(seed, modules)

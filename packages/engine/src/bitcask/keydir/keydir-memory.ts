@@ -20,14 +20,14 @@ export interface ChunkRun {
 export function* chunkRuns(lines: ArrayLike<number>): Generator<ChunkRun> {
   let run: ChunkRun = { first: 0, end: 0, lines: 0, isShared: true }
   for (let table = 0; table < lines.length; table++) {
-    const own = lines[table]!
-    const isShared = own <= sharedLinesMax
-    if (!isShared || !run.isShared || run.lines + own > chunkLines) {
+    const tableLines = lines[table]!
+    const isShared = tableLines <= sharedLinesMax
+    if (!isShared || !run.isShared || run.lines + tableLines > chunkLines) {
       if (run.lines > 0) yield run
       run = { first: table, end: table, lines: 0, isShared }
     }
     run.end = table + 1
-    run.lines += own
+    run.lines += tableLines
   }
   if (run.lines > 0) yield run
 }
@@ -57,11 +57,11 @@ export class KeydirMemory {
   #end = 0
   #cleaning = -1
   /** The current chunk was used before, and has to be zeroed. */
-  #used = false
-  #dead = 0
-  #total = 0
+  #needsZeroing = false
+  #deadLines = 0
+  #totalLines = 0
   /** The memory of a dropped chunk, for the next one: it need not be allocated and collected each time. */
-  #spare: Uint32Array | undefined
+  #pooledChunk: Uint32Array | undefined
 
   /** The chunk of a position. `wordOf(position)` is the index of the line's first word in it. */
   words(position: number): Uint32Array {
@@ -69,29 +69,29 @@ export class KeydirMemory {
   }
 
   get byteLength(): number {
-    return this.#total * lineWords * 4
+    return this.#totalLines * lineWords * 4
   }
 
   /** Returns the position of zeroed, consecutive lines. */
   allocate(lines: number): number {
     if (lines > sharedLinesMax) return this.#addChunk(lines) * chunkLines
-    if (this.#next + lines > this.#end) this.#begin(lines)
-    return this.#take(lines)
+    if (this.#next + lines > this.#end) this.#beginChunk(lines)
+    return this.#bumpAllocate(lines)
   }
 
   /** The same for a run of `chunkRuns`. */
   allocateRun({ lines, isShared }: ChunkRun): number {
     if (!isShared) return this.allocate(lines)
-    this.#begin(lines)
-    return this.#take(lines)
+    this.#beginChunk(lines)
+    return this.#bumpAllocate(lines)
   }
 
-  #take(lines: number): number {
+  #bumpAllocate(lines: number): number {
     const chunk = this.#chunks[this.#current]!
     const line = this.#next
     this.#next += lines
     chunk.live += lines
-    if (this.#used) chunk.words.fill(0, line * lineWords, (line + lines) * lineWords)
+    if (this.#needsZeroing) chunk.words.fill(0, line * lineWords, (line + lines) * lineWords)
     return this.#current * chunkLines + line
   }
 
@@ -99,7 +99,7 @@ export class KeydirMemory {
     const number = position >>> 16
     const chunk = this.#chunks[number]!
     chunk.live -= lines
-    this.#dead += lines
+    this.#deadLines += lines
     if (chunk.live === 0 && number !== this.#current) this.#drop(number)
   }
 
@@ -107,18 +107,18 @@ export class KeydirMemory {
    * The number of the chunk to clean, or -1: allocate its live tables elsewhere, then release them here. It is the same
    * chunk until no table is left in it.
    */
-  toClean(): number {
-    if (this.#cleaning < 0) this.#cleaning = this.#deadest()
+  chunkToClean(): number {
+    if (this.#cleaning < 0) this.#cleaning = this.#mostDeadChunk()
     return this.#cleaning
   }
 
-  /** The chunk that `toClean` has chosen. -1: there is none, or it has been dropped. */
+  /** The chunk that `chunkToClean` has chosen. -1: there is none, or it has been dropped. */
   get cleaning(): number {
     return this.#cleaning
   }
 
-  #deadest(): number {
-    if (this.#dead * 7 < this.#total || this.#dead < chunkLines) return -1
+  #mostDeadChunk(): number {
+    if (this.#deadLines * 7 < this.#totalLines || this.#deadLines < chunkLines) return -1
     let worst = -1
     for (const [number, chunk] of this.#chunks.entries()) {
       if (number === this.#current || chunk.live === 0) continue
@@ -127,15 +127,15 @@ export class KeydirMemory {
     return worst
   }
 
-  #begin(linesMin: number): void {
+  #beginChunk(linesMin: number): void {
     const old = this.#current
     // The unused rest of the old chunk counts as dead.
-    if (old >= 0) this.#dead += this.#end - this.#next
-    const lines = Math.min(Math.max(this.#total, 2 * linesMin, firstChunkLines), chunkLines)
-    const spare = lines === chunkLines ? this.#spare : undefined
-    if (spare !== undefined) this.#spare = undefined
-    this.#used = spare !== undefined
-    this.#current = this.#addChunk(lines, spare)
+    if (old >= 0) this.#deadLines += this.#end - this.#next
+    const lines = Math.min(Math.max(this.#totalLines, 2 * linesMin, firstChunkLines), chunkLines)
+    const pooled = lines === chunkLines ? this.#pooledChunk : undefined
+    if (pooled !== undefined) this.#pooledChunk = undefined
+    this.#needsZeroing = pooled !== undefined
+    this.#current = this.#addChunk(lines, pooled)
     this.#chunks[this.#current]!.live = 0
     this.#next = 0
     this.#end = lines
@@ -145,15 +145,15 @@ export class KeydirMemory {
   #addChunk(lines: number, words: Uint32Array = new Uint32Array(lines * lineWords)): number {
     const number = this.#free.pop() ?? this.#chunks.length
     this.#chunks[number] = { words, lines, live: lines }
-    this.#total += lines
+    this.#totalLines += lines
     return number
   }
 
   #drop(number: number): void {
     const { lines, words } = this.#chunks[number]!
-    if (lines === chunkLines) this.#spare = words
-    this.#dead -= lines
-    this.#total -= lines
+    if (lines === chunkLines) this.#pooledChunk = words
+    this.#deadLines -= lines
+    this.#totalLines -= lines
     this.#chunks[number] = { words: noWords, lines: 0, live: 0 }
     this.#free.push(number)
     if (number === this.#cleaning) this.#cleaning = -1

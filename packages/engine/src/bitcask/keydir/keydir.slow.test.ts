@@ -12,7 +12,7 @@ import {
   offsetLimit,
 } from './keydir.js'
 
-interface Place {
+interface KeyLocation {
   slot: number
   hash: number
   file: number
@@ -21,40 +21,41 @@ interface Place {
 
 /** A keydir and a map with the same keys. `name` identifies a key, also among those with the same fingerprint. */
 class Model {
-  readonly places = new Map<string, Place>()
+  readonly locations = new Map<string, KeyLocation>()
   readonly keydir = new Keydir()
 
   /** As a store does it: checks each entry found until it is the one of the key. */
-  find(slot: number, hash: number, wanted: Place | undefined, view = 0): boolean {
+  find(slot: number, hash: number, expected: KeyLocation | undefined, view = 0): boolean {
     if (!this.keydir.find(slot, hash, view)) return false
     do {
-      if (wanted !== undefined && this.keydir.file === wanted.file && this.keydir.offset === wanted.offset) return true
+      if (expected !== undefined && this.keydir.file === expected.file && this.keydir.offset === expected.offset)
+        return true
     } while (this.keydir.findNext())
     return false
   }
 
-  put(name: string, place: Place): void {
-    const old = this.places.get(name)
-    const found = this.find(place.slot, place.hash, old)
+  put(name: string, location: KeyLocation): void {
+    const old = this.locations.get(name)
+    const found = this.find(location.slot, location.hash, old)
     expect(found).toBe(old !== undefined)
-    if (found) this.keydir.replace(place.file, place.offset)
-    else this.keydir.insert(place.slot, place.hash, place.file, place.offset)
-    this.places.set(name, place)
+    if (found) this.keydir.replace(location.file, location.offset)
+    else this.keydir.insert(location.slot, location.hash, location.file, location.offset)
+    this.locations.set(name, location)
   }
 
   remove(name: string): void {
-    const old = this.places.get(name)
+    const old = this.locations.get(name)
     if (old === undefined) return
     expect(this.find(old.slot, old.hash, old)).toBe(true)
     this.keydir.remove()
-    this.places.delete(name)
+    this.locations.delete(name)
   }
 
   check(): void {
-    expect(this.keydir.size).toBe(this.places.size)
-    for (const place of this.places.values()) expect(this.find(place.slot, place.hash, place)).toBe(true)
-    for (const slot of new Set([...this.places.values()].map(({ slot }) => slot)))
-      expect(entriesOf(this.keydir, slot)).toEqual(placesOf(this.places.values(), slot))
+    expect(this.keydir.size).toBe(this.locations.size)
+    for (const location of this.locations.values()) expect(this.find(location.slot, location.hash, location)).toBe(true)
+    for (const slot of new Set([...this.locations.values()].map(({ slot }) => slot)))
+      expect(entriesOf(this.keydir, slot)).toEqual(locationsOf(this.locations.values(), slot))
   }
 }
 
@@ -76,9 +77,9 @@ function entriesOf(keydir: Keydir, slot: number, view = 0): string[] {
   return found.sort()
 }
 
-const placesOf = (places: Iterable<Place>, slot: number) =>
-  [...places]
-    .filter((place) => place.slot === slot)
+const locationsOf = (locations: Iterable<KeyLocation>, slot: number) =>
+  [...locations]
+    .filter((location) => location.slot === slot)
     .map(({ hash, file, offset }) => asText(hash, file, offset))
     .sort()
 
@@ -103,12 +104,12 @@ test('behaves as a map after any changes', () => {
       const next = offsets()
       for (const { name, hash, slot, remove } of steps) {
         const key = `${name}`
-        const known = model.places.get(key)
+        const known = model.locations.get(key)
         if (remove) model.remove(key)
         else model.put(key, { slot: known?.slot ?? slot, hash: known?.hash ?? hash, file: name, offset: next() })
       }
       model.check()
-      for (const name of [...model.places.keys()]) model.remove(name)
+      for (const name of [...model.locations.keys()]) model.remove(name)
       expect(model.keydir.size).toBe(0)
       for (const slot of [0, 1, slotCount - 1]) expect(model.keydir.entries(slot)).toHaveLength(0)
     }),
@@ -128,27 +129,28 @@ test('a read view shows the entries that were there when it was opened', () => {
       ),
       (steps) => {
         const model = new Model()
-        const views = new Map<number, Place[]>()
+        const views = new Map<number, KeyLocation[]>()
         const next = offsets()
         for (const each of steps) {
-          if (each === 'open') views.set(model.keydir.openView(), [...model.places.values()])
+          if (each === 'open') views.set(model.keydir.openView(), [...model.locations.values()])
           else if (each === 'clear') {
             model.keydir.clear()
-            model.places.clear()
+            model.locations.clear()
           } else if (each === 'close') {
             const oldest = views.keys().next().value
             if (oldest !== undefined) model.keydir.closeView(oldest)
             views.delete(oldest!)
           } else if (each.remove) model.remove(`${each.name}`)
           else {
-            const known = model.places.get(`${each.name}`)
-            const place = { slot: known?.slot ?? each.slot, hash: known?.hash ?? each.hash, file: each.name }
-            model.put(`${each.name}`, { ...place, offset: next() })
+            const known = model.locations.get(`${each.name}`)
+            const location = { slot: known?.slot ?? each.slot, hash: known?.hash ?? each.hash, file: each.name }
+            model.put(`${each.name}`, { ...location, offset: next() })
           }
-          for (const [view, places] of views) {
+          for (const [view, locations] of views) {
             for (const slot of [0, 1, slotCount - 1])
-              expect(entriesOf(model.keydir, slot, view)).toEqual(placesOf(places, slot))
-            for (const place of places) expect(model.find(place.slot, place.hash, place, view)).toBe(true)
+              expect(entriesOf(model.keydir, slot, view)).toEqual(locationsOf(locations, slot))
+            for (const location of locations)
+              expect(model.find(location.slot, location.hash, location, view)).toBe(true)
           }
         }
         model.check()

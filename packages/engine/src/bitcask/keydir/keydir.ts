@@ -161,13 +161,13 @@ export class Keydir {
 
   /** Points the entry found at another record of its key. */
   replace(file: number, offset: number): void {
-    this.#preserve(this.#slot)
+    this.#copyOnWrite(this.#slot)
     writeEntry(this.#words, this.#at, this.#fingerprint, file, offset)
   }
 
   /** Adds a key that the keydir does not have. */
   insert(slot: number, hash: number, file: number, offset: number): void {
-    this.#preserve(slot)
+    this.#copyOnWrite(slot)
     const count = ++this.#counts[slot]!
     this.#size++
     const lines = this.#root[2 * slot + 1]!
@@ -182,7 +182,7 @@ export class Keydir {
   /** Removes the entry found. */
   remove(): void {
     const slot = this.#slot
-    this.#preserve(slot)
+    this.#copyOnWrite(slot)
     this.#closeGap(this.#at)
     const count = --this.#counts[slot]!
     this.#size--
@@ -253,7 +253,7 @@ export class Keydir {
 
   /** Moves tables out of the chunk that is being cleaned, about `linesMax` lines. */
   #clean(linesMax: number): void {
-    const chunk = this.#memory.toClean()
+    const chunk = this.#memory.chunkToClean()
     if (chunk < 0) return
     const root = this.#root
     let moved = 0
@@ -322,7 +322,7 @@ export class Keydir {
   load(slot: number, entries: PackedEntries): void {
     const count = entries.length / 2
     if (count === 0) return
-    this.#preserve(slot)
+    this.#copyOnWrite(slot)
     const lines = linesFor(Math.ceil(count * growth))
     const position = this.#memory.allocate(lines)
     const words = this.#memory.words(position)
@@ -402,7 +402,7 @@ export class Keydir {
   clear(): void {
     for (let slot = this.nextSlot(0, 1, 0); slot < slotCount; slot = this.nextSlot(slot + 1, 1, 0)) {
       const lines = this.#root[2 * slot + 1]!
-      this.#preserve(slot)
+      this.#copyOnWrite(slot)
       this.#memory.release(this.#root[2 * slot]!, lines)
       this.#root[2 * slot + 1] = 0
       this.#counts[slot] = 0
@@ -425,14 +425,14 @@ export class Keydir {
     this.#openViews.delete(view)
     if (this.#openViews.size === 0) this.#saved.clear()
     for (const [slot, tables] of this.#saved) {
-      const kept = tables.filter((table, i) => this.#isOpen(tables[i - 1]?.view ?? 0, table.view))
+      const kept = tables.filter((table, i) => this.#hasOpenView(tables[i - 1]?.view ?? 0, table.view))
       if (kept.length === 0) this.#saved.delete(slot)
       else this.#saved.set(slot, kept)
     }
   }
 
   /** Whether a read view with a number above `after`, up to `upTo`, is open. */
-  #isOpen(after: number, upTo: number): boolean {
+  #hasOpenView(after: number, upTo: number): boolean {
     for (const view of this.#openViews) if (view > after && view <= upTo) return true
     return false
   }
@@ -443,7 +443,7 @@ export class Keydir {
   }
 
   /** Call before each change of a slot: copies its table if a read view needs it. */
-  #preserve(slot: number): void {
+  #copyOnWrite(slot: number): void {
     if (this.#openViews.size === 0 || this.#savedUpTo[slot]! >= this.#newestView) return
     this.#savedUpTo[slot] = this.#newestView
     const position = this.#root[2 * slot]!

@@ -9,7 +9,7 @@ import { salvageFrames } from '../../log/segment-salvage.js'
 import type { SegmentEntry } from '../../manifest/manifest-state.js'
 import { HintReader } from '../hint-format.js'
 
-export interface FilePlace {
+export interface DataFileLocation {
   number: number
   merged: boolean
   path: string
@@ -19,7 +19,7 @@ export interface FilePlace {
 }
 
 /** What the repair found when it read every frame of a data file. */
-export interface FileCheck extends FilePlace {
+export interface FileCheck extends DataFileLocation {
   /** `undefined`: it is lost, and without it no checksum can be verified. */
   salt: number | undefined
   /** The end of the last valid frame that follows the others without a gap. */
@@ -34,11 +34,11 @@ export interface FileCheck extends FilePlace {
 }
 
 /** Reads and verifies a data file. Damage is part of the result; other errors are thrown. */
-export function checkFile(storage: Storage, place: FilePlace): FileCheck {
-  const segment = readFile(storage, place)
-  const { salt, damage } = saltOf(storage, place, segment)
+export function checkFile(storage: Storage, location: DataFileLocation): FileCheck {
+  const segment = readFile(storage, location)
+  const { salt, damage } = saltOf(storage, location, segment)
   const check: FileCheck = {
-    ...place,
+    ...location,
     salt,
     end: framesStart,
     closed: false,
@@ -48,7 +48,7 @@ export function checkFile(storage: Storage, place: FilePlace): FileCheck {
     damage,
   }
   if (salt === undefined) return check
-  const { listed, merged, path } = place
+  const { listed, merged, path } = location
   try {
     const walk = walkFrames(segment, salt, path, listed?.end ?? segment.bytes.length, (offset) => {
       check.records++
@@ -68,13 +68,13 @@ export function checkFile(storage: Storage, place: FilePlace): FileCheck {
 }
 
 /** Reads a data file up to the end that the manifest lists: records after it do not count. Returns at least a page. */
-export function readFile(storage: Storage, { path, listed }: FilePlace): SegmentBytes {
+export function readFile(storage: Storage, { path, listed }: DataFileLocation): SegmentBytes {
   const file = storage.open(path)
   try {
     const bytes = new Uint8Array(Math.max(file.size, framesStart))
     file.read(bytes, 0, file.size, 0)
-    const counted = listed?.end === undefined ? bytes : bytes.subarray(0, Math.max(listed.end, framesStart))
-    return { bytes: counted, view: viewOf(counted) }
+    const withinEnd = listed?.end === undefined ? bytes : bytes.subarray(0, Math.max(listed.end, framesStart))
+    return { bytes: withinEnd, view: viewOf(withinEnd) }
   } finally {
     file.close()
   }
@@ -86,28 +86,28 @@ export function readFile(storage: Storage, { path, listed }: FilePlace): Segment
  */
 function saltOf(
   storage: Storage,
-  { path, number, listed, hint }: FilePlace,
+  { path, number, listed, hint }: DataFileLocation,
   { bytes, view }: SegmentBytes,
 ): { salt: number | undefined; damage: CorruptionError | undefined } {
-  const known = listed?.salt
+  const listedSalt = listed?.salt
   try {
     const header = readSegmentHeader(view, bytes, path, number)
-    if (header !== undefined && known !== undefined && header.salt !== known)
+    if (header !== undefined && listedSalt !== undefined && header.salt !== listedSalt)
       throw new CorruptionError(path, 12, `it is data file ${number} of another store, or of another time`)
     if (header === undefined && listed?.end !== undefined)
       throw new CorruptionError(path, 0, `it is blank, but records up to ${listed.end} were synced`)
-    return { salt: known ?? header?.salt ?? hintedSalt(storage, hint, number), damage: undefined }
+    return { salt: listedSalt ?? header?.salt ?? hintedSalt(storage, hint, number), damage: undefined }
   } catch (damage) {
     if (!(damage instanceof CorruptionError)) throw damage
-    return { salt: known ?? hintedSalt(storage, hint, number), damage }
+    return { salt: listedSalt ?? hintedSalt(storage, hint, number), damage }
   }
 }
 
 function hintedSalt(storage: Storage, path: string, number: number): number | undefined {
   if (storage.size(path) === undefined) return undefined
   try {
-    const { owner } = new HintReader(readWhole(storage, path), undefined, path)
-    return owner.number === number ? owner.salt : undefined
+    const { dataFile } = new HintReader(readWhole(storage, path), undefined, path)
+    return dataFile.number === number ? dataFile.salt : undefined
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error
     return undefined

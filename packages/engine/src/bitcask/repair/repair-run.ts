@@ -15,8 +15,8 @@ import { otherManifests, storeFiles } from '../../manifest/store-files.js'
 import { nextTurn } from '../../real-timers.js'
 import { HintReader } from '../hint-format.js'
 import { offsetLimit } from '../keydir/keydir.js'
-import { MergeOutputs, outputsAtMost } from '../merge-outputs.js'
-import { checkFile, type FileCheck, type FilePlace, readFile } from './file-check.js'
+import { MergeOutputs, outputCountMax } from '../merge-outputs.js'
+import { checkFile, type DataFileLocation, type FileCheck, readFile } from './file-check.js'
 
 export interface BitcaskRepairOptions {
   dataFileBytes: number
@@ -56,7 +56,7 @@ class BitcaskRepair {
   readonly #directory: string
   readonly #options: BitcaskRepairOptions
   readonly #state: ManifestState
-  readonly #whole: boolean
+  readonly #isManifestComplete: boolean
   readonly #dropped: ReadonlySet<number>
   readonly #report: RepairReport
   /** Damaged files, which will be moved to `lost/`. */
@@ -69,24 +69,24 @@ class BitcaskRepair {
     this.#options = options
     const { state, isComplete, dropped, damage } = salvageStore(storage, directory)
     this.#state = state
-    this.#whole = isComplete
+    this.#isManifestComplete = isComplete
     this.#dropped = dropped
     this.#report = { damage, lost: [], recordsSalvaged: 0, manifestRebuilt: !isComplete }
   }
 
   async run(): Promise<RepairReport> {
     const checks: FileCheck[] = []
-    for (const place of this.#places()) {
-      const check = checkFile(this.#storage, place)
+    for (const location of this.#listDataFiles()) {
+      const check = checkFile(this.#storage, location)
       checks.push(check)
-      this.#addDamage(check)
+      this.#reportDamage(check)
       await nextTurn()
     }
-    this.#addHoles(checks)
+    this.#reportHoles(checks)
     if (this.#report.damage.length === 0) return this.#report
     const secret = this.#state.bitcask?.secret ?? this.#newSecret()
     const segments: SegmentEntry[] = []
-    for (const check of checks) segments.push(...this.#keep(check, secret))
+    for (const check of checks) segments.push(...this.#manifestEntriesFor(check, secret))
     this.#storage.syncDirectory(this.#directory)
     const manifest = ManifestLog.begin(this.#storage, this.#directory, {
       ...emptyState(),
@@ -97,7 +97,7 @@ class BitcaskRepair {
       bitcask: { secret },
     })
     manifest.close()
-    if (!this.#whole) this.#lost.push(...otherManifests(this.#storage, this.#directory, manifest.path))
+    if (!this.#isManifestComplete) this.#lost.push(...otherManifests(this.#storage, this.#directory, manifest.path))
     this.#report.lost.push(...moveToLost(this.#storage, this.#directory, this.#lost))
     for (const path of this.#damagedHints) this.#storage.remove(path)
     this.#storage.syncDirectory(this.#directory)
@@ -105,13 +105,13 @@ class BitcaskRepair {
   }
 
   /** The data files of the store, oldest first. */
-  #places(): FilePlace[] {
+  #listDataFiles(): DataFileLocation[] {
     const { segments, nextFile } = this.#state
-    const created = this.#whole ? nextFile : 0
+    const created = this.#isManifestComplete ? nextFile : 0
     return storeFiles(this.#storage, this.#directory)
       .filter(({ kind, number }) => {
         const listed = segments.get(number)
-        if (kind === 'data') return this.#whole ? listed?.merged === true : !this.#dropped.has(number)
+        if (kind === 'data') return this.#isManifestComplete ? listed?.merged === true : !this.#dropped.has(number)
         if (kind !== 'segment' || listed?.merged === true) return false
         return listed !== undefined || (number >= created && !this.#dropped.has(number))
       })
@@ -125,24 +125,24 @@ class BitcaskRepair {
       .sort((a, b) => a.number - b.number)
   }
 
-  #addDamage({ path, hint, number, salt, end, damage }: FileCheck): void {
-    const { damage: found } = this.#report
+  #reportDamage({ path, hint, number, salt, end, damage }: FileCheck): void {
+    const { damage: reported } = this.#report
     if (damage !== undefined) {
-      found.push({ file: path, offset: damage.offset, message: damage.message })
+      reported.push({ file: path, offset: damage.offset, message: damage.message })
       this.#lost.push(path)
     } else if (salt !== undefined && this.#storage.size(hint) !== undefined) {
       try {
         new HintReader(readWhole(this.#storage, hint), { number, salt, end }, hint)
       } catch (error) {
         if (!(error instanceof CorruptionError)) throw error
-        found.push({ file: hint, offset: error.offset, message: error.message })
+        reported.push({ file: hint, offset: error.offset, message: error.message })
         this.#damagedHints.push(hint)
       }
     }
   }
 
   /** Reports a log segment that has lost its end although a later one was synced. No open accepts such a log. */
-  #addHoles(checks: readonly FileCheck[]): void {
+  #reportHoles(checks: readonly FileCheck[]): void {
     let torn: FileCheck | undefined
     for (const check of checks) {
       if (check.merged || check.listed?.end !== undefined || check.damage !== undefined) continue
@@ -171,7 +171,7 @@ class BitcaskRepair {
   /**
    * The entries of the new manifest for a file: the file itself, or the files to which its valid frames were copied.
    */
-  #keep(check: FileCheck, secret: readonly [number, number]): SegmentEntry[] {
+  #manifestEntriesFor(check: FileCheck, secret: readonly [number, number]): SegmentEntry[] {
     const { number, salt, end, merged, listed, path, records, damage } = check
     if (salt === undefined || (records === 0 && damage === undefined)) return []
     if (damage !== undefined) return this.#salvage(check, salt, secret)
@@ -179,10 +179,10 @@ class BitcaskRepair {
     return [{ number, salt, end, ...(merged && { merged }) }]
   }
 
-  #salvage(place: FilePlace, salt: number, secret: readonly [number, number]): SegmentEntry[] {
-    const segment = readFile(this.#storage, place)
+  #salvage(location: DataFileLocation, salt: number, secret: readonly [number, number]): SegmentEntry[] {
+    const segment = readFile(this.#storage, location)
     const { dataFileBytes, salt: newSalt } = this.#options
-    const outputs = Array.from({ length: outputsAtMost(segment.bytes.length, dataFileBytes) }, () => {
+    const outputs = Array.from({ length: outputCountMax(segment.bytes.length, dataFileBytes) }, () => {
       const number = this.#state.nextFile++
       const path = dataPath(this.#directory, number, true)
       const hint = hintPath(this.#directory, number)

@@ -47,7 +47,7 @@ export class KeySample {
     if (record.expiresAt > (this.longestLived?.expiresAt ?? -1)) this.longestLived = sampledKeyOf(record)
     const hash = hashKey(record.keyBytes, record.keyStart, record.keyEnd)
     if (hash >= this.#hashLimit) return
-    keys.splice(this.#placeOf(hash), 0, { ...sampledKeyOf(record), hash })
+    keys.splice(this.#lowerBound(hash), 0, { ...sampledKeyOf(record), hash })
     this.#keyBytes += record.keyEnd - record.keyStart
     while (keys.length > keysMax || (this.#keyBytes > keyBytesMax && keys.length > 1)) {
       const dropped = keys.pop()!
@@ -61,12 +61,12 @@ export class KeySample {
     const { keys } = this
     if (sequence === this.longestLived?.sequence) this.longestLived = undefined
     const hash = hashKey(keyBytes, keyStart, keyEnd)
-    for (let at = this.#placeOf(hash); keys[at]?.hash === hash; at++)
+    for (let at = this.#lowerBound(hash); keys[at]?.hash === hash; at++)
       if (keys[at]!.sequence === sequence) this.#keyBytes -= keys.splice(at, 1)[0]!.key.length
     if (--this.count === keys.length) this.#hashLimit = 2 ** 32
   }
 
-  #placeOf(hash: number): number {
+  #lowerBound(hash: number): number {
     let [low, high] = [0, this.keys.length]
     while (low < high) {
       const middle = (low + high) >>> 1

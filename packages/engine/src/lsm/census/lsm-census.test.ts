@@ -64,7 +64,7 @@ test('a store with many tables is estimated from a few blocks, which are read on
   const { store, put, count } = await start({ tablesMax: 8, sampledBytes: 8 * 2048, searchedBytes: 0 }, 8192)
   for (let i = 0; i < 5000; i++) for (const name of 'abcd') put(`${i}${name}`, 1, name === 'a' ? 1000 : 0)
   await store.compactRange({})
-  const reads = vi.spyOn(TableBlocks.prototype, 'readPastCache')
+  const reads = vi.spyOn(TableBlocks.prototype, 'readUncached')
   onTestFinished(() => reads.mockRestore())
   const abandoned = keyCensus(store, 'expiring')
   abandoned.next()

@@ -4,9 +4,9 @@ import type { StoreClock } from '../../store.js'
 import type { LsmReads } from '../lsm-reads.js'
 import type { Memtable } from '../memtable/memtable.js'
 import type { MemtableLog } from '../memtable-log.js'
-import type { Tree } from '../tree.js'
 import type { LiveTable } from '../version/live-table.js'
 import type { Version } from '../version/version.js'
+import type { VersionSet } from '../version-set.js'
 import { censusLimits, type PlannedTable, planCensus } from './census-plan.js'
 import type { KeySample, SampledKey } from './key-sample.js'
 import { MemtableSampler } from './memtable-sampler.js'
@@ -24,7 +24,7 @@ interface WeightedSamples extends TableSamples {
 }
 
 /** Callers that overlap advance the same steps, so a table is read once. */
-interface TableReading {
+interface TableSampling {
   readonly steps: Steps<TableSamples>
   result?: TableSamples
 }
@@ -37,19 +37,19 @@ interface TableReading {
 export class LsmCensus {
   readonly #scope: CensusScope
   readonly #log: MemtableLog
-  readonly #tree: Tree
+  readonly #versionSet: VersionSet
   readonly #clock: StoreClock
   readonly #reads: () => LsmReads
   readonly #samplers = new WeakMap<Memtable, MemtableSampler>()
   readonly #plans = new WeakMap<Version, PlannedTable<LiveTable>[]>()
   /** By reader. */
-  #readings = new WeakMap<object, TableReading>()
+  #samplings = new WeakMap<object, TableSampling>()
 
   /** `reads` throws once the store is closed. */
-  constructor(scope: CensusScope, log: MemtableLog, tree: Tree, clock: StoreClock, reads: () => LsmReads) {
+  constructor(scope: CensusScope, log: MemtableLog, versionSet: VersionSet, clock: StoreClock, reads: () => LsmReads) {
     this.#scope = scope
     this.#log = log
-    this.#tree = tree
+    this.#versionSet = versionSet
     this.#clock = clock
     this.#reads = reads
   }
@@ -57,7 +57,7 @@ export class LsmCensus {
   *run(): Steps<KeyCount[]> {
     this.#reads()
     const { sequence } = this.#log
-    const version = this.#tree.version.retain()
+    const version = this.#versionSet.version.retain()
     const memtables = [...this.#log.sealed, this.#log.active].map((memtable) => memtable.retain())
     try {
       const sources: WeightedSamples[] = []
@@ -67,8 +67,8 @@ export class LsmCensus {
         yield* sampler.catchUp(memtable, this.#scope)
         sources.push({ samples: sampler.samples, weight: 1 })
       }
-      for (const [planned, reading] of this.#readingsOf(version))
-        sources.push({ ...(yield* finish(reading)), weight: planned.weight })
+      for (const [planned, sampling] of this.#samplingsOf(version))
+        sources.push({ ...(yield* finish(sampling)), weight: planned.weight })
       return yield* this.#countLive(sources, sequence)
     } finally {
       for (const each of [version, ...memtables]) each.release()
@@ -76,16 +76,16 @@ export class LsmCensus {
   }
 
   /** Forgets the samples of tables that are no longer chosen. */
-  #readingsOf(version: Version): [PlannedTable<LiveTable>, TableReading][] {
+  #samplingsOf(version: Version): [PlannedTable<LiveTable>, TableSampling][] {
     const plan = this.#plans.get(version) ?? planCensus(version.tables(), this.#scope, censusLimits)
     this.#plans.set(version, plan)
-    const former = this.#readings
-    this.#readings = new WeakMap()
+    const previous = this.#samplings
+    this.#samplings = new WeakMap()
     return plan.map((planned) => {
       const { reader } = planned.table
-      const reading = former.get(reader) ?? { steps: sampleTable(planned, this.#scope) }
-      this.#readings.set(reader, reading)
-      return [planned, reading]
+      const sampling = previous.get(reader) ?? { steps: sampleTable(planned, this.#scope) }
+      this.#samplings.set(reader, sampling)
+      return [planned, sampling]
     })
   }
 
@@ -105,14 +105,14 @@ export class LsmCensus {
     const allKeys = strata.reduce((sum, { keys }) => sum + keys, 0)
     const census = emptyCensus()
     for (const { database, sample, keys, unseenExpiry } of strata) {
-      const live = yield* this.#livePart(sample, Math.max(lookupsMin, (lookupsMax * keys) / allKeys), sequence)
+      const live = yield* this.#liveFraction(sample, Math.max(lookupsMin, (lookupsMax * keys) / allKeys), sequence)
       if (live.keys > 0) addKeys(census[database]!, keys * live.keys, unseenExpiry ?? live.expirySum / live.keys)
     }
     return census
   }
 
   /** The result's `keys` is a fraction. Writes after `sequence` are ignored, or else a key that is often written would seem dead. */
-  *#livePart(sample: KeySample, lookups: number, sequence: number): Steps<KeyCount> {
+  *#liveFraction(sample: KeySample, lookups: number, sequence: number): Steps<KeyCount> {
     const { count, longestLived } = sample
     const live: KeyCount = { keys: 0, expirySum: 0 }
     let [checked, cost] = [0, 0]
@@ -129,19 +129,19 @@ export class LsmCensus {
     }
     if (live.keys > 0) return { keys: live.keys / checked, expirySum: live.expirySum / checked }
     // After many deletions in a memtable, none of the remaining keys may be in its sample.
-    const part = checked === 0 ? 1 : Math.min(1, 1 / count)
+    const fraction = checked === 0 ? 1 : Math.min(1, 1 / count)
     if (longestLived === undefined ? checked === 0 : isLive(longestLived))
-      addKeys(live, part, longestLived?.expiresAt ?? this.#clock.now())
+      addKeys(live, fraction, longestLived?.expiresAt ?? this.#clock.now())
     return live
   }
 }
 
-function* finish(reading: TableReading): Steps<TableSamples> {
-  while (reading.result === undefined) {
-    const step = reading.steps.next()
+function* finish(sampling: TableSampling): Steps<TableSamples> {
+  while (sampling.result === undefined) {
+    const step = sampling.steps.next()
     // Steps that have thrown end without a value: a damaged table is left out from then on.
-    if (step.done) reading.result = step.value ?? { samples: new Map() }
+    if (step.done) sampling.result = step.value ?? { samples: new Map() }
     else yield step.value
   }
-  return reading.result
+  return sampling.result
 }

@@ -4,7 +4,7 @@ import type { CensusScope } from '../../key-census.js'
 import { Pause, type Steps } from '../../listing.js'
 import { RecordView } from '../../log/record.js'
 import { blockHeaderBytes, decodeRecord, getUint48, offsetAt } from '../table/block-layout.js'
-import { newPlace } from '../table/block-memory.js'
+import { newBlockRef } from '../table/block-memory.js'
 import { BlockScratch } from '../table/table-blocks.js'
 import type { TableReader } from '../table/table-reader.js'
 import type { LiveTable } from '../version/live-table.js'
@@ -12,7 +12,7 @@ import type { PlannedTable } from './census-plan.js'
 import { type KeySamples, sampleFor } from './key-sample.js'
 
 /** Keys are rare in a table if they are less than this part of the sampled records. */
-const rarePart = 1 / 16
+const rareDensity = 1 / 16
 
 export interface TableSamples {
   readonly samples: KeySamples
@@ -33,10 +33,10 @@ export function* sampleTable(
   const { reader, meta } = table
   const { blocks } = reader.index
   const count = Math.min(blocks, Math.ceil((blocks * sampledBytes) / meta.fileBytes))
-  const found = yield* sampleBlocks(table, count, scope)
-  if (count === blocks || found.density >= rarePart) return found
+  const sampled = yield* sampleBlocks(table, count, scope)
+  if (count === blocks || sampled.density >= rareDensity) return sampled
   if (maySearch) return yield* sampleBlocks(table, blocks, scope)
-  if (scope === 'all' || found.hasSeenExpiry || hasTransactionNotes(reader)) return found
+  if (scope === 'all' || sampled.hasSeenExpiry || hasTransactionRecords(reader)) return sampled
   // The table's properties prove that a key expires. It is taken to live as long as its neighbours do.
   const { samples, density } = yield* sampleBlocks(table, count, 'all')
   for (const sample of samples.values()) sample.count /= density * meta.entries
@@ -44,7 +44,7 @@ export function* sampleTable(
 }
 
 /** They expire too, but are no keys. */
-function hasTransactionNotes(reader: TableReader): boolean {
+function hasTransactionRecords(reader: TableReader): boolean {
   const cursor = reader.cursor()
   cursor.seek(transactionKeyPrefix, 0, transactionKeyPrefix.length)
   return cursor.valid && isTransactionKey(cursor.keyBytes, cursor.keyStart, cursor.keyEnd)
@@ -54,13 +54,13 @@ function hasTransactionNotes(reader: TableReader): boolean {
 function* sampleBlocks({ reader, meta }: LiveTable, count: number, scope: CensusScope): Steps<BlockSamples> {
   const { blocks, index, sequenceShift } = reader.contents
   const scratch = new BlockScratch(count === index.blocks ? 'sequential' : 'random')
-  const [place, record] = [newPlace(), new RecordView()]
+  const [blockRef, record] = [newBlockRef(), new RecordView()]
   const samples: KeySamples = new Map()
   let [records, keys, hasSeenExpiry] = [0, 0, false]
   for (let i = 0; i < count; i++) {
     const block = Math.floor(((i + 0.5) * index.blocks) / count)
-    blocks.readPastCache(block, place, scratch, false)
-    const { bytes, start, length } = place
+    blocks.readUncached(block, blockRef, scratch, false)
+    const { bytes, start, length } = blockRef
     const entries = bytes[start]! | (bytes[start + 1]! << 8)
     const baseSequence = getUint48(bytes, start + 4) + sequenceShift
     for (let entry = 0; entry < entries; entry++) {

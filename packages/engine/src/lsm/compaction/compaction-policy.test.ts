@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { compareBytes } from '../../bytes/bytes.js'
-import { noRanges } from '../range/range-tombstones.js'
+import { noRangeTombstones } from '../range/range-tombstones.js'
 import {
   chooseCompaction,
   chooseCovered,
   chooseExpired,
-  chooseRange,
+  chooseManualCompaction,
   compactionDebt,
   nextExpiry,
 } from './compaction-policy.js'
@@ -35,18 +35,25 @@ describe('a large store', () => {
   const young = Array.from({ length: 4 }, () => table(0, 99))
   /** Ten tables of ten keys. Two of them have the size of a slice. */
   const last = Array.from({ length: 10 }, (_, i) => table(10 * i, 10 * i + 9, 25))
-  const cuts = (...keys: number[]) => keys.map((key) => Uint8Array.of(key))
+  const splitKeysAt = (...keys: number[]) => keys.map((key) => Uint8Array.of(key))
   const stacked = (...sizes: number[]) => Object.fromEntries(sizes.map((size, i) => [i + 1, [table(0, 19, size)]]))
 
   test('makes a new run of level 0 alone, and cuts it between the slices', () => {
-    const run = { inputs: numbersOf(...young), outputLevel: 1, bottom: false, move: false }
-    expect(choose({ 0: young, 6: last })).toEqual({ ...run, cuts: cuts(20, 40, 60, 80) })
-    expect(choose({ 0: young, 5: [table(15, 35)], 6: last })).toEqual({ ...run, cuts: cuts(10, 40, 60, 80) })
+    const run = { inputs: numbersOf(...young), outputLevel: 1, isBottommost: false, isTrivialMove: false }
+    expect(choose({ 0: young, 6: last })).toEqual({ ...run, splitKeys: splitKeysAt(20, 40, 60, 80) })
+    expect(choose({ 0: young, 5: [table(15, 35)], 6: last })).toEqual({
+      ...run,
+      splitKeys: splitKeysAt(10, 40, 60, 80),
+    })
   })
 
   test('moves a new run down while a level is free', () => {
     const run = [table(0, 19), table(20, 39)]
-    expect(choose({ 1: run, 6: last })).toMatchObject({ inputs: numbersOf(...run), outputLevel: 2, move: true })
+    expect(choose({ 1: run, 6: last })).toMatchObject({
+      inputs: numbersOf(...run),
+      outputLevel: 2,
+      isTrivialMove: true,
+    })
   })
 
   test.each([
@@ -56,7 +63,7 @@ describe('a large store', () => {
     [[1, 1, 3, 3, 3], 6],
   ])('without a free level merges runs of sizes %j down to level %i', (sizes, outputLevel) => {
     const choice = choose({ ...stacked(...sizes), 6: last })
-    expect(choice).toMatchObject({ outputLevel, bottom: outputLevel === 6, move: false })
+    expect(choice).toMatchObject({ outputLevel, isBottommost: outputLevel === 6, isTrivialMove: false })
     expect(choice!.inputs).toHaveLength(outputLevel === 6 ? 7 : outputLevel)
   })
 
@@ -67,14 +74,19 @@ describe('a large store', () => {
     expect(choose({ 4: [newer], 5: [other, older], 6: last })).toEqual({
       inputs,
       outputLevel: 6,
-      bottom: true,
-      move: false,
+      isBottommost: true,
+      isTrivialMove: false,
     })
   })
 
   test('of an earlier release is cut into slices table by table, not merged in one job', () => {
     const wide = [table(0, 44, 20), table(45, 99, 20)]
-    const choice = { inputs: numbersOf(wide[0]!), outputLevel: 5, move: false, cuts: cuts(20, 40, 60, 80) }
+    const choice = {
+      inputs: numbersOf(wide[0]!),
+      outputLevel: 5,
+      isTrivialMove: false,
+      splitKeys: splitKeysAt(20, 40, 60, 80),
+    }
     expect(choose({ 5: wide, 6: last })).toMatchObject(choice)
     expect(choose({ 0: [...young, ...young], 5: wide, 6: last })).toMatchObject({ outputLevel: 1 })
   })
@@ -91,7 +103,7 @@ describe('a large store', () => {
     const around = (damaged: PolicyTable, levels: Record<number, PolicyTable[]>) =>
       chooseCompaction(levelsOf({ ...levels, 6: last }), new Set([damaged.number]), options)
     const runs = stacked(9, 9, 9, 9, 9)
-    expect(around(last[0]!, runs)).toMatchObject({ outputLevel: 5, bottom: false })
+    expect(around(last[0]!, runs)).toMatchObject({ outputLevel: 5, isBottommost: false })
     expect(around(runs[2]![0]!, { ...runs, 0: young })).toMatchObject({ inputs: numbersOf(...young, ...runs[1]!) })
     expect(around(last[0]!, { 5: [table(0, 19, 45), table(20, 39, 1)] })).toBeUndefined()
   })
@@ -115,16 +127,23 @@ describe('deleted ranges', () => {
     const top = deleting(table(5, 5), 3, 7)
     const below = [table(0, 2), table(3, 3), table(6, 6), table(7, 9)]
     const choice = choose({ 5: [top], 6: below })
-    expect(choice).toMatchObject({ inputs: [top, below[1]!, below[2]!].map(({ number }) => number), bottom: true })
+    expect(choice).toMatchObject({
+      inputs: [top, below[1]!, below[2]!].map(({ number }) => number),
+      isBottommost: true,
+    })
     const open = deleting(table(5, 5), 3, undefined)
     expect(choose({ 5: [open], 6: below })?.inputs).toHaveLength(4)
   })
 
   test('are compacted down to the bottom and dropped there, even if no level is full', () => {
     const dead = deleting(table(1, 2), 1, 9)
-    expect(choose({ 5: [dead], 6: [table(3, 4)] })).toMatchObject({ outputLevel: 6, bottom: true, move: false })
-    expect(choose({ 6: [dead] })).toMatchObject({ inputs: [dead.number], outputLevel: 6, bottom: true })
-    expect(choose({ 5: [deleting(table(1, 2), 1, 9)], 6: [] })).toMatchObject({ move: false })
+    expect(choose({ 5: [dead], 6: [table(3, 4)] })).toMatchObject({
+      outputLevel: 6,
+      isBottommost: true,
+      isTrivialMove: false,
+    })
+    expect(choose({ 6: [dead] })).toMatchObject({ inputs: [dead.number], outputLevel: 6, isBottommost: true })
+    expect(choose({ 5: [deleting(table(1, 2), 1, 9)], 6: [] })).toMatchObject({ isTrivialMove: false })
   })
 
   test('in the last level are dropped once no older snapshot is open, like tombstones and older versions', () => {
@@ -136,13 +155,13 @@ describe('deleted ranges', () => {
   })
 
   test('make tables obsolete that they cover completely', () => {
-    const ranges = noRanges.with(Uint8Array.of(2), Uint8Array.of(6), 10, [])
+    const rangeTombstones = noRangeTombstones.with(Uint8Array.of(2), Uint8Array.of(6), 10, [])
     const covered = [table(2, 5), deleting(table(3, 4), 2, 6)]
     const others = [table(1, 5), table(2, 6), deleting(table(3, 4), 2, 7), { ...table(3, 4), largestSequence: 10 }]
     const levels = levelsOf({ 0: [others[0]!, covered[0]!, others[1]!], 6: [covered[1]!, others[2]!, others[3]!] })
-    expect(chooseCovered(levels, ranges, [])).toEqual(covered.map(({ number }) => number))
-    expect(chooseCovered(levels, ranges, [4])).toEqual([])
-    expect(chooseCovered(levels, noRanges, [])).toEqual([])
+    expect(chooseCovered(levels, rangeTombstones, [])).toEqual(covered.map(({ number }) => number))
+    expect(chooseCovered(levels, rangeTombstones, [4])).toEqual([])
+    expect(chooseCovered(levels, noRangeTombstones, [])).toEqual([])
   })
 })
 
@@ -159,7 +178,7 @@ describe('expired records', () => {
   test('make a table due for a rewrite in its level when they are half of it', () => {
     const some = expiring(table(0, 4), hour)
     expect(chooseAt(hour - 1, { 6: [some] })).toBeUndefined()
-    const choice = { inputs: [some.number], bottom: true, move: false }
+    const choice = { inputs: [some.number], isBottommost: true, isTrivialMove: false }
     expect(chooseAt(hour, { 6: [some] })).toEqual({ ...choice, outputLevel: 6 })
     expect(chooseAt(hour, { 5: [some], 6: [table(5, 9, 1000)] })).toEqual({ ...choice, outputLevel: 5 })
   })
@@ -205,8 +224,8 @@ describe('a choice', () => {
     expect(choose({ 0: young, 6: old })).toEqual({
       inputs: [...young, ...old.slice(0, 2)].map(({ number }) => number),
       outputLevel: 6,
-      bottom: true,
-      move: false,
+      isBottommost: true,
+      isTrivialMove: false,
     })
   })
 
@@ -227,18 +246,18 @@ describe('a choice', () => {
 
   test('only moves a table that overlaps nothing below, unless it has tombstones to drop', () => {
     const big = table(0, 9, 20_000)
-    expect(choose({ 5: [table(20, 30, 2500)], 6: [big] })).toMatchObject({ outputLevel: 6, move: true })
+    expect(choose({ 5: [table(20, 30, 2500)], 6: [big] })).toMatchObject({ outputLevel: 6, isTrivialMove: true })
     expect(choose({ 5: [table(20, 30, 2500, 1)], 6: [big] })).toMatchObject({
       outputLevel: 6,
-      move: false,
-      bottom: true,
+      isTrivialMove: false,
+      isBottommost: true,
     })
   })
 
   test('takes the table that overlaps the fewest bytes in the next level', () => {
     const cheap = table(50, 59, 80)
-    const dear = table(0, 9, 80)
-    const choice = choose({ 5: [dear, cheap], 6: [table(0, 4, 500), table(5, 9, 500)] })
+    const costly = table(0, 9, 80)
+    const choice = choose({ 5: [costly, cheap], 6: [table(0, 4, 500), table(5, 9, 500)] })
     expect(choice!.inputs).toEqual([cheap.number])
   })
 
@@ -247,8 +266,8 @@ describe('a choice', () => {
     expect(choose({ 6: [dead, table(5, 9)] })).toEqual({
       inputs: [dead.number],
       outputLevel: 6,
-      bottom: true,
-      move: false,
+      isBottommost: true,
+      isTrivialMove: false,
     })
   })
 })
@@ -259,11 +278,14 @@ test('compactRange takes what overlaps at every level, and nothing else', () => 
     5: [table(0, 3), table(7, 8)],
     6: [table(2, 2), table(4, 5), table(8, 9)],
   })
-  const choice = chooseRange(levels, ({ smallestKey, largestKey }) => smallestKey[0]! <= 3 && largestKey[0]! >= 3)!
+  const choice = chooseManualCompaction(
+    levels,
+    ({ smallestKey, largestKey }) => smallestKey[0]! <= 3 && largestKey[0]! >= 3,
+  )!
   const inputs = levels.flat().filter(({ number }) => choice.inputs.includes(number))
   expect(inputs.map(({ smallestKey }) => smallestKey[0])).toEqual([3, 0, 2, 4])
-  expect(choice).toMatchObject({ outputLevel: 6, bottom: true })
-  expect(chooseRange(levels, () => false)).toBeUndefined()
+  expect(choice).toMatchObject({ outputLevel: 6, isBottommost: true })
+  expect(chooseManualCompaction(levels, () => false)).toBeUndefined()
 })
 
 test('for any tree: newer records stay above older ones, nothing lies below the bottom, and compaction ends', () => {
@@ -301,35 +323,38 @@ test('for any tree: newer records stay above older ones, nothing lies below the 
         )
         if (choice === undefined) return void expect(compactionDebt(levels, options)).toBe(0)
         const inputs = new Set(choice.inputs)
-        const taken = levels.map((tables) => tables.filter(({ number }) => inputs.has(number)))
+        const inputLevels = levels.map((tables) => tables.filter(({ number }) => inputs.has(number)))
         const left = levels.map((tables) => tables.filter(({ number }) => !inputs.has(number)))
         const overlap = (a: PolicyTable, b: PolicyTable) =>
           compareBytes(a.smallestKey, b.largestKey) <= 0 && compareBytes(b.smallestKey, a.largestKey) <= 0
-        const deepest = taken.findLastIndex((tables) => tables.length > 0)
+        const deepest = inputLevels.findLastIndex((tables) => tables.length > 0)
         expect(choice.outputLevel).toBeGreaterThanOrEqual(deepest)
-        const all = taken.flat()
+        const all = inputLevels.flat()
         // A table that stays between an input and the output level is older than the input, so it must not overlap it.
-        for (const [level, tables] of taken.entries()) {
+        for (const [level, tables] of inputLevels.entries()) {
           for (const input of tables) {
             for (let below = Math.max(level, 1); below <= choice.outputLevel; below++)
               if (below > level) for (const other of left[below]!) expect(overlap(input, other)).toBe(false)
           }
         }
-        if (choice.bottom)
+        if (choice.isBottommost)
           for (const below of left.slice(choice.outputLevel + 1))
             for (const other of below) for (const input of all) expect(overlap(input, other)).toBe(false)
         // Do as a compaction does: make a table between each two cuts, at the bottom without tombstones and expired records.
         const keys = all.flatMap(({ smallestKey, largestKey }) => [smallestKey[0]!, largestKey[0]!])
         const [first, end] = [Math.min(...keys), Math.max(...keys) + 1]
-        const starts = [first, ...(choice.cuts ?? []).map(([key]) => key!).filter((key) => key > first && key < end)]
+        const starts = [
+          first,
+          ...(choice.splitKeys ?? []).map(([key]) => key!).filter((key) => key > first && key < end),
+        ]
         const part = (field: 'fileBytes' | 'entries' | 'tombstones') =>
           all.reduce((sum, each) => sum + each[field], 0) / starts.length
         const merged = starts.map((start, i) => ({
-          ...table(start, (starts[i + 1] ?? end) - 1, part('fileBytes'), choice.bottom ? 0 : part('tombstones')),
+          ...table(start, (starts[i + 1] ?? end) - 1, part('fileBytes'), choice.isBottommost ? 0 : part('tombstones')),
           entries: part('entries'),
         }))
         levels = left
-        for (const output of choice.move ? all : merged) {
+        for (const output of choice.isTrivialMove ? all : merged) {
           for (const other of levels[choice.outputLevel]!) expect(overlap(output, other)).toBe(false)
           levels[choice.outputLevel]!.push(output)
         }

@@ -8,8 +8,16 @@ import {
   type PolicyTable,
   runBytesOf,
 } from './policy-tables.js'
-import { chooseCrowded, chooseCut, chooseFullest, chooseSinking, crossesCut, cutsOf, slicesOf } from './slice-policy.js'
-import { chooseSmallTables, chooseWithinLevel0, isLevel0Light } from './small-table-policy.js'
+import {
+  chooseFullestSlice,
+  chooseRunMerge,
+  chooseTableSplit,
+  chooseTrivialMoves,
+  crossesSplitKey,
+  slicesOf,
+  splitKeysOf,
+} from './slice-policy.js'
+import { chooseIntraLevel0, chooseSmallTables, isLevel0TooSmall } from './small-table-policy.js'
 import { overlap, overlappingInRun, overlapsRun, spanOf, type TableSpan, union } from './table-span.js'
 
 export const defaultPolicy: PolicyOptions = { level0Tables: 4, baseBytes: 256 << 20, growth: 4 }
@@ -54,73 +62,76 @@ export const compactionDebt = (levels: Levels, options: PolicyOptions): number =
 /** The same if the bytes of each level are known. */
 export function debtOfSizes(levels: Levels, bytes: readonly number[], options: PolicyOptions): number {
   const [runs, last] = [bytes.slice(1, -1).reduce((sum, each) => sum + each, 0), bytes.at(-1)!]
-  const level0 = levels[0]!.length < options.level0Tables || isLevel0Light(levels, runs + last, options) ? 0 : bytes[0]!
+  const level0 =
+    levels[0]!.length < options.level0Tables || isLevel0TooSmall(levels, runs + last, options) ? 0 : bytes[0]!
   return level0 + Math.max(bytes[1]!, Math.ceil(runs - runShareFor(last, options) * last))
 }
 
 /**
  * Returns the most urgent compaction, or `undefined` if none is due. Depends on nothing but its arguments. Tables that are
  * mostly tombstones or expired records come last. `oldestSnapshot` is the smallest snapshot sequence: tombstones and
- * expired records newer than it cannot be dropped. `busy` tables are damaged: they can change their level, but cannot be read.
+ * expired records newer than it cannot be dropped. `quarantined` tables are damaged: they can change their level, but cannot be read.
  */
 export function chooseCompaction(
   levels: Levels,
-  busy: ReadonlySet<number>,
+  quarantined: ReadonlySet<number>,
   options: PolicyOptions,
   oldestSnapshot = Infinity,
   now = 0,
 ): CompactionChoice | undefined {
   const [level0, ...below] = levels as [Levels[number], ...Levels]
   const bytesBelow = runBytesOf(levels) + bytesOf(levels.at(-1)!)
-  if (level0.length > 0 && busy.size === 0 && isLevel0Light(levels, bytesBelow, options))
-    return chooseWithinLevel0(level0, options) ?? chooseCompaction([[], ...below], busy, options, oldestSnapshot, now)
-  const hasDebt = compactionDebt(levels, options) > 0 || (busy.size > 0 && level0.length >= options.level0Tables)
+  if (level0.length > 0 && quarantined.size === 0 && isLevel0TooSmall(levels, bytesBelow, options))
+    return (
+      chooseIntraLevel0(level0, options) ?? chooseCompaction([[], ...below], quarantined, options, oldestSnapshot, now)
+    )
+  const hasDebt = compactionDebt(levels, options) > 0 || (quarantined.size > 0 && level0.length >= options.level0Tables)
   return (
-    (hasDebt ? chooseForDebt(levels, busy, options) : undefined) ??
-    (hasDebt && busy.size > 0 ? chooseAroundBusy(levels, busy) : undefined) ??
-    chooseDead(levels, busy, options, oldestSnapshot) ??
-    chooseHalfExpired(levels, busy, oldestSnapshot, now) ??
-    (hasDebt && options.isTableByTable ? chooseOneTable(levels, busy, options) : undefined) ??
-    (hasDebt && busy.size > 0 ? chooseBesideBusy(levels, busy, options) : undefined) ??
-    chooseSmallBelow(levels, busy, options)
+    (hasDebt ? chooseForDebt(levels, quarantined, options) : undefined) ??
+    (hasDebt && quarantined.size > 0 ? chooseQuarantinedMove(levels, quarantined) : undefined) ??
+    chooseTombstoneDense(levels, quarantined, options, oldestSnapshot) ??
+    chooseHalfExpired(levels, quarantined, oldestSnapshot, now) ??
+    (hasDebt && options.isTableByTable ? chooseOneTable(levels, quarantined, options) : undefined) ??
+    (hasDebt && quarantined.size > 0 ? chooseInQuarantinedSlices(levels, quarantined, options) : undefined) ??
+    chooseSmallBelowLevel0(levels, quarantined, options)
   )
 }
 
 /** Merges small tables below level 0. In each slice, one table for each run is normal. */
-export function chooseSmallBelow(
+export function chooseSmallBelowLevel0(
   levels: Levels,
-  busy: ReadonlySet<number>,
+  quarantined: ReadonlySet<number>,
   options: PolicyOptions,
 ): CompactionChoice | undefined {
   // Slices have between half of `sliceBytesOf` and twice that.
   const slices = isSliced(levels, options) ? (2 * bytesOf(levels.at(-1)!)) / sliceBytesOf(levels, options) : 1
-  return chooseSmallTables(levels, busy, options, slices * (levels.length - 2))
+  return chooseSmallTables(levels, quarantined, options, slices * (levels.length - 2))
 }
 
 /** Level 1 is freed first. Then comes level 0 or the runs, whichever is further above its limit. */
 function chooseForDebt(
   levels: Levels,
-  busy: ReadonlySet<number>,
+  quarantined: ReadonlySet<number>,
   options: PolicyOptions,
 ): CompactionChoice | undefined {
-  const sinking = chooseSinking(levels)
-  if (sinking !== undefined) return sinking
+  const movable = chooseTrivialMoves(levels)
+  if (movable !== undefined) return movable
   const slices = slicesOf(levels)
   const sliceBytes = sliceBytesOf(levels, options)
   const share = runShareMax(levels, options)
-  const level0Urgency = levels[0]!.length / options.level0Tables
-  const runsUrgency = runBytesOf(levels) / runBytesMax(levels, options) || 0
+  const level0Score = levels[0]!.length / options.level0Tables
+  const runsScore = runBytesOf(levels) / runBytesMax(levels, options) || 0
   const level0 = () =>
-    level0Urgency >= 1 ? chooseLevel0(levels, busy, options, cutsOf(slices, sliceBytes)) : undefined
-  const runs = () => (runsUrgency > 1 ? chooseFullest(slices, busy, share) : undefined)
+    level0Score >= 1 ? chooseLevel0(levels, quarantined, options, splitKeysOf(slices, sliceBytes)) : undefined
+  const runs = () => (runsScore > 1 ? chooseFullestSlice(slices, quarantined, share) : undefined)
   if (options.isTableByTable) return level0()
   return (
     // From here on writers would be slowed, and a store of an earlier release has many tables to cut.
-    (level0Urgency >= 2 && levels[1]!.length === 0 ? level0() : undefined) ??
-    chooseCut(slices, busy, sliceBytes) ??
+    (level0Score >= 2 && levels[1]!.length === 0 ? level0() : undefined) ??
+    chooseTableSplit(slices, quarantined, sliceBytes) ??
     // Slices take turns, so the fullest has twice the share of all.
-    chooseCrowded(slices, busy, 2 * share) ??
-    (level0Urgency >= runsUrgency ? (level0() ?? runs()) : (runs() ?? level0()))
+    chooseRunMerge(slices, quarantined, 2 * share) ??
+    (level0Score >= runsScore ? (level0() ?? runs()) : (runs() ?? level0()))
   )
 }
 
@@ -131,39 +142,42 @@ function oldestUpTo(tables: readonly PolicyTable[], bytesMax = Infinity): readon
 
 function chooseLevel0(
   levels: Levels,
-  busy: ReadonlySet<number>,
+  quarantined: ReadonlySet<number>,
   options: PolicyOptions,
-  cuts: readonly Uint8Array[],
+  splitKeys: readonly Uint8Array[],
 ): CompactionChoice | undefined {
-  const free = levels[0]!.slice(levels[0]!.findLastIndex(({ number }) => busy.has(number)) + 1)
-  const oldest = free.slice(-(options.level0InputsMax ?? 16))
+  const eligible = levels[0]!.slice(levels[0]!.findLastIndex(({ number }) => quarantined.has(number)) + 1)
+  const oldest = eligible.slice(-(options.level0InputsMax ?? 16))
   if (oldest.length === 0) return undefined
   const isSmall = runShareMax(levels, options) === 0 && runBytesOf(levels) === 0
-  const direct = isSmall ? choose(levels, 0, oldest, levels.length - 1, busy) : undefined
+  const direct = isSmall ? setUpCompaction(levels, 0, oldest, levels.length - 1, quarantined) : undefined
   if (direct !== undefined) return direct
   const inputs = options.level0InputsMax === undefined ? oldestUpTo(oldest, options.jobBytesMax) : oldest
-  const choice = choose(levels, 0, inputs, 1, busy)
+  const choice = setUpCompaction(levels, 0, inputs, 1, quarantined)
   return (
     choice && {
       ...choice,
-      cuts,
-      move: choice.move && inputs[0]!.rangeSpan === undefined && !crossesCut(inputs[0]!, cuts),
+      splitKeys,
+      isTrivialMove:
+        choice.isTrivialMove && inputs[0]!.rangeSpan === undefined && !crossesSplitKey(inputs[0]!, splitKeys),
     }
   )
 }
 
 /** Moves busy tables down, uppermost first, so that the levels above them are free for newer records. */
-function chooseAroundBusy(levels: Levels, busy: ReadonlySet<number>): CompactionChoice | undefined {
+function chooseQuarantinedMove(levels: Levels, quarantined: ReadonlySet<number>): CompactionChoice | undefined {
   const stuck = new Set<PolicyTable>()
   /** The next step that takes one of the tables out of its level. */
-  const lower = (tables: readonly PolicyTable[], level: number): CompactionChoice | undefined => {
+  const pushDown = (tables: readonly PolicyTable[], level: number): CompactionChoice | undefined => {
     if (level === levels.length - 1) return undefined
     for (const table of tables.filter((each) => !stuck.has(each))) {
       const below = overlapping(levels[level + 1]!, [table])
-      const isBusy = busy.has(table.number)
-      if (isBusy && below.length === 0)
-        return { inputs: [table.number], outputLevel: level + 1, bottom: false, move: true }
-      const choice = isBusy ? lower(below, level + 1) : choose(levels, level, [table], level + 1, busy)
+      const isQuarantined = quarantined.has(table.number)
+      if (isQuarantined && below.length === 0)
+        return { inputs: [table.number], outputLevel: level + 1, isBottommost: false, isTrivialMove: true }
+      const choice = isQuarantined
+        ? pushDown(below, level + 1)
+        : setUpCompaction(levels, level, [table], level + 1, quarantined)
       if (choice !== undefined) return choice
       stuck.add(table)
     }
@@ -171,8 +185,8 @@ function chooseAroundBusy(levels: Levels, busy: ReadonlySet<number>): Compaction
   }
   for (let level = 0; level < levels.length - 1; level++) {
     const tables = level === 0 ? levels[0]!.slice(-1) : levels[level]!
-    const choice = lower(
-      tables.filter(({ number }) => busy.has(number)),
+    const choice = pushDown(
+      tables.filter(({ number }) => quarantined.has(number)),
       level,
     )
     if (choice !== undefined) return choice
@@ -181,15 +195,15 @@ function chooseAroundBusy(levels: Levels, busy: ReadonlySet<number>): Compaction
 }
 
 /** A slice with a busy table cannot be merged as a whole, so its other tables go down one by one. */
-function chooseBesideBusy(
+function chooseInQuarantinedSlices(
   levels: Levels,
-  busy: ReadonlySet<number>,
+  quarantined: ReadonlySet<number>,
   options: PolicyOptions,
 ): CompactionChoice | undefined {
-  const blocked = slicesOf(levels).filter((slice) => slice.levels.flat().some(({ number }) => busy.has(number)))
+  const blocked = slicesOf(levels).filter((slice) => slice.levels.flat().some(({ number }) => quarantined.has(number)))
   return chooseOneTable(
     levels,
-    busy,
+    quarantined,
     options,
     levels.map((_, level) => blocked.flatMap((slice) => slice.levels[level]!)),
   )
@@ -198,14 +212,14 @@ function chooseBesideBusy(
 /** Merges one table of a run into the next level: of the deepest run if the runs are too large, or else of level 1. */
 function chooseOneTable(
   levels: Levels,
-  busy: ReadonlySet<number>,
+  quarantined: ReadonlySet<number>,
   options: PolicyOptions,
   candidates = levels,
 ): CompactionChoice | undefined {
   const deepest = runBytesOf(levels) > runBytesMax(levels, options) ? levels.length - 2 : 1
   for (let level = deepest; level > 0; level--)
     for (const table of candidates[level]!) {
-      const choice = choose(levels, level, [table], level + 1, busy)
+      const choice = setUpCompaction(levels, level, [table], level + 1, quarantined)
       if (choice !== undefined) return choice
     }
   return undefined
@@ -216,9 +230,9 @@ function chooseOneTable(
  * records that it deletes take space below it. In the last level, it waits until all tombstones can be dropped, or else
  * it would be rewritten for ever. Unless the disk is full, a few tombstones do not cause a rewrite of many records.
  */
-function chooseDead(
+function chooseTombstoneDense(
   levels: Levels,
-  busy: ReadonlySet<number>,
+  quarantined: ReadonlySet<number>,
   options: PolicyOptions,
   oldestSnapshot: number,
 ): CompactionChoice | undefined {
@@ -230,7 +244,7 @@ function chooseDead(
       if (isLast && table.largestSequence > oldestSnapshot) continue
       const isForced = isLast || table.rangeSpan !== undefined || options.isTableByTable === true
       if (!isForced && 3 * dead < entriesOf(overlappingInRun(levels[level + 1]!, spanOf(table)))) continue
-      const choice = choose(levels, level, [table], Math.min(level + 1, levels.length - 1), busy)
+      const choice = setUpCompaction(levels, level, [table], Math.min(level + 1, levels.length - 1), quarantined)
       if (choice !== undefined) return choice
     }
   }
@@ -244,7 +258,7 @@ function chooseDead(
  */
 function chooseHalfExpired(
   levels: Levels,
-  busy: ReadonlySet<number>,
+  quarantined: ReadonlySet<number>,
   oldestSnapshot: number,
   now: number,
 ): CompactionChoice | undefined {
@@ -252,36 +266,42 @@ function chooseHalfExpired(
     for (const table of levels[level]!) {
       const { halfExpiry = Infinity, latestExpiry = Infinity, largestSequence } = table
       if (halfExpiry > now || latestExpiry <= now + expiresSoonMs || largestSequence > oldestSnapshot) continue
-      const choice = choose(levels, level, [table], level, busy)
-      if (choice?.bottom) return choice
+      const choice = setUpCompaction(levels, level, [table], level, quarantined)
+      if (choice?.isBottommost) return choice
     }
   }
   return undefined
 }
 
-function choose(
+function setUpCompaction(
   levels: Levels,
   level: number,
   chosen: readonly PolicyTable[],
   outputLevel: number,
-  busy: ReadonlySet<number>,
+  quarantined: ReadonlySet<number>,
 ): CompactionChoice | undefined {
   const below = level === outputLevel ? [] : overlapping(levels[outputLevel]!, chosen)
   const inputs = [...chosen, ...below]
-  if (inputs.some((table) => busy.has(table.number))) return undefined
-  const bottom = levels.slice(outputLevel + 1).every((tables) => overlapping(tables, inputs).length === 0)
+  if (inputs.some((table) => quarantined.has(table.number))) return undefined
+  const isBottommost = levels.slice(outputLevel + 1).every((tables) => overlapping(tables, inputs).length === 0)
   // Several tables of level 0 may have the same key, so they are never just moved.
-  const move =
-    level !== outputLevel && below.length === 0 && chosen.length === 1 && !(bottom && hasDeletions(chosen[0]!))
-  return { inputs: inputs.map((table) => table.number), outputLevel, bottom, move }
+  const isTrivialMove =
+    level !== outputLevel && below.length === 0 && chosen.length === 1 && !(isBottommost && hasDeletions(chosen[0]!))
+  return { inputs: inputs.map((table) => table.number), outputLevel, isBottommost, isTrivialMove }
 }
 
 /** Returns the tables whose records all lie in ranges deleted later: they can be dropped without reading them. */
-export function chooseCovered(levels: Levels, ranges: RangeTombstones, snapshots: readonly number[]): number[] {
-  if (ranges.isEmpty) return []
+export function chooseCovered(
+  levels: Levels,
+  rangeTombstones: RangeTombstones,
+  snapshots: readonly number[],
+): number[] {
+  if (rangeTombstones.isEmpty) return []
   return levels
     .flat()
-    .filter((table) => ranges.coversAll(spanOf(table), table.smallestSequence, table.largestSequence, snapshots))
+    .filter((table) =>
+      rangeTombstones.coversAll(spanOf(table), table.smallestSequence, table.largestSequence, snapshots),
+    )
     .map(({ number }) => number)
 }
 
@@ -317,15 +337,19 @@ export function nextExpiry(levels: Levels, now: number): number {
   return next
 }
 
-/** In a large store, makes a run of as much of level 0 as the disk has room for. Otherwise its wide tables would draw every slice into `chooseRange`. */
-export function chooseBeforeRange(levels: Levels, options: PolicyOptions): CompactionChoice | undefined {
+/** In a large store, makes a run of as much of level 0 as the disk has room for. Otherwise its wide tables would draw every slice into `chooseManualCompaction`. */
+export function chooseLevel0ForManualCompaction(levels: Levels, options: PolicyOptions): CompactionChoice | undefined {
   if (levels[0]!.length === 0 || !isSliced(levels, options)) return undefined
-  const cuts = cutsOf(slicesOf(levels), sliceBytesOf(levels, options))
-  return { ...choose(levels, 0, oldestUpTo(levels[0]!, options.jobBytesMax), 1, new Set())!, cuts, move: false }
+  const splitKeys = splitKeysOf(slicesOf(levels), sliceBytesOf(levels, options))
+  return {
+    ...setUpCompaction(levels, 0, oldestUpTo(levels[0]!, options.jobBytesMax), 1, new Set())!,
+    splitKeys,
+    isTrivialMove: false,
+  }
 }
 
 /** Chooses everything that overlaps a range, to be rewritten into the last level. */
-export function chooseRange(
+export function chooseManualCompaction(
   levels: Levels,
   overlapsRange: (table: PolicyTable) => boolean,
 ): CompactionChoice | undefined {
@@ -339,7 +363,7 @@ export function chooseRange(
   return {
     inputs: inputs.map((table) => table.number),
     outputLevel: levels.length - 1,
-    bottom: true,
-    move: false,
+    isBottommost: true,
+    isTrivialMove: false,
   }
 }

@@ -11,18 +11,18 @@ import { type DamageGuard, type TableContents, TableCursor } from '../table/tabl
 import type { TableReader } from '../table/table-reader.js'
 import { shareDictionaries } from './input-dictionaries.js'
 import { LastKey } from './last-key.js'
-import { isFrom, TableOutput } from './table-output.js'
+import { isAtOrAfter, TableOutput } from './table-output.js'
 import { VisibleVersions } from './visible-versions.js'
 
 /** A compaction whose inputs are open. */
-export interface Merge {
+export interface Compaction {
   readonly job: CompactJob
   readonly tables: readonly TableContents[]
   /** Those of the inputs. */
-  readonly ranges: RangeTombstones
-  readonly maySkip: DamageGuard
+  readonly rangeTombstones: RangeTombstones
+  readonly maySkipDamaged: DamageGuard
   /** Tombstones and expired records are dropped up to this sequence. */
-  readonly droppableTo: number
+  readonly droppableSequenceMax: number
   readonly throwIfAborted: () => void
 }
 
@@ -35,7 +35,7 @@ export function runCompaction(
   storage: Storage,
   job: CompactJob,
   stopping?: Int32Array,
-  write: (merge: Merge, output: TableOutput) => void = writeMerged,
+  write: (compaction: Compaction, output: TableOutput) => void = writeMerged,
 ): WrittenTable[] {
   const readers: TableReader[] = []
   let output: TableOutput | undefined
@@ -43,30 +43,33 @@ export function runCompaction(
     const cache = new BlockCache(1 << 20)
     for (const { path, number, sequenceShift } of job.inputs)
       readers.push(openTable(storage, path, number, cache, sequenceShift))
-    const ranges = RangeTombstones.merged(
-      readers.map((reader) => reader.ranges),
+    const rangeTombstones = RangeTombstones.merged(
+      readers.map((reader) => reader.rangeTombstones),
       job.snapshots,
     )
-    const deleted = RangeTombstones.merged([ranges, new RangeTombstones(job.deleted)], job.snapshots)
+    const allRangeTombstones = RangeTombstones.merged(
+      [rangeTombstones, new RangeTombstones(job.overlappingRangeTombstones)],
+      job.snapshots,
+    )
     const { tables, dictionaries } = shareDictionaries(readers.map((reader) => reader.contents))
-    const droppableTo = job.bottom ? (job.snapshots[0] ?? Infinity) : 0
+    const droppableSequenceMax = job.isBottommost ? (job.snapshots[0] ?? Infinity) : 0
     output = new TableOutput(
       storage,
       job.outputs,
       job.tableBytes,
       job.tables,
-      ranges.without(droppableTo).within(job.from, job.to),
+      rangeTombstones.withoutUpTo(droppableSequenceMax).within(job.from, job.to),
       {
-        dictionaries: job.renewsDictionaries === true ? [] : dictionaries,
+        dictionaries: job.rebuildsDictionaries === true ? [] : dictionaries,
         buildsIndexes: job.buildsIndexes,
-        cuts: job.cuts,
+        splitKeys: job.splitKeys,
       },
     )
-    const maySkip: DamageGuard = (block) => deleted.coversBlock(block, job.snapshots)
+    const maySkipDamaged: DamageGuard = (block) => allRangeTombstones.coversBlock(block, job.snapshots)
     const throwIfAborted = (): void => {
       if (isSet(job.aborted) || isSet(stopping)) throw new CaskadeError('CASKADE_ABORTED', 'the compaction was aborted')
     }
-    write({ job, tables, ranges, maySkip, droppableTo, throwIfAborted }, output)
+    write({ job, tables, rangeTombstones, maySkipDamaged, droppableSequenceMax, throwIfAborted }, output)
     return output.finish()
   } catch (error) {
     output?.abandon()
@@ -77,21 +80,24 @@ export function runCompaction(
 }
 
 /** What the kernel does, in JavaScript. */
-function writeMerged({ job, tables, ranges, maySkip, droppableTo, throwIfAborted }: Merge, output: TableOutput): void {
+function writeMerged(
+  { job, tables, rangeTombstones, maySkipDamaged, droppableSequenceMax, throwIfAborted }: Compaction,
+  output: TableOutput,
+): void {
   const merge = new MergeCursor(
-    tables.map((table) => new TableCursor(table, 'once', maySkip)),
+    tables.map((table) => new TableCursor(table, 'once', maySkipDamaged)),
     'forward',
   )
-  const versions = new VisibleVersions(ranges, job.snapshots)
+  const versions = new VisibleVersions(rangeTombstones, job.snapshots)
   const lastKey = new LastKey()
   for (merge.start(job.from); merge.current !== undefined; merge.next()) {
     const record = merge.current
-    if (job.to !== undefined && isFrom(record, job.to)) break
+    if (job.to !== undefined && isAtOrAfter(record, job.to)) break
     throwIfAborted()
     if (versions.isHidden(record)) continue
     const expired = record.kind === kindPut && record.expiresAt !== 0 && record.expiresAt <= job.now
-    if (record.sequence <= droppableTo && (expired || record.kind === kindDelete)) continue
-    if (lastKey.changesTo(record)) output.splitIfFull(record)
+    if (record.sequence <= droppableSequenceMax && (expired || record.kind === kindDelete)) continue
+    if (lastKey.advanceTo(record)) output.splitIfFull(record)
     const hash = hashKey(record.keyBytes, record.keyStart, record.keyEnd)
     if (expired) output.add(tombstoneOf(record), hash)
     else output.addFrom(record, hash)

@@ -9,7 +9,7 @@ function expiryOf(times: readonly number[]) {
     const key = Buffer.from(`key ${i}`)
     sample.add(Math.max(time, 0), hashKey(key, 0, key.length))
   }
-  return sample.of({ entries: times.length, tombstones: times.filter((time) => time === -1).length })
+  return sample.summarize({ entries: times.length, tombstones: times.filter((time) => time === -1).length })
 }
 
 test('a small table knows exactly when half and all of its records have expired', () => {

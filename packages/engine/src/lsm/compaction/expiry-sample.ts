@@ -31,11 +31,11 @@ export class ExpirySample {
   }
 
   /** `entries` and `tombstones` are those of the table. */
-  of({ entries, tombstones }: { entries: number; tombstones: number }): TableExpiry {
+  summarize({ entries, tombstones }: { entries: number; tombstones: number }): TableExpiry {
     if (this.#count === 0 || this.#count + tombstones < entries / 2) return {}
-    const part = Math.max(entries / 2 - tombstones, 0) / this.#count
+    const fraction = Math.max(entries / 2 - tombstones, 0) / this.#count
     const times = this.#sorted()
-    const halfExpiry = times[Math.max(Math.ceil(part * times.length) - 1, 0)]!
+    const halfExpiry = times[Math.max(Math.ceil(fraction * times.length) - 1, 0)]!
     return this.#count + tombstones < entries ? { halfExpiry } : { halfExpiry, latestExpiry: this.#latest }
   }
 }

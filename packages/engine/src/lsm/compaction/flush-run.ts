@@ -22,8 +22,8 @@ export interface Flush {
   readonly job: FlushJob
   readonly segment: SegmentBytes
   /** The offsets of its records, ascending. Their frames are checked. */
-  readonly run: Uint32Array
-  readonly ranges: RangeTombstones
+  readonly offsets: Uint32Array
+  readonly rangeTombstones: RangeTombstones
 }
 
 /** The parts of a flush that the kernel can do. */
@@ -42,13 +42,17 @@ export function runFlush(storage: Storage, job: FlushJob, steps: FlushSteps = { 
   const file = (job.salvageSalt === undefined ? storage : forSalvage(storage)).openSegment(job.segment)
   try {
     const segment = { bytes: file.bytes, view: viewOf(file.bytes) }
-    const run =
-      job.salvageSalt === undefined ? checkedRun(segment, job, steps) : readableRun(segment, job, job.salvageSalt)
-    if (job.keep) file.sync()
-    const ranges = new RangeTombstones(job.ranges)
-    const output = new TableOutput(storage, [job.output], Infinity, job.tables, ranges, { buildsIndexes: true })
+    const offsets =
+      job.salvageSalt === undefined
+        ? verifiedOffsets(segment, job, steps)
+        : readableOffsets(segment, job, job.salvageSalt)
+    if (job.retainsSegment) file.sync()
+    const rangeTombstones = new RangeTombstones(job.rangeTombstones)
+    const output = new TableOutput(storage, [job.output], Infinity, job.tables, rangeTombstones, {
+      buildsIndexes: true,
+    })
     try {
-      steps.write({ job, segment, run, ranges }, output)
+      steps.write({ job, segment, offsets, rangeTombstones }, output)
       return output.finish()
     } catch (error) {
       output.abandon()
@@ -60,24 +64,24 @@ export function runFlush(storage: Storage, job: FlushJob, steps: FlushSteps = { 
 }
 
 /** What the kernel does, in JavaScript. */
-function writeSorted({ job, segment, run, ranges }: Flush, output: TableOutput): void {
-  sortRecords(segment, run)
-  const cursor = new RunCursor(new SortedRun(segment, run))
-  const versions = new VisibleVersions(ranges, job.snapshots)
+function writeSorted({ job, segment, offsets, rangeTombstones }: Flush, output: TableOutput): void {
+  sortRecords(segment, offsets)
+  const cursor = new RunCursor(new SortedRun(segment, offsets))
+  const versions = new VisibleVersions(rangeTombstones, job.snapshots)
   for (cursor.first(); cursor.valid; cursor.next()) {
     if (versions.isHidden(cursor)) continue
     output.add(cursor, hashKey(cursor.keyBytes, cursor.keyStart, cursor.keyEnd), segment.view)
   }
 }
 
-function checkedRun(segment: SegmentBytes, job: FlushJob, steps: FlushSteps): Uint32Array {
+function verifiedOffsets(segment: SegmentBytes, job: FlushJob, steps: FlushSteps): Uint32Array {
   const header = readSegmentHeader(segment.view, segment.bytes, job.segment, job.segmentNumber)
   if (header === undefined) throw new CorruptionError(job.segment, 0, 'the segment header is blank')
   if (align8(segment.bytes.length) < job.end)
     throw new CorruptionError(job.segment, segment.bytes.length, 'it was cut off')
   const offsets = new OffsetSet(job.end)
   offsets.addNewest(job.cells)
-  if (job.snapshots.length > 0) addOlder(segment, job.segment, offsets)
+  if (job.snapshots.length > 0) addOlderVersions(segment, job.segment, offsets)
   const run = offsets.ascending()
   if (!steps.areFramesValid?.(segment, header.salt, job.end))
     checkFramesOf(segment, header.salt, job.segment, job.end, run)
@@ -85,7 +89,7 @@ function checkedRun(segment: SegmentBytes, job: FlushJob, steps: FlushSteps): Ui
 }
 
 /** The newest record of each key, unless its frame is damaged. */
-function readableRun(segment: SegmentBytes, { cells }: FlushJob, salt: number): Uint32Array {
+function readableOffsets(segment: SegmentBytes, { cells }: FlushJob, salt: number): Uint32Array {
   const frames = [...salvageFrames(segment, salt)]
   let i = 0
   return newestOffsets(cells)
@@ -97,7 +101,7 @@ function readableRun(segment: SegmentBytes, { cells }: FlushJob, salt: number): 
 }
 
 /** Adds all older records of the same keys. The links to them are not checked yet, and must not lead in a circle. */
-function addOlder({ view }: SegmentBytes, file: string, offsets: OffsetSet): void {
+function addOlderVersions({ view }: SegmentBytes, file: string, offsets: OffsetSet): void {
   for (let newer of offsets.ascending())
     while (newer !== 0) {
       const older = view.getUint32(newer + previousAt, true)

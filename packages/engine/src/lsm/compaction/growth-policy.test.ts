@@ -11,8 +11,8 @@ const defaults = { memtableBytes: 64 * MiB, memtableBytesMax: memtableBytesMaxFo
 test.each([
   [10_000_000, 1.5],
   [50_000_000, 3],
-])('with %i keys a write is rewritten at most %f times', (keys, most) => {
-  expect(simulatedRewrites(keys, 8192 * MiB)).toBeLessThanOrEqual(most)
+])('with %i keys a write is rewritten at most %f times', (keys, rewritesMax) => {
+  expect(simulatedRewrites(keys, 8192 * MiB)).toBeLessThanOrEqual(rewritesMax)
 })
 
 test('without growth it is half as often again', () => {

@@ -26,6 +26,6 @@ export function sizesFor(
   { memtableBytes, memtableBytesMax, policy }: GrowthOptions,
 ): { memtableBytes: number; policy: PolicyOptions } {
   // In whole multiples, so that the size seldom changes.
-  const times = Math.max(1, Math.floor(Math.min(tablesBytes / 2, memtableBytesMax) / memtableBytes))
-  return { memtableBytes: times * memtableBytes, policy: { ...policy, baseBytes: times * policy.baseBytes } }
+  const factor = Math.max(1, Math.floor(Math.min(tablesBytes / 2, memtableBytesMax) / memtableBytes))
+  return { memtableBytes: factor * memtableBytes, policy: { ...policy, baseBytes: factor * policy.baseBytes } }
 }

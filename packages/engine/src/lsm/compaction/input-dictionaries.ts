@@ -12,19 +12,19 @@ export function shareDictionaries(inputs: readonly TableContents[]): {
   tables: TableContents[]
   dictionaries: Uint8Array[]
 } {
-  const found: { dictionary: Uint8Array; records: number }[] = []
+  const distinct: { dictionary: Uint8Array; records: number }[] = []
   const tables = inputs.map((table) => {
     const { dictionary, properties } = table.sections
     // The values of a table without a dictionary may never have met the compressor.
     if (dictionary.length === 0) return table
-    let same = found.find((each) => Buffer.compare(each.dictionary, dictionary) === 0)
-    if (same === undefined) {
-      same = { dictionary, records: 0 }
-      found.push(same)
+    let existing = distinct.find((each) => Buffer.compare(each.dictionary, dictionary) === 0)
+    if (existing === undefined) {
+      existing = { dictionary, records: 0 }
+      distinct.push(existing)
     }
-    same.records += properties.entries
-    return { ...table, sections: { ...table.sections, dictionary: same.dictionary } }
+    existing.records += properties.entries
+    return { ...table, sections: { ...table.sections, dictionary: existing.dictionary } }
   })
-  found.sort((a, b) => b.records - a.records)
-  return { tables, dictionaries: found.slice(0, dictionariesMax).map(({ dictionary }) => dictionary) }
+  distinct.sort((a, b) => b.records - a.records)
+  return { tables, dictionaries: distinct.slice(0, dictionariesMax).map(({ dictionary }) => dictionary) }
 }

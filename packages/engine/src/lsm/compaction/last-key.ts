@@ -8,7 +8,7 @@ export class LastKey {
   #length = -1
 
   /** Whether the record has another key than the last one. Remembers its key. */
-  changesTo({ keyBytes, keyStart, keyEnd }: RecordFields): boolean {
+  advanceTo({ keyBytes, keyStart, keyEnd }: RecordFields): boolean {
     if (sameSlices(keyBytes, keyStart, keyEnd, this.#key, 0, this.#length)) return false
     this.#length = keyEnd - keyStart
     if (this.#length > this.#key.length) this.#key = new Uint8Array(2 * this.#length)

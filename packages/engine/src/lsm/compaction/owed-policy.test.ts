@@ -31,13 +31,13 @@ test('tiny tables of level 0 are no debt, and from six on are merged without the
   expect(owed({ 0: [...tiny, ...tables(1, 1 << 20)], 6: last })).toMatchObject({
     inputs,
     outputLevel: 0,
-    bottom: false,
+    isBottommost: false,
   })
 })
 
 test('level 0 goes down once it has many bytes or many keys', () => {
   for (const large of [tables(1, 3 << 20), tables(1, 1 << 20, { entries: 10_000 })])
-    expect(owed({ 0: [...tables(5, 1024), ...large], 6: last })).toMatchObject({ outputLevel: 6, bottom: true })
+    expect(owed({ 0: [...tables(5, 1024), ...large], 6: last })).toMatchObject({ outputLevel: 6, isBottommost: true })
 })
 
 test('the full tables of a writer at full speed are not owed before there are sixteen', () => {

@@ -2,7 +2,7 @@
  * Decides which work is owed: so far behind that `open` waits for it, because the process may end before background work
  * does. docs/engine/lsm.md#short-lived-processes
  */
-import { chooseCompaction, chooseSmallBelow } from './compaction-policy.js'
+import { chooseCompaction, chooseSmallBelowLevel0 } from './compaction-policy.js'
 import {
   bytesOf,
   type CompactionChoice,
@@ -11,7 +11,7 @@ import {
   type PolicyTable,
   runBytesOf,
 } from './policy-tables.js'
-import { chooseWithinLevel0, smallLevel0Tables } from './small-table-policy.js'
+import { chooseIntraLevel0, smallLevel0Tables } from './small-table-policy.js'
 
 /** A writer at full speed has up to three memtables. */
 const owedMemtables = 4
@@ -48,11 +48,16 @@ function isFarBehind(levels: Levels, options: PolicyOptions): boolean {
 function chooseInBlockedLevel0(levels: Levels, options: PolicyOptions): CompactionChoice | undefined {
   if (options.level0Tables === 1 || (levels[1]!.length === 0 && !options.isTableByTable)) return undefined
   const firstLarge = levels[0]!.findIndex((table) => !isSmall(table, options))
-  return chooseWithinLevel0(firstLarge < 0 ? levels[0]! : levels[0]!.slice(0, firstLarge), options)
+  return chooseIntraLevel0(firstLarge < 0 ? levels[0]! : levels[0]!.slice(0, firstLarge), options)
 }
 
 /** As `chooseCompaction`, but only while a compaction is owed. */
-export const chooseOwed: typeof chooseCompaction = (levels, busy, options, ...others): CompactionChoice | undefined =>
-  (busy.size === 0 ? chooseInBlockedLevel0(levels, options) : undefined) ??
-  (isFarBehind(levels, options) ? chooseCompaction(levels, busy, options, ...others) : undefined) ??
-  chooseSmallBelow(levels, busy, options)
+export const chooseOwed: typeof chooseCompaction = (
+  levels,
+  quarantined,
+  options,
+  ...others
+): CompactionChoice | undefined =>
+  (quarantined.size === 0 ? chooseInBlockedLevel0(levels, options) : undefined) ??
+  (isFarBehind(levels, options) ? chooseCompaction(levels, quarantined, options, ...others) : undefined) ??
+  chooseSmallBelowLevel0(levels, quarantined, options)

@@ -41,11 +41,11 @@ export interface CompactionChoice {
   inputs: number[]
   outputLevel: number
   /** Nothing older lies below the inputs: tombstones and expired records can be dropped. */
-  bottom: boolean
+  isBottommost: boolean
   /** The inputs only change their level: nothing is rewritten. */
-  move: boolean
+  isTrivialMove: boolean
   /** See `CompactJob`. */
-  cuts?: readonly Uint8Array[]
+  splitKeys?: readonly Uint8Array[]
 }
 
 export const bytesOf = (tables: readonly PolicyTable[]): number =>

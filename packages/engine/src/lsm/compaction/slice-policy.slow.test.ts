@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { openInline } from '../../testing/inline-store.js'
 import { PowerCutStorage } from '../../testing/power-cut-storage.js'
-import { cells } from '../../testing/rounds.js'
+import { ciCases } from '../../testing/rounds.js'
 import { SeededRandom } from '../../testing/seeded-random.js'
 
 const keys = 20_000
@@ -21,15 +21,15 @@ async function filled(seed: number) {
   }
   for (let number = 0; number < keys; number++) await put(number)
   await store.compactRange()
-  return { random, store, expected, put, figure: (name: string) => store.stats().details[`lsm.${name}`]! }
+  return { random, store, expected, put, stat: (name: string) => store.stats().details[`lsm.${name}`]! }
 }
 
 test('a large store rewrites a random write a few times, and its runs keep their share', async () => {
-  const { random, store, put, figure } = await filled(1)
-  const before = figure('recordsCompacted')
+  const { random, store, put, stat } = await filled(1)
+  const before = stat('recordsCompacted')
   for (let i = 0; i < 2 * keys; i++) await put(random.below(keys))
-  const runs = [1, 2, 3, 4, 5].map((level) => figure(`level${level}.bytes`) / figure('level6.bytes'))
-  expect((figure('recordsCompacted') - before) / (2 * keys)).toBeLessThan(4)
+  const runs = [1, 2, 3, 4, 5].map((level) => stat(`level${level}.bytes`) / stat('level6.bytes'))
+  expect((stat('recordsCompacted') - before) / (2 * keys)).toBeLessThan(4)
   expect(runs.filter((share) => share > 0).length).toBeGreaterThanOrEqual(3)
   expect(runs.reduce((a, b) => a + b)).toBeCloseTo(0.22, 1)
   await store.close()
@@ -41,22 +41,22 @@ test.each([
 ])(
   'a range deleted at key %i, far from other writes, and its compaction rewrite only its slice',
   async (from, written) => {
-    const { store, put, figure } = await filled(1)
-    const before = figure('recordsCompacted')
+    const { store, put, stat } = await filled(1)
+    const before = stat('recordsCompacted')
     const range = { gte: keyOf(from), lt: keyOf(from + 10) }
     for (let i = 0; i < 100; i++) await put(written + i)
     await store.deleteRange(range)
     await store.compactRange(range)
-    expect(figure('recordsCompacted') - before).toBeLessThan(keys / 10)
+    expect(stat('recordsCompacted') - before).toBeLessThan(keys / 10)
     expect([...store.scan({ keysOnly: true })].length).toBe(keys - 10)
     await store.close()
   },
 )
 
-test.each(cells([1, 2, 3], 0))(
+test.each(ciCases([1, 2, 3], 0))(
   'deletions, ranges, snapshots and ingested tables across slices lose nothing: seed %i',
   async (seed) => {
-    const { random, store, expected, put, figure } = await filled(seed)
+    const { random, store, expected, put, stat } = await filled(seed)
     for (let round = 0; round < 8; round++) {
       const [snapshot, then] = [store.snapshot(), new Map(expected)]
       const from = random.below(keys)
@@ -82,7 +82,7 @@ test.each(cells([1, 2, 3], 0))(
       snapshot[Symbol.dispose]()
     }
     await store.flush()
-    expect(figure('debtBytes')).toBe(0)
+    expect(stat('debtBytes')).toBe(0)
     await store.close()
   },
 )

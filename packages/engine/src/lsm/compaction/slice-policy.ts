@@ -45,10 +45,10 @@ const runShareOf = (slice: Slice): number => runBytesOf(slice.levels) / lastByte
 const isTooLarge = (slice: Slice, sliceBytes: number): boolean => lastBytesOf(slice) > 2 * sliceBytes
 
 /** The starts of all groups but the first, if neighbours form groups of up to `bytesMax`. */
-function groupStarts(parts: readonly { start: Uint8Array; bytes: number }[], bytesMax: number): Uint8Array[] {
+function groupStarts(extents: readonly { start: Uint8Array; bytes: number }[], bytesMax: number): Uint8Array[] {
   const starts: Uint8Array[] = []
   let sum = 0
-  for (const { start, bytes } of parts) {
+  for (const { start, bytes } of extents) {
     if (sum > 0 && sum + bytes > bytesMax) {
       starts.push(start)
       sum = 0
@@ -59,59 +59,60 @@ function groupStarts(parts: readonly { start: Uint8Array; bytes: number }[], byt
 }
 
 /** The keys at which runs are cut: between slices, and between the last level's tables of one that is too large. */
-export function cutsOf(slices: readonly Slice[], sliceBytes: number): Uint8Array[] {
-  const parts = slices.flatMap((slice) =>
+export function splitKeysOf(slices: readonly Slice[], sliceBytes: number): Uint8Array[] {
+  const extents = slices.flatMap((slice) =>
     isTooLarge(slice, sliceBytes)
       ? slice.levels
           .at(-1)!
           .map((table, i) => ({ start: (i === 0 ? slice.span : spanOf(table)).lower, bytes: table.fileBytes }))
       : [{ start: slice.span.lower, bytes: lastBytesOf(slice) }],
   )
-  return groupStarts(parts, sliceBytes)
+  return groupStarts(extents, sliceBytes)
 }
 
 /** Whether the table has records on both sides of some cut. */
-export const crossesCut = ({ smallestKey, largestKey }: PolicyTable, cuts: readonly Uint8Array[]): boolean =>
-  cuts.some((cut) => compareBytes(smallestKey, cut) < 0 && compareBytes(cut, largestKey) <= 0)
+export const crossesSplitKey = ({ smallestKey, largestKey }: PolicyTable, splitKeys: readonly Uint8Array[]): boolean =>
+  splitKeys.some((splitKey) => compareBytes(smallestKey, splitKey) < 0 && compareBytes(splitKey, largestKey) <= 0)
 
 const numbersOf = (tables: readonly PolicyTable[]): number[] => tables.map(({ number }) => number)
 
 /** Moves all tables of one level down that overlap nothing in the next. The deepest go first. */
-export function chooseSinking(levels: Levels): CompactionChoice | undefined {
+export function chooseTrivialMoves(levels: Levels): CompactionChoice | undefined {
   const last = levels.length - 1
   for (let outputLevel = last; outputLevel > 1; outputLevel--) {
-    const sinking = levels[outputLevel - 1]!.filter((table) => !overlapsRun(levels[outputLevel]!, spanOf(table)))
+    const movable = levels[outputLevel - 1]!.filter((table) => !overlapsRun(levels[outputLevel]!, spanOf(table)))
       // Tombstones are dropped on the way into the last level.
       .filter((table) => outputLevel < last || !hasDeletions(table))
-    if (sinking.length > 0) return { inputs: numbersOf(sinking), outputLevel, bottom: false, move: true }
+    if (movable.length > 0) return { inputs: numbersOf(movable), outputLevel, isBottommost: false, isTrivialMove: true }
   }
   return undefined
 }
 
 /** Rewrites a table in its level, so that a slice that is too large comes apart. */
-export function chooseCut(
+export function chooseTableSplit(
   slices: readonly Slice[],
-  busy: ReadonlySet<number>,
+  quarantined: ReadonlySet<number>,
   sliceBytes: number,
 ): CompactionChoice | undefined {
   const large = slices.filter((slice) => isTooLarge(slice, sliceBytes))
-  const cuts = large.length === 0 ? [] : cutsOf(slices, sliceBytes)
+  const splitKeys = large.length === 0 ? [] : splitKeysOf(slices, sliceBytes)
   for (const { levels } of large)
     for (const [outputLevel, tables] of levels.slice(0, -1).entries()) {
-      const table = tables.find((each) => !busy.has(each.number) && crossesCut(each, cuts))
-      if (table !== undefined) return { inputs: [table.number], outputLevel, bottom: false, move: false, cuts }
+      const table = tables.find((each) => !quarantined.has(each.number) && crossesSplitKey(each, splitKeys))
+      if (table !== undefined)
+        return { inputs: [table.number], outputLevel, isBottommost: false, isTrivialMove: false, splitKeys }
     }
   return undefined
 }
 
 function mergeDownTo({ levels }: Slice, outputLevel: number): CompactionChoice {
-  const bottom = levels.slice(outputLevel + 1).every((tables) => tables.length === 0)
-  return { inputs: numbersOf(levels.slice(0, outputLevel + 1).flat()), outputLevel, bottom, move: false }
+  const isBottommost = levels.slice(outputLevel + 1).every((tables) => tables.length === 0)
+  return { inputs: numbersOf(levels.slice(0, outputLevel + 1).flat()), outputLevel, isBottommost, isTrivialMove: false }
 }
 
 /** The deepest level down to which no table of the slice is busy. */
-function deepestFree({ levels }: Slice, busy: ReadonlySet<number>): number {
-  const first = levels.findIndex((tables) => tables.some(({ number }) => busy.has(number)))
+function deepestCompactableLevel({ levels }: Slice, quarantined: ReadonlySet<number>): number {
+  const first = levels.findIndex((tables) => tables.some(({ number }) => quarantined.has(number)))
   return (first === -1 ? levels.length : first) - 1
 }
 
@@ -119,14 +120,14 @@ function deepestFree({ levels }: Slice, busy: ReadonlySet<number>): number {
  * Frees level 1 of a slice for the next run. Merges its two newest runs, and each further one that is no larger than those
  * above it together; or all of the slice, if its runs have `share` of its last level.
  */
-export function chooseCrowded(
+export function chooseRunMerge(
   slices: readonly Slice[],
-  busy: ReadonlySet<number>,
+  quarantined: ReadonlySet<number>,
   share: number,
 ): CompactionChoice | undefined {
-  const slice = slices.find((each) => each.levels[1]!.length > 0 && deepestFree(each, busy) > 1)
+  const slice = slices.find((each) => each.levels[1]!.length > 0 && deepestCompactableLevel(each, quarantined) > 1)
   if (slice === undefined) return undefined
-  const deepest = deepestFree(slice, busy)
+  const deepest = deepestCompactableLevel(slice, quarantined)
   if (runShareOf(slice) >= share) return mergeDownTo(slice, deepest)
   const bytes = slice.levels.map(bytesOf)
   let outputLevel = 2
@@ -136,13 +137,13 @@ export function chooseCrowded(
 }
 
 /** Merges the slice into its last level whose runs are the largest in proportion, if they have more than `share` of it. */
-export function chooseFullest(
+export function chooseFullestSlice(
   slices: readonly Slice[],
-  busy: ReadonlySet<number>,
+  quarantined: ReadonlySet<number>,
   share: number,
 ): CompactionChoice | undefined {
   const due = slices.filter(
-    (slice) => runShareOf(slice) > share && deepestFree(slice, busy) === slice.levels.length - 1,
+    (slice) => runShareOf(slice) > share && deepestCompactableLevel(slice, quarantined) === slice.levels.length - 1,
   )
   if (due.length === 0) return undefined
   const fullest = due.reduce((a, b) => (runShareOf(b) > runShareOf(a) ? b : a))

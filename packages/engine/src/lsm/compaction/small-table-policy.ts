@@ -12,11 +12,11 @@ const lastInputsMax = 8
 /** So many adjacent small tables of the last level are merged. */
 const adjacentTables = 4
 
-const mergeOf = (tables: readonly PolicyTable[], outputLevel: number, bottom: boolean): CompactionChoice => ({
+const mergeOf = (tables: readonly PolicyTable[], outputLevel: number, isBottommost: boolean): CompactionChoice => ({
   inputs: tables.map(({ number }) => number),
   outputLevel,
-  bottom,
-  move: false,
+  isBottommost,
+  isTrivialMove: false,
 })
 
 /** The first of the tables that `tieredCount` chooses. */
@@ -32,11 +32,11 @@ export const smallLevel0Tables = ({ level0Tables }: PolicyOptions): number => Ma
  * Whether level 0 is too small to pay for a merge with the `bytesBelow` it. Its keys count too: each may delete or replace a
  * much larger record.
  */
-export function isLevel0Light(levels: Levels, bytesBelow: number, options: PolicyOptions): boolean {
+export function isLevel0TooSmall(levels: Levels, bytesBelow: number, options: PolicyOptions): boolean {
   const level0 = levels[0]!
   if (options.isTableByTable || options.level0Tables === 1) return false
   if (bytesOf(level0) >= Math.min(options.baseBytes / 16, bytesBelow / 8)) return false
-  let entriesMissing = 3 * level0.reduce((most, { entries }) => Math.max(most, entries), 0)
+  let entriesMissing = 3 * level0.reduce((max, { entries }) => Math.max(max, entries), 0)
   for (const tables of levels.slice(1))
     for (const { entries } of tables) {
       entriesMissing -= entries
@@ -50,7 +50,7 @@ export function isLevel0Light(levels: Levels, bytesBelow: number, options: Polic
  * sequence, so the inputs must be consecutive in age. That includes memtables: one that is older than an ingested table would
  * be flushed behind the output, although it is newer than the other inputs.
  */
-export function chooseWithinLevel0(
+export function chooseIntraLevel0(
   level0: readonly PolicyTable[],
   options: PolicyOptions,
 ): CompactionChoice | undefined {
@@ -62,7 +62,7 @@ export function chooseWithinLevel0(
 /** Merges small tables below level 0. `runTablesMax` of them are normal in the runs. */
 export function chooseSmallTables(
   levels: Levels,
-  busy: ReadonlySet<number>,
+  quarantined: ReadonlySet<number>,
   options: PolicyOptions,
   runTablesMax: number,
 ): CompactionChoice | undefined {
@@ -70,20 +70,20 @@ export function chooseSmallTables(
   const smallBytes = Math.min(options.tableBytes ?? 0, options.baseBytes / 8) / 4
   // Also uncompressed, or the tables of a large ingest would be rewritten.
   const isSmall = ({ number, fileBytes, valueBytes = 0 }: PolicyTable): boolean =>
-    Math.max(fileBytes, valueBytes) < smallBytes && !busy.has(number)
+    Math.max(fileBytes, valueBytes) < smallBytes && !quarantined.has(number)
   const fits = (tables: readonly PolicyTable[]): boolean =>
-    bytesOf(tables) <= (options.jobBytesMax ?? Infinity) && !tables.some(({ number }) => busy.has(number))
+    bytesOf(tables) <= (options.jobBytesMax ?? Infinity) && !tables.some(({ number }) => quarantined.has(number))
   const last = levels.length - 1
   const adjacent = adjacentSmall(levels[last]!, isSmall)
   if (adjacent !== undefined && fits(adjacent)) return mergeOf(adjacent, last, true)
-  const runsOf = (part: Levels): PolicyTable[] => part.slice(1, -1).flat()
+  const runsOf = (subset: Levels): PolicyTable[] => subset.slice(1, -1).flat()
   const countSmall = (tables: readonly PolicyTable[]): number => tables.filter(isSmall).length
   if (countSmall(runsOf(levels)) <= runTablesMax) return undefined
-  const [crowded] = slicesOf(levels)
+  const [runTables] = slicesOf(levels)
     .map((slice) => runsOf(slice.levels))
     .filter((tables) => countSmall(tables) > 2 && fits(tables))
     .sort((a, b) => countSmall(b) - countSmall(a))
-  return crowded && mergeOf(crowded, last - 1, false)
+  return runTables && mergeOf(runTables, last - 1, false)
 }
 
 /** The tables to merge from the first row of small ones that is long enough. */
@@ -94,9 +94,9 @@ function adjacentSmall(
   for (let start = 0, end = 0; start < run.length; start = ++end) {
     while (end < run.length && isSmall(run[end]!)) end++
     if (end - start < adjacentTables) continue
-    const row = run.slice(start, end)
-    if (row[0]!.fileBytes > row.at(-1)!.fileBytes) row.reverse()
-    return tiered(row.slice(0, lastInputsMax), adjacentTables / 2)
+    const group = run.slice(start, end)
+    if (group[0]!.fileBytes > group.at(-1)!.fileBytes) group.reverse()
+    return tiered(group.slice(0, lastInputsMax), adjacentTables / 2)
   }
   return undefined
 }

@@ -2,10 +2,10 @@ import { expect, test } from 'vitest'
 import { hashKey } from '../../bytes/key-hash.js'
 import { CorruptionError } from '../../errors.js'
 import type { AppendFile } from '../../io/storage.js'
-import { defaultOptions, lend, put } from '../../testing/memory-table.js'
+import { asRecordFields, defaultOptions, put } from '../../testing/memory-table.js'
 import { PowerCutStorage } from '../../testing/power-cut-storage.js'
 import { openTable } from '../open-table.js'
-import { noRanges } from '../range/range-tombstones.js'
+import { noRangeTombstones } from '../range/range-tombstones.js'
 import { BlockCache } from '../table/block-cache.js'
 import { TableOutput } from './table-output.js'
 
@@ -30,9 +30,9 @@ function corrupting(storage: PowerCutStorage): PowerCutStorage {
 
 function write(storage: PowerCutStorage) {
   storage.makeDirectory('/store')
-  const output = new TableOutput(storage, [file], Infinity, { ...defaultOptions, blockBytes: 200 }, noRanges)
+  const output = new TableOutput(storage, [file], Infinity, { ...defaultOptions, blockBytes: 200 }, noRangeTombstones)
   for (let i = 0; i < 50; i++) {
-    const record = lend(put(`key${i + 10}`, `value ${i}`))
+    const record = asRecordFields(put(`key${i + 10}`, `value ${i}`))
     output.add(record, hashKey(record.keyBytes, record.keyStart, record.keyEnd))
   }
   return output.finish()
@@ -44,7 +44,7 @@ test('a mapped table is read back after it was written, so its readers need not 
   expect(() => write(corrupting(new PowerCutStorage({ mapped: true })))).toThrow(CorruptionError)
   const reader = openTable(storage, file.path, file.number, new BlockCache(0))
   expect(reader.anyCold).toBe(true)
-  reader.trust()
+  reader.markVerified()
   expect(reader.anyCold).toBe(false)
   reader.close()
 })
@@ -53,7 +53,7 @@ test('a table that is read with pread is checked by each read', () => {
   const storage = new PowerCutStorage({ mapped: false })
   expect(write(storage)).toMatchObject([{ number: 1, checked: false }])
   const reader = openTable(storage, file.path, file.number, new BlockCache(0))
-  reader.trust()
+  reader.markVerified()
   expect(reader.anyCold).toBe(true)
   reader.close()
 })

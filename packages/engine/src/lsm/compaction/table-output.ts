@@ -7,7 +7,7 @@ import { kindDelete, type RecordFields, RecordView } from '../../log/record.js'
 import type { TableSummary } from '../../manifest/manifest-state.js'
 import type { OutputFile, WrittenTable } from '../lsm-jobs.js'
 import { openTable } from '../open-table.js'
-import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
+import { noRangeTombstones, type RangeTombstones } from '../range/range-tombstones.js'
 import { BlockCache } from '../table/block-cache.js'
 import { TableBuilder } from '../table/table-builder.js'
 import type { TableCursor } from '../table/table-cursor.js'
@@ -23,24 +23,24 @@ export interface OpenTable extends OutputFile {
   /** The next table begins when this one has so many bytes. */
   readonly bytesMax: number
   /** It also begins at the first record from this key on. */
-  readonly cut: Uint8Array | undefined
+  readonly splitKey: Uint8Array | undefined
   readonly expiry: ExpirySample
 }
 
 /** What has written the records of a table: a `TableBuilder`, or the kernel. */
 export interface TableWriter extends Pick<TableBuilder, 'dictionary' | 'olderVersions' | 'derivedKeys'> {
-  finish(ranges: RangeTombstones): TableSummary
+  finish(rangeTombstones: RangeTombstones): TableSummary
   /** Does what `reader.check` does, but faster. */
   check?(reader: TableReader): void
 }
 
-interface OutputExtras {
+interface TableOutputOptions {
   /** See `TableBuilder`. */
   dictionaries?: readonly Uint8Array[]
   /** See `WrittenTable.index`. */
   buildsIndexes?: boolean | undefined
   /** See `CompactJob`. */
-  cuts?: readonly Uint8Array[] | undefined
+  splitKeys?: readonly Uint8Array[] | undefined
 }
 
 /**
@@ -57,9 +57,9 @@ export class TableOutput {
   #builder: TableBuilder | undefined
   #started = 0
   /** Range tombstones of the next table and all after it. */
-  #ranges: RangeTombstones
+  #rangeTombstones: RangeTombstones
   readonly #buildsIndexes: boolean
-  readonly #cuts: readonly Uint8Array[]
+  readonly #splitKeys: readonly Uint8Array[]
   readonly #dictionaries: readonly Uint8Array[]
   /** That of the table before the current one. */
   #lastDictionary: Uint8Array | undefined
@@ -69,25 +69,25 @@ export class TableOutput {
     files: readonly OutputFile[],
     tableBytes: number,
     options: TableOptions,
-    ranges: RangeTombstones,
-    { dictionaries = [], buildsIndexes = false, cuts = [] }: OutputExtras = {},
+    rangeTombstones: RangeTombstones,
+    { dictionaries = [], buildsIndexes = false, splitKeys = [] }: TableOutputOptions = {},
   ) {
     this.#buildsIndexes = buildsIndexes
     this.#dictionaries = dictionaries
-    this.#cuts = cuts
+    this.#splitKeys = splitKeys
     this.#storage = storage
     this.#files = files
     this.#tableBytes = tableBytes
     this.#options = options
-    this.#ranges = ranges
+    this.#rangeTombstones = rangeTombstones
   }
 
   /** Call before the first record of a key. Finishes the current table if it is full. */
   splitIfFull(record: RecordFields): void {
     const builder = this.#builder
     if (builder === undefined) return
-    const { bytesMax, cut } = this.#table!
-    if (builder.estimatedBytes >= bytesMax || (cut !== undefined && isFrom(record, cut)))
+    const { bytesMax, splitKey } = this.#table!
+    if (builder.estimatedBytes >= bytesMax || (splitKey !== undefined && isAtOrAfter(record, splitKey)))
       this.endTable(builder, keyOf(record))
   }
 
@@ -114,7 +114,7 @@ export class TableOutput {
 
   finish(): WrittenTable[] {
     if (this.#builder !== undefined) this.endTable(this.#builder)
-    while (!this.#ranges.isEmpty) this.#writeRangesAlone()
+    while (!this.#rangeTombstones.isEmpty) this.#writeTombstoneOnlyTable()
     // Sync the directory too, or a power cut could leave a manifest that lists tables which have lost their names.
     const path = this.#files[0]?.path
     if (this.#written.length > 0 && path !== undefined) this.#storage.syncDirectory(dirname(path))
@@ -145,17 +145,17 @@ export class TableOutput {
   }
 
   beginTable(firstKey: Uint8Array): OpenTable {
-    while (!this.#ranges.isEmpty) {
-      const cut = this.#nextCut(this.#ranges.fragments[0]!.lower)
-      if (cut === undefined || compareBytes(cut, firstKey) > 0) break
-      this.#writeRangesAlone()
+    while (!this.#rangeTombstones.isEmpty) {
+      const splitKey = this.#nextSplitKey(this.#rangeTombstones.fragments[0]!.lower)
+      if (splitKey === undefined || compareBytes(splitKey, firstKey) > 0) break
+      this.#writeTombstoneOnlyTable()
     }
     return this.#open(firstKey)
   }
 
   /** Writes a table for the range tombstones up to the next cut, where there are no records. */
-  #writeRangesAlone(): void {
-    const { lower, sequences } = this.#ranges.fragments[0]!
+  #writeTombstoneOnlyTable(): void {
+    const { lower, sequences } = this.#rangeTombstones.fragments[0]!
     const { file, number } = this.#open(lower)
     const builder = new TableBuilder(file, this.#options, number)
     // A table needs at least one record: add a tombstone for a key that the range deletes anyway.
@@ -164,19 +164,29 @@ export class TableOutput {
   }
 
   /** Where the next table ends if it begins with this key. The last file takes all that is left. */
-  #nextCut(key: Uint8Array): Uint8Array | undefined {
-    return this.#started + 1 < this.#files.length ? this.#cuts.find((cut) => compareBytes(cut, key) > 0) : undefined
+  #nextSplitKey(key: Uint8Array): Uint8Array | undefined {
+    return this.#started + 1 < this.#files.length
+      ? this.#splitKeys.find((splitKey) => compareBytes(splitKey, key) > 0)
+      : undefined
   }
 
   #open(firstKey: Uint8Array): OpenTable {
-    const cut = this.#nextCut(firstKey)
+    const splitKey = this.#nextSplitKey(firstKey)
     const { path, number } = this.#files[this.#started++]!
     this.#storage.remove(path)
     const file = this.#storage.create(path)
     // Tables that share a dictionary are cheaper to compact together.
     const dictionaries = new Set([...this.#dictionaries, ...(this.#lastDictionary ? [this.#lastDictionary] : [])])
     const bytesMax = this.#started < this.#files.length ? this.#tableBytes : Infinity
-    this.#table = { path, number, file, dictionaries: [...dictionaries], bytesMax, cut, expiry: new ExpirySample() }
+    this.#table = {
+      path,
+      number,
+      file,
+      dictionaries: [...dictionaries],
+      bytesMax,
+      splitKey,
+      expiry: new ExpirySample(),
+    }
     return this.#table
   }
 
@@ -185,19 +195,19 @@ export class TableOutput {
    * cut before it.
    */
   endTable(writer: TableWriter, next?: Uint8Array): void {
-    const { path, number, file, expiry, cut } = this.#table!
-    const end = next === undefined || (cut !== undefined && compareBytes(cut, next) < 0) ? cut : next
-    const summary = writer.finish(this.#ranges.within(undefined, end))
+    const { path, number, file, expiry, splitKey } = this.#table!
+    const end = next === undefined || (splitKey !== undefined && compareBytes(splitKey, next) < 0) ? splitKey : next
+    const summary = writer.finish(this.#rangeTombstones.within(undefined, end))
     const { dictionary, olderVersions, derivedKeys } = writer
     file.sync()
     file.close()
     this.#table = undefined
     this.#builder = undefined
     this.#lastDictionary = dictionary
-    this.#ranges = end === undefined ? noRanges : this.#ranges.within(end, undefined)
+    this.#rangeTombstones = end === undefined ? noRangeTombstones : this.#rangeTombstones.within(end, undefined)
     this.#written.push({
       ...summary,
-      ...expiry.of(summary),
+      ...expiry.summarize(summary),
       ...(olderVersions > 0 && { olderVersions }),
       ...(derivedKeys !== 0 && { derivedKeys }),
       number,
@@ -208,7 +218,7 @@ export class TableOutput {
 
 const keyOf = ({ keyBytes, keyStart, keyEnd }: RecordFields): Uint8Array => keptCopy(keyBytes, keyStart, keyEnd)
 
-export const isFrom = ({ keyBytes, keyStart, keyEnd }: RecordFields, key: Uint8Array): boolean =>
+export const isAtOrAfter = ({ keyBytes, keyStart, keyEnd }: RecordFields, key: Uint8Array): boolean =>
   compareSlices(keyBytes, keyStart, keyEnd, key, 0, key.length) >= 0
 
 function tombstone(key: Uint8Array, sequence: number): RecordFields {

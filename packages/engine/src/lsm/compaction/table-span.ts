@@ -7,7 +7,7 @@ export interface TableSpan {
   /** `undefined`: there is no upper bound. */
   upper: Uint8Array | undefined
   /** Whether `upper` is included. */
-  closed: boolean
+  isUpperInclusive: boolean
 }
 
 export interface SpannedTable {
@@ -17,16 +17,18 @@ export interface SpannedTable {
 }
 
 export function spanOf({ smallestKey, largestKey, rangeSpan }: SpannedTable): TableSpan {
-  const records = { lower: smallestKey, upper: largestKey, closed: true }
-  return rangeSpan === undefined ? records : union(records, { ...rangeSpan, closed: false })
+  const records = { lower: smallestKey, upper: largestKey, isUpperInclusive: true }
+  return rangeSpan === undefined ? records : union(records, { ...rangeSpan, isUpperInclusive: false })
 }
 
 export function union(a: TableSpan, b: TableSpan): TableSpan {
   const lower = compareBytes(a.lower, b.lower) <= 0 ? a.lower : b.lower
-  if (a.upper === undefined || b.upper === undefined) return { lower, upper: undefined, closed: false }
+  if (a.upper === undefined || b.upper === undefined) return { lower, upper: undefined, isUpperInclusive: false }
   const order = compareBytes(a.upper, b.upper)
-  if (order === 0) return { lower, upper: a.upper, closed: a.closed || b.closed }
-  return order > 0 ? { lower, upper: a.upper, closed: a.closed } : { lower, upper: b.upper, closed: b.closed }
+  if (order === 0) return { lower, upper: a.upper, isUpperInclusive: a.isUpperInclusive || b.isUpperInclusive }
+  return order > 0
+    ? { lower, upper: a.upper, isUpperInclusive: a.isUpperInclusive }
+    : { lower, upper: b.upper, isUpperInclusive: b.isUpperInclusive }
 }
 
 export function overlap(a: TableSpan, b: TableSpan): boolean {
@@ -34,28 +36,28 @@ export function overlap(a: TableSpan, b: TableSpan): boolean {
 }
 
 /** Whether every key of the span is before `key`. */
-export function endsBefore({ upper, closed }: TableSpan, key: Uint8Array): boolean {
+export function endsBefore({ upper, isUpperInclusive }: TableSpan, key: Uint8Array): boolean {
   if (upper === undefined) return false
   const order = compareBytes(upper, key)
-  return order < 0 || (order === 0 && !closed)
+  return order < 0 || (order === 0 && !isUpperInclusive)
 }
 
 /** Whether the span overlaps one of the tables, which are in key order and do not overlap each other. */
 export function overlapsRun(tables: readonly SpannedTable[], span: TableSpan): boolean {
-  const first = tables[firstReaching(tables, span.lower)]
+  const first = tables[firstNotBefore(tables, span.lower)]
   return first !== undefined && overlap(spanOf(first), span)
 }
 
 /** The tables of such a run that the span overlaps. */
 export function overlappingInRun<T extends SpannedTable>(tables: readonly T[], span: TableSpan): T[] {
-  const start = firstReaching(tables, span.lower)
+  const start = firstNotBefore(tables, span.lower)
   let end = start
   while (end < tables.length && overlap(spanOf(tables[end]!), span)) end++
   return tables.slice(start, end)
 }
 
 /** Index of the first table of a run that does not end before the key. */
-function firstReaching(tables: readonly SpannedTable[], key: Uint8Array): number {
+function firstNotBefore(tables: readonly SpannedTable[], key: Uint8Array): number {
   let low = 0
   for (let high = tables.length; low < high; ) {
     const middle = (low + high) >>> 1

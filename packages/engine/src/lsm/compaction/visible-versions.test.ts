@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { RecordView } from '../../log/record.js'
-import { noRanges } from '../range/range-tombstones.js'
+import { noRangeTombstones } from '../range/range-tombstones.js'
 import { VisibleVersions } from './visible-versions.js'
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text))
@@ -15,10 +15,10 @@ const snapshots = fc.uniqueArray(fc.nat(14), { maxLength: 4 }).map((all) => all.
 test('keeps exactly the records that are visible, at some snapshot or without one', () => {
   fc.assert(
     fc.property(fc.array(write, { maxLength: 14 }), snapshots, (writes, snapshots) => {
-      let ranges = noRanges
+      let rangeTombstones = noRangeTombstones
       const records: RecordView[] = []
       for (const [i, { key, range }] of writes.entries()) {
-        if (range) ranges = ranges.with(bytes(key), undefined, i + 1, snapshots)
+        if (range) rangeTombstones = rangeTombstones.with(bytes(key), undefined, i + 1, snapshots)
         else records.push(record(key, i + 1))
       }
       records.sort((a, b) => Buffer.compare(a.keyBytes, b.keyBytes) || b.sequence - a.sequence)
@@ -28,11 +28,11 @@ test('keeps exactly the records that are visible, at some snapshot or without on
           const newest = records.find(
             ({ keyBytes, sequence }) => Buffer.compare(keyBytes, bytes(key)) === 0 && sequence <= sequenceMax,
           )
-          const deleted = ranges.newestCovering(bytes(key), 0, key.length, sequenceMax)
+          const deleted = rangeTombstones.newestCovering(bytes(key), 0, key.length, sequenceMax)
           if (newest !== undefined && newest.sequence > deleted) seen.add(newest)
         }
       }
-      const versions = new VisibleVersions(ranges, snapshots)
+      const versions = new VisibleVersions(rangeTombstones, snapshots)
       const kept = records.filter((each) => !versions.isHidden(each))
       expect(kept).toEqual(records.filter((each) => seen.has(each)))
     }),

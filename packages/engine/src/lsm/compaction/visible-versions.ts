@@ -8,14 +8,14 @@ import { LastKey } from './last-key.js'
  * range around it.
  */
 export class VisibleVersions {
-  readonly #ranges: RangeTombstones
+  readonly #rangeTombstones: RangeTombstones
   readonly #snapshots: readonly number[]
   readonly #key = new LastKey()
   /** The last record's sequence. */
   #sequence = 0
 
-  constructor(ranges: RangeTombstones, snapshots: readonly number[]) {
-    this.#ranges = ranges
+  constructor(rangeTombstones: RangeTombstones, snapshots: readonly number[]) {
+    this.#rangeTombstones = rangeTombstones
     this.#snapshots = snapshots
   }
 
@@ -23,7 +23,10 @@ export class VisibleVersions {
     const { keyBytes, keyStart, keyEnd, sequence } = record
     const newer = this.#sequence
     this.#sequence = sequence
-    if (!this.#key.changesTo(record) && !isSnapshotBetween(this.#snapshots, sequence, newer)) return true
-    return !this.#ranges.isEmpty && this.#ranges.hides(keyBytes, keyStart, keyEnd, sequence, this.#snapshots)
+    if (!this.#key.advanceTo(record) && !isSnapshotBetween(this.#snapshots, sequence, newer)) return true
+    return (
+      !this.#rangeTombstones.isEmpty &&
+      this.#rangeTombstones.hides(keyBytes, keyStart, keyEnd, sequence, this.#snapshots)
+    )
   }
 }

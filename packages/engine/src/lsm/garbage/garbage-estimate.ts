@@ -31,7 +31,7 @@ export function estimateGarbage(
       for (const each of older) add(each, table.tombstones / entries)
     }
     for (const range of deletedRanges) {
-      const span = { ...range, closed: false }
+      const span = { ...range, isUpperInclusive: false }
       for (const table of overlappingInRun(run, span))
         if (table.largestSequence < range.sequences[0]!) add(table, bytesIn(table, range) / table.fileBytes)
     }

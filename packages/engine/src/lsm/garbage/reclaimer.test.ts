@@ -11,9 +11,9 @@ const count = 1000
 const all = Array.from({ length: count }, (_, i) => i)
 const key = (i: number) => Buffer.from(`key:${String(i).padStart(6, '0')}`)
 const value = (i: number, bytes = 1000) => Buffer.alloc(bytes, i)
-const figure = (store: Store, name: string) => store.stats().details[`lsm.${name}`]!
-const tableBytes = (store: Store) => [0, 1, 2, 3, 4, 5, 6].reduce((sum, i) => sum + figure(store, `level${i}.bytes`), 0)
-const work = (store: Store) => [figure(store, 'flushes'), figure(store, 'compactions')]
+const stat = (store: Store, name: string) => store.stats().details[`lsm.${name}`]!
+const tableBytes = (store: Store) => [0, 1, 2, 3, 4, 5, 6].reduce((sum, i) => sum + stat(store, `level${i}.bytes`), 0)
+const work = (store: Store) => [stat(store, 'flushes'), stat(store, 'compactions')]
 const keysOf = (entries: Iterable<{ key: Uint8Array }>) => [...entries].map((entry) => Buffer.from(entry.key))
 
 describe.each([
@@ -151,17 +151,17 @@ describe.each([
     const prefix = Buffer.from(`${key(500)}:job`)
     for (const i of all) store.deleteSync(Buffer.from(`${prefix}${i}`))
     const skippedBy = (scans: number) => {
-      const before = figure(store, 'skippedKeys')
+      const before = stat(store, 'skippedKeys')
       for (let i = 0; i < scans; i++) expect([...store.scan({ prefix })]).toEqual([])
-      return figure(store, 'skippedKeys') - before
+      return stat(store, 'skippedKeys') - before
     }
     expect(skippedBy(50)).toBe(50 * count)
     await expectIdle()
-    const [before, bytes] = [figure(store, 'bytesCompacted'), tableBytes(store)]
+    const [before, bytes] = [stat(store, 'bytesCompacted'), tableBytes(store)]
     snapshot.close()
     await passMinute()
     expect(skippedBy(1)).toBe(0)
-    expect(figure(store, 'bytesCompacted') - before).toBeLessThan(Math.min(1.1 * bytes, baseBytes))
+    expect(stat(store, 'bytesCompacted') - before).toBeLessThan(Math.min(1.1 * bytes, baseBytes))
     await expectIdle()
   })
 
@@ -215,7 +215,7 @@ test.each<[string, (n: number, random: SeededRandom) => [queue: number, id: numb
     expect(keysOf(store.scan({ prefix: Buffer.from(`${queue}:`), limit: 1, reverse })).join()).toBe(String(job))
     store.deleteSync(job)
   }
-  expect(figure(store, 'skippedKeys') / jobs).toBeLessThan(20)
+  expect(stat(store, 'skippedKeys') / jobs).toBeLessThan(20)
 })
 
 test('a scan joins the parts of an empty range that deleted keys had split', async () => {
@@ -224,9 +224,9 @@ test('a scan joins the parts of an empty range that deleted keys had split', asy
     emptyKeysMin: 32,
   })
   const skippedByScan = () => {
-    const before = figure(store, 'skippedKeys')
+    const before = stat(store, 'skippedKeys')
     expect([...store.scan()]).toEqual([])
-    return figure(store, 'skippedKeys') - before
+    return stat(store, 'skippedKeys') - before
   }
   for (const i of all) store.deleteSync(key(i))
   expect([skippedByScan(), skippedByScan()]).toEqual([count, 1])

@@ -11,9 +11,9 @@ import {
   secondsBetweenChecks,
 } from './garbage-policy.js'
 import type { SkippedKeys } from './skipped-keys.js'
-import { TableGarbage, type TableGarbageParts } from './table-garbage.js'
+import { TableGarbage, type TableGarbageDeps } from './table-garbage.js'
 
-export interface ReclaimerParts extends TableGarbageParts {
+export interface ReclaimerDeps extends TableGarbageDeps {
   readonly background: LsmBackground
   readonly skipped: SkippedKeys
   readonly garbageBytesMin: number
@@ -32,15 +32,15 @@ export class Reclaimer {
   count = 0
   /** The work that a `tick` has begun. It never rejects. */
   running: Promise<void> | undefined
-  readonly #parts: ReclaimerParts
-  readonly #tables: TableGarbage
+  readonly #deps: ReclaimerDeps
+  readonly #tableGarbage: TableGarbage
   readonly #stopped = new AbortController()
   #secondsToCheck = secondsBetweenChecks(0)
   #hasFailed = false
 
-  constructor(parts: ReclaimerParts) {
-    this.#parts = parts
-    this.#tables = new TableGarbage(parts)
+  constructor(deps: ReclaimerDeps) {
+    this.#deps = deps
+    this.#tableGarbage = new TableGarbage(deps)
   }
 
   /** Call it each second. */
@@ -65,18 +65,18 @@ export class Reclaimer {
    * samples the tables, if they are few.
    */
   async #reclaimOwed(hasCompacted: boolean): Promise<void> {
-    const { tree, clock, garbageBytesMin } = this.#parts
+    const { versionSet, clock, garbageBytesMin } = this.#deps
     const { signal } = this.#stopped
-    if (tree.bytes < garbageBytesMin) return
-    const { metas, ranges } = tree.version
+    if (versionSet.bytes < garbageBytesMin) return
+    const { metasByLevel, rangeTombstones } = versionSet.version
     const bytesIn = ({ number }: { number: number }, range: KeyInterval): number =>
-      tree.table(number)!.reader.approximateSize(range)
-    let due = this.#dueRanges(estimateGarbage(metas, ranges.fragments, bytesIn, clock()))
-    const hasFewTables = metas.flat().length <= sampledTablesMax
-    if (hasFewTables && (due.length > 0 || hasCompacted) && this.#tables.isCheckDue) {
+      versionSet.table(number)!.reader.approximateSize(range)
+    let due = this.#dueRanges(estimateGarbage(metasByLevel, rangeTombstones.fragments, bytesIn, clock()))
+    const hasFewTables = metasByLevel.flat().length <= sampledTablesMax
+    if (hasFewTables && (due.length > 0 || hasCompacted) && this.#tableGarbage.isCheckDue) {
       // Also corrects the estimate, which counts tombstones of keys that never reached a table.
-      await this.#tables.check(signal, true)
-      due = this.#dueRanges(this.#tables.samples)
+      await this.#tableGarbage.check(signal, true)
+      due = this.#dueRanges(this.#tableGarbage.samples)
     }
     await this.#compact(owedRanges(due), signal)
   }
@@ -86,7 +86,7 @@ export class Reclaimer {
   }
 
   async #run(): Promise<void> {
-    const { tree, skipped, snapshots, garbageBytesMin, onEvent } = this.#parts
+    const { versionSet, skipped, snapshots, garbageBytesMin, onEvent } = this.#deps
     const { signal } = this.#stopped
     const checksTables = --this.#secondsToCheck <= 0
     if (signal.aborted || (!checksTables && (this.#hasFailed || !skipped.hasNewSamples))) return
@@ -94,11 +94,14 @@ export class Reclaimer {
     skipped.hasNewSamples = false
     try {
       if (checksTables) {
-        if (tree.bytes >= garbageBytesMin && this.#tables.isCheckDue) await this.#tables.check(signal)
-        this.#secondsToCheck = secondsBetweenChecks(this.#tables.liveSampleCount)
+        if (versionSet.bytes >= garbageBytesMin && this.#tableGarbage.isCheckDue) await this.#tableGarbage.check(signal)
+        this.#secondsToCheck = secondsBetweenChecks(this.#tableGarbage.liveSampleCount)
       }
       signal.throwIfAborted()
-      await this.#compact(this.#dueRanges([...this.#tables.samples, ...skipped.droppable(snapshots.oldest)]), signal)
+      await this.#compact(
+        this.#dueRanges([...this.#tableGarbage.samples, ...skipped.droppable(snapshots.oldest)]),
+        signal,
+      )
     } catch (error) {
       this.#hasFailed = true
       this.#secondsToCheck = secondsAfterFailure
@@ -107,21 +110,21 @@ export class Reclaimer {
   }
 
   #dueRanges(samples: readonly GarbageSample[]): SizedRange[] {
-    const { tree, background, garbageBytesMin } = this.#parts
+    const { versionSet, background, garbageBytesMin } = this.#deps
     if (garbageBytesOf(samples) < garbageBytesMin) return []
     const ranges = background.independentRanges.map((range) => ({
       ...range,
-      bytes: tree.version.approximateSize(range),
+      bytes: versionSet.version.approximateSize(range),
     }))
     return chooseGarbageRanges(ranges, samples, garbageBytesMin).filter((range) => !background.hasDamageIn(range))
   }
 
   async #compact(ranges: readonly KeyInterval[], signal: AbortSignal): Promise<void> {
     if (ranges.length === 0) return
-    const { background, skipped, flush } = this.#parts
+    const { background, skipped, flush } = this.#deps
     await flush(signal)
     await background.compactRanges(ranges, { signal })
     this.count += ranges.length
-    for (const range of ranges) skipped.forget(range)
+    for (const range of ranges) skipped.removeRange(range)
   }
 }

@@ -4,7 +4,7 @@ import type { SampledRecord, SampleJob } from '../lsm-jobs.js'
 import { openTable } from '../open-table.js'
 import { BlockCache } from '../table/block-cache.js'
 import { blockHeaderBytes, decodeRecord, getUint48, offsetAt } from '../table/block-layout.js'
-import { type BlockPlace, newPlace } from '../table/block-memory.js'
+import { type BlockRef, newBlockRef } from '../table/block-memory.js'
 import { BlockScratch } from '../table/table-blocks.js'
 
 /**
@@ -17,17 +17,17 @@ export function runSample(storage: Storage, { input, count }: SampleJob): Sample
     const { blocks, index } = reader.contents
     const start = blocks.offsetOf(0)
     const stride = (blocks.offsetOf(index.blocks) - start) / count
-    const [place, scratch] = [newPlace(), new BlockScratch('random')]
+    const [blockRef, scratch] = [newBlockRef(), new BlockScratch('random')]
     const samples = new Map<number, SampledRecord>()
     for (let i = 0, block = -1; i < count; i++) {
       // The jitter keeps the samples out of step with a pattern in the keys.
       const position = start + stride * (i + (((i + input.number) * Math.SQRT2) % 1))
       const before = block
       while (block + 1 < index.blocks && blocks.offsetOf(block + 1) <= position) block++
-      if (block !== before) blocks.readPastCache(block, place, scratch, false)
+      if (block !== before) blocks.readUncached(block, blockRef, scratch, false)
       const blockStart = blocks.offsetOf(block)
-      const offset = recordOffsetAt(place, (position - blockStart) / (blocks.offsetOf(block + 1) - blockStart))
-      const sample = samples.get(blockStart + offset) ?? sampleAt(place, offset, input.sequenceShift)
+      const offset = recordOffsetAt(blockRef, (position - blockStart) / (blocks.offsetOf(block + 1) - blockStart))
+      const sample = samples.get(blockStart + offset) ?? sampleAt(blockRef, offset, input.sequenceShift)
       samples.set(blockStart + offset, { ...sample, bytes: sample.bytes + reader.summary.fileBytes / count })
     }
     return [...samples.values()]
@@ -37,7 +37,7 @@ export function runSample(storage: Storage, { input, count }: SampleJob): Sample
 }
 
 /** Offset in the block of the record that lies at this fraction of all record bytes. */
-function recordOffsetAt({ bytes, view, start, length }: BlockPlace, fraction: number): number {
+function recordOffsetAt({ bytes, view, start, length }: BlockRef, fraction: number): number {
   const count = view.getUint16(start, true)
   const offsetOf = (entry: number): number =>
     offsetAt(bytes, start + blockHeaderBytes + count, bytes[start + 2]!, entry)
@@ -47,7 +47,7 @@ function recordOffsetAt({ bytes, view, start, length }: BlockPlace, fraction: nu
   return offsetOf(entry)
 }
 
-function sampleAt({ bytes, start }: BlockPlace, offset: number, sequenceShift: number): SampledRecord {
+function sampleAt({ bytes, start }: BlockRef, offset: number, sequenceShift: number): SampledRecord {
   const record = new RecordView()
   decodeRecord(bytes, start + offset, getUint48(bytes, start + 4) + sequenceShift, 0, record)
   const { keyStart, keyEnd, valueEnd, sequence, kind, expiresAt } = record

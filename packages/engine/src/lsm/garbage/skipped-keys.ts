@@ -38,7 +38,7 @@ export class SkippedKeys {
   }
 
   /** Removes the samples of a range that has been compacted. */
-  forget({ lower, upper }: KeyInterval): void {
+  removeRange({ lower, upper }: KeyInterval): void {
     this.#samples = this.#samples.filter(
       ({ key }) => (lower && compareBytes(key, lower) < 0) || (upper && compareBytes(key, upper) >= 0),
     )

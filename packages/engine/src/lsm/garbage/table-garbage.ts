@@ -12,14 +12,14 @@ import { hasDeletions } from '../compaction/policy-tables.js'
 import type { SampledRecord, SampleJob } from '../lsm-jobs.js'
 import type { MemtableLog } from '../memtable-log.js'
 import type { SnapshotSequences } from '../snapshot-sequences.js'
-import type { Tree } from '../tree.js'
 import type { LiveTable } from '../version/live-table.js'
+import type { VersionSet } from '../version-set.js'
 import { type GarbageSample, sampleCountFor } from './garbage-policy.js'
 
-export interface TableGarbageParts {
+export interface TableGarbageDeps {
   readonly directory: string
   readonly log: MemtableLog
-  readonly tree: Tree
+  readonly versionSet: VersionSet
   readonly snapshots: SnapshotSequences
   readonly loader: Pick<RecordLoader, 'load'>
   readonly sampler: JobRunner
@@ -33,7 +33,7 @@ export interface TableGarbageParts {
  * A record that is replaced by one this many times smaller counts as deleted: such writes cause no regular compaction either.
  * The tombstone of a small value is hardly smaller, but a full disk needs that space too.
  */
-function shrinkFactorFor({ softDeletes, isSpaceShort }: TableGarbageParts): number {
+function shrinkFactorFor({ softDeletes, isSpaceShort }: TableGarbageDeps): number {
   if (softDeletes !== true) return 16
   return isSpaceShort() ? 1 : 4
 }
@@ -49,16 +49,16 @@ interface TableSamples {
  * samples each table once. Later checks only look for newer versions of the sampled keys.
  */
 export class TableGarbage {
-  readonly #parts: TableGarbageParts
+  readonly #deps: TableGarbageDeps
   readonly #tables = new Map<number, TableSamples>()
-  readonly #found = new RecordView()
+  readonly #foundRecord = new RecordView()
   /** The `#state` at the start of the last complete check. */
   #checkedState = ''
   /** Earliest expiry of a live sample. */
   #nextExpiry = Infinity
 
-  constructor(parts: TableGarbageParts) {
-    this.#parts = parts
+  constructor(deps: TableGarbageDeps) {
+    this.#deps = deps
   }
 
   get liveSampleCount(): number {
@@ -67,38 +67,38 @@ export class TableGarbage {
 
   /** The garbage that checks have found in the present tables. */
   get samples(): GarbageSample[] {
-    for (const number of this.#tables.keys()) if (!this.#parts.tree.has(number)) this.#tables.delete(number)
+    for (const number of this.#tables.keys()) if (!this.#deps.versionSet.has(number)) this.#tables.delete(number)
     return [...this.#tables.values()].flatMap(({ garbage }) => garbage)
   }
 
   /** Whether a check could find new garbage. Never true in a store without deletions and expired records. */
   get isCheckDue(): boolean {
-    const { log, tree, clock } = this.#parts
+    const { log, versionSet, clock } = this.#deps
     const now = clock()
     if (this.#state === this.#checkedState && now < this.#nextExpiry) return false
-    if (this.#parts.softDeletes === true) return true
+    if (this.#deps.softDeletes === true) return true
     const hasGarbage = (table: TableMeta): boolean =>
       hasDeletions(table) || (table.soonestExpiry !== 0 && table.soonestExpiry <= now)
-    const { largestSequence, metas } = tree.version
-    return log.lastDeletion > largestSequence || metas.some((tables) => tables.some(hasGarbage))
+    const { largestSequence, metasByLevel } = versionSet.version
+    return log.lastDeletion > largestSequence || metasByLevel.some((tables) => tables.some(hasGarbage))
   }
 
   get #state(): string {
-    const { log, tree, snapshots } = this.#parts
-    return `${log.sequence} ${tree.bytes} ${snapshots.oldest} ${snapshots.distinct.length}`
+    const { log, versionSet, snapshots } = this.#deps
+    return `${log.sequence} ${versionSet.bytes} ${snapshots.oldest} ${snapshots.distinct.length}`
   }
 
   /** Checks the samples of all tables, one table in each turn of the event loop. `isAwaited`: that starts no thread. */
   async check(signal: AbortSignal, isAwaited = false): Promise<void> {
-    const { tree } = this.#parts
+    const { versionSet } = this.#deps
     const state = this.#state
     let isComplete = true
     this.#nextExpiry = Infinity
-    for (const { meta } of [...tree.version.tables()]) {
+    for (const { meta } of [...versionSet.version.tables()]) {
       await nextTurn()
       signal.throwIfAborted()
       try {
-        if (tree.has(meta.number)) await this.#checkTable(meta, signal, isAwaited)
+        if (versionSet.has(meta.number)) await this.#checkTable(meta, signal, isAwaited)
       } catch (error) {
         if (!(error instanceof CaskadeError)) throw error
         // Reads, compactions and scrubs report damage. Other errors pass: a compaction may just have removed the file.
@@ -109,13 +109,13 @@ export class TableGarbage {
   }
 
   async #checkTable(meta: TableMeta, signal: AbortSignal, isAwaited: boolean): Promise<void> {
-    const { tree, loader } = this.#parts
+    const { versionSet, loader } = this.#deps
     const samples = this.#tables.get(meta.number) ?? (await this.#sample(meta, isAwaited))
     const garbage = new Set<SampledRecord>()
     for (const sample of samples.live) {
       const { key } = sample
       signal.throwIfAborted()
-      const table = tree.table(meta.number)
+      const table = versionSet.table(meta.number)
       if (table === undefined) return
       const searchesTables = this.#mayHaveNewer(table, key)
       if (searchesTables) await loader.load(key, 0, key.length)
@@ -128,9 +128,9 @@ export class TableGarbage {
   }
 
   async #sample({ number, fileBytes, sequenceShift = 0 }: TableMeta, isAwaited: boolean): Promise<TableSamples> {
-    const { directory, tree, sampler } = this.#parts
+    const { directory, versionSet, sampler } = this.#deps
     const input = { number, path: tablePath(directory, number), sequenceShift }
-    const count = sampleCountFor(fileBytes, tree.bytes)
+    const count = sampleCountFor(fileBytes, versionSet.bytes)
     const job: SampleJob = { type: 'sample', input, count, bytes: isAwaited ? 0 : fileBytes }
     const samples: TableSamples = { live: await resultOf(sampler, job), garbage: [] }
     this.#tables.set(number, samples)
@@ -141,13 +141,13 @@ export class TableGarbage {
   #mayHaveNewer({ meta, reader }: LiveTable, key: Uint8Array): boolean {
     if (meta.olderVersions !== undefined) return true
     const hash = hashKey(key, 0, key.length)
-    const candidates = this.#parts.tree.version.search.candidates(key, 0, key.length)
-    return candidates.find((table) => table === reader || table.mayHave(hash)) !== reader
+    const candidates = this.#deps.versionSet.version.search.candidates(key, 0, key.length)
+    return candidates.find((table) => table === reader || table.mayContain(hash)) !== reader
   }
 
   /** True only if a compaction into the last level drops the record. Otherwise an idle store would compact for ever. */
   #isGarbage(sample: SampledRecord, table: TableMeta, searchesTables: boolean): boolean {
-    const { log, tree, snapshots, clock } = this.#parts
+    const { log, versionSet, snapshots, clock } = this.#deps
     const { key, sequence } = sample
     const now = clock()
     const hasExpired = ({ expiresAt }: { expiresAt: number }): boolean => expiresAt !== 0 && expiresAt <= now
@@ -155,18 +155,20 @@ export class TableGarbage {
     if (hasExpired(sample)) return !expiresSoon(table, now)
     // If the first snapshot after the record does not see it, no read does.
     const sequenceMax = snapshots.distinct.find((snapshot) => snapshot >= sequence) ?? Infinity
-    const { version } = tree
+    const { version } = versionSet
     if (
-      [log.ranges, version.ranges].some((ranges) => ranges.newestCovering(key, 0, key.length, sequenceMax) > sequence)
+      [log.rangeTombstones, version.rangeTombstones].some(
+        (rangeTombstones) => rangeTombstones.newestCovering(key, 0, key.length, sequenceMax) > sequence,
+      )
     )
       return true
     const hash = hashKey(key, 0, key.length)
-    const newest = this.#found
+    const newest = this.#foundRecord
     const isFound =
       log.find(hash, key, 0, key.length, sequenceMax, newest) ||
       (searchesTables && version.find(hash, key, 0, key.length, sequenceMax, newest))
     if (!isFound || newest.sequence <= sequence) return false
     const newBytes = key.length + newest.valueEnd - newest.valueStart
-    return newest.kind !== kindPut || hasExpired(newest) || shrinkFactorFor(this.#parts) * newBytes < sample.recordBytes
+    return newest.kind !== kindPut || hasExpired(newest) || shrinkFactorFor(this.#deps) * newBytes < sample.recordBytes
   }
 }

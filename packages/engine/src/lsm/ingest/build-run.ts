@@ -2,12 +2,12 @@ import { hashKey } from '../../bytes/key-hash.js'
 import type { Storage } from '../../io/storage.js'
 import { TableOutput } from '../compaction/table-output.js'
 import type { BuildJob, WrittenTable } from '../lsm-jobs.js'
-import { noRanges } from '../range/range-tombstones.js'
+import { noRangeTombstones } from '../range/range-tombstones.js'
 import { batchRecords } from './record-batch.js'
 
 /** Writes a batch of sorted records as one table, durable when this returns. */
 export function runBuild(storage: Storage, job: BuildJob, write: typeof writeBatch = writeBatch): WrittenTable[] {
-  const output = new TableOutput(storage, [job.output], Infinity, job.tables, noRanges)
+  const output = new TableOutput(storage, [job.output], Infinity, job.tables, noRangeTombstones)
   try {
     write(job, output)
     return output.finish()

@@ -26,7 +26,7 @@ export async function buildTables(
   const written: WrittenTable[] = []
   const order = new KeyOrder()
   // Batches are reused: V8 does not count shared memory, so new ones would pile up.
-  const spare: RecordBatch[] = []
+  const pooled: RecordBatch[] = []
   /** In key order. */
   const jobs: Promise<WrittenTable[]>[] = []
   let batch = new RecordBatch()
@@ -36,16 +36,16 @@ export async function buildTables(
   const send = async () => {
     if (jobs.length === jobsMax) written.push(...(await jobs.shift()!))
     const sent = batch
-    const job = build(sent.bytes).finally(() => spare.push(sent))
+    const job = build(sent.bytes).finally(() => pooled.push(sent))
     // It is awaited later. Until then an error is not an unhandled rejection.
     job.catch(() => {})
     jobs.push(job)
-    batch = spare.pop() ?? new RecordBatch()
+    batch = pooled.pop() ?? new RecordBatch()
     batch.clear()
     turnEnd = turnBytes
   }
   /** Adds a record. Returns whether other work should run now. */
-  const take = (record: IngestRecord): boolean => {
+  const addRecord = (record: IngestRecord): boolean => {
     checkWriteOptions(record)
     const { key, value, expiresAt = 0, tag = 0 } = record
     checkKey(key)
@@ -67,9 +67,9 @@ export async function buildTables(
 
   try {
     if (Symbol.asyncIterator in records) {
-      for await (const record of records) if (take(record)) await pause()
+      for await (const record of records) if (addRecord(record)) await pause()
     } else {
-      for (const record of records) if (take(record)) await pause()
+      for (const record of records) if (addRecord(record)) await pause()
     }
     signal.throwIfAborted()
     if (batch.length > 0) await send()

@@ -8,12 +8,12 @@ export class KeyOrder {
   check(key: Uint8Array): void {
     const last = this.#last
     const { length } = key
-    const most = Math.min(length, this.#lastBytes)
+    const commonLength = Math.min(length, this.#lastBytes)
     let i = 0
-    while (i < most && last[i] === key[i]) i++
-    if (i === length || (i < most && key[i]! < last[i]!))
+    while (i < commonLength && last[i] === key[i]) i++
+    if (i === length || (i < commonLength && key[i]! < last[i]!))
       throw new RangeError(
-        `ingest() needs ascending keys without duplicates: ${shown(key)} came after ${shown(last.subarray(0, this.#lastBytes))}`,
+        `ingest() needs ascending keys without duplicates: ${describeKey(key)} came after ${describeKey(last.subarray(0, this.#lastBytes))}`,
       )
     if (length - i > 16) last.set(key)
     else for (; i < length; i++) last[i] = key[i]!
@@ -21,7 +21,7 @@ export class KeyOrder {
   }
 }
 
-function shown(key: Uint8Array): string {
+function describeKey(key: Uint8Array): string {
   const text = JSON.stringify(Buffer.from(key.subarray(0, 64)).toString('latin1'))
   return key.length > 64 ? `${text} (cut)` : text
 }

@@ -31,14 +31,14 @@ export class RecordBatch {
 
   /** All records so far, in shared memory. */
   get bytes(): Uint8Array {
-    this.#share()
+    this.#flushStage()
     return this.#shared.subarray(0, this.length)
   }
 
   add(key: Uint8Array, value: Uint8Array, expiresAt: number, tag: number, stamp: number): void {
     const keyBytes = key.length
     const valueBytes = value.length
-    if (this.#staged + headerBytes + keyBytes + valueBytes > stageBytes) this.#share()
+    if (this.#staged + headerBytes + keyBytes + valueBytes > stageBytes) this.#flushStage()
     const start = this.#staged
     const view = this.#view
     view.setUint32(start, keyBytes, true)
@@ -49,7 +49,7 @@ export class RecordBatch {
     this.#staged = start + headerBytes
     this.#append(key, keyBytes)
     if (this.#staged + valueBytes <= stageBytes) this.#append(value, valueBytes)
-    else this.#appendInPieces(value)
+    else this.#appendInChunks(value)
   }
 
   /** Keeps its memory. */
@@ -66,17 +66,17 @@ export class RecordBatch {
     this.#staged = at + length
   }
 
-  #appendInPieces(value: Uint8Array): void {
+  #appendInChunks(value: Uint8Array): void {
     this.#reserve(this.length + value.length)
-    for (let from = 0; from < value.length; this.#share()) {
-      const piece = value.subarray(from, from + stageBytes - this.#staged)
-      this.#append(piece, piece.length)
-      from += piece.length
+    for (let from = 0; from < value.length; this.#flushStage()) {
+      const chunk = value.subarray(from, from + stageBytes - this.#staged)
+      this.#append(chunk, chunk.length)
+      from += chunk.length
     }
   }
 
   /** Copies the stage to shared memory. Its unaligned end also stays in the stage. */
-  #share(): void {
+  #flushStage(): void {
     const staged = this.#staged
     const aligned = staged - (staged % sharedAlignment)
     this.#reserve(this.length)

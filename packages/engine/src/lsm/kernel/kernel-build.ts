@@ -3,7 +3,7 @@ import type { Kernel } from '../../kernel/kernel.js'
 import type { TableOutput } from '../compaction/table-output.js'
 import { batchRecordBytes, sharedAlignment } from '../ingest/record-batch.js'
 import type { BuildJob } from '../lsm-jobs.js'
-import { noRanges } from '../range/range-tombstones.js'
+import { noRangeTombstones } from '../range/range-tombstones.js'
 import { streamedBytesMin } from '../table/table-builder.js'
 import { KernelOutput } from './kernel-output.js'
 
@@ -15,7 +15,12 @@ const recordBytesMax = streamedBytesMin + (128 << 10)
 /** Has the kernel write a batch of `ingest`, one window at a time. */
 export function buildInKernel(kernel: Kernel, { records, tables }: BuildJob, output: TableOutput): void {
   const { code } = kernel
-  const host = new KernelOutput(kernel, output, tables, { snapshots: [], ranges: noRanges, now: 0, droppableTo: -1 })
+  const host = new KernelOutput(kernel, output, tables, {
+    snapshots: [],
+    rangeTombstones: noRangeTombstones,
+    now: 0,
+    droppableSequenceMax: -1,
+  })
   const window = code.allocate(sharedAlignment + recordBytesMax + windowBytes)
   const view = viewOf(records)
   /** The offset in the batch of the window's first byte. */
@@ -23,7 +28,7 @@ export function buildInKernel(kernel: Kernel, { records, tables }: BuildJob, out
   host.inputs.push({
     readBlocks: () => false,
     longValue: (at, size) => records.subarray(start + at - window, start + at - window + size),
-    damaged: (_, what) => new RangeError(what),
+    damaged: (_, reason) => new RangeError(reason),
   })
   for (let next = 0; next < records.length; ) {
     start = next - (next % sharedAlignment)

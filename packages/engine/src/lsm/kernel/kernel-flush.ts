@@ -8,7 +8,7 @@ import type { Flush, FlushSteps } from '../compaction/flush-run.js'
 import { sortRecords } from '../memtable/memtable-sort.js'
 import { streamedBytesMin } from '../table/table-builder.js'
 import { type KernelInput, KernelOutput } from './kernel-output.js'
-import { bytesBehindKeys, sortInKernel } from './kernel-sort.js'
+import { bytesAfterKeys, sortInKernel } from './kernel-sort.js'
 
 /** The kernel gets so many records at a time, or fewer if they have `windowBytes`. */
 const windowRecords = 64
@@ -17,17 +17,17 @@ const windowBytes = 64 << 10
 export const kernelFlush = (kernel: Kernel): FlushSteps => ({
   areFramesValid: (segment, salt, end) => areFramesValid(kernel, segment, salt, end),
   write(flush, output) {
-    const { job, segment, run, ranges } = flush
+    const { job, segment, offsets, rangeTombstones } = flush
     // A flush drops no tombstone, and lets nothing expire.
-    const rules = { snapshots: job.snapshots, ranges, now: 0, droppableTo: -1 }
+    const rules = { snapshots: job.snapshots, rangeTombstones, now: 0, droppableSequenceMax: -1 }
     const host = new KernelOutput(kernel, output, job.tables, rules)
     const records = new SegmentRun(kernel, flush)
     host.inputs.push(records)
     // Only a segment that was cut off has no room for a seal.
-    if ((run.length > 0 ? recordEnd(segment.view, run.at(-1)!) : 0) + bytesBehindKeys > segment.bytes.length)
-      sortRecords(segment, run)
-    else sortInKernel(kernel, segment, run)
-    for (let next = 0; next < run.length; ) next = records.addFrom(next)
+    if ((offsets.length > 0 ? recordEnd(segment.view, offsets.at(-1)!) : 0) + bytesAfterKeys > segment.bytes.length)
+      sortRecords(segment, offsets)
+    else sortInKernel(kernel, segment, offsets)
+    for (let next = 0; next < offsets.length; ) next = records.addFrom(next)
     kernel.code.endOutput()
   },
 })
@@ -50,17 +50,17 @@ class SegmentRun implements KernelInput {
 
   /** Has the kernel write the records of one window. Returns the place of the next one. */
   addFrom(first: number): number {
-    const { segment, run } = this.#flush
+    const { segment, offsets } = this.#flush
     const { bytes, view } = segment
     const { bytes: memory, view: memoryView, code } = this.#kernel
-    const last = Math.min(first + windowRecords, run.length)
+    const last = Math.min(first + windowRecords, offsets.length)
     const window = this.#window
     this.#first = first
     this.#prefetch(first, last)
     let next = first
     let at = window
     for (let isLong = false; next < last && at < window + windowBytes && !isLong; next++) {
-      const record = run[next]!
+      const record = offsets[next]!
       isLong = view.getUint32(record + valueLengthAt, true) >= streamedBytesMin
       const end = isLong
         ? recordKeyStart(view, record) + view.getUint16(record + keyLengthAt, true)
@@ -73,16 +73,16 @@ class SegmentRun implements KernelInput {
 
   /** The loop does nothing else, so that the processor waits for many cache misses at the same time. */
   #prefetch(first: number, last: number): void {
-    const { job, segment, run } = this.#flush
+    const { job, segment, offsets } = this.#flush
     const { bytes } = segment
-    const most = job.end - 1
-    let read = 0
+    const lastOffset = job.end - 1
+    let touched = 0
     for (let i = first; i < last; i++) {
-      const record = run[i]!
-      read ^= bytes[record]! ^ bytes[Math.min(record + 64, most)]! ^ bytes[Math.min(record + 128, most)]!
+      const record = offsets[i]!
+      touched ^= bytes[record]! ^ bytes[Math.min(record + 64, lastOffset)]! ^ bytes[Math.min(record + 128, lastOffset)]!
     }
     // The result is stored, or else the compiler would remove the reads.
-    this.#prefetched ^= read
+    this.#prefetched ^= touched
   }
 
   readBlocks(): boolean {
@@ -94,16 +94,16 @@ class SegmentRun implements KernelInput {
     return this.#flush.segment.bytes.subarray(start, start + size)
   }
 
-  damaged(at: number, what: string): CorruptionError {
-    return new CorruptionError(this.#flush.job.segment, this.#offsetOf(at), what)
+  damaged(at: number, reason: string): CorruptionError {
+    return new CorruptionError(this.#flush.job.segment, this.#offsetOf(at), reason)
   }
 
   /** The offset in the segment of an address in the window, behind the first byte of some record. */
   #offsetOf(at: number): number {
     const { view } = this.#kernel
-    let place = this.#first
+    let index = this.#first
     let record = this.#window
-    for (; recordEnd(view, record) < at; record = recordEnd(view, record)) place++
-    return this.#flush.run[place]! + at - record
+    for (; recordEnd(view, record) < at; record = recordEnd(view, record)) index++
+    return this.#flush.offsets[index]! + at - record
   }
 }

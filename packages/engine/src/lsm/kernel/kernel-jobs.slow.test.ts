@@ -63,19 +63,19 @@ function blockOffsets(storage: Storage, number: number) {
 function change(disk: PowerCutStorage, path: string, edit: (bytes: Uint8Array) => unknown) {
   const bytes = disk.contentOf(path).slice()
   edit(bytes)
-  disk.place(path, bytes)
+  disk.putFile(path, bytes)
 }
 
 function setUp(seed: number, mayEncrypt = true) {
   const disk = new PowerCutStorage({ mapped: seed % 3 === 0 })
   const storage = mayEncrypt && seed % 3 === 1 ? encryptedOn(disk) : disk
   const jobs = new RandomJobs(storage, seed)
-  const whole = (writes: number) => ({
+  const fullCompaction = (writes: number) => ({
     ...jobs.compaction(flush(storage, jobs.flush(writes))),
     from: undefined,
     to: undefined,
   })
-  return { disk, storage, jobs, random: jobs.random, whole }
+  return { disk, storage, jobs, random: jobs.random, fullCompaction }
 }
 
 test.each(seeds(600, 40))('the kernel writes the same bytes as JavaScript: seed %i', (seed) => {
@@ -101,8 +101,8 @@ test.each(seeds(300, 24))('the kernel ingests the same bytes as JavaScript: seed
 
 describe('damage', () => {
   test.each(seeds(300, 45))('a changed bit of an input is an error with file and offset: seed %i', (seed) => {
-    const { disk, storage, jobs, random, whole } = setUp(seed)
-    const job = seed % 2 === 0 ? jobs.flush(1500) : whole(1500)
+    const { disk, storage, jobs, random, fullCompaction } = setUp(seed)
+    const job = seed % 2 === 0 ? jobs.flush(1500) : fullCompaction(1500)
     const path = job.type === 'flush' ? job.segment : job.inputs[0]!.path
     change(
       disk,
@@ -123,17 +123,17 @@ describe('damage', () => {
   test.each(seeds(200, 15))(
     'wrong bytes under a right checksum never trap, and never pass where JavaScript fails: seed %i',
     (seed) => {
-      const { disk, random, whole } = setUp(seed, false)
-      const job = whole(40)
+      const { disk, random, fullCompaction } = setUp(seed, false)
+      const job = fullCompaction(40)
       const { path, number } = job.inputs[0]!
       const offsets = blockOffsets(disk, number)
-      const sound = disk.contentOf(path).slice()
+      const intact = disk.contentOf(path).slice()
       for (let round = 0; round < 100; round++) {
         const block = random.below(offsets.length - 1)
         const [start, end] = [offsets[block]!, offsets[block + 1]! - 4]
         change(disk, path, (bytes) => {
           const at = random.between(start, end)
-          bytes.set(sound)
+          bytes.set(intact)
           bytes.fill(random.pick([0, 255, random.below(256)]), at, Math.min(end, at + random.pick([1, 1, 9])))
           viewOf(bytes).setUint32(end, new PartChecksum(number).of(partBlock, start, bytes.subarray(start, end)), true)
         })
@@ -145,13 +145,16 @@ describe('damage', () => {
   )
 
   test.each(seeds(30, 6))('a damaged block is skipped if all of its records are deleted: seed %i', (seed) => {
-    const { disk, random, whole } = setUp(seed, false)
-    const job = { ...whole(1500), snapshots: [] }
+    const { disk, random, fullCompaction } = setUp(seed, false)
+    const job = { ...fullCompaction(1500), snapshots: [] }
     const { path, number } = job.inputs[0]!
     const offset = random.pick(blockOffsets(disk, number).slice(0, -1))
     change(disk, path, (bytes) => bytes[offset + 5]!++)
     expect(errorOf(() => compact(disk, job))).toMatchObject({ file: path, offset })
-    expectSameTables(disk, { ...job, deleted: [{ lower: new Uint8Array(0), upper: undefined, sequences: [2 ** 48] }] })
+    expectSameTables(disk, {
+      ...job,
+      overlappingRangeTombstones: [{ lower: new Uint8Array(0), upper: undefined, sequences: [2 ** 48] }],
+    })
   })
 
   test('a record that names itself as its older version does not make a flush hang', () => {
@@ -166,7 +169,7 @@ describe('damage', () => {
     const { disk, jobs } = setUp(3)
     const job = jobs.flush(40)
     const expected = described(disk, flush(disk, job))
-    disk.place(job.segment, disk.contentOf(job.segment).slice(0, job.end - 16))
+    disk.putFile(job.segment, disk.contentOf(job.segment).slice(0, job.end - 16))
     expect(described(disk, flush(disk, { ...job, end: job.end - 16 }))).toEqual(expected)
     expect(() => flush(disk, job)).toThrow('cut off')
   })
@@ -185,8 +188,8 @@ describe('damage', () => {
 })
 
 test.each(['aborted', 'stopping'])('a compaction that is %s leaves no file, and the next one is right', (flag) => {
-  const { disk, whole } = setUp(3)
-  const job = { ...whole(1500), bottom: false }
+  const { disk, fullCompaction } = setUp(3)
+  const job = { ...fullCompaction(1500), isBottommost: false }
   const files = disk.list('/store')
   const set = new Int32Array(1)
   disk.onChange = () => set.fill(1)

@@ -10,18 +10,20 @@ import { mergeInKernel } from './kernel-merge.js'
 
 /** `runFlush` in the kernel, or in JavaScript if that is not possible. */
 export const flush = (storage: Storage, job: FlushJob): WrittenTable[] =>
-  withKernel((kernel) => marked(runFlush(storage, job, kernelFlush(kernel)))) ?? runFlush(storage, job)
+  withKernel((kernel) => markByKernel(runFlush(storage, job, kernelFlush(kernel)))) ?? runFlush(storage, job)
 
 /** The same for `runCompaction`. */
 export const compact = (storage: Storage, job: CompactJob, stopping?: Int32Array): WrittenTable[] =>
   withKernel((kernel) =>
-    marked(runCompaction(storage, job, stopping, (merge, output) => mergeInKernel(kernel, merge, output))),
+    markByKernel(
+      runCompaction(storage, job, stopping, (compaction, output) => mergeInKernel(kernel, compaction, output)),
+    ),
   ) ?? runCompaction(storage, job, stopping)
 
 /** The same for `runBuild`. */
 export const build = (storage: Storage, job: BuildJob): WrittenTable[] =>
-  withKernel((kernel) => marked(runBuild(storage, job, (_, output) => buildInKernel(kernel, job, output)))) ??
+  withKernel((kernel) => markByKernel(runBuild(storage, job, (_, output) => buildInKernel(kernel, job, output)))) ??
   runBuild(storage, job)
 
-const marked = (tables: readonly WrittenTable[]): WrittenTable[] =>
+const markByKernel = (tables: readonly WrittenTable[]): WrittenTable[] =>
   tables.map((table) => ({ ...table, byKernel: true }))

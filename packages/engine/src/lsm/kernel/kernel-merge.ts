@@ -1,6 +1,6 @@
 import { compareBytes } from '../../bytes/bytes.js'
 import type { Kernel } from '../../kernel/kernel.js'
-import type { Merge } from '../compaction/compaction-run.js'
+import type { Compaction } from '../compaction/compaction-run.js'
 import type { TableOutput } from '../compaction/table-output.js'
 import type { TableContents } from '../table/table-cursor.js'
 import { KernelOutput } from './kernel-output.js'
@@ -9,22 +9,22 @@ import { TableRun } from './table-run.js'
 /** V8 optimizes a function of WebAssembly only for its next call. */
 const recordsPerCall = 4096
 
-export function mergeInKernel(kernel: Kernel, merge: Merge, output: TableOutput): void {
-  const { job, ranges, droppableTo } = merge
+export function mergeInKernel(kernel: Kernel, compaction: Compaction, output: TableOutput): void {
+  const { job, rangeTombstones, droppableSequenceMax } = compaction
   const { code } = kernel
   const host = new KernelOutput(kernel, output, job.tables, {
     snapshots: job.snapshots,
-    ranges,
+    rangeTombstones,
     now: job.now,
-    droppableTo,
+    droppableSequenceMax,
   })
-  const runs = sortedRuns(merge.tables)
+  const runs = sortedRuns(compaction.tables)
   code.beginMerge(runs.length, ...kernel.copyIn(job.from), ...kernel.copyIn(job.to))
   for (const [run, tables] of runs.entries()) {
-    host.inputs.push(new TableRun(kernel, merge, tables, (dictionary) => host.dictionaryId(dictionary)))
+    host.inputs.push(new TableRun(kernel, compaction, tables, (dictionary) => host.dictionaryId(dictionary)))
     code.addRun(run)
   }
-  while (code.merge(recordsPerCall)) merge.throwIfAborted()
+  while (code.merge(recordsPerCall)) compaction.throwIfAborted()
   code.endOutput()
 }
 

@@ -13,17 +13,17 @@ import { checkInKernel } from './table-run.js'
 export interface KernelInput {
   readBlocks(): boolean
   longValue(at: number, size: number): Uint8Array
-  damaged(at: number, what: string): Error
+  damaged(at: number, reason: string): Error
 }
 
 /** Which records are written. */
 export interface VersionRules {
   readonly snapshots: readonly number[]
-  readonly ranges: RangeTombstones
+  readonly rangeTombstones: RangeTombstones
   /** See `CompactJob`. */
   readonly now: number
-  /** See `Merge`. */
-  readonly droppableTo: number
+  /** See `Compaction`. */
+  readonly droppableSequenceMax: number
 }
 
 /** By the numbers of kernel/host.ts. */
@@ -33,7 +33,7 @@ const faults = [
   'a compressed value is malformed',
 ]
 /** In the order of kernel/table-counts.ts. `olderVersions` and `derivedKeys` follow. */
-const counted = [
+const countFields = [
   'entries',
   'tombstones',
   'smallestSequence',
@@ -65,8 +65,8 @@ export class KernelOutput implements KernelHost {
     this.#buffer = new KernelBuffer(kernel)
     kernel.host = this
     const { code } = kernel
-    code.beginVersions(...kernel.copyIn(Float64Array.from(rules.snapshots)), rules.now, rules.droppableTo)
-    for (const { lower, upper, sequences } of rules.ranges.fragments.toReversed()) {
+    code.beginVersions(...kernel.copyIn(Float64Array.from(rules.snapshots)), rules.now, rules.droppableSequenceMax)
+    for (const { lower, upper, sequences } of rules.rangeTombstones.fragments.toReversed()) {
       const ascending = Float64Array.from(sequences).reverse()
       code.addDeletedRange(...kernel.copyIn(lower), ...kernel.copyIn(upper), ...kernel.copyIn(ascending))
     }
@@ -93,21 +93,21 @@ export class KernelOutput implements KernelHost {
   beginTable(key: number, keyBytes: number): number {
     const firstKey = this.#kernel.copyOut(key, keyBytes)
     this.#table = this.#output.beginTable(firstKey)
-    this.#kernel.code.setCut(...this.#kernel.copyIn(this.#table.cut))
+    this.#kernel.code.setCut(...this.#kernel.copyIn(this.#table.splitKey))
     this.#file = new TableFile(this.#table.file, this.#table.number, this.#options)
     this.#file.properties.smallestKey = firstKey
-    return this.#room
+    return this.#bytesLeft
   }
 
-  get #room(): number {
+  get #bytesLeft(): number {
     return this.#table.bytesMax - this.#file.estimatedBytes
   }
 
-  chooseDictionary(places: number, count: number, isFull: number): number {
+  chooseDictionary(valueRefs: number, count: number, isFull: number): number {
     const { bytes, view, code } = this.#kernel
     const values = Array.from({ length: count }, (_, i) => {
-      const start = view.getUint32(places + 8 * i, true)
-      return bytes.subarray(start, start + view.getUint32(places + 8 * i + 4, true))
+      const start = view.getUint32(valueRefs + 8 * i, true)
+      return bytes.subarray(start, start + view.getUint32(valueRefs + 8 * i + 4, true))
     })
     const dictionary = chooseDictionary(values, isFull ? this.#table.dictionaries : [])
     const at = this.#buffer.reserve(dictionary.length)
@@ -115,7 +115,7 @@ export class KernelOutput implements KernelHost {
     code.setDictionary(at, dictionary.length, this.dictionaryId(dictionary))
     this.#dictionary = dictionary
     this.#file.addDictionary(dictionary)
-    return this.#room
+    return this.#bytesLeft
   }
 
   noteExpiries(expiries: number, count: number): void {
@@ -138,22 +138,23 @@ export class KernelOutput implements KernelHost {
     else file.addBlock(block, separator, continues === 1, kernel.code.crc32(at, length, file.blockSeed))
     this.#longValue = undefined
     yieldCpu()
-    return this.#room
+    return this.#bytesLeft
   }
 
   endTable(counts: number, lastKey: number, lastKeyBytes: number, next: number, nextBytes: number): void {
     const kernel = this.#kernel
     const { properties } = this.#file
     const countAt = (i: number): number => kernel.view.getFloat64(counts + 8 * i, true)
-    for (const [i, name] of counted.entries()) properties[name] = countAt(i)
+    for (const [i, name] of countFields.entries()) properties[name] = countAt(i)
     properties.largestKey = kernel.copyOut(lastKey, lastKeyBytes)
-    const olderVersions = countAt(counted.length)
+    const olderVersions = countAt(countFields.length)
     this.#output.endTable(
       {
         dictionary: this.#dictionary,
         olderVersions,
-        derivedKeys: countAt(counted.length + 1),
-        finish: (ranges) => this.#file.finish(this.#filter(properties.entries - olderVersions), ranges),
+        derivedKeys: countAt(countFields.length + 1),
+        finish: (rangeTombstones) =>
+          this.#file.finish(this.#filter(properties.entries - olderVersions), rangeTombstones),
         check: (reader) => checkInKernel(kernel, reader.contents, this.#buffer),
       },
       next === 0 ? undefined : kernel.copyOut(next, nextBytes),

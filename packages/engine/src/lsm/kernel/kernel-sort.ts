@@ -7,9 +7,9 @@ import { recordKeyStart, type SegmentBytes } from '../../log/segment-record.js'
 const itemBytes = 12
 const offsetAt = 8
 const wordBytes = 7
-export const bytesBehindKeys = 8
+export const bytesAfterKeys = 8
 
-/** As `sortRecords`. The offsets must be ascending, and `bytesBehindKeys` must follow each key. */
+/** As `sortRecords`. The offsets must be ascending, and `bytesAfterKeys` must follow each key. */
 export function sortInKernel(kernel: Kernel, segment: SegmentBytes, offsets: Uint32Array): void {
   const items = kernel.code.beginSort(offsets.length)
   const { view, code } = kernel
@@ -38,7 +38,7 @@ function storeGroup({ bytes, view }: SegmentBytes, depth: number, memory: DataVi
     // Records lie in order at first. Later they are scattered: a loop that only reads them waits for many at a time.
     for (let item = depth === 0 ? to : from; item < to; item += itemBytes) {
       const record = memory.getInt32(item + offsetAt, true)
-      memory.setUint8(item, bytes[record]! ^ bytes[record + recordHeaderBytes + depth + bytesBehindKeys]!)
+      memory.setUint8(item, bytes[record]! ^ bytes[record + recordHeaderBytes + depth + bytesAfterKeys]!)
     }
     storeWords(view, depth, memory, from, to)
     if (to < end) yieldCpu()

@@ -2,9 +2,9 @@ import { CorruptionError } from '../../errors.js'
 import { yieldCpu } from '../../jobs/cpu-yield.js'
 import { type Kernel, KernelBuffer } from '../../kernel/kernel.js'
 import { RecordView } from '../../log/record.js'
-import type { Merge } from '../compaction/compaction-run.js'
+import type { Compaction } from '../compaction/compaction-run.js'
 import { blockHeaderBytes, decodeRecord, offsetAt } from '../table/block-layout.js'
-import { type BlockPlace, newPlace } from '../table/block-memory.js'
+import { type BlockRef, newBlockRef } from '../table/block-memory.js'
 import { BlockScratch } from '../table/table-blocks.js'
 import { streamedBytesMin } from '../table/table-builder.js'
 import { damagedBlockOf, type TableContents } from '../table/table-cursor.js'
@@ -23,9 +23,9 @@ function copyWindow(
   at: number,
   scratch: BlockScratch,
 ): number {
-  const most = blocks.offsetOf(first) + windowBytes
+  const windowEnd = blocks.offsetOf(first) + windowBytes
   let end = first
-  while (end < index.blocks && blocks.offsetOf(end + 1) <= most) end++
+  while (end < index.blocks && blocks.offsetOf(end + 1) <= windowEnd) end++
   return end === first ? first : blocks.copyToKernel(first, end, kernel, at, scratch)
 }
 
@@ -42,20 +42,20 @@ export function checkInKernel(
     beforeRead?.(table.blocks.offsetOf(block + 1) + windowBytes)
     const end = copyWindow(kernel, table, block, buffer.reserve(windowBytes), scratch)
     if (end > block) block = end
-    else table.blocks.readPastCache(block++, newPlace(), scratch, false)
+    else table.blocks.readUncached(block++, newBlockRef(), scratch, false)
   }
 }
 
 /** A `KernelInput`: tables in key order that do not overlap. The kernel gets only blocks that have passed all checks. */
 export class TableRun {
   readonly #kernel: Kernel
-  readonly #merge: Merge
+  readonly #compaction: Compaction
   readonly #tables: Iterator<TableContents, undefined>
   readonly #dictionaryId: (dictionary: Uint8Array) => number
   readonly #window: KernelBuffer
   readonly #dictionary: KernelBuffer
   /** The last block that JavaScript has read. */
-  readonly #place = newPlace()
+  readonly #blockRef = newBlockRef()
   #table: TableContents | undefined
   #scratch!: BlockScratch
   /** The blocks from `#first` up to `#end` lie at `#at` in the kernel. */
@@ -65,12 +65,12 @@ export class TableRun {
 
   constructor(
     kernel: Kernel,
-    merge: Merge,
+    compaction: Compaction,
     tables: readonly TableContents[],
     dictionaryId: (dictionary: Uint8Array) => number,
   ) {
     this.#kernel = kernel
-    this.#merge = merge
+    this.#compaction = compaction
     this.#tables = tables.values()
     this.#dictionaryId = dictionaryId
     this.#window = new KernelBuffer(kernel)
@@ -78,14 +78,14 @@ export class TableRun {
   }
 
   readBlocks(): boolean {
-    this.#merge.throwIfAborted()
+    this.#compaction.throwIfAborted()
     yieldCpu()
     while (this.#end < (this.#table?.index.blocks ?? 0) || this.#enterNextTable()) {
       const table = this.#table!
       this.#first = this.#end
       this.#at = this.#window.reserve(windowBytes)
       this.#end = copyWindow(this.#kernel, table, this.#first, this.#at, this.#scratch)
-      if (this.#end === this.#first && !this.#copyAlone(table, this.#end++)) continue
+      if (this.#end === this.#first && !this.#copySingleBlock(table, this.#end++)) continue
       this.#kernel.code.setBlocks(this.#at, table.blocks.offsetOf(this.#end) - table.blocks.offsetOf(this.#first))
       return true
     }
@@ -95,7 +95,7 @@ export class TableRun {
   #enterNextTable(): boolean {
     const table = this.#tables.next().value
     if (table === undefined) return false
-    const { from } = this.#merge.job
+    const { from } = this.#compaction.job
     const { dictionary, properties } = table.sections
     const at = this.#dictionary.reserve(dictionary.length)
     const { bytes, code } = this.#kernel
@@ -108,36 +108,37 @@ export class TableRun {
   }
 
   /** False: the block is damaged, and may be skipped. */
-  #copyAlone(table: TableContents, block: number): boolean {
-    const place = this.#place
+  #copySingleBlock(table: TableContents, block: number): boolean {
+    const blockRef = this.#blockRef
     try {
-      table.blocks.readPastCache(block, place, this.#scratch, false)
+      table.blocks.readUncached(block, blockRef, this.#scratch, false)
     } catch (error) {
-      if (error instanceof CorruptionError && this.#merge.maySkip(damagedBlockOf(table, block))) return false
+      if (error instanceof CorruptionError && this.#compaction.maySkipDamaged(damagedBlockOf(table, block)))
+        return false
       throw error
     }
-    const copied = place.bytes.subarray(place.start, endWithoutLongValue(place))
+    const copied = blockRef.bytes.subarray(blockRef.start, endWithoutLongValue(blockRef))
     this.#at = this.#window.reserve(copied.length)
     this.#kernel.bytes.set(copied, this.#at)
     return true
   }
 
   longValue(at: number, size: number): Uint8Array {
-    const start = this.#place.start + at - this.#at
-    return this.#place.bytes.subarray(start, start + size)
+    const start = this.#blockRef.start + at - this.#at
+    return this.#blockRef.bytes.subarray(start, start + size)
   }
 
-  damaged(at: number, what: string): CorruptionError {
+  damaged(at: number, reason: string): CorruptionError {
     const { blocks } = this.#table!
     const offset = blocks.offsetOf(this.#first) + at - this.#at
     let block = this.#first
     while (blocks.offsetOf(block + 1) <= offset) block++
-    return blocks.damaged(block, what)
+    return blocks.damaged(block, reason)
   }
 }
 
 /** The end of a block, or the start of its last value if that is long. */
-function endWithoutLongValue({ bytes, view, start }: BlockPlace): number {
+function endWithoutLongValue({ bytes, view, start }: BlockRef): number {
   const count = view.getUint16(start, true)
   const last = new RecordView()
   decodeRecord(

@@ -20,10 +20,10 @@ export class MemtableIndex {
    * Offsets are less than `segmentBytes`. The index has room for `keysExpected` keys before it grows. Cells that are
    * never touched take no memory, unless they are those of an earlier index.
    */
-  constructor(segmentBytes: number, keysExpected = 0, spare?: SpareCells) {
+  constructor(segmentBytes: number, keysExpected = 0, pooled?: PooledCells) {
     this.#segmentBytes = segmentBytes
     const capacity = capacityFor(keysExpected)
-    this.#cells = spare?.take(2 * capacity) ?? newCells(capacity)
+    this.#cells = pooled?.take(2 * capacity) ?? newCells(capacity)
     this.#mask = capacity - 1
     this.#growAt = keysMax(capacity)
     this.#stepAt = this.#growAt >>> 1
@@ -73,7 +73,7 @@ export class MemtableIndex {
   }
 
   setAt(cell: number, offset: number): void {
-    this.#cells[2 * cell + 1] = offset === 0 ? takenBack : offset
+    this.#cells[2 * cell + 1] = offset === 0 ? rolledBack : offset
   }
 
   /** Inserts a key in the free cell that `probe` found. */
@@ -86,25 +86,25 @@ export class MemtableIndex {
   #step(offset: number): void {
     if (this.#used >= this.#growAt) this.#grow(offset)
     else if (this.#next !== undefined) this.#stepAt = this.#next.touch() ? this.#used + 1 : this.#growAt
-    else if (this.#expected(offset) < this.#growAt) this.#stepAt = this.#growAt
-    else this.#next = new NextCells(this.#grown(offset), this.#growAt - this.#used)
+    else if (this.#expectedKeys(offset) < this.#growAt) this.#stepAt = this.#growAt
+    else this.#next = new NextCells(this.#grownCapacity(offset), this.#growAt - this.#used)
   }
 
   /** Estimates how many keys the full segment will have. */
-  #expected(offset: number): number {
+  #expectedKeys(offset: number): number {
     return this.#used * (this.#segmentBytes / offset)
   }
 
   /** Returns the capacity to grow to. The index should grow rarely, as the writer waits while it moves all entries. */
-  #grown(offset: number): number {
+  #grownCapacity(offset: number): number {
     const old = this.#cells.length
-    const capacity = capacityFor(this.#expected(offset))
-    return Math.max(Math.min(capacity, old <= guessFrom ? 4 * old : Infinity), old)
+    const capacity = capacityFor(this.#expectedKeys(offset))
+    return Math.max(Math.min(capacity, old <= roughEstimateLengthMax ? 4 * old : Infinity), old)
   }
 
   #grow(offset: number): void {
     const old = this.#cells
-    const cells = this.#next?.cells ?? newCells(this.#grown(offset))
+    const cells = this.#next?.cells ?? newCells(this.#grownCapacity(offset))
     this.#next = undefined
     const capacity = cells.length >>> 1
     const mask = capacity - 1
@@ -146,14 +146,14 @@ class NextCells {
   }
 }
 
-/** `SpareCells.clearSome` clears so many words, in some 0.1 ms. */
+/** `PooledCells.clearSome` clears so many words, in some 0.1 ms. */
 const clearedPerStep = 1 << 18
 
 /**
  * The cells of a flushed memtable, kept for the next one. New ones would hold up the writer: either the allocator clears them
  * at once, or the first puts wait for a new page each.
  */
-export class SpareCells {
+export class PooledCells {
   #cells: Uint32Array | undefined
   #cleared = 0
 
@@ -162,7 +162,7 @@ export class SpareCells {
   }
 
   /** Nothing may use them afterwards. */
-  give(cells: Uint32Array): void {
+  recycle(cells: Uint32Array): void {
     this.#cells = cells
     this.#cleared = 0
   }
@@ -187,13 +187,13 @@ const pageWords = 4096 / 4
 export function newestOffsets(cells: Uint32Array): Uint32Array {
   const offsets = new Uint32Array(cells.length >>> 1)
   let count = 0
-  for (let i = 1; i < cells.length; i += 2) if (cells[i]! > takenBack) offsets[count++] = cells[i]!
+  for (let i = 1; i < cells.length; i += 2) if (cells[i]! > rolledBack) offsets[count++] = cells[i]!
   return offsets.subarray(0, count)
 }
 
 const capacityMin = 4096
 /** An index of at most this length grows eightfold at most: the estimate of the segment's keys is still rough. */
-const guessFrom = 2 * 4096
+const roughEstimateLengthMax = 2 * 4096
 /** How many keys fit before it grows. */
 const keysMax = (capacity: number) => (capacity * 3) >>> 2
 
@@ -207,5 +207,5 @@ function capacityFor(keys: number): number {
 const newCells = (capacity: number) => new Uint32Array(new SharedArrayBuffer(capacity * 8))
 const freeCell = 0
 /** In place of an offset: the record was removed again. No record has offset 1, as the header page comes first. */
-const takenBack = 1
-const recordAt = (offset: number) => (offset === takenBack ? 0 : offset)
+const rolledBack = 1
+const recordAt = (offset: number) => (offset === rolledBack ? 0 : offset)

@@ -1,12 +1,12 @@
 import { hiddenSpace } from '../../hidden-key-format.js'
 import { align8, frameHeaderBytes, framesStart } from '../../log/segment-format.js'
 import { isRangeRecord, recordEnd, recordSequence, recordSpace } from '../../log/segment-record.js'
-import type { MemtableBytes } from './memtable-check.js'
+import type { MemtableBytes } from './memtable-verifier.js'
 import { RunSet } from './run-set.js'
 
 /**
  * The sorted order of a memtable, made only when somebody needs it. So puts cost nothing. The entries of indexes are not in it:
- * see `EntryOrder`.
+ * see `IndexEntryOrder`.
  */
 export class MemtableOrder {
   readonly sorted: RunSet
@@ -23,30 +23,30 @@ export class MemtableOrder {
   /** Takes at most `count` more records up to `sequenceMax` before `end`, the end of a frame. Returns whether these were all. */
   sort(end: number, sequenceMax: number, count: number): boolean {
     const segment = this.#segment
-    const { view, check } = segment
+    const { view, verifier } = segment
     const fresh: number[] = []
     let record = this.#next
     let frameEnd = this.#frameEnd
-    let passed = 0
-    while (passed < count) {
+    let scanned = 0
+    while (scanned < count) {
       if (record >= frameEnd) {
         const frame = align8(frameEnd)
         if (frame >= end) break
-        check?.frame(frame)
+        verifier?.verifyFrame(frame)
         record = frame + frameHeaderBytes
         frameEnd = record + view.getUint32(frame + 4, true)
         continue
       }
       // An earlier call has verified this frame, and it may have changed since.
-      if (frameEnd === this.#frameEnd) check?.record(record)
+      if (frameEnd === this.#frameEnd) verifier?.verifyRecord(record)
       if (recordSequence(view, record) > sequenceMax) break
       if (!isRangeRecord(view, record) && recordSpace(segment, record) !== hiddenSpace.index) fresh.push(record)
-      passed++
+      scanned++
       record = recordEnd(view, record)
     }
     this.#next = record
     this.#frameEnd = frameEnd
     this.sorted.add(fresh)
-    return passed < count
+    return scanned < count
   }
 }

@@ -182,11 +182,11 @@ export class RunMerge {
   }
 
   /** Records that are not in `merged` yet. */
-  get left(): number {
+  get remaining(): number {
     return this.merged.length - this.#i - this.#j
   }
 
-  /** `count` is at most `left`. */
+  /** `count` is at most `remaining`. */
   step(segment: SegmentBytes, count: number): void {
     const { merged } = this
     const [{ offsets: a }, { offsets: b }] = this.inputs

@@ -87,10 +87,10 @@ test('cursors are in order, however often they are made, with keys that are hard
     fc.property(fc.array(fc.tuple(key, fc.boolean()), { maxLength: 300, size: 'max' }), (puts) => {
       const { memtable } = create()
       const expected: [string, string, number][] = []
-      for (const [i, [each, ask]] of puts.entries()) {
+      for (const [i, [each, shouldSort]] of puts.entries()) {
         put(memtable, each, `${i}`, i + 1)
         expected.push([Buffer.from(each).toString('latin1'), `${i}`, i + 1])
-        if (ask && i % 7 === 0) ordered(memtable)
+        if (shouldSort && i % 7 === 0) ordered(memtable)
       }
       expect(ordered(memtable)).toEqual(expected)
     }),

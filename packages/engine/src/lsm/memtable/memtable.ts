@@ -18,13 +18,13 @@ import {
 import { SegmentWriter } from '../../log/segment-writer.js'
 import { reads } from '../../plain-reads.js'
 import type { KeyInterval } from '../../scan-range.js'
-import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
+import { noRangeTombstones, type RangeTombstones } from '../range/range-tombstones.js'
 import type { PrefetchedKeys } from '../table-prefetch.js'
-import { EntryOrder } from './entry-order.js'
-import { MemtableCheck } from './memtable-check.js'
-import { MemtableIndex, newestOffsets, type SpareCells } from './memtable-index.js'
+import { IndexEntryOrder } from './index-entry-order.js'
+import { MemtableIndex, newestOffsets, type PooledCells } from './memtable-index.js'
 import { MemtableOrder } from './memtable-order.js'
 import { sortRecords } from './memtable-sort.js'
+import { MemtableVerifier } from './memtable-verifier.js'
 import { RunCursor } from './run-cursor.js'
 import { recordsPerSort } from './run-set.js'
 import { SortedRun } from './sorted-run.js'
@@ -40,10 +40,10 @@ const countedKeysMax = 10_000
 export class Memtable extends SegmentWriter {
   readonly #index: MemtableIndex
   readonly #order: MemtableOrder = new MemtableOrder(this)
-  readonly entries: EntryOrder = new EntryOrder(this)
+  readonly indexEntries: IndexEntryOrder = new IndexEntryOrder(this)
   /** 1 for each space in which it has had a record. */
   readonly #spaces = new Uint8Array(256)
-  #ranges = noRanges
+  #rangeTombstones = noRangeTombstones
   #smallestSequence = 0
   #largestSequence = 0
   /** Both sequences as they were before the open frame. */
@@ -52,12 +52,12 @@ export class Memtable extends SegmentWriter {
    * For each range deleted in the open frame: the number of records before it, and the deleted ranges as they were
    * then.
    */
-  #rangesBefore: { record: number; ranges: RangeTombstones }[] = []
+  #rangeTombstonesBefore: { record: number; rangeTombstones: RangeTombstones }[] = []
   /** See `liveKeys`. */
-  #live = 0
+  #liveKeys = 0
   /** Where the frames with several records begin. Not known of a replayed segment. */
   readonly #batches: number[] = []
-  check: MemtableCheck = new MemtableCheck(this, this.#batches)
+  verifier: MemtableVerifier = new MemtableVerifier(this, this.#batches)
   #verifiesPlainReads = false
   #references = 1
   #prefetched = 0
@@ -68,8 +68,8 @@ export class Memtable extends SegmentWriter {
   }
 
   /** The index starts with room for `keysExpected` keys. */
-  static create(number: number, file: SegmentFile, salt: number, keysExpected = 0, spare?: SpareCells): Memtable {
-    const memtable = new Memtable(number, file, salt, new MemtableIndex(file.capacity, keysExpected, spare))
+  static create(number: number, file: SegmentFile, salt: number, keysExpected = 0, pooled?: PooledCells): Memtable {
+    const memtable = new Memtable(number, file, salt, new MemtableIndex(file.capacity, keysExpected, pooled))
     memtable.writeHeader()
     return memtable
   }
@@ -94,14 +94,14 @@ export class Memtable extends SegmentWriter {
       (records) => memtable.#indexHashed(records),
     )
     memtable.replayed(walk, watermark)
-    memtable.check = new MemtableCheck(memtable, undefined)
-    memtable.entries.sort(Infinity, Infinity, Infinity)
+    memtable.verifier = new MemtableVerifier(memtable, undefined)
+    memtable.indexEntries.sort(Infinity, Infinity, Infinity)
     return { memtable, walk }
   }
 
   /** From now on plain reads verify checksums too. */
   verifyReads(onDamage: (error: Error) => void): void {
-    this.check.onDamage = onDamage
+    this.verifier.onDamage = onDamage
     this.#verifiesPlainReads = true
   }
 
@@ -116,10 +116,10 @@ export class Memtable extends SegmentWriter {
    */
   get liveKeys(): number {
     const { size } = this.#index
-    if (this.#ranges.isEmpty || size > countedKeysMax) return this.#live
+    if (this.#rangeTombstones.isEmpty || size > countedKeysMax) return this.#liveKeys
     const live = [...newestOffsets(this.#index.cells)].filter((offset) => {
       const { keyBytes, keyStart, keyEnd, kind, sequence } = this.#recordAt(offset)
-      return kind === kindPut && this.#ranges.newestCovering(keyBytes, keyStart, keyEnd, Infinity) < sequence
+      return kind === kindPut && this.#rangeTombstones.newestCovering(keyBytes, keyStart, keyEnd, Infinity) < sequence
     })
     return live.length
   }
@@ -130,8 +130,8 @@ export class Memtable extends SegmentWriter {
   }
 
   /** Deleted ranges, with those of the open frame. */
-  get ranges(): RangeTombstones {
-    return this.#ranges
+  get rangeTombstones(): RangeTombstones {
+    return this.#rangeTombstones
   }
 
   get smallestSequence(): number {
@@ -143,7 +143,7 @@ export class Memtable extends SegmentWriter {
   }
 
   get memoryBytes(): number {
-    return this.end + this.#index.byteLength + this.#order.sorted.byteLength + this.entries.sorted.byteLength
+    return this.end + this.#index.byteLength + this.#order.sorted.byteLength + this.indexEntries.sorted.byteLength
   }
 
   /** Newest record of a key with a sequence of at most `sequenceMax`, tombstones included. */
@@ -155,14 +155,14 @@ export class Memtable extends SegmentWriter {
     sequenceMax: number,
     target: RecordFields,
   ): boolean {
-    const check = reads.arePlain && !this.#verifiesPlainReads ? undefined : this.check
-    if (check !== undefined) this.#checkAllWith(hash, check)
+    const verifier = reads.arePlain && !this.#verifiesPlainReads ? undefined : this.verifier
+    if (verifier !== undefined) this.#verifyCandidates(hash, verifier)
     const cell = this.#cellOf(hash, source, start, end)
     if (cell < 0) return false
     let offset = this.#index.offsetAt(cell)
     while (offset !== 0 && recordSequence(this.view, offset) > sequenceMax) {
       offset = this.view.getUint32(offset + previousAt, true)
-      if (offset !== 0) check?.record(offset)
+      if (offset !== 0) verifier?.verifyRecord(offset)
     }
     if (offset === 0) return false
     readRecord(this, offset, target)
@@ -170,11 +170,11 @@ export class Memtable extends SegmentWriter {
   }
 
   /** Before keys are compared: a record with a damaged key would seem to be of another one. */
-  #checkAllWith(hash: number, check: MemtableCheck): void {
+  #verifyCandidates(hash: number, verifier: MemtableVerifier): void {
     const index = this.#index
     for (let cell = index.probe(hash); cell >= 0; cell = index.probeAfter(hash, cell)) {
       const offset = index.offsetAt(cell)
-      if (offset !== 0) check.record(offset)
+      if (offset !== 0) verifier.verifyRecord(offset)
     }
   }
 
@@ -188,8 +188,8 @@ export class Memtable extends SegmentWriter {
     const { count, hashes, numbers, offsets } = keys
     const { bytes } = this
     const index = this.#index
-    let read = 0
-    for (let i = 0; i < count; i++) read ^= index.cellAt(hashes[i]!)
+    let touched = 0
+    for (let i = 0; i < count; i++) touched ^= index.cellAt(hashes[i]!)
     let found = 0
     for (let i = 0; i < count; i++) {
       const cell = index.probe(hashes[i]!)
@@ -202,10 +202,10 @@ export class Memtable extends SegmentWriter {
     const last = this.end - 1
     for (let i = 0; i < found; i++) {
       const offset = offsets[i]!
-      read ^= bytes[offset]! ^ bytes[Math.min(offset + 64, last)]! ^ bytes[Math.min(offset + 128, last)]!
+      touched ^= bytes[offset]! ^ bytes[Math.min(offset + 64, last)]! ^ bytes[Math.min(offset + 128, last)]!
     }
     // The result is stored, or else the compiler would remove the reads.
-    this.#prefetched ^= read
+    this.#prefetched ^= touched
     keys.count = count - found
   }
 
@@ -249,7 +249,7 @@ export class Memtable extends SegmentWriter {
       sequence,
       cell < 0 ? 0 : this.#index.offsetAt(cell),
     )
-    this.#point(cell, hash, offset, sequence)
+    this.#updateIndex(cell, hash, offset, sequence)
   }
 
   /**
@@ -257,18 +257,19 @@ export class Memtable extends SegmentWriter {
    * `hasRoom`. `snapshots` are the snapshot sequences, ascending.
    */
   deleteRange(lower: Uint8Array, upper: Uint8Array | undefined, sequence: number, snapshots: readonly number[]): void {
-    if (this.openFrameStart !== 0) this.#rangesBefore.push({ record: this.openRecordCount, ranges: this.#ranges })
+    if (this.openFrameStart !== 0)
+      this.#rangeTombstonesBefore.push({ record: this.openRecordCount, rangeTombstones: this.#rangeTombstones })
     const bound = upper ?? noBytes
     this.append(lower, 0, lower.length, bound, 0, bound.length, kindDeleteRange, 0, 0, 0, sequence, 0)
-    this.#ranges = this.#ranges.with(lower, upper, sequence, snapshots)
+    this.#rangeTombstones = this.#rangeTombstones.with(lower, upper, sequence, snapshots)
     this.#includeSequence(sequence)
   }
 
-  #point(cell: number, hash: number, offset: number, sequence: number): void {
+  #updateIndex(cell: number, hash: number, offset: number, sequence: number): void {
     const space = recordSpace(this, offset)
-    if (space === hiddenSpace.index) this.entries.add(offset)
+    if (space === hiddenSpace.index) this.indexEntries.add(offset)
     this.#spaces[space] = 1
-    this.#live += this.#addedBy(offset, space)
+    this.#liveKeys += this.#liveKeysDelta(offset, space)
     if (cell < 0) this.#index.insert(-1 - cell, hash, offset)
     else this.#index.setAt(cell, offset)
     this.#includeSequence(sequence)
@@ -279,8 +280,8 @@ export class Memtable extends SegmentWriter {
     return space === 0 || this.#spaces[space] === 1
   }
 
-  /** By how much the newest record of a key changes `#live`. */
-  #addedBy(offset: number, space: number): number {
+  /** By how much the newest record of a key changes `#liveKeys`. */
+  #liveKeysDelta(offset: number, space: number): number {
     const { view } = this
     if (isDerivedSpace(space)) return 0
     const previous = view.getUint32(offset + previousAt, true)
@@ -297,16 +298,16 @@ export class Memtable extends SegmentWriter {
   /** See `walkFrames`, and for the first loop `prefetch`. */
   #indexHashed(records: Uint32Array): void {
     const index = this.#index
-    let read = 0
-    for (let i = 1; i < records.length; i += 2) read ^= index.cellAt(records[i]!)
-    this.#prefetched ^= read
+    let touched = 0
+    for (let i = 1; i < records.length; i += 2) touched ^= index.cellAt(records[i]!)
+    this.#prefetched ^= touched
     for (let i = 0; i < records.length; i += 2) {
       const offset = records[i]!
       const hash = records[i + 1]!
       const cell = index.probe(hash)
-      const isKnown = cell < 0 || index.offsetAt(cell) === this.view.getUint32(offset + previousAt, true)
-      if (isKnown && !isRangeRecord(this.view, offset))
-        this.#point(cell, hash, offset, recordSequence(this.view, offset))
+      const isCellResolved = cell < 0 || index.offsetAt(cell) === this.view.getUint32(offset + previousAt, true)
+      if (isCellResolved && !isRangeRecord(this.view, offset))
+        this.#updateIndex(cell, hash, offset, recordSequence(this.view, offset))
       else this.#indexRecord(offset)
     }
   }
@@ -315,19 +316,19 @@ export class Memtable extends SegmentWriter {
     if (isRangeRecord(this.view, offset)) {
       const { keyBytes, keyStart, keyEnd, valueStart, valueEnd, sequence } = this.#recordAt(offset)
       const upper = valueEnd > valueStart ? keptCopy(keyBytes, valueStart, valueEnd) : undefined
-      this.#ranges = this.#ranges.with(keptCopy(keyBytes, keyStart, keyEnd), upper, sequence, [])
+      this.#rangeTombstones = this.#rangeTombstones.with(keptCopy(keyBytes, keyStart, keyEnd), upper, sequence, [])
       this.#includeSequence(sequence)
       return
     }
     const start = recordKeyStart(this.view, offset)
     const end = start + this.view.getUint16(offset + keyLengthAt, true)
     const hash = hashKey(this.bytes, start, end)
-    this.#point(this.#cellOf(hash, this.bytes, start, end), hash, offset, recordSequence(this.view, offset))
+    this.#updateIndex(this.#cellOf(hash, this.bytes, start, end), hash, offset, recordSequence(this.view, offset))
   }
 
   /** Whether it has a record or a deleted range for any key from `first` to `last`. */
   overlaps(first: Uint8Array, last: Uint8Array): boolean {
-    const inRange = this.#ranges.fragments.some(
+    const inRange = this.#rangeTombstones.fragments.some(
       ({ lower, upper }) => compareBytes(lower, last) <= 0 && (upper === undefined || compareBytes(upper, first) > 0),
     )
     if (inRange) return true
@@ -339,7 +340,7 @@ export class Memtable extends SegmentWriter {
 
   override openFrame(): void {
     super.openFrame()
-    this.#rangesBefore = []
+    this.#rangeTombstonesBefore = []
     this.#sequencesBefore = [this.#smallestSequence, this.#largestSequence]
   }
 
@@ -349,22 +350,22 @@ export class Memtable extends SegmentWriter {
     if (openRecordCount > 1) this.#batches.push(openFrameStart)
   }
 
-  /** Removes the records of the open frame but its first `kept`. */
-  rollBack(kept: number): void {
+  /** Removes the records of the open frame but its first `keptCount`. */
+  rollBack(keptCount: number): void {
     const records = this.openRecords()
-    for (const offset of records.splice(kept).reverse()) {
-      this.truncateFrame(offset, kept)
+    for (const offset of records.splice(keptCount).reverse()) {
+      this.truncateFrame(offset, keptCount)
       if (isRangeRecord(this.view, offset)) continue
       const space = recordSpace(this, offset)
-      if (space === hiddenSpace.index) this.entries.rollBack()
-      this.#live -= this.#addedBy(offset, space)
+      if (space === hiddenSpace.index) this.indexEntries.rollBack()
+      this.#liveKeys -= this.#liveKeysDelta(offset, space)
       const start = recordKeyStart(this.view, offset)
       const end = start + this.view.getUint16(offset + keyLengthAt, true)
       const cell = this.#cellOf(hashKey(this.bytes, start, end), this.bytes, start, end)
       this.#index.setAt(cell, this.view.getUint32(offset + previousAt, true))
     }
-    const takenRange = this.#rangesBefore.findIndex(({ record }) => record >= kept)
-    if (takenRange !== -1) this.#ranges = this.#rangesBefore.splice(takenRange)[0]!.ranges
+    const firstUndone = this.#rangeTombstonesBefore.findIndex(({ record }) => record >= keptCount)
+    if (firstUndone !== -1) this.#rangeTombstones = this.#rangeTombstonesBefore.splice(firstUndone)[0]!.rangeTombstones
     const last = records.at(-1)
     if (last !== undefined) this.#largestSequence = recordSequence(this.view, last)
     else [this.#smallestSequence, this.#largestSequence] = this.#sequencesBefore
@@ -393,14 +394,14 @@ export class Memtable extends SegmentWriter {
   /** Does a part of the work of `cursors`, and returns whether none was left. */
   sortSome(sequenceMax: number, space = 0, count: number = recordsPerSort): boolean {
     const { committedEnd } = this
-    if (!this.entries.sort(committedEnd, sequenceMax, count)) return false
+    if (!this.indexEntries.sort(committedEnd, sequenceMax, count)) return false
     return space === hiddenSpace.index || this.#order.sort(committedEnd, sequenceMax, count)
   }
 
   #runs(sequenceMax: number, space: number): readonly SortedRun[] {
     this.sortSome(sequenceMax, space, Infinity)
-    if (space === hiddenSpace.index) return this.entries.sorted.runs
-    return space === 0 ? [...this.#order.sorted.runs, ...this.entries.sorted.runs] : this.#order.sorted.runs
+    if (space === hiddenSpace.index) return this.indexEntries.sorted.runs
+    return space === 0 ? [...this.#order.sorted.runs, ...this.indexEntries.sorted.runs] : this.#order.sorted.runs
   }
 
   /** Returns cursors that together have every record up to `sequenceMax`, of one space or of all. Later puts do not change them. */
@@ -429,7 +430,7 @@ export class Memtable extends SegmentWriter {
   /** Call it once for each `retain`, and once by the owner. */
   release(): void {
     if (--this.#references !== 0) return
-    this.check.checksums.clear()
+    this.verifier.checksums.clear()
     this.file.close()
   }
 }

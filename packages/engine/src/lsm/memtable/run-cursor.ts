@@ -4,7 +4,7 @@ import { RecordView } from '../../log/record.js'
 import { readRecord, recordKeyEquals, recordSequence } from '../../log/segment-record.js'
 import { settleLayout } from '../../object-layout.js'
 import type { RecordCursor } from '../record-cursor.js'
-import type { MemtableBytes } from './memtable-check.js'
+import type { MemtableBytes } from './memtable-verifier.js'
 import { SortedRun } from './sorted-run.js'
 
 /** A cursor over records of a segment in the order of a sorted run of their offsets. */
@@ -30,12 +30,12 @@ export class RunCursor extends RecordView implements RecordCursor {
     this.#position = position
     this.valid = position >= 0 && position < this.#run.length
     if (!this.valid) return
-    this.#check(position)
+    this.#verify(position)
     readRecord(this.#segment, this.#run[position]!, this)
   }
 
-  #check(position: number): void {
-    this.#segment.check?.record(this.#run[position]!)
+  #verify(position: number): void {
+    this.#segment.verifier?.verifyRecord(this.#run[position]!)
   }
 
   first(): void {
@@ -54,9 +54,9 @@ export class RunCursor extends RecordView implements RecordCursor {
     this.#moveTo(this.#lastVersion(1, Infinity) + 1)
   }
 
-  previousSeen(sequenceMax: number): void {
-    const seen = this.#lastVersion(-1, sequenceMax)
-    this.#moveTo(seen < this.#position ? seen : this.#lastVersion(-1, Infinity) - 1)
+  previousVisible(sequenceMax: number): void {
+    const visible = this.#lastVersion(-1, sequenceMax)
+    this.#moveTo(visible < this.#position ? visible : this.#lastVersion(-1, Infinity) - 1)
   }
 
   /**
@@ -83,7 +83,7 @@ export class RunCursor extends RecordView implements RecordCursor {
   #hasKeyAt(position: number, sequenceMax: number): boolean {
     const { keyBytes, keyStart, keyEnd } = this
     if (position < 0 || position >= this.#run.length) return false
-    this.#check(position)
+    this.#verify(position)
     const offset = this.#run[position]!
     return (
       recordKeyEquals(this.#segment, offset, keyBytes, keyStart, keyEnd) &&
@@ -94,7 +94,7 @@ export class RunCursor extends RecordView implements RecordCursor {
   seek(source: Uint8Array, start: number, end: number): void {
     const position = this.#sorted.lowerBound(source, start, end)
     // A damaged key that has misled the search is next to the result.
-    if (position > 0) this.#check(position - 1)
+    if (position > 0) this.#verify(position - 1)
     this.#moveTo(position)
   }
 }

@@ -1,5 +1,5 @@
-import type { MemtableBytes } from './memtable-check.js'
 import { RunMerge, sortRecords } from './memtable-sort.js'
+import type { MemtableBytes } from './memtable-verifier.js'
 import { SortedRun } from './sorted-run.js'
 
 /** One call merges so many records, and so many more for each new one. A record takes part in fewer merges than that. */
@@ -17,7 +17,7 @@ export const recordsPerSort = 512
  */
 export class RunSet {
   readonly #segment: MemtableBytes
-  readonly #parts: (SortedRun | RunMerge)[] = []
+  readonly #items: (SortedRun | RunMerge)[] = []
   #runs: readonly SortedRun[] | undefined
   /** What searches in several runs have cost since the last new record, as a number of merged records. */
   #searchCost = 0
@@ -27,7 +27,7 @@ export class RunSet {
   }
 
   get byteLength(): number {
-    const merging = this.#parts.reduce((sum, part) => sum + (part instanceof RunMerge ? part.merged.byteLength : 0), 0)
+    const merging = this.#items.reduce((sum, item) => sum + (item instanceof RunMerge ? item.merged.byteLength : 0), 0)
     return this.runs.reduce((sum, run) => sum + run.byteLength, merging)
   }
 
@@ -35,9 +35,9 @@ export class RunSet {
   get runs(): readonly SortedRun[] {
     if (this.#runs !== undefined) return this.#runs
     const runs: SortedRun[] = []
-    for (const part of this.#parts)
-      if (part instanceof RunMerge) runs.push(...part.inputs)
-      else runs.push(part)
+    for (const item of this.#items)
+      if (item instanceof RunMerge) runs.push(...item.inputs)
+      else runs.push(item)
     this.#runs = runs
     return runs
   }
@@ -47,7 +47,7 @@ export class RunSet {
     if (fresh.length > 0) {
       const offsets = Uint32Array.from(fresh)
       sortRecords(this.#segment, offsets)
-      this.#parts.push(new SortedRun(this.#segment, offsets))
+      this.#items.push(new SortedRun(this.#segment, offsets))
       this.#runs = undefined
       this.#searchCost = 0
     }
@@ -55,36 +55,36 @@ export class RunSet {
   }
 
   /** While there are searches and no writes, runs of any size are merged, once the searches have cost as much as that. */
-  noteSearch(): void {
-    const parts = this.#parts
-    if (parts.length < 2) return
-    this.#searchCost += mergedPerSearch * (parts.length - 1)
-    const before = parts[parts.length - 2]
-    const last = parts[parts.length - 1]
+  recordSearch(): void {
+    const items = this.#items
+    if (items.length < 2) return
+    this.#searchCost += mergedPerSearch * (items.length - 1)
+    const before = items[items.length - 2]
+    const last = items[items.length - 1]
     if (!(before instanceof SortedRun && last instanceof SortedRun)) return
     const records = before.offsets.length + last.offsets.length
     if (records + mergedPerCall > this.#searchCost) return
     this.#searchCost -= records
-    parts.splice(-2, 2, new RunMerge(before, last))
+    items.splice(-2, 2, new RunMerge(before, last))
   }
 
   /** Merges up to so many records, those of the shortest runs first. */
   #merge(records: number): void {
-    const parts = this.#parts
-    for (let at = parts.length - 1, left = records; at >= 0 && left > 0; ) {
-      const part = parts[at]!
-      const before = at > 0 ? parts[at - 1] : undefined
-      if (part instanceof RunMerge) {
-        const count = Math.min(left, part.left)
-        part.step(this.#segment, count)
+    const items = this.#items
+    for (let at = items.length - 1, left = records; at >= 0 && left > 0; ) {
+      const item = items[at]!
+      const before = at > 0 ? items[at - 1] : undefined
+      if (item instanceof RunMerge) {
+        const count = Math.min(left, item.remaining)
+        item.step(this.#segment, count)
         left -= count
-        if (part.left > 0) return
-        parts[at] = new SortedRun(this.#segment, part.merged)
+        if (item.remaining > 0) return
+        items[at] = new SortedRun(this.#segment, item.merged)
         this.#runs = undefined
         // The runs after it may have grown meanwhile.
-        at = parts.length - 1
-      } else if (before instanceof SortedRun && before.offsets.length < 2 * part.offsets.length)
-        parts.splice(--at, 2, new RunMerge(before, part))
+        at = items.length - 1
+      } else if (before instanceof SortedRun && before.offsets.length < 2 * item.offsets.length)
+        items.splice(--at, 2, new RunMerge(before, item))
       else at--
     }
   }

@@ -1,7 +1,7 @@
 import { buildLayers, KeyLayers } from '../../bytes/key-layers.js'
 import { keyLengthAt } from '../../log/segment-format.js'
 import { compareRecordKey, recordKeyStart } from '../../log/segment-record.js'
-import type { MemtableBytes } from './memtable-check.js'
+import type { MemtableBytes } from './memtable-verifier.js'
 
 /** The layers have every fourth key, or fewer: it takes about a millisecond to build them of `samplesMax` keys. */
 const strideMin = 4

@@ -49,18 +49,18 @@ export class MergeCursor<Cursor extends RecordCursor = RecordCursor> {
     if (skipsVersions && top.nextKey !== undefined) top.nextKey()
     else if (this.#sign === 1) top.next()
     else top.previous()
-    this.#settle(top)
+    this.#fixHeap(top)
   }
 
   /** As `next`, in reverse only: versions of the current key may be left out, but not the newest one up to `sequenceMax`. */
-  nextSeen(sequenceMax: number): void {
+  nextVisible(sequenceMax: number): void {
     const top = this.#heap[0]!
-    if (top.previousSeen === undefined) top.previous()
-    else top.previousSeen(sequenceMax)
-    this.#settle(top)
+    if (top.previousVisible === undefined) top.previous()
+    else top.previousVisible(sequenceMax)
+    this.#fixHeap(top)
   }
 
-  #settle(top: RecordCursor): void {
+  #fixHeap(top: RecordCursor): void {
     if (!top.valid) {
       const last = this.#heap.pop()!
       if (this.#heap.length === 0) return
@@ -69,7 +69,7 @@ export class MergeCursor<Cursor extends RecordCursor = RecordCursor> {
     if (this.#heap.length > 1) this.#siftDown(0)
   }
 
-  #before(a: RecordCursor, b: RecordCursor): boolean {
+  #isBefore(a: RecordCursor, b: RecordCursor): boolean {
     const order = compareSlices(a.keyBytes, a.keyStart, a.keyEnd, b.keyBytes, b.keyStart, b.keyEnd)
     return (order !== 0 ? order : b.sequence - a.sequence) * this.#sign < 0
   }
@@ -81,8 +81,8 @@ export class MergeCursor<Cursor extends RecordCursor = RecordCursor> {
     for (;;) {
       let child = 2 * i + 1
       if (child >= heap.length) break
-      if (child + 1 < heap.length && this.#before(heap[child + 1]!, heap[child]!)) child++
-      if (!this.#before(heap[child]!, moving)) break
+      if (child + 1 < heap.length && this.#isBefore(heap[child + 1]!, heap[child]!)) child++
+      if (!this.#isBefore(heap[child]!, moving)) break
       heap[i] = heap[child]!
       i = child
     }

@@ -11,7 +11,7 @@ const prefixWords = new Int32Array(16)
  */
 export class RangeMerge {
   /** All keys of the range share so many bytes. */
-  readonly shared: number
+  readonly prefixLength: number
   readonly #wordCount: number
   readonly #lower: Uint8Array
   readonly #upper: Uint8Array
@@ -24,8 +24,8 @@ export class RangeMerge {
     this.#lower = lower
     this.#upper = upper
     this.#reverse = reverse
-    this.shared = sharedLength(lower, 0, lower.length, upper, 0, upper.length)
-    this.#wordCount = Math.min(this.shared >> 2, prefixWords.length)
+    this.prefixLength = sharedLength(lower, 0, lower.length, upper, 0, upper.length)
+    this.#wordCount = Math.min(this.prefixLength >> 2, prefixWords.length)
     for (let i = 0; i < this.#wordCount; i++) prefixWords[i] = u32At(lower, 4 * i)
   }
 
@@ -51,7 +51,7 @@ export class RangeMerge {
 
   #isInRange({ keyBytes, keyView, keyStart, keyEnd }: RecordCursor): boolean {
     const count = this.#wordCount
-    if (keyEnd - keyStart < this.shared) return false
+    if (keyEnd - keyStart < this.prefixLength) return false
     for (let i = 0; i < count; i++) if (keyView.getInt32(keyStart + 4 * i, true) !== prefixWords[i]) return false
     const bound = this.#reverse ? this.#lower : this.#upper
     const order = compareSlices(keyBytes, keyStart + 4 * count, keyEnd, bound, 4 * count, bound.length)
@@ -62,17 +62,17 @@ export class RangeMerge {
     if (!cursor.valid || !this.#isInRange(cursor)) return
     const { keyBytes, keyStart, keyEnd } = cursor
     const reverse = this.#reverse
-    const { shared } = this
+    const { prefixLength } = this
     const cursors = this.#cursors
     let at = cursors.push(cursor) - 1
     for (; at > 0; at--) {
       const other = cursors[at - 1]!
       const order = compareSlices(
         keyBytes,
-        keyStart + shared,
+        keyStart + prefixLength,
         keyEnd,
         other.keyBytes,
-        other.keyStart + shared,
+        other.keyStart + prefixLength,
         other.keyEnd,
       )
       if (reverse ? order >= 0 : order <= 0) break

@@ -5,7 +5,7 @@ import { kindDelete, kindPut, RecordView } from '../../log/record.js'
 import { scanRange } from '../../scan-range.js'
 import type { RecordCursor } from '../record-cursor.js'
 import { MergeCursor } from './merge-cursor.js'
-import { lendInTurn, VisibleScan } from './visible-scan.js'
+import { borrowedEntryMapper, VisibleScan } from './visible-scan.js'
 
 interface Version {
   key: number[]
@@ -116,7 +116,7 @@ test('returns the newest visible version of each key, in both directions, and re
           range: scanRange({ ...(gte && { gte: bytesOf(gte) }), ...(lt && { lt: bytesOf(lt) }) }),
           reverse,
           limit,
-          take: lendInTurn(reverse, false),
+          mapRecord: borrowedEntryMapper(reverse, false),
           sequenceMax,
           now,
           empty: [],
@@ -144,7 +144,7 @@ test('a scan of a snapshot does not jump over the version that it sees', () => {
     range: scanRange({}),
     reverse: false,
     limit: 10,
-    take: ({ sequence }) => ({ sequence }),
+    mapRecord: ({ sequence }) => ({ sequence }),
     sequenceMax: 3,
     now: 0,
     release: () => {},

@@ -13,7 +13,7 @@ export interface VisibleScanOptions<T extends object> {
   reverse: boolean
   limit: number
   /** Makes what the scan yields of the record at a cursor. Forward, the cursor does not move before the next step. */
-  take: (record: RecordCursor) => T
+  mapRecord: (record: RecordCursor) => T
   /** Newer records are not seen. */
   sequenceMax: number
   /** Records that expire at or before this are not seen. */
@@ -43,8 +43,8 @@ export const skippedPerStep = 2048
 const unlimited = -1
 const paused: unique symbol = Symbol('paused')
 
-/** For `take`: lends each record in the same object. */
-export function lendInTurn(reverse: boolean, keysOnly: boolean): (record: RecordCursor) => BorrowedEntry {
+/** For `mapRecord`: lends each record in the same object. */
+export function borrowedEntryMapper(reverse: boolean, keysOnly: boolean): (record: RecordCursor) => BorrowedEntry {
   const borrowed = newBorrowed()
   if (!reverse) return (record) => record.fillBorrowedEntry(borrowed, keysOnly)
   const copy = new RecordView()
@@ -58,23 +58,23 @@ export function lendInTurn(reverse: boolean, keysOnly: boolean): (record: Record
 export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   readonly #merge: MergeCursor
   readonly #options: VisibleScanOptions<T>
-  #left: number
+  #remaining: number
   #result: IteratorResult<T, undefined> = { done: true, value: undefined }
   /** The result of the next step, if `prepareStep` has found it. */
-  #ahead: T | undefined | typeof paused = paused
+  #pending: T | undefined | typeof paused = paused
   /** How many more records `prepareStep` passes before it pauses. Visible records in between do not raise it. */
   #skipsLeft = skippedPerStep
   #started = false
   #released = false
   /** Forward: whether the merge is still at the record of the last step, which may be lent. */
-  #isTaken = false
+  #needsAdvance = false
   /**
    * Forward: whether the last record and the current one are of the same run, the only one that is left. Then the run
    * tells whether both have the same key, which is cheaper than to remember each key.
    */
   #sameRun = false
   /** Forward: whether the newest version that the scan sees of the last record's key has passed. */
-  #passed = false
+  #isKeyResolved = false
   /** Key of the last record that counted. Forward, with `#sameRun`: of the last one that was not visible. */
   #key = new Uint8Array(256)
   #keyLength = -1
@@ -89,16 +89,16 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   constructor(merge: MergeCursor, options: VisibleScanOptions<T>) {
     this.#merge = merge
     this.#options = options
-    this.#left = options.limit
+    this.#remaining = options.limit
     this.#nextEmpty = options.empty.at(options.reverse ? -1 : 0)
   }
 
   next(): IteratorResult<T, undefined> {
     if (this.#released) return { done: true, value: undefined }
-    const entry = (this.#ahead === paused ? this.#step(unlimited) : this.#ahead) as T | undefined
-    this.#ahead = paused
+    const entry = (this.#pending === paused ? this.#step(unlimited) : this.#pending) as T | undefined
+    this.#pending = paused
     if (entry === undefined) return this.return()
-    this.#left--
+    this.#remaining--
     // A borrowed record is the same object at each step, and needs no new result.
     if (this.#result.value !== entry) this.#result = { done: false, value: entry }
     return this.#result
@@ -106,9 +106,9 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
 
   /** See `Scan.prepareStep`. */
   prepareStep(): boolean {
-    if (this.#released || this.#ahead !== paused) return true
-    this.#ahead = this.#step(this.#skipsLeft)
-    if (this.#ahead !== paused) return true
+    if (this.#released || this.#pending !== paused) return true
+    this.#pending = this.#step(this.#skipsLeft)
+    if (this.#pending !== paused) return true
     this.#skipsLeft = skippedPerStep
     this.#options.onPause?.()
     return false
@@ -131,7 +131,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   }
 
   #step(skippedMax: number): T | undefined | typeof paused {
-    if (this.#left <= 0) return undefined
+    if (this.#remaining <= 0) return undefined
     const { range, reverse } = this.#options
     try {
       if (!this.#started) {
@@ -139,7 +139,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
         this.#merge.start(reverse ? range.upper : range.lower)
       }
       const entry = reverse ? this.#stepReverse(skippedMax) : this.#stepForward(skippedMax)
-      if (entry !== paused) this.#endSkipped()
+      if (entry !== paused) this.#reportEmptyRange()
       return entry
     } catch (error) {
       this.return()
@@ -149,26 +149,26 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
 
   #stepForward(skippedMax: number): T | undefined | typeof paused {
     const merge = this.#merge
-    const { range, sequenceMax, take } = this.#options
-    if (this.#isTaken) merge.next()
-    this.#isTaken = false
+    const { range, sequenceMax, mapRecord } = this.#options
+    if (this.#needsAdvance) merge.next()
+    this.#needsAdvance = false
     for (let left = skippedMax; left !== 0; left--) {
       const record = merge.current
       if (record === undefined || (range.upper !== undefined && !isBefore(record, range.upper))) return undefined
-      this.#passed = this.#sameRun ? this.#passed && record.repeatsKey() : this.#isSameKey(record)
-      const isNewest = !this.#passed && record.sequence <= sequenceMax
-      const entry = isNewest && this.#isVisible(record) ? take(record) : undefined
+      this.#isKeyResolved = this.#sameRun ? this.#isKeyResolved && record.repeatsKey() : this.#isSameKey(record)
+      const isNewest = !this.#isKeyResolved && record.sequence <= sequenceMax
+      const entry = isNewest && this.#isVisible(record) ? mapRecord(record) : undefined
       this.#sameRun = merge.isSingle
       if (isNewest) {
-        this.#passed = true
+        this.#isKeyResolved = true
         if (!this.#sameRun || entry === undefined || this.#skipped > 0) this.#rememberKey(record)
       }
       if (entry !== undefined) {
-        this.#isTaken = true
+        this.#needsAdvance = true
         if (left > 0) this.#skipsLeft = left
         return entry
       }
-      merge.next(this.#passed && !isNewest)
+      merge.next(this.#isKeyResolved && !isNewest)
       if (isNewest) this.#skip()
     }
     return paused
@@ -176,15 +176,15 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
 
   /** In reverse, the oldest record of a key comes first, so the last one up to `sequenceMax` counts. */
   #stepReverse(skippedMax: number): T | undefined | typeof paused {
-    const { range, sequenceMax, take } = this.#options
+    const { range, sequenceMax, mapRecord } = this.#options
     for (let left = skippedMax; left !== 0; left--) {
       const first = this.#merge.current
       if (first === undefined || (range.lower !== undefined && isBefore(first, range.lower))) return undefined
       this.#rememberKey(first)
       let entry: T | undefined
       for (let record = this.#merge.current; record !== undefined && this.#isSameKey(record); ) {
-        if (record.sequence <= sequenceMax) entry = this.#isVisible(record) ? take(record) : undefined
-        this.#merge.nextSeen(sequenceMax)
+        if (record.sequence <= sequenceMax) entry = this.#isVisible(record) ? mapRecord(record) : undefined
+        this.#merge.nextVisible(sequenceMax)
         record = this.#merge.current
       }
       if (entry !== undefined) {
@@ -233,7 +233,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   }
 
   /** Reports the keys between the last visible one and the current one as empty. */
-  #endSkipped(): void {
+  #reportEmptyRange(): void {
     const keys = this.#skipped
     if (keys === 0) return
     const jumps = this.#jumps

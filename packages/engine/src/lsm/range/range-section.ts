@@ -1,5 +1,5 @@
 import { compareBytes, viewOf } from '../../bytes/bytes.js'
-import { noRanges, type RangeFragment, RangeTombstones } from './range-tombstones.js'
+import { noRangeTombstones, type RangeFragment, RangeTombstones } from './range-tombstones.js'
 
 /**
  * How range tombstones lie at the end of a table's properties. For each fragment: lower length u32 | upper length u32
@@ -9,7 +9,7 @@ import { noRanges, type RangeFragment, RangeTombstones } from './range-tombstone
 const headBytes = 12
 const unbounded = 0xffff_ffff
 
-export function encodeRanges({ fragments }: RangeTombstones): Uint8Array {
+export function encodeRangeTombstones({ fragments }: RangeTombstones): Uint8Array {
   const length = fragments.reduce(
     (sum, { lower, upper, sequences }) => sum + headBytes + lower.length + (upper?.length ?? 0) + 8 * sequences.length,
     0,
@@ -33,9 +33,9 @@ export function encodeRanges({ fragments }: RangeTombstones): Uint8Array {
   return bytes
 }
 
-/** Returns `undefined` for bytes that `encodeRanges` does not make. */
-export function decodeRanges(bytes: Uint8Array): RangeTombstones | undefined {
-  if (bytes.length === 0) return noRanges
+/** Returns `undefined` for bytes that `encodeRangeTombstones` does not make. */
+export function decodeRangeTombstones(bytes: Uint8Array): RangeTombstones | undefined {
+  if (bytes.length === 0) return noRangeTombstones
   const view = viewOf(bytes)
   const fragments: RangeFragment[] = []
   for (let at = 0; at < bytes.length; ) {

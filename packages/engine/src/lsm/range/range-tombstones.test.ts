@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { isSnapshotBetween, noRanges, RangeTombstones, visibleSequences } from './range-tombstones.js'
+import { isSnapshotBetween, noRangeTombstones, RangeTombstones, visibleSequences } from './range-tombstones.js'
 
 // Keys are single letters a..j, so that a range is a set of them.
 const letters = [...'abcdefghij']
@@ -23,7 +23,10 @@ const newest = (deletions: readonly Deletion[], i: number, max: number) =>
   deletions.reduce((found, each, at) => (covers(each, i) && at + 1 <= max ? at + 1 : found), 0)
 
 const built = (deletions: readonly Deletion[], snapshots: readonly number[]) =>
-  deletions.reduce((ranges, { from, to }, i) => ranges.with(bound(from)!, bound(to), i + 1, snapshots), noRanges)
+  deletions.reduce(
+    (ranges, { from, to }, i) => ranges.with(bound(from)!, bound(to), i + 1, snapshots),
+    noRangeTombstones,
+  )
 
 function expectLookups(ranges: RangeTombstones, deletions: readonly Deletion[], sequences: readonly number[]): void {
   for (const [i, letter] of letters.entries())
@@ -56,7 +59,7 @@ describe('range tombstones', () => {
           const older = built(deletions.slice(0, at), snapshots)
           const newer = deletions
             .slice(at)
-            .reduce((r, { from, to }, i) => r.with(bound(from)!, bound(to), at + i + 1, snapshots), noRanges)
+            .reduce((r, { from, to }, i) => r.with(bound(from)!, bound(to), at + i + 1, snapshots), noRangeTombstones)
           const merged = RangeTombstones.merged([newer, older], snapshots)
           expectLookups(merged, deletions, [...snapshots, Infinity])
           const pieces = [merged.within(undefined, bound(cut)), merged.within(bound(cut), undefined)]
@@ -93,24 +96,24 @@ describe('range tombstones', () => {
         fc.nat(9),
         fc.tuple(fc.nat(6), fc.nat(6)),
         fc.boolean(),
-        (deletions, snapshots, a, b, [x, y], closed) => {
+        (deletions, snapshots, a, b, [x, y], isUpperInclusive) => {
           const [low, high] = [Math.min(a, b), Math.max(a, b)]
           const [oldest, newestRecord] = [Math.min(x, y), Math.max(x, y)]
           const ranges = built(deletions, snapshots)
-          const span = { lower: bound(low)!, upper: bound(high), closed }
+          const span = { lower: bound(low)!, upper: bound(high), isUpperInclusive }
           if (!ranges.coversAll(span, oldest, newestRecord, snapshots)) return
-          for (let i = low; closed ? i <= high : i < high; i++)
+          for (let i = low; isUpperInclusive ? i <= high : i < high; i++)
             for (const sequence of [oldest, newestRecord])
               expect(ranges.hides(key(letters[i]!), 0, 1, sequence, snapshots)).toBe(true)
         },
       ),
     )
-    const all = noRanges.with(key('b'), key('e'), 5, []).with(key('e'), undefined, 6, [])
-    expect(all.coversAll({ lower: key('c'), upper: undefined, closed: false }, 1, 4, [])).toBe(true)
-    expect(all.coversAll({ lower: key('c'), upper: key('f'), closed: true }, 1, 4, [])).toBe(true)
-    expect(all.coversAll({ lower: key('c'), upper: key('f'), closed: true }, 1, 4, [2])).toBe(false)
-    expect(all.coversAll({ lower: key('a'), upper: key('f'), closed: true }, 1, 4, [])).toBe(false)
-    expect(all.coversAll({ lower: key('c'), upper: key('f'), closed: true }, 1, 5, [])).toBe(false)
+    const all = noRangeTombstones.with(key('b'), key('e'), 5, []).with(key('e'), undefined, 6, [])
+    expect(all.coversAll({ lower: key('c'), upper: undefined, isUpperInclusive: false }, 1, 4, [])).toBe(true)
+    expect(all.coversAll({ lower: key('c'), upper: key('f'), isUpperInclusive: true }, 1, 4, [])).toBe(true)
+    expect(all.coversAll({ lower: key('c'), upper: key('f'), isUpperInclusive: true }, 1, 4, [2])).toBe(false)
+    expect(all.coversAll({ lower: key('a'), upper: key('f'), isUpperInclusive: true }, 1, 4, [])).toBe(false)
+    expect(all.coversAll({ lower: key('c'), upper: key('f'), isUpperInclusive: true }, 1, 5, [])).toBe(false)
   })
 
   test('drop deletions that no read sees, and join adjacent fragments', () => {
@@ -120,10 +123,10 @@ describe('range tombstones', () => {
     ])
     expect(
       built(many, [])
-        .without(95)
+        .withoutUpTo(95)
         .fragments.flatMap(({ sequences }) => sequences),
     ).toEqual([100, 96, 97, 98, 99])
-    expect(RangeTombstones.merged([noRanges], [])).toBe(noRanges)
+    expect(RangeTombstones.merged([noRangeTombstones], [])).toBe(noRangeTombstones)
   })
 
   test('a snapshot between two sequences', () => {

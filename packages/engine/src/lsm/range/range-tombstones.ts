@@ -50,16 +50,16 @@ export class RangeTombstones {
   }
 
   /** Sequence of the newest deletion; 0: there is none. */
-  get latest(): number {
+  get largestSequence(): number {
     return this.fragments.reduce((latest, { sequences }) => Math.max(latest, sequences[0]!), 0)
   }
 
   /** Merges several into one, without deletions that no read can see any more. */
   static merged(parts: readonly RangeTombstones[], snapshots: readonly number[]): RangeTombstones {
-    const filled = parts.filter(({ isEmpty }) => !isEmpty)
-    if (filled.length === 0) return noRanges
-    const fragments = filled.flatMap((part) => part.fragments)
-    return new RangeTombstones(fragmented(fragments).map((fragment) => pruned(fragment, snapshots))).#joined()
+    const nonEmpty = parts.filter(({ isEmpty }) => !isEmpty)
+    if (nonEmpty.length === 0) return noRangeTombstones
+    const fragments = nonEmpty.flatMap((part) => part.fragments)
+    return new RangeTombstones(fragmentRanges(fragments).map((fragment) => pruned(fragment, snapshots))).#coalesced()
   }
 
   /**
@@ -76,8 +76,8 @@ export class RangeTombstones {
     const first = firstEndingAfter(all, lower, 0, lower.length)
     let end = first
     while (end < all.length && isBefore(all[end]!.lower, upper)) end++
-    const cut = fragmented([...all.slice(first, end), { lower, upper, sequences: [sequence] }])
-    const fragments = joined(cut.map((fragment) => pruned(fragment, snapshots)))
+    const split = fragmentRanges([...all.slice(first, end), { lower, upper, sequences: [sequence] }])
+    const fragments = coalesce(split.map((fragment) => pruned(fragment, snapshots)))
     return new RangeTombstones([...all.slice(0, first), ...fragments, ...all.slice(end)])
   }
 
@@ -99,13 +99,13 @@ export class RangeTombstones {
   /**
    * Returns the ranges without the deletions up to `sequence`. Call it if no records are left that these could delete.
    */
-  without(sequence: number): RangeTombstones {
+  withoutUpTo(sequence: number): RangeTombstones {
     const left = this.fragments.map(({ lower, upper, sequences }) => ({
       lower,
       upper,
       sequences: sequences.filter((each) => each > sequence),
     }))
-    return new RangeTombstones(joined(left.filter(({ sequences }) => sequences.length > 0)))
+    return new RangeTombstones(coalesce(left.filter(({ sequences }) => sequences.length > 0)))
   }
 
   /** Returns the parts that lie in `[lower, upper)`; `undefined` is no bound. */
@@ -116,15 +116,15 @@ export class RangeTombstones {
       const to = lesserUpper(fragment.upper, upper)
       if (isBefore(from, to)) parts.push({ lower: from, upper: to, sequences: fragment.sequences })
     }
-    return parts.length === 0 ? noRanges : new RangeTombstones(parts)
+    return parts.length === 0 ? noRangeTombstones : new RangeTombstones(parts)
   }
 
   /**
    * Whether every record with a key from `lower` up to `upper` and a sequence from `oldest` to `newest` is deleted for
-   * all reads. The key `upper` is included if `closed`; `undefined` is no bound.
+   * all reads. The key `upper` is included if `isUpperInclusive`; `undefined` is no bound.
    */
   coversAll(
-    { lower, upper, closed }: { lower: Uint8Array; upper: Uint8Array | undefined; closed: boolean },
+    { lower, upper, isUpperInclusive }: { lower: Uint8Array; upper: Uint8Array | undefined; isUpperInclusive: boolean },
     oldest: number,
     newest: number,
     snapshots: readonly number[],
@@ -139,14 +139,14 @@ export class RangeTombstones {
       if (reached === undefined) return true
       if (upper === undefined) continue
       const order = compareBytes(reached, upper)
-      if (order > 0 || (order === 0 && !closed)) return true
+      if (order > 0 || (order === 0 && !isUpperInclusive)) return true
     }
     return false
   }
 
   /** Whether all records of a damaged block are deleted for all reads. */
   coversBlock({ span, oldest, newest }: DamagedBlock, snapshots: readonly number[]): boolean {
-    return this.coversAll({ ...span, closed: false }, oldest, newest, snapshots)
+    return this.coversAll({ ...span, isUpperInclusive: false }, oldest, newest, snapshots)
   }
 
   #covering(source: Uint8Array, start: number, end: number): RangeFragment | undefined {
@@ -156,8 +156,8 @@ export class RangeTombstones {
     return compareSlices(lower, 0, lower.length, source, start, end) <= 0 ? fragment : undefined
   }
 
-  #joined(): RangeTombstones {
-    return new RangeTombstones(joined(this.fragments))
+  #coalesced(): RangeTombstones {
+    return new RangeTombstones(coalesce(this.fragments))
   }
 }
 
@@ -198,32 +198,38 @@ function firstEndingAfter(fragments: readonly RangeFragment[], source: Uint8Arra
 }
 
 /** Cuts ranges that may overlap into fragments that do not. */
-function fragmented(ranges: readonly RangeFragment[]): RangeFragment[] {
+function fragmentRanges(ranges: readonly RangeFragment[]): RangeFragment[] {
   const bounds = ranges.flatMap(({ lower, upper }) => (upper === undefined ? [lower] : [lower, upper]))
-  const cuts = bounds.sort(compareBytes).filter((bound, i) => i === 0 || compareBytes(bound, bounds[i - 1]!) !== 0)
-  const sequences: number[][] = cuts.map(() => [])
+  const boundaries = bounds
+    .sort(compareBytes)
+    .filter((bound, i) => i === 0 || compareBytes(bound, bounds[i - 1]!) !== 0)
+  const sequences: number[][] = boundaries.map(() => [])
   for (const range of ranges) {
-    for (let i = cutAt(cuts, range.lower); i < cuts.length && isBefore(cuts[i]!, range.upper); i++)
+    for (
+      let i = boundaryIndex(boundaries, range.lower);
+      i < boundaries.length && isBefore(boundaries[i]!, range.upper);
+      i++
+    )
       sequences[i]!.push(...range.sequences)
   }
-  return cuts
-    .map((lower, i) => ({ lower, upper: cuts[i + 1], sequences: sequences[i]!.sort((a, b) => b - a) }))
+  return boundaries
+    .map((lower, i) => ({ lower, upper: boundaries[i + 1], sequences: sequences[i]!.sort((a, b) => b - a) }))
     .filter((fragment) => fragment.sequences.length > 0)
 }
 
-function cutAt(cuts: readonly Uint8Array[], bound: Uint8Array): number {
+function boundaryIndex(boundaries: readonly Uint8Array[], bound: Uint8Array): number {
   let low = 0
-  let high = cuts.length
+  let high = boundaries.length
   while (low < high) {
     const middle = (low + high) >>> 1
-    if (compareBytes(cuts[middle]!, bound) < 0) low = middle + 1
+    if (compareBytes(boundaries[middle]!, bound) < 0) low = middle + 1
     else high = middle
   }
   return low
 }
 
 /** Joins adjacent fragments that the same deletions cover. */
-function joined(fragments: readonly RangeFragment[]): RangeFragment[] {
+function coalesce(fragments: readonly RangeFragment[]): RangeFragment[] {
   const result: RangeFragment[] = []
   for (const fragment of fragments) {
     const last = result.at(-1)
@@ -237,4 +243,4 @@ function joined(fragments: readonly RangeFragment[]): RangeFragment[] {
 const sameSequences = (a: RangeFragment, b: RangeFragment) =>
   a.sequences.length === b.sequences.length && a.sequences.every((sequence, i) => sequence === b.sequences[i])
 
-export const noRanges = new RangeTombstones([])
+export const noRangeTombstones = new RangeTombstones([])

@@ -10,13 +10,13 @@ import type { CheckedFile, LostKeys, LostRange, StoreHealing } from '../../store
 import type { LsmBackground } from '../lsm-background.js'
 import type { VerifyJob } from '../lsm-jobs.js'
 import type { MemtableLog } from '../memtable-log.js'
-import type { Tree } from '../tree.js'
+import type { VersionSet } from '../version-set.js'
 import { lostKeysOf } from './lost-keys.js'
 
-export interface LsmHealingParts {
+export interface LsmHealingDeps {
   readonly directory: string
   readonly live: LiveFiles
-  readonly tree: Tree
+  readonly versionSet: VersionSet
   readonly log: MemtableLog
   readonly background: LsmBackground
   readonly runners: StoreRunners
@@ -37,56 +37,56 @@ interface LiveFile {
 /** Finds and removes damage while an LSM store is open. */
 export class LsmHealing implements StoreHealing {
   onDamage: StoreHealing['onDamage']
-  readonly #parts: LsmHealingParts
+  readonly #deps: LsmHealingDeps
   /** The tables of whose damage `onDamage` has heard, until it is discarded. */
-  readonly #tables = new Set<number>()
+  readonly #damagedTables = new Set<number>()
   /** `onDamage` has heard of damage outside of the tables, which may affect any key. */
-  #isUnbounded = false
+  #hasUnboundedDamage = false
   /** The keys of discarded blocks, until a caller has been told. */
   #lost: LostRange[] = []
   readonly #report = (error: Error, isInLog = false): boolean => {
     if (this.onDamage === undefined) return false
     const file = error instanceof CorruptionError ? parseFileName(basename(error.file)) : undefined
-    if (file?.kind === 'table') this.#tables.add(file.number)
-    else this.#isUnbounded = true
+    if (file?.kind === 'table') this.#damagedTables.add(file.number)
+    else this.#hasUnboundedDamage = true
     return this.onDamage(error, isInLog) === true
   }
 
-  constructor(parts: LsmHealingParts) {
-    this.#parts = parts
-    parts.tree.cache.onDamage = this.#report
-    parts.background.willHeal = this.#report
+  constructor(deps: LsmHealingDeps) {
+    this.#deps = deps
+    deps.versionSet.cache.onDamage = this.#report
+    deps.background.reportDamage = this.#report
   }
 
   verifyLogReads(): void {
-    this.#parts.log.verifyReads((error) => this.#report(error, true))
+    this.#deps.log.verifyReads((error) => this.#report(error, true))
   }
 
   get wasRepaired(): boolean {
-    return this.#parts.live.manifest.state.repaired === true
+    return this.#deps.live.manifest.state.repaired === true
   }
 
   async forgetRepair(): Promise<void> {
-    const { live } = this.#parts
+    const { live } = this.#deps
     if (!this.wasRepaired) return
     live.apply({ repaired: false })
     await live.sync()
   }
 
   checkManifest(): VerifyReport['errors'] {
-    this.#parts.checkOpen()
-    return this.#parts.live.checkManifest()
+    this.#deps.checkOpen()
+    return this.#deps.live.checkManifest()
   }
 
   async *checkFiles(): AsyncGenerator<CheckedFile> {
     const files = this.#liveFiles()
     const bytesTotal = files.reduce((sum, { bytes }) => sum + bytes, 0)
     for (const file of files) {
-      const damage = await this.#damageOf(file, this.#parts.runners.onDemand)
+      const damage = await this.#damageOf(file, this.#deps.runners.onDemand)
       // A read may have met the same damage, and had the table replaced meanwhile.
       if (damage !== undefined && (file.isLive() || file.job.tables.length === 0)) {
         // Plain reads trust the mapped blocks that were checked before.
-        this.#parts.tree.table(file.number)?.reader.distrust()
+        this.#deps.versionSet.table(file.number)?.reader.distrust()
         this.#report(damage, file.job.tables.length === 0)
       }
       yield { bytes: file.bytes, bytesTotal, damage: damage?.message }
@@ -94,60 +94,60 @@ export class LsmHealing implements StoreHealing {
   }
 
   async discardDamaged(): Promise<void> {
-    const { healer } = this.#parts.runners
-    this.#parts.mayLoseRecords()
+    const { healer } = this.#deps.runners
+    this.#deps.mayLoseRecords()
     // Tables that are written meanwhile have only records whose checksums were checked.
     for (const file of this.#liveFiles())
       if (file.job.tables.length > 0 && (await this.#damageOf(file, healer)) !== undefined)
         await this.#replace(file.number)
     // If the next step fails, it may have dropped records of the log.
-    this.#isUnbounded = true
+    this.#hasUnboundedDamage = true
     await this.discardDamagedLog()
-    this.#forgetDamage()
+    this.#clearDamage()
   }
 
   async discardDamagedBlocks(): Promise<LostKeys | undefined> {
-    const { live, checkOpen, mayLoseRecords } = this.#parts
+    const { live, checkOpen, mayLoseRecords } = this.#deps
     checkOpen()
     // The loop also gets what is heard meanwhile.
-    for (const number of this.#tables) {
+    for (const number of this.#damagedTables) {
       mayLoseRecords()
       await this.#replace(number)
       mayLoseRecords()
       // The old file is removed later, by a thread with a low priority.
       await live.sync()
     }
-    if (this.#isUnbounded || this.#tables.size === 0) return undefined
+    if (this.#hasUnboundedDamage || this.#damagedTables.size === 0) return undefined
     const lost = lostKeysOf(this.#lost)
-    this.#forgetDamage()
+    this.#clearDamage()
     return lost
   }
 
-  #forgetDamage(): void {
-    this.#tables.clear()
-    this.#isUnbounded = false
+  #clearDamage(): void {
+    this.#damagedTables.clear()
+    this.#hasUnboundedDamage = false
     this.#lost = []
-    this.#parts.background.healed()
+    this.#deps.background.onHealed()
   }
 
   async #replace(table: number): Promise<void> {
-    const unpin = this.#parts.live.pin()
-    for (const range of await this.#parts.background.salvage(table).finally(unpin)) this.#lost.push(range)
+    const unpin = this.#deps.live.pin()
+    for (const range of await this.#deps.background.salvage(table).finally(unpin)) this.#lost.push(range)
   }
 
   async discardDamagedLog(): Promise<void> {
-    const { log, background, live } = this.#parts
-    this.#parts.mayLoseRecords()
+    const { log, background, live } = this.#deps
+    this.#deps.mayLoseRecords()
     // The header of an empty segment may be damaged too.
     if (log.active.isEmpty && log.active.number !== 0) log.makeRoom(0)
     else log.rotate()
     await background.flushReadable()
-    this.#parts.mayLoseRecords()
+    this.#deps.mayLoseRecords()
     await live.drain()
   }
 
   #liveFiles(): LiveFile[] {
-    const { directory, tree, log } = this.#parts
+    const { directory, versionSet, log } = this.#deps
     const inLog = () => [...log.sealed, log.active]
     const segments = inLog()
       .filter(({ number }) => number !== 0)
@@ -156,15 +156,15 @@ export class LsmHealing implements StoreHealing {
           number,
           bytes: end,
           isLive: () => inLog().some((each) => each.number === number),
-          job: { type: 'verify', tables: [], kept: [{ path, salt, end }] },
+          job: { type: 'verify', tables: [], segments: [{ path, salt, end }] },
         }),
       )
-    const tables = [...tree.version.tables()].map(
+    const tables = [...versionSet.version.tables()].map(
       ({ meta: { number, fileBytes } }): LiveFile => ({
         number,
         bytes: fileBytes,
-        isLive: () => tree.has(number),
-        job: { type: 'verify', tables: [{ number, path: tablePath(directory, number) }], kept: [] },
+        isLive: () => versionSet.has(number),
+        job: { type: 'verify', tables: [{ number, path: tablePath(directory, number) }], segments: [] },
       }),
     )
     return [...segments, ...tables]
@@ -172,7 +172,7 @@ export class LsmHealing implements StoreHealing {
 
   /** A file that is gone was read by a flush or a compaction. Other files may be removed meanwhile, unlike in `verify`. */
   async #damageOf({ isLive, job }: LiveFile, runner: JobRunner): Promise<Error | undefined> {
-    const { live, checkOpen } = this.#parts
+    const { live, checkOpen } = this.#deps
     checkOpen()
     if (!isLive()) return undefined
     const unpin = live.pin()

@@ -23,7 +23,7 @@ import { runCompaction } from '../compaction/compaction-run.js'
 import { overlap, spanOf } from '../compaction/table-span.js'
 import type { CompactJob } from '../lsm-jobs.js'
 import { Memtable } from '../memtable/memtable.js'
-import { openTable, otherTable } from '../open-table.js'
+import { digestMismatchMessage, openTable } from '../open-table.js'
 import { BlockCache } from '../table/block-cache.js'
 import type { TableOptions } from '../table/table-format.js'
 import { levelCount } from '../version/version.js'
@@ -72,7 +72,7 @@ class Repair {
   readonly #directory: string
   readonly #options: RepairOptions
   readonly #state: ManifestState
-  readonly #whole: boolean
+  readonly #isManifestComplete: boolean
   readonly #dropped: ReadonlySet<number>
   readonly #report: RepairReport
   /** Damaged files, to be moved away. */
@@ -86,7 +86,7 @@ class Repair {
     this.#options = options
     const { state, isComplete, dropped, damage } = salvageStore(storage, directory)
     this.#state = state
-    this.#whole = isComplete
+    this.#isManifestComplete = isComplete
     this.#dropped = dropped
     this.#report = { damage, lost: [], recordsSalvaged: 0, manifestRebuilt: !isComplete }
   }
@@ -107,7 +107,7 @@ class Repair {
       repaired: true,
     })
     manifest.close()
-    if (!this.#whole) this.#lost.push(...otherManifests(this.#storage, this.#directory, manifest.path))
+    if (!this.#isManifestComplete) this.#lost.push(...otherManifests(this.#storage, this.#directory, manifest.path))
     this.#report.lost.push(...moveToLost(this.#storage, this.#directory, this.#lost))
     for (const path of this.#replaced) this.#storage.remove(path)
     this.#storage.syncDirectory(this.#directory)
@@ -123,7 +123,7 @@ class Repair {
 
   async #repairTables(): Promise<TableMeta[]> {
     const listed = this.#state.tables
-    const numbers = this.#whole
+    const numbers = this.#isManifestComplete
       ? [...listed.keys()].filter((number) => this.#storage.size(tablePath(this.#directory, number)) !== undefined)
       : storeFiles(this.#storage, this.#directory)
           .filter(({ kind, number }) => kind === 'table' && !this.#dropped.has(number))
@@ -135,7 +135,7 @@ class Repair {
       if (table !== undefined) tables.push(table)
       await nextTurn()
     }
-    return this.#whole ? tables : this.#mergeTables(tables)
+    return this.#isManifestComplete ? tables : this.#mergeTables(tables)
   }
 
   /** Returns the metadata of a table; `undefined` if it is damaged. */
@@ -147,7 +147,8 @@ class Repair {
       try {
         reader.verify()
         const { summary } = reader
-        if (listed !== undefined && listed.digest !== summary.digest) throw new CorruptionError(path, 0, otherTable)
+        if (listed !== undefined && listed.digest !== summary.digest)
+          throw new CorruptionError(path, 0, digestMismatchMessage)
         const smallestSequence = summary.smallestSequence + sequenceShift
         const largestSequence = summary.largestSequence + sequenceShift
         const shift = sequenceShift === 0 ? {} : { sequenceShift }
@@ -183,7 +184,7 @@ class Repair {
   #mergeTables(tables: readonly TableMeta[]): TableMeta[] {
     const { tables: options, tableBytes } = this.#options
     const level = levelCount - 1
-    return groupsOf(this.#withSequences(tables)).flatMap((group) => {
+    return overlappingGroups(this.#withSequences(tables)).flatMap((group) => {
       const [only] = group
       if (group.length === 1) return [{ ...only!, level }]
       const bytes = group.reduce((sum, { fileBytes }) => sum + fileBytes, 0)
@@ -198,11 +199,11 @@ class Repair {
         inputs,
         outputs,
         tableBytes,
-        bottom: true,
+        isBottommost: true,
         now: 0,
         tables: options,
         snapshots: [],
-        deleted: [],
+        overlappingRangeTombstones: [],
       }
       const written = runCompaction(this.#storage, job)
       this.#replaced.push(...inputs.map(({ path }) => path))
@@ -234,7 +235,7 @@ class Repair {
     const numbers = storeFiles(this.#storage, this.#directory)
       .filter(({ kind, number }) => {
         if (kind !== 'segment' || this.#dropped.has(number)) return false
-        return !this.#whole || listed.has(number)
+        return !this.#isManifestComplete || listed.has(number)
       })
       .map(({ number }) => number)
       .sort((a, b) => a - b)
@@ -261,7 +262,7 @@ class Repair {
   #withoutCopies<S extends { record: SegmentEntry; smallestSequence: number; largestSequence: number }>(
     segments: readonly S[],
   ): S[] {
-    if (this.#whole) return [...segments]
+    if (this.#isManifestComplete) return [...segments]
     return segments.filter(({ record, smallestSequence, largestSequence }, i) => {
       const isCopy = segments
         .slice(0, i)
@@ -313,9 +314,9 @@ class Repair {
         damaged = true
         this.#reportDamage(path, new CorruptionError(path, walk.end, 'a record does not match its checksum'))
       }
-      const known = { number, salt, ...(walk.sealed || listed?.end !== undefined ? { end: walk.end } : {}) }
+      const entry = { number, salt, ...(walk.sealed || listed?.end !== undefined ? { end: walk.end } : {}) }
       const sealed = walk.sealed || listed?.end !== undefined
-      return { record: known, sealed, damaged, smallestSequence, largestSequence }
+      return { record: entry, sealed, damaged, smallestSequence, largestSequence }
     } finally {
       file.close()
     }
@@ -337,7 +338,7 @@ class Repair {
         memtable.openFrame()
         for (let at = frame.start + frameHeaderBytes; at < frame.end; at = recordEnd(segment.view, at)) {
           readRecord(segment, at, record)
-          putAgain(memtable, record)
+          copyRecord(memtable, record)
           this.#report.recordsSalvaged++
         }
         memtable.commitFrame()
@@ -354,7 +355,7 @@ class Repair {
   }
 }
 
-function putAgain(memtable: Memtable, record: RecordView): void {
+function copyRecord(memtable: Memtable, record: RecordView): void {
   const { keyBytes, keyStart, keyEnd, valueBytes, valueStart, valueEnd, kind, expiresAt, tag, stamp, sequence } = record
   if (kind === kindDeleteRange) {
     const upper = valueEnd === valueStart ? undefined : keptCopy(valueBytes, valueStart, valueEnd)
@@ -379,7 +380,7 @@ function putAgain(memtable: Memtable, record: RecordView): void {
 }
 
 /** Groups tables that overlap. No key lies in two groups. */
-function groupsOf(tables: readonly TableMeta[]): TableMeta[][] {
+function overlappingGroups(tables: readonly TableMeta[]): TableMeta[][] {
   const groups: TableMeta[][] = []
   for (const table of [...tables].sort((a, b) => Buffer.compare(spanOf(a).lower, spanOf(b).lower))) {
     const group = groups.at(-1)

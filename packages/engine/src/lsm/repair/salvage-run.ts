@@ -3,29 +3,29 @@ import type { Storage } from '../../io/storage.js'
 import { forSalvage } from '../../io/unreadable.js'
 import type { LostRange } from '../../store-healing.js'
 import { TableOutput } from '../compaction/table-output.js'
-import type { Salvaged, SalvageJob } from '../lsm-jobs.js'
+import type { SalvageJob, SalvageResult } from '../lsm-jobs.js'
 import { RangeTombstones } from '../range/range-tombstones.js'
 import { salvageOpenTable, salvageTable } from './table-salvage.js'
 
 /** Copies what is readable of a damaged table to a new one. */
-export function runSalvage(storage: Storage, { input, outline, output, tables }: SalvageJob): Salvaged {
+export function runSalvage(storage: Storage, { input, outline, output, tables }: SalvageJob): SalvageResult {
   const file = forSalvage(storage).open(input.path)
   try {
     const lost: LostRange[] = []
     const { number, sequenceShift } = input
-    const { ranges, records } =
+    const { rangeTombstones, records } =
       outline === undefined
         ? salvageTable(file, number, sequenceShift)
         : {
-            ranges: new RangeTombstones(outline.ranges),
+            rangeTombstones: new RangeTombstones(outline.rangeTombstones),
             records: salvageOpenTable(file, number, sequenceShift, outline, lost),
           }
-    const written = new TableOutput(storage, [output], Infinity, tables, ranges)
+    const tableOutput = new TableOutput(storage, [output], Infinity, tables, rangeTombstones)
     try {
-      for (const record of records) written.add(record, hashKey(record.keyBytes, record.keyStart, record.keyEnd))
-      return { written: written.finish(), lost }
+      for (const record of records) tableOutput.add(record, hashKey(record.keyBytes, record.keyStart, record.keyEnd))
+      return { written: tableOutput.finish(), lost }
     } catch (error) {
-      written.abandon()
+      tableOutput.abandon()
       throw error
     }
   } finally {

@@ -3,7 +3,7 @@ import type { ReadFile } from '../../io/storage.js'
 import { RecordView } from '../../log/record.js'
 import type { LostRange } from '../../store-healing.js'
 import type { TableOutline } from '../lsm-jobs.js'
-import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
+import { noRangeTombstones, type RangeTombstones } from '../range/range-tombstones.js'
 import { blockHeaderBytes, checkBlock, decodeRecord, getUint48, offsetAt } from '../table/block-layout.js'
 import { PartChecksum } from '../table/checksum.js'
 import { decodeIndex, type IndexColumns } from '../table/index-section.js'
@@ -27,7 +27,7 @@ import { dictionaryBytesMax } from '../table/value-dictionary.js'
 /** What can still be read of a table. */
 export interface SalvagedTable {
   /** Range tombstones; none if the properties are damaged. */
-  ranges: RangeTombstones
+  rangeTombstones: RangeTombstones
   records: Iterable<RecordView>
 }
 
@@ -48,11 +48,11 @@ export function salvageTable(file: ReadFile, number: number, sequenceShift: numb
   const index = footer && attempt(() => readIndex(file, footer, checksum, start))
   const blocks = index === undefined ? walkBlocks(bytes, checksum, start) : indexedBlocks(bytes, checksum, index)
   const dictionary =
-    dictionaryBytes === 0 || checksumHolds(bytes, checksum, partDictionary, headerBytes, dictionaryBytes)
+    dictionaryBytes === 0 || checksumMatches(bytes, checksum, partDictionary, headerBytes, dictionaryBytes)
       ? bytes.subarray(headerBytes, headerBytes + dictionaryBytes)
       : undefined
   return {
-    ranges: properties?.ranges ?? noRanges,
+    rangeTombstones: properties?.rangeTombstones ?? noRangeTombstones,
     records: recordsOf(blocks, dictionary, properties?.baseStamp, sequenceShift),
   }
 }
@@ -105,7 +105,7 @@ function* recordsOf(
       const at = offsetAt(block, blockHeaderBytes + count, block[2]!, i)
       const size = decodeRecord(block, at, getUint48(block, 4) + sequenceShift, baseStamp ?? 0, record)
       if (baseStamp === undefined) record.stamp = 0
-      if (size === 0 || decoder?.lend(record, view, size)) yield record
+      if (size === 0 || decoder?.decompressRecord(record, view, size)) yield record
       else onLoss?.(number)
     }
   }
@@ -187,7 +187,7 @@ const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {
   return value
 })
 
-function checksumHolds(
+function checksumMatches(
   bytes: Uint8Array,
   checksum: PartChecksum,
   kind: number,
@@ -200,7 +200,7 @@ function checksumHolds(
 
 /** Returns `undefined` if the block is damaged. */
 function openBlock(bytes: Uint8Array, checksum: PartChecksum, start: number, length: number): Uint8Array | undefined {
-  if (length <= 0 || !checksumHolds(bytes, checksum, partBlock, start, length)) return undefined
+  if (length <= 0 || !checksumMatches(bytes, checksum, partBlock, start, length)) return undefined
   const block = bytes.subarray(start, start + length)
   return checkBlock(block, 0, block.length) === undefined ? block : undefined
 }

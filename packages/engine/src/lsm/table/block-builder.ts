@@ -70,7 +70,7 @@ export class BlockBuilder {
   }
 
   #addValue(bytes: Uint8Array, view: DataView | undefined, start: number, end: number): void {
-    const at = this.#ensure(end - start + wideBytes)
+    const at = this.#ensureCapacity(end - start + wideBytes)
     this.#recordsLength = copyWithViews(bytes, view, start, end, this.#records, this.#view, at)
   }
 
@@ -126,7 +126,7 @@ export class BlockBuilder {
     this.#offsets[this.count] = this.#recordsLength
     this.#fingerprints[this.count] = fingerprintOf(hash)
     this.count++
-    const start = this.#ensure(recordHeaderBytesMax + fields.keyEnd - fields.keyStart)
+    const start = this.#ensureCapacity(recordHeaderBytesMax + fields.keyEnd - fields.keyStart)
     const keyStart = encodeRecordHeader(
       this.#records,
       start,
@@ -142,7 +142,7 @@ export class BlockBuilder {
   }
 
   /** Makes room for `length` more bytes and returns where they go. */
-  #ensure(length: number): number {
+  #ensureCapacity(length: number): number {
     const needed = this.#recordsLength + length
     if (needed > this.#records.length) {
       const larger = Buffer.allocUnsafeSlow(Math.max(needed, this.#records.length * 2))

@@ -14,7 +14,7 @@ function read(cache: BlockCache, fileNumber: number, block: number, length: numb
   }
   const content = cache.reserve(length)
   content.bytes.fill(stamp)
-  cache.keep(file, block, content)
+  cache.insert(file, block, content)
   return false
 }
 

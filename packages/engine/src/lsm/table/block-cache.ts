@@ -18,7 +18,7 @@ export interface BlockCacheStats {
 /** Capacities are multiples of this, so that the memory of an evicted block mostly fits the next one. */
 const capacityUnit = 512
 /** A block larger than this part of the cache is not kept: it would evict too many others. */
-const largestPart = 1 / 8
+const blockShareMax = 1 / 8
 const none = 0
 
 /**
@@ -37,7 +37,7 @@ export class BlockCache {
   readonly #cells: (CachedBlock | undefined)[] = [undefined]
   #fileOf: (Int32Array | undefined)[] = [undefined]
   #blockOf: Int32Array = new Int32Array(1)
-  #used = new Uint8Array(1)
+  #visited = new Uint8Array(1)
   /** The queue, by cell: the next newer and the next older cell. */
   #newer: Int32Array = new Int32Array(1)
   #older: Int32Array = new Int32Array(1)
@@ -54,7 +54,7 @@ export class BlockCache {
     this.bytesMax = bytesMax
   }
 
-  /** Returns the array from block number to cell of a file, for `find` and `keep`. It is the same one at each call. */
+  /** Returns the array from block number to cell of a file, for `find` and `insert`. It is the same one at each call. */
   file(fileNumber: number, blocks: number): Int32Array {
     let file = this.#files.get(fileNumber)
     if (file === undefined) {
@@ -77,17 +77,17 @@ export class BlockCache {
       return undefined
     }
     this.#hits++
-    this.#used[cell] = 1
+    this.#visited[cell] = 1
     return this.#cells[cell]
   }
 
   /**
    * Returns memory for a block of `length` bytes, and evicts others if it has to. It is part of the cache only after
-   * `keep`.
+   * `insert`.
    */
   reserve(length: number): CachedBlock {
     const capacity = Math.ceil(length / capacityUnit) * capacityUnit
-    if (capacity <= this.bytesMax * largestPart) {
+    if (capacity <= this.bytesMax * blockShareMax) {
       while (this.#bytes + capacity > this.bytesMax) {
         const evicted = this.#evict()
         if (evicted.bytes.length === capacity) {
@@ -101,16 +101,16 @@ export class BlockCache {
   }
 
   /** Caches a block whose memory was reserved and is now filled. */
-  keep(file: Int32Array, block: number, content: CachedBlock): void {
+  insert(file: Int32Array, block: number, content: CachedBlock): void {
     const capacity = content.bytes.length
-    if (capacity > this.bytesMax * largestPart || file[block] !== none) return
+    if (capacity > this.bytesMax * blockShareMax || file[block] !== none) return
     // Several blocks may be reserved before they are kept. Each `reserve` made room for one only.
     while (this.#bytes + capacity > this.bytesMax) this.#evict()
     const cell = this.#free.pop() ?? this.#newCell()
     this.#cells[cell] = content
     this.#fileOf[cell] = file
     this.#blockOf[cell] = block
-    this.#used[cell] = 0
+    this.#visited[cell] = 0
     file[block] = cell
     this.#older[cell] = this.#newest
     this.#newer[cell] = none
@@ -141,8 +141,8 @@ export class BlockCache {
 
   #evict(): CachedBlock {
     let cell = this.#hand === none ? this.#oldest : this.#hand
-    while (this.#used[cell] === 1) {
-      this.#used[cell] = 0
+    while (this.#visited[cell] === 1) {
+      this.#visited[cell] = 0
       cell = this.#newer[cell] === none ? this.#oldest : this.#newer[cell]!
     }
     this.#hand = cell
@@ -170,13 +170,13 @@ export class BlockCache {
   #newCell(): number {
     const cell = this.#cells.length
     this.#cells.push(undefined)
-    if (cell >= this.#used.length) {
+    if (cell >= this.#visited.length) {
       this.#blockOf = doubled(this.#blockOf)
       this.#newer = doubled(this.#newer)
       this.#older = doubled(this.#older)
-      const used = new Uint8Array(this.#used.length * 2)
-      used.set(this.#used)
-      this.#used = used
+      const visited = new Uint8Array(this.#visited.length * 2)
+      visited.set(this.#visited)
+      this.#visited = visited
     }
     return cell
   }

@@ -1,5 +1,5 @@
 import { kindDelete, type RecordFields } from '../../log/record.js'
-import type { BlockPlace } from './block-memory.js'
+import type { BlockRef } from './block-memory.js'
 
 /**
  * The layout of a data block; docs/engine/table-format.md has a drawing. Records are not delta-coded, so any of them
@@ -96,17 +96,17 @@ export function decodeRecord(
     target.sequence = baseSequence + ((delta >>> 1) ^ -(delta & 1))
   } else {
     target.sequence = baseSequence + getDifference(bytes, sequenceAt)
-    at = behindVarint(bytes, at)
+    at = skipVarint(bytes, at)
   }
   if ((meta & metaExpires) !== 0) {
     target.expiresAt = wideVarint(bytes, at)
-    at = behindVarint(bytes, at)
+    at = skipVarint(bytes, at)
   } else {
     target.expiresAt = 0
   }
   if ((meta & metaStamp) !== 0) {
     target.stamp = baseStamp + getDifference(bytes, at)
-    at = behindVarint(bytes, at)
+    at = skipVarint(bytes, at)
   } else {
     target.stamp = 0
   }
@@ -154,7 +154,7 @@ export function getDifference(bytes: Uint8Array, at: number): number {
   return isNegative ? -rest - 1 : rest
 }
 
-function behindVarint(bytes: Uint8Array, at: number): number {
+function skipVarint(bytes: Uint8Array, at: number): number {
   while (bytes[at]! >= 0x80) at++
   return at + 1
 }
@@ -252,7 +252,7 @@ export function findFingerprint(
 }
 
 /** The offset, from the block's start, of its first record that may have a key with this hash. 0: there is none. */
-export function recordWithFingerprint({ bytes, view, start }: BlockPlace, hash: number): number {
+export function recordWithFingerprint({ bytes, view, start }: BlockRef, hash: number): number {
   const count = bytes[start]! | (bytes[start + 1]! << 8)
   const fingerprints = start + blockHeaderBytes
   const entry = findFingerprint(view, fingerprints, count, 0, fingerprintOf(hash))

@@ -2,7 +2,7 @@ import { CorruptionError } from '../../errors.js'
 import type { ReadFile } from '../../io/storage.js'
 
 /** Where a block lies in memory. The object is reused: each read changes it. */
-export interface BlockPlace {
+export interface BlockRef {
   bytes: Uint8Array
   view: DataView
   start: number
@@ -12,12 +12,12 @@ export interface BlockPlace {
 const nothing = new Uint8Array(0)
 const nothingView = new DataView(nothing.buffer)
 
-export function newPlace(): BlockPlace {
+export function newBlockRef(): BlockRef {
   return { bytes: nothing, view: nothingView, start: 0, length: 0 }
 }
 
 /** Memory that is reused, and grows when it is too small. */
-export class ReusedBytes {
+export class ScratchBuffer {
   bytes: Uint8Array = nothing
   view: DataView = nothingView
 
@@ -30,7 +30,7 @@ export class ReusedBytes {
 
 /** A part of a file, read with pread. It reads ahead in either direction, so that one call serves many blocks. */
 export class FileWindow {
-  readonly memory = new ReusedBytes()
+  readonly memory = new ScratchBuffer()
   #aheadBytes: number
   #from = 0
   #to = 0
@@ -43,11 +43,18 @@ export class FileWindow {
   /**
    * Loads `[offset, offset + length)` and returns where in `memory` it begins. Never reads outside of `[least, most)`.
    */
-  load(file: ReadFile, offset: number, length: number, least: number, most: number, backward: boolean): number {
+  load(
+    file: ReadFile,
+    offset: number,
+    length: number,
+    minOffset: number,
+    maxOffset: number,
+    backward: boolean,
+  ): number {
     const end = offset + length
     if (offset < this.#from || end > this.#to) {
-      const from = backward ? Math.max(least, Math.min(offset, end - this.#aheadBytes)) : offset
-      const to = backward ? end : Math.min(most, Math.max(end, offset + this.#aheadBytes))
+      const from = backward ? Math.max(minOffset, Math.min(offset, end - this.#aheadBytes)) : offset
+      const to = backward ? end : Math.min(maxOffset, Math.max(end, offset + this.#aheadBytes))
       this.#to = 0
       this.memory.ensure(to - from)
       try {
@@ -56,7 +63,7 @@ export class FileWindow {
         if (!(error instanceof CorruptionError) || to - from === length) throw error
         // The unreadable sector may lie outside of what was asked for.
         this.#aheadBytes = 0
-        return this.load(file, offset, length, least, most, backward)
+        return this.load(file, offset, length, minOffset, maxOffset, backward)
       }
       this.#from = from
       this.#to = to

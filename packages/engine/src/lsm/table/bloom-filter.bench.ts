@@ -9,9 +9,9 @@ const absent = Uint32Array.from(hashes, (hash) => (hash ^ 0x55555555) >>> 0)
 const filter = buildFilter(hashes, count, bitsPerKey)
 const probes = filterProbes(bitsPerKey)
 
-function probeEachOf(asked: Uint32Array): () => boolean {
+function probeEachOf(probed: Uint32Array): () => boolean {
   let i = 0
-  return () => filterMayContain(filter, probes, asked[i++ % count]!)
+  return () => filterMayContain(filter, probes, probed[i++ % count]!)
 }
 
 const keysOf = (prefix: string): string[] => Array.from({ length: count }, (_, i) => `${prefix}:${i}`)

@@ -7,7 +7,7 @@
  * Keys with equal hashes add n / 2^32 to the false-positive rate: 0.02 % for a million keys.
  */
 export const filterLineBytes = 64
-const placesInLineBits = 9
+const bitIndexBits = 9
 /** Keeps `hash * lines` below 2^53: exact in a double. */
 const linesMax = 2 ** 21
 const goldenRatio = 0x9e3779b9
@@ -31,11 +31,11 @@ export function buildFilter(hashes: Uint32Array, count: number, bitsPerKey: numb
   for (let i = 0; i < count; i++) {
     const hash = hashes[i]!
     const line = lineOf(hash, lines)
-    let places = mix(hash)
+    let probeBits = mix(hash)
     for (let probe = 0; probe < probes; probe++) {
-      const place = places >>> (32 - placesInLineBits)
-      filter[line + (place >>> 3)]! |= 1 << (place & 7)
-      places = Math.imul(places, goldenRatio)
+      const bit = probeBits >>> (32 - bitIndexBits)
+      filter[line + (bit >>> 3)]! |= 1 << (bit & 7)
+      probeBits = Math.imul(probeBits, goldenRatio)
     }
   }
   return filter
@@ -44,13 +44,13 @@ export function buildFilter(hashes: Uint32Array, count: number, bitsPerKey: numb
 /** Returns false if no key with this hash was added. */
 export function filterMayContain(filter: Uint8Array, probes: number, hash: number): boolean {
   const line = filterLine(filter, hash)
-  let places = mix(hash)
+  let probeBits = mix(hash)
   let all = 1
   for (let probe = 0; probe < probes; probe++) {
-    const place = places >>> (32 - placesInLineBits)
+    const bit = probeBits >>> (32 - bitIndexBits)
     // An early exit would be mispredicted for most absent keys, which costs more than the other probes.
-    all &= filter[line + (place >>> 3)]! >>> (place & 7)
-    places = Math.imul(places, goldenRatio)
+    all &= filter[line + (bit >>> 3)]! >>> (bit & 7)
+    probeBits = Math.imul(probeBits, goldenRatio)
   }
   return all !== 0
 }
@@ -64,32 +64,33 @@ export function filterLine(filter: Uint8Array, hash: number): number {
  * A checksum in memory for each line of a mapped filter. A bit that changes in the file would hide a record, and the
  * checksum of the whole filter is too slow for one lookup.
  */
-export class FilterSums {
+export class FilterChecksums {
   readonly #view: DataView
-  readonly #sums: Uint16Array
+  readonly #checksums: Uint16Array
 
   constructor(filter: Uint8Array) {
     this.#view = new DataView(filter.buffer, filter.byteOffset, filter.length)
-    const sums = new Uint16Array(filter.length / filterLineBytes)
-    for (let i = 0; i < sums.length; i++) sums[i] = lineSum(this.#view, i * filterLineBytes)
-    this.#sums = sums
+    const checksums = new Uint16Array(filter.length / filterLineBytes)
+    for (let i = 0; i < checksums.length; i++) checksums[i] = lineChecksum(this.#view, i * filterLineBytes)
+    this.#checksums = checksums
   }
 
   get byteLength(): number {
-    return this.#sums.byteLength
+    return this.#checksums.byteLength
   }
 
   /** Whether the line of this hash is unchanged. */
-  holds(hash: number): boolean {
-    const line = lineOf(hash, this.#sums.length)
-    return this.#sums[line / filterLineBytes] === lineSum(this.#view, line)
+  isIntact(hash: number): boolean {
+    const line = lineOf(hash, this.#checksums.length)
+    return this.#checksums[line / filterLineBytes] === lineChecksum(this.#view, line)
   }
 }
 
-function lineSum(view: DataView, line: number): number {
-  let sum = 0
-  for (let at = line; at < line + filterLineBytes; at += 4) sum = ((sum << 1) | (sum >>> 31)) ^ view.getInt32(at, true)
-  return (sum ^ (sum >>> 16)) & 0xffff
+function lineChecksum(view: DataView, line: number): number {
+  let checksum = 0
+  for (let at = line; at < line + filterLineBytes; at += 4)
+    checksum = ((checksum << 1) | (checksum >>> 31)) ^ view.getInt32(at, true)
+  return (checksum ^ (checksum >>> 16)) & 0xffff
 }
 
 /** Returns the offset of the line's first byte. The hash may be signed. */

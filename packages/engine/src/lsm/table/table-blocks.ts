@@ -10,7 +10,7 @@ import { blockOffset, clearFlag, hasFlag, setFlag } from './block-entries.js'
 import type { BlockIndex } from './block-index.js'
 import { checkBlock } from './block-layout.js'
 import type { BlockLoads } from './block-loads.js'
-import { type BlockPlace, FileWindow } from './block-memory.js'
+import { type BlockRef, FileWindow } from './block-memory.js'
 import { PartChecksum } from './checksum.js'
 import { checksumBytes, headerBytes, partBlock } from './table-format.js'
 
@@ -18,7 +18,7 @@ import { checksumBytes, headerBytes, partBlock } from './table-format.js'
  * A flag beside those of the file, in memory only: this process has checked the mapped block, either after it opened
  * the table or when it wrote it.
  */
-const checked = 0x80
+const verifiedFlag = 0x80
 const readaheadBytes = 256 * 1024
 /**
  * A scan asks the system to read ahead only after so many bytes of a table, if this process has had them in memory. The
@@ -31,9 +31,9 @@ const unadvisedBytes = 128 * 1024
  */
 const coldShift = 4
 /** A load of a mapped block looks so often, a millisecond apart, whether the system has read it. */
-const looksMax = 1000
+const pollsMax = 1000
 /** After so many looks it asks the disk, because an unreadable block never arrives. */
-const looksBeforeProbe = 20
+const pollsBeforeProbe = 20
 /** The number of a block in `BlockLoads` is that of its file times this, plus its own. */
 const blocksPerTableMax = 2 ** 24
 
@@ -73,7 +73,7 @@ export class TableBlocks {
   readonly #fileNumber: number
   readonly #entries: Uint32Array
   readonly #count: number
-  #unchecked: number
+  #unverifiedCount: number
   readonly #checksum: PartChecksum
   readonly #cache: BlockCache
   readonly #cached: Int32Array
@@ -89,7 +89,7 @@ export class TableBlocks {
     this.#fileNumber = fileNumber
     this.#entries = index.entries
     this.#count = index.blocks
-    this.#unchecked = index.blocks
+    this.#unverifiedCount = index.blocks
     this.#checksum = new PartChecksum(fileNumber)
     this.#cache = cache
     this.#cached = cache.file(fileNumber, index.blocks)
@@ -105,22 +105,22 @@ export class TableBlocks {
    * For point reads: the block in place, or through the cache. It is valid until the next read of this table or through
    * the same cache. `isPlain`: a mapped block that was checked before is not verified again.
    */
-  read(block: number, place: BlockPlace, isPlain: boolean): void {
+  read(block: number, blockRef: BlockRef, isPlain: boolean): void {
     if (this.#mapping !== undefined) {
-      this.#readInPlace(block, this.#mapping, place, isPlain)
+      this.#readInPlace(block, this.#mapping, blockRef, isPlain)
       return
     }
     const content = this.#cache.find(this.#cached, block) ?? this.#fetch(block)
-    place.bytes = content.bytes
-    place.view = content.view
-    place.start = 0
-    place.length = content.length
+    blockRef.bytes = content.bytes
+    blockRef.view = content.view
+    blockRef.start = 0
+    blockRef.length = content.length
   }
 
   /** Tells where the block is, without reading it. False: it is not mapped, or not checked yet. */
-  peek(block: number, place: BlockPlace): boolean {
-    if (this.#mapping === undefined || !hasFlag(this.#entries, block, checked)) return false
-    this.#readInPlace(block, this.#mapping, place, true)
+  peek(block: number, blockRef: BlockRef): boolean {
+    if (this.#mapping === undefined || !hasFlag(this.#entries, block, verifiedFlag)) return false
+    this.#readInPlace(block, this.#mapping, blockRef, true)
     return true
   }
 
@@ -131,7 +131,7 @@ export class TableBlocks {
    */
   fetch(block: number): Promise<void> | undefined {
     if (this.#mapping !== undefined) {
-      if (!hasFlag(this.#entries, block, checked))
+      if (!hasFlag(this.#entries, block, verifiedFlag))
         this.#file.advise(this.offsetOf(block), this.storedBytes(block), 'will-need')
       return undefined
     }
@@ -145,8 +145,8 @@ export class TableBlocks {
   load(block: number, loads: BlockLoads, isMemoryShort: boolean): Promise<void> | undefined {
     const isMapped = this.#mapping !== undefined
     // The warm-up evicts small pages, and reads the blocks around this one anyway.
-    const mayBeEvicted = isMemoryShort || (this.#isWarming && this.#unchecked > 0)
-    if (isMapped ? !mayBeEvicted && hasFlag(this.#entries, block, checked) : this.#cache.has(this.#cached, block))
+    const mayBeEvicted = isMemoryShort || (this.#isWarming && this.#unverifiedCount > 0)
+    if (isMapped ? !mayBeEvicted && hasFlag(this.#entries, block, verifiedFlag) : this.#cache.has(this.#cached, block))
       return undefined
     const number = this.#fileNumber * blocksPerTableMax + block
     const pending = loads.pending(number)
@@ -165,7 +165,7 @@ export class TableBlocks {
     return (
       this.#mapping !== undefined &&
       !this.#isWarming &&
-      hasFlag(this.#entries, block, checked) &&
+      hasFlag(this.#entries, block, verifiedFlag) &&
       !this.#isResident(block)
     )
   }
@@ -175,9 +175,9 @@ export class TableBlocks {
   }
 
   async #untilResident(block: number): Promise<void> {
-    for (let looks = 0; looks < looksMax && !this.#isResident(block); looks++) {
+    for (let polls = 0; polls < pollsMax && !this.#isResident(block); polls++) {
       const length = this.storedBytes(block) + checksumBytes
-      if (looks === looksBeforeProbe && (await this.#file.isReadableLater?.(this.offsetOf(block), length)) === false)
+      if (polls === pollsBeforeProbe && (await this.#file.isReadableLater?.(this.offsetOf(block), length)) === false)
         throw this.damaged(block, unreadableMessage)
       await sleep(1)
     }
@@ -193,21 +193,21 @@ export class TableBlocks {
     } catch (error) {
       throw this.#readError(block, error)
     }
-    this.#keep(block, content)
+    this.#verifyAndCache(block, content)
     return true
   }
 
-  #keep(block: number, content: CachedBlock): void {
+  #verifyAndCache(block: number, content: CachedBlock): void {
     this.#verify(block, content.bytes, 0)
-    this.#checkShape(block, content.bytes, 0, this.storedBytes(block))
-    this.#cache.keep(this.#cached, block, content)
+    this.#checkStructure(block, content.bytes, 0, this.storedBytes(block))
+    this.#cache.insert(this.#cached, block, content)
   }
 
   /**
    * Whether reads may often wait for the disk: blocks are not mapped, or this process has not read many of them yet.
    */
   get anyCold(): boolean {
-    return this.#mapping === undefined || this.#unchecked > this.#count >>> coldShift
+    return this.#mapping === undefined || this.#unverifiedCount > this.#count >>> coldShift
   }
 
   get mapped(): boolean {
@@ -218,20 +218,20 @@ export class TableBlocks {
    * For cursors: the block in place, or in the memory of `scratch`. It is valid until the next read with the same
    * scratch.
    */
-  readPastCache(block: number, place: BlockPlace, scratch: BlockScratch, backward: boolean): void {
+  readUncached(block: number, blockRef: BlockRef, scratch: BlockScratch, backward: boolean): void {
     if (this.#mapping !== undefined) {
       if (scratch.pattern !== 'random' && !backward) this.#advise(block, scratch)
-      this.#readInPlace(block, this.#mapping, place, reads.arePlain && scratch.pattern === 'random')
+      this.#readInPlace(block, this.#mapping, blockRef, reads.arePlain && scratch.pattern === 'random')
       return
     }
     const { window } = scratch
     const start = this.#load(block, window, backward)
     this.#verify(block, window.memory.bytes, start)
-    place.bytes = window.memory.bytes
-    place.view = window.memory.view
-    place.start = start
-    place.length = this.storedBytes(block)
-    this.#checkShape(block, place.bytes, start, place.length)
+    blockRef.bytes = window.memory.bytes
+    blockRef.view = window.memory.view
+    blockRef.start = start
+    blockRef.length = this.storedBytes(block)
+    this.#checkStructure(block, blockRef.bytes, start, blockRef.length)
   }
 
   /**
@@ -268,10 +268,10 @@ export class TableBlocks {
   }
 
   /** Plain reads skip the check of mapped blocks. Call it if another reader of this process has checked them. */
-  trust(): void {
+  markVerified(): void {
     if (this.#mapping === undefined) return
-    for (let block = 0; block < this.#count; block++) setFlag(this.#entries, block, checked)
-    this.#unchecked = 0
+    for (let block = 0; block < this.#count; block++) setFlag(this.#entries, block, verifiedFlag)
+    this.#unverifiedCount = 0
   }
 
   /** Returns the pages for another thread to load. */
@@ -280,10 +280,10 @@ export class TableBlocks {
     return this.#file.pages
   }
 
-  /** `isSound`: all blocks were loaded and checked. Damage that was found since `beginWarmup` overrides that. */
-  endWarmup(isSound: boolean): void {
-    if (isSound && this.#isWarming) {
-      if (this.#unchecked > 0) this.trust()
+  /** `isIntact`: all blocks were loaded and checked. Damage that was found since `beginWarmup` overrides that. */
+  endWarmup(isIntact: boolean): void {
+    if (isIntact && this.#isWarming) {
+      if (this.#unverifiedCount > 0) this.markVerified()
       this.#file.setLoaded?.(true)
     }
     this.#isWarming = false
@@ -293,24 +293,24 @@ export class TableBlocks {
   distrust(): void {
     this.#isWarming = false
     this.#file.setLoaded?.(false)
-    for (let block = 0; block < this.#count; block++) clearFlag(this.#entries, block, checked)
-    this.#unchecked = this.#count
+    for (let block = 0; block < this.#count; block++) clearFlag(this.#entries, block, verifiedFlag)
+    this.#unverifiedCount = this.#count
   }
 
-  #readInPlace(block: number, mapping: Uint8Array, place: BlockPlace, isPlain: boolean): void {
+  #readInPlace(block: number, mapping: Uint8Array, blockRef: BlockRef, isPlain: boolean): void {
     const start = blockOffset(this.#entries, block)
-    if (!isPlain || !hasFlag(this.#entries, block, checked)) this.#checkInPlace(block, mapping, start)
-    place.bytes = mapping
-    place.view = this.#mappingView!
-    place.start = start
-    place.length = this.storedBytes(block)
+    if (!isPlain || !hasFlag(this.#entries, block, verifiedFlag)) this.#checkInPlace(block, mapping, start)
+    blockRef.bytes = mapping
+    blockRef.view = this.#mappingView!
+    blockRef.start = start
+    blockRef.length = this.storedBytes(block)
   }
 
   #checkInPlace(block: number, mapping: Uint8Array, start: number): void {
     const length = this.storedBytes(block)
     if (this.#file.isReadable?.(start, length + checksumBytes) === false) throw this.damaged(block, unreadableMessage)
     this.#verify(block, mapping, start)
-    this.#checkShape(block, mapping, start, length)
+    this.#checkStructure(block, mapping, start, length)
   }
 
   /** The error to throw if the read of a block from its file has failed. */
@@ -322,7 +322,7 @@ export class TableBlocks {
     const length = this.storedBytes(block)
     const content = this.#cache.reserve(length + checksumBytes)
     await this.#file.readLater(content.bytes, 0, length + checksumBytes, this.offsetOf(block))
-    this.#keep(block, content)
+    this.#verifyAndCache(block, content)
   }
 
   /** The checksum is cached with the block, though nothing uses it again. */
@@ -334,7 +334,7 @@ export class TableBlocks {
     } catch (error) {
       throw this.#readError(block, error)
     }
-    this.#keep(block, content)
+    this.#verifyAndCache(block, content)
     return content
   }
 
@@ -358,19 +358,19 @@ export class TableBlocks {
     }
   }
 
-  #checkShape(block: number, bytes: Uint8Array, start: number, length: number): void {
-    if (hasFlag(this.#entries, block, checked)) return
-    const wrong = checkBlock(bytes, start, length)
-    if (wrong !== undefined) throw this.damaged(block, wrong)
+  #checkStructure(block: number, bytes: Uint8Array, start: number, length: number): void {
+    if (hasFlag(this.#entries, block, verifiedFlag)) return
+    const problem = checkBlock(bytes, start, length)
+    if (problem !== undefined) throw this.damaged(block, problem)
     if (this.#mapping === undefined) return
-    setFlag(this.#entries, block, checked)
-    this.#unchecked--
+    setFlag(this.#entries, block, verifiedFlag)
+    this.#unverifiedCount--
   }
 
   #advise(block: number, scratch: BlockScratch): void {
     const isShort = scratch.enteredBytes < unadvisedBytes && scratch.pattern === 'sequential'
     scratch.enteredBytes += this.storedBytes(block)
-    if (isShort && hasFlag(this.#entries, block, checked)) return
+    if (isShort && hasFlag(this.#entries, block, verifiedFlag)) return
     const offset = this.offsetOf(block)
     if (scratch.advisedTo === 0) scratch.advisedTo = this.#advisedTo
     if (offset < scratch.advisedTo && offset >= scratch.advisedTo - 2 * readaheadBytes) return
@@ -386,12 +386,12 @@ export class TableBlocks {
     return this.damaged(block, 'a compressed value is malformed')
   }
 
-  damaged(block: number, what: string): CorruptionError {
+  damaged(block: number, reason: string): CorruptionError {
     this.#isWarming = false
     // Plain reads must no longer trust it either.
-    if (hasFlag(this.#entries, block, checked)) this.#unchecked++
-    clearFlag(this.#entries, block, checked)
-    const error = new CorruptionError(this.#file.path, this.offsetOf(block), what)
+    if (hasFlag(this.#entries, block, verifiedFlag)) this.#unverifiedCount++
+    clearFlag(this.#entries, block, verifiedFlag)
+    const error = new CorruptionError(this.#file.path, this.offsetOf(block), reason)
     this.#cache.onDamage?.(error)
     return error
   }

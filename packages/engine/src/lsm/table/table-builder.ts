@@ -6,7 +6,7 @@ import type { AppendFile } from '../../io/storage.js'
 import { kindDelete, type RecordFields } from '../../log/record.js'
 import type { TableSummary } from '../../manifest/manifest-state.js'
 import { keyBytesMax, valueBytesMax } from '../../store.js'
-import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
+import { noRangeTombstones, type RangeTombstones } from '../range/range-tombstones.js'
 import { BlockBuilder } from './block-builder.js'
 import { buildFilter } from './bloom-filter.js'
 import { separatorBetween } from './index-section.js'
@@ -155,7 +155,7 @@ export class TableBuilder {
    * Writes everything that follows the records, range tombstones included. Does not sync the file: the caller does,
    * before anything refers to it.
    */
-  finish(ranges: RangeTombstones = noRanges): TableSummary {
+  finish(rangeTombstones: RangeTombstones = noRangeTombstones): TableSummary {
     const properties = this.#properties
     if (this.#finished || this.#entries === 0) {
       throw new Error(this.#finished ? 'this table is finished' : 'a table holds at least one record')
@@ -165,7 +165,7 @@ export class TableBuilder {
     if (this.#block.count > 0) this.#finishBlock()
     this.#finished = true
     properties.baseStamp = this.#block.baseStamp
-    return this.#file.finish(this.#buildFilter(), ranges)
+    return this.#file.finish(this.#buildFilter(), rangeTombstones)
   }
 
   #compareToLast(fields: RecordFields): number {

@@ -8,13 +8,13 @@ import type { DamagedBlock } from '../range/range-tombstones.js'
 import type { RecordCursor } from '../record-cursor.js'
 import type { BlockIndex } from './block-index.js'
 import { blockHeaderBytes, decodeRecord, getUint48, offsetAt } from './block-layout.js'
-import { newPlace } from './block-memory.js'
+import { newBlockRef } from './block-memory.js'
 import { type AccessPattern, BlockScratch, type TableBlocks } from './table-blocks.js'
 import type { TableSections } from './table-sections.js'
 import { kernelValueBytesMin, ValueDecoder } from './value-decoder.js'
 
 /** Reused by every cursor. */
-const before = new RecordView()
+const previousRecord = new RecordView()
 
 /** Decides whether a cursor skips a damaged block. If it returns false, or there is no guard, the cursor throws. */
 export type DamageGuard = (block: DamagedBlock) => boolean
@@ -47,7 +47,7 @@ export class TableCursor extends RecordView implements RecordCursor {
 
   readonly #pattern: AccessPattern
   readonly #guard: DamageGuard | undefined
-  readonly #place = newPlace()
+  readonly #blockRef = newBlockRef()
   #table: TableContents
   #scratch: BlockScratch
   #decoder: ValueDecoder | undefined
@@ -73,7 +73,7 @@ export class TableCursor extends RecordView implements RecordCursor {
   }
 
   /** Goes on in another table. */
-  protected use(table: TableContents): void {
+  protected switchTable(table: TableContents): void {
     if (table === this.#table) return
     this.#table = table
     this.#scratch = new BlockScratch(this.#pattern)
@@ -82,8 +82,8 @@ export class TableCursor extends RecordView implements RecordCursor {
     this.#block = -1
   }
 
-  /** Calls `use` with the table after this one (`step` 1) or before it (-1). Returns false if there is none. */
-  protected useNext(_step: 1 | -1): boolean {
+  /** Calls `switchTable` with the table after this one (`step` 1) or before it (-1). Returns false if there is none. */
+  protected switchToNextTable(_step: 1 | -1): boolean {
     return false
   }
 
@@ -104,15 +104,15 @@ export class TableCursor extends RecordView implements RecordCursor {
       return
     }
     let low = 0
-    let top = this.#entries
+    let high = this.#entries
     // The keys between two others share at least as many bytes with the sought one as both of these do.
     let lowShared = 0
-    let topShared = 0
-    while (low < top) {
-      const middle = (low + top) >>> 1
+    let highShared = 0
+    while (low < high) {
+      const middle = (low + high) >>> 1
       this.#decodeAt(this.#recordAt(middle))
       const { keyBytes, keyStart, keyEnd } = this
-      let shared = Math.min(lowShared, topShared)
+      let shared = Math.min(lowShared, highShared)
       shared += sharedLength(keyBytes, keyStart + shared, keyEnd, source, start + shared, end)
       if (
         start + shared < end &&
@@ -121,8 +121,8 @@ export class TableCursor extends RecordView implements RecordCursor {
         low = middle + 1
         lowShared = shared
       } else {
-        top = middle
-        topShared = shared
+        high = middle
+        highShared = shared
       }
     }
     if (low < this.#entries) this.#moveTo(low)
@@ -133,7 +133,7 @@ export class TableCursor extends RecordView implements RecordCursor {
     if (!this.valid) return
     if (this.#entry + 1 < this.#entries) {
       this.#entry++
-      this.#lendAt(this.#recordEnd)
+      this.#loadRecordAt(this.#recordEnd)
     } else {
       this.#toFirstFrom(this.#block + 1)
     }
@@ -157,7 +157,7 @@ export class TableCursor extends RecordView implements RecordCursor {
       if (!keysOnly) this.decompress()
       return super.copyEntry(keysOnly)
     }
-    const { bytes, view } = this.#place
+    const { bytes, view } = this.#blockRef
     const keyAt = ownedMemory.reserve(keyEnd - keyStart)
     copyWide(view, bytes.length, keyStart, keyEnd, ownedMemory.view, keyAt)
     const key = ownedMemory.take(keyAt, keyEnd - keyStart)
@@ -185,11 +185,11 @@ export class TableCursor extends RecordView implements RecordCursor {
   repeatsKey(): boolean {
     const entry = this.#entry
     if (entry === 0) return this.#table.index.continues(this.#block)
-    const { bytes, start } = this.#place
+    const { bytes, start } = this.#blockRef
     const fingerprint = start + blockHeaderBytes + entry
     if (bytes[fingerprint] !== bytes[fingerprint - 1]) return false
-    decodeRecord(bytes, this.#recordAt(entry - 1), 0, 0, before)
-    return sameSlices(bytes, before.keyStart, before.keyEnd, bytes, this.keyStart, this.keyEnd)
+    decodeRecord(bytes, this.#recordAt(entry - 1), 0, 0, previousRecord)
+    return sameSlices(bytes, previousRecord.keyStart, previousRecord.keyEnd, bytes, this.keyStart, this.keyEnd)
   }
 
   /** Moves to the first record at or after the start of `block`. Skips damaged blocks if the guard allows it. */
@@ -199,7 +199,7 @@ export class TableCursor extends RecordView implements RecordCursor {
       this.#moveTo(0)
       return
     }
-    if (this.useNext(1)) this.#toFirstFrom(0)
+    if (this.switchToNextTable(1)) this.#toFirstFrom(0)
     else this.valid = false
   }
 
@@ -210,7 +210,7 @@ export class TableCursor extends RecordView implements RecordCursor {
       this.#moveTo(this.#entries - 1)
       return
     }
-    if (this.useNext(-1)) this.#toLastFrom(this.#table.index.blocks - 1)
+    if (this.switchToNextTable(-1)) this.#toLastFrom(this.#table.index.blocks - 1)
     else this.valid = false
   }
 
@@ -219,14 +219,14 @@ export class TableCursor extends RecordView implements RecordCursor {
     if (block === this.#block) return true
     this.valid = false
     this.#block = -1
-    const place = this.#place
+    const blockRef = this.#blockRef
     try {
-      this.#table.blocks.readPastCache(block, place, this.#scratch, backward)
+      this.#table.blocks.readUncached(block, blockRef, this.#scratch, backward)
     } catch (error) {
       if (error instanceof CorruptionError && this.#guard?.(damagedBlockOf(this.#table, block))) return false
       throw error
     }
-    const { bytes, start } = place
+    const { bytes, start } = blockRef
     this.#block = block
     this.#entries = bytes[start]! | (bytes[start + 1]! << 8)
     this.#offsetBytes = bytes[start + 2]!
@@ -238,20 +238,20 @@ export class TableCursor extends RecordView implements RecordCursor {
   #moveTo(entry: number): void {
     this.#entry = entry
     this.valid = true
-    this.#lendAt(this.#recordAt(entry))
+    this.#loadRecordAt(this.#recordAt(entry))
   }
 
   #recordAt(entry: number): number {
-    const { bytes, start } = this.#place
+    const { bytes, start } = this.#blockRef
     return start + offsetAt(bytes, this.#offsets, this.#offsetBytes, entry)
   }
 
   #decodeAt(at: number): void {
-    this.#compressedSize = decodeRecord(this.#place.bytes, at, this.#baseSequence, this.#baseStamp, this)
+    this.#compressedSize = decodeRecord(this.#blockRef.bytes, at, this.#baseSequence, this.#baseStamp, this)
     this.#recordEnd = this.valueEnd
   }
 
-  #lendAt(at: number): void {
+  #loadRecordAt(at: number): void {
     this.#decodeAt(at)
     if (this.#pattern === 'random') this.decompress()
   }
@@ -267,19 +267,20 @@ export class TableCursor extends RecordView implements RecordCursor {
   }
 
   get keyView(): DataView {
-    return this.#place.view
+    return this.#blockRef.view
   }
 
   /** Over `valueBytes`. */
   get valueView(): DataView {
-    return this.valueBytes === this.#place.bytes ? this.#place.view : this.#decoder!.view
+    return this.valueBytes === this.#blockRef.bytes ? this.#blockRef.view : this.#decoder!.view
   }
 
   decompress(): void {
     const size = this.#compressedSize
     if (size === 0) return
     this.#decoder ??= new ValueDecoder(this.#table.sections.dictionary)
-    if (!this.#decoder.lend(this, this.#place.view, size)) throw this.#table.blocks.damagedValue(this.#block)
+    if (!this.#decoder.decompressRecord(this, this.#blockRef.view, size))
+      throw this.#table.blocks.damagedValue(this.#block)
     this.#compressedSize = 0
   }
 }

@@ -59,7 +59,7 @@ describe.each([
         const table = intact.slice()
         table[at]! ^= flip
         const reader = corruptionOr(() => openTable(table, mapped))
-        const wrong = (what: string) => new Error(`${what} with byte ${at} changed by ${flip}`)
+        const wrong = (reason: string) => new Error(`${reason} with byte ${at} changed by ${flip}`)
         if (reader === undefined) continue
         if (corruptionOr(() => reader.verify()) !== undefined) throw wrong('verify reports nothing')
         let lost = 0

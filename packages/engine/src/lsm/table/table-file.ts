@@ -2,7 +2,7 @@ import { viewOf } from '../../bytes/bytes.js'
 import { crc32 } from '../../bytes/checksum.js'
 import type { AppendFile } from '../../io/storage.js'
 import type { TableSummary } from '../../manifest/manifest-state.js'
-import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
+import { noRangeTombstones, type RangeTombstones } from '../range/range-tombstones.js'
 import { filterProbes } from './bloom-filter.js'
 import { extendChecksum, PartChecksum } from './checksum.js'
 import { blockContinues, IndexBuilder } from './index-section.js'
@@ -18,8 +18,8 @@ import {
   partFilter,
   partIndex,
   partProperties,
+  rangeSpanOf,
   type Section,
-  spanOf,
   type TableOptions,
   type TableProperties,
 } from './table-format.js'
@@ -33,7 +33,7 @@ const writeBytes = 2 << 20
 /** Enough for a small table. V8 collects all garbage after every 64 MiB of new buffers. */
 const firstPendingBytes = 32 << 10
 /** The write buffer of the last large table, kept for the next one of this thread. */
-let sparePending: Buffer<ArrayBuffer> | undefined
+let pooledPending: Buffer<ArrayBuffer> | undefined
 
 const storedChecksum = new Uint8Array(checksumBytes)
 const storedChecksumView = viewOf(storedChecksum)
@@ -71,7 +71,7 @@ export class TableFile {
       dictionaryBytes: 0,
       baseStamp: 0,
       filterProbes: bloomBitsPerKey > 0 ? filterProbes(bloomBitsPerKey) : 0,
-      ranges: noRanges,
+      rangeTombstones: noRangeTombstones,
     }
     this.#write(encodeHeader(fileNumber))
   }
@@ -118,11 +118,11 @@ export class TableFile {
   }
 
   /** Writes everything that follows the blocks. Does not sync the file. */
-  finish(filterBytes: Uint8Array, ranges: RangeTombstones): TableSummary {
+  finish(filterBytes: Uint8Array, rangeTombstones: RangeTombstones): TableSummary {
     const { properties } = this
     properties.blocks = this.#index.blocks
-    properties.ranges = ranges
-    for (const { sequences } of ranges.fragments) {
+    properties.rangeTombstones = rangeTombstones
+    for (const { sequences } of rangeTombstones.fragments) {
       properties.largestSequence = Math.max(properties.largestSequence, sequences[0]!)
       properties.smallestSequence = Math.min(properties.smallestSequence, sequences.at(-1)!)
     }
@@ -133,14 +133,21 @@ export class TableFile {
       partIndex,
       this.#index.encode(sharedPrefix(properties.smallestKey, properties.largestKey)),
     )
-    const { blocks: _, dictionaryBytes: _1, filterProbes: _2, baseStamp: _3, ranges: _4, ...summary } = properties
+    const {
+      blocks: _,
+      dictionaryBytes: _1,
+      filterProbes: _2,
+      baseStamp: _3,
+      rangeTombstones: _4,
+      ...summary
+    } = properties
     const propertiesSection = this.#writeSection(partProperties, encodeProperties(properties))
     const footer = { filter, index, properties: propertiesSection }
     this.#write(encodeFooter(footer, this.#fileNumber, this.#offset))
     this.#flush()
-    if (this.#pending.length === writeBytes) sparePending = this.#pending
+    if (this.#pending.length === writeBytes) pooledPending = this.#pending
     this.#pending = Buffer.alloc(0)
-    return { ...summary, ...spanOf(ranges), fileBytes: this.#offset }
+    return { ...summary, ...rangeSpanOf(rangeTombstones), fileBytes: this.#offset }
   }
 
   #writeSection(kind: number, bytes: Uint8Array): Section {
@@ -160,10 +167,10 @@ export class TableFile {
   #write(bytes: Uint8Array): void {
     this.#offset += bytes.length
     if (this.#pending.length < Math.min(this.#pendingLength + bytes.length, writeBytes)) {
-      const whole = sparePending ?? Buffer.allocUnsafeSlow(writeBytes)
-      sparePending = undefined
-      whole.set(this.#pending)
-      this.#pending = whole
+      const fullBuffer = pooledPending ?? Buffer.allocUnsafeSlow(writeBytes)
+      pooledPending = undefined
+      fullBuffer.set(this.#pending)
+      this.#pending = fullBuffer
     }
     let from = 0
     while (bytes.length - from >= writeBytes - this.#pendingLength) {

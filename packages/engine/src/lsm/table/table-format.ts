@@ -1,7 +1,7 @@
 import { viewOf } from '../../bytes/bytes.js'
 import { CorruptionError, NewerFormatError } from '../../errors.js'
 import type { RangeSpan, TableSummary } from '../../manifest/manifest-state.js'
-import { decodeRanges, encodeRanges } from '../range/range-section.js'
+import { decodeRangeTombstones, encodeRangeTombstones } from '../range/range-section.js'
 import type { RangeTombstones } from '../range/range-tombstones.js'
 import { PartChecksum } from './checksum.js'
 
@@ -46,7 +46,7 @@ export interface TableProperties extends TableSummary {
    * from it.
    */
   baseStamp: number
-  ranges: RangeTombstones
+  rangeTombstones: RangeTombstones
 }
 
 /** Where the first block begins. */
@@ -79,18 +79,18 @@ export function encodeHeader(fileNumber: number): Uint8Array {
 export function checkHeader(bytes: Uint8Array, fileNumber: number, file: string): void {
   const view = viewOf(bytes)
   if (!hasMagic(bytes, 0)) throw new CorruptionError(file, 0, 'it does not begin with the magic bytes of a table')
-  const found = getUint64(view, 8)
-  if (view.getUint32(20, true) !== new PartChecksum(found).of(partHeader, 0, bytes.subarray(0, 20))) {
+  const storedNumber = getUint64(view, 8)
+  if (view.getUint32(20, true) !== new PartChecksum(storedNumber).of(partHeader, 0, bytes.subarray(0, 20))) {
     throw new CorruptionError(file, 0, 'the header does not match its checksum')
   }
   const version = view.getUint32(16, true)
   if (version > tableVersion) throw new NewerFormatError(file, version, tableVersion)
   if (version !== tableVersion) throw new CorruptionError(file, 16, `there is no format version ${version}`)
-  if (found !== fileNumber) {
+  if (storedNumber !== fileNumber) {
     throw new CorruptionError(
       file,
       8,
-      `it is table ${found}, expected table ${fileNumber}: were files swapped or copied?`,
+      `it is table ${storedNumber}, expected table ${fileNumber}: were files swapped or copied?`,
     )
   }
 }
@@ -110,8 +110,8 @@ export function encodeFooter(footer: Footer, fileNumber: number, offset: number)
 export function decodeFooter(bytes: Uint8Array, fileNumber: number, fileBytes: number, file: string): Footer {
   const offset = fileBytes - footerBytes
   const view = viewOf(bytes)
-  const fail = (what: string): never => {
-    throw new CorruptionError(file, offset, what)
+  const fail = (reason: string): never => {
+    throw new CorruptionError(file, offset, reason)
   }
   if (!hasMagic(bytes, 56)) fail('it does not end with the magic bytes of a table: was it cut off?')
   if (view.getUint32(52, true) !== new PartChecksum(fileNumber).of(partFooter, offset, bytes.subarray(0, 52))) {
@@ -139,10 +139,10 @@ const propertiesFixedBytes = 84
 
 export function encodeProperties(properties: TableProperties): Uint8Array {
   const { smallestKey, largestKey, baseStamp } = properties
-  const ranges = encodeRanges(properties.ranges)
+  const rangeTombstones = encodeRangeTombstones(properties.rangeTombstones)
   const keysEnd = propertiesFixedBytes + smallestKey.length + largestKey.length
-  const hasTail = baseStamp !== 0 || ranges.length > 0
-  const bytes = new Uint8Array(keysEnd + (hasTail ? 8 + ranges.length : 0))
+  const hasTail = baseStamp !== 0 || rangeTombstones.length > 0
+  const bytes = new Uint8Array(keysEnd + (hasTail ? 8 + rangeTombstones.length : 0))
   const view = new DataView(bytes.buffer)
   putUint64(view, 0, properties.entries)
   putUint64(view, 8, properties.tombstones)
@@ -161,7 +161,7 @@ export function encodeProperties(properties: TableProperties): Uint8Array {
   bytes.set(largestKey, propertiesFixedBytes + smallestKey.length)
   if (hasTail) {
     putUint64(view, keysEnd, baseStamp)
-    bytes.set(ranges, keysEnd + 8)
+    bytes.set(rangeTombstones, keysEnd + 8)
   }
   return bytes
 }
@@ -173,8 +173,8 @@ export function decodeProperties(bytes: Uint8Array, fileBytes: number): TablePro
   const largestStart = propertiesFixedBytes + view.getUint32(72, true)
   const keysEnd = largestStart + view.getUint32(76, true)
   if (keysEnd !== bytes.length && keysEnd + 8 > bytes.length) return undefined
-  const ranges = decodeRanges(bytes.subarray(keysEnd + 8))
-  if (ranges === undefined) return undefined
+  const rangeTombstones = decodeRangeTombstones(bytes.subarray(keysEnd + 8))
+  if (rangeTombstones === undefined) return undefined
   return {
     fileBytes,
     entries: getUint64(view, 0),
@@ -191,13 +191,13 @@ export function decodeProperties(bytes: Uint8Array, fileBytes: number): TablePro
     digest: view.getUint32(80, true),
     smallestKey: new Uint8Array(bytes.subarray(propertiesFixedBytes, largestStart)),
     largestKey: new Uint8Array(bytes.subarray(largestStart, keysEnd)),
-    ranges,
-    ...spanOf(ranges),
+    rangeTombstones,
+    ...rangeSpanOf(rangeTombstones),
   }
 }
 
 /** The field of a table's summary that covers its range tombstones. */
-export function spanOf({ fragments }: RangeTombstones): { rangeSpan?: RangeSpan } {
+export function rangeSpanOf({ fragments }: RangeTombstones): { rangeSpan?: RangeSpan } {
   const first = fragments[0]
   return first === undefined ? {} : { rangeSpan: { lower: first.lower, upper: fragments.at(-1)!.upper } }
 }

@@ -11,8 +11,8 @@ import type { BlockCache } from './block-cache.js'
 import { BlockIndex, type BuiltIndex, buildIndex } from './block-index.js'
 import { blockHeaderBytes, decodeRecord, findFingerprint, fingerprintOf, getUint48, offsetAt } from './block-layout.js'
 import type { BlockLoads } from './block-loads.js'
-import { type BlockPlace, newPlace, touchLines } from './block-memory.js'
-import { FilterSums, filterMayContain } from './bloom-filter.js'
+import { type BlockRef, newBlockRef, touchLines } from './block-memory.js'
+import { FilterChecksums, filterMayContain } from './bloom-filter.js'
 import { type AccessPattern, TableBlocks } from './table-blocks.js'
 import { type DamageGuard, type TableContents, TableCursor } from './table-cursor.js'
 import { indexColumns, readSections, type TableSections } from './table-sections.js'
@@ -32,7 +32,7 @@ export class TableReader {
   readonly #filter: Uint8Array
   /** 0: there is no filter, or it is damaged. */
   #filterProbes: number
-  readonly #filterSums: FilterSums | undefined
+  readonly #filterChecksums: FilterChecksums | undefined
   readonly #baseStamp: number
   /** Added to every sequence in the file: an ingested table is written before its sequence is known. */
   #sequenceShift: number
@@ -40,7 +40,7 @@ export class TableReader {
   readonly #index: BlockIndex
   readonly #blocks: TableBlocks
   #contents: TableContents
-  readonly #place = newPlace()
+  readonly #blockRef = newBlockRef()
   #decoder: ValueDecoder | undefined
   /** Whether some block begins with an older version of the key that ends the block before. */
   readonly #anyContinues: boolean
@@ -77,7 +77,7 @@ export class TableReader {
     this.#sections = sections
     this.#filter = sections.filter
     this.#filterProbes = sections.properties.filterProbes
-    this.#filterSums = file.mapping && new FilterSums(sections.filter)
+    this.#filterChecksums = file.mapping && new FilterChecksums(sections.filter)
     this.#baseStamp = sections.properties.baseStamp
     this.#built = built ?? buildIndex(indexColumns(file.path, sections))
     this.#index = new BlockIndex(sections.index, this.#built)
@@ -96,12 +96,12 @@ export class TableReader {
     return this.#sections.properties
   }
 
-  get ranges(): RangeTombstones {
-    return this.#sections.properties.ranges
+  get rangeTombstones(): RangeTombstones {
+    return this.#sections.properties.rangeTombstones
   }
 
   /** False if the filter excludes keys with this hash. */
-  mayHave(hash: number): boolean {
+  mayContain(hash: number): boolean {
     if (this.#closed) throw this.#closedError()
     return this.#filterProbes === 0 || filterMayContain(this.#filter, this.#filterProbes, hash)
   }
@@ -132,17 +132,17 @@ export class TableReader {
     loads: BlockLoads,
     isMemoryShort: boolean,
   ): Promise<void> | boolean {
-    if (!this.mayHave(hash)) return false
+    if (!this.mayContain(hash)) return false
     const block = this.#index.locate(source, start, end)
     const loading = this.#blocks.load(block, loads, isMemoryShort)
     if (loading !== undefined) return loading
-    this.#blocks.read(block, this.#place, true)
-    return this.findInBlock(this.#place, hash, source, start, end, Infinity, unused) >= 0
+    this.#blocks.read(block, this.#blockRef, true)
+    return this.findInBlock(this.#blockRef, hash, source, start, end, Infinity, unused) >= 0
   }
 
   /** See `TableBlocks.peek`. */
-  peek(block: number, place: BlockPlace): boolean {
-    return this.#blocks.peek(block, place)
+  peek(block: number, blockRef: BlockRef): boolean {
+    return this.#blocks.peek(block, blockRef)
   }
 
   /** Whether reads may often wait for the disk. */
@@ -155,7 +155,7 @@ export class TableReader {
   }
 
   /**
-   * Lends the newest version of the key `source[start, end)` whose sequence is at most `maxSequence` to `target`.
+   * Lends the newest version of the key `source[start, end)` whose sequence is at most `sequenceMax` to `target`.
    * Returns false if there is none; what `target` has then means nothing. A tombstone is found like a value. `hash` is
    * `hashKey` of the key. What is lent is valid until the next `find` in any table with the same cache. Allocates
    * nothing where blocks are mapped.
@@ -165,11 +165,11 @@ export class TableReader {
     source: Uint8Array,
     start: number,
     end: number,
-    maxSequence: number,
+    sequenceMax: number,
     target: RecordFields,
   ): boolean {
-    if (!this.mayHave(hash) && (reads.arePlain || this.#isFilterSound(hash))) return false
-    return this.#findFrom(this.#locate(source, start, end), hash, source, start, end, maxSequence, target)
+    if (!this.mayContain(hash) && (reads.arePlain || this.#isFilterIntact(hash))) return false
+    return this.#findFrom(this.#locate(source, start, end), hash, source, start, end, sequenceMax, target)
   }
 
   /** As `find` in a plain read, for a key that the table probably has. It skips the filter if the block is mapped and checked. */
@@ -178,13 +178,13 @@ export class TableReader {
     source: Uint8Array,
     start: number,
     end: number,
-    maxSequence: number,
+    sequenceMax: number,
     target: RecordFields,
   ): boolean {
     if (this.#closed) throw this.#closedError()
     const block = this.#locate(source, start, end)
-    if (!this.#blocks.peek(block, this.#place) && !this.mayHave(hash)) return false
-    return this.#findFrom(block, hash, source, start, end, maxSequence, target)
+    if (!this.#blocks.peek(block, this.#blockRef) && !this.mayContain(hash)) return false
+    return this.#findFrom(block, hash, source, start, end, sequenceMax, target)
   }
 
   #locate(source: Uint8Array, start: number, end: number): number {
@@ -200,15 +200,15 @@ export class TableReader {
     source: Uint8Array,
     start: number,
     end: number,
-    maxSequence: number,
+    sequenceMax: number,
     target: RecordFields,
   ): boolean {
     let block = first
-    const place = this.#place
+    const blockRef = this.#blockRef
     do {
-      this.#blocks.read(block, place, reads.arePlain)
-      const size = this.findInBlock(place, hash, source, start, end, maxSequence, target)
-      if (size > 0 && !this.decompress(place, target, size)) throw this.#blocks.damagedValue(block)
+      this.#blocks.read(block, blockRef, reads.arePlain)
+      const size = this.findInBlock(blockRef, hash, source, start, end, sequenceMax, target)
+      if (size > 0 && !this.decompress(blockRef, target, size)) throw this.#blocks.damagedValue(block)
       if (size >= 0) return true
       block++
     } while (this.#anyContinues && this.#index.continuesWith(block, source, start, end))
@@ -216,19 +216,19 @@ export class TableReader {
   }
 
   /** Reads go on without a damaged filter. A compaction or a check of the file reports it. */
-  #isFilterSound(hash: number): boolean {
-    if (this.#filterSums?.holds(hash) === false) this.#filterProbes = 0
+  #isFilterIntact(hash: number): boolean {
+    if (this.#filterChecksums?.isIntact(hash) === false) this.#filterProbes = 0
     return this.#filterProbes !== 0
   }
 
   /** As `find`, in one block. Returns -1 if it has no such record, and otherwise what `decodeRecord` does. */
   findInBlock(
-    { bytes, view, start: blockStart, length }: BlockPlace,
+    { bytes, view, start: blockStart, length }: BlockRef,
     hash: number,
     source: Uint8Array,
     start: number,
     end: number,
-    maxSequence: number,
+    sequenceMax: number,
     target: RecordFields,
   ): number {
     const blockEnd = blockStart + length
@@ -247,16 +247,16 @@ export class TableReader {
       const record = blockStart + offsetAt(bytes, offsets, offsetBytes, entry)
       this.#touched ^= touchLines(bytes, record, blockEnd)
       const size = decodeRecord(bytes, record, baseSequence, this.#baseStamp, target)
-      if (target.sequence <= maxSequence && sameSlices(bytes, target.keyStart, target.keyEnd, source, start, end))
+      if (target.sequence <= sequenceMax && sameSlices(bytes, target.keyStart, target.keyEnd, source, start, end))
         return size
     }
     return -1
   }
 
   /** Replaces the compressed value of a record in this block. False: it is malformed. */
-  decompress({ view }: BlockPlace, target: RecordFields, size: number): boolean {
+  decompress({ view }: BlockRef, target: RecordFields, size: number): boolean {
     this.#decoder ??= new ValueDecoder(this.#sections.dictionary)
-    return this.#decoder.lend(target, view, size)
+    return this.#decoder.decompressRecord(target, view, size)
   }
 
   /** Cursors do not use the cache. */
@@ -290,12 +290,12 @@ export class TableReader {
 
   /** Checks every mapped block, as its first read would. Throws `CorruptionError`. */
   check(): void {
-    for (let block = 0; block < this.#index.blocks; block++) this.#blocks.read(block, this.#place, true)
+    for (let block = 0; block < this.#index.blocks; block++) this.#blocks.read(block, this.#blockRef, true)
   }
 
   /** Skips the check of mapped blocks. Call it if another reader has checked them since the file was written. */
-  trust(): void {
-    this.#blocks.trust()
+  markVerified(): void {
+    this.#blocks.markVerified()
   }
 
   /** For the next reader of this table, which then need not build it. This one must not read afterwards. */
@@ -318,7 +318,7 @@ export class TableReader {
   /** Memory besides the mapping and the cache. */
   get memoryBytes(): number {
     const { dictionary, filter } = this.#sections
-    const copied = dictionary.length + this.#index.sectionBytes + (this.#filterSums?.byteLength ?? filter.length)
+    const copied = dictionary.length + this.#index.sectionBytes + (this.#filterChecksums?.byteLength ?? filter.length)
     return this.#index.memoryBytes + copied + (this.#decoder?.bytes.length ?? 0)
   }
 

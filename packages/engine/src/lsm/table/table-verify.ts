@@ -6,7 +6,7 @@ import type { ReadFile } from '../../io/storage.js'
 import { kindDelete } from '../../log/record.js'
 import type { BlockIndex } from './block-index.js'
 import { blockHeaderBytes, decodeRecord, fingerprintOf, getUint48, offsetAt } from './block-layout.js'
-import { newPlace } from './block-memory.js'
+import { newBlockRef } from './block-memory.js'
 import { filterMayContain } from './bloom-filter.js'
 import { extendChecksum } from './checksum.js'
 import { BlockScratch, type TableBlocks } from './table-blocks.js'
@@ -28,14 +28,14 @@ export function verifyTable(
   const { properties, dictionary, filter, filterOffset } = sections
   const columns = indexColumns(file.path, sections)
   blocks.distrust()
-  const place = newPlace()
+  const blockRef = newBlockRef()
   const scratch = new BlockScratch('once')
   const decoder = new ValueDecoder(dictionary)
   const record = {
-    keyBytes: place.bytes,
+    keyBytes: blockRef.bytes,
     keyStart: 0,
     keyEnd: 0,
-    valueBytes: place.bytes,
+    valueBytes: blockRef.bytes,
     valueStart: 0,
     valueEnd: 0,
     sequence: 0,
@@ -46,7 +46,7 @@ export function verifyTable(
   }
   let lastKey: Uint8Array = new Uint8Array(0)
   let lastSequence = 0
-  const found = {
+  const computed = {
     entries: 0,
     tombstones: 0,
     smallestSequence: Number.POSITIVE_INFINITY,
@@ -58,25 +58,26 @@ export function verifyTable(
     digest: 0,
   }
   const addToDigest = (checksumOffset: number) => {
-    found.digest = extendChecksum(found.digest, readPart(file, checksumOffset, checksumBytes)) >>> 0
+    computed.digest = extendChecksum(computed.digest, readPart(file, checksumOffset, checksumBytes)) >>> 0
   }
-  for (const { sequences } of properties.ranges.fragments) {
-    found.largestSequence = Math.max(found.largestSequence, sequences[0]!)
-    found.smallestSequence = Math.min(found.smallestSequence, sequences.at(-1)!)
+  for (const { sequences } of properties.rangeTombstones.fragments) {
+    computed.largestSequence = Math.max(computed.largestSequence, sequences[0]!)
+    computed.smallestSequence = Math.min(computed.smallestSequence, sequences.at(-1)!)
   }
   if (dictionary.length > 0) addToDigest(headerBytes + dictionary.length)
   for (let block = 0; block < index.blocks; block++) {
-    const fail = (what: string): never => {
-      throw new CorruptionError(file.path, blocks.offsetOf(block), what)
+    const fail = (reason: string): never => {
+      throw new CorruptionError(file.path, blocks.offsetOf(block), reason)
     }
-    blocks.readPastCache(block, place, scratch, false)
+    blocks.readUncached(block, blockRef, scratch, false)
     addToDigest(blocks.offsetOf(block) + blocks.storedBytes(block))
-    const { bytes, start } = place
+    const { bytes, start } = blockRef
     const count = bytes[start]! | (bytes[start + 1]! << 8)
     for (let entry = 0; entry < count; entry++) {
       const offset = offsetAt(bytes, start + blockHeaderBytes + count, bytes[start + 2]!, entry)
       const size = decodeRecord(bytes, start + offset, getUint48(bytes, start + 4), properties.baseStamp, record)
-      if (size !== 0 && !decoder.lend(record, place.view, size)) fail(`the value of record ${entry} is malformed`)
+      if (size !== 0 && !decoder.decompressRecord(record, blockRef.view, size))
+        fail(`the value of record ${entry} is malformed`)
       const { keyStart, keyEnd, sequence } = record
       const hash = hashKey(bytes, keyStart, keyEnd)
       const order = compareSlices(lastKey, 0, lastKey.length, bytes, keyStart, keyEnd)
@@ -93,18 +94,18 @@ export function verifyTable(
       }
       if (order !== 0) lastKey = keptCopy(bytes, keyStart, keyEnd)
       lastSequence = sequence
-      found.entries++
-      if (record.kind === kindDelete) found.tombstones++
-      found.smallestSequence = Math.min(found.smallestSequence, sequence)
-      found.largestSequence = Math.max(found.largestSequence, sequence)
-      found.keyBytes += keyEnd - keyStart
-      found.valueBytes += record.valueEnd - record.valueStart
-      if (record.expiresAt !== 0 && (found.soonestExpiry === 0 || record.expiresAt < found.soonestExpiry)) {
-        found.soonestExpiry = record.expiresAt
+      computed.entries++
+      if (record.kind === kindDelete) computed.tombstones++
+      computed.smallestSequence = Math.min(computed.smallestSequence, sequence)
+      computed.largestSequence = Math.max(computed.largestSequence, sequence)
+      computed.keyBytes += keyEnd - keyStart
+      computed.valueBytes += record.valueEnd - record.valueStart
+      if (record.expiresAt !== 0 && (computed.soonestExpiry === 0 || record.expiresAt < computed.soonestExpiry)) {
+        computed.soonestExpiry = record.expiresAt
       }
-      found.baseStamp ||= record.stamp
+      computed.baseStamp ||= record.stamp
       if (
-        found.entries === 1 &&
+        computed.entries === 1 &&
         compareSlices(properties.smallestKey, 0, properties.smallestKey.length, bytes, keyStart, keyEnd) !== 0
       ) {
         fail('the properties name another smallest key')
@@ -112,17 +113,17 @@ export function verifyTable(
     }
   }
   const blocksEnd = blocks.offsetOf(index.blocks)
-  const fail = (what: string): never => {
-    throw new CorruptionError(file.path, blocksEnd, what)
+  const fail = (reason: string): never => {
+    throw new CorruptionError(file.path, blocksEnd, reason)
   }
   const filterEnd = filterOffset + filter.length
   addToDigest(filterEnd)
   addToDigest(filterEnd + checksumBytes + columns.bytes.length)
-  for (const name of Object.keys(found) as (keyof typeof found)[]) {
-    if (properties[name] !== found[name])
-      fail(`the properties say ${name} ${properties[name]}, the blocks ${found[name]}`)
+  for (const name of Object.keys(computed) as (keyof typeof computed)[]) {
+    if (properties[name] !== computed[name])
+      fail(`the properties say ${name} ${properties[name]}, the blocks ${computed[name]}`)
   }
   if (Buffer.compare(lastKey, properties.largestKey) !== 0) fail('the properties name another largest key')
   if (readPart(file, blocksEnd, filterOffset - blocksEnd).some((byte) => byte !== 0)) fail('the padding is not zero')
-  return { records: found.entries, bytes: file.size }
+  return { records: computed.entries, bytes: file.size }
 }

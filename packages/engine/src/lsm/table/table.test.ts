@@ -6,12 +6,12 @@ import { kindDelete, kindPut } from '../../log/record.js'
 import { keyBytesMax } from '../../store.js'
 import { MemoryAppendFile, MemoryReadFile } from '../../testing/memory-file.js'
 import {
+  asRecordFields,
   buildTable,
   bytes,
   defaultOptions,
   find,
   hashOf,
-  lend,
   type ModelRecord,
   openTable,
   owned,
@@ -106,10 +106,10 @@ describe.each([true, false])('a table, mapped: %s', (mapped) => {
     fc.assert(
       fc.property(records, options, fc.array(key, { maxLength: 20 }), (model, tableOptions, others) => {
         const reader = openTable(buildTable(model, tableOptions).bytes, mapped, new BlockCache(8192))
-        for (const wanted of [...model.map((r) => r.key), ...others]) {
+        for (const searchKey of [...model.map((r) => r.key), ...others]) {
           for (const sequence of [0, 7, 2 ** 32, 2 ** 48 - 1]) {
-            const expected = model.find((r) => compareBytes(r.key, wanted) === 0 && r.sequence <= sequence)
-            expect(find(reader, wanted, sequence)).toEqual(expected)
+            const expected = model.find((r) => compareBytes(r.key, searchKey) === 0 && r.sequence <= sequence)
+            expect(find(reader, searchKey, sequence)).toEqual(expected)
           }
         }
       }),
@@ -239,7 +239,7 @@ test('a record that a cursor lends does not change while others read', () => {
 
 test('wrong order and wrong sizes are refused, and so is an empty table', () => {
   const builder = () => new TableBuilder(new MemoryAppendFile('t'), defaultOptions, 1)
-  const add = (target: TableBuilder, r: ModelRecord) => target.add(lend(r), hashOf(r.key))
+  const add = (target: TableBuilder, r: ModelRecord) => target.add(asRecordFields(r), hashOf(r.key))
   expect(() => builder().finish()).toThrow('at least one record')
   for (const blockBytes of [1, 4096]) {
     const target = new TableBuilder(new MemoryAppendFile('t'), { ...defaultOptions, blockBytes }, 1)

@@ -14,14 +14,14 @@ const none = new Uint8Array(0)
 function decode(dictionary: Uint8Array, stored: Uint8Array, size: number): Uint8Array | undefined {
   const source = Buffer.concat([Buffer.alloc(8, 0xee), stored, Buffer.alloc(8, 0xee)])
   const decoder = new ValueDecoder(dictionary)
-  const fine = decoder.decode(source, viewOf(source), 8, 8 + stored.length, size)
+  const isDecoded = decoder.decode(source, viewOf(source), 8, 8 + stored.length, size)
   expect(Buffer.compare(decoder.bytes.subarray(0, dictionary.length), dictionary)).toBe(0)
   expect(source.subarray(0, 8).every((byte) => byte === 0xee)).toBe(true)
-  const decoded = fine ? decoder.bytes.subarray(decoder.start, decoder.start + size) : undefined
+  const decoded = isDecoded ? decoder.bytes.subarray(decoder.start, decoder.start + size) : undefined
   // The same in memory of the caller, which has no dictionary before the value.
   const target = Buffer.alloc(8 + size + wideBytes, 0xdd)
-  const alsoFine = decoder.decodeTo(viewOf(target), 8, source, viewOf(source), 8, 8 + stored.length, size)
-  expect(alsoFine).toBe(fine)
+  const isAlsoDecoded = decoder.decodeTo(viewOf(target), 8, source, viewOf(source), 8, 8 + stored.length, size)
+  expect(isAlsoDecoded).toBe(isDecoded)
   expect(target.subarray(0, 8).every((byte) => byte === 0xdd)).toBe(true)
   if (decoded !== undefined) expect(Buffer.compare(target.subarray(8, 8 + size), decoded)).toBe(0)
   return decoded

@@ -23,12 +23,12 @@ export class ValueCompressor {
   #view: DataView
   readonly #dictionaryBytes: number
   /** By hash of four bytes: their offset in the dictionary plus 1; 0 for none. */
-  readonly #dictionaryPlaces = new Uint16Array(1 << hashBits)
+  readonly #dictionaryOffsets = new Uint16Array(1 << hashBits)
   /**
    * By hash of four bytes: their latest offset in the value plus `#epoch`. What is less than `#epoch` belongs to
    * earlier values.
    */
-  readonly #valuePlaces = new Int32Array(1 << hashBits)
+  readonly #valueOffsets = new Int32Array(1 << hashBits)
   #epoch = 1
 
   constructor(dictionary: Uint8Array) {
@@ -37,7 +37,7 @@ export class ValueCompressor {
     this.#window.set(dictionary)
     this.#view = viewOf(this.#window)
     for (let at = 0; at + matchMin <= dictionary.length; at++)
-      this.#dictionaryPlaces[hashOf(this.#view.getInt32(at, true))] = at + 1
+      this.#dictionaryOffsets[hashOf(this.#view.getInt32(at, true))] = at + 1
   }
 
   /**
@@ -46,12 +46,12 @@ export class ValueCompressor {
    */
   compress(source: Uint8Array, start: number, end: number, sourceView?: DataView): number {
     const size = end - start
-    const most = size - (size >>> 3) - 1
+    const outputBytesMax = size - (size >>> 3) - 1
     if (size < 2 * matchMin || size > compressedValueBytesMax) return 0
     this.#load(source, sourceView, start, end)
     const view = this.#view
-    const dictionaryPlaces = this.#dictionaryPlaces
-    const valuePlaces = this.#valuePlaces
+    const dictionaryOffsets = this.#dictionaryOffsets
+    const valueOffsets = this.#valueOffsets
     const base = this.#dictionaryBytes
     const windowEnd = base + size
     const epoch = this.#epoch - base
@@ -63,10 +63,10 @@ export class ValueCompressor {
     for (let at = base; at <= lastMatch; ) {
       const four = view.getInt32(at, true)
       const hash = hashOf(four)
-      let from = valuePlaces[hash]! - epoch
-      valuePlaces[hash] = epoch + at
+      let from = valueOffsets[hash]! - epoch
+      valueOffsets[hash] = epoch + at
       if (from < base || at - from > distanceMax || view.getInt32(from, true) !== four) {
-        from = dictionaryPlaces[hash]! - 1
+        from = dictionaryOffsets[hash]! - 1
         if (from < 0 || at - from > distanceMax || view.getInt32(from, true) !== four) {
           // The longer nothing has matched, the more bytes are skipped (as in LZ4).
           at += 1 + ((at - literals) >>> skipShift)
@@ -85,11 +85,11 @@ export class ValueCompressor {
       to = this.#sequence(to, literals, at, at - from, length)
       at += length
       literals = at
-      if (to > most) break
+      if (to > outputBytesMax) break
     }
-    if (literals < windowEnd && to <= most) to = this.#sequence(to, literals, windowEnd, 0, 0)
+    if (literals < windowEnd && to <= outputBytesMax) to = this.#sequence(to, literals, windowEnd, 0, 0)
     this.#epoch += size
-    return to > most ? 0 : to
+    return to > outputBytesMax ? 0 : to
   }
 
   #load(source: Uint8Array, sourceView: DataView | undefined, start: number, end: number): void {
@@ -102,7 +102,7 @@ export class ValueCompressor {
       this.#view = viewOf(larger)
     }
     if (this.#epoch > 0x4000_0000) {
-      this.#valuePlaces.fill(0)
+      this.#valueOffsets.fill(0)
       this.#epoch = 1
     }
     copyWithViews(source, sourceView, start, end, this.#window, this.#view, base)

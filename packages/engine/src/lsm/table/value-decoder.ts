@@ -33,7 +33,7 @@ export class ValueDecoder {
    * Decompresses the value of `record`, and lends it to `record` until the next value is decoded. `view` is over the
    * bytes that have the compressed value, `size` is the uncompressed size. Returns false if the value is malformed.
    */
-  lend(record: RecordFields, view: DataView, size: number): boolean {
+  decompressRecord(record: RecordFields, view: DataView, size: number): boolean {
     if (!this.decode(record.valueBytes, view, record.valueStart, record.valueEnd, size)) return false
     record.valueBytes = this.bytes
     record.valueStart = this.start

@@ -13,30 +13,30 @@ export class LevelCursor extends TableCursor {
     this.#tables = tables
   }
 
-  protected override useNext(step: 1 | -1): boolean {
-    return this.#useAt(this.#at + step)
+  protected override switchToNextTable(step: 1 | -1): boolean {
+    return this.#switchToTableAt(this.#at + step)
   }
 
-  #useAt(at: number): boolean {
+  #switchToTableAt(at: number): boolean {
     const table = this.#tables[at]
     if (table === undefined) return false
     this.#at = at
-    this.use(table.reader.contents)
+    this.switchTable(table.reader.contents)
     return true
   }
 
   override first(): void {
-    this.#useAt(0)
+    this.#switchToTableAt(0)
     super.first()
   }
 
   override last(): void {
-    this.#useAt(this.#tables.length - 1)
+    this.#switchToTableAt(this.#tables.length - 1)
     super.last()
   }
 
   override seek(source: Uint8Array, start: number, end: number): void {
-    if (this.#useAt(tableFor(this.#tables, source, start, end))) super.seek(source, start, end)
+    if (this.#switchToTableAt(tableFor(this.#tables, source, start, end))) super.seek(source, start, end)
     else this.valid = false
   }
 }

@@ -21,7 +21,7 @@ export class Level {
   readonly tables: readonly LiveTable[]
   readonly metas: readonly TableMeta[]
   /** Of the tables that have deleted ranges. */
-  readonly ranges: RangeTombstones[] = []
+  readonly rangeTombstones: RangeTombstones[] = []
   readonly bytes: number = 0
   /** Of the tables that are read with pread. */
   readonly unmappedBytes: number = 0
@@ -45,12 +45,12 @@ export class Level {
     this.#warmFrom = tables.length
     for (const table of this.tables) {
       const { meta, reader } = table
-      const { memoryBytes, ranges } = reader
+      const { memoryBytes, rangeTombstones } = reader
       table.retain()
       this.#bytesBefore.push(this.bytes)
       this.bytes += meta.fileBytes
       if (!reader.mapped) this.unmappedBytes += meta.fileBytes
-      if (!ranges.isEmpty) this.ranges.push(ranges)
+      if (!rangeTombstones.isEmpty) this.rangeTombstones.push(rangeTombstones)
       this.keysEstimate += meta.entries - 2 * meta.tombstones - (meta.derivedKeys ?? 0)
       this.largestSequence = Math.max(this.largestSequence, meta.largestSequence)
       this.#memory.push(memoryBytes)

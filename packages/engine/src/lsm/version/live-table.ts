@@ -20,7 +20,7 @@ class SharedReader {
 }
 
 /** V8 may give each result of a spread its own hidden class, which slows the policies' loops over all tables tenfold. */
-const inOneShape = (meta: TableMeta): TableMeta =>
+const withUniformShape = (meta: TableMeta): TableMeta =>
   ({
     number: meta.number,
     level: meta.level,
@@ -51,13 +51,13 @@ export class LiveTable {
   readonly #shared: SharedReader
 
   constructor(meta: TableMeta, reader: TableReader | SharedReader) {
-    this.meta = inOneShape(meta)
+    this.meta = withUniformShape(meta)
     this.#shared = reader instanceof SharedReader ? reader : new SharedReader(reader)
     this.reader = this.#shared.reader
   }
 
   /** The same table at another level. */
-  at(meta: TableMeta): LiveTable {
+  withMeta(meta: TableMeta): LiveTable {
     return new LiveTable(meta, this.#shared)
   }
 

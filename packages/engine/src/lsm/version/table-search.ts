@@ -65,11 +65,11 @@ export class TableSearch<Reader> {
   /** The run whose table at its position ends first. */
   #nextRun(positions: readonly number[]): number {
     let next = 0
-    let least: Uint8Array | undefined
+    let smallest: Uint8Array | undefined
     for (let run = 0; run < positions.length; run++) {
       const key = this.#runs[run]![positions[run]!]?.meta.largestKey
-      if (key === undefined || (least !== undefined && compareBytes(least, key) <= 0)) continue
-      least = key
+      if (key === undefined || (smallest !== undefined && compareBytes(smallest, key) <= 0)) continue
+      smallest = key
       next = run
     }
     return next

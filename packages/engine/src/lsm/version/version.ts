@@ -18,7 +18,7 @@ export const levelCount = 7
 let areCursorsSettled = false
 
 /** Once, with the first table of the process. */
-function settleCursors(table: LiveTable): void {
+function settleCursorLayout(table: LiveTable): void {
   if (areCursorsSettled) return
   areCursorsSettled = true
   settleLayout(() => [table.reader.cursor(), new LevelCursor([table])])
@@ -30,21 +30,21 @@ function settleCursors(table: LiveTable): void {
  * open until it is released.
  */
 export class Version {
-  readonly parts: readonly Level[]
+  readonly levels: readonly Level[]
   /** The tables of each part. */
-  readonly levels: readonly (readonly LiveTable[])[]
-  /** `levels` as the policies take them. */
-  readonly metas: readonly (readonly TableMeta[])[]
+  readonly tablesByLevel: readonly (readonly LiveTable[])[]
+  /** `tablesByLevel` as the policies take them. */
+  readonly metasByLevel: readonly (readonly TableMeta[])[]
   readonly search: TableSearch<TableReader>
   /** Deleted ranges of all tables. */
-  readonly ranges: RangeTombstones
+  readonly rangeTombstones: RangeTombstones
   /** Whether some table is read with pread. */
   readonly anyUnmapped: boolean
   readonly bytes: number
   readonly largestSequence: number
   /** The levels that were cold when `anyCold` last looked. */
   readonly #cold: Level[]
-  #keptCursors: readonly RecordCursor[] | undefined
+  #cachedCursors: readonly RecordCursor[] | undefined
   #references = 1
 
   /**
@@ -57,28 +57,28 @@ export class Version {
     removed: readonly LiveTable[],
     snapshots: readonly number[],
   ) {
-    if (added.length > 0) settleCursors(added[0]!)
-    const gone = new Set(removed)
-    const parts = Array.from({ length: levelCount }, (_, depth) => {
-      const isHere = ({ meta }: LiveTable): boolean => meta.level === depth
-      const old = base?.parts[depth]
-      if (old !== undefined && !added.some(isHere) && !removed.some(isHere)) return old
-      const kept = old?.tables.filter((table) => !gone.has(table)) ?? []
-      return new Level(depth, kept.concat(added.filter(isHere)))
+    if (added.length > 0) settleCursorLayout(added[0]!)
+    const removedSet = new Set(removed)
+    const levels = Array.from({ length: levelCount }, (_, depth) => {
+      const isInLevel = ({ meta }: LiveTable): boolean => meta.level === depth
+      const old = base?.levels[depth]
+      if (old !== undefined && !added.some(isInLevel) && !removed.some(isInLevel)) return old
+      const kept = old?.tables.filter((table) => !removedSet.has(table)) ?? []
+      return new Level(depth, kept.concat(added.filter(isInLevel)))
     })
-    for (const part of parts) part.retain()
-    this.parts = parts
-    this.levels = parts.map(({ tables }) => tables)
-    this.metas = parts.map(({ metas }) => metas)
-    this.search = new TableSearch(this.levels)
-    this.#cold = [...parts]
-    this.ranges = RangeTombstones.merged(
-      parts.flatMap(({ ranges }) => ranges),
+    for (const level of levels) level.retain()
+    this.levels = levels
+    this.tablesByLevel = levels.map(({ tables }) => tables)
+    this.metasByLevel = levels.map(({ metas }) => metas)
+    this.search = new TableSearch(this.tablesByLevel)
+    this.#cold = [...levels]
+    this.rangeTombstones = RangeTombstones.merged(
+      levels.flatMap(({ rangeTombstones }) => rangeTombstones),
       snapshots,
     )
-    this.anyUnmapped = parts.some(({ unmappedBytes }) => unmappedBytes > 0)
-    this.bytes = parts.reduce((sum, { bytes }) => sum + bytes, 0)
-    this.largestSequence = Math.max(...parts.map(({ largestSequence }) => largestSequence))
+    this.anyUnmapped = levels.some(({ unmappedBytes }) => unmappedBytes > 0)
+    this.bytes = levels.reduce((sum, { bytes }) => sum + bytes, 0)
+    this.largestSequence = Math.max(...levels.map(({ largestSequence }) => largestSequence))
   }
 
   retain(): this {
@@ -87,18 +87,18 @@ export class Version {
   }
 
   release(): void {
-    if (--this.#references === 0) for (const part of this.parts) part.release()
+    if (--this.#references === 0) for (const level of this.levels) level.release()
   }
 
   *tables(): Generator<LiveTable> {
-    for (const level of this.levels) yield* level
+    for (const level of this.tablesByLevel) yield* level
   }
 
   /** The table at this place of `tables()`. */
-  tableAt(place: number): LiveTable | undefined {
-    for (const level of this.levels) {
-      if (place < level.length) return level[place]
-      place -= level.length
+  tableAt(index: number): LiveTable | undefined {
+    for (const level of this.tablesByLevel) {
+      if (index < level.length) return level[index]
+      index -= level.length
     }
     return undefined
   }
@@ -136,26 +136,27 @@ export class Version {
     for (let i = 0; i < tables.length; i++) {
       if (!tables[i]!.anyCold) continue
       if (hash < 0) hash = hashKey(source, start, end)
-      if (tables[i]!.mayHave(hash)) return true
+      if (tables[i]!.mayContain(hash)) return true
     }
     return false
   }
 
   /** Bytes of the tables that hold the range, give or take a block at each of its ends in each table. */
   approximateSize(interval: KeyInterval): number {
-    return this.parts.reduce((sum, part) => sum + part.approximateSize(interval), 0)
+    return this.levels.reduce((sum, level) => sum + level.approximateSize(interval), 0)
   }
 
   /** Returns cursors that together have all records. */
   cursors(guard?: DamageGuard, pattern: AccessPattern = 'sequential'): RecordCursor[] {
-    const cursors: RecordCursor[] = this.levels[0]!.map((table) => table.reader.cursor(pattern, guard))
-    for (const level of this.levels.slice(1)) if (level.length > 0) cursors.push(new LevelCursor(level, guard, pattern))
+    const cursors: RecordCursor[] = this.tablesByLevel[0]!.map((table) => table.reader.cursor(pattern, guard))
+    for (const level of this.tablesByLevel.slice(1))
+      if (level.length > 0) cursors.push(new LevelCursor(level, guard, pattern))
     return cursors
   }
 
   /** As `cursors`, for a short read that ends before the next one begins. They do not read ahead, and keep no file open. */
-  keptCursors(): readonly RecordCursor[] {
-    this.#keptCursors ??= this.cursors(undefined, 'random')
-    return this.#keptCursors
+  cachedCursors(): readonly RecordCursor[] {
+    this.#cachedCursors ??= this.cursors(undefined, 'random')
+    return this.#cachedCursors
   }
 }

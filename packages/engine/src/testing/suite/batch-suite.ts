@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest'
 import type { BatchOperation } from '../../store.js'
 import { bytes, numbered, type SuiteStore } from './suite-store.js'
 
-export function batchSuite(use: SuiteStore): void {
-  const { get, reopen } = use
+export function batchSuite(fixture: SuiteStore): void {
+  const { get, reopen } = fixture
   describe('batches', () => {
     test('can be larger than a memtable', async () => {
       const batch: BatchOperation[] = Array.from({ length: 4000 }, (_, i) =>
@@ -14,36 +14,36 @@ export function batchSuite(use: SuiteStore): void {
               key: numbered(i),
               value: bytes(`value ${i} `.repeat(10)),
               tag: i % 16,
-              expiresAt: use.now + i,
-              writtenAt: i % 3 ? use.now + i : 0,
+              expiresAt: fixture.now + i,
+              writtenAt: i % 3 ? fixture.now + i : 0,
             },
       )
-      expect(await use.store.write(batch)).toBe(4000)
+      expect(await fixture.store.write(batch)).toBe(4000)
       const check = () => {
-        expect([...use.store.scan()]).toHaveLength(2399)
-        expect(use.store.getEntry(numbered(1002))).toMatchObject({
+        expect([...fixture.store.scan()]).toHaveLength(2399)
+        expect(fixture.store.getEntry(numbered(1002))).toMatchObject({
           sequence: 1003,
           tag: 10,
-          expiresAt: use.now + 1002,
+          expiresAt: fixture.now + 1002,
           writtenAt: 0,
         })
-        expect(use.store.getEntry(numbered(1001))?.writtenAt).toBe(use.now + 1001)
-        expect(use.store.getSync(numbered(1003))).toBeUndefined()
+        expect(fixture.store.getEntry(numbered(1001))?.writtenAt).toBe(fixture.now + 1001)
+        expect(fixture.store.getSync(numbered(1003))).toBeUndefined()
       }
       check()
-      if (use.place.persistent) await reopen()
+      if (fixture.location.persistent) await reopen()
       check()
     })
 
     test('the last operation on a key counts', () => {
       const key = bytes('a')
-      use.store.writeSync([
+      fixture.store.writeSync([
         { type: 'put', key, value: bytes('1') },
         { type: 'delete', key },
         { type: 'put', key, value: bytes('2') },
       ])
       expect(get('a')).toBe('2')
-      use.store.writeSync([
+      fixture.store.writeSync([
         { type: 'put', key, value: bytes('3') },
         { type: 'delete', key },
       ])

@@ -6,7 +6,7 @@ import { bytes, collect, numbered, type SuiteStore, text } from './suite-store.j
 const rangeText = ({ gte, lt }: KeyRange) => `[${text(gte)}, ${text(lt) ?? ''})`
 
 /** A change as text: its sequence, what was written, and a dot at the end of a batch. */
-const shown = (change: Change) => {
+const describeChange = (change: Change) => {
   const what =
     change.type === 'put'
       ? `${text(change.key)}=${text(change.value)}`
@@ -17,54 +17,54 @@ const shown = (change: Change) => {
 }
 
 /** Open the store with `changesBytes` of some MiB. */
-export function changesSuite(use: SuiteStore): void {
-  const { put, remove, reopen } = use
+export function changesSuite(fixture: SuiteStore): void {
+  const { put, remove, reopen } = fixture
   const changes = (since: number, limit?: number) =>
-    [...use.store.changes(since, limit === undefined ? {} : { limit })].map(shown)
+    [...fixture.store.changes(since, limit === undefined ? {} : { limit })].map(describeChange)
 
   describe('changes', () => {
     test('have no gap where a write was larger than the segment', async () => {
       put('a', '1')
-      await use.store.flush()
+      await fixture.store.flush()
       put('b', 'large '.repeat(50_000))
-      await use.store.flush()
-      expect([...use.store.changes(0)].map(({ sequence }) => sequence)).toEqual([1, 2])
+      await fixture.store.flush()
+      expect([...fixture.store.changes(0)].map(({ sequence }) => sequence)).toEqual([1, 2])
     })
 
     test('are all writes in order with their properties, also after flushes and a reopen', async () => {
-      use.store.putSync(bytes('a'), bytes('1'), { version: versionMin + 5 })
+      fixture.store.putSync(bytes('a'), bytes('1'), { version: versionMin + 5 })
       remove('a')
-      use.store.putSync(bytes('b'), bytes('2'), { tag: 3, expiresAt: use.now + 5, writtenAt: 77 })
-      await use.store.write([
+      fixture.store.putSync(bytes('b'), bytes('2'), { tag: 3, expiresAt: fixture.now + 5, writtenAt: 77 })
+      await fixture.store.write([
         { type: 'put', key: bytes('c'), value: bytes('3') },
         { type: 'delete', key: bytes('b') },
       ])
-      use.store.deleteRangeSync({ gte: bytes('b'), lt: bytes('d') })
+      fixture.store.deleteRangeSync({ gte: bytes('b'), lt: bytes('d') })
       // An unordered store deletes the keys of a range one by one.
-      const { ordered } = use.store.capabilities
+      const { ordered } = fixture.store.capabilities
       const all = ['1 a=1.', '2 -a.', '3 b=2.', '4 c=3', '5 -b.', ordered ? '6 -[b, d).' : '6 -c.']
       const check = async () => {
         for (let since = 0; since <= 6; since++) expect(changes(since)).toEqual(all.slice(since))
         expect(changes(1, 2)).toEqual(all.slice(1, 3))
         expect(changes(1, 0)).toEqual([])
-        expect((await collect(use.store.changes(2))).map(shown)).toEqual(all.slice(2))
-        const third = [...use.store.changes(2, { limit: 1 })][0]
-        expect(third).toMatchObject({ tag: 3, expiresAt: use.now + 5, writtenAt: 77, version: 3 })
-        const first = [...use.store.changes(0, { limit: 1 })][0]
+        expect((await collect(fixture.store.changes(2))).map(describeChange)).toEqual(all.slice(2))
+        const third = [...fixture.store.changes(2, { limit: 1 })][0]
+        expect(third).toMatchObject({ tag: 3, expiresAt: fixture.now + 5, writtenAt: 77, version: 3 })
+        const first = [...fixture.store.changes(0, { limit: 1 })][0]
         expect(first).toMatchObject({ version: versionMin + 5, writtenAt: wallMsOf(versionMin) })
       }
       await check()
-      await use.store.flush()
+      await fixture.store.flush()
       await check()
-      await use.store.compactRange()
+      await fixture.store.compactRange()
       await check()
-      if (use.place.persistent) await reopen()
+      if (fixture.location.persistent) await reopen()
       await check()
-      await use.store.clear()
+      await fixture.store.clear()
       if (ordered) expect(changes(5)).toEqual(['6 -[b, d).', '7 -[\0, ).'])
       else {
         // A reader that has read all changes must get an error, not an empty result: it has to read the store again.
-        const { sequence } = use.store.stats()
+        const { sequence } = fixture.store.stats()
         for (const since of [5, sequence - 1])
           expect(() => changes(since)).toThrow(expect.objectContaining({ code: 'CASKADE_TOO_OLD' }))
         expect(changes(sequence)).toEqual([])
@@ -73,14 +73,14 @@ export function changesSuite(use: SuiteStore): void {
 
     test('have no gap over many segments, and applied to an empty map they give the same content', async () => {
       for (let i = 0; i < 4000; i++) {
-        if (i % 50 === 49) use.store.deleteRangeSync({ gte: numbered(i - 30), lt: numbered(i - 10) })
-        else if (i % 7 === 3) use.store.deleteSync(numbered(i - 2))
-        else use.store.putSync(numbered(i), bytes(`${i} `.repeat(10)))
-        if (i % 1500 === 1499) await use.store.flush()
+        if (i % 50 === 49) fixture.store.deleteRangeSync({ gte: numbered(i - 30), lt: numbered(i - 10) })
+        else if (i % 7 === 3) fixture.store.deleteSync(numbered(i - 2))
+        else fixture.store.putSync(numbered(i), bytes(`${i} `.repeat(10)))
+        if (i % 1500 === 1499) await fixture.store.flush()
       }
       const model = new Map<string, string>()
       let sequence = 0
-      for await (const change of use.store.changes(0)) {
+      for await (const change of fixture.store.changes(0)) {
         expect(change.sequence).toBe(++sequence)
         if (change.type === 'put') model.set(text(change.key)!, text(change.value)!)
         else if (change.type === 'delete') model.delete(text(change.key)!)
@@ -88,26 +88,26 @@ export function changesSuite(use: SuiteStore): void {
           for (const key of [...model.keys()])
             if (key >= text(change.range.gte)! && key < text(change.range.lt)!) model.delete(key)
       }
-      expect(sequence).toBe(use.store.stats().sequence)
+      expect(sequence).toBe(fixture.store.stats().sequence)
       expect([...model].sort(([a], [b]) => (a < b ? -1 : 1))).toEqual(
-        [...use.store.scan()].map(({ key, value }) => [text(key), text(value)]),
+        [...fixture.store.scan()].map(({ key, value }) => [text(key), text(value)]),
       )
     })
 
     test('do not contain writes that were rolled back', () => {
       put('a', '1')
       expect(() =>
-        use.store.atomic(() => {
+        fixture.store.atomic(() => {
           put('b', '2')
           throw new Error('stop')
         }),
       ).toThrow('stop')
-      use.store.atomic(() => {
+      fixture.store.atomic(() => {
         put('c', '3')
         put('d', '4')
       })
       expect(changes(0)).toEqual(['1 a=1.', '2 c=3', '3 d=4.'])
-      use.store.atomic(() => expect(() => use.store.changes(0)).toThrow(TypeError))
+      fixture.store.atomic(() => expect(() => fixture.store.changes(0)).toThrow(TypeError))
     })
 
     test('with `live` continue with later writes until the signal aborts', async () => {
@@ -115,15 +115,15 @@ export function changesSuite(use: SuiteStore): void {
       const controller = new AbortController()
       const found: string[] = []
       const follow = async () => {
-        for await (const change of use.store.changes(0, { live: true, signal: controller.signal })) {
-          found.push(shown(change))
+        for await (const change of fixture.store.changes(0, { live: true, signal: controller.signal })) {
+          found.push(describeChange(change))
           if (change.sequence === 3) controller.abort(new Error('enough'))
         }
       }
       const following = follow()
       await new Promise((resolve) => setImmediate(resolve))
       expect(found).toEqual(['1 a=1.'])
-      use.store.writeSync([
+      fixture.store.writeSync([
         { type: 'put', key: bytes('b'), value: bytes('2') },
         { type: 'delete', key: bytes('a') },
       ])
@@ -132,24 +132,24 @@ export function changesSuite(use: SuiteStore): void {
     })
 
     test('with `live` end when the store closes', async () => {
-      const following = collect(use.store.changes(0, { live: true }))
+      const following = collect(fixture.store.changes(0, { live: true }))
       following.catch(() => {})
       await new Promise((resolve) => setImmediate(resolve))
-      await use.store.close()
+      await fixture.store.close()
       await expect(following).rejects.toMatchObject({ code: 'CASKADE_CLOSED' })
     })
 
     test('that are no longer kept are refused with an error that has the oldest sequence kept', async () => {
       for (let i = 0; i < 200; i++) {
-        use.store.putSync(numbered(i), new Uint8Array(60_000).fill(i))
-        if (i % 10 === 9) await use.store.flush()
+        fixture.store.putSync(numbered(i), new Uint8Array(60_000).fill(i))
+        if (i % 10 === 9) await fixture.store.flush()
       }
-      await use.store.flush()
+      await fixture.store.flush()
       // An unordered store keeps the changes of all files that were not merged yet, which may be more.
-      if (!use.store.capabilities.ordered) await use.store.compactRange()
+      if (!fixture.store.capabilities.ordered) await fixture.store.compactRange()
       const error = (() => {
         try {
-          use.store.changes(0)
+          fixture.store.changes(0)
         } catch (thrown) {
           return thrown as { code: string; oldest: number }
         }
@@ -158,16 +158,16 @@ export function changesSuite(use: SuiteStore): void {
       expect(error).toMatchObject({ code: 'CASKADE_TOO_OLD' })
       const { oldest } = error!
       expect(oldest).toBeGreaterThan(0)
-      expect([...use.store.changes(oldest)].map(({ sequence }) => sequence)).toEqual(
+      expect([...fixture.store.changes(oldest)].map(({ sequence }) => sequence)).toEqual(
         Array.from({ length: 200 - oldest }, (_, i) => oldest + i + 1),
       )
-      expect(() => use.store.changes(oldest - 1)).toThrow(expect.objectContaining({ oldest }))
+      expect(() => fixture.store.changes(oldest - 1)).toThrow(expect.objectContaining({ oldest }))
     })
 
     test('refuse wrong arguments', () => {
-      expect(() => use.store.changes(-1)).toThrow(RangeError)
-      expect(() => use.store.changes(1.5)).toThrow(RangeError)
-      expect(() => use.store.changes(0, { limit: -1 })).toThrow(RangeError)
+      expect(() => fixture.store.changes(-1)).toThrow(RangeError)
+      expect(() => fixture.store.changes(1.5)).toThrow(RangeError)
+      expect(() => fixture.store.changes(0, { limit: -1 })).toThrow(RangeError)
       expect(changes(99)).toEqual([])
     })
   })

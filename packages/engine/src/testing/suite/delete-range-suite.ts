@@ -3,36 +3,36 @@ import { type KeyRange, keyBytesMax } from '../../store.js'
 import { SeededRandom } from '../seeded-random.js'
 import { bytes, dataBytes, keysOf, numbered, type SuiteStore, text, texts } from './suite-store.js'
 
-export function deleteRangeSuite(use: SuiteStore): void {
-  const { get, put, remove, reopen } = use
+export function deleteRangeSuite(fixture: SuiteStore): void {
+  const { get, put, remove, reopen } = fixture
 
   /** Where the records are: each function moves them there. */
-  const places: [string, () => Promise<void>][] = [
+  const stages: [string, () => Promise<void>][] = [
     ['in memory', async () => {}],
-    ['in tables', () => use.store.flush()],
-    ['compacted', () => use.store.compactRange()],
-    ['reopened', () => (use.place.persistent ? reopen() : Promise.resolve())],
+    ['in tables', () => fixture.store.flush()],
+    ['compacted', () => fixture.store.compactRange()],
+    ['reopened', () => (fixture.location.persistent ? reopen() : Promise.resolve())],
   ]
 
   describe('deleteRange', () => {
-    test.each(places)('removes the records in the range, but no later ones: %s', async (_name, move) => {
+    test.each(stages)('removes the records in the range, but no later ones: %s', async (_name, move) => {
       for (const key of ['a', 'b', 'c', 'd', 'e']) put(key, '1')
       await move()
-      const before = use.store.stats().sequence
-      expect(await use.store.deleteRange({ gte: bytes('b'), lt: bytes('e') })).toBeGreaterThan(before)
+      const before = fixture.store.stats().sequence
+      expect(await fixture.store.deleteRange({ gte: bytes('b'), lt: bytes('e') })).toBeGreaterThan(before)
       const check = async () => {
-        expect(texts(use.store.scan())).toEqual(['a=1', 'c=2', 'e=1'])
-        expect(texts(use.store.scan({ reverse: true }))).toEqual(['e=1', 'c=2', 'a=1'])
+        expect(texts(fixture.store.scan())).toEqual(['a=1', 'c=2', 'e=1'])
+        expect(texts(fixture.store.scan({ reverse: true }))).toEqual(['e=1', 'c=2', 'a=1'])
         expect(['a', 'b', 'c', 'd', 'e'].map(get)).toEqual(['1', undefined, '2', undefined, '1'])
-        expect((await use.store.getMany(['b', 'c'].map(bytes))).map(text)).toEqual([undefined, '2'])
-        expect(use.store.borrow(bytes('d'), 0, 1)).toBeUndefined()
-        expect(use.store.getEntry(bytes('d'))).toBeUndefined()
+        expect((await fixture.store.getMany(['b', 'c'].map(bytes))).map(text)).toEqual([undefined, '2'])
+        expect(fixture.store.borrow(bytes('d'), 0, 1)).toBeUndefined()
+        expect(fixture.store.getEntry(bytes('d'))).toBeUndefined()
       }
       put('c', '2')
       await check()
       await move()
       await check()
-      await use.store.compactRange()
+      await fixture.store.compactRange()
       await check()
       await move()
       await check()
@@ -60,7 +60,7 @@ export function deleteRangeSuite(use: SuiteStore): void {
             (each: string) => each >= high,
             (each: string) => each < low,
           ][shape]!
-          use.store.deleteRangeSync(range)
+          fixture.store.deleteRangeSync(range)
           for (const each of [...model.keys()].filter(inRange)) model.delete(each)
         } else if (random.chance(0.1)) {
           const each = key()
@@ -71,23 +71,23 @@ export function deleteRangeSuite(use: SuiteStore): void {
           put(each, `${i} `.repeat(10))
           model.set(each, `${i} `.repeat(10))
         }
-        if (i % 400 === 399) await use.store.flush()
-        if (i % 1100 === 1099) await use.store.compactRange()
-        if (i % 1300 === 1299 && use.place.persistent) await reopen()
+        if (i % 400 === 399) await fixture.store.flush()
+        if (i % 1100 === 1099) await fixture.store.compactRange()
+        if (i % 1300 === 1299 && fixture.location.persistent) await reopen()
         if (i % 200 !== 199) continue
         const expected = [...model].sort(([a], [b]) => (a < b ? -1 : 1)).map(([k, v]) => `${k}=${v}`)
-        expect(texts(use.store.scan())).toEqual(expected)
-        expect(texts(use.store.scan({ reverse: true }))).toEqual(expected.toReversed())
+        expect(texts(fixture.store.scan())).toEqual(expected)
+        expect(texts(fixture.store.scan({ reverse: true }))).toEqual(expected.toReversed())
         for (let n = 0; n < 30; n++) expect(get(`b${n}`)).toBe(model.get(`b${n}`))
       }
     })
 
     test('is one write in an ordered store', () => {
       for (const key of ['a', 'b', 'c']) put(key, '1')
-      const { sequence } = use.store.stats()
-      const deleted = use.store.deleteRangeSync({ gte: bytes('b') })
-      if (use.store.capabilities.ordered) expect(deleted).toBe(sequence + 1)
-      expect(use.store.stats().sequence).toBe(deleted)
+      const { sequence } = fixture.store.stats()
+      const deleted = fixture.store.deleteRangeSync({ gte: bytes('b') })
+      if (fixture.store.capabilities.ordered) expect(deleted).toBe(sequence + 1)
+      expect(fixture.store.stats().sequence).toBe(deleted)
       expect(put('d', '1')).toBe(deleted + 1)
     })
 
@@ -99,149 +99,149 @@ export function deleteRangeSuite(use: SuiteStore): void {
         { lt: new Uint8Array(0) },
         { prefix: bytes('b'), gte: bytes('c') },
       ])
-        expect(use.store.deleteRangeSync(range)).toBe(3)
-      expect(keysOf(use.store.scan())).toEqual(['a', 'b', 'c'])
-      use.store.deleteRangeSync({})
-      expect(keysOf(use.store.scan())).toEqual([])
+        expect(fixture.store.deleteRangeSync(range)).toBe(3)
+      expect(keysOf(fixture.store.scan())).toEqual(['a', 'b', 'c'])
+      fixture.store.deleteRangeSync({})
+      expect(keysOf(fixture.store.scan())).toEqual([])
     })
 
     test('accepts the smallest and the largest keys as bounds', () => {
       const keys = [Uint8Array.of(0), Uint8Array.of(0, 0), Uint8Array.of(255), new Uint8Array(keyBytesMax).fill(255)]
-      const left = () => [...use.store.scan({ keysOnly: true })].map(({ key }) => key.length)
-      for (const key of keys) use.store.putSync(key, bytes(''))
-      use.store.deleteRangeSync({ gt: keys[3]! })
-      use.store.deleteRangeSync({ lt: keys[0]! })
+      const left = () => [...fixture.store.scan({ keysOnly: true })].map(({ key }) => key.length)
+      for (const key of keys) fixture.store.putSync(key, bytes(''))
+      fixture.store.deleteRangeSync({ gt: keys[3]! })
+      fixture.store.deleteRangeSync({ lt: keys[0]! })
       expect(left()).toEqual([1, 2, 1, keyBytesMax])
-      use.store.deleteRangeSync({ gt: keys[2]! })
+      fixture.store.deleteRangeSync({ gt: keys[2]! })
       expect(left()).toEqual([1, 2, 1])
-      use.store.deleteRangeSync({ lte: keys[0]! })
+      fixture.store.deleteRangeSync({ lte: keys[0]! })
       expect(left()).toEqual([2, 1])
     })
 
     test('in an atomic batch happens in order with the other writes, and is rolled back with them', async () => {
       for (const key of ['a', 'b', 'c']) put(key, '1')
-      use.store.atomic(() => {
+      fixture.store.atomic(() => {
         put('b', '2')
-        use.store.deleteRangeSync({ gte: bytes('b') })
-        expect(keysOf(use.store.scan())).toEqual(['a'])
+        fixture.store.deleteRangeSync({ gte: bytes('b') })
+        expect(keysOf(fixture.store.scan())).toEqual(['a'])
         put('c', '3')
-        expect(texts(use.store.scan())).toEqual(['a=1', 'c=3'])
+        expect(texts(fixture.store.scan())).toEqual(['a=1', 'c=3'])
       })
-      const { sequence } = use.store.stats()
+      const { sequence } = fixture.store.stats()
       expect(() =>
-        use.store.atomic(() => {
-          use.store.deleteRangeSync({})
-          expect(keysOf(use.store.scan())).toEqual([])
+        fixture.store.atomic(() => {
+          fixture.store.deleteRangeSync({})
+          expect(keysOf(fixture.store.scan())).toEqual([])
           put('z', '1')
           throw new Error('stop')
         }),
       ).toThrow('stop')
-      use.store.atomic(() => {
+      fixture.store.atomic(() => {
         put('d', '4')
         expect(() =>
-          use.store.atomic(() => {
-            use.store.deleteRangeSync({ gte: bytes('c') })
+          fixture.store.atomic(() => {
+            fixture.store.deleteRangeSync({ gte: bytes('c') })
             expect(get('d')).toBeUndefined()
             throw new Error('stop')
           }),
         ).toThrow('stop')
         expect(get('d')).toBe('4')
       })
-      expect(use.store.stats().sequence).toBe(sequence + 1)
-      const check = () => expect(texts(use.store.scan())).toEqual(['a=1', 'c=3', 'd=4'])
+      expect(fixture.store.stats().sequence).toBe(sequence + 1)
+      const check = () => expect(texts(fixture.store.scan())).toEqual(['a=1', 'c=3', 'd=4'])
       check()
-      if (use.place.persistent) await reopen()
+      if (fixture.location.persistent) await reopen()
       check()
     })
 
     test('works in a batch that is larger than a memtable', async () => {
-      for (let i = 0; i < 100; i++) use.store.putSync(numbered(i), bytes('old'))
-      use.store.atomic(() => {
-        use.store.deleteRangeSync({ gte: numbered(50) })
-        for (let i = 0; i < 2000; i++) use.store.putSync(bytes(`new ${i}`), bytes('x'.repeat(100)))
-        use.store.deleteRangeSync({ prefix: bytes('new 1') })
+      for (let i = 0; i < 100; i++) fixture.store.putSync(numbered(i), bytes('old'))
+      fixture.store.atomic(() => {
+        fixture.store.deleteRangeSync({ gte: numbered(50) })
+        for (let i = 0; i < 2000; i++) fixture.store.putSync(bytes(`new ${i}`), bytes('x'.repeat(100)))
+        fixture.store.deleteRangeSync({ prefix: bytes('new 1') })
       })
-      const check = () => expect([...use.store.scan({ keysOnly: true })]).toHaveLength(50 + 2000 - 1111)
+      const check = () => expect([...fixture.store.scan({ keysOnly: true })]).toHaveLength(50 + 2000 - 1111)
       check()
-      if (use.place.persistent) await reopen()
+      if (fixture.location.persistent) await reopen()
       check()
     })
 
     test('does not change open snapshots', async () => {
-      if (!use.store.capabilities.snapshots) return
+      if (!fixture.store.capabilities.snapshots) return
       for (const key of ['a', 'b', 'c']) put(key, '1')
-      const first = use.store.snapshot()
-      use.store.deleteRangeSync({ gte: bytes('b') })
-      const second = use.store.snapshot()
+      const first = fixture.store.snapshot()
+      fixture.store.deleteRangeSync({ gte: bytes('b') })
+      const second = fixture.store.snapshot()
       put('b', '2')
-      use.store.deleteRangeSync({ lt: bytes('b') })
-      for (const [, move] of places.slice(0, 3)) {
+      fixture.store.deleteRangeSync({ lt: bytes('b') })
+      for (const [, move] of stages.slice(0, 3)) {
         await move()
-        await use.store.compactRange()
-        expect(texts(use.store.scan({ snapshot: first }))).toEqual(['a=1', 'b=1', 'c=1'])
-        expect(texts(use.store.scan({ snapshot: second }))).toEqual(['a=1'])
-        expect(text(use.store.getSync(bytes('c'), { snapshot: first }))).toBe('1')
-        expect(use.store.getSync(bytes('c'), { snapshot: second })).toBeUndefined()
-        expect(texts(use.store.scan())).toEqual(['b=2'])
+        await fixture.store.compactRange()
+        expect(texts(fixture.store.scan({ snapshot: first }))).toEqual(['a=1', 'b=1', 'c=1'])
+        expect(texts(fixture.store.scan({ snapshot: second }))).toEqual(['a=1'])
+        expect(text(fixture.store.getSync(bytes('c'), { snapshot: first }))).toBe('1')
+        expect(fixture.store.getSync(bytes('c'), { snapshot: second })).toBeUndefined()
+        expect(texts(fixture.store.scan())).toEqual(['b=2'])
       }
       first.close()
-      await use.store.compactRange()
-      expect(texts(use.store.scan({ snapshot: second }))).toEqual(['a=1'])
+      await fixture.store.compactRange()
+      expect(texts(fixture.store.scan({ snapshot: second }))).toEqual(['a=1'])
       second.close()
-      await use.store.compactRange()
-      expect(texts(use.store.scan())).toEqual(['b=2'])
+      await fixture.store.compactRange()
+      expect(texts(fixture.store.scan())).toEqual(['b=2'])
     })
 
     test('does not change running scans', async () => {
-      for (let i = 0; i < 2000; i++) use.store.putSync(numbered(i), bytes('x'.repeat(50)))
-      const scans = [use.store.scan(), use.store.scan({ reverse: true })].map((scan) => scan[Symbol.iterator]())
+      for (let i = 0; i < 2000; i++) fixture.store.putSync(numbered(i), bytes('x'.repeat(50)))
+      const scans = [fixture.store.scan(), fixture.store.scan({ reverse: true })].map((scan) => scan[Symbol.iterator]())
       scans[1]!.next()
-      use.store.deleteRangeSync({ gte: numbered(3) })
-      await use.store.compactRange()
+      fixture.store.deleteRangeSync({ gte: numbered(3) })
+      await fixture.store.compactRange()
       expect([...{ [Symbol.iterator]: () => scans[0]! }]).toHaveLength(2000)
       expect([...{ [Symbol.iterator]: () => scans[1]! }]).toHaveLength(1999)
-      expect([...use.store.scan()]).toHaveLength(3)
+      expect([...fixture.store.scan()]).toHaveLength(3)
     })
 
     test('frees disk space after a compaction', async () => {
-      for (let i = 0; i < 5000; i++) use.store.putSync(numbered(i), bytes(`${i} `.repeat(30)))
-      await use.store.compactRange()
-      const full = use.store.stats()
-      use.store.deleteRangeSync({ gte: numbered(10) })
-      await use.store.flush()
-      expect([...use.store.scan()]).toHaveLength(10)
-      await use.store.compactRange()
-      const empty = use.store.stats()
+      for (let i = 0; i < 5000; i++) fixture.store.putSync(numbered(i), bytes(`${i} `.repeat(30)))
+      await fixture.store.compactRange()
+      const full = fixture.store.stats()
+      fixture.store.deleteRangeSync({ gte: numbered(10) })
+      await fixture.store.flush()
+      expect([...fixture.store.scan()]).toHaveLength(10)
+      await fixture.store.compactRange()
+      const empty = fixture.store.stats()
       expect(empty.keysEstimate).toBe(10)
-      if (use.place.persistent) expect(dataBytes(empty)).toBeLessThan(dataBytes(full) / 2)
+      if (fixture.location.persistent) expect(dataBytes(empty)).toBeLessThan(dataBytes(full) / 2)
     })
 
     test('refuses bounds that are not bytes', async () => {
       put('a', '1')
-      expect(() => use.store.deleteRangeSync({ gte: 'a' as never })).toThrow(TypeError)
-      expect(() => use.store.deleteRangeSync(undefined as never)).toThrow(TypeError)
-      await expect(use.store.deleteRange({ lt: 7 as never })).rejects.toThrow(TypeError)
-      expect(() => use.store.approximateSize({ prefix: 'a' as never })).toThrow(TypeError)
-      expect(keysOf(use.store.scan())).toEqual(['a'])
+      expect(() => fixture.store.deleteRangeSync({ gte: 'a' as never })).toThrow(TypeError)
+      expect(() => fixture.store.deleteRangeSync(undefined as never)).toThrow(TypeError)
+      await expect(fixture.store.deleteRange({ lt: 7 as never })).rejects.toThrow(TypeError)
+      expect(() => fixture.store.approximateSize({ prefix: 'a' as never })).toThrow(TypeError)
+      expect(keysOf(fixture.store.scan())).toEqual(['a'])
     })
   })
 
   describe('approximateSize', () => {
     test('is roughly proportional to the part of the records in the range', async () => {
-      expect(use.store.approximateSize({ prefix: bytes('none') })).toBe(0)
-      for (let i = 0; i < 3000; i++) use.store.putSync(numbered(i), bytes(`${i} `.repeat(10)))
-      for (const [, move] of places) {
+      expect(fixture.store.approximateSize({ prefix: bytes('none') })).toBe(0)
+      for (let i = 0; i < 3000; i++) fixture.store.putSync(numbered(i), bytes(`${i} `.repeat(10)))
+      for (const [, move] of stages) {
         await move()
-        const whole = use.store.approximateSize({})
-        const half = use.store.approximateSize({ lt: numbered(1500) })
-        const tenth = use.store.approximateSize({ gte: numbered(300), lt: numbered(600) })
-        expect(whole).toBeGreaterThan(3000 * 10)
-        expect(half / whole).toBeGreaterThan(0.3)
-        expect(half / whole).toBeLessThan(0.7)
-        expect(tenth / whole).toBeGreaterThan(0.03)
-        expect(tenth / whole).toBeLessThan(0.25)
-        expect(use.store.approximateSize({ gte: bytes('zzz') })).toBe(0)
-        expect(use.store.approximateSize({ gte: numbered(9), lt: numbered(9) })).toBe(0)
+        const total = fixture.store.approximateSize({})
+        const half = fixture.store.approximateSize({ lt: numbered(1500) })
+        const tenth = fixture.store.approximateSize({ gte: numbered(300), lt: numbered(600) })
+        expect(total).toBeGreaterThan(3000 * 10)
+        expect(half / total).toBeGreaterThan(0.3)
+        expect(half / total).toBeLessThan(0.7)
+        expect(tenth / total).toBeGreaterThan(0.03)
+        expect(tenth / total).toBeLessThan(0.25)
+        expect(fixture.store.approximateSize({ gte: bytes('zzz') })).toBe(0)
+        expect(fixture.store.approximateSize({ gte: numbered(9), lt: numbered(9) })).toBe(0)
       }
     })
   })

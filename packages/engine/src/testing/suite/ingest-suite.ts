@@ -7,27 +7,27 @@ function* records(count: number, value: (i: number) => string, every = 1): Gener
   for (let i = 0; i < count; i += every) yield { key: numbered(i), value: bytes(value(i)) }
 }
 
-export function ingestSuite(use: SuiteStore): void {
-  const { reopen } = use
+export function ingestSuite(fixture: SuiteStore): void {
+  const { reopen } = fixture
   /** Where the records are: each function moves them there. */
-  const places = () => [
+  const stages = () => [
     async () => {},
-    () => use.store.flush(),
-    () => use.store.compactRange(),
-    ...(use.place.persistent ? [reopen] : []),
+    () => fixture.store.flush(),
+    () => fixture.store.compactRange(),
+    ...(fixture.location.persistent ? [reopen] : []),
   ]
 
   describe('ingest', () => {
     test('replaces records written before it, and not those written after it', async () => {
-      for (let i = 0; i < 1500; i++) use.store.putSync(numbered(i), bytes(`before ${i}`))
-      await use.store.flush()
-      for (let i = 0; i < 1500; i += 5) use.store.deleteSync(numbered(i))
-      const before = use.store.stats().sequence
-      const sequence = await use.store.ingest(records(1500, (i) => `ingested ${i}`, 2))
+      for (let i = 0; i < 1500; i++) fixture.store.putSync(numbered(i), bytes(`before ${i}`))
+      await fixture.store.flush()
+      for (let i = 0; i < 1500; i += 5) fixture.store.deleteSync(numbered(i))
+      const before = fixture.store.stats().sequence
+      const sequence = await fixture.store.ingest(records(1500, (i) => `ingested ${i}`, 2))
       expect(sequence).toBe(before + 1)
-      expect(use.store.stats().sequence).toBe(sequence)
-      expect(use.store.putSync(numbered(4), bytes('after'))).toBe(sequence + 1)
-      use.store.deleteSync(numbered(6))
+      expect(fixture.store.stats().sequence).toBe(sequence)
+      expect(fixture.store.putSync(numbered(4), bytes('after'))).toBe(sequence + 1)
+      fixture.store.deleteSync(numbered(6))
       const expected = new Map<string, string>()
       for (let i = 0; i < 1500; i++) {
         if (i % 2 === 0) expected.set(text(numbered(i))!, `ingested ${i}`)
@@ -35,30 +35,30 @@ export function ingestSuite(use: SuiteStore): void {
       }
       expected.set(text(numbered(4))!, 'after')
       expected.delete(text(numbered(6))!)
-      for (const move of places()) {
+      for (const move of stages()) {
         await move()
-        expect(texts(use.store.scan())).toEqual([...expected].map(([key, value]) => `${key}=${value}`))
-        for (let i = 0; i < 1500; i += 7) expect(use.get(text(numbered(i))!)).toBe(expected.get(text(numbered(i))!))
-        expect(use.store.getEntry(numbered(2))?.sequence).toBe(sequence)
+        expect(texts(fixture.store.scan())).toEqual([...expected].map(([key, value]) => `${key}=${value}`))
+        for (let i = 0; i < 1500; i += 7) expect(fixture.get(text(numbered(i))!)).toBe(expected.get(text(numbered(i))!))
+        expect(fixture.store.getEntry(numbered(2))?.sequence).toBe(sequence)
       }
     })
 
     test('keeps the properties of records', async () => {
-      await use.store.ingest([
-        { key: bytes('a'), value: bytes('1'), expiresAt: use.now + 10, tag: 3, writtenAt: 77 },
+      await fixture.store.ingest([
+        { key: bytes('a'), value: bytes('1'), expiresAt: fixture.now + 10, tag: 3, writtenAt: 77 },
         { key: bytes('b'), value: bytes(''), tag: 15 },
         { key: bytes('c'), value: new Uint8Array(200_000).fill(7) },
         { key: bytes('d'), value: bytes('4'), version: versionMin + 7 },
       ])
-      for (const move of places()) {
+      for (const move of stages()) {
         await move()
-        expect(use.store.getEntry(bytes('a'))).toMatchObject({ expiresAt: use.now + 10, tag: 3, writtenAt: 77 })
-        expect(use.store.getEntry(bytes('b'))).toMatchObject({ expiresAt: 0, tag: 15, writtenAt: 0 })
-        expect(use.store.getSync(bytes('c'))).toHaveLength(200_000)
-        expect(use.store.getEntry(bytes('d'))?.version).toBe(versionMin + 7)
+        expect(fixture.store.getEntry(bytes('a'))).toMatchObject({ expiresAt: fixture.now + 10, tag: 3, writtenAt: 77 })
+        expect(fixture.store.getEntry(bytes('b'))).toMatchObject({ expiresAt: 0, tag: 15, writtenAt: 0 })
+        expect(fixture.store.getSync(bytes('c'))).toHaveLength(200_000)
+        expect(fixture.store.getEntry(bytes('d'))?.version).toBe(versionMin + 7)
       }
-      use.now += 10
-      expect(keysOf(use.store.scan())).toEqual(['b', 'c', 'd'])
+      fixture.now += 10
+      expect(keysOf(fixture.store.scan())).toEqual(['b', 'c', 'd'])
     })
 
     test('keeps the longest keys and long values, also if the caller reuses its arrays', async () => {
@@ -69,8 +69,8 @@ export function ingestSuite(use: SuiteStore): void {
         const key = keyOf(0)
         for (const i of sizes.keys()) yield { key: key.fill(i, 65_534), value: contentOf(i) }
       }
-      await use.store.ingest(reusing())
-      for (const i of sizes.keys()) expect(contentOf(i).equals(use.store.getSync(keyOf(i))!)).toBe(true)
+      await fixture.store.ingest(reusing())
+      for (const i of sizes.keys()) expect(contentOf(i).equals(fixture.store.getSync(keyOf(i))!)).toBe(true)
     })
 
     test('accepts asynchronous and empty streams', async () => {
@@ -81,20 +81,20 @@ export function ingestSuite(use: SuiteStore): void {
           yield record
         }
       }
-      expect(await use.store.ingest([])).toBe(0)
-      expect(await use.store.ingest(slowly())).toBe(1)
-      expect(keysOf(use.store.scan())).toHaveLength(3000)
-      expect(await use.store.ingest(records(0, String))).toBe(1)
+      expect(await fixture.store.ingest([])).toBe(0)
+      expect(await fixture.store.ingest(slowly())).toBe(1)
+      expect(keysOf(fixture.store.scan())).toHaveLength(3000)
+      expect(await fixture.store.ingest(records(0, String))).toBe(1)
     })
 
     test('loses no record when other writes are made meanwhile', async () => {
       let done = false
-      const ingested = use.store.ingest(records(4000, (i) => `ingested ${i}`, 2)).finally(() => {
+      const ingested = fixture.store.ingest(records(4000, (i) => `ingested ${i}`, 2)).finally(() => {
         done = true
       })
       const written: { sequence: number; i: number }[] = []
       for (let i = 0; !done; i = (i + 13) % 4000) {
-        written.push({ sequence: use.store.putSync(numbered(i), bytes(`written ${written.length}`)), i })
+        written.push({ sequence: fixture.store.putSync(numbered(i), bytes(`written ${written.length}`)), i })
         if (written.length % 50 === 0) await new Promise((resolve) => setImmediate(resolve))
       }
       const sequence = await ingested
@@ -102,22 +102,22 @@ export function ingestSuite(use: SuiteStore): void {
       for (const [n, { i }] of written.entries()) if (written[n]!.sequence < sequence) expected.set(i, `written ${n}`)
       for (let i = 0; i < 4000; i += 2) expected.set(i, `ingested ${i}`)
       for (const [n, { i }] of written.entries()) if (written[n]!.sequence > sequence) expected.set(i, `written ${n}`)
-      for (const move of places()) {
+      for (const move of stages()) {
         await move()
-        expect(texts(use.store.scan())).toEqual(
+        expect(texts(fixture.store.scan())).toEqual(
           [...expected].sort(([a], [b]) => a - b).map(([i, value]) => `${text(numbered(i))}=${value}`),
         )
       }
     })
 
     test('does not change running scans', async () => {
-      for (let i = 0; i < 10; i++) use.store.putSync(numbered(i), bytes('old'))
-      const scan = use.store.scan()[Symbol.iterator]()
+      for (let i = 0; i < 10; i++) fixture.store.putSync(numbered(i), bytes('old'))
+      const scan = fixture.store.scan()[Symbol.iterator]()
       const first = scan.next()
-      await use.store.ingest(records(10, () => 'new'))
+      await fixture.store.ingest(records(10, () => 'new'))
       const rest = [first.value!, ...{ [Symbol.iterator]: () => scan }]
       expect(rest.map(({ value }) => text(value))).toEqual(Array(10).fill('old'))
-      expect(use.get(text(numbered(3))!)).toBe('new')
+      expect(fixture.get(text(numbered(3))!)).toBe('new')
     })
 
     test.each<[string, IngestRecord[], RegExp]>([
@@ -143,15 +143,15 @@ export function ingestSuite(use: SuiteStore): void {
       ['a tag too large', [{ key: bytes('a'), value: bytes('1'), tag: 16 }], /a tag is/],
       ['a version too small', [{ key: bytes('a'), value: bytes('1'), version: 1 }], /a version is/],
     ])('writes nothing if the stream has %s', async (name, bad, message) => {
-      if (name === 'keys that descend' && !use.store.capabilities.ordered) return
-      use.put('kept', 'value')
+      if (name === 'keys that descend' && !fixture.store.capabilities.ordered) return
+      fixture.put('kept', 'value')
       const good = Array.from({ length: 2000 }, (_, i) => ({
         key: bytes(`0 ${text(numbered(i))}`),
         value: bytes('good'),
       }))
-      await expect(use.store.ingest([...good, ...bad])).rejects.toThrow(message)
-      expect(texts(use.store.scan())).toEqual(['kept=value'])
-      expect(use.store.stats().sequence).toBe(1)
+      await expect(fixture.store.ingest([...good, ...bad])).rejects.toThrow(message)
+      expect(texts(fixture.store.scan())).toEqual(['kept=value'])
+      expect(fixture.store.stats().sequence).toBe(1)
     })
 
     test('writes nothing if the stream throws, or after an abort', async () => {
@@ -160,7 +160,7 @@ export function ingestSuite(use: SuiteStore): void {
         yield* records(5000, (i) => `${i} `.repeat(100))
         throw failure
       }
-      await expect(use.store.ingest(broken())).rejects.toBe(failure)
+      await expect(fixture.store.ingest(broken())).rejects.toBe(failure)
       const controller = new AbortController()
       function* aborting() {
         for (const record of records(20_000, (i) => `${i} `.repeat(20))) {
@@ -168,11 +168,11 @@ export function ingestSuite(use: SuiteStore): void {
           yield record
         }
       }
-      await expect(use.store.ingest(aborting(), { signal: controller.signal })).rejects.toBe(failure)
-      await expect(use.store.ingest([], { signal: AbortSignal.abort(failure) })).rejects.toBe(failure)
-      expect(keysOf(use.store.scan())).toEqual([])
-      expect(use.store.stats().sequence).toBe(0)
-      expect(() => use.store.atomic(() => use.store.ingest([]))).toThrow(TypeError)
+      await expect(fixture.store.ingest(aborting(), { signal: controller.signal })).rejects.toBe(failure)
+      await expect(fixture.store.ingest([], { signal: AbortSignal.abort(failure) })).rejects.toBe(failure)
+      expect(keysOf(fixture.store.scan())).toEqual([])
+      expect(fixture.store.stats().sequence).toBe(0)
+      expect(() => fixture.store.atomic(() => fixture.store.ingest([]))).toThrow(TypeError)
     })
   })
 }

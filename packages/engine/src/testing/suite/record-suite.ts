@@ -6,58 +6,62 @@ import { SeededRandom } from '../seeded-random.js'
 import { stampOptions } from '../stamp-options.js'
 import { bytes, keysOf, numbered, type SuiteStore, text, texts } from './suite-store.js'
 
-export function recordSuite(use: SuiteStore): void {
-  const { get, put, reopen } = use
+export function recordSuite(fixture: SuiteStore): void {
+  const { get, put, reopen } = fixture
   describe('one record', () => {
     test('every read returns the newest value, and nothing after a delete', async () => {
       expect(get('a')).toBeUndefined()
       put('a', '1')
       expect(get('a')).toBe('1')
-      await use.store.put(bytes('a'), bytes('2'))
-      expect(text(await use.store.get(bytes('a')))).toBe('2')
-      expect((await use.store.getMany([bytes('b'), bytes('a'), bytes('a')])).map(text)).toEqual([undefined, '2', '2'])
-      expect(use.store.getEntry(bytes('a'))).toMatchObject({ sequence: 2, expiresAt: 0, tag: 0, writtenAt: 0 })
-      await use.store.delete(bytes('a'))
+      await fixture.store.put(bytes('a'), bytes('2'))
+      expect(text(await fixture.store.get(bytes('a')))).toBe('2')
+      expect((await fixture.store.getMany([bytes('b'), bytes('a'), bytes('a')])).map(text)).toEqual([
+        undefined,
+        '2',
+        '2',
+      ])
+      expect(fixture.store.getEntry(bytes('a'))).toMatchObject({ sequence: 2, expiresAt: 0, tag: 0, writtenAt: 0 })
+      await fixture.store.delete(bytes('a'))
       expect(get('a')).toBeUndefined()
-      expect(await use.store.get(bytes('a'))).toBeUndefined()
-      expect(use.store.getEntry(bytes('a'))).toBeUndefined()
-      expect(use.store.borrow(bytes('a'), 0, 1)).toBeUndefined()
-      expect(keysOf(use.store.scan())).toEqual([])
+      expect(await fixture.store.get(bytes('a'))).toBeUndefined()
+      expect(fixture.store.getEntry(bytes('a'))).toBeUndefined()
+      expect(fixture.store.borrow(bytes('a'), 0, 1)).toBeUndefined()
+      expect(keysOf(fixture.store.scan())).toEqual([])
     })
 
     test('getMany returns values in the order of the keys, which may be absent or repeated', async () => {
-      const { store } = use
+      const { store } = fixture
       // With one hash tag all keys are in one table of the keydir, and some have the same fingerprint.
       const key = (i: number) => bytes(`{tag}${i}`)
       for (let i = 0; i < 20_000; i++) store.putSync(key(i), bytes(`value ${i}`))
       const snapshot = store.snapshot()
       for (let i = 0; i < 20_000; i += 5) store.deleteSync(key(i))
-      const asked = Array.from({ length: 500 }, (_, n) => (n * 7919) % 20_100)
-      const before = asked.map((i) => (i < 20_000 ? `value ${i}` : undefined))
-      const after = before.map((value, n) => (asked[n]! % 5 === 0 ? undefined : value))
-      expect((await store.getMany(asked.map(key))).map(text)).toEqual(after)
-      expect((await store.getMany(asked.map(key), { snapshot })).map(text)).toEqual(before)
+      const requested = Array.from({ length: 500 }, (_, n) => (n * 7919) % 20_100)
+      const before = requested.map((i) => (i < 20_000 ? `value ${i}` : undefined))
+      const after = before.map((value, n) => (requested[n]! % 5 === 0 ? undefined : value))
+      expect((await store.getMany(requested.map(key))).map(text)).toEqual(after)
+      expect((await store.getMany(requested.map(key), { snapshot })).map(text)).toEqual(before)
       await expect(store.getMany([key(1), new Uint8Array(0)])).rejects.toThrow(RangeError)
       snapshot.close()
     })
 
     test('putFrom, borrow and deleteFrom work on slices of larger buffers', () => {
       const source = bytes('<key|value>')
-      expect(use.store.putFrom(source, 1, 4, source, 5, 10, 0, 3, 1_790_000_000_000)).toBe(1)
-      const borrowed = use.store.borrow(bytes('?key?'), 1, 4)!
+      expect(fixture.store.putFrom(source, 1, 4, source, 5, 10, 0, 3, 1_790_000_000_000)).toBe(1)
+      const borrowed = fixture.store.borrow(bytes('?key?'), 1, 4)!
       expect(text(borrowed.bytes.subarray(borrowed.valueStart, borrowed.valueEnd))).toBe('value')
       expect(borrowed).toMatchObject({ sequence: 1, expiresAt: 0, tag: 3, stamp: 1_790_000_000_000 })
-      expect(use.store.deleteFrom(source, 1, 4)).toBe(2)
+      expect(fixture.store.deleteFrom(source, 1, 4)).toBe(2)
       expect(get('key')).toBeUndefined()
     })
 
     test('a borrowed record has the whole value, from memory and from tables', async () => {
-      for (let i = 0; i < 500; i++) use.store.putSync(numbered(i), bytes(`value ${i}`.repeat(20)))
-      for (const move of [() => {}, () => use.store.flush(), () => use.store.compactRange()]) {
+      for (let i = 0; i < 500; i++) fixture.store.putSync(numbered(i), bytes(`value ${i}`.repeat(20)))
+      for (const move of [() => {}, () => fixture.store.flush(), () => fixture.store.compactRange()]) {
         await move()
         for (let i = 0; i < 500; i += 7) {
           const key = numbered(i)
-          const borrowed = use.store.borrow(key, 0, key.length)!
+          const borrowed = fixture.store.borrow(key, 0, key.length)!
           expect(text(borrowed.bytes.subarray(borrowed.valueStart, borrowed.valueEnd))).toBe(`value ${i}`.repeat(20))
         }
       }
@@ -66,48 +70,48 @@ export function recordSuite(use: SuiteStore): void {
     test('the caller may change all bytes that it has passed or received', async () => {
       const key = bytes('key')
       const value = bytes('value')
-      use.store.putSync(key, value)
+      fixture.store.putSync(key, value)
       key.fill(0)
       value.fill(0)
       expect(get('key')).toBe('value')
-      for (const move of [() => {}, () => use.store.flush()]) {
+      for (const move of [() => {}, () => fixture.store.flush()]) {
         await move()
-        use.store.getSync(bytes('key'))!.fill(0)
-        const entry = use.store.getEntry(bytes('key'))!
+        fixture.store.getSync(bytes('key'))!.fill(0)
+        const entry = fixture.store.getEntry(bytes('key'))!
         entry.value.fill(0)
         entry.key.fill(0)
-        for (const scanned of use.store.scan()) {
+        for (const scanned of fixture.store.scan()) {
           scanned.value.fill(0)
           scanned.key.fill(0)
         }
         expect(get('key')).toBe('value')
-        expect(texts(use.store.scan())).toEqual(['key=value'])
+        expect(texts(fixture.store.scan())).toEqual(['key=value'])
       }
     })
 
     test('values can be empty, and keys and values can have any bytes', () => {
       for (let byte = 0; byte < 256; byte++) {
-        use.store.putSync(Uint8Array.of(byte), Uint8Array.of(byte, 0, 255))
-        use.store.putSync(Uint8Array.of(0, byte), new Uint8Array(0))
+        fixture.store.putSync(Uint8Array.of(byte), Uint8Array.of(byte, 0, 255))
+        fixture.store.putSync(Uint8Array.of(0, byte), new Uint8Array(0))
       }
-      expect(use.store.getSync(Uint8Array.of(0, 7))).toHaveLength(0)
+      expect(fixture.store.getSync(Uint8Array.of(0, 7))).toHaveLength(0)
       for (let byte = 0; byte < 256; byte++)
-        expect(Buffer.compare(use.store.getSync(Uint8Array.of(byte))!, Uint8Array.of(byte, 0, 255))).toBe(0)
-      const keys = [...use.store.scan()].map(({ key }) => key)
+        expect(Buffer.compare(fixture.store.getSync(Uint8Array.of(byte))!, Uint8Array.of(byte, 0, 255))).toBe(0)
+      const keys = [...fixture.store.scan()].map(({ key }) => key)
       expect(keys).toHaveLength(512)
       for (let i = 1; i < keys.length; i++) expect(compareBytes(keys[i - 1]!, keys[i]!)).toBeLessThan(0)
     })
 
     test('keys can be prefixes of each other, up to the longest key', async () => {
       const lengths = [1, 2, 3, 4, 5, 7, 8, 9, 255, 256, 257, 4095, 4096, keyBytesMax - 1, keyBytesMax]
-      for (const length of lengths) use.store.putSync(new Uint8Array(length).fill(0x61), bytes(String(length)))
-      for (const move of [() => {}, () => use.store.flush(), () => use.store.compactRange(), reopen]) {
-        if (move !== reopen || use.place.persistent) await move()
+      for (const length of lengths) fixture.store.putSync(new Uint8Array(length).fill(0x61), bytes(String(length)))
+      for (const move of [() => {}, () => fixture.store.flush(), () => fixture.store.compactRange(), reopen]) {
+        if (move !== reopen || fixture.location.persistent) await move()
         for (const length of lengths)
-          expect(text(use.store.getSync(new Uint8Array(length).fill(0x61)))).toBe(String(length))
-        expect(use.store.getSync(new Uint8Array(6).fill(0x61))).toBeUndefined()
-        expect([...use.store.scan()].map(({ key }) => key.length)).toEqual(lengths)
-        expect([...use.store.scan({ reverse: true })].map(({ key }) => key.length)).toEqual(lengths.toReversed())
+          expect(text(fixture.store.getSync(new Uint8Array(length).fill(0x61)))).toBe(String(length))
+        expect(fixture.store.getSync(new Uint8Array(6).fill(0x61))).toBeUndefined()
+        expect([...fixture.store.scan()].map(({ key }) => key.length)).toEqual(lengths)
+        expect([...fixture.store.scan({ reverse: true })].map(({ key }) => key.length)).toEqual(lengths.toReversed())
       }
     })
 
@@ -122,11 +126,11 @@ export function recordSuite(use: SuiteStore): void {
             size,
           ),
       )
-      for (const [i, value] of values.entries()) use.store.putSync(numbered(i), value)
-      for (const move of [() => {}, () => use.store.flush(), () => use.store.compactRange(), reopen]) {
-        if (move !== reopen || use.place.persistent) await move()
+      for (const [i, value] of values.entries()) fixture.store.putSync(numbered(i), value)
+      for (const move of [() => {}, () => fixture.store.flush(), () => fixture.store.compactRange(), reopen]) {
+        if (move !== reopen || fixture.location.persistent) await move()
         for (const [i, value] of values.entries())
-          expect(Buffer.compare(use.store.getSync(numbered(i))!, value), `${value.length} bytes`).toBe(0)
+          expect(Buffer.compare(fixture.store.getSync(numbered(i))!, value), `${value.length} bytes`).toBe(0)
       }
     })
 
@@ -136,22 +140,30 @@ export function recordSuite(use: SuiteStore): void {
         const key = numbered(i)
         const writtenAt = times[i]!
         // With and without an expiry, alone and in a batch.
-        if (i % 2) use.store.putFrom(key, 0, key.length, bytes('v'), 0, 1, use.now + 1000, 1, writtenAt)
-        else use.store.writeSync([{ type: 'put', key, value: bytes('v'), writtenAt }])
+        if (i % 2) fixture.store.putFrom(key, 0, key.length, bytes('v'), 0, 1, fixture.now + 1000, 1, writtenAt)
+        else fixture.store.writeSync([{ type: 'put', key, value: bytes('v'), writtenAt }])
       }
       for (const i of times.keys()) write(i)
-      for (const move of [() => {}, () => use.store.flush(), () => write(3), () => use.store.compactRange(), reopen]) {
-        if (move !== reopen || use.place.persistent) await move()
-        expect(times.map((_, i) => use.store.getEntry(numbered(i))?.writtenAt)).toEqual(times)
-        expect(times.map((_, i) => writtenAtOf(use.store.borrow(numbered(i), 0, numbered(i).length)!))).toEqual(times)
-        expect(times.map((_, i) => use.store.borrow(numbered(i), 0, numbered(i).length)!.writtenAt)).toEqual(times)
-        expect(Array.from(use.store.borrowRange(), ({ writtenAt }) => writtenAt).sort()).toEqual(times.toSorted())
-        expect([...use.store.scan()].map(({ writtenAt }) => writtenAt)).toEqual(times)
-        expect([...use.store.scan({ reverse: true })].map(({ writtenAt }) => writtenAt)).toEqual(times.toReversed())
-        expect(text(use.store.getSync(numbered(3)))).toBe('v')
+      for (const move of [
+        () => {},
+        () => fixture.store.flush(),
+        () => write(3),
+        () => fixture.store.compactRange(),
+        reopen,
+      ]) {
+        if (move !== reopen || fixture.location.persistent) await move()
+        expect(times.map((_, i) => fixture.store.getEntry(numbered(i))?.writtenAt)).toEqual(times)
+        expect(times.map((_, i) => writtenAtOf(fixture.store.borrow(numbered(i), 0, numbered(i).length)!))).toEqual(
+          times,
+        )
+        expect(times.map((_, i) => fixture.store.borrow(numbered(i), 0, numbered(i).length)!.writtenAt)).toEqual(times)
+        expect(Array.from(fixture.store.borrowRange(), ({ writtenAt }) => writtenAt).sort()).toEqual(times.toSorted())
+        expect([...fixture.store.scan()].map(({ writtenAt }) => writtenAt)).toEqual(times)
+        expect([...fixture.store.scan({ reverse: true })].map(({ writtenAt }) => writtenAt)).toEqual(times.toReversed())
+        expect(text(fixture.store.getSync(numbered(3)))).toBe('v')
       }
-      use.store.putSync(numbered(3), bytes('anew'))
-      expect(use.store.getEntry(numbered(3))).toMatchObject({ writtenAt: 0, expiresAt: 0 })
+      fixture.store.putSync(numbered(3), bytes('anew'))
+      expect(fixture.store.getEntry(numbered(3))).toMatchObject({ writtenAt: 0, expiresAt: 0 })
     })
 
     test('a version is kept with each record, beside records without one', async () => {
@@ -173,8 +185,8 @@ export function recordSuite(use: SuiteStore): void {
       const write = (i: number) => {
         const key = numbered(i)
         // With and without an expiry, alone and in a batch.
-        if (i % 2) use.store.putFrom(key, 0, key.length, bytes('v'), 0, 1, use.now + 1000, 1, stamps[i]!)
-        else use.store.writeSync([{ type: 'put', key, value: bytes('v'), ...stampOptions(stamps[i]!) }])
+        if (i % 2) fixture.store.putFrom(key, 0, key.length, bytes('v'), 0, 1, fixture.now + 1000, 1, stamps[i]!)
+        else fixture.store.writeSync([{ type: 'put', key, value: bytes('v'), ...stampOptions(stamps[i]!) }])
       }
       for (const i of stamps.keys()) write(i)
       const overwrite = (i: number, stamp: number) => {
@@ -184,50 +196,50 @@ export function recordSuite(use: SuiteStore): void {
       const moves = [
         () => {},
         () => overwrite(0, now + 5000),
-        () => use.store.flush(),
+        () => fixture.store.flush(),
         () => overwrite(2, time + 5),
         () => overwrite(1, now + 5001),
-        () => use.store.compactRange(),
+        () => fixture.store.compactRange(),
         () => overwrite(7, now + 5002),
         reopen,
-        () => use.store.flush(),
-        () => use.store.compactRange(),
+        () => fixture.store.flush(),
+        () => fixture.store.compactRange(),
       ]
       for (const move of moves) {
-        if (move !== reopen || use.place.persistent) await move()
-        const entries = [...use.store.scan()]
+        if (move !== reopen || fixture.location.persistent) await move()
+        const entries = [...fixture.store.scan()]
         const versions = entries.map(({ sequence }, i) => (stamps[i]! < versionMin ? sequence : stamps[i]!))
         const times = stamps.map((stamp) => (stamp < versionMin ? stamp : wallMsOf(stamp)))
         expect(entries.map(({ version }) => version)).toEqual(versions)
         expect(entries.map(({ writtenAt }) => writtenAt)).toEqual(times)
-        const entry = (i: number) => use.store.getEntry(numbered(i))!
+        const entry = (i: number) => fixture.store.getEntry(numbered(i))!
         expect(stamps.map((_, i) => entry(i).version)).toEqual(versions)
         expect(stamps.map((_, i) => entry(i).writtenAt)).toEqual(times)
-        const borrow = (i: number) => use.store.borrow(numbered(i), 0, numbered(i).length)!
+        const borrow = (i: number) => fixture.store.borrow(numbered(i), 0, numbered(i).length)!
         expect(stamps.map((_, i) => versionOf(borrow(i)))).toEqual(versions)
         expect(stamps.map((_, i) => writtenAtOf(borrow(i)))).toEqual(times)
         expect(stamps.map((_, i) => borrow(i).writtenAt)).toEqual(times)
         // An unordered store has another order.
-        expect(new Set(Array.from(use.store.borrowRange({ reverse: true }), versionOf))).toEqual(new Set(versions))
+        expect(new Set(Array.from(fixture.store.borrowRange({ reverse: true }), versionOf))).toEqual(new Set(versions))
       }
-      expect(versionOf(use.store.borrow(bytes('absent'), 0, 6))).toBe(0)
+      expect(versionOf(fixture.store.borrow(bytes('absent'), 0, 6))).toBe(0)
     })
 
     test('expiresAt can be the largest safe integer', async () => {
-      use.store.putSync(bytes('a'), bytes('1'), { expiresAt: Number.MAX_SAFE_INTEGER })
-      for (const move of [() => {}, () => use.store.flush(), () => use.store.compactRange()]) {
+      fixture.store.putSync(bytes('a'), bytes('1'), { expiresAt: Number.MAX_SAFE_INTEGER })
+      for (const move of [() => {}, () => fixture.store.flush(), () => fixture.store.compactRange()]) {
         await move()
-        expect(use.store.getEntry(bytes('a'))?.expiresAt).toBe(Number.MAX_SAFE_INTEGER)
+        expect(fixture.store.getEntry(bytes('a'))?.expiresAt).toBe(Number.MAX_SAFE_INTEGER)
       }
     })
 
     test('tags are kept with each record', async () => {
       for (let tag = 0; tag <= 15; tag++)
-        use.store.putSync(numbered(tag), bytes(''), { tag, expiresAt: tag % 2 ? use.now + 1 : 0 })
-      for (const move of [() => {}, () => use.store.flush(), () => use.store.compactRange()]) {
+        fixture.store.putSync(numbered(tag), bytes(''), { tag, expiresAt: tag % 2 ? fixture.now + 1 : 0 })
+      for (const move of [() => {}, () => fixture.store.flush(), () => fixture.store.compactRange()]) {
         await move()
-        for (let tag = 0; tag <= 15; tag++) expect(use.store.getEntry(numbered(tag))?.tag).toBe(tag)
-        expect([...use.store.scan()].map(({ tag }) => tag)).toEqual(Array.from({ length: 16 }, (_, tag) => tag))
+        for (let tag = 0; tag <= 15; tag++) expect(fixture.store.getEntry(numbered(tag))?.tag).toBe(tag)
+        expect([...fixture.store.scan()].map(({ tag }) => tag)).toEqual(Array.from({ length: 16 }, (_, tag) => tag))
       }
     })
   })

@@ -3,8 +3,8 @@ import type { Entry, ScanOptions } from '../../store.js'
 import { SeededRandom } from '../seeded-random.js'
 import { bytes, collect, numbered, type SuiteStore, text, texts } from './suite-store.js'
 
-export function scanSuite(use: SuiteStore): void {
-  const { put, remove } = use
+export function scanSuite(fixture: SuiteStore): void {
+  const { put, remove } = fixture
   describe('scans', () => {
     // The records are in tables at several levels and in the memtable. Some are overwritten, deleted or expired.
     const fill = async () => {
@@ -16,14 +16,14 @@ export function scanSuite(use: SuiteStore): void {
           remove(key)
           model.delete(key)
         } else if (random.chance(0.1)) {
-          use.store.putSync(bytes(key), bytes('gone'), { expiresAt: use.now })
+          fixture.store.putSync(bytes(key), bytes('gone'), { expiresAt: fixture.now })
           model.delete(key)
         } else {
           put(key, String(i))
           model.set(key, String(i))
         }
-        if (i === 1000) await use.store.compactRange()
-        if (i % 500 === 499 && i < 2900) await use.store.flush()
+        if (i === 1000) await fixture.store.compactRange()
+        if (i % 500 === 499 && i < 2900) await fixture.store.flush()
       }
       return [...model].sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, value]) => ({ key, value }))
     }
@@ -57,36 +57,36 @@ export function scanSuite(use: SuiteStore): void {
         if (limit !== undefined) options.limit = limit
         for (const [name, bound] of Object.entries(picked))
           if (bound !== undefined) options[name as keyof typeof picked] = bytes(bound)
-        const wanted = expected.slice(0, limit).map(({ key, value }) => `${key}=${value}`)
+        const expectedTexts = expected.slice(0, limit).map(({ key, value }) => `${key}=${value}`)
         const label = JSON.stringify({ ...picked, reverse, limit })
-        expect(texts(use.store.scan(options)), label).toEqual(wanted)
-        if (round % 8 === 0) expect(texts(await collect(use.store.scan(options))), label).toEqual(wanted)
+        expect(texts(fixture.store.scan(options)), label).toEqual(expectedTexts)
+        if (round % 8 === 0) expect(texts(await collect(fixture.store.scan(options))), label).toEqual(expectedTexts)
         if (round % 8 === 1) {
-          const entries = [...use.store.scan({ ...options, keysOnly: true })]
-          expect(texts(entries), label).toEqual(wanted.map((entry) => `${entry.split('=')[0]}=`))
+          const entries = [...fixture.store.scan({ ...options, keysOnly: true })]
+          expect(texts(entries), label).toEqual(expectedTexts.map((entry) => `${entry.split('=')[0]}=`))
         }
       }
     })
 
     test('lend the same records, one after the other, with borrowRange', async () => {
       await fill()
-      const { store } = use
+      const { store } = fixture
       const bounds = { gte: bytes('a3'), lt: bytes('c9') }
       for (const options of [{}, bounds, { reverse: true }, { ...bounds, reverse: true }, { keysOnly: true }]) {
-        const wanted = texts(store.scan(options))
-        const lent: string[] = []
+        const expectedTexts = texts(store.scan(options))
+        const borrowed: string[] = []
         for (const { keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd } of store.borrowRange(options))
-          lent.push(`${text(keyBytes.subarray(keyStart, keyEnd))}=${text(bytes.subarray(valueStart, valueEnd))}`)
-        if (store.capabilities.ordered) expect(lent).toEqual(wanted)
-        else expect(lent.toSorted()).toEqual(wanted.toSorted())
+          borrowed.push(`${text(keyBytes.subarray(keyStart, keyEnd))}=${text(bytes.subarray(valueStart, valueEnd))}`)
+        if (store.capabilities.ordered) expect(borrowed).toEqual(expectedTexts)
+        else expect(borrowed.toSorted()).toEqual(expectedTexts.toSorted())
       }
       for (const _ of store.borrowRange()) break
     })
 
     test('accept the smallest and largest bytes in bounds', () => {
       for (const key of [[0], [0, 0], [254], [255], [255, 255], [255, 255, 0]])
-        use.store.putSync(Uint8Array.from(key), bytes(''))
-      const found = (options: ScanOptions) => [...use.store.scan(options)].map(({ key }) => [...key])
+        fixture.store.putSync(Uint8Array.from(key), bytes(''))
+      const found = (options: ScanOptions) => [...fixture.store.scan(options)].map(({ key }) => [...key])
       expect(found({ prefix: Uint8Array.of(255) })).toEqual([[255], [255, 255], [255, 255, 0]])
       expect(found({ prefix: Uint8Array.of(255, 255), reverse: true })).toEqual([
         [255, 255, 0],
@@ -102,7 +102,7 @@ export function scanSuite(use: SuiteStore): void {
       const reverse = direction === 'reverse'
       const model = (await fill()).map(({ key, value }) => `${key}=${value}`)
       if (reverse) model.reverse()
-      const scans = Array.from({ length: 4 }, () => use.store.scan({ reverse })[Symbol.iterator]())
+      const scans = Array.from({ length: 4 }, () => fixture.store.scan({ reverse })[Symbol.iterator]())
       const found: string[][] = scans.map(() => [])
       const advance = () => {
         for (const [i, scan] of scans.entries()) {
@@ -116,38 +116,38 @@ export function scanSuite(use: SuiteStore): void {
       found[0]!.push(...texts([scans[0]!.next().value as Entry]))
       for (let i = 0; i < 60; i++) put(`a${i}`, 'changed')
       for (let i = 0; i < 60; i++) remove(`b${i}`)
-      for (let i = 0; i < 2000; i++) use.store.putSync(numbered(i), bytes('x'.repeat(100)))
+      for (let i = 0; i < 2000; i++) fixture.store.putSync(numbered(i), bytes('x'.repeat(100)))
       advance()
-      await use.store.flush()
+      await fixture.store.flush()
       advance()
-      await use.store.compactRange()
+      await fixture.store.compactRange()
       advance()
-      use.store.atomic(() => put('b1', 'atomic'))
-      await use.store.clear()
+      fixture.store.atomic(() => put('b1', 'atomic'))
+      await fixture.store.clear()
       put('b2', 'after')
       for (let i = 0; i < 20; i++) advance()
       for (const entries of found) expect(entries).toEqual(model)
-      expect(texts(use.store.scan())).toEqual(['b2=after'])
+      expect(texts(fixture.store.scan())).toEqual(['b2=after'])
     })
 
     test('release their files when the caller breaks out of them', async () => {
       await fill()
-      for (const _ of use.store.scan()) break
-      for await (const _ of use.store.scan()) break
+      for (const _ of fixture.store.scan()) break
+      for await (const _ of fixture.store.scan()) break
       expect(() => {
-        for (const _ of use.store.scan()) throw new Error('stop')
+        for (const _ of fixture.store.scan()) throw new Error('stop')
       }).toThrow('stop')
-      const iterator = use.store.scan()[Symbol.iterator]()
+      const iterator = fixture.store.scan()[Symbol.iterator]()
       iterator.next()
       iterator.return?.()
       expect(iterator.next().done).toBe(true)
-      const whole = use.store.scan({ limit: 1 })[Symbol.iterator]()
-      whole.next()
-      expect([whole.next().done, whole.next().done]).toEqual([true, true])
+      const exhausted = fixture.store.scan({ limit: 1 })[Symbol.iterator]()
+      exhausted.next()
+      expect([exhausted.next().done, exhausted.next().done]).toEqual([true, true])
     })
 
     test('let the event loop handle other events if they are asynchronous', async () => {
-      for (let i = 0; i < 2000; i++) use.store.putSync(numbered(i), bytes(''))
+      for (let i = 0; i < 2000; i++) fixture.store.putSync(numbered(i), bytes(''))
       let turns = 0
       let counting = true
       const count = () => {
@@ -155,9 +155,9 @@ export function scanSuite(use: SuiteStore): void {
         if (counting) setImmediate(count)
       }
       setImmediate(count)
-      expect(await collect(use.store.scan())).toHaveLength(2000)
+      expect(await collect(fixture.store.scan())).toHaveLength(2000)
       counting = false
-      if (use.place.persistent) expect(turns).toBeGreaterThan(2)
+      if (fixture.location.persistent) expect(turns).toBeGreaterThan(2)
     })
   })
 }

@@ -4,7 +4,7 @@ import type { Entry, Store, StoreStats } from '../../store.js'
  * Where the store of a test lives between opens. Open it with small memtables (64 KiB), so that the tests also cover
  * flushes and compactions.
  */
-export interface StorePlace {
+export interface StoreLocation {
   /** The records survive `close`. */
   readonly persistent: boolean
   open(options: { clock: () => number }): Promise<Store>
@@ -13,17 +13,17 @@ export interface StorePlace {
 
 /** The store of the running test, with its place and its clock. */
 export class SuiteStore {
-  readonly #makePlace: () => StorePlace
-  #place: StorePlace | undefined
+  readonly #makeLocation: () => StoreLocation
+  #location: StoreLocation | undefined
   #store: Store | undefined
   now = 0
 
-  constructor(makePlace: () => StorePlace) {
-    this.#makePlace = makePlace
+  constructor(makeLocation: () => StoreLocation) {
+    this.#makeLocation = makeLocation
   }
 
-  get place(): StorePlace {
-    return this.#place!
+  get location(): StoreLocation {
+    return this.#location!
   }
 
   get store(): Store {
@@ -32,17 +32,17 @@ export class SuiteStore {
 
   async begin(): Promise<void> {
     this.now = 1_000_000
-    this.#place = this.#makePlace()
+    this.#location = this.#makeLocation()
     await this.open()
   }
 
   async end(): Promise<void> {
     await this.store.close()
-    this.place.dispose()
+    this.location.dispose()
   }
 
   async open(): Promise<void> {
-    this.#store = await this.place.open({ clock: () => this.now })
+    this.#store = await this.location.open({ clock: () => this.now })
   }
 
   readonly reopen = async (): Promise<void> => {

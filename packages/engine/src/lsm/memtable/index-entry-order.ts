@@ -1,5 +1,5 @@
 import { recordSequence } from '../../log/segment-record.js'
-import type { MemtableBytes } from './memtable-check.js'
+import type { MemtableBytes } from './memtable-verifier.js'
 import { RunCursor } from './run-cursor.js'
 import { RunSet } from './run-set.js'
 import type { SortedRun } from './sorted-run.js'
@@ -8,14 +8,14 @@ import type { SortedRun } from './sorted-run.js'
  * The sorted order of the entries of indexes in a memtable. They are only written to be read in order. So the writer sorts them
  * as they come, apart from the other records, which a query does not need in order.
  */
-export class EntryOrder {
+export class IndexEntryOrder {
   readonly sorted: RunSet
   /** The number of entries that are in no run yet. */
   unsorted = 0
   readonly #segment: MemtableBytes
   /** Ascending. It ends with the unsorted entries. */
   #offsets: number[] = []
-  #kept: { readonly runs: readonly SortedRun[]; readonly cursors: readonly RunCursor[] } | undefined
+  #cached: { readonly runs: readonly SortedRun[]; readonly cursors: readonly RunCursor[] } | undefined
 
   constructor(segment: MemtableBytes) {
     this.#segment = segment
@@ -35,13 +35,13 @@ export class EntryOrder {
 
   /** As `MemtableOrder.sort`. */
   sort(end: number, sequenceMax: number, count: number): boolean {
-    const { view, check } = this.#segment
+    const { view, verifier } = this.#segment
     const offsets = this.#offsets
     const fresh: number[] = []
     for (let at = offsets.length - this.unsorted; at < offsets.length && fresh.length < count; at++) {
       const offset = offsets[at]!
       if (offset >= end) break
-      check?.record(offset)
+      verifier?.verifyRecord(offset)
       if (recordSequence(view, offset) > sequenceMax) break
       fresh.push(offset)
     }
@@ -52,10 +52,10 @@ export class EntryOrder {
   }
 
   /** Cursors over the sorted entries, for a read that ends before the next one begins. */
-  keptCursors(): readonly RunCursor[] {
-    this.sorted.noteSearch()
+  cachedCursors(): readonly RunCursor[] {
+    this.sorted.recordSearch()
     const { runs } = this.sorted
-    if (this.#kept?.runs !== runs) this.#kept = { runs, cursors: runs.map((run) => new RunCursor(run)) }
-    return this.#kept.cursors
+    if (this.#cached?.runs !== runs) this.#cached = { runs, cursors: runs.map((run) => new RunCursor(run)) }
+    return this.#cached.cursors
   }
 }

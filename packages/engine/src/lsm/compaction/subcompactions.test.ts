@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { TableMeta } from '../../manifest/manifest-state.js'
-import { splitCompaction } from './compaction-pieces.js'
+import { splitCompaction } from './subcompactions.js'
 
 const key = (name: string) => new Uint8Array(Buffer.from(name))
 const table = (number: number, level: number, smallest: string, largest: string, fileBytes = 10) =>
@@ -11,29 +11,29 @@ const above = [table(1, 0, 'a', 'z'), table(2, 0, 'c', 'd')]
 const below = [table(5, 6, 'g', 'i'), table(3, 6, 'b', 'c'), table(4, 6, 'd', 'f'), table(6, 6, 'k', 'm')]
 
 test('a compaction with enough space is one piece', () => {
-  const [piece, ...others] = splitCompaction([...above, ...below], 6, 60)
+  const [subcompaction, ...others] = splitCompaction([...above, ...below], 6, 60)
   expect(others).toEqual([])
-  expect(piece).toMatchObject({ from: undefined, to: undefined })
-  expect(piece!.obsolete).toHaveLength(6)
+  expect(subcompaction).toMatchObject({ from: undefined, to: undefined })
+  expect(subcompaction!.obsolete).toHaveLength(6)
 })
 
 test('pieces follow each other, and tables from above are obsolete after the last', () => {
-  const pieces = splitCompaction([...above, ...below], 6, 31)
-  expect(pieces.map(({ from, to }) => [text(from), text(to)])).toEqual([
+  const subcompactions = splitCompaction([...above, ...below], 6, 31)
+  expect(subcompactions.map(({ from, to }) => [text(from), text(to)])).toEqual([
     [undefined, 'g'],
     ['g', undefined],
   ])
-  expect(pieces.map(({ inputs }) => inputs.map(({ number }) => number))).toEqual([
+  expect(subcompactions.map(({ inputs }) => inputs.map(({ number }) => number))).toEqual([
     [1, 2, 3, 4],
     [1, 2, 5, 6],
   ])
-  expect(pieces.map(({ obsolete }) => obsolete.map(({ number }) => number))).toEqual([
+  expect(subcompactions.map(({ obsolete }) => obsolete.map(({ number }) => number))).toEqual([
     [3, 4],
     [1, 2, 5, 6],
   ])
 })
 
 test('however little space there is, a piece replaces one table', () => {
-  const pieces = splitCompaction([...above, ...below], 6, 0)
-  expect(pieces.map(({ obsolete }) => obsolete.length)).toEqual([1, 1, 1, 3])
+  const subcompactions = splitCompaction([...above, ...below], 6, 0)
+  expect(subcompactions.map(({ obsolete }) => obsolete.length)).toEqual([1, 1, 1, 3])
 })

@@ -4,14 +4,14 @@ import { openStore } from '../open.js'
 import type { OpenOptions } from '../store.js'
 import { inKeyOrder } from './in-key-order.js'
 import { memoryDirectory } from './memory-directory.js'
-import type { StorePlace } from './suite/suite-store.js'
+import type { StoreLocation } from './suite/suite-store.js'
 
 // Places with real files for the store suite.
 
 const memtableBytes = 64 << 10
 export const changesBytes = 2 << 20
 
-export function lsmInTemporaryDirectory(options: OpenOptions): () => StorePlace {
+export function lsmInTemporaryDirectory(options: OpenOptions): () => StoreLocation {
   return () => {
     const directory = mkdtempSync(join(memoryDirectory(), 'caskade-store-'))
     return {
@@ -22,7 +22,7 @@ export function lsmInTemporaryDirectory(options: OpenOptions): () => StorePlace 
   }
 }
 
-export function bitcaskInTemporaryDirectory(options: OpenOptions): () => StorePlace {
+export function bitcaskInTemporaryDirectory(options: OpenOptions): () => StoreLocation {
   return () => {
     const directory = mkdtempSync(join(memoryDirectory(), 'caskade-store-'))
     return {

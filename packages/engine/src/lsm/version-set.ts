@@ -13,7 +13,7 @@ import type { TableOpener } from './table-opener.js'
 import { LiveTable } from './version/live-table.js'
 import { Version } from './version/version.js'
 
-export interface TreeChange {
+export interface VersionEdit {
   sequence?: number
   addTables?: (TableMeta & Pick<WrittenTable, 'index' | 'byKernel'>)[]
   dropTables?: number[]
@@ -24,8 +24,8 @@ export interface TreeChange {
 }
 
 /** A change whose new tables are being opened. */
-export interface PreparedChange {
-  readonly change: TreeChange
+export interface PreparedEdit {
+  readonly edit: VersionEdit
   readonly dropped: readonly number[]
   /** Dropped tables, whose part of the mapping budget was released. `undo` takes it back. */
   readonly released: readonly { number: number; undo: () => void }[]
@@ -36,10 +36,10 @@ export interface PreparedChange {
 const closedBytesPerStep = 16 << 20
 
 /** The tables of the store: those that the manifest lists are in `version`, which reads use. */
-export class Tree {
+export class VersionSet {
   readonly cache: BlockCache
   /** Called when `version` has changed. */
-  onVersion: (() => void) | undefined
+  onVersionChange: (() => void) | undefined
   readonly #storage: Storage
   readonly #directory: string
   readonly #live: LiveFiles
@@ -51,13 +51,13 @@ export class Tree {
   readonly #tables = new Map<number, LiveTable>()
   /** Dropped tables that are kept open, so that not all are closed at once. */
   readonly #closing: LiveTable[] = []
-  #isClosingLater = false
+  #isCloseScheduled = false
   /** Their files are removed afterwards. Otherwise this thread would free their pages when it closes them. */
   #unpin: (() => void) | undefined
   #version: Version
   /** Changes that are prepared, and neither installed nor abandoned. */
-  readonly #prepared = new Set<PreparedChange>()
-  #isMappingLater = false
+  readonly #prepared = new Set<PreparedEdit>()
+  #isRemapScheduled = false
   #isClosed = false
 
   constructor(
@@ -78,9 +78,9 @@ export class Tree {
     for (const table of listed) this.#tables.set(table.meta.number, table)
     this.#version = new Version(undefined, listed, [], snapshots.distinct)
     this.#cacheBytes = this.cache.bytesMax
-    this.#mapping.onShareChange = () => this.#followShare()
+    this.#mapping.onShareChange = () => this.#applyBudgetShare()
     this.#reportSize()
-    this.#followShare()
+    this.#applyBudgetShare()
   }
 
   get version(): Version {
@@ -103,7 +103,7 @@ export class Tree {
   }
 
   /** Flushed segments that are kept for `changes`, oldest first. */
-  get keptSegments(): Iterable<RetainedSegmentEntry> {
+  get retainedSegments(): Iterable<RetainedSegmentEntry> {
     return this.#live.manifest.state.kept.values()
   }
 
@@ -124,8 +124,8 @@ export class Tree {
    * Changes the set of live files atomically, first in the manifest, then in memory. Dropped files are removed later,
    * when the manifest is synced. New files must be on disk already. If it throws, nothing has changed.
    */
-  apply(change: TreeChange): void {
-    const prepared = this.prepare(change)
+  apply(edit: VersionEdit): void {
+    const prepared = this.prepare(edit)
     this.openTables(prepared, Infinity)
     this.install(prepared)
   }
@@ -134,19 +134,19 @@ export class Tree {
    * Begins an `apply` in steps, for many tables whose filters and indexes may have to come from the disk. Call
    * `openTables` until all are open, then `install`; or call `abandon`. If one of them throws, the change is abandoned.
    */
-  prepare(change: TreeChange): PreparedChange {
-    const moved = new Set(change.addTables?.map(({ number }) => number))
-    const dropped = (change.dropTables ?? []).filter((number) => !moved.has(number))
+  prepare(edit: VersionEdit): PreparedEdit {
+    const moved = new Set(edit.addTables?.map(({ number }) => number))
+    const dropped = (edit.dropTables ?? []).filter((number) => !moved.has(number))
     // Release the budget of the inputs before the outputs are opened. Otherwise these would never be mapped.
     const released = dropped.map((number) => ({ number, undo: this.#mapping.release(number) }))
-    const prepared: PreparedChange = { change, dropped, released, opened: [] }
+    const prepared: PreparedEdit = { edit, dropped, released, opened: [] }
     this.#prepared.add(prepared)
     return prepared
   }
 
   /** Opens new tables, one at least, until they have `bytesMax` bytes. Returns whether all are open. */
-  openTables(prepared: PreparedChange, bytesMax: number): boolean {
-    const { addTables = [] } = prepared.change
+  openTables(prepared: PreparedEdit, bytesMax: number): boolean {
+    const { addTables = [] } = prepared.edit
     const { opened } = prepared
     try {
       for (let bytes = 0; opened.length < addTables.length; ) {
@@ -163,7 +163,7 @@ export class Tree {
   }
 
   /** Gives the open tables of an ingest their sequence and their levels, which are known only just before `install`. */
-  placeIngested({ opened }: PreparedChange, sequence: number, levelOf: (table: TableMeta) => number): void {
+  assignIngested({ opened }: PreparedEdit, sequence: number, levelOf: (table: TableMeta) => number): void {
     const sequences = { smallestSequence: sequence, largestSequence: sequence, sequenceShift: sequence }
     for (const table of opened) {
       table.meta = { ...table.meta, level: levelOf(table.meta), ...sequences }
@@ -172,7 +172,7 @@ export class Tree {
   }
 
   /** Does nothing if the change is already installed or abandoned. */
-  abandon(prepared: PreparedChange): void {
+  abandon(prepared: PreparedEdit): void {
     if (!this.#prepared.delete(prepared)) return
     const { opened, released } = prepared
     for (const { meta, reader } of opened) {
@@ -180,17 +180,17 @@ export class Tree {
       if (reader !== undefined) this.#mapping.release(meta.number)
     }
     for (const { number, undo } of released) if (this.#tables.has(number)) undo()
-    this.#mapLater()
+    this.#scheduleRemap()
   }
 
-  install(prepared: PreparedChange): void {
-    const { change, dropped, opened } = prepared
-    const kept = new Set(change.addKept?.map(({ number }) => number))
-    const segments = [...(change.dropSegments ?? []), ...(change.dropKept ?? [])].filter((number) => !kept.has(number))
+  install(prepared: PreparedEdit): void {
+    const { edit, dropped, opened } = prepared
+    const retained = new Set(edit.addKept?.map(({ number }) => number))
+    const segments = [...(edit.dropSegments ?? []), ...(edit.dropKept ?? [])].filter((number) => !retained.has(number))
     const droppedBytes = dropped.reduce((sum, number) => sum + (this.#tables.get(number)?.meta.fileBytes ?? 0), 0)
     if (droppedBytes > closedBytesPerStep) this.#unpin ??= this.#live.pin()
     try {
-      this.#live.apply({ ...change, addTables: change.addTables && opened.map(({ meta }) => tableEntry(meta)) }, [
+      this.#live.apply({ ...edit, addTables: edit.addTables && opened.map(({ meta }) => tableEntry(meta)) }, [
         ...dropped.map((number) => tablePath(this.#directory, number)),
         ...segments.map((number) => segmentPath(this.#directory, number)),
       ])
@@ -210,10 +210,10 @@ export class Tree {
       this.#tables.delete(number)
       this.cache.drop(number)
     }
-    if (change.addTables !== undefined || change.dropTables !== undefined) this.#publish(added, removed)
+    if (edit.addTables !== undefined || edit.dropTables !== undefined) this.#publish(added, removed)
     this.closeSome()
     this.#prepared.delete(prepared)
-    this.#mapLater()
+    this.#scheduleRemap()
   }
 
   #publish(added: readonly LiveTable[], removed: readonly LiveTable[]): void {
@@ -221,43 +221,43 @@ export class Tree {
     this.#version = new Version(old, added, removed, this.#snapshots.distinct)
     old.release()
     this.#reportSize()
-    this.onVersion?.()
+    this.onVersionChange?.()
   }
 
   #reportSize(): void {
-    const unmappedBytes = this.#version.parts.reduce((sum, level) => sum + level.unmappedBytes, 0)
+    const unmappedBytes = this.#version.levels.reduce((sum, level) => sum + level.unmappedBytes, 0)
     this.#mapping.resize(this.bytes, unmappedBytes)
   }
 
-  #followShare(): void {
+  #applyBudgetShare(): void {
     this.cache.bytesMax = this.#mapping.shareOf(this.#cacheBytes, 'unmappedBytes')
-    this.#mapLater()
+    this.#scheduleRemap()
   }
 
   /**
    * Maps the tables that were opened while the budget had no room, or unmaps tables for another store of the group: one in each
    * turn.
    */
-  #mapLater(): void {
-    if (this.#isMappingLater || this.#nextToReopen() === undefined) return
-    this.#isMappingLater = true
+  #scheduleRemap(): void {
+    if (this.#isRemapScheduled || this.#nextToReopen() === undefined) return
+    this.#isRemapScheduled = true
     inNextTurn(() => {
-      this.#isMappingLater = false
+      this.#isRemapScheduled = false
       const meta = this.#nextToReopen()
       if (meta !== undefined) this.#reopen({ ...meta, checked: false })
-      this.#mapLater()
+      this.#scheduleRemap()
     })
   }
 
   #nextToReopen(): TableMeta | undefined {
     const mapping = this.#mapping
     if (this.#isClosed || !this.#storage.mapped || this.#prepared.size > 0) return undefined
-    const { metas, anyUnmapped } = this.#version
-    if (mapping.isExceeded) return metas.flat().findLast(({ number }) => mapping.has(number))
-    const roomBytes = anyUnmapped ? mapping.roomBytes(!mapping.fits(this.bytes)) : 0
-    if (roomBytes <= 0) return undefined
-    for (const level of metas)
-      for (const meta of level) if (meta.fileBytes <= roomBytes && !mapping.has(meta.number)) return meta
+    const { metasByLevel, anyUnmapped } = this.#version
+    if (mapping.isExceeded) return metasByLevel.flat().findLast(({ number }) => mapping.has(number))
+    const availableBytes = anyUnmapped ? mapping.availableBytes(!mapping.fits(this.bytes)) : 0
+    if (availableBytes <= 0) return undefined
+    for (const level of metasByLevel)
+      for (const meta of level) if (meta.fileBytes <= availableBytes && !mapping.has(meta.number)) return meta
     return undefined
   }
 
@@ -265,7 +265,7 @@ export class Tree {
   #reopen(meta: TableMeta): void {
     const before = this.#tables.get(meta.number)!
     const maps = !this.#mapping.has(meta.number)
-    if (maps) this.#mapping.take(meta.number, meta.fileBytes, false)
+    if (maps) this.#mapping.tryReserve(meta.number, meta.fileBytes, false)
     else this.#mapping.release(meta.number)
     try {
       this.#setTable(meta, this.#opener.openAs(meta, maps))
@@ -289,22 +289,22 @@ export class Tree {
       this.#unpin = undefined
       unpin?.()
     }
-    if (this.#closing.length === 0 || this.#isClosingLater) return
-    this.#isClosingLater = true
+    if (this.#closing.length === 0 || this.#isCloseScheduled) return
+    this.#isCloseScheduled = true
     inNextTurn(() => {
-      this.#isClosingLater = false
+      this.#isCloseScheduled = false
       this.closeSome()
     })
   }
 
   /** Resolves when `closeSome` has nothing left to do. */
-  async closed(): Promise<void> {
+  async whenDroppedClosed(): Promise<void> {
     while (this.#closing.length > 0) await nextTurn()
   }
 
   /** A table that only changes its level keeps its reader. */
   #setTable(meta: TableMeta, reader: TableReader | undefined): LiveTable {
-    const table = reader === undefined ? this.#tables.get(meta.number)!.at(meta) : new LiveTable(meta, reader)
+    const table = reader === undefined ? this.#tables.get(meta.number)!.withMeta(meta) : new LiveTable(meta, reader)
     this.#tables.set(meta.number, table)
     return table
   }

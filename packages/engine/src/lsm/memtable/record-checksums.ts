@@ -7,10 +7,10 @@ const cellShift = 4
 const chunkCells = 1 << (chunkShift - cellShift)
 
 /** A server reuses chunks, since V8 begins a full collection for every 64 MiB of new buffers. */
-const spareChunks: Uint16Array[] = []
+const pooledChunks: Uint16Array[] = []
 
 /** Checksums of the records of a memtable, by their offset. 0: not known. */
-export class RecordSums {
+export class RecordChecksums {
   readonly #chunks: (Uint16Array | undefined)[]
 
   constructor(segmentBytes: number) {
@@ -21,14 +21,14 @@ export class RecordSums {
     return this.#chunks[offset >>> chunkShift]?.[(offset >>> cellShift) & (chunkCells - 1)] ?? 0
   }
 
-  set(offset: number, sum: number): void {
+  set(offset: number, checksum: number): void {
     const index = offset >>> chunkShift
-    this.#chunks[index] ??= spareChunks.pop()?.fill(0) ?? new Uint16Array(chunkCells)
-    this.#chunks[index][(offset >>> cellShift) & (chunkCells - 1)] = sum
+    this.#chunks[index] ??= pooledChunks.pop()?.fill(0) ?? new Uint16Array(chunkCells)
+    this.#chunks[index][(offset >>> cellShift) & (chunkCells - 1)] = checksum
   }
 
   clear(): void {
-    if (isProcessDedicated()) for (const chunk of this.#chunks) if (chunk !== undefined) spareChunks.push(chunk)
+    if (isProcessDedicated()) for (const chunk of this.#chunks) if (chunk !== undefined) pooledChunks.push(chunk)
     this.#chunks.fill(undefined)
   }
 }

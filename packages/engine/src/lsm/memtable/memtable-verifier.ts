@@ -3,11 +3,11 @@ import { CorruptionError } from '../../errors.js'
 import { align8, frameEnd, frameHeaderBytes, framesStart } from '../../log/segment-format.js'
 import { recordEnd, type SegmentBytes } from '../../log/segment-record.js'
 import type { SegmentWriter } from '../../log/segment-writer.js'
-import { RecordSums } from './record-sums.js'
+import { RecordChecksums } from './record-checksums.js'
 
-/** The records of a memtable. With `check`, each one is verified before it is used. */
+/** The records of a memtable. With `verifier`, each one is verified before it is used. */
 export interface MemtableBytes extends SegmentBytes {
-  readonly check?: MemtableCheck | undefined
+  readonly verifier?: MemtableVerifier | undefined
 }
 
 /**
@@ -17,44 +17,44 @@ export interface MemtableBytes extends SegmentBytes {
  * A record that is alone in its frame has the checksum of the frame. The frame of a batch may be large: it is verified once,
  * and then each of its records has a checksum in memory.
  */
-export class MemtableCheck {
+export class MemtableVerifier {
   readonly #segment: SegmentWriter
   #batches: readonly number[] | undefined
   onDamage: ((error: Error) => void) | undefined
-  readonly checksums: RecordSums
+  readonly checksums: RecordChecksums
 
   /** `batches`: where the frames with several records begin, ascending. The memtable adds to it. `undefined`: not known. */
   constructor(segment: SegmentWriter, batches: readonly number[] | undefined) {
     this.#segment = segment
     this.#batches = batches
-    this.checksums = new RecordSums(segment.bytes.length)
+    this.checksums = new RecordChecksums(segment.bytes.length)
   }
 
   /** @throws CorruptionError */
-  frame(start: number): void {
+  verifyFrame(start: number): void {
     const { view, bytes, salt } = this.#segment
     if (frameEnd(view, bytes, salt, start) === 0) this.#fail(start)
   }
 
   /** @throws CorruptionError */
-  record(offset: number): void {
+  verifyRecord(offset: number): void {
     const { view, committedEnd } = this.#segment
     // The open frame has no checksum yet.
     if (offset >= committedEnd) return
     const end = recordEnd(view, offset)
     if (end <= offset || end > committedEnd) this.#fail(offset)
-    const known = this.checksums.get(offset)
-    if (known !== 0) {
-      if (known !== this.#checksumOf(offset, end)) this.#fail(offset)
+    const cached = this.checksums.get(offset)
+    if (cached !== 0) {
+      if (cached !== this.#checksumOf(offset, end)) this.#fail(offset)
       return
     }
-    const batch = this.#batchWith(offset)
-    this.frame(batch || offset - frameHeaderBytes)
-    if (batch !== 0) this.#noteChecksums(batch)
+    const batch = this.#batchContaining(offset)
+    this.verifyFrame(batch || offset - frameHeaderBytes)
+    if (batch !== 0) this.#cacheChecksums(batch)
   }
 
   /** 0: the record is in no batch. */
-  #batchWith(offset: number): number {
+  #batchContaining(offset: number): number {
     this.#batches ??= this.#findBatches()
     const batches = this.#batches
     let low = 0
@@ -80,7 +80,7 @@ export class MemtableCheck {
     return frame + frameHeaderBytes + this.#segment.view.getUint32(frame + 4, true)
   }
 
-  #noteChecksums(frame: number): void {
+  #cacheChecksums(frame: number): void {
     const { view } = this.#segment
     for (let offset = frame + frameHeaderBytes, last = this.#endOf(frame); offset < last; ) {
       const end = recordEnd(view, offset)

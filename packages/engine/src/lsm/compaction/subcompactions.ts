@@ -3,7 +3,7 @@ import type { TableMeta } from '../../manifest/manifest-state.js'
 import { spanOf } from './table-span.js'
 
 /** A part of a compaction: what is merged between two keys, and which inputs are obsolete after it. */
-export interface CompactionPiece {
+export interface Subcompaction {
   inputs: TableMeta[]
   obsolete: TableMeta[]
   /** `undefined`: from the first key. */
@@ -17,11 +17,7 @@ export interface CompactionPiece {
  * replaces some neighbouring tables of the output level. Tables from above are obsolete only after the last piece:
  * until then their records are in two levels, which changes no read.
  */
-export function splitCompaction(
-  inputs: readonly TableMeta[],
-  outputLevel: number,
-  bytesMax: number,
-): CompactionPiece[] {
+export function splitCompaction(inputs: readonly TableMeta[], outputLevel: number, bytesMax: number): Subcompaction[] {
   const bytesOf = (tables: readonly TableMeta[]) => tables.reduce((sum, { fileBytes }) => sum + fileBytes, 0)
   const bytes = bytesOf(inputs)
   const below = inputs
