@@ -6,7 +6,7 @@ import { withKernel } from './kernel.js'
 test('its checksum is that of zlib, for every length', () => {
   const random = new SeededRandom(1)
   const bytes = new Uint8Array(70_000).map(() => random.below(256))
-  const lengths = [0, 16_000, 65_000].flatMap((least) => Array.from({ length: 1000 }, (_, i) => least + i))
+  const lengths = [0, 16_000, 65_000].flatMap((base) => Array.from({ length: 1000 }, (_, i) => base + i))
   const wrong = withKernel((kernel) => {
     const [at] = kernel.copyIn(bytes)
     return lengths.filter((length) => {

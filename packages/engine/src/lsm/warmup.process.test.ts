@@ -181,7 +181,7 @@ describe.skipIf(!mmap.available())('the warm-up', () => {
 
   test('verifies on a system that cannot populate a mapping', async () => {
     const populate = () => undefined
-    const map: typeof mmap.map = (...given) => Object.assign(mmap.map(...given), { populate })
+    const map: typeof mmap.map = (...args) => Object.assign(mmap.map(...args), { populate })
     const storage = nodeStorage({ ...mmap, map, populatePages: populate }, mmap)
     await using store = await openInline(storage, { warmupBytes, readOnly: true }, undefined, await stored())
     await warm(store)

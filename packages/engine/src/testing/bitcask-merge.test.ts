@@ -174,9 +174,9 @@ test.each(races)('a merge does not undo $name between any two of its steps', asy
     })
     over = false
     const run = async (count: number) => {
-      for (let taken = 0; taken < count && !over; ) {
+      for (let stepsRun = 0; stepsRun < count && !over; ) {
         const next = due.shift()
-        if (next !== undefined) taken++
+        if (next !== undefined) stepsRun++
         next?.()
         await new Promise(setImmediate)
       }

@@ -143,14 +143,14 @@ describe.each(backends)('$name: uniqueVersions', (backend) => {
       await (await backend.open(disk, options)).close()
       store = await backend.open(disk, options)
       expect(store.stats()).toMatchObject({ sequence, writes })
-      const takenBack = () => {
+      const rolledBack = () => {
         store.putSync(key, bytes('taken back'))
         throw new Error('no')
       }
-      expect(() => store.atomic(takenBack)).toThrow('no')
+      expect(() => store.atomic(rolledBack)).toThrow('no')
       const version = store.atomic(() => {
         const put = store.putSync(key, bytes('2'))
-        expect(() => store.atomic(takenBack)).toThrow('no')
+        expect(() => store.atomic(rolledBack)).toThrow('no')
         return put
       })
       store.deleteSync(bytes('absent'))

@@ -254,10 +254,10 @@ test('a salvage does not wait for a compaction, whose result is then discarded',
       if (job.type !== 'compact') return run.call(this, job, callback)
       spy.mockRestore()
       const busy = vi.spyOn(this, 'busy', 'get').mockReturnValue(true)
-      run.call(this, job, (...answer) =>
+      run.call(this, job, (...response) =>
         resolve(() => {
           busy.mockRestore()
-          callback(...answer)
+          callback(...response)
         }),
       )
     })

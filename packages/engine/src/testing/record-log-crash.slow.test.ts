@@ -9,7 +9,7 @@ import { PowerCutStorage } from './power-cut-storage.js'
 import { rounds } from './rounds.js'
 import { SeededRandom } from './seeded-random.js'
 
-type Content = (readonly [place: number, text: string])[]
+type Content = (readonly [position: number, text: string])[]
 
 const contentOf = (log: RecordLog): Content =>
   Array.from(log.records(), ({ place, bytes, start, end }) => [
@@ -43,8 +43,8 @@ async function runWorkload(
       const text = `${state.appended.length} `.repeat(1 + random.below(random.chance(0.1) ? 1200 : 60))
       // `end` is at most the place that `append` is about to return.
       state.appended.push([log.end, text])
-      const place = log.append(Buffer.from(text), 0, text.length)
-      state.appended[state.appended.length - 1] = [place, text]
+      const position = log.append(Buffer.from(text), 0, text.length)
+      state.appended[state.appended.length - 1] = [position, text]
     }
     state.commits.add(state.appended.length)
     log.commit()
@@ -91,10 +91,10 @@ async function expectNoHole(
     appended.slice(first, last).map(([, text]) => text),
   )
   if (found.length > 0) expect(commits).toContain(last)
-  const needed = appended.slice(0, committed).findIndex(([place]) => place >= dropped && place < kept)
+  const needed = appended.slice(0, committed).findIndex(([position]) => position >= dropped && position < kept)
   if (needed >= 0) {
     expect(first).toBeLessThanOrEqual(needed)
-    expect(last).toBeGreaterThanOrEqual(appended.slice(0, committed).filter(([place]) => place < kept).length)
+    expect(last).toBeGreaterThanOrEqual(appended.slice(0, committed).filter(([position]) => position < kept).length)
   }
   if (!isPowerCut) expect(log.lostUnsynced).toBe(false)
   else if (last < committed) expect(log.lostUnsynced).toBe(true)

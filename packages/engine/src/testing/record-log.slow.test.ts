@@ -12,7 +12,7 @@ const add = (log: RecordLog, text: string) => log.append(bytes(`<${text}>`), 1, 
 const contentOf = (log: RecordLog, from?: number) =>
   Array.from(log.records(from), (record) => [record.place, textOf(record)] as const)
 
-type Model = (readonly [place: number, text: string])[]
+type Model = (readonly [position: number, text: string])[]
 
 describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
   test('extends the last record until it is committed, by multiples of 4 bytes', async () => {
@@ -21,14 +21,14 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
     expect(extend('none')).toBe(false)
     const odd = add(log, 'odd')
     expect(extend('none')).toBe(false)
-    const place = add(log, 'one ')
+    const position = add(log, 'one ')
     expect([extend('two '), extend('odd'), extend('six ')]).toEqual([true, false, true])
-    expect(log.end).toBeGreaterThanOrEqual(place + 3)
+    expect(log.end).toBeGreaterThanOrEqual(position + 3)
     log.commit()
     expect(extend('late')).toBe(false)
     expect(contentOf(log)).toEqual([
       [odd, 'odd'],
-      [place, 'one two six '],
+      [position, 'one two six '],
     ])
     await log.close()
   })
@@ -41,12 +41,12 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
       let log = await openLog(disk)
       let model: Model = []
       let committed = 0
-      /** Forgets what `dropBefore` has removed: whole segments without a record from `putFile` on. */
-      const drop = (place: number) => {
+      /** Forgets what `dropBefore` has removed: whole segments without a record from `position` on. */
+      const drop = (position: number) => {
         log.commit()
-        log.dropBefore(place)
+        log.dropBefore(position)
         const [oldest = log.end] = contentOf(log).map(([first]) => first)
-        expect(oldest).toBeLessThanOrEqual(place)
+        expect(oldest).toBeLessThanOrEqual(position)
         model = model.filter(([each]) => each >= oldest)
         committed = model.length
       }
@@ -56,11 +56,11 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
         if (action < 60) {
           const { end } = log
           const text = `${step} `.repeat(random.below(random.chance(0.05) ? 8000 : 60))
-          const place = add(log, text)
-          expect(place, label).toBeGreaterThanOrEqual(end)
-          expect(log.end, label).toBeGreaterThan(place)
-          expect(Number.isSafeInteger(place), label).toBe(true)
-          model.push([place, text])
+          const position = add(log, text)
+          expect(position, label).toBeGreaterThanOrEqual(end)
+          expect(log.end, label).toBeGreaterThan(position)
+          expect(Number.isSafeInteger(position), label).toBe(true)
+          model.push([position, text])
         } else if (action < 90) {
           log.commit()
           committed = model.length
@@ -82,8 +82,8 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
           expect(found, label).toEqual(model.slice(from, Math.max(from, committed)))
         }
         for (let i = 0; i < 3 && model.length > 0; i++) {
-          const [place, text] = random.pick(model)
-          expect(textOf(log.read(place)), label).toBe(text)
+          const [position, text] = random.pick(model)
+          expect(textOf(log.read(position)), label).toBe(text)
         }
       }
       await log.close()
@@ -102,7 +102,7 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
       model.push([add(log, text), text])
     }
     expect(disk.list('/records').filter((name) => name.endsWith('.log')).length).toBeGreaterThan(2)
-    expect(model.map(([place]) => textOf(log.read(place)))).toEqual(model.map(([, text]) => text))
+    expect(model.map(([position]) => textOf(log.read(position)))).toEqual(model.map(([, text]) => text))
     for (const left of [log, await openLog(disk.processCrashClone())])
       expect(contentOf(left)).toEqual(model.slice(0, 1))
     await log.sync()
@@ -112,7 +112,9 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
     for (const each of [log, left]) expect(contentOf(each)).toEqual(model)
     left.dropBefore(model[1]![0])
     expect(contentOf(left)).toEqual(model.slice(1))
-    expect(model.slice(1).map(([place]) => textOf(left.read(place)))).toEqual(model.slice(1).map(([, text]) => text))
+    expect(model.slice(1).map(([position]) => textOf(left.read(position)))).toEqual(
+      model.slice(1).map(([, text]) => text),
+    )
   })
 })
 
@@ -143,20 +145,20 @@ test.each([true, false])('damaged records are left out and reported, mapped %s',
     const options = { onDamage: () => reports++ }
     let again = await openInlineRecordLog(disk, options)
     const left = contentOf(again)
-    const positions = new Set(left.map(([place]) => place))
-    expect(left, label).toEqual(model.filter(([place]) => positions.has(place)))
+    const positions = new Set(left.map(([position]) => position))
+    expect(left, label).toEqual(model.filter(([position]) => positions.has(position)))
     expect(reports > 0, label).toBe(left.length < model.length)
-    for (const [place, text] of left) expect(textOf(again.read(place)), label).toBe(text)
+    for (const [position, text] of left) expect(textOf(again.read(position)), label).toBe(text)
     if (reports > 0) damaged++
-    const place = add(again, 'new')
+    const position = add(again, 'new')
     again.commit()
-    expect(contentOf(again), label).toEqual([...left, [place, 'new']])
+    expect(contentOf(again), label).toEqual([...left, [position, 'new']])
     await again.close()
     again = await openInlineRecordLog(disk, options)
-    expect(contentOf(again), label).toEqual([...left, [place, 'new']])
-    again.dropBefore(place)
+    expect(contentOf(again), label).toEqual([...left, [position, 'new']])
+    again.dropBefore(position)
     reports = 0
-    expect(contentOf(again), label).toEqual([[place, 'new']])
+    expect(contentOf(again), label).toEqual([[position, 'new']])
     expect(reports, label).toBe(0)
     await again.close()
     expect(disk.openFiles, label).toBe(0)
@@ -168,12 +170,12 @@ test('damage in the segment that is being written is found by a read, and can be
   const disk = new PowerCutStorage({ mapped: true })
   let reports = 0
   const log = await openInlineRecordLog(disk, { onDamage: () => reports++ })
-  const place = add(log, '1000 euro')
+  const position = add(log, '1000 euro')
   log.commit()
   const open = add(log, 'not committed')
   const content = disk.contentOf(`/records/${disk.list('/records').find((name) => name.endsWith('.log'))}`)
   content[Buffer.from(content).indexOf('1000 euro')]! ^= 1
-  expect(() => log.read(place)).toThrow('does not match its checksum')
+  expect(() => log.read(position)).toThrow('does not match its checksum')
   expect(reports).toBe(1)
   expect(textOf(log.read(open))).toBe('not committed')
   log.rotate()

@@ -104,9 +104,9 @@ test('behaves as a map after any changes', () => {
       const next = offsets()
       for (const { name, hash, slot, remove } of steps) {
         const key = `${name}`
-        const known = model.locations.get(key)
+        const existing = model.locations.get(key)
         if (remove) model.remove(key)
-        else model.put(key, { slot: known?.slot ?? slot, hash: known?.hash ?? hash, file: name, offset: next() })
+        else model.put(key, { slot: existing?.slot ?? slot, hash: existing?.hash ?? hash, file: name, offset: next() })
       }
       model.check()
       for (const name of [...model.locations.keys()]) model.remove(name)
@@ -142,8 +142,8 @@ test('a read view shows the entries that were there when it was opened', () => {
             views.delete(oldest!)
           } else if (each.remove) model.remove(`${each.name}`)
           else {
-            const known = model.locations.get(`${each.name}`)
-            const location = { slot: known?.slot ?? each.slot, hash: known?.hash ?? each.hash, file: each.name }
+            const existing = model.locations.get(`${each.name}`)
+            const location = { slot: existing?.slot ?? each.slot, hash: existing?.hash ?? each.hash, file: each.name }
             model.put(`${each.name}`, { ...location, offset: next() })
           }
           for (const [view, locations] of views) {

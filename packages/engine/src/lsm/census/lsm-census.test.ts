@@ -29,7 +29,7 @@ async function start(limits: Partial<CensusLimits> = {}, tableBytes = 1 << 20) {
   return { store, time, put, count }
 }
 
-describe.each(['memtables', 'tables'])('keys in %s', (place) => {
+describe.each(['memtables', 'tables'])('keys in %s', (location) => {
   test('a few expiring keys are found among many, until they lose their expiry in any way', async () => {
     const { store, time, put, count } = await start({ sampledBytes: 8192 })
     put('k', 5000)
@@ -37,7 +37,7 @@ describe.each(['memtables', 'tables'])('keys in %s', (place) => {
     for (let round = 0; round < 3; round++) store.atomic(() => put('k3:', 4, 1000))
     put(`${latin1(databasePrefixes[3]!)}k`, 2, 1000, valueTag.hash)
     put(latin1(transactionKeyPrefix), 9, 1000, valueTag.hidden)
-    if (place === 'tables') await store.compactRange({})
+    if (location === 'tables') await store.compactRange({})
     expect([count('expiring'), count('expiring', 3)]).toEqual([4, 2])
     put('k3:', 1)
     store.deleteSync(keyOf('k3:', 1))
@@ -52,7 +52,7 @@ describe.each(['memtables', 'tables'])('keys in %s', (place) => {
     put('k', 3000, 1000)
     put('survivor', 1, 2000)
     put(latin1(hiddenPrefix(hiddenSpace.page)), 3000, 0, valueTag.page)
-    if (place === 'tables') await store.compactRange({})
+    if (location === 'tables') await store.compactRange({})
     put('k', 3000, 1000)
     expect([count('all'), count('expiring')]).toEqual([3001, 3001])
     time.ms = 1000

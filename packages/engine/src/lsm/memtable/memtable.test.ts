@@ -143,13 +143,13 @@ describe('recovery', () => {
     const half = recover(memtable)
     expect([ordered(half.memtable), half.walk.sealed, half.walk.end]).toEqual([ordered(memtable), false, memtable.end])
     memtable.seal()
-    const whole = recover(memtable)
-    expect([ordered(whole.memtable), whole.walk.sealed, whole.walk.end]).toEqual([
+    const complete = recover(memtable)
+    expect([ordered(complete.memtable), complete.walk.sealed, complete.walk.end]).toEqual([
       ordered(memtable),
       true,
       memtable.end,
     ])
-    expect(whole.memtable.hasRoom(8)).toBe(false)
+    expect(complete.memtable.hasRoom(8)).toBe(false)
   })
 
   test('stops before a frame with a flipped bit', () => {
@@ -163,10 +163,10 @@ describe('recovery', () => {
       memtable.bytes[at]! ^= 0x40
       const records: number[] = []
       const walk = walkFrames(memtable, salt, 'x', memtable.end, (offset) => records.push(offset))
-      const whole = ends.filter((end) => end <= at).length
+      const complete = ends.filter((end) => end <= at).length
       // Padding between frames belongs to none.
       const paddedTo = ends.find((end) => end > at)!
-      expect(records.length === whole || (paddedTo - at < 8 && records.length === 20), `byte ${at}`).toBe(true)
+      expect(records.length === complete || (paddedTo - at < 8 && records.length === 20), `byte ${at}`).toBe(true)
       expect(walk.sealed).toBe(false)
       memtable.bytes[at]! ^= 0x40
     }

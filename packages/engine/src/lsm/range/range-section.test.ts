@@ -28,10 +28,10 @@ test('bytes that were cut off or changed are refused, or are other valid ranges'
       [Uint8Array.of(3), undefined],
     ]),
   )
-  const whole = [0, bytes.length]
+  const validLengths = [0, bytes.length]
   for (let length = 0; length <= bytes.length; length++) {
     const decoded = decodeRangeTombstones(bytes.subarray(0, length))
-    if (decoded === undefined) expect(whole).not.toContain(length)
+    if (decoded === undefined) expect(validLengths).not.toContain(length)
     else expect(encodeRangeTombstones(decoded)).toEqual(bytes.subarray(0, length))
   }
   fc.assert(

@@ -39,7 +39,7 @@ const blocksPerTableMax = 2 ** 24
 
 /**
  * How a cursor reads a table. `random`: only the blocks it is asked for. `sequential`, for scans: it reads ahead, and
- * values are only to be had with `own` or after `decompress`. `once`: the same, and it releases the pages of the mapping
+ * values are only to be had with `copyEntry` or after `decompress`. `once`: the same, and it releases the pages of the mapping
  * behind it. Without that, a compaction would make all of its inputs resident.
  */
 export type AccessPattern = 'random' | 'sequential' | 'once'
