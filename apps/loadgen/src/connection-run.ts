@@ -2,12 +2,12 @@ import type { Socket } from 'node:net'
 import { connectEventOf, connectTo, type Target } from '@caskade/client/internal'
 import { CommandBuffer } from './command-buffer.js'
 import type { Driver, Reply } from './driver.js'
-import { greetingEntry, InFlightRing, modifyEntry } from './in-flight-ring.js'
+import { authEntry, InFlightRing, modifyEntry } from './in-flight-ring.js'
 import type { LatencyHistograms } from './latency-histograms.js'
 import type { OperationStream } from './operation-stream.js'
 import type { Random } from './random.js'
 import { ReceiveBuffer } from './receive-buffer.js'
-import { ReplyJudge } from './reply-judge.js'
+import { ReplyChecker } from './reply-checker.js'
 import type { RunTally } from './run-tally.js'
 import { backOffMs, type Pacer, type PhaseTimes } from './schedule.js'
 import type { Verifier } from './verifier.js'
@@ -54,9 +54,9 @@ export class ConnectionRun {
   readonly #ring: InFlightRing
   readonly #out = new CommandBuffer()
   /** Read-modify-write operations that have been read and are still to be written. */
-  readonly #modifies: { record: number; intendedMs: number }[] = []
+  readonly #pendingWrites: { record: number; intendedMs: number }[] = []
   readonly #received = new ReceiveBuffer()
-  readonly #judge: ReplyJudge | undefined
+  readonly #checker: ReplyChecker | undefined
   #socket: Socket | undefined
   #connected = false
   #stopped = false
@@ -66,14 +66,14 @@ export class ConnectionRun {
   #sent = 0
   #sentMeasured = 0
   /** When the latest reply came, or when the oldest waiting request was sent if that was later. */
-  #quietSinceMs = 0
+  #lastActivityMs = 0
 
   constructor(context: PhaseContext, plan: ConnectionPlan) {
     this.#context = context
     this.#plan = plan
     this.#ring = new InFlightRing(plan.pipeline + 1, plan.readBatch)
     const { verifier, tally, keyOf } = context
-    if (verifier !== undefined) this.#judge = new ReplyJudge(verifier, tally, keyOf)
+    if (verifier !== undefined) this.#checker = new ReplyChecker(verifier, tally, keyOf)
   }
 
   get sent(): number {
@@ -81,7 +81,7 @@ export class ConnectionRun {
   }
 
   get inFlight(): number {
-    return this.#ring.length + this.#modifies.length
+    return this.#ring.length + this.#pendingWrites.length
   }
 
   open(): void {
@@ -94,7 +94,7 @@ export class ConnectionRun {
       },
     })
     this.#socket = socket
-    this.#quietSinceMs = this.#context.now()
+    this.#lastActivityMs = this.#context.now()
     let established = false
     let reason = 'the server closed the connection'
     socket.on(connectEventOf(this.#plan.target), () => {
@@ -123,8 +123,8 @@ export class ConnectionRun {
   /** Call it now and then: closes a connection without replies, and ends a phase in which nothing is received. */
   check(): void {
     const { now, timeoutMs } = this.#context
-    const waits = this.#ring.length > 0 || (this.#socket !== undefined && !this.#connected)
-    if (waits && now() - this.#quietSinceMs > timeoutMs) {
+    const isWaiting = this.#ring.length > 0 || (this.#socket !== undefined && !this.#connected)
+    if (isWaiting && now() - this.#lastActivityMs > timeoutMs) {
       this.#drop('timeout', `no reply for ${timeoutMs} ms`)
       return
     }
@@ -147,10 +147,10 @@ export class ConnectionRun {
   #onConnect(): void {
     this.#connected = true
     this.#attempt = 0
-    this.#quietSinceMs = this.#context.now()
+    this.#lastActivityMs = this.#context.now()
     this.#context.onConnection(true)
-    const replies = this.#plan.driver.greet(this.#out)
-    for (let i = 0; i < replies; i++) this.#ring.push(greetingEntry, 0, 0)
+    const replies = this.#plan.driver.encodeAuth(this.#out)
+    for (let i = 0; i < replies; i++) this.#ring.push(authEntry, 0, 0)
     this.pump()
   }
 
@@ -184,23 +184,23 @@ export class ConnectionRun {
   #failInFlight(kind: string, message: string): void {
     const ring = this.#ring
     const { tally, verifier } = this.#context
-    const count = ring.length + this.#modifies.length
+    const count = ring.length + this.#pendingWrites.length
     while (ring.length > 0) {
       const entry = ring.oldest
       if (ring.sequences[entry]! > 0) verifier?.abandon(ring.records[entry * ring.batch]!, ring.sequences[entry]!)
       ring.shift()
     }
-    this.#modifies.length = 0
+    this.#pendingWrites.length = 0
     if (count > 0) tally.error(kind, message, count)
   }
 
   #fill(now: number): void {
     const ring = this.#ring
     const { pacer, pipeline, quota, stream } = this.#plan
-    if (ring.length === 0) this.#quietSinceMs = now
-    if (this.#modifies.length > 0) {
-      for (const { record, intendedMs } of this.#modifies) this.#sendWrite(modifyEntry, record, intendedMs)
-      this.#modifies.length = 0
+    if (ring.length === 0) this.#lastActivityMs = now
+    if (this.#pendingWrites.length > 0) {
+      for (const { record, intendedMs } of this.#pendingWrites) this.#sendWrite(modifyEntry, record, intendedMs)
+      this.#pendingWrites.length = 0
     }
     while (ring.length < pipeline && this.#sentMeasured < quota) {
       const intendedMs = pacer.intendedMs(this.#sent, now)
@@ -221,10 +221,10 @@ export class ConnectionRun {
     const out = this.#out
     if (kind === readOperation || kind === readModifyWriteOperation) {
       const entry = this.#ring.push(kind, stream.count, intendedMs)
-      this.#remember(entry, stream.records, stream.count)
+      this.#trackRead(entry, stream.records, stream.count)
       driver.read(out, stream.records, stream.count)
     } else if (kind === scanOperation) {
-      this.#remember(this.#ring.push(kind, 1, intendedMs), stream.records, 1)
+      this.#trackRead(this.#ring.push(kind, 1, intendedMs), stream.records, 1)
       driver.scan(out, stream.records[0]!, stream.scanLength)
     } else this.#sendWrite(kind, stream.records[0]!, intendedMs)
   }
@@ -238,7 +238,7 @@ export class ConnectionRun {
     this.#plan.driver.write(this.#out, record, sequence)
   }
 
-  #remember(entry: number, records: Float64Array, count: number): void {
+  #trackRead(entry: number, records: Float64Array, count: number): void {
     const { verifier } = this.#context
     const ring = this.#ring
     const base = entry * ring.batch
@@ -261,9 +261,9 @@ export class ConnectionRun {
 
   #receive(bytes: Buffer, length: number): void {
     const now = this.#context.now()
-    this.#quietSinceMs = now
+    this.#lastActivityMs = now
     try {
-      this.#received.receive(bytes, length, (whole, end) => this.#parse(whole, end, now))
+      this.#received.receive(bytes, length, (buffered, end) => this.#parse(buffered, end, now))
     } catch (error) {
       this.#drop('protocol', (error as Error).message)
       return
@@ -284,13 +284,13 @@ export class ConnectionRun {
       const next = driver.parse(bytes, at, end, ring.kinds[entry]!, ring.counts[entry]!)
       if (next < 0) return at
       at = next
-      this.#answered(entry, driver.reply, now)
+      this.#onReply(entry, driver.reply, now)
       ring.shift()
     }
     return at
   }
 
-  #answered(entry: number, reply: Reply, now: number): void {
+  #onReply(entry: number, reply: Reply, now: number): void {
     const ring = this.#ring
     const { latencies, tally, times, verifier } = this.#context
     const kind = ring.kinds[entry]!
@@ -300,13 +300,13 @@ export class ConnectionRun {
       if (sequence > 0) verifier!.abandon(ring.records[entry * ring.batch]!, sequence)
       return
     }
-    if (kind === greetingEntry) return
+    if (kind === authEntry) return
     if (reply.status === 'absent') tally.absent++
     if (sequence > 0) verifier!.acknowledge(ring.records[entry * ring.batch]!, sequence)
-    else if (ring.counts[entry]! > 0) this.#judge?.judge(ring, entry, reply)
+    else if (ring.counts[entry]! > 0) this.#checker?.check(ring, entry, reply)
     const intendedMs = ring.intendedMs[entry]!
     if (kind === readModifyWriteOperation) {
-      this.#modifies.push({ record: ring.records[entry * ring.batch]!, intendedMs })
+      this.#pendingWrites.push({ record: ring.records[entry * ring.batch]!, intendedMs })
       return
     }
     const warmUp = intendedMs < times.measureFromMs
@@ -316,7 +316,7 @@ export class ConnectionRun {
 
   #finishIfDone(now: number): void {
     if (this.inFlight > 0) return
-    if (this.#sentMeasured >= this.#plan.quota || this.#plan.pacer.over(this.#sent, now)) this.#finish()
+    if (this.#sentMeasured >= this.#plan.quota || this.#plan.pacer.isDone(this.#sent, now)) this.#finish()
   }
 
   #finish(): void {

@@ -41,7 +41,7 @@ export class Reply {
 export interface Driver {
   readonly reply: Reply
   /** Encodes the authentication of a new connection; returns how many replies it gets. */
-  greet(out: CommandBuffer): number
+  encodeAuth(out: CommandBuffer): number
   read(out: CommandBuffer, records: Float64Array, count: number): void
   write(out: CommandBuffer, record: number, sequence: number): void
   scan(out: CommandBuffer, record: number, length: number): void

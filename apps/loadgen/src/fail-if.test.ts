@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest'
-import { type FailFigures, failures, parseFailIf } from './fail-if.js'
+import { type FailStats, failures, parseFailIf } from './fail-if.js'
 
-const figures: FailFigures = {
+const stats: FailStats = {
   percentileUs: (operation, percentile) => (operation === 'scan' ? undefined : percentile * 100),
   maxUs: () => 2_000_000,
   operations: 990,
   errors: 10,
   opsPerSec: 50_000,
 }
-const holds = (text: string) => failures([parseFailIf(text)], figures).length > 0
+const holds = (text: string) => failures([parseFailIf(text)], stats).length > 0
 
 test.each([
   ['p99>10ms', false],
@@ -32,14 +32,14 @@ test.each([
 })
 
 test('the message names the condition and the figure', () => {
-  expect(failures([parseFailIf('read.p99>9ms'), parseFailIf('errors>0')], figures)).toEqual([
+  expect(failures([parseFailIf('read.p99>9ms'), parseFailIf('errors>0')], stats)).toEqual([
     'failed: read.p99>9ms: read p99 is 9.90 ms',
     'failed: errors>0: errors are 10',
   ])
 })
 
 test('a condition on an operation that never ran is a failure', () => {
-  expect(failures([parseFailIf('scan.p99<1s')], figures)).toEqual(['failed: scan.p99<1s: no scan succeeded'])
+  expect(failures([parseFailIf('scan.p99<1s')], stats)).toEqual(['failed: scan.p99<1s: no scan succeeded'])
 })
 
 test.each([

@@ -5,10 +5,10 @@ import { formatUs } from './report-text.js'
 export interface FailCondition {
   text: string
   /** A sentence with the measured figure when the condition holds, else undefined. */
-  failure: (figures: FailFigures) => string | undefined
+  failure: (stats: FailStats) => string | undefined
 }
 
-export interface FailFigures {
+export interface FailStats {
   /** `operation`: a kind of operation, or `all`. Undefined: none ran. */
   percentileUs: (operation: string, percentile: number) => number | undefined
   maxUs: (operation: string) => number | undefined
@@ -49,8 +49,8 @@ export function parseFailIf(text: string): FailCondition {
   const percentile = metric === 'max' ? undefined : Number(metric.slice(1))
   return {
     text,
-    failure: (figures) => {
-      const us = percentile === undefined ? figures.maxUs(operation) : figures.percentileUs(operation, percentile)
+    failure: (stats) => {
+      const us = percentile === undefined ? stats.maxUs(operation) : stats.percentileUs(operation, percentile)
       if (us === undefined) return `no ${operation === 'all' ? 'operation' : operation} succeeded`
       return holds(us, limit * unitUs)
         ? `${operation === 'all' ? '' : `${operation} `}${metric} is ${formatUs(us)}`
@@ -82,14 +82,14 @@ function rateCondition(text: string, holds: Comparison, limit: number, unit: str
 }
 
 /** One sentence per condition that holds. */
-export function failures(conditions: readonly FailCondition[], figures: FailFigures): string[] {
+export function failures(conditions: readonly FailCondition[], stats: FailStats): string[] {
   return conditions.flatMap(({ text, failure }) => {
-    const found = failure(figures)
-    return found === undefined ? [] : [`failed: ${text}: ${found}`]
+    const reason = failure(stats)
+    return reason === undefined ? [] : [`failed: ${text}: ${reason}`]
   })
 }
 
-export function failFigures(summary: PhaseSummary, percentileUs: FailFigures['percentileUs']): FailFigures {
+export function failStats(summary: PhaseSummary, percentileUs: FailStats['percentileUs']): FailStats {
   const all = summary.latencies.all!
   return {
     percentileUs,

@@ -47,7 +47,7 @@ export class HttpDriver implements Driver {
     this.#batchHead = `POST /api/v1/kv/batch${json}`
   }
 
-  greet(): number {
+  encodeAuth(): number {
     return 0
   }
 
@@ -55,7 +55,7 @@ export class HttpDriver implements Driver {
     const { keys } = this.#options
     if (count === 1) {
       out.appendText(this.#getHead)
-      this.#key(out, records[0]!)
+      this.#writeKey(out, records[0]!)
       out.appendText(this.#getTail)
       return
     }
@@ -66,7 +66,7 @@ export class HttpDriver implements Driver {
   write(out: CommandBuffer, record: number, sequence: number): void {
     const { values } = this.#options
     out.appendText(this.#putHead)
-    this.#key(out, record)
+    this.#writeKey(out, record)
     out.appendText(this.#putTail)
     out.reserve(values.valueBytes)
     values.write(out.bytes, out.length, record, sequence)
@@ -97,7 +97,7 @@ export class HttpDriver implements Driver {
         response.body.toString('utf8', response.bodyStart, Math.min(response.bodyEnd, response.bodyStart + 200)),
       )
     } else if (count > 0 && this.#options.keepValues) {
-      this.#takeItems(
+      this.#parseItems(
         response.body.toString('latin1', response.bodyStart, response.bodyEnd),
         count > 1 || kind === scanOperation,
       )
@@ -106,11 +106,11 @@ export class HttpDriver implements Driver {
   }
 
   /** `text` is latin1, one character per byte: the values we write are ASCII. */
-  #takeItems(text: string, several: boolean): void {
+  #parseItems(text: string, isList: boolean): void {
     let items: Item[]
     try {
       const body = JSON.parse(text)
-      items = several ? body.items : [body]
+      items = isList ? body.items : [body]
       if (!Array.isArray(items)) throw new Error('no "items" array')
     } catch (error) {
       throw new ProtocolError(`a response body that is not what the API answers: ${(error as Error).message}`)
@@ -127,7 +127,7 @@ export class HttpDriver implements Driver {
     }
   }
 
-  #key(out: CommandBuffer, record: number): void {
+  #writeKey(out: CommandBuffer, record: number): void {
     const { keys } = this.#options
     out.reserve(keys.keyBytes)
     keys.write(out.bytes, out.length, record)

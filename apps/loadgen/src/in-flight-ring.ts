@@ -1,5 +1,5 @@
 /** Kinds beside those in `workload.ts`: an authentication, and the write of a read-modify-write. */
-export const greetingEntry = 100
+export const authEntry = 100
 export const modifyEntry = 101
 
 /**

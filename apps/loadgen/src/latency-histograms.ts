@@ -35,7 +35,7 @@ function histogram(): Histogram {
 }
 
 /** Latencies since the last `tick`. */
-export interface IntervalFigures {
+export interface IntervalStats {
   count: number
   p50Ns: number
   p99Ns: number
@@ -59,7 +59,7 @@ export class LatencyHistograms {
     else this.#interval[kind]!.recordValue(ns)
   }
 
-  tick(): IntervalFigures {
+  tick(): IntervalStats {
     const all = this.#scratch
     all.reset()
     for (const [kind, interval] of this.#interval.entries()) {
@@ -99,8 +99,8 @@ export class LatencyHistograms {
 export class LatencyDistribution {
   readonly #histogram: Histogram
 
-  constructor(of: Histogram) {
-    this.#histogram = of
+  constructor(source: Histogram) {
+    this.#histogram = source
   }
 
   get count(): number {

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import type { Target } from '@caskade/client/internal'
 import type { Driver } from './driver.js'
-import { failFigures, failures } from './fail-if.js'
+import { failStats, failures } from './fail-if.js'
 import { HttpDriver } from './http-driver.js'
 import { planChooser } from './key-chooser.js'
 import { KeyCodec } from './key-codec.js'
@@ -57,7 +57,7 @@ export async function runLoadgen(settings: Settings, output: Output, signal: Abo
     summaries.push(summary)
     const final = i === phases.length - 1 || summary.outcome !== 'complete'
     if (final) writeReports(settings, result, summaries)
-    code = Math.max(code, verdict(settings, summary, result, final, output))
+    code = Math.max(code, exitCodeOf(settings, summary, result, final, output))
     result.latencies.close()
     if (summary.outcome !== 'complete' || signal.aborted) break
   }
@@ -67,7 +67,7 @@ export async function runLoadgen(settings: Settings, output: Output, signal: Abo
   return { code, summaries }
 }
 
-function verdict(
+function exitCodeOf(
   settings: Settings,
   summary: PhaseSummary,
   result: PhaseResult,
@@ -75,9 +75,9 @@ function verdict(
   output: Output,
 ): number {
   const latencies = result.latencies.distributions()
-  const figures = failFigures(summary, (operation, percentile) => latencies.get(operation)?.percentileUs(percentile))
-  const failed = final ? failures(settings.failIf, figures) : []
-  for (const sentence of failed) output.note(output.paint.red(sentence))
+  const stats = failStats(summary, (operation, percentile) => latencies.get(operation)?.percentileUs(percentile))
+  const failed = final ? failures(settings.failIf, stats) : []
+  for (const message of failed) output.note(output.paint.red(message))
   if ((summary.verify?.violationCount ?? 0) > 0) return exitFailed
   if (summary.outcome === 'interrupted') return exitInterrupted
   if (summary.outcome === 'server-gone') return exitServerGone
@@ -128,11 +128,11 @@ class LoadgenRun {
       seed,
       timeoutMs,
       reconnectMs,
-      ...(phase === 'run' ? this.#runSteps() : this.#sweepSteps(phase)),
+      ...(phase === 'run' ? this.#runPhaseOptions() : this.#sweepPhaseOptions(phase)),
       driverFor: (target) => this.driverFor(target),
       verifier: this.#verifier,
       keyOf: (record) => this.#keys.keyOf(record),
-      onInterval: (sample) => this.#live(sample),
+      onInterval: (sample) => this.#printProgress(sample),
       signal: this.#signal,
     }
   }
@@ -156,16 +156,17 @@ class LoadgenRun {
     return summary
   }
 
-  #runSteps() {
+  #runPhaseOptions() {
     const { workload, records, hotspot, seed, readBatch, operations, durationMs, warmUpMs, rate } = this.#settings
     const plan = planChooser(workload.distribution, records, this.#recordsExpected(), hotspot)
     return {
       warmUpMs,
       durationMs,
       ...(rate === undefined ? {} : { rate }),
-      streamFor: (place: { index: number; connections: number }) =>
-        new RunStream(workload, plan, seed, place, readBatch),
-      quotaFor: (place: { index: number; connections: number }) => shareOf(operations, place.index, place.connections),
+      streamFor: (position: { index: number; connections: number }) =>
+        new RunStream(workload, plan, seed, position, readBatch),
+      quotaFor: (position: { index: number; connections: number }) =>
+        shareOf(operations, position.index, position.connections),
     }
   }
 
@@ -177,19 +178,19 @@ class LoadgenRun {
     return operations === Number.POSITIVE_INFINITY ? records * 2 : records + Math.ceil(operations * share * 2)
   }
 
-  #sweepSteps(phase: 'load' | 'verify') {
+  #sweepPhaseOptions(phase: 'load' | 'verify') {
     const records = phase === 'load' ? this.#settings.records : this.#verifier!.records
     return {
       warmUpMs: 0,
       durationMs: Number.POSITIVE_INFINITY,
       readBatch: 1,
-      streamFor: (place: { index: number; connections: number }) =>
-        new SweepStream(phase === 'load' ? insertOperation : readOperation, place),
-      quotaFor: (place: { index: number; connections: number }) => SweepStream.share(records, place),
+      streamFor: (position: { index: number; connections: number }) =>
+        new SweepStream(phase === 'load' ? insertOperation : readOperation, position),
+      quotaFor: (position: { index: number; connections: number }) => SweepStream.share(records, position),
     }
   }
 
-  #live(sample: Sample): void {
+  #printProgress(sample: Sample): void {
     const { quiet, json } = this.#settings
     if (quiet) return
     const line = liveLine(sample, this.#output.paint)

@@ -76,9 +76,9 @@ test('scans ask for 1 to 100 records, reads for the whole batch', () => {
 test('a sweep visits every record once', () => {
   const seen: number[] = []
   for (let index = 0; index < connections; index++) {
-    const place = { index, connections }
-    const sweep = new SweepStream(insertOperation, place)
-    for (let i = SweepStream.share(10, place); i > 0; i--) {
+    const position = { index, connections }
+    const sweep = new SweepStream(insertOperation, position)
+    for (let i = SweepStream.share(10, position); i > 0; i--) {
       sweep.next()
       seen.push(sweep.records[0]!)
     }

@@ -12,7 +12,7 @@ export interface OperationStream {
   next(): void
 }
 
-export interface ConnectionPlace {
+export interface ConnectionPosition {
   index: number
   connections: number
 }
@@ -30,17 +30,17 @@ export class RunStream implements OperationStream {
   readonly #workload: Workload
   readonly #chooser: KeyChooser
   readonly #random: Random
-  readonly #place: ConnectionPlace
+  readonly #position: ConnectionPosition
   readonly #loaded: number
   readonly #thresholds: readonly number[]
   #inserted = 0
 
-  constructor(workload: Workload, plan: ChooserPlan, seed: number, place: ConnectionPlace, readBatch: number) {
+  constructor(workload: Workload, plan: ChooserPlan, seed: number, position: ConnectionPosition, readBatch: number) {
     this.records = new Float64Array(readBatch)
     this.#workload = workload
-    this.#random = new Random(seed, place.index)
+    this.#random = new Random(seed, position.index)
     this.#chooser = keyChooser(plan, this.#random)
-    this.#place = place
+    this.#position = position
     this.#loaded = plan.count
     let sum = 0
     this.#thresholds = workload.proportions.map((proportion) => {
@@ -71,7 +71,7 @@ export class RunStream implements OperationStream {
 
   #recordAt(index: number): number {
     if (index < this.#loaded) return index
-    return this.#loaded + (index - this.#loaded) * this.#place.connections + this.#place.index
+    return this.#loaded + (index - this.#loaded) * this.#position.connections + this.#position.index
   }
 }
 
@@ -84,10 +84,10 @@ export class SweepStream implements OperationStream {
   readonly #step: number
   #record: number
 
-  constructor(kind: number, place: ConnectionPlace) {
+  constructor(kind: number, position: ConnectionPosition) {
     this.kind = kind
-    this.#step = place.connections
-    this.#record = place.index
+    this.#step = position.connections
+    this.#record = position.index
   }
 
   next(): void {
@@ -96,7 +96,7 @@ export class SweepStream implements OperationStream {
   }
 
   /** How many of `records` are this connection's. */
-  static share(records: number, place: ConnectionPlace): number {
-    return Math.max(0, Math.ceil((records - place.index) / place.connections))
+  static share(records: number, position: ConnectionPosition): number {
+    return Math.max(0, Math.ceil((records - position.index) / position.connections))
   }
 }

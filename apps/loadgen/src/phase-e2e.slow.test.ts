@@ -37,16 +37,16 @@ test('open loop: a stall of 200 ms counts for every operation that was due in it
 test('open loop: operations that could not be sent are reported', async () => {
   await using server = await respTestServer()
   await runForTest(server.port, ['--phase', 'load', '--records', 10, '--value-bytes', 20])
-  let goOn = () => {}
+  let resume = () => {}
   const stall = new Promise<void>((resolve) => {
-    goOn = resolve
+    resume = resolve
   })
   const stalled = readsReach(server, 50).then(() => {
     server.stall = stall
   })
   const argv = '--phase run --records 10 -w c -c 1 --rate 1000 --duration 500ms --timeout 600ms'.split(' ')
   const { results } = await runForTest(server.port, argv)
-  goOn()
+  resume()
   await stalled
   expect(results[0]!.errorCount).toBeGreaterThan(0)
   expect(results[0]!.unsent + results[0]!.n + results[0]!.errorCount).toBeGreaterThanOrEqual(500)
@@ -62,16 +62,16 @@ test('a connection that has nothing to send does not time out', async () => {
 
 test('a server that stops answering: timeouts are counted and new connections are made', async () => {
   await using server = await respTestServer()
-  let answer = () => {}
-  const silence = readsReach(server, 50).then(() => {
+  let resume = () => {}
+  const stallBegan = readsReach(server, 50).then(() => {
     server.stall = new Promise((resolve) => {
-      answer = resolve
+      resume = resolve
     })
   })
   const argv = '--records 4 --value-bytes 20 -w c -c 2 --duration 1500ms --timeout 200ms'.split(' ')
   const { results, code } = await runForTest(server.port, argv)
-  await silence
-  answer()
+  await stallBegan
+  resume()
   const run = results.find((line) => line.phase === 'run')!
   expect(run.errors.timeout).toBeGreaterThan(2)
   expect(run.disconnects).toBeGreaterThan(2)

@@ -1,8 +1,8 @@
 import type { Target } from '@caskade/client/internal'
 import { ConnectionRun, type PhaseContext } from './connection-run.js'
 import type { Driver } from './driver.js'
-import { type IntervalFigures, LatencyHistograms } from './latency-histograms.js'
-import type { ConnectionPlace, OperationStream } from './operation-stream.js'
+import { type IntervalStats, LatencyHistograms } from './latency-histograms.js'
+import type { ConnectionPosition, OperationStream } from './operation-stream.js'
 import { Random } from './random.js'
 import { RunTally } from './run-tally.js'
 import { closedLoop, dueCount, dueMs, openLoop, type PhaseTimes } from './schedule.js'
@@ -29,8 +29,8 @@ export interface PhaseOptions {
   /** The phase ends when no connection was possible for this long. */
   reconnectMs: number
   driverFor: (target: Target) => Driver
-  streamFor: (place: ConnectionPlace) => OperationStream
-  quotaFor: (place: ConnectionPlace) => number
+  streamFor: (position: ConnectionPosition) => OperationStream
+  quotaFor: (position: ConnectionPosition) => number
   verifier: Verifier | undefined
   keyOf: (record: number) => string
   onInterval: (sample: Sample) => void
@@ -39,7 +39,7 @@ export interface PhaseOptions {
 }
 
 /** Figures of one second. */
-export interface Sample extends IntervalFigures {
+export interface Sample extends IntervalStats {
   /** Time from the start of the phase to the end of this second. */
   atMs: number
   durationMs: number
@@ -109,14 +109,14 @@ class PhaseRun {
       },
     }
     this.#connections = Array.from({ length: connections }, (_, index) => {
-      const place = { index, connections }
+      const position = { index, connections }
       const target = targets[index % targets.length]!
       return new ConnectionRun(context, {
         target,
         driver: options.driverFor(target),
-        stream: options.streamFor(place),
+        stream: options.streamFor(position),
         pacer: rate === undefined ? closedLoop(this.#times) : openLoop(this.#times, rate, index, connections),
-        quota: options.quotaFor(place),
+        quota: options.quotaFor(position),
         pipeline: options.pipeline,
         readBatch: options.readBatch,
         random: new Random(options.seed, 0x10000 + index),

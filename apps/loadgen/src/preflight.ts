@@ -10,7 +10,7 @@ export class PreflightError extends Error {}
 export async function preflight(target: Target, protocol: string, driver: Driver, timeoutMs: number): Promise<void> {
   const where = `${target.host}:${target.port}`
   const out = new CommandBuffer()
-  let greetings = driver.greet(out)
+  let authRepliesLeft = driver.encodeAuth(out)
   driver.read(out, new Float64Array(1), 1)
   const socket = connectTo(target)
   const failure = await new Promise<string | undefined>((resolve) => {
@@ -30,12 +30,12 @@ export async function preflight(target: Target, protocol: string, driver: Driver
       let at = 0
       try {
         while (at < received.length) {
-          const next = driver.parse(received, at, received.length, readOperation, greetings > 0 ? 0 : 1)
+          const next = driver.parse(received, at, received.length, readOperation, authRepliesLeft > 0 ? 0 : 1)
           if (next < 0) break
           at = next
           const { status, errorMessage } = driver.reply
           if (status === 'error') return resolve(`${where} refuses a read: ${errorMessage}${advice(errorMessage)}`)
-          if (greetings-- === 0) return resolve(undefined)
+          if (authRepliesLeft-- === 0) return resolve(undefined)
         }
       } catch (error) {
         return resolve(`${where} does not speak ${protocol}: ${(error as Error).message}`)

@@ -3,12 +3,12 @@
  * copy.
  */
 export class ReceiveBuffer {
-  #kept: Buffer = Buffer.alloc(0)
-  #keptBytes = 0
+  #partial: Buffer = Buffer.alloc(0)
+  #partialBytes = 0
 
   /** For a new connection. */
   clear(): void {
-    this.#keptBytes = 0
+    this.#partialBytes = 0
   }
 
   /**
@@ -16,12 +16,12 @@ export class ReceiveBuffer {
    * bytes are valid only during the call.
    */
   receive(chunk: Buffer, length: number, parse: (bytes: Buffer, end: number) => number): void {
-    if (this.#keptBytes > 0) {
+    if (this.#partialBytes > 0) {
       this.#append(chunk, length)
-      const end = this.#keptBytes
-      const from = parse(this.#kept, end)
-      this.#kept.copyWithin(0, from, end)
-      this.#keptBytes = end - from
+      const end = this.#partialBytes
+      const from = parse(this.#partial, end)
+      this.#partial.copyWithin(0, from, end)
+      this.#partialBytes = end - from
       return
     }
     const from = parse(chunk, length)
@@ -29,13 +29,13 @@ export class ReceiveBuffer {
   }
 
   #append(bytes: Buffer, length: number): void {
-    const needed = this.#keptBytes + length
-    if (this.#kept.length < needed) {
+    const needed = this.#partialBytes + length
+    if (this.#partial.length < needed) {
       const larger = Buffer.allocUnsafeSlow(Math.max(4096, needed * 2))
-      this.#kept.copy(larger, 0, 0, this.#keptBytes)
-      this.#kept = larger
+      this.#partial.copy(larger, 0, 0, this.#partialBytes)
+      this.#partial = larger
     }
-    bytes.copy(this.#kept, this.#keptBytes, 0, length)
-    this.#keptBytes = needed
+    bytes.copy(this.#partial, this.#partialBytes, 0, length)
+    this.#partialBytes = needed
   }
 }

@@ -8,13 +8,13 @@ export function jsonLines(summary: PhaseSummary): string[] {
     .filter(([name]) => name === 'all' || kinds.length > 2)
     .map(([name, latency]) =>
       name === 'all'
-        ? { bench, subject, phase, ...latency, ...phaseFigures(summary) }
+        ? { bench, subject, phase, ...latency, ...phaseStats(summary) }
         : { bench, subject, phase, operation: name, ...latency },
     )
   return lines.map((line) => JSON.stringify(line))
 }
 
-function phaseFigures(summary: PhaseSummary) {
+function phaseStats(summary: PhaseSummary) {
   return {
     durationMs: Math.round(summary.measuredMs),
     outcome: summary.outcome,

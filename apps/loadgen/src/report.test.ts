@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { LatencyHistograms } from './latency-histograms.js'
 import { hgrmFiles } from './report-hgrm.js'
-import { runAsTyped, runForTest } from './testing/test-run.js'
+import { runForTest, runWithArgs } from './testing/test-run.js'
 import { respTestServer } from './testing/test-servers.js'
 
 const directory = mkdtempSync(join(tmpdir(), 'loadgen-'))
@@ -125,7 +125,7 @@ test('the text report: a line per second, a table, warnings', async () => {
     '1s',
     '--verify',
   ]
-  const { out, code } = await runAsTyped(server.port, argv)
+  const { out, code } = await runWithArgs(server.port, argv)
   expect(out).toMatch(
     /^ +\d\.\d s +[\d,]+ ops\/s {3}p50 +[\d.]+ (us|ms) {3}p99 +[\d.]+ (us|ms) {3}0 errors {3}warm-up$/m,
   )
@@ -140,7 +140,7 @@ test('the text report: a line per second, a table, warnings', async () => {
 test('the text report: missing records, and errors with their first message', async () => {
   await using server = await respTestServer()
   server.refusal = 'OOM no room'
-  const { out } = await runAsTyped(server.port, [
+  const { out } = await runWithArgs(server.port, [
     '--phase',
     'run',
     '-w',

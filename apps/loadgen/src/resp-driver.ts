@@ -43,12 +43,12 @@ export class RespDriver implements Driver {
     this.#writeBytes = this.#setHead.length + this.#keyBytes + this.#valueHead.length + options.values.valueBytes + 2
   }
 
-  greet(out: CommandBuffer): number {
+  encodeAuth(out: CommandBuffer): number {
     const { user, password } = this.#options
     if ((user ?? password) === undefined) return 0
-    const words = ['AUTH', ...(user === undefined ? [] : [user]), password ?? ''].map((word) => Buffer.from(word))
-    out.appendText(`*${words.length}\r\n`)
-    for (const bytes of words) out.appendText(`$${bytes.length}\r\n${bytes.toString('latin1')}\r\n`)
+    const args = ['AUTH', ...(user === undefined ? [] : [user]), password ?? ''].map((arg) => Buffer.from(arg))
+    out.appendText(`*${args.length}\r\n`)
+    for (const bytes of args) out.appendText(`$${bytes.length}\r\n${bytes.toString('latin1')}\r\n`)
     return 1
   }
 
@@ -63,20 +63,20 @@ export class RespDriver implements Driver {
     }
     for (let i = 0; i < count; i++) {
       if (count > 1) out.append(this.#keyHead)
-      this.#key(out, records[i]!)
+      this.#writeKey(out, records[i]!)
     }
-    this.#lineEnd(out)
+    this.#writeLineEnd(out)
   }
 
   write(out: CommandBuffer, record: number, sequence: number): void {
     const { values } = this.#options
     out.reserve(this.#writeBytes)
     out.append(this.#setHead)
-    this.#key(out, record)
+    this.#writeKey(out, record)
     out.append(this.#valueHead)
     values.write(out.bytes, out.length, record, sequence)
     out.length += values.valueBytes
-    this.#lineEnd(out)
+    this.#writeLineEnd(out)
   }
 
   scan(): void {
@@ -100,35 +100,35 @@ export class RespDriver implements Driver {
     }
     if (count === 1) {
       if (reader.type !== respBulk && reader.type !== respNull) throw unexpected(reader.type, 'a string or null')
-      this.#take(bytes)
+      this.#addValue(bytes)
       return position
     }
     if (reader.type !== respArray || reader.integer !== count) throw unexpected(reader.type, `an array of ${count}`)
     for (let i = 0; i < count; i++) {
       position = reader.next(bytes, position, end)
       if (position < 0) return -1
-      this.#take(bytes)
+      this.#addValue(bytes)
     }
     return position
   }
 
-  #take(bytes: Buffer): void {
+  #addValue(bytes: Buffer): void {
     const { start, end } = this.#reader
     if (start < 0) this.reply.status = 'absent'
     if (this.#options.keepValues) this.reply.add(bytes, start, end, undefined)
   }
 
-  #key(out: CommandBuffer, record: number): void {
+  #writeKey(out: CommandBuffer, record: number): void {
     this.#options.keys.write(out.bytes, out.length, record)
     out.length += this.#keyBytes
   }
 
-  #lineEnd(out: CommandBuffer): void {
+  #writeLineEnd(out: CommandBuffer): void {
     out.bytes[out.length++] = 13
     out.bytes[out.length++] = 10
   }
 }
 
-function unexpected(type: number, wanted: string): ProtocolError {
-  return new ProtocolError(`expected ${wanted}, got a reply of type ${String.fromCharCode(type)}`)
+function unexpected(type: number, expected: string): ProtocolError {
+  return new ProtocolError(`expected ${expected}, got a reply of type ${String.fromCharCode(type)}`)
 }

@@ -23,9 +23,9 @@ export class RunTally {
   lastMeasuredMs = 0
 
   error(kind: string, message: string, count = 1): void {
-    const known = this.errors.has(kind) || this.errors.size < errorKindsMax ? kind : 'other'
-    this.errors.set(known, (this.errors.get(known) ?? 0) + count)
-    if (!this.errorMessages.has(known)) this.errorMessages.set(known, message)
+    const countedKind = this.errors.has(kind) || this.errors.size < errorKindsMax ? kind : 'other'
+    this.errors.set(countedKind, (this.errors.get(countedKind) ?? 0) + count)
+    if (!this.errorMessages.has(countedKind)) this.errorMessages.set(countedKind, message)
     this.errorCount += count
   }
 

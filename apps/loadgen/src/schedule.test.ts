@@ -8,7 +8,7 @@ const never = Number.POSITIVE_INFINITY
 test('closed loop: now, from the start to the stop', () => {
   const pacer = closedLoop(times)
   expect([pacer.intendedMs(0, 999), pacer.intendedMs(9, 1500), pacer.intendedMs(9, 2000)]).toEqual([never, 1500, never])
-  expect([pacer.over(0, 1999), pacer.over(0, 2000)]).toEqual([false, true])
+  expect([pacer.isDone(0, 1999), pacer.isDone(0, 2000)]).toEqual([false, true])
 })
 
 test('open loop: due times do not depend on the current time', () => {
@@ -18,24 +18,24 @@ test('open loop: due times do not depend on the current time', () => {
   expect(pacer.intendedMs(0, 1010)).toBe(1010)
   expect(pacer.intendedMs(1, 1900)).toBe(1030)
   expect(pacer.intendedMs(49, 5000)).toBe(1990)
-  expect(pacer.over(49, 5000)).toBe(false)
-  expect(pacer.over(50, 1000)).toBe(true)
+  expect(pacer.isDone(49, 5000)).toBe(false)
+  expect(pacer.isDone(50, 1000)).toBe(true)
   expect(pacer.intendedMs(50, 5000)).toBe(never)
 })
 
 test('open loop: before the phase starts nothing is due, and it is not over', () => {
   const pacer = openLoop({ startMs: never, measureFromMs: never, stopMs: never }, 100, 0, 1)
   expect(pacer.intendedMs(0, 1e9)).toBe(never)
-  expect(pacer.over(0, 1e9)).toBe(false)
+  expect(pacer.isDone(0, 1e9)).toBe(false)
   const interrupted = openLoop({ startMs: never, measureFromMs: never, stopMs: 500 }, 100, 0, 1)
-  expect([interrupted.over(0, 499), interrupted.over(0, 500)]).toEqual([false, true])
+  expect([interrupted.isDone(0, 499), interrupted.isDone(0, 500)]).toEqual([false, true])
 })
 
 test('all connections together keep the rate', () => {
   const all: number[] = []
   for (let index = 0; index < 3; index++) {
     const pacer = openLoop(times, 1000, index, 3)
-    for (let sent = 0; !pacer.over(sent, 0); sent++) all.push(pacer.intendedMs(sent, 5000))
+    for (let sent = 0; !pacer.isDone(sent, 0); sent++) all.push(pacer.intendedMs(sent, 5000))
   }
   expect(all.sort((a, b) => a - b)).toEqual(Array.from({ length: 1000 }, (_, i) => dueMs(1000, 1000, i)))
   expect(dueCount(times, 1000, 5000)).toBe(1000)
@@ -51,7 +51,7 @@ test('as many operations are due as are sent, for any clock', () => {
     const rate = 1 + random.below(1000)
     const pacer = openLoop(phase, rate, 0, 1)
     const due = dueCount(phase, rate, Number.MAX_VALUE)
-    expect([pacer.over(due - 1, 0), pacer.over(due, 0)]).toEqual([false, true])
+    expect([pacer.isDone(due - 1, 0), pacer.isDone(due, 0)]).toEqual([false, true])
   }
 })
 

@@ -12,14 +12,14 @@ export interface Pacer {
   /** The scheduled time of the operation after `sent` others, or Infinity when it may not start yet. */
   intendedMs(sent: number, nowMs: number): number
   /** Whether no more operations will start. */
-  over(sent: number, nowMs: number): boolean
+  isDone(sent: number, nowMs: number): boolean
 }
 
 /** Closed loop: the next operation starts when the pipeline has room. A slow server gets fewer requests. */
 export function closedLoop(times: PhaseTimes): Pacer {
   return {
     intendedMs: (_sent, nowMs) => (nowMs >= times.startMs && nowMs < times.stopMs ? nowMs : Number.POSITIVE_INFINITY),
-    over: (_sent, nowMs) => nowMs >= times.stopMs,
+    isDone: (_sent, nowMs) => nowMs >= times.stopMs,
   }
 }
 
@@ -34,7 +34,7 @@ export function openLoop(times: PhaseTimes, perSecond: number, index: number, co
       const at = due(sent)
       return at <= nowMs && at < times.stopMs ? at : Number.POSITIVE_INFINITY
     },
-    over: (sent, nowMs) =>
+    isDone: (sent, nowMs) =>
       times.startMs === Number.POSITIVE_INFINITY ? nowMs >= times.stopMs : due(sent) >= times.stopMs,
   }
 }

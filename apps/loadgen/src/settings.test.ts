@@ -34,9 +34,9 @@ test.each([
   [['--connections', '10K', '--pipeline', '1000'], 'may be 1000000 at most'],
   [['--nonsense'], "unknown option '--nonsense'"],
   [['extra'], 'too many arguments'],
-])('%j is refused, and the message says why', async (argv, sentence) => {
+])('%j is refused, and the message says why', async (argv, message) => {
   const { code, notes } = await usage(...argv)
-  expect(notes).toContain(sentence)
+  expect(notes).toContain(message)
   expect(code).toBe(2)
 })
 

@@ -169,8 +169,8 @@ function workloadOf(raw: RawOptions): Workload {
   if (workload === undefined) {
     throw new Error(`--workload takes ${workloads.map(({ name }) => name).join(', ')}, not '${raw.workload}'`)
   }
-  const count = (name: string, text: string | undefined, otherwise: number) =>
-    text === undefined ? otherwise : parseCount(name, text, 1, valueBytesMax)
+  const count = (name: string, text: string | undefined, fallback: number) =>
+    text === undefined ? fallback : parseCount(name, text, 1, valueBytesMax)
   return {
     ...workload,
     distribution:

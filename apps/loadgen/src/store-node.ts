@@ -11,11 +11,11 @@ const readyMs = 30_000
 const outputCharsMax = 4000
 
 /** The program or script in `CASKADE_BIN`, else `caskade` from the path. */
-function nodeCommand(): { command: string; first: string[] } {
+function nodeCommand(): { command: string; leadingArgs: string[] } {
   const command = process.env.CASKADE_BIN ?? 'caskade'
   return /\.[cm]?js$/.test(command)
-    ? { command: process.execPath, first: ['--single-threaded-gc', '--v8-pool-size=1', command] }
-    : { command, first: [] }
+    ? { command: process.execPath, leadingArgs: ['--single-threaded-gc', '--v8-pool-size=1', command] }
+    : { command, leadingArgs: [] }
 }
 
 /** A node in its own process and temporary directory. Disposing of it ends the one and deletes the other. */
@@ -24,16 +24,16 @@ export class StoreNode implements AsyncDisposable {
   readonly http: Target
   readonly #directory: string
   readonly #child: ChildProcess
-  readonly #ended: Promise<string>
+  readonly #exited: Promise<string>
   #output = ''
 
   private constructor(store: StoreKind, respPort: number, httpPort: number) {
     this.resp = { host: '127.0.0.1', port: respPort }
     this.http = { host: '127.0.0.1', port: httpPort }
     this.#directory = mkdtempSync(join(tmpdir(), `caskade-loadgen-${store}-`))
-    const { command, first } = nodeCommand()
+    const { command, leadingArgs } = nodeCommand()
     const options = ['--data-dir', this.#directory, '--resp-port', `${respPort}`, '--http-port', `${httpPort}`]
-    this.#child = spawn(command, [...first, 'server', '--store', store, ...options, '--log-level', 'warn'], {
+    this.#child = spawn(command, [...leadingArgs, 'server', '--store', store, ...options, '--log-level', 'warn'], {
       stdio: ['ignore', 'pipe', 'pipe'],
       // It is no setting of the node, which would refuse it.
       env: { ...process.env, CASKADE_BIN: undefined },
@@ -42,7 +42,7 @@ export class StoreNode implements AsyncDisposable {
       stream.on('data', (chunk) => {
         this.#output = (this.#output + chunk).slice(-outputCharsMax)
       })
-    this.#ended = new Promise((resolve) => {
+    this.#exited = new Promise((resolve) => {
       this.#child.once('error', (error) => resolve(error.message))
       this.#child.once('close', (code, signal) => resolve(`it ended with ${code ?? signal}: ${this.#output}`))
     })
@@ -51,23 +51,24 @@ export class StoreNode implements AsyncDisposable {
   /** Resolves when the node answers. If it does not, the error contains what it printed. */
   static async start(store: StoreKind, triesLeft = 3): Promise<StoreNode> {
     const node = new StoreNode(store, await listenOnce(0), await listenOnce(0))
-    let end: string | undefined
-    void node.#ended.then((reason) => {
-      end = reason
+    let exitReason: string | undefined
+    void node.#exited.then((reason) => {
+      exitReason = reason
     })
     const deadline = performance.now() + readyMs
     // Any reply counts: a node with a password answers with an error.
     while ((await replyToPing(node.resp.port)) === undefined) {
-      if (end === undefined && performance.now() < deadline) {
+      if (exitReason === undefined && performance.now() < deadline) {
         await delay(20)
         continue
       }
       await node[Symbol.asyncDispose]()
       // Another process was faster than the node.
-      if (triesLeft > 0 && end?.includes('is taken by another process')) return StoreNode.start(store, triesLeft - 1)
+      if (triesLeft > 0 && exitReason?.includes('is taken by another process'))
+        return StoreNode.start(store, triesLeft - 1)
       const { command } = nodeCommand()
       throw new Error(
-        `'${command}' did not start a node with --store ${store}: ${end ?? 'it does not answer'}. ` +
+        `'${command}' did not start a node with --store ${store}: ${exitReason ?? 'it does not answer'}. ` +
           'CASKADE_BIN names another program',
       )
     }
@@ -76,7 +77,7 @@ export class StoreNode implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#child.kill('SIGTERM')
-    await this.#ended
+    await this.#exited
     rmSync(this.#directory, { recursive: true, force: true })
   }
 }

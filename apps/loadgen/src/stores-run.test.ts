@@ -20,9 +20,9 @@ test('each phase of a later run is compared with the same phase of the first', (
 })
 
 test('phases that only one run has are left out', () => {
-  const whole = [summary('a', 'load', 1, 1), summary('a', 'run', 1, 1)]
-  expect(compareStores([whole])).toEqual([])
-  expect(compareStores([[whole[0]!], [summary('b', 'run', 1, 1)]])).toEqual([])
-  expect(compareStores([whole, []])).toEqual([])
+  const complete = [summary('a', 'load', 1, 1), summary('a', 'run', 1, 1)]
+  expect(compareStores([complete])).toEqual([])
+  expect(compareStores([[complete[0]!], [summary('b', 'run', 1, 1)]])).toEqual([])
+  expect(compareStores([complete, []])).toEqual([])
   expect(compareStores([])).toEqual([])
 })

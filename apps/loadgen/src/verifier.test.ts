@@ -10,8 +10,8 @@ function valueWith(record: number, sequence: number): Buffer {
   return bytes
 }
 
-const judge = (verifier: Verifier, record: number, floor: number, value: Buffer) =>
-  verifier.judge(record, floor, value, 0, value.length)
+const check = (verifier: Verifier, record: number, floor: number, value: Buffer) =>
+  verifier.check(record, floor, value, 0, value.length)
 
 function written(verifier: Verifier, record: number): number {
   const sequence = verifier.issue(record)
@@ -25,14 +25,14 @@ test('recognizes correct answers and each kind of wrong one', () => {
   const sequence = written(verifier, 3)
   const floor = verifier.floor(3)
   expect([sequence, floor]).toEqual([2, 2])
-  expect(judge(verifier, 3, floor, valueWith(3, 2))).toBeUndefined()
-  expect(judge(verifier, 3, floor, valueWith(4, 2))).toBe('wrong-key')
-  expect(judge(verifier, 3, floor, valueWith(3, 1))).toBe('stale')
-  expect(judge(verifier, 3, floor, valueWith(3, 9))).toBe('foreign')
-  expect(judge(verifier, 3, floor, valueWith(3, 2).fill(0, 50))).toBe('corrupt')
-  expect(judge(verifier, 3, floor, Buffer.from('hello'))).toBe('corrupt')
-  expect(verifier.judgeAbsent(floor)).toBe('lost')
-  expect(verifier.judgeAbsent(verifier.floor(4))).toBeUndefined()
+  expect(check(verifier, 3, floor, valueWith(3, 2))).toBeUndefined()
+  expect(check(verifier, 3, floor, valueWith(4, 2))).toBe('wrong-key')
+  expect(check(verifier, 3, floor, valueWith(3, 1))).toBe('stale')
+  expect(check(verifier, 3, floor, valueWith(3, 9))).toBe('foreign')
+  expect(check(verifier, 3, floor, valueWith(3, 2).fill(0, 50))).toBe('corrupt')
+  expect(check(verifier, 3, floor, Buffer.from('hello'))).toBe('corrupt')
+  expect(verifier.checkAbsent(floor)).toBe('lost')
+  expect(verifier.checkAbsent(verifier.floor(4))).toBeUndefined()
 })
 
 test('a read that began before the acknowledgement may return the older value', () => {
@@ -40,9 +40,9 @@ test('a read that began before the acknowledgement may return the older value', 
   written(verifier, 0)
   const floor = verifier.floor(0)
   written(verifier, 0)
-  expect(judge(verifier, 0, floor, valueWith(0, 1))).toBeUndefined()
-  expect(judge(verifier, 0, floor, valueWith(0, 2))).toBeUndefined()
-  expect(judge(verifier, 0, verifier.floor(0), valueWith(0, 1))).toBe('stale')
+  expect(check(verifier, 0, floor, valueWith(0, 1))).toBeUndefined()
+  expect(check(verifier, 0, floor, valueWith(0, 2))).toBeUndefined()
+  expect(check(verifier, 0, verifier.floor(0), valueWith(0, 1))).toBe('stale')
 })
 
 test('writes that are in flight at the same time may be applied in any order', () => {
@@ -52,8 +52,8 @@ test('writes that are in flight at the same time may be applied in any order', (
   verifier.acknowledge(0, third)
   verifier.acknowledge(0, second)
   // The server may have applied 3 and then 2, but 1 is overwritten.
-  expect(judge(verifier, 0, verifier.floor(0), valueWith(0, second))).toBeUndefined()
-  expect(judge(verifier, 0, verifier.floor(0), valueWith(0, 1))).toBe('stale')
+  expect(check(verifier, 0, verifier.floor(0), valueWith(0, second))).toBeUndefined()
+  expect(check(verifier, 0, verifier.floor(0), valueWith(0, 1))).toBe('stale')
   const fourth = written(verifier, 0)
   expect(verifier.floor(0)).toBe(fourth)
 })
@@ -62,8 +62,8 @@ test('the value of a write with unknown outcome may be read or not', () => {
   const verifier = new Verifier(1)
   written(verifier, 0)
   verifier.abandon(0, verifier.issue(0))
-  expect(judge(verifier, 0, verifier.floor(0), valueWith(0, 1))).toBeUndefined()
-  expect(judge(verifier, 0, verifier.floor(0), valueWith(0, 2))).toBeUndefined()
+  expect(check(verifier, 0, verifier.floor(0), valueWith(0, 1))).toBeUndefined()
+  expect(check(verifier, 0, verifier.floor(0), valueWith(0, 2))).toBeUndefined()
 })
 
 test('a write with unknown outcome may be applied after a later one', () => {
@@ -71,9 +71,9 @@ test('a write with unknown outcome may be applied after a later one', () => {
   written(verifier, 0)
   verifier.abandon(0, verifier.issue(0))
   expect(written(verifier, 0)).toBe(3)
-  expect(judge(verifier, 0, verifier.floor(0), valueWith(0, 3))).toBeUndefined()
-  expect(judge(verifier, 0, verifier.floor(0), valueWith(0, 2))).toBeUndefined()
-  expect(judge(verifier, 0, verifier.floor(0), valueWith(0, 1))).toBe('stale')
+  expect(check(verifier, 0, verifier.floor(0), valueWith(0, 3))).toBeUndefined()
+  expect(check(verifier, 0, verifier.floor(0), valueWith(0, 2))).toBeUndefined()
+  expect(check(verifier, 0, verifier.floor(0), valueWith(0, 1))).toBe('stale')
 })
 
 test('inserted records are verified too', () => {
@@ -88,7 +88,7 @@ test('a scanned value must belong to its key', () => {
   const verifier = new Verifier(10)
   written(verifier, 3)
   const keyOf = (record: number) => `k${record}`
-  expect(verifier.judgeScanned('k3', keyOf, valueWith(3, 1), 0, 64)).toBeUndefined()
-  expect(verifier.judgeScanned('k4', keyOf, valueWith(3, 1), 0, 64)).toBe('wrong-key')
-  expect(verifier.judgeScanned('k4', keyOf, valueWith(4, 1), 0, 64)).toBe('foreign')
+  expect(verifier.checkScanned('k3', keyOf, valueWith(3, 1), 0, 64)).toBeUndefined()
+  expect(verifier.checkScanned('k4', keyOf, valueWith(3, 1), 0, 64)).toBe('wrong-key')
+  expect(verifier.checkScanned('k4', keyOf, valueWith(4, 1), 0, 64)).toBe('foreign')
 })

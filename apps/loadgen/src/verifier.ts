@@ -76,11 +76,11 @@ export class Verifier {
   }
 
   /** `floor`: the record's floor when the read began. */
-  judgeAbsent(floor: number): Violation | undefined {
+  checkAbsent(floor: number): Violation | undefined {
     return floor > 0 ? 'lost' : undefined
   }
 
-  judge(record: number, floor: number, bytes: Uint8Array, start: number, end: number): Violation | undefined {
+  check(record: number, floor: number, bytes: Uint8Array, start: number, end: number): Violation | undefined {
     const origin = this.#origin
     if (!readValueOrigin(bytes, start, end, origin)) return 'corrupt'
     if (origin.record !== record) return 'wrong-key'
@@ -89,7 +89,7 @@ export class Verifier {
   }
 
   /** For a value that a scan returned under `key`. */
-  judgeScanned(
+  checkScanned(
     key: string,
     keyOf: (record: number) => string,
     bytes: Uint8Array,

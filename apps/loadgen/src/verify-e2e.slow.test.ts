@@ -67,9 +67,9 @@ describe.each(protocols)('over %s', (protocol, startServer) => {
     const state = join(directory, `${protocol}-${violation}.state`)
     const load = await runForTest(server.port, ['--protocol', protocol, '--phase', 'load', '--state', state, ...small])
     expect(load.code).toBe(0)
-    let asked = 0
+    let requests = 0
     const lie = lieAbout(server.store)
-    server.lie = (key, truth) => (asked++ % 7 === 0 ? lie(key, truth) : truth)
+    server.lie = (key, truth) => (requests++ % 7 === 0 ? lie(key, truth) : truth)
     // A stale answer needs a record that was overwritten after the load phase.
     const run = await runForTest(server.port, [
       '--protocol',
@@ -130,15 +130,15 @@ test('after a restart --verify-only finds exactly the lost records', async () =>
   await before.close()
   const copy = new Map(store)
 
-  await using whole = await respTestServer(0, copy)
-  const kept = await runForTest(whole.port, ['--verify-only', '--state', state, '-c', 3])
+  await using intact = await respTestServer(0, copy)
+  const kept = await runForTest(intact.port, ['--verify-only', '--state', state, '-c', 3])
   expect(kept.results[0]).toMatchObject({ phase: 'verify', n: kept.results[0]!.verified, violationCount: 0 })
   expect(kept.results[0]!.n).toBeGreaterThanOrEqual(copy.size)
   expect(kept.code).toBe(0)
 
   const lost = [...copy.keys()].slice(0, 3)
   for (const key of lost) copy.delete(key)
-  const damaged = await runForTest(whole.port, ['--verify-only', '--state', state, '-c', 3])
+  const damaged = await runForTest(intact.port, ['--verify-only', '--state', state, '-c', 3])
   expect(damaged.results[0]!.violations).toMatchObject({ lost: 3, corrupt: 0, stale: 0 })
   expect(damaged.code).toBe(1)
 })

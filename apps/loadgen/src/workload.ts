@@ -41,8 +41,8 @@ export const workloads: readonly Workload[] = [
 
 /** Takes `a`, `A`, `ycsb-a`, `mix-70-30`. */
 export function workloadNamed(name: string): Workload | undefined {
-  const wanted = name.toLowerCase().replace(/^(ycsb|workload)-?/, '')
-  return workloads.find((workload) => workload.name === wanted)
+  const normalized = name.toLowerCase().replace(/^(ycsb|workload)-?/, '')
+  return workloads.find((workload) => workload.name === normalized)
 }
 
 /** The name in results: `ycsb-a`, `mix-70-30`. */

@@ -32,7 +32,7 @@ export class Zipfian {
     this.#secondRank = 1 + 0.5 ** theta
     this.#count = count
     this.#zeta = zetaOfCount
-    this.#eta = this.#etaNow()
+    this.#eta = this.#computeEta()
   }
 
   next(): number {
@@ -48,10 +48,10 @@ export class Zipfian {
     if (count <= this.#count) return
     this.#zeta = zeta(count, this.#theta, this.#count, this.#zeta)
     this.#count = count
-    this.#eta = this.#etaNow()
+    this.#eta = this.#computeEta()
   }
 
-  #etaNow(): number {
+  #computeEta(): number {
     const zetaOfTwo = zeta(2, this.#theta)
     return (1 - (2 / this.#count) ** (1 - this.#theta)) / (1 - zetaOfTwo / this.#zeta)
   }

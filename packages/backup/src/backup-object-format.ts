@@ -21,7 +21,7 @@ const contentBytesMax = 2 ** 30
 const chunkSize = 1 << 20
 
 /** What an object is bound to: under another name, or in the target of another database, it is refused. */
-export interface ObjectPlace {
+export interface ObjectBinding {
   readonly databaseId: string
   readonly name: string
   /** Absent: the target is not encrypted. */
@@ -30,17 +30,17 @@ export interface ObjectPlace {
   readonly isForWriter?: boolean
 }
 
-const modeOf = ({ key, isForWriter }: ObjectPlace) =>
+const modeOf = ({ key, isForWriter }: ObjectBinding) =>
   key === undefined ? mode.plain : isForWriter ? mode.forWriteKey : mode.forRestoreKey
 
-const boundTo = (header: Buffer, { databaseId, name }: ObjectPlace) =>
+const associatedData = (header: Buffer, { databaseId, name }: ObjectBinding) =>
   Buffer.concat([header, Buffer.from(`${databaseId}/${name}`)])
 
-const objectKey = (key: BackupKey, shared: Buffer, header: Buffer) =>
-  Buffer.from(hkdfSync('sha256', Buffer.concat([shared, key.secret]), header, 'caskade backup object', 32))
+const objectKey = (key: BackupKey, sharedSecret: Buffer, header: Buffer) =>
+  Buffer.from(hkdfSync('sha256', Buffer.concat([sharedSecret, key.secret]), header, 'caskade backup object', 32))
 
-const checksum = (bound: Buffer, body: Buffer) =>
-  createHash('sha256').update(bound).update(body).digest().subarray(0, tagBytes)
+const checksum = (aad: Buffer, body: Buffer) =>
+  createHash('sha256').update(aad).update(body).digest().subarray(0, tagBytes)
 
 export const sha256Of = (object: Uint8Array): string => createHash('sha256').update(object).digest('hex')
 
@@ -56,50 +56,60 @@ const zlib = {
     inflate: async (bytes: Uint8Array, options: ZlibOptions) => inflateRawSync(bytes, options),
   },
 }
-type Way = 'async' | 'sync'
+type ZlibMode = 'async' | 'sync'
 
-export async function sealObject(content: Uint8Array, place: ObjectPlace, way: Way = 'async'): Promise<Buffer> {
-  const body = await zlib[way].deflate(content, { level: 1, chunkSize })
+export async function sealObject(
+  content: Uint8Array,
+  binding: ObjectBinding,
+  zlibMode: ZlibMode = 'async',
+): Promise<Buffer> {
+  const body = await zlib[zlibMode].deflate(content, { level: 1, chunkSize })
   const header = Buffer.alloc(headerBytes)
   header.write(magic)
-  header.set([version, modeOf(place)], magic.length)
-  const { key } = place
-  if (key === undefined) return Buffer.concat([header, body, checksum(boundTo(header, place), body)])
-  const privateKey = place.isForWriter ? undefined : newPrivateKey()
+  header.set([version, modeOf(binding)], magic.length)
+  const { key } = binding
+  if (key === undefined) return Buffer.concat([header, body, checksum(associatedData(header, binding), body)])
+  const privateKey = binding.isForWriter ? undefined : newPrivateKey()
   header.set(privateKey ? rawPublicKey(privateKey) : randomBytes(32), 6)
-  const shared = privateKey ? diffieHellman({ privateKey, publicKey: key.publicKey }) : Buffer.alloc(0)
-  const cipher = createCipheriv('aes-256-gcm', objectKey(key, shared, header), nonce).setAAD(boundTo(header, place))
+  const sharedSecret = privateKey ? diffieHellman({ privateKey, publicKey: key.publicKey }) : Buffer.alloc(0)
+  const cipher = createCipheriv('aes-256-gcm', objectKey(key, sharedSecret, header), nonce).setAAD(
+    associatedData(header, binding),
+  )
   return Buffer.concat([header, cipher.update(body), cipher.final(), cipher.getAuthTag()])
 }
 
 /** Throws `CASKADE_CORRUPTION` with the name of the object. */
-export async function openObject(object: Buffer, place: ObjectPlace, way: Way = 'async'): Promise<Buffer> {
-  const { name, key } = place
+export async function openObject(
+  object: Buffer,
+  binding: ObjectBinding,
+  zlibMode: ZlibMode = 'async',
+): Promise<Buffer> {
+  const { name, key } = binding
   if (object.length < headerBytes + tagBytes || object.toString('latin1', 0, magic.length) !== magic)
     throw damaged(name, 'is cut, or is no object of a backup')
   if (object[4] !== version) throw damaged(name, `has format ${object[4]}: it is damaged, or of a later release`)
   const header = object.subarray(0, headerBytes)
   const [body, tag] = [object.subarray(headerBytes, -tagBytes), object.subarray(-tagBytes)]
-  const bound = boundTo(header, place)
-  let checked: Buffer | undefined
-  if (object[5] === modeOf(place))
-    checked = key ? decrypt(key, header, bound, body, tag) : checksum(bound, body).equals(tag) ? body : undefined
-  if (checked === undefined) throw damaged(name, 'is cut or changed, or was made for another name')
+  const aad = associatedData(header, binding)
+  let verified: Buffer | undefined
+  if (object[5] === modeOf(binding))
+    verified = key ? decrypt(key, header, aad, body, tag) : checksum(aad, body).equals(tag) ? body : undefined
+  if (verified === undefined) throw damaged(name, 'is cut or changed, or was made for another name')
   // A short content is a view of its chunk, and keeps all of that in memory.
-  const options = { maxOutputLength: contentBytesMax, chunkSize: Math.min(chunkSize, 64 + 2 * checked.length) }
-  return zlib[way].inflate(checked, options).catch(() => {
+  const options = { maxOutputLength: contentBytesMax, chunkSize: Math.min(chunkSize, 64 + 2 * verified.length) }
+  return zlib[zlibMode].inflate(verified, options).catch(() => {
     throw damaged(name, 'cannot be decompressed')
   })
 }
 
-function decrypt(key: BackupKey, header: Buffer, bound: Buffer, body: Buffer, tag: Buffer): Buffer | undefined {
+function decrypt(key: BackupKey, header: Buffer, aad: Buffer, body: Buffer, tag: Buffer): Buffer | undefined {
   try {
-    const shared =
+    const sharedSecret =
       header[5] === mode.forWriteKey
         ? Buffer.alloc(0)
         : diffieHellman({ privateKey: key.privateKey!, publicKey: publicKeyOf(header.subarray(6)) })
-    const decipher = createDecipheriv('aes-256-gcm', objectKey(key, shared, header), nonce)
-    const plain = decipher.setAAD(bound).setAuthTag(tag).update(body)
+    const decipher = createDecipheriv('aes-256-gcm', objectKey(key, sharedSecret, header), nonce)
+    const plain = decipher.setAAD(aad).setAuthTag(tag).update(body)
     decipher.final()
     return plain
   } catch {

@@ -42,10 +42,10 @@ export interface BackupOptions extends TargetOptions {
   onEvent?: ((event: BackupEvent) => void) | undefined
 }
 
-export type Timing = Record<'baseEveryMs' | 'pieceEveryMs' | 'partBytes' | 'jobs', number> &
+export type BackupTuning = Record<'baseEveryMs' | 'pieceEveryMs' | 'partBytes' | 'jobs', number> &
   Pick<BackupOptions, 'bytesPerSecond' | 'progressEveryMs'>
 
-export function checkAmount(name: string, value: unknown): void {
+export function checkNonNegative(name: string, value: unknown): void {
   if (value !== undefined && !(typeof value === 'number' && value >= 0))
     throw new RangeError(`${name} is a number from 0, not ${value}`)
 }
@@ -56,7 +56,7 @@ export function jobsOf(jobs: number = Math.min(availableParallelism(), 8)): numb
   throw new RangeError(`jobs is a whole number from 1 to 64, not ${jobs}`)
 }
 
-export function timingOf(options: BackupOptions): Timing {
+export function tuningOf(options: BackupOptions): BackupTuning {
   for (const name of [
     'baseEveryMs',
     'pieceEveryMs',
@@ -65,7 +65,7 @@ export function timingOf(options: BackupOptions): Timing {
     'progressEveryMs',
     'keepMs',
   ] as const)
-    checkAmount(name, options[name])
+    checkNonNegative(name, options[name])
   const {
     baseEveryMs = 86_400_000,
     pieceEveryMs = 5000,

@@ -1,28 +1,28 @@
 import { Buffer } from 'node:buffer'
 import { type HistoryPage, hybridTimeOf } from '@caskade/engine'
 import { hasTemporaryHistory } from '@caskade/engine/internal'
-import type { BackupOptions, Timing } from './backup-options.js'
+import type { BackupOptions, BackupTuning } from './backup-options.js'
 import { type ListedBase, listBase, settingsHashOf, unfinishedBase } from './base-run.js'
-import { type Chain, chainsOf, isKeptByAnother } from './chain-policy.js'
-import { basesOn, endOfMs, restorableSpans, sureParts, sureUpTo, wholeMsOf } from './coverage-policy.js'
-import { BackupError, PassingRefusal } from './errors.js'
+import { type Chain, chainsOf, isHeldByOtherCopy } from './chain-policy.js'
+import { basesInChain, endOfMs, exactSpans, exactUpTo, lastCompleteMs, restorableSpans } from './coverage-policy.js'
+import { BackupError, TransientRefusal } from './errors.js'
 import { temporaryKeepMs } from './node-side.js'
-import { type Base, type Contents, type Point, takeoverName } from './object-name-format.js'
+import { type Base, type RepositoryContents, type TimelinePoint, takeoverName } from './object-name-format.js'
 import { pause } from './pace.js'
 import { gapReasons, PieceWriter } from './piece-writer.js'
 import { pruneRepository } from './pruning.js'
-import { multiMasterPrefixes, type Repository, type Settings } from './repository.js'
+import { type DatabaseSettings, multiMasterPrefixes, type Repository } from './repository.js'
 import type { RunnerReport } from './runner-report.js'
 import type { Source } from './source.js'
-import { SourcePast, StartAgain } from './source-past.js'
-import { TargetWatch } from './target-watch.js'
-import { UnsureWriter } from './unsure-writer.js'
+import { RestartRun, SourceLineage } from './source-lineage.js'
+import { TargetMonitor } from './target-monitor.js'
+import { UnsureSpanWriter } from './unsure-span-writer.js'
 
 const proofsEveryMs = 60_000
 /** A base that is listed waits for its last piece. The first look for it comes after this time, and later ones more slowly. */
-const closingMs = 20
+const lastPiecePollMs = 20
 /** With `once`, it waits so long for times that are ahead of the clock. After a power cut they are by 10 s. */
-const aheadWaitMs = 12_000
+const clockAheadWaitMs = 12_000
 /** A prune that has failed is tried again after so many times `pieceEveryMs`. */
 const pruneRetryPieces = 120
 
@@ -34,7 +34,7 @@ interface RunningBase {
   result?: ({ listed: ListedBase } | { error: unknown }) & { readonly atMs: number }
 }
 
-const endOf = ({ to, timeline }: Chain): Point => ({ time: to, timeline })
+const endOf = ({ to, timeline }: Chain): TimelinePoint => ({ time: to, timeline })
 
 /**
  * Writes pieces all the time, and a base beside them when one is due. It lasts for one timeline of the database. After that,
@@ -44,40 +44,46 @@ export class BackupRun {
   readonly #source: Source
   readonly #repository: Repository
   readonly #report: RunnerReport
-  readonly #timing: Timing
+  readonly #tuning: BackupTuning
   readonly #options: BackupOptions
   readonly #signal: AbortSignal
-  readonly #watch: TargetWatch
-  #past!: SourcePast
-  #unsure!: UnsureWriter
+  readonly #monitor: TargetMonitor
+  #lineage!: SourceLineage
+  #unsure!: UnsureSpanWriter
   #pieces!: PieceWriter
   /** The newest one that the pieces go on from. */
   #base: Base | undefined
   /** The latest `from` of a base with a summary. Such a base is never continued, even if it has lost a part. */
   #finishedFrom = 0
-  #running: RunningBase | undefined
+  #runningBase: RunningBase | undefined
   #pruning: Promise<unknown> | undefined
   #prunesAtMs = Number.POSITIVE_INFINITY
   #proofsAtMs = 0
   #hasMultiMaster = false
   #wake = (): void => {}
 
-  constructor(source: Source, repository: Repository, report: RunnerReport, timing: Timing, options: BackupOptions) {
+  constructor(
+    source: Source,
+    repository: Repository,
+    report: RunnerReport,
+    tuning: BackupTuning,
+    options: BackupOptions,
+  ) {
     this.#source = source
     this.#repository = repository
     this.#report = report
-    this.#timing = timing
+    this.#tuning = tuning
     this.#options = options
     this.#signal = options.signal ?? new AbortController().signal
-    this.#watch = new TargetWatch(repository, timing.pieceEveryMs)
+    this.#monitor = new TargetMonitor(repository, tuning.pieceEveryMs)
     if (report.hasFailed('prune')) this.#prunesAtMs = 0
   }
 
   async begin(): Promise<void> {
     const { history } = this.#source
     const repository = this.#repository
-    const isDescribed = await repository.probe(async () => (await this.#source.settings()).catalog?.id)
-    if (!isDescribed) this.#report.restorableAt = 0
+    const hasMetadata = await repository.probe(async () => (await this.#source.settings()).catalog?.id)
+    if (!hasMetadata) this.#report.restorableAt = 0
     const status = await history.status()
     const isTemporary = async () => hasTemporaryHistory((await this.#source.settings()).catalog)
     if (status.isOn && status.keepMs === temporaryKeepMs) await history.set({ keepMs: temporaryKeepMs - 1 })
@@ -86,64 +92,68 @@ export class BackupRun {
     await repository.claim((await history.read({ signal: this.#signal })).id)
     const contents = await repository.contents()
     const newest = restorableSpans(contents).at(-1)
-    this.#report.restorableAt = newest === undefined ? 0 : wholeMsOf(newest.to)
+    this.#report.restorableAt = newest === undefined ? 0 : lastCompleteMs(newest.to)
     const { catalog } = await this.#source.settings()
-    if (catalog?.id !== repository.databaseId) throw new StartAgain()
-    this.#past = new SourcePast(this.#source, catalog)
+    if (catalog?.id !== repository.databaseId) throw new RestartRun()
+    this.#lineage = new SourceLineage(this.#source, catalog)
     // After the listing, so that no piece of this past is later.
     const now = await history.read({ signal: this.#signal })
-    const settings = await this.#past.confirm()
+    const settings = await this.#lineage.revalidate()
     this.#hasMultiMaster = multiMasterPrefixes(settings).length > 0
     await this.#takeOver(contents)
     const chain = this.#chainToContinue(contents, now)
-    const bases = chain === undefined ? [] : basesOn(contents, chain).map(({ base }) => base)
-    this.#base = bases.findLast(({ isWhole }) => isWhole)
+    const bases = chain === undefined ? [] : basesInChain(contents, chain).map(({ base }) => base)
+    this.#base = bases.findLast(({ isComplete }) => isComplete)
     this.#finishedFrom = Math.max(0, ...bases.map(({ from }) => from))
     const end = chain
       ? endOf(chain)
-      : this.#past.pointAt((await this.#firstBaseStart(contents, settings)) ?? now.end.time)
-    const agreed = chain === undefined ? Math.min(end.time, hybridTimeOf(this.#source.clockMs())) : end.time
-    this.#unsure = new UnsureWriter(repository, this.#past.newest.id, contents, chain, agreed)
-    const parts = { source: this.#source, past: this.#past, repository, unsure: this.#unsure }
-    this.#pieces = new PieceWriter(parts, chain?.from ?? end.time, end, (reason) => this.#noteGap(reason))
+      : this.#lineage.pointAt((await this.#firstBaseStart(contents, settings)) ?? now.end.time)
+    const clocksAgreedUpTo = chain === undefined ? Math.min(end.time, hybridTimeOf(this.#source.clockMs())) : end.time
+    this.#unsure = new UnsureSpanWriter(repository, this.#lineage.newestTimeline.id, contents, chain, clocksAgreedUpTo)
+    const deps = { source: this.#source, lineage: this.#lineage, repository, unsure: this.#unsure }
+    this.#pieces = new PieceWriter(deps, chain?.from ?? end.time, end, (reason) => this.#reportGap(reason))
   }
 
   /** Makes this past the present one of the target. */
-  async #takeOver(contents: Contents): Promise<void> {
-    const { id, began } = this.#past.newest
+  async #takeOver(contents: RepositoryContents): Promise<void> {
+    const { id, began } = this.#lineage.newestTimeline
     const last = contents.takeovers.at(-1)
-    if (id !== '') await this.#report.aside('format', this.#signal, () => this.#repository.raiseFormat())
+    if (id !== '') await this.#report.runNonFatal('format', this.#signal, () => this.#repository.raiseFormat())
     if ((last?.timeline ?? '') === id) return
-    if (isKeptByAnother(contents, id, began)) {
+    if (isHeldByOtherCopy(contents, id, began)) {
       this.#report.restorableAt = 0
-      throw new PassingRefusal(
-        `another copy of this database is being backed up to ${this.#repository.place}: name another path for this one, or stop the other and restart this database`,
+      throw new TransientRefusal(
+        `another copy of this database is being backed up to ${this.#repository.location}: name another path for this one, or stop the other and restart this database`,
       )
     }
     await this.#repository.write(takeoverName((last?.number ?? 0) + 1, id), new Uint8Array())
   }
 
-  #chainToContinue(contents: Contents, { latest }: HistoryPage): Chain | undefined {
-    const past = this.#past
+  #chainToContinue(contents: RepositoryContents, { latest }: HistoryPage): Chain | undefined {
+    const lineage = this.#lineage
     const chains = chainsOf(contents)
     // The runner of a clone may have written a later one.
-    const chain = chains.findLast(({ timeline }) => timeline !== '' && timeline === past.newest.id) ?? chains.at(-1)
+    const chain =
+      chains.findLast(({ timeline }) => timeline !== '' && timeline === lineage.newestTimeline.id) ?? chains.at(-1)
     if (chain === undefined) return undefined
-    if (!past.isKept(endOf(chain))) this.#noteGap(gapReasons.tooOld)
-    else if (!past.mayHave(endOf(chain)) || chain.to > latest) this.#noteGap(gapReasons.otherPast)
+    if (!lineage.isRetained(endOf(chain))) this.#reportGap(gapReasons.tooOld)
+    else if (!lineage.mayContain(endOf(chain)) || chain.to > latest) this.#reportGap(gapReasons.otherLineage)
     else return chain
     return undefined
   }
 
   /** The first base may have been stopped before the first piece was written. Then the pieces begin where it began. */
-  async #firstBaseStart({ bases, pieces }: Contents, settings: Settings): Promise<number | undefined> {
+  async #firstBaseStart(
+    { bases, pieces }: RepositoryContents,
+    settings: DatabaseSettings,
+  ): Promise<number | undefined> {
     if (bases.length + pieces.length > 0) return undefined
-    return (await unfinishedBase(this.#repository, this.#past, 0, settingsHashOf(settings)))?.from
+    return (await unfinishedBase(this.#repository, this.#lineage, 0, settingsHashOf(settings)))?.from
   }
 
-  #noteGap(reason: string): void {
+  #reportGap(reason: string): void {
     this.#base = undefined
-    this.#running?.stop.abort()
+    this.#runningBase?.stop.abort()
     this.#options.onEvent?.({ type: 'gap', reason })
   }
 
@@ -153,44 +163,45 @@ export class BackupRun {
       if (this.#pieces.written.time === this.#pieces.chainStart) await this.#beginBaseIfDue()
       for (;;) {
         await this.#pieces.catchUp(this.#signal)
-        const listed = await this.#endBase()
-        await this.#lookAtTarget()
-        if (listed !== undefined) this.#announce(listed)
-        if (this.#running === undefined && !(listed && this.#options.once)) await this.#beginBaseIfDue()
+        const listed = await this.#finishBase()
+        await this.#checkTarget()
+        if (listed !== undefined) this.#reportBase(listed)
+        if (this.#runningBase === undefined && !(listed && this.#options.once)) await this.#beginBaseIfDue()
         // A base that has failed is a problem until the next one is complete.
-        if (this.#running === undefined) this.#report.succeed('backup')
-        await this.#tell()
+        if (this.#runningBase === undefined) this.#report.succeed('backup')
+        await this.#reportStatus()
         if (listed !== undefined && this.#options.once) return await this.#prune()
         this.#pruneIfDue()
         await this.#wait()
       }
     } finally {
-      this.#running?.stop.abort()
-      await Promise.all([this.#running?.ended, this.#pruning])
+      this.#runningBase?.stop.abort()
+      await Promise.all([this.#runningBase?.ended, this.#pruning])
     }
   }
 
   /** Until the next piece is due, or a base has been listed. */
   async #wait(): Promise<void> {
-    const result = this.#running?.result
-    const lookMs = result && closingMs + (performance.now() - result.atMs) / 4
-    if (lookMs !== undefined) return pause(Math.min(lookMs, this.#timing.pieceEveryMs), this.#signal)
+    const result = this.#runningBase?.result
+    const pollMs = result && lastPiecePollMs + (performance.now() - result.atMs) / 4
+    if (pollMs !== undefined) return pause(Math.min(pollMs, this.#tuning.pieceEveryMs), this.#signal)
     this.#signal.throwIfAborted()
     const woken = new AbortController()
     const wake = () => woken.abort()
     this.#signal.addEventListener('abort', wake)
     this.#wake = wake
-    await pause(this.#timing.pieceEveryMs, woken.signal).catch(() => {})
+    await pause(this.#tuning.pieceEveryMs, woken.signal).catch(() => {})
     this.#signal.removeEventListener('abort', wake)
     this.#signal.throwIfAborted()
   }
 
   async #beginBaseIfDue(): Promise<void> {
-    const settings = await this.#past.confirm()
+    const settings = await this.#lineage.revalidate()
     this.#hasMultiMaster = multiMasterPrefixes(settings).length > 0
     const base = this.#base
     const isRecent =
-      base !== undefined && wholeMsOf(this.#pieces.written.time) - wholeMsOf(base.to) < this.#timing.baseEveryMs
+      base !== undefined &&
+      lastCompleteMs(this.#pieces.written.time) - lastCompleteMs(base.to) < this.#tuning.baseEveryMs
     if (isRecent && base.settingsHash === settingsHashOf(settings) && !this.#options.once) return
     const running: RunningBase = { stop: new AbortController(), ended: Promise.resolve() }
     running.ended = this.#list(settings, running.stop.signal)
@@ -202,25 +213,29 @@ export class BackupRun {
         running.result = { ...result, atMs: performance.now() }
         this.#wake()
       })
-    this.#running = running
+    this.#runningBase = running
   }
 
-  async #list(settings: Settings, signal: AbortSignal): Promise<ListedBase> {
+  async #list(settings: DatabaseSettings, signal: AbortSignal): Promise<ListedBase> {
     const { chainStart, written } = this.#pieces
     const settingsHash = settingsHashOf(settings)
     const fromMin = Math.max(chainStart, this.#finishedFrom + 1)
-    const unfinished = await unfinishedBase(this.#repository, this.#past, fromMin, settingsHash)
-    const begun = unfinished ?? { from: written.time, settingsHash, parts: [], after: '' }
+    const unfinished = await unfinishedBase(this.#repository, this.#lineage, fromMin, settingsHash)
+    const resumeFrom = unfinished ?? { from: written.time, settingsHash, parts: [], after: '' }
     const { onEvent } = this.#options
-    return listBase(this.#source, this.#past, this.#repository, settings, begun, { ...this.#timing, signal, onEvent })
+    return listBase(this.#source, this.#lineage, this.#repository, settings, resumeFrom, {
+      ...this.#tuning,
+      signal,
+      onEvent,
+    })
   }
 
   /** Writes the summary of a base that is listed and has its pieces, and resolves to that base. */
-  async #endBase(): Promise<ListedBase | undefined> {
-    const running = this.#running
+  async #finishBase(): Promise<ListedBase | undefined> {
+    const running = this.#runningBase
     if (running?.stop.signal.aborted) {
       await running.ended
-      this.#running = undefined
+      this.#runningBase = undefined
       return undefined
     }
     if (running?.result === undefined) return undefined
@@ -228,48 +243,51 @@ export class BackupRun {
     const { listed, atMs } = running.result
     const { time } = this.#pieces.written
     const problem = this.#unsure.problemAt(listed.base.to)
-    const hasWaited = performance.now() - atMs > aheadWaitMs
+    const hasWaited = performance.now() - atMs > clockAheadWaitMs
     if (time < listed.base.to) {
       if (this.#options.once && hasWaited && problem) throw new BackupError('CASKADE_UNAVAILABLE', problem)
       return undefined
     }
     // If the clocks have caught up, a moment that is sure follows soon.
-    if (!hasWaited && !this.#unsure.isAhead && this.#restorableFrom(listed.base) === undefined) return undefined
+    if (!hasWaited && !this.#unsure.isAheadOfClock && this.#restorableFrom(listed.base) === undefined) return undefined
     await this.#repository.write(listed.base.name, Buffer.from(JSON.stringify(listed.summary)))
     this.#base = listed.base
     this.#finishedFrom = listed.base.from
-    this.#running = undefined
+    this.#runningBase = undefined
     return listed
   }
 
-  #announce({ base, summary }: ListedBase): void {
+  #reportBase({ base, summary }: ListedBase): void {
     const records = summary.parts.reduce((sum, part) => sum + part.records, 0)
-    this.#options.onEvent?.({ type: 'base', records, at: new Date(wholeMsOf(base.to)) })
+    this.#options.onEvent?.({ type: 'base', records, at: new Date(lastCompleteMs(base.to)) })
     this.#prunesAtMs = 0
   }
 
   /** The newest hybrid time that this base gives exactly. */
   #restorableFrom(base: Base): number | undefined {
-    return sureParts({ from: base.to, to: this.#pieces.written.time }, this.#unsure.spans).at(-1)?.to
+    return exactSpans({ from: base.to, to: this.#pieces.written.time }, this.#unsure.spans).at(-1)?.to
   }
 
-  async #lookAtTarget(): Promise<void> {
-    const look = () => this.#watch.look(this.#past.newest.id, this.#base, this.#pieces.written)
-    const found = await (this.#options.once ? look() : this.#report.aside('target', this.#signal, look))
-    if (found === 'taken') throw new StartAgain()
-    if (found !== 'lost') return
+  async #checkTarget(): Promise<void> {
+    const check = () => this.#monitor.check(this.#lineage.newestTimeline.id, this.#base, this.#pieces.written)
+    const status = await (this.#options.once ? check() : this.#report.runNonFatal('target', this.#signal, check))
+    if (status === 'taken') throw new RestartRun()
+    if (status !== 'lost') return
     this.#report.restorableAt = 0
-    throw new BackupError('CASKADE_CORRUPTION', `objects of the backup have disappeared from ${this.#repository.place}`)
+    throw new BackupError(
+      'CASKADE_CORRUPTION',
+      `objects of the backup have disappeared from ${this.#repository.location}`,
+    )
   }
 
   #pruneIfDue(): void {
     if (this.#pruning !== undefined || performance.now() < this.#prunesAtMs) return
     this.#prunesAtMs = Number.POSITIVE_INFINITY
     this.#pruning = this.#report
-      .aside('prune', this.#signal, () => this.#prune())
+      .runNonFatal('prune', this.#signal, () => this.#prune())
       .finally(() => {
         this.#pruning = undefined
-        const retryAtMs = performance.now() + pruneRetryPieces * this.#timing.pieceEveryMs
+        const retryAtMs = performance.now() + pruneRetryPieces * this.#tuning.pieceEveryMs
         if (this.#report.hasFailed('prune')) this.#prunesAtMs = Math.min(this.#prunesAtMs, retryAtMs)
       })
   }
@@ -278,26 +296,26 @@ export class BackupRun {
     const { keepMs, onEvent } = this.#options
     if (keepMs === undefined || this.#base === undefined) return
     // By the earlier of two clocks, so that one that is far ahead does not remove all.
-    const nowMs = Math.min(wholeMsOf(this.#base.to), this.#source.clockMs())
+    const nowMs = Math.min(lastCompleteMs(this.#base.to), this.#source.clockMs())
     const objects = await pruneRepository(this.#repository, nowMs - keepMs)
     if (objects > 0) onEvent?.({ type: 'pruned', objects })
   }
 
-  async #tell(): Promise<void> {
+  async #reportStatus(): Promise<void> {
     const report = this.#report
     if (performance.now() >= this.#proofsAtMs) {
       this.#proofsAtMs = performance.now() + proofsEveryMs
       report.provenAt =
-        (await report.aside('proofs', this.#signal, () => this.#repository.lastProof())) ?? report.provenAt
+        (await report.runNonFatal('proofs', this.#signal, () => this.#repository.lastProof())) ?? report.provenAt
     }
-    report.noteClocks(this.#unsure.problemAt(this.#pieces.written.time))
+    report.recordClockProblem(this.#unsure.problemAt(this.#pieces.written.time))
     // A target that cannot be listed may have lost anything.
     const time = this.#base && !report.hasFailed('target') ? this.#restorableFrom(this.#base) : undefined
-    if (time !== undefined) report.restorableAt = wholeMsOf(time)
+    if (time !== undefined) report.restorableAt = lastCompleteMs(time)
     else if (report.restorableAt !== 0)
-      report.restorableAt = wholeMsOf(sureUpTo(this.#unsure.spans, endOfMs(report.restorableAt)))
-    if (time !== undefined) report.multiMasterAt = this.#hasMultiMaster ? wholeMsOf(this.#base!.from) : undefined
-    await report.aside('report', this.#signal, () => report.send())
+      report.restorableAt = lastCompleteMs(exactUpTo(this.#unsure.spans, endOfMs(report.restorableAt)))
+    if (time !== undefined) report.multiMasterAt = this.#hasMultiMaster ? lastCompleteMs(this.#base!.from) : undefined
+    await report.runNonFatal('report', this.#signal, () => report.send())
     if (time !== undefined) this.#options.onEvent?.({ type: 'restorable', at: new Date(report.restorableAt) })
   }
 }

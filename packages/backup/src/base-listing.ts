@@ -16,7 +16,7 @@ export interface BucketProgress {
 }
 
 /** Consecutive records of a base. */
-interface Segment {
+interface ListedWindow {
   readonly window: MergeWindow
   /** A listing of any kind can go on after it. `undefined`: nothing follows. */
   readonly after: Uint8Array | undefined
@@ -36,10 +36,10 @@ export interface ListingOptions {
 type ListedSource = Pick<Source, 'dump' | 'cluster'>
 
 /** Negative if the key is before all keys with the prefix, 0 if it has it. */
-export const placeOfKey = (key: Uint8Array, prefix: Uint8Array): number =>
+export const compareToPrefix = (key: Uint8Array, prefix: Uint8Array): number =>
   compareBytes(key.subarray(0, prefix.length), prefix)
 
-const segmentOf = ({ records, last }: DumpPage): Segment => ({
+const listedWindowOf = ({ records, last }: DumpPage): ListedWindow => ({
   window: { layers: [{ lists: [records] }] },
   after: last,
 })
@@ -50,36 +50,36 @@ const readsPerLeader = 2
 /** Version 0.3 lists a bucket partition by partition, and its position is a key of the bucket. */
 function cursorsAt(after: Uint8Array, prefix: Uint8Array, count: number): (string | null)[] {
   const cursors = Array<string | null>(count).fill('')
-  if (placeOfKey(after, prefix) !== 0) return cursors
+  if (compareToPrefix(after, prefix) !== 0) return cursors
   const partition = Math.floor((slotOfKey(after, 0, after.length) * count) / slotCount)
   cursors[partition] = Buffer.from(after).toString('base64')
   return cursors.fill(null, 0, partition)
 }
 
 /** A node of an earlier release knows only the plain CASKADE.DUMP. */
-const isUnknownForm = (error: unknown): boolean => codeOf(error) === 'CASKADE_BAD_REQUEST'
+const isUnsupportedCommand = (error: unknown): boolean => codeOf(error) === 'CASKADE_BAD_REQUEST'
 
 /** The records after `start`, those of strong buckets in key order, from all leaders at once if the nodes can do that. */
-export async function* listSegments(
+export async function* listWindows(
   source: ListedSource,
   start: Uint8Array,
   options: ListingOptions,
-): AsyncGenerator<Segment, undefined> {
+): AsyncGenerator<ListedWindow, undefined> {
   let after: Uint8Array | undefined = start
   try {
     if (source.cluster?.leaders().length)
-      for await (const segment of new ClusterListing(source.cluster, options).segments(start)) {
-        after = segment.after
-        yield segment
+      for await (const listed of new ClusterListing(source.cluster, options).windows(start)) {
+        after = listed.after
+        yield listed
       }
   } catch (error) {
-    if (!isUnknownForm(error)) throw error
+    if (!isUnsupportedCommand(error)) throw error
   }
   while (after !== undefined) {
     const page: DumpPage = await source.dump(after)
     await options.pace(page.records.length, 1)
     after = page.last
-    yield segmentOf(page)
+    yield listedWindowOf(page)
   }
 }
 
@@ -98,30 +98,30 @@ class ClusterListing {
     this.#prefixes = buckets.map(({ prefix }) => Buffer.from(prefix)).sort(compareBytes)
   }
 
-  async *segments(start: Uint8Array): AsyncGenerator<Segment, undefined> {
+  async *windows(start: Uint8Array): AsyncGenerator<ListedWindow, undefined> {
     let after = start
     for (const prefix of this.#prefixes) {
       if (this.#progress !== undefined && compareBytes(prefix, Buffer.from(this.#progress.prefix)) < 0) continue
-      if (placeOfKey(after, prefix) < 0) after = yield* this.#strong(after, prefix)
-      if (placeOfKey(after, prefix) > 0) continue
+      if (compareToPrefix(after, prefix) < 0) after = yield* this.#listStrong(after, prefix)
+      if (compareToPrefix(after, prefix) > 0) continue
       try {
-        yield* this.#bucket(after, prefix)
+        yield* this.#listBucket(after, prefix)
       } catch (error) {
-        if (!isUnknownForm(error)) throw error
-        after = yield* this.#bucketAtOneNode(after, prefix)
+        if (!isUnsupportedCommand(error)) throw error
+        after = yield* this.#listBucketAtOneNode(after, prefix)
       }
     }
-    yield* this.#strong(after, undefined)
+    yield* this.#listStrong(after, undefined)
   }
 
   /** One stream for each leader, up to the next multi-master bucket. The streams begin anew when leaders change. */
-  async *#strong(start: Uint8Array, limit: Uint8Array | undefined): AsyncGenerator<Segment, Uint8Array> {
+  async *#listStrong(start: Uint8Array, limit: Uint8Array | undefined): AsyncGenerator<ListedWindow, Uint8Array> {
     for (let after = start; ; ) {
       const leaders = this.#cluster.leaders()
       const groups = groupsOf(leaders.length > 0 ? leaders : [0])
       const reads = groups.map(({ partitions, slot }) => {
-        const wanted = leaders.map((leader) => Number(leader === leaders[partitions[0]!])).join('')
-        return (from: Uint8Array) => this.#dump(slot, groups.length, from, 'PARTITIONS', wanted)
+        const partitionMask = leaders.map((leader) => Number(leader === leaders[partitions[0]!])).join('')
+        return (from: Uint8Array) => this.#dump(slot, groups.length, from, 'PARTITIONS', partitionMask)
       })
       await using streams = new SortedStreams(reads, after)
       do {
@@ -134,7 +134,7 @@ class ClusterListing {
           return after
         }
         // For the same reason, a window that ends among the deleted strong keys of the bucket before is left out.
-        if (this.#prefixes.some((prefix) => placeOfKey(last!, prefix) === 0)) continue
+        if (this.#prefixes.some((prefix) => compareToPrefix(last!, prefix) === 0)) continue
         after = last!
         yield { window, after, bucket: this.#progress }
       } while (String(this.#cluster.leaders()) === String(leaders))
@@ -142,11 +142,11 @@ class ClusterListing {
   }
 
   /** Each leader reads its partitions of a multi-master bucket one after another, and all do so at once. */
-  async *#bucket(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<Segment, undefined> {
+  async *#listBucket(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<ListedWindow, undefined> {
     const name = Buffer.from(prefix).toString()
     const count = this.#cluster.leaders().length
     const cursors = this.#progress?.prefix === name ? [...this.#progress.cursors] : cursorsAt(start, prefix, count)
-    const running = new Map<number, Promise<{ partition: number; page: DumpPage }>>()
+    const inFlight = new Map<number, Promise<{ partition: number; page: DumpPage }>>()
     const read = async (partition: number, groups: number) => {
       const args = [Buffer.from(cursors[partition]!, 'base64'), 'BUCKET', prefix, String(partition)]
       return { partition, page: await this.#dump((partition * slotCount) / count, groups, ...args) }
@@ -158,26 +158,26 @@ class ClusterListing {
         )
         for (const { partitions } of groups)
           for (const partition of partitions.filter((each) => cursors[each] !== null).slice(0, readsPerLeader))
-            if (!running.has(partition)) running.set(partition, read(partition, groups.length))
-        if (running.size === 0) return
-        const { partition, page } = await Promise.race(running.values())
-        running.delete(partition)
+            if (!inFlight.has(partition)) inFlight.set(partition, read(partition, groups.length))
+        if (inFlight.size === 0) return
+        const { partition, page } = await Promise.race(inFlight.values())
+        inFlight.delete(partition)
         cursors[partition] = page.last === undefined ? null : Buffer.from(page.last).toString('base64')
         this.#progress = { prefix: name, cursors: [...cursors] }
-        yield { ...segmentOf(page), after: start, bucket: this.#progress }
+        yield { ...listedWindowOf(page), after: start, bucket: this.#progress }
       }
     } finally {
-      await Promise.allSettled(running.values())
+      await Promise.allSettled(inFlight.values())
     }
   }
 
   /** Before protocol 9, one node lists the bucket. Returns the position after it. */
-  async *#bucketAtOneNode(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<Segment, Uint8Array> {
+  async *#listBucketAtOneNode(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<ListedWindow, Uint8Array> {
     for (let after = start; ; ) {
       const page = await this.#dump(0, 1, after)
-      if (page.last === undefined || placeOfKey(page.last, prefix) > 0) return after
+      if (page.last === undefined || compareToPrefix(page.last, prefix) > 0) return after
       after = page.last
-      yield segmentOf(page)
+      yield listedWindowOf(page)
     }
   }
 
@@ -191,7 +191,7 @@ class ClusterListing {
         return page
       } catch (error) {
         others ??= groupsOf(this.#cluster.leaders()).map((group) => group.slot)
-        if (!isUnknownForm(error) || others.length === 0) throw error
+        if (!isUnsupportedCommand(error) || others.length === 0) throw error
       }
   }
 }

@@ -2,20 +2,20 @@ import { Buffer } from 'node:buffer'
 import { createHash, randomBytes } from 'node:crypto'
 import { slotCount, slotOfKey, wallMsOf } from '@caskade/engine'
 import { indexDefinitionsIn } from '@caskade/engine/internal'
-import type { BackupEvent, BackupOptions, Timing } from './backup-options.js'
-import { type BucketProgress, listSegments, placeOfKey } from './base-listing.js'
+import type { BackupEvent, BackupOptions, BackupTuning } from './backup-options.js'
+import { type BucketProgress, compareToPrefix, listWindows } from './base-listing.js'
 import { endOfMs } from './coverage-policy.js'
 import { codeOf } from './errors.js'
-import { InOrder } from './in-order.js'
 import { JobPool } from './job-pool.js'
-import { type Base, baseName, type Point, partName } from './object-name-format.js'
+import { type Base, baseName, partName, type TimelinePoint } from './object-name-format.js'
+import { OrderedTasks } from './ordered-tasks.js'
 import { Pace } from './pace.js'
 import { bytesOfWindow, type MergeWindow } from './record-merge.js'
-import type { Part, Repository, Settings, Summary } from './repository.js'
+import type { BasePart, BaseSummary, DatabaseSettings, Repository } from './repository.js'
 import type { Source } from './source.js'
-import type { SourcePast } from './source-past.js'
+import type { SourceLineage } from './source-lineage.js'
 
-export interface BaseOptions extends Timing, Pick<BackupOptions, 'onEvent'> {
+export interface BaseOptions extends BackupTuning, Pick<BackupOptions, 'onEvent'> {
   readonly signal: AbortSignal
 }
 
@@ -23,18 +23,18 @@ export interface BaseOptions extends Timing, Pick<BackupOptions, 'onEvent'> {
 export interface BaseProgress {
   readonly from: number
   readonly settingsHash: string
-  readonly parts: readonly Part[]
+  readonly parts: readonly BasePart[]
   /** In base64: the listing goes on after it. */
   readonly after: string
   readonly bucket?: BucketProgress | undefined
   /** No part has a later version. Absent: the release before has written it. */
-  readonly latest?: Point
+  readonly latest?: TimelinePoint
 }
 
 /** All parts are in the target. The summary may follow when the pieces up to `to` are. */
 export interface ListedBase {
   readonly base: Base
-  readonly summary: Summary
+  readonly summary: BaseSummary
 }
 
 const leaderBytesPerSecond = 32 << 20
@@ -43,9 +43,9 @@ const uploadsMax = 2
 const estimateEveryMs = 500
 
 /** A note of progress lists all parts, so notes get rarer as a base grows. */
-const noteEveryMs = (parts: number): number => Math.min(60_000, 1000 + 20 * parts)
+const defaultProgressEveryMs = (parts: number): number => Math.min(60_000, 1000 + 20 * parts)
 
-export function settingsHashOf({ catalog, buckets }: Settings): string {
+export function settingsHashOf({ catalog, buckets }: DatabaseSettings): string {
   return createHash('sha256')
     .update(JSON.stringify([buckets, ...indexDefinitionsIn(catalog)]))
     .digest('hex')
@@ -55,7 +55,7 @@ export function settingsHashOf({ catalog, buckets }: Settings): string {
 /** The furthest progress of the newest base that began at `fromMin` or later, if it is of this past and these settings. */
 export async function unfinishedBase(
   repository: Repository,
-  past: SourcePast,
+  lineage: SourceLineage,
   fromMin: number,
   settingsHash: string,
 ): Promise<BaseProgress | undefined> {
@@ -67,11 +67,11 @@ export async function unfinishedBase(
   if (name === undefined || Number(name.split('/')[1]) < fromMin) return undefined
   try {
     const progress: BaseProgress = JSON.parse((await repository.read(name)).toString())
-    const isOfUse =
+    const isUsable =
       progress.settingsHash === settingsHash &&
-      (progress.latest === undefined || past.mayHave(progress.latest)) &&
+      (progress.latest === undefined || lineage.mayContain(progress.latest)) &&
       progress.parts.every((part) => names.has(part.name))
-    return isOfUse ? progress : undefined
+    return isUsable ? progress : undefined
   } catch (error) {
     if (codeOf(error) === 'CASKADE_CORRUPTION') return undefined
     throw error
@@ -81,7 +81,7 @@ export async function unfinishedBase(
 const base64Of = (key: Uint8Array): string => Buffer.from(key).toString('base64')
 
 /** Where a listing goes on. */
-interface Position {
+interface ListingPosition {
   readonly after: Uint8Array | undefined
   readonly bucket?: BucketProgress | undefined
 }
@@ -89,23 +89,23 @@ interface Position {
 type Estimate = Pick<Extract<BackupEvent, { type: 'progress' }>, 'fraction' | 'bucket'>
 
 /** Tells how far a listing is. */
-function estimator(source: Source, { buckets }: Settings): (position: Position) => Promise<Estimate> {
+function estimator(source: Source, { buckets }: DatabaseSettings): (position: ListingPosition) => Promise<Estimate> {
   let fraction: number | undefined
   let dueMs = 0
   return async ({ after, bucket: progress }) => {
     if (after === undefined) return { fraction: 1 }
-    if (progress !== undefined && placeOfKey(after, Buffer.from(progress.prefix)) <= 0) {
+    if (progress !== undefined && compareToPrefix(after, Buffer.from(progress.prefix)) <= 0) {
       const { prefix, cursors } = progress
       return { bucket: prefix, fraction: cursors.filter((cursor) => cursor === null).length / cursors.length }
     }
     const bucket = buckets.find(
-      ({ kind, prefix }) => kind === 'multi-master' && placeOfKey(after, Buffer.from(prefix)) === 0,
+      ({ kind, prefix }) => kind === 'multi-master' && compareToPrefix(after, Buffer.from(prefix)) === 0,
     )
     // Before protocol 9, such a bucket is listed partition by partition.
     if (bucket !== undefined) return { bucket: bucket.prefix, fraction: slotOfKey(after, 0, after.length) / slotCount }
     if (performance.now() >= dueMs) {
-      const told = await source.fractionAt(after)
-      if (told !== undefined) fraction = Math.max(told, fraction ?? 0)
+      const reported = await source.fractionAt(after)
+      if (reported !== undefined) fraction = Math.max(reported, fraction ?? 0)
       dueMs = performance.now() + estimateEveryMs
     }
     return fraction === undefined ? {} : { fraction }
@@ -115,43 +115,43 @@ function estimator(source: Source, { buckets }: Settings): (position: Position) 
 /** Lists the records into parts. The history must have been closed up to `begun.from` before the first one was listed. */
 export async function listBase(
   source: Source,
-  past: SourcePast,
+  lineage: SourceLineage,
   repository: Repository,
-  settings: Settings,
-  begun: BaseProgress,
+  settings: DatabaseSettings,
+  resumeFrom: BaseProgress,
   { partBytes, bytesPerSecond, progressEveryMs, jobs, signal, onEvent }: BaseOptions,
 ): Promise<ListedBase> {
-  const { from, settingsHash } = begun
-  const parts = [...begun.parts]
+  const { from, settingsHash } = resumeFrom
+  const parts = [...resumeFrom.parts]
   // Another run may be at the same base.
-  const run = randomBytes(6).toString('hex')
-  const nameOf = (number: number) => partName(from, number, run)
+  const runId = randomBytes(6).toString('hex')
+  const nameOf = (number: number) => partName(from, number, runId)
   const latestTime = async () => {
     const { latest } = await source.history.read({ signal })
-    await past.confirm()
+    await lineage.revalidate()
     return latest
   }
   const limiter = new Pace(bytesPerSecond ?? leaderBytesPerSecond)
   const pace = (bytes: number, leaders: number) =>
-    limiter.after(bytesPerSecond === undefined ? bytes / leaders : bytes, signal)
+    limiter.throttle(bytesPerSecond === undefined ? bytes / leaders : bytes, signal)
   const estimate = estimator(source, settings)
   let total = parts.reduce((sum, { records }) => sum + records, 0)
-  let notedAtMs = Number.NEGATIVE_INFINITY
-  const noteIfDue = async (after: Uint8Array, bucket: BucketProgress | undefined) => {
-    if (performance.now() - notedAtMs < (progressEveryMs ?? noteEveryMs(parts.length))) return
-    const latest = past.pointAt(await latestTime())
+  let savedAtMs = Number.NEGATIVE_INFINITY
+  const saveProgressIfDue = async (after: Uint8Array, bucket: BucketProgress | undefined) => {
+    if (performance.now() - savedAtMs < (progressEveryMs ?? defaultProgressEveryMs(parts.length))) return
+    const latest = lineage.pointAt(await latestTime())
     const progress: BaseProgress = { from, settingsHash, parts, after: base64Of(after), bucket, latest }
     await repository.write(`${nameOf(parts.length)}.progress`, Buffer.from(JSON.stringify(progress)))
-    notedAtMs = performance.now()
+    savedAtMs = performance.now()
   }
   await using pool = new JobPool(jobs)
-  await using uploads = new InOrder(jobs + uploadsMax)
-  const upload = (name: string, windows: MergeWindow[], inputBytes: number, position: Position) =>
+  await using uploads = new OrderedTasks(jobs + uploadsMax)
+  const upload = (name: string, windows: MergeWindow[], inputBytes: number, position: ListingPosition) =>
     uploads.add(
       async () => {
         const { bytes, ...part } = await pool.run(
           'sealPart',
-          { windows, place: repository.plainPlaceOf(name) },
+          { windows, binding: repository.serializedBindingOf(name) },
           inputBytes,
         )
         await repository.target.put(name, bytes)
@@ -160,16 +160,16 @@ export async function listBase(
       async ({ sha256, records, lastKey }) => {
         parts.push({ name, records, lastKey: lastKey ? base64Of(lastKey) : (parts.at(-1)?.lastKey ?? ''), sha256 })
         total += records
-        if (position.after !== undefined) await noteIfDue(position.after, position.bucket)
+        if (position.after !== undefined) await saveProgressIfDue(position.after, position.bucket)
         onEvent?.({ type: 'progress', records: total, ...(await estimate(position)) })
         signal.throwIfAborted()
       },
     )
-  const start = Buffer.from(begun.after, 'base64')
+  const start = Buffer.from(resumeFrom.after, 'base64')
   const windows: MergeWindow[] = []
   let [number, bytes] = [parts.length, 0]
-  const options = { ...settings, bucket: begun.bucket, windowBytes: partBytes, pace }
-  for await (const { window, ...position } of listSegments(source, start, options)) {
+  const options = { ...settings, bucket: resumeFrom.bucket, windowBytes: partBytes, pace }
+  for await (const { window, ...position } of listWindows(source, start, options)) {
     const added = bytesOfWindow(window)
     if (added > 0) windows.push(window)
     bytes += added
@@ -181,7 +181,7 @@ export async function listBase(
   await uploads.finish()
   // Partitions can be ahead of the clock. Moments are whole milliseconds.
   const to = endOfMs(wallMsOf(Math.max(from + 1, await latestTime())))
-  const { timeline } = past.pointAt(to)
+  const { timeline } = lineage.pointAt(to)
   const name = baseName(from, to, settingsHash, timeline, parts.length)
-  return { base: { name, from, to, timeline, settingsHash, isWhole: true }, summary: { ...settings, parts } }
+  return { base: { name, from, to, timeline, settingsHash, isComplete: true }, summary: { ...settings, parts } }
 }

@@ -2,21 +2,21 @@ import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { compareBytes } from '@caskade/engine'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
-import { listSegments } from './base-listing.js'
+import { listWindows } from './base-listing.js'
 import { loadCommands } from './load-commands.js'
-import type { RestoreProgress } from './moment-reader.js'
-import { ahead } from './read-ahead.js'
+import { readAhead } from './read-ahead.js'
 import { mergeWindow } from './record-merge.js'
-import type { Repository, Settings, Summary } from './repository.js'
+import type { RestoreProgress } from './recovery-point-reader.js'
+import type { BaseSummary, DatabaseSettings, Repository } from './repository.js'
 import { deletedBuckets } from './restore-run.js'
 import { ServerDestination } from './server-destination.js'
 import { clientSource, type RawClient } from './source.js'
 
 interface BucketProofOptions {
   readonly repository: Repository
-  readonly summary: Summary
+  readonly summary: BaseSummary
   /** At the restored moment. */
-  readonly settings: Settings
+  readonly settings: DatabaseSettings
   readonly signal: AbortSignal | undefined
   readonly onProgress: ((progress: RestoreProgress) => void) | undefined
 }
@@ -27,17 +27,17 @@ export async function proveBuckets(
   { repository, summary, settings, signal, onProgress }: BucketProofOptions,
 ): Promise<{ records: number; isEqual: boolean }> {
   const startMs = Date.now()
-  const [wanted, found] = [new SiblingDigest(startMs), new SiblingDigest(startMs)]
+  const [expected, actual] = [new SiblingDigest(startMs), new SiblingDigest(startMs)]
   const deleted = deletedBuckets(summary, settings)
   const isRestored = ({ kind, key }: BackupRecord) =>
     kind === 'sibling' && !deleted.some((prefix) => compareBytes(key.subarray(0, prefix.length), prefix) === 0)
   await using destination = new ServerDestination(client, { workDirectory: '', bytesPerSecond: 0, signal })
   await destination.createBuckets(settings)
   let [done, records] = [0, 0]
-  for await (const part of ahead(summary.parts, 2, ({ name, sha256 }) => repository.read(name, sha256))) {
+  for await (const part of readAhead(summary.parts, 2, ({ name, sha256 }) => repository.read(name, sha256))) {
     const siblings: BackupRecord[] = []
     for (const record of decodeRecords(part)) if (isRestored(record)) siblings.push(record)
-    for (const sibling of siblings) wanted.add(sibling)
+    for (const sibling of siblings) expected.add(sibling)
     const batch = loadCommands(encodeRecords(siblings), destination.leaders())
     await destination.write([batch])
     records += batch.records
@@ -46,9 +46,9 @@ export async function proveBuckets(
   }
   await destination.finish({ buckets: settings.buckets, catalog: undefined })
   const listing = { buckets: settings.buckets, windowBytes: 1 << 20, pace: async () => {} }
-  for await (const { window } of listSegments(clientSource(client, signal), new Uint8Array(), listing))
-    for (const record of decodeRecords(mergeWindow(window))) found.add(record)
-  return { records, isEqual: found.equals(wanted, Date.now()) }
+  for await (const { window } of listWindows(clientSource(client, signal), new Uint8Array(), listing))
+    for (const record of decodeRecords(mergeWindow(window))) actual.add(record)
+  return { records, isEqual: actual.equals(expected, Date.now()) }
 }
 
 /** Allows for a node whose clock is ahead of this one. */

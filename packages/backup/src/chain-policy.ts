@@ -1,13 +1,13 @@
 import type { TimeSpan } from '@caskade/engine'
 import { mergeSpans } from '@caskade/engine/internal'
-import type { Contents, Piece } from './object-name-format.js'
+import type { Piece, RepositoryContents } from './object-name-format.js'
 
 /* Which pieces belong together. Those of a database that went back or was cloned form a tree, and a chain is one branch. */
 
 /** The history of one past without a gap. */
 export interface Chain extends TimeSpan {
-  /** They ascend by `from`. Of a piece that `isCut`, the commits after `to` are of another past. */
-  readonly pieces: readonly (Piece & { readonly isCut?: true })[]
+  /** They ascend by `from`. Of a piece that `isTruncated`, the commits after `to` are of another past. */
+  readonly pieces: readonly (Piece & { readonly isTruncated?: true })[]
   /** That of `to`. */
   readonly timeline: string
   /** The number of the last takeover for the newest of its timelines that has one. */
@@ -17,55 +17,59 @@ export interface Chain extends TimeSpan {
 }
 
 /** Pieces of one timeline that touch or overlap. */
-interface Stretch {
+interface ChainSegment {
   readonly from: number
   to: number
   readonly pieces: Piece[]
-  readonly parent: Stretch | undefined
+  readonly parent: ChainSegment | undefined
 }
 
 /** The present past is last: they ascend by `takeover`, then by time. */
-export function chainsOf({ pieces, takeovers, unsure }: Contents): Chain[] {
-  const stretches: Stretch[] = []
-  const newest = new Map<string, Stretch>()
+export function chainsOf({ pieces, takeovers, unsure }: RepositoryContents): Chain[] {
+  const segments: ChainSegment[] = []
+  const newest = new Map<string, ChainSegment>()
   for (const piece of pieces) {
     const { from, to, timeline } = piece
-    const own = newest.get(timeline)
-    if (own !== undefined && from <= own.to) {
-      own.to = Math.max(own.to, to)
-      own.pieces.push(piece)
+    const current = newest.get(timeline)
+    if (current !== undefined && from <= current.to) {
+      current.to = Math.max(current.to, to)
+      current.pieces.push(piece)
       continue
     }
     const parent = newest.get(piece.parent)
     const isJoined = parent !== undefined && parent.from < from && from <= parent.to
-    stretches.push({ from, to, pieces: [piece], parent: isJoined ? parent : undefined })
-    newest.set(timeline, stretches.at(-1)!)
+    segments.push({ from, to, pieces: [piece], parent: isJoined ? parent : undefined })
+    newest.set(timeline, segments.at(-1)!)
   }
-  const continued = new Set(stretches.filter(({ from, parent }) => parent?.to === from).map(({ parent }) => parent))
+  const continued = new Set(segments.filter(({ from, parent }) => parent?.to === from).map(({ parent }) => parent))
   const numbers = new Map(takeovers.map(({ timeline, number }) => [timeline, number]))
-  return stretches
-    .filter((stretch) => !continued.has(stretch))
+  return segments
+    .filter((segment) => !continued.has(segment))
     .map((last) => chainUpTo(last, numbers, unsure))
     .sort((a, b) => a.takeover - b.takeover || a.to - b.to)
 }
 
-function chainUpTo(last: Stretch, numbers: ReadonlyMap<string, number>, unsure: Contents['unsure']): Chain {
+function chainUpTo(
+  last: ChainSegment,
+  numbers: ReadonlyMap<string, number>,
+  unsure: RepositoryContents['unsure'],
+): Chain {
   const lists: Chain['pieces'][] = []
   let end = last.to
-  const own: number[] = []
-  for (let stretch: Stretch | undefined = last; stretch !== undefined; stretch = stretch.parent) {
-    const before = stretch.pieces.filter(({ from }) => from < end)
-    lists.unshift(before.map((piece) => (piece.to > end ? { ...piece, to: end, isCut: true } : piece)))
-    own.push(numbers.get(stretch.pieces[0]!.timeline) ?? 0)
-    end = stretch.from
+  const takeoverNumbers: number[] = []
+  for (let segment: ChainSegment | undefined = last; segment !== undefined; segment = segment.parent) {
+    const before = segment.pieces.filter(({ from }) => from < end)
+    lists.unshift(before.map((piece) => (piece.to > end ? { ...piece, to: end, isTruncated: true } : piece)))
+    takeoverNumbers.push(numbers.get(segment.pieces[0]!.timeline) ?? 0)
+    end = segment.from
   }
-  const first = Math.min(...own)
+  const first = Math.min(...takeoverNumbers)
   return {
     from: end,
     to: last.to,
     pieces: lists.flat(),
     timeline: last.pieces[0]!.timeline,
-    takeover: own.find((number) => number !== 0) ?? 0,
+    takeover: takeoverNumbers.find((number) => number !== 0) ?? 0,
     unsure: mergeSpans(unsure.filter(({ timeline }) => (numbers.get(timeline) ?? 0) >= first)),
   }
 }
@@ -86,9 +90,9 @@ export function piecesBetween({ pieces }: Chain, from: number, to: number): Chai
 }
 
 /** Whether another copy of the database was there first, has run beside this timeline, and has taken the target back from it. */
-export function isKeptByAnother({ takeovers, pieces }: Contents, timeline: string, began: number): boolean {
+export function isHeldByOtherCopy({ takeovers, pieces }: RepositoryContents, timeline: string, began: number): boolean {
   const order = takeovers.map((takeover) => takeover.timeline)
-  const own = order.indexOf(timeline)
-  const seniors = new Set(order.slice(own + 1).filter((id) => id !== '' && order.indexOf(id) < own))
-  return timeline !== '' && pieces.some((piece) => seniors.has(piece.timeline) && piece.to > began)
+  const index = order.indexOf(timeline)
+  const earlierTimelines = new Set(order.slice(index + 1).filter((id) => id !== '' && order.indexOf(id) < index))
+  return timeline !== '' && pieces.some((piece) => earlierTimelines.has(piece.timeline) && piece.to > began)
 }

@@ -78,7 +78,7 @@ test.each([1, 2, 3, 4])(
       expect(await runs.resume(0)).toBe(sorted)
       await runs.add(between(sorted, 14))
       await using reader = new ChangeRunReader()
-      await runs.openIn(reader, noKey)
+      await runs.openReader(reader, noKey)
       expect(reader.ranges).toHaveLength(3)
       expect(await merged(reader, base)).toEqual([...model].sort())
     }

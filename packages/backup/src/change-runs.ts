@@ -2,13 +2,13 @@ import { createHash } from 'node:crypto'
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { TimeSpan } from '@caskade/engine'
+import { writeAtomically } from './atomic-file.js'
 import { encodeRunEnd, encodeRunStart, runVersion } from './change-run-format.js'
 import { ChangeRunReader } from './change-run-reader.js'
 import type { PieceChanges } from './change-sort.js'
-import { InOrder } from './in-order.js'
 import type { JobPool } from './job-pool.js'
-import { bytesOfWindow, joinedRanges } from './record-merge.js'
-import { writeWhole } from './whole-file.js'
+import { OrderedTasks } from './ordered-tasks.js'
+import { bytesOfWindow, mergeRanges } from './record-merge.js'
 
 export interface RunOptions {
   /** It has only the runs of this restore. */
@@ -66,11 +66,11 @@ export class ChangeRuns {
 
   async #sort(all: AsyncIterable<PieceChanges>): Promise<void> {
     const { pool, key, jobBytes, signal } = this.#options
-    await using sorts = new InOrder(pool.size)
+    await using sorts = new OrderedTasks(pool.size)
     const sort = (pieces: PieceChanges[], inputBytes: number) => {
       const span = { from: pieces[0]!.from, to: pieces.at(-1)!.to }
       return sorts.add(
-        async () => writeWhole(this.#pathOf(span), (await pool.run('sortRun', { pieces, key }, inputBytes)).bytes),
+        async () => writeAtomically(this.#pathOf(span), (await pool.run('sortRun', { pieces, key }, inputBytes)).bytes),
         () => this.#runs.push(span),
       )
     }
@@ -91,11 +91,11 @@ export class ChangeRuns {
   async #merge(group: readonly TimeSpan[]): Promise<TimeSpan> {
     const { pool, key, jobBytes, signal } = this.#options
     const span = { from: group[0]!.from, to: group.at(-1)!.to }
-    await writeWhole(this.#pathOf(span), async (append) => {
+    await writeAtomically(this.#pathOf(span), async (append) => {
       await using reader = new ChangeRunReader()
       await reader.open(group.map(this.#pathOf), key, new Uint8Array())
-      await append(encodeRunStart(joinedRanges(reader.ranges.flat()), key))
-      await using merges = new InOrder(pool.size + 1)
+      await append(encodeRunStart(mergeRanges(reader.ranges.flat()), key))
+      await using merges = new OrderedTasks(pool.size + 1)
       for (let isDone = false; !isDone; ) {
         signal?.throwIfAborted()
         const window = await reader.take(jobBytes)
@@ -111,7 +111,7 @@ export class ChangeRuns {
   }
 
   /** Opens all runs in `reader`, for the keys after `after`. */
-  openIn(reader: ChangeRunReader, after: Uint8Array): Promise<void> {
+  openReader(reader: ChangeRunReader, after: Uint8Array): Promise<void> {
     return reader.open(this.#runs.map(this.#pathOf), this.#options.key, after)
   }
 }

@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer'
 import { copyBytes, type TimeSpan } from '@caskade/engine'
 import { compareSlices } from '@caskade/engine/internal'
 import { RecordCursor } from './backup-record-format.js'
-import { type DeletedRange, joinedLists, joinedRanges } from './record-merge.js'
+import { concatLists, type DeletedRange, mergeRanges } from './record-merge.js'
 
 /** The records of a piece. Only the commits after `from`, up to `to`, count. */
 export interface PieceChanges extends TimeSpan {
@@ -13,7 +13,7 @@ type Change = Pick<RecordCursor, 'start' | 'keyStart' | 'keyEnd' | 'end'>
 
 /** The last change of each key in key order, and the ranges that are deleted from all that came before the pieces. */
 export function sortChanges(pieces: readonly PieceChanges[]): { records: Uint8Array; ranges: DeletedRange[] } {
-  const bytes = joinedLists(pieces.map(({ records }) => records))
+  const bytes = concatLists(pieces.map(({ records }) => records))
   const cursor = new RecordCursor(bytes)
   const changes: Change[] = []
   const ranges: (DeletedRange & { start: number })[] = []
@@ -38,7 +38,7 @@ export function sortChanges(pieces: readonly PieceChanges[]): { records: Uint8Ar
   let length = 0
   for (const [i, { start, end }] of latest.entries())
     if (start >= deletedAt[i]!) length = copyBytes(bytes, start, end, sorted, length)
-  return { records: sorted.subarray(0, length), ranges: joinedRanges(ranges) }
+  return { records: sorted.subarray(0, length), ranges: mergeRanges(ranges) }
 }
 
 function lowerBound(bytes: Uint8Array, changes: readonly Change[], key: Uint8Array): number {

@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { piecesBetween } from './chain-policy.js'
-import { chooseMoment, endOfMs, pruneBefore } from './coverage-policy.js'
-import { baseName, type Contents, contentsOf, partName, pieceName } from './object-name-format.js'
+import { chooseRecoveryPoint, endOfMs, pruneBefore } from './coverage-policy.js'
+import { baseName, contentsOf, partName, pieceName, type RepositoryContents } from './object-name-format.js'
 
 const startMs = Date.UTC(2027, 0)
 const timeOf = (ms: number) => endOfMs(startMs + ms)
-const moments = Array.from({ length: 45 }, (_, ms) => ms)
+const points = Array.from({ length: 45 }, (_, ms) => ms)
 
 const contentsWith = (bases: number[][], pieces: number[][]) =>
   contentsOf([
@@ -24,11 +24,11 @@ const spans = (maxLength: number, longest: number) =>
 const anyContents = fc.tuple(spans(4, 3), spans(20, 8)).map(([bases, pieces]) => contentsWith(bases, pieces))
 
 /** By the definition: a base that has ended, and a piece for each millisecond since it began. */
-const isCovered = ({ bases, pieces }: Contents, ms: number) =>
+const isCovered = ({ bases, pieces }: RepositoryContents, ms: number) =>
   bases.some(
     (base) =>
       base.to <= timeOf(ms) &&
-      moments
+      points
         .map(timeOf)
         .filter((time) => time > base.from && time <= timeOf(ms))
         .every((time) => pieces.some(({ from, to }) => from < time && time <= to)),
@@ -37,14 +37,14 @@ const isCovered = ({ bases, pieces }: Contents, ms: number) =>
 test('exactly the covered moments are chosen, each with pieces that have no gap', () => {
   fc.assert(
     fc.property(anyContents, (contents) => {
-      for (const ms of moments) {
+      for (const ms of points) {
         if (!isCovered(contents, ms)) {
-          expect(() => chooseMoment(contents, startMs + ms)).toThrow(
+          expect(() => chooseRecoveryPoint(contents, startMs + ms)).toThrow(
             expect.objectContaining({ code: 'CASKADE_NO_SUCH_MOMENT' }),
           )
           continue
         }
-        const { base, chain, time } = chooseMoment(contents, startMs + ms)
+        const { base, chain, time } = chooseRecoveryPoint(contents, startMs + ms)
         let at = base.from
         for (const { from, to } of piecesBetween(chain, base.from, time)) {
           expect(from <= at && to > at).toBe(true)
@@ -66,9 +66,9 @@ test('pruning keeps every moment from the oldest wanted one on, and the newest',
         bases: contents.bases.filter(({ from }) => from >= before),
         pieces: contents.pieces.filter(({ to }) => to > before),
       }
-      const covered = moments.filter((ms) => isCovered(contents, ms))
-      const wanted = covered.filter((ms) => ms >= oldest || ms === covered.at(-1))
-      expect(wanted.filter((ms) => !isCovered(left, ms))).toEqual([])
+      const covered = points.filter((ms) => isCovered(contents, ms))
+      const required = covered.filter((ms) => ms >= oldest || ms === covered.at(-1))
+      expect(required.filter((ms) => !isCovered(left, ms))).toEqual([])
     }),
     { numRuns: 300 },
   )
@@ -92,7 +92,7 @@ test('a moment that is not covered names the nearest ones, and the newest is not
     [20, 30],
   ]
   expect(() =>
-    chooseMoment(
+    chooseRecoveryPoint(
       contentsWith(
         [
           [0, 1],
@@ -103,5 +103,7 @@ test('a moment that is not covered names the nearest ones, and the newest is not
       startMs + 15,
     ),
   ).toThrow(/\.015Z cannot be restored.*\.010Z and .*\.022Z/)
-  expect(() => chooseMoment(contentsWith([[0, 1]], pieces), undefined)).toThrow(pieceName(timeOf(10), timeOf(20)))
+  expect(() => chooseRecoveryPoint(contentsWith([[0, 1]], pieces), undefined)).toThrow(
+    pieceName(timeOf(10), timeOf(20)),
+  )
 })

@@ -1,13 +1,13 @@
 import type { Catalog, StoreIndexes } from '@caskade/engine'
 import { type CopyMethod, copyCatalog, waitForIndexBuilds } from '@caskade/engine/internal'
 import { BackupError } from './errors.js'
-import type { Batch } from './load-commands.js'
-import type { MomentPlace } from './moment-reader.js'
+import type { RestoreBatch } from './load-commands.js'
 import { pause } from './pace.js'
-import type { Settings } from './repository.js'
+import type { RestorePosition } from './recovery-point-reader.js'
+import type { DatabaseSettings } from './repository.js'
 
 /** What a restore is to do, and how far it is. Its destination keeps it until the end. */
-export interface RestorePlan extends MomentPlace {
+export interface RestorePlan extends RestorePosition {
   /** Random. It names the folder of the sorted changes. */
   readonly id: string
   readonly databaseId: string
@@ -23,7 +23,7 @@ export interface RestorePlan extends MomentPlace {
 
 /** A directory or a running database, which was empty. */
 export interface Destination extends AsyncDisposable {
-  readonly way: CopyMethod
+  readonly copyMethod: CopyMethod
   /** For the changes that a restore sorts. */
   workDirectoryOf(plan: RestorePlan): string
   /** Only of a server: by partition, its leader. */
@@ -33,24 +33,24 @@ export interface Destination extends AsyncDisposable {
   /** So many bytes of batches it wants at a time. */
   readonly batchBytes: number
   /** The plan of a restore that was interrupted. Throws `CASKADE_BAD_DESTINATION` if it has anything else. */
-  unfinished(): Promise<RestorePlan | undefined>
-  begin(plan: RestorePlan, settings: Settings): Promise<void>
+  unfinishedPlan(): Promise<RestorePlan | undefined>
+  begin(plan: RestorePlan, settings: DatabaseSettings): Promise<void>
   /** Writing the same records again changes nothing. */
-  write(batches: readonly Batch[]): Promise<void>
-  note(plan: RestorePlan): Promise<void>
-  finish(settings: Settings): Promise<void>
+  write(batches: readonly RestoreBatch[]): Promise<void>
+  savePlan(plan: RestorePlan): Promise<void>
+  finish(settings: DatabaseSettings): Promise<void>
   /** Only of a server: the buckets that it has now. */
-  buckets?(): Promise<Settings['buckets']>
+  buckets?(): Promise<DatabaseSettings['buckets']>
 }
 
 /** Resolves when the indexes are ready. */
 export async function restoreCatalog(
-  { way }: Destination,
+  { copyMethod }: Destination,
   indexes: StoreIndexes,
   catalog: Catalog | undefined,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  await copyCatalog(way, catalog, { catalog: { indexes } })
+  await copyCatalog(copyMethod, catalog, { catalog: { indexes } })
   const stuck = catalog?.indexes?.length ? await waitForIndexBuilds(indexes, () => pause(100, signal)) : undefined
   if (stuck !== undefined)
     throw new BackupError(

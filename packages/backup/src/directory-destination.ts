@@ -9,13 +9,13 @@ import {
   type Store,
   versionMin,
 } from '@caskade/engine'
+import { syncDirectory, writeAtomically } from './atomic-file.js'
 import { decodeRecords } from './backup-record-format.js'
 import { type Destination, type RestorePlan, restoreCatalog } from './destination.js'
 import { BackupError } from './errors.js'
-import type { Batch } from './load-commands.js'
-import type { Settings } from './repository.js'
+import type { RestoreBatch } from './load-commands.js'
+import type { DatabaseSettings } from './repository.js'
 import { ifMissing } from './target.js'
-import { syncDirectory, writeWhole } from './whole-file.js'
 
 /** No store opens a directory with this file. */
 const unfinishedName = 'UNFINISHED'
@@ -23,7 +23,7 @@ const workName = 'restoring'
 
 /** Builds a store in a folder of the directory, and then moves its files up. */
 export class DirectoryDestination implements Destination {
-  readonly way = 'targetToDirectory'
+  readonly copyMethod = 'targetToDirectory'
   readonly writesMax = 1
   readonly batchBytes = 32 << 20
   readonly #directory: string
@@ -38,15 +38,15 @@ export class DirectoryDestination implements Destination {
   }
 
   workDirectoryOf(): string {
-    return this.#inWork('changes')
+    return this.#workPath('changes')
   }
 
-  #inWork(name = ''): string {
+  #workPath(name = ''): string {
     return join(this.#directory, workName, name)
   }
 
-  async unfinished(): Promise<RestorePlan | undefined> {
-    const plan = await readFile(this.#inWork('plan.json'), 'utf8').catch(ifMissing)
+  async unfinishedPlan(): Promise<RestorePlan | undefined> {
+    const plan = await readFile(this.#workPath('plan.json'), 'utf8').catch(ifMissing)
     if (plan !== undefined) return JSON.parse(plan)
     const names = (await readdir(this.#directory).catch(ifMissing)) ?? []
     const content = firstContentOf(names.filter((name) => name !== workName))
@@ -58,16 +58,16 @@ export class DirectoryDestination implements Destination {
   }
 
   async begin(plan: RestorePlan): Promise<void> {
-    await mkdir(this.#inWork(), { recursive: true, mode: 0o700 })
+    await mkdir(this.#workPath(), { recursive: true, mode: 0o700 })
     await syncDirectory(dirname(this.#directory))
-    if (existsSync(this.#inWork('built'))) return
+    if (existsSync(this.#workPath('built'))) return
     // Its lock keeps a second restore out.
-    this.#store = await openStore(this.#inWork('store'), { uniqueVersions: true, encryption: this.#encryption })
-    await this.note(plan)
-    await writeWhole(join(this.#directory, unfinishedName), 'A restore has not ended. Run the same one again.\n')
+    this.#store = await openStore(this.#workPath('store'), { uniqueVersions: true, encryption: this.#encryption })
+    await this.savePlan(plan)
+    await writeAtomically(join(this.#directory, unfinishedName), 'A restore has not ended. Run the same one again.\n')
   }
 
-  async write(batches: readonly Batch[]): Promise<void> {
+  async write(batches: readonly RestoreBatch[]): Promise<void> {
     function* ingested(): Generator<IngestRecord> {
       for (const { bytes } of batches)
         for (const { key, value, tag, expiresAt, stamp } of decodeRecords(bytes)) {
@@ -79,25 +79,25 @@ export class DirectoryDestination implements Destination {
     await this.#store!.ingest(ingested(), this.#signal && { signal: this.#signal })
   }
 
-  note(plan: RestorePlan): Promise<void> {
-    return writeWhole(this.#inWork('plan.json'), JSON.stringify(plan))
+  savePlan(plan: RestorePlan): Promise<void> {
+    return writeAtomically(this.#workPath('plan.json'), JSON.stringify(plan))
   }
 
-  async finish({ catalog }: Settings): Promise<void> {
+  async finish({ catalog }: DatabaseSettings): Promise<void> {
     if (this.#store !== undefined) {
       // With a catalog, new versions are hybrid times as the restored ones are.
       await this.#store.catalog!.change((own) => own)
       await restoreCatalog(this, this.#store.catalog!.indexes, catalog, this.#signal)
       await this[Symbol.asyncDispose]()
-      await writeWhole(this.#inWork('built'), '')
+      await writeAtomically(this.#workPath('built'), '')
     }
-    for (const name of (await readdir(this.#inWork('store')).catch(ifMissing)) ?? [])
-      await rename(this.#inWork(`store/${name}`), join(this.#directory, name))
+    for (const name of (await readdir(this.#workPath('store')).catch(ifMissing)) ?? [])
+      await rename(this.#workPath(`store/${name}`), join(this.#directory, name))
     await syncDirectory(this.#directory)
     await rm(join(this.#directory, unfinishedName), { force: true })
     await syncDirectory(this.#directory)
-    await rm(this.#inWork('plan.json'))
-    await rm(this.#inWork(), { recursive: true })
+    await rm(this.#workPath('plan.json'))
+    await rm(this.#workPath(), { recursive: true })
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

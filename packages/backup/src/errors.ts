@@ -17,7 +17,7 @@ export class BackupError extends Error {
 }
 
 /** The target refuses now, and may not later: rights and credentials change. A running backup tries again. */
-export class PassingRefusal extends BackupError {
+export class TransientRefusal extends BackupError {
   constructor(message: string, options?: { cause?: unknown }) {
     super('CASKADE_BAD_TARGET', message, options)
   }

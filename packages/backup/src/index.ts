@@ -10,7 +10,7 @@ export {
   verifyBackup,
 } from './inspection.js'
 export { newKeys } from './keys.js'
-export type { RestoreProgress } from './moment-reader.js'
+export type { RestoreProgress } from './recovery-point-reader.js'
 export type { TargetOptions } from './repository.js'
 export { type Restored, type RestoreOptions, restore } from './restore-run.js'
 export type { Database } from './source.js'

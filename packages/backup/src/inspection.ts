@@ -11,27 +11,27 @@ import {
   type TimeSpan,
 } from '@caskade/engine'
 import { mergeSpans, recordIs } from '@caskade/engine/internal'
-import { checkAmount, jobsOf } from './backup-options.js'
+import { checkNonNegative, jobsOf } from './backup-options.js'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
 import { proveBuckets } from './bucket-proof.js'
 import {
-  basesOn,
-  chooseMoment,
+  basesInChain,
+  chooseRecoveryPoint,
+  completeBases,
   gapAfter,
+  lastCompleteMs,
   restorableSpans,
   usableBases,
-  wholeBases,
-  wholeMsOf,
 } from './coverage-policy.js'
 import { DirectoryDestination } from './directory-destination.js'
 import { codeOf } from './errors.js'
 import { JobPool } from './job-pool.js'
-import { allBuckets, momentWindows, type RestoreProgress, settingsAt } from './moment-reader.js'
-import type { Contents } from './object-name-format.js'
+import type { RepositoryContents } from './object-name-format.js'
 import { pieceStart } from './piece-writer.js'
 import { pruneRepository } from './pruning.js'
-import { ahead } from './read-ahead.js'
+import { readAhead } from './read-ahead.js'
 import { mergeWindow } from './record-merge.js'
+import { allBuckets, type RestoreProgress, recoveryPointWindows, settingsAt } from './recovery-point-reader.js'
 import { multiMasterPrefixes, Repository, type TargetOptions } from './repository.js'
 import { restoreTo } from './restore-run.js'
 import { clientOf, type Database } from './source.js'
@@ -51,7 +51,7 @@ export interface BackupList {
   readonly provenAt: Date | undefined
 }
 
-const dateOf = (time: number) => new Date(wholeMsOf(time))
+const dateOf = (time: number) => new Date(lastCompleteMs(time))
 const datesOf = (spans: readonly TimeSpan[]) => spans.map(({ from, to }) => ({ from: dateOf(from), to: dateOf(to) }))
 
 /** Needs no key. */
@@ -60,10 +60,10 @@ export async function listBackup(target: string, options: TargetOptions = {}): P
   await repository.attach('names')
   const contents = await repository.contents()
   const provenAt = await repository.lastProof()
-  const newest = wholeBases(contents).at(-1)?.base
+  const newest = completeBases(contents).at(-1)?.base
   return {
     spans: datesOf(restorableSpans(contents)),
-    bases: [...new Set(wholeBases(contents).map(({ base }) => base))].map(({ to }) => dateOf(to)),
+    bases: [...new Set(completeBases(contents).map(({ base }) => base))].map(({ to }) => dateOf(to)),
     unsure: datesOf(usableBases(contents).at(-1)?.chain.unsure ?? []),
     multiMasterAt: newest && dateOf(newest.from),
     provenAt: provenAt === 0 ? undefined : new Date(provenAt),
@@ -75,11 +75,13 @@ export async function pruneBackup(
   target: string,
   options: TargetOptions & { keepMs: number },
 ): Promise<{ objects: number }> {
-  checkAmount('keepMs', options.keepMs ?? Number.NaN)
+  checkNonNegative('keepMs', options.keepMs ?? Number.NaN)
   using repository = await Repository.open(target, options)
   await repository.attach('names')
   const newest = restorableSpans(await repository.contents()).at(-1)?.to
-  return { objects: newest === undefined ? 0 : await pruneRepository(repository, wholeMsOf(newest) - options.keepMs) }
+  return {
+    objects: newest === undefined ? 0 : await pruneRepository(repository, lastCompleteMs(newest) - options.keepMs),
+  }
 }
 
 export interface VerifyOptions extends TargetOptions {
@@ -121,34 +123,38 @@ export async function verifyBackup(target: string, options: VerifyOptions = {}):
   using repository = await Repository.open(target, options)
   await repository.attach('contents')
   const contents = await repository.contents()
-  const found = await readAll(repository, contents, options)
-  if (found.problems.length > 0 && (await wasPruned(repository, contents))) return await verifyBackup(target, options)
-  if (!options.restore || found.problems.length > 0) return found
-  const work = await mkdtemp(join(options.workDirectory ?? tmpdir(), 'caskade-verify-'))
+  const result = await readAll(repository, contents, options)
+  if (result.problems.length > 0 && (await wasPruned(repository, contents))) return await verifyBackup(target, options)
+  if (!options.restore || result.problems.length > 0) return result
+  const workPath = await mkdtemp(join(options.workDirectory ?? tmpdir(), 'caskade-verify-'))
   try {
-    const { problems, restored } = await prove(repository, contents, work, options)
-    if (problems.length > 0) return { ...found, problems }
-    if (restored.uncheckedBuckets !== undefined) return { ...found, restored }
+    const { problems, restored } = await prove(repository, contents, workPath, options)
+    if (problems.length > 0) return { ...result, problems }
+    if (restored.uncheckedBuckets !== undefined) return { ...result, restored }
     const earlier = await repository.target.list('proofs')
     const name = `proofs/${Date.now()}`
     await repository.write(name, Buffer.from(JSON.stringify(restored)))
     // Credentials may lack the right to delete, and only the newest proof counts.
     await repository.remove(earlier.filter((each) => each !== name)).catch(() => {})
-    return { ...found, restored }
+    return { ...result, restored }
   } finally {
-    await rm(work, { recursive: true, force: true })
+    await rm(workPath, { recursive: true, force: true })
   }
 }
 
 /** Whether a runner has removed a base since these contents were listed. Its objects were then rightly missing. */
-async function wasPruned({ target }: Repository, { bases }: Contents): Promise<boolean> {
+async function wasPruned({ target }: Repository, { bases }: RepositoryContents): Promise<boolean> {
   const present = await target.list('bases')
   return bases.some(({ name }) => !present.includes(name))
 }
 
-async function readAll(repository: Repository, contents: Contents, options: VerifyOptions): Promise<Verified> {
+async function readAll(
+  repository: Repository,
+  contents: RepositoryContents,
+  options: VerifyOptions,
+): Promise<Verified> {
   const problems: string[] = []
-  const noted = (error: unknown): undefined => {
+  const recordProblem = (error: unknown): undefined => {
     if (codeOf(error) !== 'CASKADE_CORRUPTION') throw error
     problems.push((error as Error).message)
   }
@@ -156,7 +162,7 @@ async function readAll(repository: Repository, contents: Contents, options: Veri
   const objects = new Map<string, string | undefined>(contents.pieces.map(({ name }) => [name, undefined]))
   for (const base of contents.bases) {
     if (!usable.includes(base)) problems.push(`the base ${base.name} lacks ${gapAfter(contents, base.from)}`)
-    for (const { name, sha256 } of (await repository.summaryOf(base).catch(noted))?.parts ?? [])
+    for (const { name, sha256 } of (await repository.summaryOf(base).catch(recordProblem))?.parts ?? [])
       objects.set(name, sha256)
   }
   if (contents.bases.length === 0) problems.push('there is no object in bases/: no base is complete')
@@ -165,9 +171,9 @@ async function readAll(repository: Repository, contents: Contents, options: Veri
   let [done, records] = [0, 0]
   const read = async ([name, sha256]: [string, string | undefined]) => ({
     name,
-    content: await repository.read(name, sha256).catch(noted),
+    content: await repository.read(name, sha256).catch(recordProblem),
   })
-  for await (const { name, content } of ahead([...objects], 4, read)) {
+  for await (const { name, content } of readAhead([...objects], 4, read)) {
     options.signal?.throwIfAborted()
     const isPiece = name.startsWith('changes/')
     const gap = isPiece ? gapBefore.get(Number(name.slice(8, 24))) : undefined
@@ -219,23 +225,28 @@ const throwawayKeys = ({ key }: VerifyOptions): EncryptionOptions | undefined =>
   key === undefined ? undefined : { keys: [newEncryptionKey()] }
 
 /** Restores the strong keys to a directory, and the multi-master keys to a node. */
-async function prove(repository: Repository, contents: Contents, work: string, options: VerifyOptions): Promise<Proof> {
-  const { problems, restored } = await proveStrong(repository, contents, work, options)
-  const moment = chooseMoment(contents, undefined)
-  const summary = await repository.summaryOf(moment.base)
-  const settings = (await settingsAt(repository, moment)) ?? summary
+async function prove(
+  repository: Repository,
+  contents: RepositoryContents,
+  workPath: string,
+  options: VerifyOptions,
+): Promise<Proof> {
+  const { problems, restored } = await proveStrong(repository, contents, workPath, options)
+  const recoveryPoint = chooseRecoveryPoint(contents, undefined)
+  const summary = await repository.summaryOf(recoveryPoint.base)
+  const settings = (await settingsAt(repository, recoveryPoint)) ?? summary
   const prefixes = multiMasterPrefixes(settings)
   if (problems.length > 0 || prefixes.length === 0) return { problems, restored }
   const { startNode, signal, onProgress } = options
   if (startNode === undefined) return { problems, restored: { ...restored, uncheckedBuckets: prefixes } }
-  const node = await startNode(join(work, 'node'), throwawayKeys(options))
+  const node = await startNode(join(workPath, 'node'), throwawayKeys(options))
   try {
     const client = clientOf(node.database)
     if (client === undefined) throw new TypeError("the database of startNode is what open('caskade://…') has returned")
     const { records, isEqual } = await proveBuckets(client, { repository, summary, settings, signal, onProgress })
     return {
-      problems: isEqual ? [] : [`a restore has other multi-master records than ${moment.base.name}`],
-      restored: { ...restored, records: restored.records + records, multiMasterAt: dateOf(moment.base.from) },
+      problems: isEqual ? [] : [`a restore has other multi-master records than ${recoveryPoint.base.name}`],
+      restored: { ...restored, records: restored.records + records, multiMasterAt: dateOf(recoveryPoint.base.from) },
     }
   } finally {
     await node.close()
@@ -245,14 +256,14 @@ async function prove(repository: Repository, contents: Contents, work: string, o
 /** Restores the newest moment, checks the store, and compares it with what the base before gives, or the same base if it is the only one. */
 async function proveStrong(
   repository: Repository,
-  contents: Contents,
-  work: string,
+  contents: RepositoryContents,
+  workPath: string,
   options: VerifyOptions,
 ): Promise<Proof> {
   const { key, signal, onProgress } = options
   const encryption = throwawayKeys(options)
-  const { base, chain, time } = chooseMoment(contents, undefined)
-  const directory = join(work, 'restored')
+  const { base, chain, time } = chooseRecoveryPoint(contents, undefined)
+  const directory = join(workPath, 'restored')
   await using destination = new DirectoryDestination(directory, signal, encryption)
   const { at, records } = await restoreTo(destination, repository, contents, {
     buckets: false,
@@ -265,26 +276,26 @@ async function proveStrong(
   const entries = store.scan()
   // A minute ahead, since a scan hides the records that have expired when it begins.
   const nowMs = Math.max(at.getTime(), store.clock.now()) + 60_000
-  const [found, wanted] = [new Digest(nowMs), new Digest(nowMs)]
-  for await (const entry of entries) found.add(entry)
+  const [actual, expected] = [new Digest(nowMs), new Digest(nowMs)]
+  for await (const entry of entries) actual.add(entry)
 
-  const other = basesOn(contents, chain).findLast((each) => each.base !== base)?.base ?? base
+  const other = basesInChain(contents, chain).findLast((each) => each.base !== base)?.base ?? base
   await using pool = new JobPool(jobsOf())
-  const reading = {
+  const readOptions = {
     repository,
-    moment: { base: other, chain, time },
+    recoveryPoint: { base: other, chain, time },
     summary: await repository.summaryOf(other),
     pool,
-    directory: join(work, 'changes'),
+    directory: join(workPath, 'changes'),
     secret: key,
     omittedBuckets: allBuckets,
     signal,
     onProgress,
   }
-  for await (const { window } of momentWindows(reading, { slices: 0 }))
-    for (const record of decodeRecords(mergeWindow(window))) wanted.add(record)
+  for await (const { window } of recoveryPointWindows(readOptions, { slices: 0 }))
+    for (const record of decodeRecords(mergeWindow(window))) expected.add(record)
   const problems = damage.map((what) => `a restore from ${base.name} is damaged: ${what}`)
-  if (found.end() !== wanted.end())
+  if (actual.end() !== expected.end())
     problems.push(`a restore from ${base.name} has other records than ${other.name} gives`)
   return { problems, restored: { at, records, bases: other === base ? 1 : 2 } }
 }

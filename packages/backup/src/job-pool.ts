@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { BackupError, codeOf } from './errors.js'
-import { type JobAnswer, type JobName, jobs } from './jobs.js'
+import { type JobName, type JobResponse, jobs } from './jobs.js'
 
 /** A bundle has the text of the worker in place of this URL. */
 const script: URL | string = new URL('./job-worker.js', import.meta.url)
@@ -24,20 +24,20 @@ export class JobPool implements AsyncDisposable {
     input: Parameters<(typeof jobs)[Name]>[0],
     inputBytes: number,
   ): ReturnType<(typeof jobs)[Name]> {
-    return (inputBytes < threadBytesMin ? jobs[name](input as never) : this.#runInTurn(name, input as never)) as never
+    return (inputBytes < threadBytesMin ? jobs[name](input as never) : this.#runQueued(name, input as never)) as never
   }
 
-  async #runInTurn(name: JobName, input: never): Promise<unknown> {
+  async #runQueued(name: JobName, input: never): Promise<unknown> {
     if (this.#running++ >= this.size) await new Promise<void>((resolve) => this.#waiting.push(resolve))
     try {
       const worker = this.#idle.pop() ?? startWorker()
       if (worker === undefined) return await jobs[name](input)
       worker.postMessage({ name, input })
       // It rejects if the thread ends with an error.
-      const [answer] = (await once(worker, 'message')) as [JobAnswer]
+      const [response] = (await once(worker, 'message')) as [JobResponse]
       this.#idle.push(worker)
-      if ('result' in answer) return answer.result
-      throw answer.isDamage ? new BackupError('CASKADE_CORRUPTION', answer.error.message) : answer.error
+      if ('result' in response) return response.result
+      throw response.isDamage ? new BackupError('CASKADE_CORRUPTION', response.error.message) : response.error
     } finally {
       this.#running--
       this.#waiting.shift()?.()

@@ -1,17 +1,17 @@
 import { Buffer } from 'node:buffer'
-import { checkSha256, type ObjectPlace, openObject, sealObject, sha256Of } from './backup-object-format.js'
+import { checkSha256, type ObjectBinding, openObject, sealObject, sha256Of } from './backup-object-format.js'
 import { tallyRecords } from './backup-record-format.js'
 import { encodeRunBlocks, encodeRunEnd, encodeRunStart } from './change-run-format.js'
 import { type PieceChanges, sortChanges } from './change-sort.js'
 import { parseKey } from './keys.js'
-import { type Batch, loadCommands } from './load-commands.js'
-import { joinedLists, type MergeWindow, mergeWindow } from './record-merge.js'
+import { loadCommands, type RestoreBatch } from './load-commands.js'
+import { concatLists, type MergeWindow, mergeWindow } from './record-merge.js'
 
-/** An `ObjectPlace` with the text of the key, which can be sent to a thread. */
-export type PlainPlace = Omit<ObjectPlace, 'key'> & { readonly key: string | undefined }
+/** An `ObjectBinding` with the text of the key, which can be sent to a thread. */
+export type SerializedBinding = Omit<ObjectBinding, 'key'> & { readonly key: string | undefined }
 
-const placeOf = ({ key, ...place }: PlainPlace): ObjectPlace => ({
-  ...place,
+const bindingOf = ({ key, ...binding }: SerializedBinding): ObjectBinding => ({
+  ...binding,
   key: key === undefined ? undefined : parseKey(key),
 })
 
@@ -23,17 +23,21 @@ interface Bytes {
 export const jobs = {
   async sealPart(input: {
     windows: readonly MergeWindow[]
-    place: PlainPlace
+    binding: SerializedBinding
   }): Promise<Bytes & { sha256: string } & ReturnType<typeof tallyRecords>> {
-    const content = joinedLists(input.windows.map(mergeWindow))
-    const bytes = await sealObject(content, placeOf(input.place), 'sync')
+    const content = concatLists(input.windows.map(mergeWindow))
+    const bytes = await sealObject(content, bindingOf(input.binding), 'sync')
     return { bytes, sha256: sha256Of(bytes), ...tallyRecords(content) }
   },
 
-  async open({ bytes, sha256, place }: Bytes & { sha256: string | undefined; place: PlainPlace }): Promise<Bytes> {
-    checkSha256(bytes, place.name, sha256)
+  async open({
+    bytes,
+    sha256,
+    binding,
+  }: Bytes & { sha256: string | undefined; binding: SerializedBinding }): Promise<Bytes> {
+    checkSha256(bytes, binding.name, sha256)
     return {
-      bytes: await openObject(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), placeOf(place), 'sync'),
+      bytes: await openObject(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), bindingOf(binding), 'sync'),
     }
   },
 
@@ -47,11 +51,17 @@ export const jobs = {
   },
 
   /** With `leaders` it is for a server. */
-  async batch({ window, leaders }: { window: MergeWindow; leaders?: readonly number[] | undefined }): Promise<Batch> {
+  async batch({
+    window,
+    leaders,
+  }: {
+    window: MergeWindow
+    leaders?: readonly number[] | undefined
+  }): Promise<RestoreBatch> {
     const bytes = mergeWindow(window)
     return leaders ? loadCommands(bytes, leaders) : { bytes, records: tallyRecords(bytes).records, commands: [] }
   },
 }
 
 export type JobName = keyof typeof jobs
-export type JobAnswer = { readonly result: Bytes } | { readonly error: Error; readonly isDamage: boolean }
+export type JobResponse = { readonly result: Bytes } | { readonly error: Error; readonly isDamage: boolean }

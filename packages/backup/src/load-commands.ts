@@ -5,7 +5,7 @@ import { RecordCursor } from './backup-record-format.js'
 import { groupsOf } from './leader-groups.js'
 
 /** Records that are ready for their destination. */
-export interface Batch {
+export interface RestoreBatch {
   /** A list of records for a directory, or commands for a server. */
   readonly bytes: Uint8Array
   /** Keys, without the pages of collections. */
@@ -28,7 +28,7 @@ const restoreKeyBytes = Buffer.from(restoreKey)
  * Encodes a list of records as commands CASKADE.LOAD. Each has the records of few partitions of one leader, so that each
  * partition gets them in one entry of its journal. `leaders`: by partition.
  */
-export function loadCommands(list: Uint8Array, leaders: readonly number[]): Batch {
+export function loadCommands(list: Uint8Array, leaders: readonly number[]): RestoreBatch {
   const cursor = new RecordCursor(list)
   const startsByPartition = leaders.map((): number[] => [])
   let count = 0
@@ -91,7 +91,7 @@ class CommandWriter {
   }
 
   /** Appends a command with the records at these places of the list. */
-  add(starts: readonly number[]): Batch['commands'][number][number] {
+  add(starts: readonly number[]): RestoreBatch['commands'][number][number] {
     const [cursor, start] = [this.#cursor, this.#length]
     this.#line(`*${1 + 4 * starts.length}`)
     this.#text('CASKADE.LOAD')

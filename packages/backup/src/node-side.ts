@@ -1,8 +1,8 @@
 /* `@caskade/backup/node-side`: what a node of Caskade shares with backups. Programs do not need it. */
 export { restoreKey, temporaryKeepMs } from '@caskade/engine/internal'
+export { syncDirectory } from './atomic-file.js'
 export { jobsOf } from './backup-options.js'
 export { bytesOfPut, decodeRecords, encodeRecords, recordOf, writePut } from './backup-record-format.js'
 export { listedFraction } from './listed-fraction.js'
 export type { BackupState } from './source.js'
 export { isAddress } from './target.js'
-export { syncDirectory } from './whole-file.js'

@@ -7,7 +7,7 @@ import type { TimeSpan } from '@caskade/engine'
  */
 
 /** A time in one past of a database. */
-export interface Point {
+export interface TimelinePoint {
   readonly time: number
   readonly timeline: string
 }
@@ -28,7 +28,7 @@ export interface Base extends NamedSpan {
   /** Changes with the settings of buckets and the catalog. */
   readonly settingsHash: string
   /** The target has all its parts. */
-  readonly isWhole: boolean
+  readonly isComplete: boolean
 }
 
 /** A runner has begun to write this timeline. */
@@ -39,7 +39,7 @@ export interface Takeover {
 }
 
 /** Each list ascends by its names. */
-export interface Contents {
+export interface RepositoryContents {
   readonly bases: readonly Base[]
   readonly pieces: readonly Piece[]
   readonly takeovers: readonly Takeover[]
@@ -71,21 +71,21 @@ export const unsureName = ({ from, to }: TimeSpan, timeline: string): string =>
   `unsure/${spanText(from, to)}-${idText(timeline)}`
 
 /** Other names are ignored. */
-export function contentsOf(names: readonly string[]): Contents {
+export function contentsOf(names: readonly string[]): RepositoryContents {
   const sorted = names.toSorted()
   const matches = (pattern: RegExp) => sorted.map((name) => pattern.exec(name)).filter((match) => match !== null)
   const spanOf = ([name, from, to]: RegExpExecArray) => ({ name, from: Number(from), to: Number(to) })
   // By base, how many parts there are from the first on, and how many there must be at least.
-  const parts = new Map<string, { present: number; least: number }>()
+  const parts = new Map<string, { present: number; minimum: number }>()
   for (const [, from, digits] of matches(/^parts\/(\d{16})\/(\d{8})-\w+$/)) {
     const [number, present] = [Number(digits), parts.get(from!)?.present ?? 0]
-    parts.set(from!, { present: number === present ? present + 1 : present, least: number + 1 })
+    parts.set(from!, { present: number === present ? present + 1 : present, minimum: number + 1 })
   }
   return {
     bases: matches(/^bases\/(\d{16})-(\d{16})-(\w{8})(?:-(\w{12})-(\d+))?$/).map((match) => {
-      const { present, least } = parts.get(match[1]!) ?? { present: 0, least: 1 }
-      const isWhole = present >= Number(match[5] ?? least)
-      return { ...spanOf(match), settingsHash: match[3]!, timeline: timelineIn(match[4]), isWhole }
+      const { present, minimum } = parts.get(match[1]!) ?? { present: 0, minimum: 1 }
+      const isComplete = present >= Number(match[5] ?? minimum)
+      return { ...spanOf(match), settingsHash: match[3]!, timeline: timelineIn(match[4]), isComplete }
     }),
     pieces: matches(/^changes\/(\d{16})-(\d{16})(?:-(\w{12})(?:-(\w{12}))?)?$/).map((match) => ({
       ...spanOf(match),

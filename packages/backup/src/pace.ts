@@ -10,7 +10,7 @@ export class Pace {
     this.#bytesPerSecond = bytesPerSecond || Number.POSITIVE_INFINITY
   }
 
-  async after(bytes: number, signal: AbortSignal | undefined): Promise<void> {
+  async throttle(bytes: number, signal: AbortSignal | undefined): Promise<void> {
     const nowMs = performance.now()
     this.#dueMs = Math.max(this.#dueMs, nowMs - 1000) + (1000 * bytes) / this.#bytesPerSecond
     await pause(this.#dueMs - nowMs, signal)

@@ -3,11 +3,11 @@ import { cursorOf, type HistoryChange } from '@caskade/engine'
 import { isEndOfTime } from '@caskade/engine/internal'
 import { type BackupRecord, bytesOfRecord, encodeRecords } from './backup-record-format.js'
 import { codeOf } from './errors.js'
-import { type Point, pieceName } from './object-name-format.js'
-import type { Repository, Settings } from './repository.js'
+import { pieceName, type TimelinePoint } from './object-name-format.js'
+import type { DatabaseSettings, Repository } from './repository.js'
 import type { Source } from './source.js'
-import type { SourcePast } from './source-past.js'
-import type { UnsureWriter } from './unsure-writer.js'
+import type { SourceLineage } from './source-lineage.js'
+import type { UnsureSpanWriter } from './unsure-span-writer.js'
 
 /** A piece ends at the first commit beyond it. */
 const pieceBytes = 8 << 20
@@ -18,29 +18,29 @@ export const pieceStart = { followsAnother: 0, beginsChain: 1 } as const
 export const gapReasons = {
   tooOld: 'the history no longer has the next changes',
   reset: 'writes may be lost, or have gone past the history',
-  otherPast: 'the database has gone back or is a copy, and lacks changes that the target has',
+  otherLineage: 'the database has gone back or is a copy, and lacks changes that the target has',
 } as const
 
-interface Parts {
+interface PieceWriterDeps {
   readonly source: Source
-  readonly past: SourcePast
+  readonly lineage: SourceLineage
   readonly repository: Repository
-  readonly unsure: UnsureWriter
+  readonly unsure: UnsureSpanWriter
 }
 
 /** Writes the history to a target, piece by piece. */
 export class PieceWriter {
-  readonly #parts: Parts
+  readonly #deps: PieceWriterDeps
   readonly #onGap: (reason: string) => void
   /** The target has all commits after `chainStart`, up to `written`. */
   chainStart: number
-  written: Point
+  written: TimelinePoint
   /** Read, and not written yet. */
   #changes: BackupRecord[] = []
   #bytes = 0
 
-  constructor(parts: Parts, chainStart: number, written: Point, onGap: (reason: string) => void) {
-    this.#parts = parts
+  constructor(deps: PieceWriterDeps, chainStart: number, written: TimelinePoint, onGap: (reason: string) => void) {
+    this.#deps = deps
     this.#onGap = onGap
     this.chainStart = chainStart
     this.written = written
@@ -52,20 +52,20 @@ export class PieceWriter {
       await this.#follow(signal)
     } catch (error) {
       if (codeOf(error) !== 'CASKADE_TOO_OLD') throw error
-      this.#beginChain((await this.#parts.source.history.read({ signal })).end.time, gapReasons.tooOld)
+      this.#beginChain((await this.#deps.source.history.read({ signal })).end.time, gapReasons.tooOld)
     }
   }
 
   async #follow(signal: AbortSignal): Promise<void> {
-    const { source, past, unsure } = this.#parts
-    const settings = await past.confirm()
+    const { source, lineage, unsure } = this.#deps
+    const settings = await lineage.revalidate()
     const start = this.written.time
-    let since = past.cursorOf(this.written)
-    this.#keep([])
-    for (let wanted: number | undefined; ; ) {
+    let since = lineage.cursorOf(this.written)
+    this.#setBuffered([])
+    for (let targetTime: number | undefined; ; ) {
       const page = await source.history.read({ since, limit: 10_000, signal })
       const clockMs = source.clockMs()
-      wanted ??= page.latest
+      targetTime ??= page.latest
       for (const change of page.changes) {
         if (change.type === 'reset') await this.#endChain(change, start)
         else if (change.time > this.written.time) {
@@ -73,11 +73,11 @@ export class PieceWriter {
           this.#bytes += bytesOfRecord(this.#changes.at(-1)!)
         }
       }
-      const closed = isEndOfTime(page.end) ? page.end.time : page.end.time - 1
-      const isDone = page.isNewest || closed >= wanted
+      const closedTime = isEndOfTime(page.end) ? page.end.time : page.end.time - 1
+      const isDone = page.isNewest || closedTime >= targetTime
       if (isDone || this.#bytes >= pieceBytes) {
         await unsure.compareClocks(page.latest, clockMs)
-        await this.#writeUpTo(closed, isDone ? [recordOfSettings(settings)] : [])
+        await this.#writeUpTo(closedTime, isDone ? [recordOfSettings(settings)] : [])
       }
       if (isDone) return
       since = cursorOf(page.id, page.end)
@@ -89,24 +89,24 @@ export class PieceWriter {
    * lost any after `start`, while others went on.
    */
   async #endChain(reset: HistoryChange, start: number): Promise<void> {
-    const { past, unsure } = this.#parts
+    const { lineage, unsure } = this.#deps
     if (this.written.time > this.chainStart) {
       const to = Math.min(this.#changes.at(-1)?.time ?? this.written.time, reset.time - 1)
-      if (past.isCluster) await unsure.add({ from: start, to })
+      if (lineage.isCluster) await unsure.add({ from: start, to })
       await this.#writeUpTo(to)
     }
     // The reset for a cursor of another past is no commit.
-    this.#beginChain(reset.time, isEndOfTime(reset) ? gapReasons.otherPast : gapReasons.reset)
+    this.#beginChain(reset.time, isEndOfTime(reset) ? gapReasons.otherLineage : gapReasons.reset)
   }
 
   /** One piece for each timeline. The last one begins with `first`. */
   async #writeUpTo(end: number, first: readonly BackupRecord[] = []): Promise<void> {
-    const { past, unsure, repository } = this.#parts
-    await past.confirm()
-    for (const span of past.ahead) await unsure.add(span)
+    const { lineage, unsure, repository } = this.#deps
+    await lineage.revalidate()
+    for (const span of lineage.spansAheadOfClock) await unsure.add(span)
     while (this.written.time < end) {
       const from = this.written
-      const to = past.pointAt(Math.min(end, past.endOfTimelineAt(from.time + 1)))
+      const to = lineage.pointAt(Math.min(end, lineage.endOfTimelineAt(from.time + 1)))
       const records = [...(to.time === end ? first : []), ...this.#changes.filter(({ time }) => time <= to.time)]
       const start = from.time === this.chainStart ? pieceStart.beginsChain : pieceStart.followsAnother
       await repository.write(
@@ -114,24 +114,24 @@ export class PieceWriter {
         Buffer.concat([Uint8Array.of(start), encodeRecords(records)]),
       )
       this.written = to
-      this.#keep(this.#changes.filter(({ time }) => time > to.time))
+      this.#setBuffered(this.#changes.filter(({ time }) => time > to.time))
     }
   }
 
-  #keep(changes: BackupRecord[]): void {
+  #setBuffered(changes: BackupRecord[]): void {
     this.#changes = changes
     this.#bytes = changes.reduce((sum, change) => sum + bytesOfRecord(change), 0)
   }
 
   #beginChain(time: number, reason: string): void {
-    this.#keep([])
+    this.#setBuffered([])
     this.chainStart = time
-    this.written = this.#parts.past.pointAt(time)
+    this.written = this.#deps.lineage.pointAt(time)
     this.#onGap(reason)
   }
 }
 
-const recordOfSettings = (settings: Settings): BackupRecord => ({
+const recordOfSettings = (settings: DatabaseSettings): BackupRecord => ({
   kind: 'settings',
   key: new Uint8Array(),
   value: Buffer.from(JSON.stringify(settings)),

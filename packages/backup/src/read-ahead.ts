@@ -1,5 +1,5 @@
 /** The results in the order of the items. Up to `count` are under way or wait. */
-export async function* ahead<Item, Result>(
+export async function* readAhead<Item, Result>(
   items: readonly Item[],
   count: number,
   fetch: (item: Item) => Promise<Result>,

@@ -30,7 +30,7 @@ export interface MergeWindow {
 export const bytesOfWindow = ({ layers }: MergeWindow): number =>
   layers.flatMap(({ lists }) => lists).reduce((sum, { length }) => sum + length, 0)
 
-export const joinedLists = (lists: readonly Uint8Array[]): Uint8Array =>
+export const concatLists = (lists: readonly Uint8Array[]): Uint8Array =>
   lists.length === 1 ? lists[0]! : Buffer.concat(lists)
 
 const isBelow = (key: Uint8Array, lt: Uint8Array) => lt.length === 0 || compareBytes(key, lt) < 0
@@ -39,7 +39,7 @@ export const rangesWithin = (ranges: readonly DeletedRange[], { after, last }: M
   ranges.filter(({ gte, lt }) => (!after || isBelow(after, lt)) && (!last || compareBytes(gte, last) <= 0))
 
 /** The result ascends, without overlaps. */
-export function joinedRanges(ranges: readonly DeletedRange[]): DeletedRange[] {
+export function mergeRanges(ranges: readonly DeletedRange[]): DeletedRange[] {
   const joined: DeletedRange[] = []
   for (const range of ranges.toSorted((a, b) => compareBytes(a.gte, b.gte))) {
     const last = joined.at(-1)
@@ -50,14 +50,14 @@ export function joinedRanges(ranges: readonly DeletedRange[]): DeletedRange[] {
   return joined
 }
 
-interface Head {
+interface MergeHead {
   readonly cursor: RecordCursor
   readonly layer: number
   /** The ranges of later layers that the cursor has not passed, in descending order. */
   readonly deleted: DeletedRange[]
 }
 
-function isDeleted({ cursor, deleted }: Head): boolean {
+function isDeleted({ cursor, deleted }: MergeHead): boolean {
   for (; deleted.length > 0; deleted.pop()) {
     const { gte, lt } = deleted[deleted.length - 1]!
     if (lt.length === 0 || cursor.compareKey(lt) < 0) return cursor.compareKey(gte) >= 0
@@ -66,10 +66,10 @@ function isDeleted({ cursor, deleted }: Head): boolean {
 }
 
 /** By key, and the latest layer first. */
-const compareHeads = ({ cursor: a, layer }: Head, { cursor: b, layer: other }: Head): number =>
+const compareHeads = ({ cursor: a, layer }: MergeHead, { cursor: b, layer: other }: MergeHead): number =>
   compareSlices(a.bytes, a.keyStart, a.keyEnd, b.bytes, b.keyStart, b.keyEnd) || other - layer
 
-function siftDown(heap: Head[], head: Head): void {
+function siftDown(heap: MergeHead[], head: MergeHead): void {
   let at = 0
   for (let child = 1; child < heap.length; at = child, child = 2 * at + 1) {
     if (child + 1 < heap.length && compareHeads(heap[child + 1]!, heap[child]!) < 0) child++
@@ -84,19 +84,19 @@ export function mergeWindow(window: MergeWindow): Uint8Array {
   const { layers, after, last, keepsDeletions = false, omittedBuckets = [] } = window
   const merged = Buffer.allocUnsafe(bytesOfWindow(window))
   let length = 0
-  const keep = ({ bytes, start, end }: RecordCursor): void => {
+  const emit = ({ bytes, start, end }: RecordCursor): void => {
     length = copyBytes(bytes, start, end, merged, length)
   }
   const advance = (cursor: RecordCursor): boolean => {
     while (cursor.next()) {
       if (cursor.kind !== 'sibling') return last === undefined || cursor.compareKey(last) <= 0
-      if (!omittedBuckets.some(cursor.hasPrefix, cursor)) keep(cursor)
+      if (!omittedBuckets.some(cursor.hasPrefix, cursor)) emit(cursor)
     }
     return false
   }
-  const heap = layers.flatMap(({ lists }, layer): Head[] => {
-    const cursor = new RecordCursor(joinedLists(lists))
-    const deleted = joinedRanges(layers.slice(layer + 1).flatMap(({ ranges = [] }) => ranges)).reverse()
+  const heap = layers.flatMap(({ lists }, layer): MergeHead[] => {
+    const cursor = new RecordCursor(concatLists(lists))
+    const deleted = mergeRanges(layers.slice(layer + 1).flatMap(({ ranges = [] }) => ranges)).reverse()
     while (advance(cursor)) if (after === undefined || cursor.compareKey(after) > 0) return [{ cursor, layer, deleted }]
     return []
   })
@@ -108,7 +108,7 @@ export function mergeWindow(window: MergeWindow): Uint8Array {
     const { cursor } = head
     const { bytes, keyStart, keyEnd } = cursor
     const isReplaced = compareSlices(bytes, keyStart, keyEnd, previous, previousStart, previousEnd) === 0
-    if (!isReplaced && (keepsDeletions || cursor.kind === 'put') && !isDeleted(head)) keep(cursor)
+    if (!isReplaced && (keepsDeletions || cursor.kind === 'put') && !isDeleted(head)) emit(cursor)
     previous = bytes
     previousStart = keyStart
     previousEnd = keyEnd

@@ -5,19 +5,32 @@ import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import type { EncryptionOptions } from '@caskade/engine'
 import { copyRules } from '@caskade/engine/internal'
-import { checkAmount, jobsOf } from './backup-options.js'
+import { checkNonNegative, jobsOf } from './backup-options.js'
 import { timelineIn } from './chain-policy.js'
-import { chooseMoment, type Moment, momentText, sureUpTo, usableBases, wholeMsOf } from './coverage-policy.js'
+import {
+  chooseRecoveryPoint,
+  exactUpTo,
+  isoTimeOf,
+  lastCompleteMs,
+  type RecoveryPoint,
+  usableBases,
+} from './coverage-policy.js'
 import type { Destination, RestorePlan } from './destination.js'
 import { DirectoryDestination } from './directory-destination.js'
 import { BackupError } from './errors.js'
-import { InOrder } from './in-order.js'
 import { JobPool } from './job-pool.js'
-import type { Batch } from './load-commands.js'
-import { allBuckets, type MomentOptions, momentWindows, type RestoreProgress, settingsAt } from './moment-reader.js'
-import type { Contents } from './object-name-format.js'
+import type { RestoreBatch } from './load-commands.js'
+import type { RepositoryContents } from './object-name-format.js'
+import { OrderedTasks } from './ordered-tasks.js'
 import { bytesOfWindow } from './record-merge.js'
-import { multiMasterPrefixes, Repository, type Settings, type TargetOptions } from './repository.js'
+import {
+  allBuckets,
+  type RecoveryPointOptions,
+  type RestoreProgress,
+  recoveryPointWindows,
+  settingsAt,
+} from './recovery-point-reader.js'
+import { type DatabaseSettings, multiMasterPrefixes, Repository, type TargetOptions } from './repository.js'
 import { ServerDestination } from './server-destination.js'
 import { clientOf, type Database } from './source.js'
 
@@ -63,7 +76,7 @@ export async function restore(target: string, to: string | Database, options: Re
   const { at, signal, workDirectory = tmpdir(), bytesPerSecond = 0 } = options
   if (at !== undefined && !(at instanceof Date && Number.isFinite(at.getTime())))
     throw new TypeError('at is a valid Date')
-  checkAmount('bytesPerSecond', bytesPerSecond)
+  checkNonNegative('bytesPerSecond', bytesPerSecond)
   // Otherwise the directory would be plain.
   if ('encryption' in options && typeof options.encryption === 'object')
     throw new TypeError('the keys for the files of a restored directory are the option fileEncryption')
@@ -82,24 +95,26 @@ export async function restore(target: string, to: string | Database, options: Re
 export async function restoreTo(
   destination: Destination,
   repository: Repository,
-  contents: Contents,
+  contents: RepositoryContents,
   { at, inexact, buckets = true, key, fileEncryption, jobs, signal, onProgress }: RestoreOptions,
 ): Promise<Restored> {
   await using pool = new JobPool(jobsOf(jobs))
   const { databaseId } = repository
-  const begun = await destination.unfinished()
-  const moment = begun ? momentOf(begun, databaseId, contents, at) : chooseMoment(contents, at?.getTime(), inexact)
-  const summary = await repository.summaryOf(moment.base)
-  const settings = (await settingsAt(repository, moment)) ?? summary
+  const interrupted = await destination.unfinishedPlan()
+  const recoveryPoint = interrupted
+    ? recoveryPointOf(interrupted, databaseId, contents, at)
+    : chooseRecoveryPoint(contents, at?.getTime(), inexact)
+  const summary = await repository.summaryOf(recoveryPoint.base)
+  const settings = (await settingsAt(repository, recoveryPoint)) ?? summary
   const omittedBuckets =
-    copyRules[destination.way].buckets === 'left out' ? settings.buckets.map(({ prefix }) => prefix) : []
+    copyRules[destination.copyMethod].buckets === 'left out' ? settings.buckets.map(({ prefix }) => prefix) : []
   if (omittedBuckets.length > 0 && buckets)
     throw new BackupError(
       'CASKADE_BAD_DESTINATION',
       `a directory cannot have the buckets ${omittedBuckets.join(', ')}: restore to a running node with --url. With ` +
         '--no-buckets, their settings and the keys of multi-master buckets are left out',
     )
-  const { base, chain, time } = moment
+  const { base, chain, time } = recoveryPoint
   const plan: RestorePlan = {
     databaseId,
     base: base.name,
@@ -107,16 +122,16 @@ export async function restoreTo(
     timeline: timelineIn(chain, time),
     slices: 0,
     records: 0,
-    ...begun,
+    ...interrupted,
     // The plans of earlier releases have none.
-    id: /^[0-9a-f]{12}$/.exec(begun?.id ?? '')?.[0] ?? randomBytes(6).toString('hex'),
+    id: /^[0-9a-f]{12}$/.exec(interrupted?.id ?? '')?.[0] ?? randomBytes(6).toString('hex'),
   }
   await destination.begin(plan, settings)
   const directory = destination.workDirectoryOf(plan)
   const removeRuns = () => rm(directory, { recursive: true, force: true })
   const records = await writeRecords(destination, plan, {
     repository,
-    moment,
+    recoveryPoint,
     summary,
     pool,
     directory,
@@ -132,14 +147,14 @@ export async function restoreTo(
   await removeRuns()
   const lowered = loweredBuckets(settings, (await destination.buckets?.()) ?? [])
   await destination.finish(settings)
-  const sure = sureUpTo(chain.unsure, time)
-  const beyond = sure < time && { inexactUpTo: new Date(wholeMsOf(time)) }
+  const exactTime = exactUpTo(chain.unsure, time)
+  const inexactFields = exactTime < time && { inexactUpTo: new Date(lastCompleteMs(time)) }
   const eviction = Boolean(settings.catalog?.eviction?.maxmemory) && ({ omitsEviction: true } as const)
   const hasMultiMaster = omittedBuckets.length === 0 && multiMasterPrefixes(settings).length > 0
   return {
-    at: new Date(wholeMsOf(sure)),
-    ...(hasMultiMaster && { multiMasterAt: new Date(wholeMsOf(base.from)) }),
-    ...beyond,
+    at: new Date(lastCompleteMs(exactTime)),
+    ...(hasMultiMaster && { multiMasterAt: new Date(lastCompleteMs(base.from)) }),
+    ...inexactFields,
     records,
     omittedBuckets,
     ...(lowered.length > 0 && { loweredBuckets: lowered }),
@@ -147,14 +162,14 @@ export async function restoreTo(
   }
 }
 
-function loweredBuckets({ buckets }: Settings, restored: Settings['buckets']): string[] {
+function loweredBuckets({ buckets }: DatabaseSettings, restored: DatabaseSettings['buckets']): string[] {
   return restored
     .filter(({ prefix, n = 0 }) => buckets.some((each) => each.prefix === prefix && (each.n ?? 0) > n))
     .map(({ prefix }) => prefix)
 }
 
 /** Prefixes of the multi-master buckets that were deleted after the base. Each was empty then. */
-export function deletedBuckets(base: Settings, { buckets }: Settings): Buffer[] {
+export function deletedBuckets(base: DatabaseSettings, { buckets }: DatabaseSettings): Buffer[] {
   return base.buckets
     .filter(({ kind }) => kind === 'multi-master')
     .filter(
@@ -165,19 +180,23 @@ export function deletedBuckets(base: Settings, { buckets }: Settings): Buffer[] 
 }
 
 /** Merges in the jobs and writes, both in parallel. The plan advances in key order. Resolves to the number of all records. */
-async function writeRecords(destination: Destination, plan: RestorePlan, options: MomentOptions): Promise<number> {
+async function writeRecords(
+  destination: Destination,
+  plan: RestorePlan,
+  options: RecoveryPointOptions,
+): Promise<number> {
   const { pool, signal, onProgress } = options
-  await using writes = new InOrder(destination.writesMax)
-  await using merges = new InOrder(pool.size)
-  const waiting: Batch[] = []
+  await using writes = new OrderedTasks(destination.writesMax)
+  await using merges = new OrderedTasks(pool.size)
+  const pendingBatches: RestoreBatch[] = []
   let { records } = plan
-  for await (const { window, place, progress } of momentWindows(options, plan)) {
-    const write = (batches: readonly Batch[]) =>
+  for await (const { window, position, progress } of recoveryPointWindows(options, plan)) {
+    const write = (batches: readonly RestoreBatch[]) =>
       writes.add(
         () => destination.write(batches),
         async () => {
           for (const batch of batches) records += batch.records
-          await destination.note({ ...plan, ...place, records })
+          await destination.savePlan({ ...plan, ...position, records })
           onProgress?.({ ...progress, records })
           signal?.throwIfAborted()
         },
@@ -185,10 +204,11 @@ async function writeRecords(destination: Destination, plan: RestorePlan, options
     await merges.add(
       () => pool.run('batch', { window, leaders: destination.leaders?.() }, bytesOfWindow(window)),
       async (batch) => {
-        waiting.push(batch)
+        pendingBatches.push(batch)
         // A merge that drops most records still holds the memory for all.
-        const heldBytes = waiting.reduce((sum, { bytes }) => sum + bytes.buffer.byteLength, 0)
-        if (heldBytes >= destination.batchBytes || progress.done === progress.total) await write(waiting.splice(0))
+        const heldBytes = pendingBatches.reduce((sum, { bytes }) => sum + bytes.buffer.byteLength, 0)
+        if (heldBytes >= destination.batchBytes || progress.done === progress.total)
+          await write(pendingBatches.splice(0))
       },
     )
   }
@@ -198,18 +218,23 @@ async function writeRecords(destination: Destination, plan: RestorePlan, options
 }
 
 /** That of an interrupted restore, which must be the one that is asked for. */
-function momentOf(plan: RestorePlan, databaseId: string, contents: Contents, at: Date | undefined): Moment {
+function recoveryPointOf(
+  plan: RestorePlan,
+  databaseId: string,
+  contents: RepositoryContents,
+  at: Date | undefined,
+): RecoveryPoint {
   const { time, timeline = '' } = plan
   const refusal = (why: string) =>
     new BackupError(
       'CASKADE_BAD_DESTINATION',
-      `a restore to ${momentText(time)} has begun there, ${why}: empty the destination to begin anew`,
+      `a restore to ${isoTimeOf(time)} has begun there, ${why}: empty the destination to begin anew`,
     )
   if (plan.databaseId !== databaseId) throw refusal('from another target')
-  if (at !== undefined && at.getTime() !== wholeMsOf(time)) throw refusal('which is another moment')
-  const found = usableBases(contents).find(
+  if (at !== undefined && at.getTime() !== lastCompleteMs(time)) throw refusal('which is another moment')
+  const usable = usableBases(contents).find(
     ({ base, chain }) => base.name === plan.base && timelineIn(chain, time) === timeline,
   )
-  if (found === undefined) throw refusal('and the target no longer has that moment')
-  return { base: found.base, chain: found.chain, time }
+  if (usable === undefined) throw refusal('and the target no longer has that moment')
+  return { base: usable.base, chain: usable.chain, time }
 }

@@ -1,7 +1,7 @@
 import type { BackupEvent } from './backup-options.js'
 import type { BackupState, Source } from './source.js'
 
-type Task = 'backup' | 'target' | 'format' | 'prune' | 'proofs' | 'report' | 'clocks'
+type RunnerTask = 'backup' | 'target' | 'format' | 'prune' | 'proofs' | 'report' | 'clocks'
 
 /** What a runner tells its database and its caller. It outlasts the runner's failures. */
 export class RunnerReport {
@@ -12,7 +12,7 @@ export class RunnerReport {
   readonly #source: Source
   readonly #onEvent: ((event: BackupEvent) => void) | undefined
   /** Of the tasks whose last attempt has failed. */
-  readonly #problems = new Map<Task, string>()
+  readonly #problems = new Map<RunnerTask, string>()
   #failures = 0
   #lastFailure: BackupState['lastFailure']
 
@@ -21,23 +21,27 @@ export class RunnerReport {
     this.#onEvent = onEvent
   }
 
-  fail(task: Task, error: Error): void {
+  fail(task: RunnerTask, error: Error): void {
     this.#problems.set(task, error.message)
     this.#failures++
     this.#lastFailure = { at: Date.now(), reason: error.message }
     this.#onEvent?.({ type: 'failure', error })
   }
 
-  succeed(task: Task): void {
+  succeed(task: RunnerTask): void {
     this.#problems.delete(task)
   }
 
-  hasFailed(task: Task): boolean {
+  hasFailed(task: RunnerTask): boolean {
     return this.#problems.has(task)
   }
 
   /** For work whose failure must not hold up the pieces. Resolves to `undefined` then. */
-  async aside<T>(task: Task, signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T | undefined> {
+  async runNonFatal<T>(
+    task: RunnerTask,
+    signal: AbortSignal | undefined,
+    work: () => Promise<T>,
+  ): Promise<T | undefined> {
     try {
       const result = await work()
       this.succeed(task)
@@ -48,7 +52,7 @@ export class RunnerReport {
     }
   }
 
-  noteClocks(reason: string | undefined): void {
+  recordClockProblem(reason: string | undefined): void {
     if (reason !== undefined && !this.hasFailed('clocks')) this.#onEvent?.({ type: 'unsure', reason })
     if (reason === undefined) this.succeed('clocks')
     else this.#problems.set('clocks', reason)

@@ -7,9 +7,9 @@ import type { S3Options } from './target.js'
 
 const attemptsMax = 8
 /** An attempt fails if its connection is silent for so long. */
-const silenceMs = 60_000
+const socketTimeoutMs = 60_000
 
-interface Answer {
+interface HttpResponse {
   readonly headers: Record<string, string | undefined>
   body: Readable
 }
@@ -20,10 +20,10 @@ export function newS3Client({ endpoint, credentials, region: given }: S3Options)
     { ...NODE_REGION_CONFIG_OPTIONS, default: 'us-east-1' },
     NODE_REGION_CONFIG_FILE_OPTIONS,
   )
-  const named = given || process.env.AWS_REGION || process.env.AWS_DEFAULT_REGION
-  let redirected: string | undefined
+  const explicitRegion = given || process.env.AWS_REGION || process.env.AWS_DEFAULT_REGION
+  let redirectedRegion: string | undefined
   const client = new S3Client({
-    region: async () => redirected || named || configuredRegion(),
+    region: async () => redirectedRegion || explicitRegion || configuredRegion(),
     followRegionRedirects: true,
     ...(endpoint !== undefined && { endpoint, forcePathStyle: true }),
     credentials: credentials ?? defaultProvider({ ignoreCache: true }),
@@ -31,18 +31,18 @@ export function newS3Client({ endpoint, credentials, region: given }: S3Options)
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
     ...(process.env.AWS_MAX_ATTEMPTS === undefined && { maxAttempts: attemptsMax }),
-    requestHandler: { connectionTimeout: 10_000, socketTimeout: silenceMs },
+    requestHandler: { connectionTimeout: 10_000, socketTimeout: socketTimeoutMs },
   })
   client.middlewareStack.add(
     (next) => async (args) => {
       const result = await next(args)
-      const answer = result.response as Answer
+      const response = result.response as HttpResponse
       // The SDK would ask the wrong region first each time.
-      redirected = answer.headers['x-amz-bucket-region'] ?? redirected
+      redirectedRegion = response.headers['x-amz-bucket-region'] ?? redirectedRegion
       // The SDK repeats a request whose answer breaks off only if that happens within the attempt.
       const chunks: Buffer[] = []
-      for await (const chunk of answer.body) pushChunk(chunks, chunk)
-      answer.body = Readable.from(chunks, { objectMode: false })
+      for await (const chunk of response.body) pushChunk(chunks, chunk)
+      response.body = Readable.from(chunks, { objectMode: false })
       return result
     },
     { step: 'deserialize', priority: 'low' },

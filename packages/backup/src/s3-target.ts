@@ -6,7 +6,7 @@ import {
   PutObjectCommand,
   type S3Client,
 } from '@aws-sdk/client-s3'
-import { BackupError, PassingRefusal } from './errors.js'
+import { BackupError, TransientRefusal } from './errors.js'
 import { newS3Client } from './s3-client.js'
 import type { S3Options, Target } from './target.js'
 
@@ -19,7 +19,7 @@ interface S3Error extends Error {
 
 type Send<T> = (options: { abortSignal: AbortSignal }) => Promise<T>
 
-const isAboutCredentials = ({ name, $metadata }: S3Error): boolean =>
+const isCredentialsError = ({ name, $metadata }: S3Error): boolean =>
   [401, 403].includes($metadata?.httpStatusCode ?? 0) || /^(ExpiredToken|InvalidToken|TokenRefreshRequired)$/.test(name)
 
 export class S3Target implements Target {
@@ -109,7 +109,7 @@ export class S3Target implements Target {
       return await send({ abortSignal: stop.signal })
     } catch (error) {
       signal?.throwIfAborted()
-      if (!mayRenew || !isAboutCredentials(error as S3Error)) throw this.#explain(error as S3Error, name)
+      if (!mayRenew || !isCredentialsError(error as S3Error)) throw this.#toBackupError(error as S3Error, name)
     } finally {
       clearTimeout(timer)
       signal?.removeEventListener('abort', abort)
@@ -122,20 +122,21 @@ export class S3Target implements Target {
     return this.#request(name, send, false)
   }
 
-  #explain(cause: S3Error, name: string): BackupError {
+  #toBackupError(cause: S3Error, name: string): BackupError {
     const status = cause.$metadata?.httpStatusCode ?? 0
     const what = `s3://${this.#bucket}/${this.#prefix}${name}`
     const reason = `${cause.name}: ${cause.message || (cause as NodeJS.ErrnoException).code}`
-    const refusal = (message: string) => new PassingRefusal(message, { cause })
+    const refusal = (message: string) => new TransientRefusal(message, { cause })
     if (cause.name === 'NoSuchBucket') return refusal(`there is no bucket ${this.#bucket}: create it first`)
     if (cause.name === 'CredentialsProviderError')
       return refusal(`there are no credentials for ${what}: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`)
     if (cause.name === 'RequestTimeTooSkewed')
       return refusal(`the store refuses the time of the request for ${what}: set the clock of this machine`)
-    if (isAboutCredentials(cause))
+    if (isCredentialsError(cause))
       return refusal(`the store refuses these credentials for ${what} (${reason}): check the keys and their rights`)
-    const isPassing = status === 408 || status === 429 || /^(RequestTimeout|BadDigest|IncompleteBody)$/.test(cause.name)
-    if (status >= 300 && status < 500 && !isPassing)
+    const isTransient =
+      status === 408 || status === 429 || /^(RequestTimeout|BadDigest|IncompleteBody)$/.test(cause.name)
+    if (status >= 300 && status < 500 && !isTransient)
       return refusal(`the store refuses the request for ${what} (${reason})`)
     return new BackupError('CASKADE_UNAVAILABLE', `the store does not serve ${what} (${reason})`, { cause })
   }

@@ -3,18 +3,18 @@ import { valueTag } from '@caskade/engine'
 import { decodeRecords } from './backup-record-format.js'
 import { type Destination, type RestorePlan, restoreCatalog } from './destination.js'
 import { BackupError } from './errors.js'
-import type { Batch } from './load-commands.js'
+import type { RestoreBatch } from './load-commands.js'
 import { restoreKey } from './node-side.js'
 import { Pace, pause } from './pace.js'
-import type { BucketSettings, Settings } from './repository.js'
-import { callWith, clientSource, type RawClient } from './source.js'
+import type { BucketSettings, DatabaseSettings } from './repository.js'
+import { callOptionsWith, clientSource, type RawClient } from './source.js'
 
 /** So many commands of one batch are under way to each leader. */
 const commandsMax = 2
 /** Errors that end with a change of the leader, or when a node is back or less busy. */
-const passingCodes: readonly unknown[] = ['CASKADE_UNCERTAIN', 'CASKADE_UNAVAILABLE', 'CASKADE_OVERLOADED']
+const transientCodes: readonly unknown[] = ['CASKADE_UNCERTAIN', 'CASKADE_UNAVAILABLE', 'CASKADE_OVERLOADED']
 /** So long one step is tried again. */
-const patienceMs = 300_000
+const retryTimeoutMs = 300_000
 const pauseMsMax = 2000
 
 export interface ServerOptions {
@@ -25,7 +25,7 @@ export interface ServerOptions {
 
 /** Loads a node or a cluster. Each key is written with one value only, so a write that is repeated or late does no harm. */
 export class ServerDestination implements Destination {
-  readonly way = 'targetToServer'
+  readonly copyMethod = 'targetToServer'
   readonly batchBytes = 0
   /** Leaders that have finished a batch go on with the next. */
   readonly writesMax = 2
@@ -50,9 +50,9 @@ export class ServerDestination implements Destination {
     return leaders.length > 0 ? leaders : [0]
   }
 
-  async unfinished(): Promise<RestorePlan | undefined> {
+  async unfinishedPlan(): Promise<RestorePlan | undefined> {
     // The client knows no null, which GET would answer.
-    const plan = String(await this.#ask(['GETRANGE', restoreKey, 0, -1]))
+    const plan = String(await this.#request(['GETRANGE', restoreKey, 0, -1]))
     if (plan !== '') return JSON.parse(plan)
     const source = clientSource(this.#client, this.#signal)
     for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
@@ -72,24 +72,24 @@ export class ServerDestination implements Destination {
     return undefined
   }
 
-  async begin(plan: RestorePlan, settings: Settings): Promise<void> {
-    await this.note(plan)
+  async begin(plan: RestorePlan, settings: DatabaseSettings): Promise<void> {
+    await this.savePlan(plan)
     await this.createBuckets(settings)
   }
 
   /** The expiry of a bucket comes last: it would be given to the records that have none. */
-  async createBuckets({ buckets }: Settings): Promise<void> {
+  async createBuckets({ buckets }: DatabaseSettings): Promise<void> {
     for (const bucket of buckets)
       if (bucket.kind === 'multi-master') await this.#putBucket({ ...bucket, ttlSeconds: 0 })
   }
 
-  async write(batches: readonly Batch[]): Promise<void> {
+  async write(batches: readonly RestoreBatch[]): Promise<void> {
     const errors: unknown[] = []
-    const send = async (bytes: Uint8Array, queue: Batch['commands'][number][number][]): Promise<void> => {
+    const send = async (bytes: Uint8Array, queue: RestoreBatch['commands'][number][number][]): Promise<void> => {
       while (queue.length > 0 && errors.length === 0) {
         const { slot, start, end } = queue.shift()!
-        await this.#ask(bytes.subarray(start, end), slot)
-        await this.#pace.after(end - start, this.#signal)
+        await this.#request(bytes.subarray(start, end), slot)
+        await this.#pace.throttle(end - start, this.#signal)
       }
     }
     const senders = batches.flatMap(({ bytes, commands }) =>
@@ -99,38 +99,38 @@ export class ServerDestination implements Destination {
     if (errors.length > 0) throw errors[0]
   }
 
-  async note(plan: RestorePlan): Promise<void> {
-    await this.#ask(['CASKADE.LOAD', restoreKey, JSON.stringify(plan), valueTag.json, 0])
+  async savePlan(plan: RestorePlan): Promise<void> {
+    await this.#request(['CASKADE.LOAD', restoreKey, JSON.stringify(plan), valueTag.json, 0])
   }
 
-  async finish({ buckets, catalog }: Settings): Promise<void> {
+  async finish({ buckets, catalog }: DatabaseSettings): Promise<void> {
     for (const bucket of buckets) await this.#putBucket(bucket)
-    await this.#patiently(() =>
-      restoreCatalog(this, this.#client.indexes(callWith(this.#signal)), catalog, this.#signal),
+    await this.#withRetries(() =>
+      restoreCatalog(this, this.#client.indexes(callOptionsWith(this.#signal)), catalog, this.#signal),
     )
-    await this.#ask(['DEL', restoreKey])
+    await this.#request(['DEL', restoreKey])
   }
 
-  async buckets(): Promise<Settings['buckets']> {
-    return (await this.#patiently(() => clientSource(this.#client, this.#signal).settings())).buckets
+  async buckets(): Promise<DatabaseSettings['buckets']> {
+    return (await this.#withRetries(() => clientSource(this.#client, this.#signal).settings())).buckets
   }
 
   #putBucket({ prefix, ...settings }: BucketSettings): Promise<unknown> {
-    return this.#ask(['CASKADE.BACKUP', 'BUCKET', prefix, JSON.stringify(settings)])
+    return this.#request(['CASKADE.BACKUP', 'BUCKET', prefix, JSON.stringify(settings)])
   }
 
-  async #ask(args: readonly (string | number | Uint8Array)[] | Uint8Array, slot?: number): Promise<unknown> {
-    return this.#patiently(() => this.#client.rawCommand(args, callWith(this.#signal), slot))
+  async #request(args: readonly (string | number | Uint8Array)[] | Uint8Array, slot?: number): Promise<unknown> {
+    return this.#withRetries(() => this.#client.rawCommand(args, callOptionsWith(this.#signal), slot))
   }
 
-  async #patiently<T>(step: () => Promise<T>): Promise<T> {
+  async #withRetries<T>(step: () => Promise<T>): Promise<T> {
     let deadlineMs: number | undefined
     for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
       try {
         return await step()
       } catch (error) {
-        deadlineMs ??= performance.now() + patienceMs
-        if (!passingCodes.includes((error as { code?: unknown })?.code) || performance.now() > deadlineMs) throw error
+        deadlineMs ??= performance.now() + retryTimeoutMs
+        if (!transientCodes.includes((error as { code?: unknown })?.code) || performance.now() > deadlineMs) throw error
       }
       await pause(pauseMs, this.#signal)
     }

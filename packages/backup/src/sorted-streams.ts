@@ -8,7 +8,7 @@ export type ReadPage = (after: Uint8Array) => Promise<DumpPage>
 
 interface Stream {
   readonly read: ReadPage
-  readonly ahead: Promise<DumpPage>[]
+  readonly prefetched: Promise<DumpPage>[]
   /** Those that may have keys of the next window. Never empty. */
   pages: DumpPage[]
   /** Length of the last page, including what earlier windows have taken. */
@@ -46,16 +46,16 @@ export class SortedStreams implements AsyncDisposable {
   constructor(reads: readonly ReadPage[], after: Uint8Array) {
     const start: DumpPage = { records: noRecords, last: after }
     this.#after = after
-    this.#streams = reads.map((read) => ({ read, ahead: [Promise.resolve(start)], pages: [start], pageBytes: 0 }))
+    this.#streams = reads.map((read) => ({ read, prefetched: [Promise.resolve(start)], pages: [start], pageBytes: 0 }))
     for (const stream of this.#streams) this.#readAhead(stream)
   }
 
-  #readAhead({ read, ahead, pageBytes }: Stream): void {
-    while (ahead.length <= (pageBytes > 0 && pageBytes <= longPageBytes ? pagesAhead : 1)) {
-      const page = ahead.at(-1)!.then(({ last }) => (last === undefined || this.#isClosed ? endPage : read(last)))
+  #readAhead({ read, prefetched, pageBytes }: Stream): void {
+    while (prefetched.length <= (pageBytes > 0 && pageBytes <= longPageBytes ? pagesAhead : 1)) {
+      const page = prefetched.at(-1)!.then(({ last }) => (last === undefined || this.#isClosed ? endPage : read(last)))
       // It is awaited in its turn.
       page.catch(() => {})
-      ahead.push(page)
+      prefetched.push(page)
     }
   }
 
@@ -72,7 +72,7 @@ export class SortedStreams implements AsyncDisposable {
         bytes += pageOverheadBytes + slowest.pageBytes
         if (bytes >= bytesMax) return this.#cut(last)
       }
-      slowest.pages.push(await slowest.ahead.shift()!)
+      slowest.pages.push(await slowest.prefetched.shift()!)
       slowest.pageBytes = slowest.pages.at(-1)!.records.length
       this.#readAhead(slowest)
     }
@@ -92,6 +92,6 @@ export class SortedStreams implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true
-    await Promise.allSettled(this.#streams.flatMap(({ ahead }) => ahead))
+    await Promise.allSettled(this.#streams.flatMap(({ prefetched }) => prefetched))
   }
 }

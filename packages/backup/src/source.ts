@@ -5,26 +5,33 @@ import { type BackupRecord, bytesOfRecord, encodeRecords, recordOf } from './bac
 import { codeOf } from './errors.js'
 import { listedFraction } from './listed-fraction.js'
 import { argumentsOf } from './load-commands.js'
-import type { Settings } from './repository.js'
+import type { DatabaseSettings } from './repository.js'
 
 /** What `open()` of the package `caskade` has returned, for a directory or for a URL. */
 export interface Database {
   close(): Promise<void>
 }
 
-interface Call {
+interface CallOptions {
   readonly timeoutMs: number
   readonly signal?: AbortSignal
 }
 
 /** A request outlasts a change of leaders. */
-export const callWith = (signal: AbortSignal | undefined): Call => ({ timeoutMs: 60_000, ...(signal && { signal }) })
+export const callOptionsWith = (signal: AbortSignal | undefined): CallOptions => ({
+  timeoutMs: 60_000,
+  ...(signal && { signal }),
+})
 
 /** A part of `Client` of `@caskade/client`. */
 export interface RawClient {
-  history(call: Call): StoreHistory
-  indexes(call: Call): StoreIndexes
-  rawCommand(args: readonly (string | number | Uint8Array)[] | Uint8Array, call: Call, slot?: number): Promise<unknown>
+  history(call: CallOptions): StoreHistory
+  indexes(call: CallOptions): StoreIndexes
+  rawCommand(
+    args: readonly (string | number | Uint8Array)[] | Uint8Array,
+    call: CallOptions,
+    slot?: number,
+  ): Promise<unknown>
   rawLeaders(): number[]
 }
 
@@ -53,7 +60,7 @@ export interface Source {
   readonly history: StoreHistory
   /** The clock that the times of the database are compared with. */
   clockMs(): number
-  settings(): Promise<Settings & { readonly isCluster?: boolean }>
+  settings(): Promise<DatabaseSettings & { readonly isCluster?: boolean }>
   dump(after: Uint8Array): Promise<DumpPage>
   /** About which part of the strong buckets a listing has passed at this key. `undefined`: the database does not tell. */
   fractionAt(after: Uint8Array): Promise<number | undefined>
@@ -94,7 +101,7 @@ export function sourceOf(database: Database, signal: AbortSignal | undefined): S
 }
 
 export function clientSource(client: RawClient, signal: AbortSignal | undefined): Source {
-  const call = callWith(signal)
+  const call = callOptionsWith(signal)
   async function dump(slot: number | undefined, args: readonly (string | Uint8Array)[]): Promise<DumpPage> {
     const [last, records] = (await client.rawCommand(['CASKADE.DUMP', ...args], call, slot)) as [Buffer, Buffer]
     return { records, last: last.length === 0 ? undefined : Buffer.from(last) }

@@ -1,8 +1,8 @@
 import { mkdir, readdir, readFile, rm, rmdir } from 'node:fs/promises'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { syncDirectory, temporaryNamePattern, writeAtomically } from './atomic-file.js'
 import { BackupError, codeOf } from './errors.js'
-import { syncDirectory, unfinished, writeWhole } from './whole-file.js'
 
 /** Where objects are kept. Names have `/` between their parts. */
 export interface Target {
@@ -32,23 +32,23 @@ export interface S3Options {
  * `s3:/bucket` as `path.join` leaves it, and `s3//bucket`. One letter before a colon is a drive of Windows,
  * and two digits after it are the minutes of a time.
  */
-export const isAddress = (place: string): boolean =>
-  /^[\s"']*(s3(:|;?\/\/)|\w[\w+.@-]+:(?!\d\d(\D|$)))|[\\/]s3:[\\/]/i.test(place)
+export const isAddress = (location: string): boolean =>
+  /^[\s"']*(s3(:|;?\/\/)|\w[\w+.@-]+:(?!\d\d(\D|$)))|[\\/]s3:[\\/]/i.test(location)
 
-export async function openTarget(place: string, s3: S3Options = {}, signal?: AbortSignal): Promise<Target> {
-  const [, scheme, bucket = '', path = ''] = /^(s3|file):\/\/([^/]*)(.*)$/s.exec(place) ?? []
+export async function openTarget(location: string, s3: S3Options = {}, signal?: AbortSignal): Promise<Target> {
+  const [, scheme, bucket = '', path = ''] = /^(s3|file):\/\/([^/]*)(.*)$/s.exec(location) ?? []
   const refusal = (message: string) => new BackupError('CASKADE_BAD_TARGET', message)
-  if (scheme === 'file' || (place !== '' && !isAddress(place))) {
+  if (scheme === 'file' || (location !== '' && !isAddress(location))) {
     // A relative path looks like BUCKET/PATH.
-    if (s3.endpoint !== undefined && scheme === undefined && !isAbsolute(place) && !place.startsWith('.'))
+    if (s3.endpoint !== undefined && scheme === undefined && !isAbsolute(location) && !location.startsWith('.'))
       throw refusal(
-        `${JSON.stringify(place)} is a directory, but an S3 endpoint is given: write s3://BUCKET/PATH, or leave the endpoint out`,
+        `${JSON.stringify(location)} is a directory, but an S3 endpoint is given: write s3://BUCKET/PATH, or leave the endpoint out`,
       )
-    return new DirectoryTarget(scheme === 'file' ? fileURLToPath(place) : resolve(place))
+    return new DirectoryTarget(scheme === 'file' ? fileURLToPath(location) : resolve(location))
   }
   if (bucket === '')
     throw refusal(
-      `a target is s3://BUCKET/PATH or a directory, not ${JSON.stringify(place)}. For a directory of such a name, give a file:// URL`,
+      `a target is s3://BUCKET/PATH or a directory, not ${JSON.stringify(location)}. For a directory of such a name, give a file:// URL`,
     )
   // The SDK takes long to load.
   const { S3Target } = await import('./s3-target.js')
@@ -74,9 +74,9 @@ class DirectoryTarget implements Target {
     const path = join(this.#root, name)
     const first = await mkdir(dirname(path), { recursive: true, mode: 0o700 })
     if (first !== undefined)
-      for (let made = dirname(path); made.length >= first.length; made = dirname(made))
-        await syncDirectory(dirname(made))
-    await writeWhole(path, bytes)
+      for (let created = dirname(path); created.length >= first.length; created = dirname(created))
+        await syncDirectory(dirname(created))
+    await writeAtomically(path, bytes)
   }
 
   get(name: string): Promise<Buffer | undefined> {
@@ -88,7 +88,7 @@ class DirectoryTarget implements Target {
     for (const entry of (await readdir(join(this.#root, folder), { withFileTypes: true }).catch(ifMissing)) ?? []) {
       const name = `${folder}/${entry.name}`
       if (entry.isDirectory()) for (const below of await this.list(name)) names.push(below)
-      else if (!unfinished.test(name)) names.push(name)
+      else if (!temporaryNamePattern.test(name)) names.push(name)
     }
     return names
   }

@@ -1,5 +1,5 @@
 import type { Database } from './database.js'
-import { isRetried, Opening } from './opening.js'
+import { isRetried, RetryableOpen } from './retryable-open.js'
 
 /** For each `open`, whether its last warning announced retries. */
 const warned = new WeakMap<object, boolean>()
@@ -9,7 +9,7 @@ export class AdapterDatabase {
   readonly #given: object
   readonly #warns: boolean
   readonly #listeners: ((database: Database) => void)[] = []
-  #opening: Opening | undefined
+  #retryableOpen: RetryableOpen | undefined
   #database: Database | undefined
   /** All calls await this one promise, which keeps them in order. */
   #current: Promise<Database>
@@ -24,13 +24,13 @@ export class AdapterDatabase {
     const first = Promise.resolve(given)
     // It may have failed already. Calls report that, so it is no unhandled rejection.
     first.catch(() => {})
-    this.#current = this.#follow(this.#opening?.retry() ?? first)
+    this.#current = this.#track(this.#retryableOpen?.retry() ?? first)
   }
 
   get(): Promise<Database> {
-    if (this.#hasFailed && this.#opening !== undefined && !this.#isReleased) {
+    if (this.#hasFailed && this.#retryableOpen !== undefined && !this.#isReleased) {
       this.#hasFailed = false
-      this.#current = this.#follow(this.#opening.retry())
+      this.#current = this.#track(this.#retryableOpen.retry())
     }
     return this.#current
   }
@@ -44,7 +44,7 @@ export class AdapterDatabase {
   /** Ends waiting and retrying. Returns the database if it was opened: the caller closes it. */
   async release(): Promise<Database | undefined> {
     this.#isReleased = true
-    return this.#opening?.unsubscribe(this.#onOpen) ?? this.#current.catch(() => undefined)
+    return this.#retryableOpen?.unsubscribe(this.#onOpen) ?? this.#current.catch(() => undefined)
   }
 
   readonly #onOpen = (database: Database): void => {
@@ -53,11 +53,11 @@ export class AdapterDatabase {
   }
 
   #subscribe(outcome: unknown): void {
-    this.#opening ??= Opening.of(outcome)
-    this.#opening?.subscribe(this.#onOpen)
+    this.#retryableOpen ??= RetryableOpen.of(outcome)
+    this.#retryableOpen?.subscribe(this.#onOpen)
   }
 
-  #follow(attempt: Promise<Database>): Promise<Database> {
+  #track(attempt: Promise<Database>): Promise<Database> {
     attempt.then(this.#onOpen).catch((error: unknown) => {
       this.#hasFailed = true
       if (this.#isReleased) return
@@ -68,12 +68,12 @@ export class AdapterDatabase {
   }
 
   #warn(error: unknown): void {
-    const source = this.#opening ?? this.#given
-    const retries = this.#opening !== undefined && isRetried(error)
+    const source = this.#retryableOpen ?? this.#given
+    const retries = this.#retryableOpen !== undefined && isRetried(error)
     if (warned.get(source) === retries) return
     warned.set(source, retries)
-    const outlook = retries ? 'Calls fail for now, and try to open it again' : 'All calls will fail'
+    const consequence = retries ? 'Calls fail for now, and try to open it again' : 'All calls will fail'
     const reason = error instanceof Error ? error.message : String(error)
-    process.emitWarning(`Caskade cannot open its database: ${reason}. ${outlook}.`, { code: 'CASKADE_OPEN_FAILED' })
+    process.emitWarning(`Caskade cannot open its database: ${reason}. ${consequence}.`, { code: 'CASKADE_OPEN_FAILED' })
   }
 }

@@ -54,7 +54,7 @@ function changeOf<K extends Key>(event: StreamEvent, decoder: RecordDecoder<K>):
     return {
       type,
       key: decoder.key(key),
-      value: decoder.whole(withoutHead(event)),
+      value: decoder.recordValue(withoutHead(event)),
       version,
       expiresAt: expiresAt || undefined,
       cursor,

@@ -53,16 +53,16 @@ import { runTransaction, type TransactionKey } from './transaction.js'
 const conflictPauseMaxMs = 100
 
 /** Waits a random time, so that the same writers do not meet again. */
-const pauseAfter = (conflicts: number): Promise<void> =>
+const backOff = (conflicts: number): Promise<void> =>
   sleep(Math.random() * Math.min(2 ** conflicts, conflictPauseMaxMs))
 
 export async function openRemote<V>(url: string, options: RemoteOptions<V>): Promise<RemoteDatabase<V, never>> {
-  const { encoding, keyEncoding, timeoutMs, signal, consistency, merge, ...ofClient } = options
-  const call = checked({ timeoutMs, signal, consistency, merge })
-  return new ClientDatabase(await connect(url, ofClient, call), new RecordDecoder({ encoding, keyEncoding }), call)
+  const { encoding, keyEncoding, timeoutMs, signal, consistency, merge, ...clientOptions } = options
+  const call = checkedOptions({ timeoutMs, signal, consistency, merge })
+  return new ClientDatabase(await connect(url, clientOptions, call), new RecordDecoder({ encoding, keyEncoding }), call)
 }
 
-function checked<V>(options: RequestOptions<V>): RequestOptions<V> {
+function checkedOptions<V>(options: RequestOptions<V>): RequestOptions<V> {
   checkOptionsObject('with', options)
   const { merge, ...call } = options
   checkCallOptions(call)
@@ -83,7 +83,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   }
 
   with(options: RequestOptions<V>): this {
-    return new ClientDatabase(this.#client, this.#decoder, { ...this.#call, ...checked(options) }) as this
+    return new ClientDatabase(this.#client, this.#decoder, { ...this.#call, ...checkedOptions(options) }) as this
   }
 
   session(token?: string): RemoteSession<V, K> {
@@ -122,7 +122,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   }
 
   #value(record: StoredRecord | undefined, options?: Encodings): unknown {
-    return record && this.#decoder.whole(this.#merged(record), options)
+    return record && this.#decoder.recordValue(this.#merged(record), options)
   }
 
   #entry(record: StoredRecord, options?: Encodings): Entry<unknown, K> {
@@ -133,7 +133,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   #merged(record: StoredRecord): StoredRecord {
     const { merge } = this.#call
     if (record.siblings === undefined || merge === undefined) return record
-    const values = record.siblings.map((sibling) => this.#decoder.whole(sibling) as V)
+    const values = record.siblings.map((sibling) => this.#decoder.recordValue(sibling) as V)
     const { data, tag } = encodeValue(merge(values, this.#decoder.key(record.key)))
     return { ...record, value: Buffer.from(data), tag }
   }
@@ -156,7 +156,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     checkExpire(ttl, options)
     const ttlMs = ttlOf(ttl ?? undefined)
     for (let conflicts = 0; ; conflicts++) {
-      const record = await this.#client.get(checkedKey(key), this.#atLeader).catch(refuseExpire)
+      const record = await this.#client.get(checkedKey(key), this.#strongCall).catch(refuseExpire)
       if (record === undefined || (options?.ifVersion ?? record.version) !== record.version) return undefined
       refuseCollection('expire', record)
       const put: Operation = {
@@ -190,7 +190,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     const ttlMs = ttlOf(options?.ttl) ?? 'keep'
     const deadlineMs = performance.now() + (this.#call.timeoutMs ?? defaultTimeoutMs)
     for (let conflicts = 0, refusals = 0; ; ) {
-      const record = await this.#client.get(checkedKey(key), conflicts === 0 ? this.#call : this.#atLeader)
+      const record = await this.#client.get(checkedKey(key), conflicts === 0 ? this.#call : this.#strongCall)
       if (record?.siblings !== undefined && this.#call.merge === undefined)
         throw new TypeError('the record has siblings, and update would keep only one of them: give the option merge')
       refuseCollection('update', record)
@@ -201,7 +201,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
       } catch (error) {
         // Too many others have written since the read. This write was not applied, so a retry is safe.
         if ((error as CaskadeError).code !== 'CASKADE_TOO_MANY_SIBLINGS' || performance.now() >= deadlineMs) throw error
-        await pauseAfter(++refusals)
+        await backOff(++refusals)
       }
     }
   }
@@ -210,7 +210,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     let conflicts = 0
     return runTransaction(
       {
-        read: (key) => this.#client.get(key, this.#atLeader),
+        read: (key) => this.#client.get(key, this.#strongCall),
         entry: (record, options) => this.#entry(record, options),
         expiryAfter: (ttl) => (ttl === undefined ? 0 : expiryAfter(ttl, Date.now())),
         commit: (reads, writes) => this.#commit([...reads.map(checkOf), ...writes.map(writeOf)], conflicts++),
@@ -219,7 +219,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     )
   }
 
-  get #atLeader(): CallOptions {
+  get #strongCall(): CallOptions {
     return { ...this.#call, consistency: 'strong' }
   }
 
@@ -229,7 +229,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
 
   async #write(operations: readonly Operation[], conflicts: number): Promise<number | undefined> {
     const version = await this.#client.write(operations, this.#call)
-    if (version === undefined) await pauseAfter(conflicts)
+    if (version === undefined) await backOff(conflicts)
     return version
   }
 

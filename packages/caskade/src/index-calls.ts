@@ -69,14 +69,14 @@ export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>>
     return cursor && { entries: sink.finish() as Entry<T, K>[], cursor }
   }
 
-  async #ask(query: IndexQuery): Promise<ResultPage<Entry<T, K>>> {
+  async #fetchPage(query: IndexQuery): Promise<ResultPage<Entry<T, K>>> {
     const page = await this.#indexes.query(this.#name, query)
     const entries = page.entries.map((record) => this.#decoder.entry(record, this.#encodings) as Entry<T, K>)
     return { entries, cursor: () => page.cursor }
   }
 
   /** The query for what follows a page. `undefined`: nothing does. */
-  #after(query: IndexQuery, page: ResultPage<unknown>): IndexQuery | undefined {
+  #nextQuery(query: IndexQuery, page: ResultPage<unknown>): IndexQuery | undefined {
     const limit = (query.limit ?? Number.POSITIVE_INFINITY) - page.entries.length
     const cursor = limit > 0 ? page.cursor() : undefined
     return cursor === undefined ? undefined : { ...query, limit, cursor }
@@ -87,15 +87,15 @@ export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>>
     for (let query: IndexQuery | undefined = this.#query; query !== undefined; ) {
       const { entries, cursor } = await this.#indexes.query(this.#name, query)
       for (const record of entries) yield this.#decoder.entry(record, this.#encodings) as Entry<T, K>
-      query = this.#after(query, { entries, cursor: () => cursor })
+      query = this.#nextQuery(query, { entries, cursor: () => cursor })
     }
   }
 
   async #readAll<R>(resultOf: (entries: Entry<T, K>[], last: ResultPage<unknown>) => R): Promise<R> {
     let entries: Entry<T, K>[] | undefined
     for (let query = this.#query; ; ) {
-      const page = this.#readDirectly(query) ?? (await this.#ask(query))
-      const next = this.#after(query, page)
+      const page = this.#readDirectly(query) ?? (await this.#fetchPage(query))
+      const next = this.#nextQuery(query, page)
       if (entries === undefined) entries = page.entries
       else entries.push(...page.entries)
       if (next === undefined) return resultOf(entries, page)

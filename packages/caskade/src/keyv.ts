@@ -2,16 +2,16 @@ import { AdapterDatabase } from './adapter-database.js'
 import { fromStored, toStored } from './adapter-value-format.js'
 import { caches } from './cache-limit.js'
 import type { Database } from './database.js'
-import { Neighbours, prefixOf } from './keyv-neighbours.js'
+import { prefixOf, SharedKeyvState } from './shared-keyv-state.js'
 
 type Listener = (...values: unknown[]) => void
 
 /** Some 100,000 years. A longer time to live is none. */
 const ttlMaxMs = 2 ** 52
 /** A note outlives its record by so much. */
-const noteMarginMs = 60_000
+const markerMarginMs = 60_000
 /** What Keyv 6 puts between namespace and key. */
-const separatorOf6 = '::'
+const keyv6Separator = '::'
 
 /**
  * A store for [Keyv](https://keyv.org) 5 and 6, and for what stands on Keyv, such as cache-manager:
@@ -28,7 +28,7 @@ export class KeyvCaskade {
   /** Of all instances of Keyv 5 that use this store. */
   readonly #namespaces = new Set<string | undefined>()
   #namespace: string | undefined
-  #users = 0
+  #keyvCount = 0
   #isKeyv6 = false
   #isConnected = true
   #hasWarned = false
@@ -41,11 +41,11 @@ export class KeyvCaskade {
     if (typeof database !== 'object' || database === null)
       throw new TypeError("KeyvCaskade takes a database, or its promise: new KeyvCaskade(open('./cache'))")
     this.#database = new AdapterDatabase(database)
-    this.#tell((neighbours) => neighbours.stores++)
+    this.#updateShared((shared) => shared.storeCount++)
   }
 
-  #tell(news: (neighbours: Neighbours) => void): void {
-    this.#database.whenOpen((database) => news(Neighbours.of(database)))
+  #updateShared(update: (shared: SharedKeyvState) => void): void {
+    this.#database.whenOpen((database) => update(SharedKeyvState.of(database)))
   }
 
   /** Set by Keyv 5, which also puts it before the keys, with a colon. */
@@ -55,10 +55,10 @@ export class KeyvCaskade {
 
   set namespace(namespace: string | undefined) {
     // The only Keyv of this store has changed its namespace.
-    if (this.#users <= 1) this.#namespaces.clear()
+    if (this.#keyvCount <= 1) this.#namespaces.clear()
     this.#namespaces.add(namespace || undefined)
     this.#namespace = namespace
-    if (namespace) this.#tell(({ namespaces }) => namespaces.add(namespace))
+    if (namespace) this.#updateShared(({ namespaces }) => namespaces.add(namespace))
   }
 
   /** Only Keyv 6 asks. Without capabilities, it adds its namespace to the keys itself, and gives a `ttl` as Keyv 5 does. */
@@ -69,13 +69,13 @@ export class KeyvCaskade {
 
   async get<T>(key: string): Promise<T | undefined> {
     const database = await this.#database.get()
-    return fromStored(await this.#withNote(database, key, database.get(key))) as T | undefined
+    return fromStored(await this.#withMarker(database, key, database.get(key))) as T | undefined
   }
 
   async getMany<T>(keys: string[]): Promise<(T | undefined)[]> {
     const database = await this.#database.get()
-    const values = keys.some((key) => this.#noteOf(key))
-      ? Promise.all(keys.map((key) => this.#withNote(database, key, database.get(key))))
+    const values = keys.some((key) => this.#markerOf(key))
+      ? Promise.all(keys.map((key) => this.#withMarker(database, key, database.get(key))))
       : database.getMany(keys)
     return (await values).map(fromStored) as (T | undefined)[]
   }
@@ -83,39 +83,39 @@ export class KeyvCaskade {
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
     // As Keyv reads it: a negative time is over at once, and 0, NaN or Infinity is none.
     if (typeof ttl === 'number' && ttl < 0) return this.delete(key).then(() => true)
-    const ttlMs = ttl && !(ttl > ttlMaxMs - noteMarginMs) ? ttl : undefined
+    const ttlMs = ttl && !(ttl > ttlMaxMs - markerMarginMs) ? ttl : undefined
     const stored = toStored(value)
-    const note = this.#noteOf(key)
+    const marker = this.#markerOf(key)
     const database = await this.#database.get()
     await Promise.all([
-      note && database.put(note, '', { ttl: ttlMs && ttlMs + noteMarginMs }),
+      marker && database.put(marker, '', { ttl: ttlMs && ttlMs + markerMarginMs }),
       database.put(key, stored, { ttl: ttlMs }),
     ])
     return true
   }
 
   async delete(key: string): Promise<boolean> {
-    const note = this.#noteOf(key)
+    const marker = this.#markerOf(key)
     const database = await this.#database.get()
-    const [wasThere] = await Promise.all([database.del(key), note && database.del(note)])
-    return wasThere
+    const [existed] = await Promise.all([database.del(key), marker && database.del(marker)])
+    return existed
   }
 
   /** With `useKeyPrefix: false` a key does not show its namespace. Then an empty record in the namespace names the key. */
-  #noteOf(key: string): string | undefined {
+  #markerOf(key: string): string | undefined {
     if (!this.#namespace) return undefined
     for (const namespace of this.#namespaces) if (key.startsWith(prefixOf(namespace))) return undefined
-    return notePrefixOf(this.#namespace) + key
+    return markerPrefixOf(this.#namespace) + key
   }
 
   /** `clear` finds a key by its note. So the note is used whenever the key is, and in a cache a key without it counts as evicted. */
-  #withNote<T>(database: Database, key: string, reading: Promise<T>): Promise<T | undefined> {
+  #withMarker<T>(database: Database, key: string, reading: Promise<T>): Promise<T | undefined> {
     const isCache = caches.has(database)
     // A server may evict too.
-    const note = isCache || !('getSync' in database) ? this.#noteOf(key) : undefined
-    if (note === undefined) return reading
-    return Promise.all([reading, database.has(note)]).then(([found, hasNote]) =>
-      hasNote || !isCache ? found : undefined,
+    const marker = isCache || !('getSync' in database) ? this.#markerOf(key) : undefined
+    if (marker === undefined) return reading
+    return Promise.all([reading, database.has(marker)]).then(([found, hasMarker]) =>
+      hasMarker || !isCache ? found : undefined,
     )
   }
 
@@ -127,7 +127,7 @@ export class KeyvCaskade {
 
   async has(key: string): Promise<boolean> {
     const database = await this.#database.get()
-    return (await this.#withNote(database, key, database.has(key))) === true
+    return (await this.#withMarker(database, key, database.has(key))) === true
   }
 
   async hasMany(keys: string[]): Promise<boolean[]> {
@@ -140,13 +140,14 @@ export class KeyvCaskade {
     if (ambiguity !== undefined) throw new Error(ambiguity)
     const namespace = this.#namespace
     const database = await this.#database.get()
-    const neighbours = Neighbours.of(database)
-    const notes = notePrefixOf(namespace)
+    const shared = SharedKeyvState.of(database)
+    const markerPrefix = markerPrefixOf(namespace)
     if (namespace)
-      for await (const note of database.keys({ prefix: notes })) await database.del(note.slice(notes.length))
-    for (const range of neighbours.rangesOf(namespace)) {
-      if (!this.#isKeyv6 || neighbours.users <= 1) await database.clear(range)
-      else for await (const key of database.keys(range)) if (!key.includes(separatorOf6)) await database.del(key)
+      for await (const marker of database.keys({ prefix: markerPrefix }))
+        await database.del(marker.slice(markerPrefix.length))
+    for (const range of shared.rangesOf(namespace)) {
+      if (!this.#isKeyv6 || shared.keyvCount <= 1) await database.clear(range)
+      else for await (const key of database.keys(range)) if (!key.includes(keyv6Separator)) await database.del(key)
     }
   }
 
@@ -154,15 +155,15 @@ export class KeyvCaskade {
     // Keyv's own test suite demands the keys of the last namespace.
     this.#warnIfShared('iterator')
     const database = await this.#database.get()
-    const neighbours = Neighbours.of(database)
-    const notes = notePrefixOf(namespace)
-    const sparesOthers = this.#isKeyv6 && !namespace && neighbours.users > 1
-    for (const range of neighbours.rangesOf(namespace))
+    const shared = SharedKeyvState.of(database)
+    const markerPrefix = markerPrefixOf(namespace)
+    const skipsOtherNamespaces = this.#isKeyv6 && !namespace && shared.keyvCount > 1
+    for (const range of shared.rangesOf(namespace))
       for await (const [key, stored] of database.entries(range)) {
-        if (sparesOthers && key.includes(separatorOf6)) continue
-        const named = namespace && key.startsWith(notes) ? key.slice(notes.length) : key
-        const value = named === key ? stored : await database.get(named)
-        if (value !== undefined) yield [named, fromStored(value)]
+        if (skipsOtherNamespaces && key.includes(keyv6Separator)) continue
+        const userKey = namespace && key.startsWith(markerPrefix) ? key.slice(markerPrefix.length) : key
+        const value = userKey === key ? stored : await database.get(userKey)
+        if (value !== undefined) yield [userKey, fromStored(value)]
       }
   }
 
@@ -183,19 +184,19 @@ export class KeyvCaskade {
 
   /** Closes the database when its last store is disconnected. */
   async disconnect(): Promise<void> {
-    if (this.#isConnected) this.#tell((neighbours) => neighbours.stores--)
+    if (this.#isConnected) this.#updateShared((shared) => shared.storeCount--)
     this.#isConnected = false
     const database = await this.#database.release()
-    if (database !== undefined && Neighbours.of(database).stores === 0) await database.close()
+    if (database !== undefined && SharedKeyvState.of(database).storeCount === 0) await database.close()
   }
 
   /** Each Keyv listens for errors of connections, once, when it gets the store. Here, each call throws its own. */
   on(event: string, _listener: Listener): this {
     if (event !== 'error') return this
-    this.#users++
-    this.#tell((neighbours) => neighbours.users++)
+    this.#keyvCount++
+    this.#updateShared((shared) => shared.keyvCount++)
     return this
   }
 }
 
-const notePrefixOf = (namespace: string | undefined): string => `${prefixOf(namespace)}\0`
+const markerPrefixOf = (namespace: string | undefined): string => `${prefixOf(namespace)}\0`

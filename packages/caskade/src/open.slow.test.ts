@@ -10,18 +10,18 @@ import { databaseSuite, historySuite, indexSuite } from './testing/database-suit
 const directory = mkdtempSync(join(tmpdir(), 'caskade-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
 let count = 0
-const place = () => join(directory, String(count++))
+const newPath = () => join(directory, String(count++))
 
-databaseSuite('a directory', () => open(place()))
+databaseSuite('a directory', () => open(newPath()))
 databaseSuite(':memory:', () => open(':memory:'))
-historySuite('a directory', () => open(place()))
+historySuite('a directory', () => open(newPath()))
 historySuite(':memory:', () => open(':memory:'))
-indexSuite('a directory', () => open(place()))
+indexSuite('a directory', () => open(newPath()))
 indexSuite(':memory:', () => open(':memory:'))
 
 test('records are there when a directory is opened again, and in a backup', async () => {
-  const at = place()
-  const copy = place()
+  const at = newPath()
+  const copy = newPath()
   {
     await using db = await open<{ name: string }>(at)
     await db.put('user:1', { name: 'Ada' })
@@ -43,7 +43,7 @@ test.each([
   [undefined, 'bitcask'],
 ] as const)('when the clock is set back, records stay expired and new ones live: %s, %s', async (memory, store) => {
   let now = Date.UTC(2030, 0)
-  const at = memory ?? place()
+  const at = memory ?? newPath()
   const options = { store, clock: () => now }
   let db = await open(at, options)
   await db.put('token', 'abc', { ttl: 60_000 })
@@ -61,7 +61,7 @@ test.each([
 })
 
 test.each(['lsm', 'bitcask'] as const)('a version from before a restore holds for no new value: %s', async (store) => {
-  const [at, backup] = [place(), place()]
+  const [at, backup] = [newPath(), newPath()]
   const versions: number[] = []
   const write = async (directory: string) => {
     await using db = await open(directory, { store })
@@ -79,7 +79,7 @@ test.each(['lsm', 'bitcask'] as const)('a version from before a restore holds fo
     versions.push(await db.put('page', 'after the backup'))
   }
   const copyOf = (directory: string) => {
-    const copy = place()
+    const copy = newPath()
     cpSync(directory, copy, { recursive: true })
     return copy
   }
@@ -122,7 +122,7 @@ test.each([
   ['lsm', 'off'],
   ['bitcask', 'on'],
 ] as const)('scanned values have memory of their own, also while the loop writes: %s, mmap %s', async (store, mmap) => {
-  const at = place()
+  const at = newPath()
   const values = new Map(
     [10, 400, 1000, 5000, 300_000, 2000].map((size, i) => [`k${i}`, Buffer.alloc(size, `value ${i}`)]),
   )
@@ -153,7 +153,7 @@ test.each([
 })
 
 test('a database of bytes', async () => {
-  await using db = await open(place(), { encoding: 'bytes', keyEncoding: 'bytes' })
+  await using db = await open(newPath(), { encoding: 'bytes', keyEncoding: 'bytes' })
   const key = Buffer.from([255, 0])
   await db.put(key, new Uint8Array([1]))
   const [entry] = await db.entries().toArray()
@@ -164,7 +164,7 @@ test('a database of bytes', async () => {
 })
 
 test('a key that is not UTF-8 is refused as text', async () => {
-  const at = place()
+  const at = newPath()
   {
     await using db = await open(at)
     await db.put(new Uint8Array([255]), 1)
@@ -175,7 +175,7 @@ test('a key that is not UTF-8 is refused as text', async () => {
 })
 
 test('values of Redis clients are text if they are UTF-8, and bytes otherwise', async () => {
-  const at = place()
+  const at = newPath()
   {
     await using store = await openStore(at)
     for (const [key, value] of Object.entries({ text: Buffer.from('\ufffdé'), other: Buffer.from([255]) }))
@@ -186,7 +186,7 @@ test('values of Redis clients are text if they are UTF-8, and bytes otherwise', 
 })
 
 test('what a cluster has noted for itself in the directory of a node is left out', async () => {
-  const path = place()
+  const path = newPath()
   {
     await using store = await openStore(path)
     for (const key of ['\0caskade\0{1}a', '\0caskade\0{1}b'])
@@ -199,7 +199,7 @@ test('what a cluster has noted for itself in the directory of a node is left out
 })
 
 test('a slow reader of changes misses none, though the log is flushed meanwhile', async () => {
-  await using db = await open<number>(place(), { memtableBytes: 8 << 10 })
+  await using db = await open<number>(newPath(), { memtableBytes: 8 << 10 })
   const changes = db.watch()[Symbol.asyncIterator]()
   await db.put('first', 0)
   expect((await changes.next()).value).toMatchObject({ key: 'first' })
@@ -257,9 +257,9 @@ test('timers run while calls are awaited one after the other', async () => {
 test('a path that is not a directory is refused', async () => {
   await expect(open('caskade://')).rejects.toThrow('the URL of a server')
   await expect(open('redis://localhost')).rejects.toThrow('not a directory')
-  await expect(open(place(), { encoding: 'utf8' as 'bytes' })).rejects.toThrow("encoding is 'bytes'")
+  await expect(open(newPath(), { encoding: 'utf8' as 'bytes' })).rejects.toThrow("encoding is 'bytes'")
   await expect(open(undefined as unknown as string)).rejects.toThrow(TypeError)
-  for (const where of [place(), ':memory:', 'caskade://127.0.0.1:1'])
+  for (const where of [newPath(), ':memory:', 'caskade://127.0.0.1:1'])
     for (const options of [5, null, [], { durability: 'always' }])
       await expect(open(where, options as never)).rejects.toThrow(TypeError)
   expect(existsSync('redis:')).toBe(false)

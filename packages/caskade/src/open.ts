@@ -8,9 +8,9 @@ import {
 } from '@caskade/engine'
 import { type CacheOptions, evictionFrom } from './cache-limit.js'
 import type { AsBytes, Database, EmbeddedDatabase, Key } from './database.js'
-import { Opening } from './opening.js'
 import type { Encodings } from './record-codec.js'
 import type { RemoteDatabase, RemoteOptions } from './remote-database.js'
+import { RetryableOpen } from './retryable-open.js'
 import { StoreDatabase } from './store-database.js'
 
 /** Options of the storage engine, and the form in which keys and values are returned. */
@@ -57,22 +57,22 @@ export function open<V = unknown>(
 export function open<V = unknown>(directory: string, options?: OpenOptions): Promise<EmbeddedDatabase<V>>
 /** Only a server has these options. */
 export function open<V = unknown>(url: string, options: RemoteOptions<V>): Promise<RemoteDatabase<V>>
-export function open(place: string, given: OpenOptions & RemoteOptions = {}): Promise<Database<unknown, Key>> {
-  let fixedPlace: string | undefined
-  return new Opening(async (lockWait) => {
+export function open(location: string, given: OpenOptions & RemoteOptions = {}): Promise<Database<unknown, Key>> {
+  let resolvedLocation: string | undefined
+  return new RetryableOpen(async (lockWait) => {
     // The working directory may change before a retry.
-    fixedPlace ??= isDirectory(place) ? resolve(place) : place
-    return (await openOnce(fixedPlace, given, lockWait)) as Database
+    resolvedLocation ??= isDirectory(location) ? resolve(location) : location
+    return (await openOnce(resolvedLocation, given, lockWait)) as Database
   }).promise
 }
 
-const schemeOf = (place: string): string | undefined => /^([a-z][a-z0-9+.-]+):\/\//i.exec(place)?.[1]
+const schemeOf = (location: string): string | undefined => /^([a-z][a-z0-9+.-]+):\/\//i.exec(location)?.[1]
 
-export const isDirectory = (place: string): boolean =>
-  typeof place === 'string' && place !== '' && place !== ':memory:' && schemeOf(place) === undefined
+export const isDirectory = (location: string): boolean =>
+  typeof location === 'string' && location !== '' && location !== ':memory:' && schemeOf(location) === undefined
 
 async function openOnce(
-  place: string,
+  location: string,
   given: OpenOptions & RemoteOptions,
   lockWait: AbortSignal | undefined,
 ): Promise<Database<unknown, Key>> {
@@ -80,24 +80,24 @@ async function openOnce(
   const { encoding, keyEncoding, maxmemory, maxmemoryPolicy, ...options } = given
   for (const [name, value] of Object.entries({ encoding, keyEncoding }))
     if (value !== undefined && value !== 'bytes') throw new TypeError(`${name} is 'bytes' or absent, not ${value}`)
-  const scheme = schemeOf(place)
+  const scheme = schemeOf(location)
   if (scheme !== undefined && (maxmemory ?? maxmemoryPolicy) !== undefined)
     throw new TypeError('maxmemory is an option for a directory: a server takes --maxmemory, or CONFIG SET maxmemory')
   // A program with a directory does not load the client.
   if (scheme === 'caskade' || scheme === 'caskades')
-    return (await import('./client-database.js')).openRemote(place, given)
+    return (await import('./client-database.js')).openRemote(location, given)
   if (scheme !== undefined)
     throw new TypeError(`${scheme}://… is not a directory: give a path such as './data', or 'caskade://host:7379'`)
   const { uniqueVersions = true, segmentGrowth = segmentGrowthDefault } = options
   const eviction = evictionFrom(given)
   checkSignal(options.signal)
-  const waiting =
+  const lockOptions =
     lockWait === undefined
       ? { lockWaitMs: 0 }
       : { signal: options.signal ? AbortSignal.any([lockWait, options.signal]) : lockWait }
   const store =
-    place === ':memory:'
+    location === ':memory:'
       ? new MemoryStore(options)
-      : await openStore(place, { ...options, ...waiting, uniqueVersions, segmentGrowth })
+      : await openStore(location, { ...options, ...lockOptions, uniqueVersions, segmentGrowth })
   return new StoreDatabase(store, { encoding, keyEncoding }, options, eviction)
 }

@@ -30,44 +30,45 @@ export function encodeValue(value: unknown): EncodedValue {
   if (isUint8Array(value)) return { data: value, tag: valueTag.binary }
   // Half of a surrogate pair has no UTF-8, but JSON has an escape for it.
   if (typeof value === 'string' && value.isWellFormed()) return { data: value, tag: valueTag.text }
-  const flaw = flawOf(value, 0)
-  if (flaw !== undefined)
+  const violation = findJsonViolation(value, 0)
+  if (violation !== undefined)
     throw new TypeError(
-      `value${flaw.path.slice(0, 200)} is ${flaw.found}: a value is a string, a Uint8Array, or what JSON can hold ` +
+      `value${violation.path.slice(0, 200)} is ${violation.description}: a value is a string, a Uint8Array, or what JSON can hold ` +
         '(null, booleans, finite numbers, arrays, plain objects)',
     )
   return { data: JSON.stringify(value), tag: valueTag.json }
 }
 
-export const isStorable = (value: unknown): boolean => isUint8Array(value) || flawOf(value, 0) === undefined
+export const isStorable = (value: unknown): boolean => isUint8Array(value) || findJsonViolation(value, 0) === undefined
 
-interface Flaw {
+interface JsonViolation {
   path: string
-  found: string
+  description: string
 }
 
 /** The first thing in a value that JSON would drop or change. Properties that are `undefined` count as absent. */
-function flawOf(value: unknown, depth: number): Flaw | undefined {
+function findJsonViolation(value: unknown, depth: number): JsonViolation | undefined {
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return undefined
-  if (typeof value === 'number') return Number.isFinite(value) ? undefined : { path: '', found: String(value) }
-  if (typeof value !== 'object') return { path: '', found: value === undefined ? 'undefined' : `a ${typeof value}` }
-  if (depth === depthMax) return { path: '', found: `more than ${depthMax} levels deep, or contains itself` }
+  if (typeof value === 'number') return Number.isFinite(value) ? undefined : { path: '', description: String(value) }
+  if (typeof value !== 'object')
+    return { path: '', description: value === undefined ? 'undefined' : `a ${typeof value}` }
+  if (depth === depthMax) return { path: '', description: `more than ${depthMax} levels deep, or contains itself` }
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {
-      const flaw = flawOf(value[i], depth + 1)
-      if (flaw !== undefined) return { path: `[${i}]${flaw.path}`, found: flaw.found }
+      const violation = findJsonViolation(value[i], depth + 1)
+      if (violation !== undefined) return { path: `[${i}]${violation.path}`, description: violation.description }
     }
     return undefined
   }
-  if (isDate(value)) return { path: '', found: 'a Date (store its toISOString() or getTime())' }
+  if (isDate(value)) return { path: '', description: 'a Date (store its toISOString() or getTime())' }
   const prototype = Object.getPrototypeOf(value)
   // Plain objects of another realm (a `vm` context) have another `Object.prototype`.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null)
-    return { path: '', found: `an instance of ${prototype.constructor?.name}` }
+    return { path: '', description: `an instance of ${prototype.constructor?.name}` }
   for (const name in value) {
     const property = (value as Record<string, unknown>)[name]
-    const flaw = property === undefined ? undefined : flawOf(property, depth + 1)
-    if (flaw !== undefined) return { path: `.${name}${flaw.path}`, found: flaw.found }
+    const violation = property === undefined ? undefined : findJsonViolation(property, depth + 1)
+    if (violation !== undefined) return { path: `.${name}${violation.path}`, description: violation.description }
   }
   return undefined
 }
@@ -123,7 +124,7 @@ export interface Encodings {
   keyEncoding?: 'bytes' | undefined
 }
 
-type ValuePlace = Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd' | 'tag'>
+type ValueSlice = Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd' | 'tag'>
 
 /** Gives what is stored the form in which a database returns it. */
 export class RecordDecoder<K extends Key> {
@@ -134,7 +135,7 @@ export class RecordDecoder<K extends Key> {
   }
 
   /** Whether keys or values are returned as they are stored. */
-  givesBytes(options: Encodings): boolean {
+  returnsBytes(options: Encodings): boolean {
     return this.#encodings.keyEncoding === 'bytes' || (options.encoding ?? this.#encodings.encoding) === 'bytes'
   }
 
@@ -147,13 +148,13 @@ export class RecordDecoder<K extends Key> {
   }
 
   /** The value as a scan shows it: of a collection, only a description. */
-  listedValue(record: ValuePlace, options?: Encodings): unknown {
+  listedValue(record: ValueSlice, options?: Encodings): unknown {
     if (!isOfCollection(record.tag)) return this.value(record, options)
     const { bytes, valueStart, valueEnd, tag } = record
-    return this.whole(withoutHead({ value: bytes.subarray(valueStart, valueEnd), tag }), options)
+    return this.recordValue(withoutHead({ value: bytes.subarray(valueStart, valueEnd), tag }), options)
   }
 
-  value({ bytes, valueStart, valueEnd, tag }: ValuePlace, options?: Encodings): unknown {
+  value({ bytes, valueStart, valueEnd, tag }: ValueSlice, options?: Encodings): unknown {
     const encoding = options?.encoding ?? this.#encodings.encoding
     return encoding === 'bytes'
       ? keptBuffer(bytes, valueStart, valueEnd)
@@ -161,13 +162,13 @@ export class RecordDecoder<K extends Key> {
   }
 
   /** A value that has its own bytes. */
-  whole({ value, tag }: Pick<StoredRecord, 'value' | 'tag'>, options?: Encodings): unknown {
+  recordValue({ value, tag }: Pick<StoredRecord, 'value' | 'tag'>, options?: Encodings): unknown {
     return this.value({ bytes: value, valueStart: 0, valueEnd: value.length, tag }, options)
   }
 
   entry(record: StoredRecord, options?: Encodings): Entry<unknown, K> {
     const { key, version, expiresAt } = record
-    return { key: this.key(key), value: this.whole(record, options), version, expiresAt: expiresAt || undefined }
+    return { key: this.key(key), value: this.recordValue(record, options), version, expiresAt: expiresAt || undefined }
   }
 
   change(change: StoredChange): Change<unknown, K> {

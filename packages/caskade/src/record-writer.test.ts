@@ -4,13 +4,13 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { open } from './open.js'
 import { encodeValue } from './record-codec.js'
-import { gaveUp, putDirectly } from './record-writer.js'
+import { notWritten, putDirectly } from './record-writer.js'
 
 const store = new MemoryStore()
 
 /** `false`: it was left to the general way. */
 function isWritten(key: string, value: unknown): boolean {
-  if (putDirectly(store, key, value, 0) === gaveUp) return false
+  if (putDirectly(store, key, value, 0) === notWritten) return false
   const { data, tag } = encodeValue(value)
   const stored = store.getEntry(Buffer.from(key))!
   assert.deepEqual([Buffer.from(stored.value), stored.tag], [Buffer.from(data), tag])

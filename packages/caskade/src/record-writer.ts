@@ -5,10 +5,10 @@ import type { Key } from './database.js'
 // Writes keys and the usual values straight into bytes. For a small object that takes less than half the time of checking it,
 // `JSON.stringify` and encoding the text. The bytes are the same.
 //
-// Each function returns the end of what it has written, or `gaveUp`: the value is too long, unusual or invalid. Then the
+// Each function returns the end of what it has written, or `notWritten`: the value is too long, unusual or invalid. Then the
 // caller takes the general way, `encodeValue`, which also knows what to say about invalid values.
 
-export const gaveUp = -1
+export const notWritten = -1
 
 const bytesMax = 192 << 10
 /** Deeper values are left to the general way, which also finds those that contain themselves. */
@@ -19,12 +19,12 @@ const loopUnitsMax = 40
 const slackBytes = 64 + depthMax
 
 /** Of all databases of this thread. Not a Buffer, whose `subarray` is slow. */
-const written = new Uint8Array(bytesMax + slackBytes)
-const asBuffer = Buffer.from(written.buffer)
-/** The beginning of `written` in each length. The store copies a whole array without making a view of it first. */
-const views = Array.from({ length: 512 }, (_, length) => written.subarray(0, length))
+const scratch = new Uint8Array(bytesMax + slackBytes)
+const asBuffer = Buffer.from(scratch.buffer)
+/** The beginning of `scratch` in each length. The store copies a whole array without making a view of it first. */
+const views = Array.from({ length: 512 }, (_, length) => scratch.subarray(0, length))
 
-const view = new DataView(written.buffer)
+const view = new DataView(scratch.buffer)
 
 const nameSlots = 64
 /** By their place in a value: the latest short names, their encoded bytes, and the number of those. */
@@ -42,20 +42,20 @@ let isInUse = false
 
 /** Returns the version of the record. */
 export function putDirectly(store: Store, key: Key, value: unknown, expiresAt: number): number {
-  if (isInUse || typeof key !== 'string') return gaveUp
+  if (isInUse || typeof key !== 'string') return notWritten
   isInUse = true
   nameCount = 0
   try {
     const isText = typeof value === 'string'
     const end = isText ? writeText(value, 0) : writeJson(value, 0, 0)
-    const keyEnd = end === gaveUp ? gaveUp : writeText(key, end)
-    if (keyEnd === gaveUp) return gaveUp
+    const keyEnd = end === notWritten ? notWritten : writeText(key, end)
+    if (keyEnd === notWritten) return notWritten
     const tag = isText ? valueTag.text : valueTag.json
     return store.putFrom(
-      written,
+      scratch,
       end,
       keyEnd,
-      end < views.length ? views[end]! : written,
+      end < views.length ? views[end]! : scratch,
       0,
       end,
       expiresAt,
@@ -70,37 +70,37 @@ export function putDirectly(store: Store, key: Key, value: unknown, expiresAt: n
 /** As UTF-8. */
 function writeText(text: string, at: number): number {
   const { length } = text
-  if (at + 3 * length > bytesMax) return gaveUp
+  if (at + 3 * length > bytesMax) return notWritten
   if (length <= loopUnitsMax) {
     let all = 0
     for (let i = 0; i < length; i++) {
       const unit = text.charCodeAt(i)
-      written[at + i] = unit
+      scratch[at + i] = unit
       all |= unit
     }
     if (all < 0x80) return at + length
   }
-  return text.isWellFormed() ? at + asBuffer.write(text, at) : gaveUp
+  return text.isWellFormed() ? at + asBuffer.write(text, at) : notWritten
 }
 
 function writeJson(value: unknown, at: number, depth: number): number {
   if (typeof value === 'string') return writeString(value, at)
-  if (at > bytesMax) return gaveUp
+  if (at > bytesMax) return notWritten
   if (typeof value === 'number') return writeNumber(value, at)
   if (typeof value === 'boolean') return writeAscii(value ? 'true' : 'false', at)
   if (value === null) return writeAscii('null', at)
-  if (typeof value !== 'object' || depth === depthMax || 'toJSON' in value) return gaveUp
+  if (typeof value !== 'object' || depth === depthMax || 'toJSON' in value) return notWritten
   if (Array.isArray(value)) return writeArray(value, at, depth + 1)
   // Much cheaper than `Object.getPrototypeOf`. `writeObject` finds what is inherited from another plain object.
-  return value.constructor === Object ? writeObject(value, at, depth + 1) : gaveUp
+  return value.constructor === Object ? writeObject(value, at, depth + 1) : notWritten
 }
 
 function writeArray(array: readonly unknown[], start: number, depth: number): number {
   let at = start
   for (let i = 0; i < array.length; i++) {
-    written[at] = comma
+    scratch[at] = comma
     at = writeJson(array[i], at + 1, depth)
-    if (at === gaveUp) return gaveUp
+    if (at === notWritten) return notWritten
   }
   return enclose(start, at, arrayStart, arrayEnd)
 }
@@ -108,20 +108,20 @@ function writeArray(array: readonly unknown[], start: number, depth: number): nu
 function writeObject(object: object, start: number, depth: number): number {
   let at = start
   for (const name in object) {
-    if (!isOwn.call(object, name)) return gaveUp
+    if (!isOwn.call(object, name)) return notWritten
     const property: unknown = object[name as never]
     if (property === undefined) continue
     at = writeName(name, at)
-    if (at === gaveUp) return gaveUp
+    if (at === notWritten) return notWritten
     at = writeJson(property, at, depth)
-    if (at === gaveUp) return gaveUp
+    if (at === notWritten) return notWritten
   }
   return enclose(start, at, objectStart, objectEnd)
 }
 
 /** Writes `,"name":`. Most values have the names of the one before, in the same order: those are copied as four words. */
 function writeName(name: string, at: number): number {
-  if (at > bytesMax) return gaveUp
+  if (at > bytesMax) return notWritten
   const slot = nameCount++ & (nameSlots - 1)
   const first = 4 * slot
   if (names[slot] === name) {
@@ -131,10 +131,10 @@ function writeName(name: string, at: number): number {
     view.setInt32(at + 12, nameWords[first + 3]!, true)
     return at + nameBytes[slot]!
   }
-  written[at] = comma
+  scratch[at] = comma
   const end = writeString(name, at + 1)
-  if (end === gaveUp) return gaveUp
-  written[end] = colon
+  if (end === notWritten) return notWritten
+  scratch[end] = colon
   if (end - at < 16) {
     names[slot] = name
     nameBytes[slot] = end + 1 - at
@@ -146,33 +146,34 @@ function writeName(name: string, at: number): number {
 /** Each element has a comma before it. The opening bracket replaces the first. */
 function enclose(start: number, end: number, opening: number, closing: number): number {
   const last = end === start ? end + 1 : end
-  written[start] = opening
-  written[last] = closing
+  scratch[start] = opening
+  scratch[last] = closing
   return last + 1
 }
 
 function writeString(text: string, at: number): number {
   const { length } = text
-  if (at + length > bytesMax) return gaveUp
-  written[at] = quote
+  if (at + length > bytesMax) return notWritten
+  scratch[at] = quote
   for (let i = 0; i < length; i++) {
     const unit = text.charCodeAt(i)
     if (unit < 0x20 || unit >= 0x80 || unit === quote || unit === backslash) return writeText(JSON.stringify(text), at)
-    written[at + 1 + i] = unit
+    scratch[at + 1 + i] = unit
   }
-  written[at + 1 + length] = quote
+  scratch[at + 1 + length] = quote
   return at + 2 + length
 }
 
 function writeNumber(number: number, at: number): number {
-  if (number < 0 || (number | 0) !== number) return Number.isFinite(number) ? writeAscii(String(number), at) : gaveUp
+  if (number < 0 || (number | 0) !== number)
+    return Number.isFinite(number) ? writeAscii(String(number), at) : notWritten
   let end = at + 1
   for (let rest = number | 0; rest >= 10; rest = (rest / 10) | 0) end++
-  for (let i = end - 1, rest = number | 0; i >= at; i--, rest = (rest / 10) | 0) written[i] = zero + (rest % 10)
+  for (let i = end - 1, rest = number | 0; i >= at; i--, rest = (rest / 10) | 0) scratch[i] = zero + (rest % 10)
   return end
 }
 
 function writeAscii(text: string, at: number): number {
-  for (let i = 0; i < text.length; i++) written[at + i] = text.charCodeAt(i)
+  for (let i = 0; i < text.length; i++) scratch[at + i] = text.charCodeAt(i)
   return at + text.length
 }

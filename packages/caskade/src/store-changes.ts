@@ -27,12 +27,14 @@ export function changesUnder(
   prefix: Uint8Array,
   signal: AbortSignal | undefined,
 ): AsyncIterable<VersionedChange> {
-  const versioned = versions(store)
-  const left = new AbortController()
+  const withVersion = versionAssigner(store)
+  const cancellation = new AbortController()
   // Not `AbortSignal.any`, which refuses a signal of another realm.
-  const onAbort = () => left.abort(signal!.reason)
-  const forget = () => signal?.removeEventListener('abort', onAbort)
-  const changes = store.changes(store.stats().sequence, { live: true, signal: left.signal })[Symbol.asyncIterator]()
+  const onAbort = () => cancellation.abort(signal!.reason)
+  const removeListener = () => signal?.removeEventListener('abort', onAbort)
+  const changes = store
+    .changes(store.stats().sequence, { live: true, signal: cancellation.signal })
+    [Symbol.asyncIterator]()
   if (signal?.aborted) onAbort()
   else signal?.addEventListener('abort', onAbort)
   return new ReadableStream<VersionedChange>(
@@ -40,17 +42,17 @@ export function changesUnder(
       async pull(controller) {
         for (;;) {
           const step = await changes.next().catch((error: unknown) => {
-            forget()
+            removeListener()
             return endIfClosed(error)
           })
           if (step.done) return controller.close()
-          const change = versioned(step.value)
+          const change = withVersion(step.value)
           if (change !== undefined && isChangeUnder(change, prefix)) return controller.enqueue(change)
         }
       },
       cancel() {
-        forget()
-        left.abort()
+        removeListener()
+        cancellation.abort()
       },
     },
     {
@@ -61,7 +63,7 @@ export function changesUnder(
 }
 
 /** Leaves out derived records and pages. The log has no hybrid time of a deletion: it gets one between those of its neighbours. */
-function versions(store: Store): (change: Change) => VersionedChange | undefined {
+function versionAssigner(store: Store): (change: Change) => VersionedChange | undefined {
   let latest = store.catalog?.latest ?? 0
   let beginsBatch = true
   return (change) => {

@@ -56,7 +56,7 @@ import {
   RecordDecoder,
   refuseCollection,
 } from './record-codec.js'
-import { gaveUp, putDirectly } from './record-writer.js'
+import { notWritten, putDirectly } from './record-writer.js'
 import { changesUnder, type VersionedChange } from './store-changes.js'
 import { pagesUnder, StoreResults } from './store-results.js'
 import { runTransaction, type TransactionKey } from './transaction.js'
@@ -98,12 +98,12 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     checkOptions('get', options)
     const record = this.#borrow(key, true)
     if (record === undefined) return undefined as T
-    const shown = isOfCollection(record.tag) ? withMembers(this.#store, encodeKey(key), record) : record
-    return this.#decoder.value(shown, options) as T
+    const expanded = isOfCollection(record.tag) ? withMembers(this.#store, encodeKey(key), record) : record
+    return this.#decoder.value(expanded, options) as T
   }
 
   async get<T>(key: Key, options?: AsBytes): Promise<T> {
-    return this.#inTurn(this.getSync<T>(key, options), 1)
+    return this.#yieldIfDue(this.getSync<T>(key, options), 1)
   }
 
   async getMany<T>(keys: readonly Key[], options?: AsBytes): Promise<T[]> {
@@ -112,17 +112,17 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
       prefetchAt(this.#store, keys, i)
       return this.getSync<T>(key, options)
     })
-    return this.#inTurn(values, keys.length)
+    return this.#yieldIfDue(values, keys.length)
   }
 
   async getEntry<T>(key: Key, options?: AsBytes): Promise<T> {
     checkOptions('getEntry', options)
     const stored = this.#entry(encodeKey(key))
-    return this.#inTurn((stored && this.#decoder.entry(stored, options)) as T, 1)
+    return this.#yieldIfDue((stored && this.#decoder.entry(stored, options)) as T, 1)
   }
 
   async has(key: Key): Promise<boolean> {
-    return this.#inTurn(this.#borrow(key, true) !== undefined, 1)
+    return this.#yieldIfDue(this.#borrow(key, true) !== undefined, 1)
   }
 
   #entry(key: Uint8Array): StoredEntry | undefined {
@@ -145,22 +145,22 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   }
 
   /** From time to time, the result waits until timers and sockets have been served. */
-  #inTurn<T>(result: T, operations: number): T | Promise<T> {
+  #yieldIfDue<T>(result: T, operations: number): T | Promise<T> {
     const turn = this.#turn.spend(operations)
-    return turn === undefined ? result : after([turn], result)
+    return turn === undefined ? result : resolveAfter([turn], result)
   }
 
   // Writing
 
   putSync(key: Key, value: V, options?: PutOptions & Condition): number | undefined {
     checkOptions('put', options)
-    if (options !== undefined && !this.#holds(key, options)) return undefined
+    if (options !== undefined && !this.#conditionHolds(key, options)) return undefined
     return this.#write(key, value, this.#expiryAfter(options?.ttl))
   }
 
   async put(key: Key, value: V, options?: PutOptions & Condition): Promise<number> {
     // The type is right for calls without a condition.
-    return this.#acknowledged(this.putSync(key, value, options) as number, 1)
+    return this.#acknowledge(this.putSync(key, value, options) as number, 1)
   }
 
   delSync(key: Key, options?: Pick<Condition, 'ifVersion'>): boolean {
@@ -172,29 +172,29 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   }
 
   async del(key: Key, options?: Pick<Condition, 'ifVersion'>): Promise<boolean> {
-    return this.#acknowledged(this.delSync(key, options), 1)
+    return this.#acknowledge(this.delSync(key, options), 1)
   }
 
   async expire(key: Key, ttl: number | null, options?: Pick<Condition, 'ifVersion'>): Promise<number | undefined> {
     checkExpire(ttl, options)
     const record = this.#store.getEntry(encodeKey(key))
     if (record === undefined || (options?.ifVersion ?? record.version) !== record.version)
-      return this.#inTurn(undefined, 1)
+      return this.#yieldIfDue(undefined, 1)
     const written = { expiresAt: this.#expiryAfter(ttl ?? undefined), tag: record.tag, writtenAt: this.#clock() }
-    return this.#acknowledged(this.#store.putSync(record.key, record.value, written), 1)
+    return this.#acknowledge(this.#store.putSync(record.key, record.value, written), 1)
   }
 
   async batch(operations: readonly BatchOperation<V>[], none?: never): Promise<boolean> {
     checkBatch(operations, none)
-    if (!operations.every((operation) => this.#holds(operation.key, operation)))
-      return this.#inTurn(false, operations.length)
+    if (!operations.every((operation) => this.#conditionHolds(operation.key, operation)))
+      return this.#yieldIfDue(false, operations.length)
     this.#store.atomic(() => {
       for (const operation of operations) {
         if (operation.type === 'del') this.delSync(operation.key)
         else this.#write(operation.key, operation.value, this.#expiryAfter(operation.ttl))
       }
     })
-    return this.#acknowledged(true, operations.length)
+    return this.#acknowledge(true, operations.length)
   }
 
   async update<T extends V>(
@@ -216,14 +216,14 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
         if (this.#version(key) !== version) continue
       } else value = changed as T
       this.#write(key, value, options?.ttl === undefined ? expiresAt : this.#expiryAfter(options.ttl))
-      return this.#acknowledged(value, 1)
+      return this.#acknowledge(value, 1)
     }
   }
 
   transaction<T>(run: (tx: Transaction<V, K>) => T | Promise<T>): Promise<T> {
     return runTransaction(
       {
-        read: async (key) => this.#inTurn(this.#entry(key), 1),
+        read: async (key) => this.#yieldIfDue(this.#entry(key), 1),
         entry: (record, options) => this.#decoder.entry(record, options),
         expiryAfter: (ttl) => this.#expiryAfter(ttl),
         commit: (reads, writes) => this.#commit(reads, writes),
@@ -234,8 +234,8 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
 
   async #commit(reads: readonly TransactionKey[], writes: readonly TransactionKey[]): Promise<boolean> {
     const isSame = ({ key, record }: TransactionKey) => this.#version(key) === (record?.version ?? 0)
-    if (!reads.every(isSame)) return this.#inTurn(false, reads.length)
-    if (writes.length === 0) return this.#inTurn(true, reads.length)
+    if (!reads.every(isSame)) return this.#yieldIfDue(false, reads.length)
+    if (writes.length === 0) return this.#yieldIfDue(true, reads.length)
     this.#store.atomic(() => {
       const writtenAt = this.#clock()
       for (const { key, record } of writes) {
@@ -243,7 +243,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
         else this.#store.putSync(key, record.value, { expiresAt: record.expiresAt, tag: record.tag, writtenAt })
       }
     })
-    return this.#acknowledged(true, reads.length + writes.length)
+    return this.#acknowledge(true, reads.length + writes.length)
   }
 
   async clear(...range: [KeyRange?]): Promise<void> {
@@ -254,7 +254,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
 
   async atomic<T>(apply: () => T): Promise<T> {
     checkFunction('atomic', apply)
-    return this.#acknowledged(this.#store.atomic(apply), 1)
+    return this.#acknowledge(this.#store.atomic(apply), 1)
   }
 
   /** 0: there is no record. */
@@ -262,7 +262,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return versionOf(this.#borrow(key))
   }
 
-  #holds(key: Key, { ifVersion, ifNotExists }: Condition): boolean {
+  #conditionHolds(key: Key, { ifVersion, ifNotExists }: Condition): boolean {
     if (ifVersion !== undefined && this.#version(key) !== ifVersion) return false
     return ifNotExists !== true || this.#version(key) === 0
   }
@@ -273,18 +273,18 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
 
   #write(key: Key, value: unknown, expiresAt: number): number {
     const version = putDirectly(this.#store, key, value, expiresAt)
-    if (version !== gaveUp) return version
+    if (version !== notWritten) return version
     const { data, tag } = encodeValue(value)
     const bytes = typeof data === 'string' ? Buffer.from(data) : data
     return this.#store.putSync(encodeKey(key), bytes, { expiresAt, tag, writtenAt: this.#clock() })
   }
 
   /** Waits for durability, for the store's backpressure, and from time to time for a turn of the event loop. */
-  #acknowledged<T>(result: T, operations: number): T | Promise<T> {
+  #acknowledge<T>(result: T, operations: number): T | Promise<T> {
     const durable = this.#store.durable()
     const pause = this.#store.backpressure()
     const turn = this.#turn.spend(operations)
-    return (durable ?? pause ?? turn) === undefined ? result : after([durable, pause, turn], result)
+    return (durable ?? pause ?? turn) === undefined ? result : resolveAfter([durable, pause, turn], result)
   }
 
   // Ranges
@@ -388,5 +388,5 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
 }
 
 /** Not in its callers, which would then allocate a context for the closure in every call. */
-const after = <T>(waits: readonly (Promise<void> | undefined)[], result: T): Promise<T> =>
+const resolveAfter = <T>(waits: readonly (Promise<void> | undefined)[], result: T): Promise<T> =>
   Promise.all(waits).then(() => result)

@@ -11,7 +11,7 @@ import { inTurns, listPage, realRuntime, recordIs, tagIs } from '@caskade/engine
 import type { EmbeddedResults } from './database.js'
 
 const pause: unique symbol = Symbol('pause')
-const passedPerTurn = 1000
+const skippedPerTurn = 1000
 
 const pageBytes = 256 << 10
 
@@ -82,12 +82,12 @@ export class StoreResults<T> implements EmbeddedResults<T> {
   *#results(pauses: boolean): Generator<T | typeof pause, undefined> {
     const scan = this.#scan()
     let left = this.#limit
-    let passed = 1
+    let skipped = 1
     if (left <= 0) return void scan[Symbol.iterator]().return?.()
     for (const entry of pauses ? scanSteps(scan) : scan) {
       if (entry === undefined) yield pause
       else if (!isBorrowedListed(entry)) {
-        if (pauses && passed++ % passedPerTurn === 0) yield pause
+        if (pauses && skipped++ % skippedPerTurn === 0) yield pause
       } else {
         yield this.#toResult(entry)
         if (--left <= 0) return

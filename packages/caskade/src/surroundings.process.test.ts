@@ -14,7 +14,7 @@ import { open } from './open.js'
 const directory = mkdtempSync(join(tmpdir(), 'caskade-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
 let count = 0
-const place = () => join(directory, `${count++}-data`)
+const newPath = () => join(directory, `${count++}-data`)
 
 test.each([
   [':memory:', 'lsm', 'after open'],
@@ -23,12 +23,12 @@ test.each([
   [undefined, 'bitcask', 'before import'],
 ])('with fake timers all calls end, and records expire by the fake time: %s, %s, %s', async (memory, store, order) => {
   const program = fileURLToPath(new URL('./testing/fake-timers-process.js', import.meta.url))
-  const { stdout } = await promisify(execFile)(process.execPath, [program, memory ?? place(), store, order])
+  const { stdout } = await promisify(execFile)(process.execPath, [program, memory ?? newPath(), store, order])
   expect(stdout).toBe('done\n')
 })
 
 test('the fake timers of vitest', async () => {
-  await using db = await open(place())
+  await using db = await open(newPath())
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
   for (let i = 0; i < 2500; i++) await db.put(`key:${i}`, i, { ttl: 60_000 })
@@ -61,7 +61,7 @@ const isMapped = (at: string) => readFileSync('/proc/self/maps', 'utf8').include
 onLinux.each(['lsm', 'bitcask'] as const)(
   'a terminated worker leaves its data, no lock and no mapping: %s',
   async (store) => {
-    const at = place()
+    const at = newPath()
     await (await startWriter(at, { store })).terminate()
     expect(isMapped(at)).toBe(false)
     await using db = await open(at, { store })
@@ -70,7 +70,7 @@ onLinux.each(['lsm', 'bitcask'] as const)(
 )
 
 onLinux("with mmap 'on' a worker maps its files until it closes the database", async () => {
-  const at = place()
+  const at = newPath()
   const worker = await startWriter(at, { mmap: 'on' })
   expect(isMapped(at)).toBe(true)
   worker.postMessage('close')

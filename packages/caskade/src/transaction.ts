@@ -10,7 +10,7 @@ export interface TransactionKey {
 }
 
 /** What a transaction needs of a database, wherever its records are. */
-export interface TransactionRecords<K extends Key> {
+export interface TransactionBackend<K extends Key> {
   read(key: Uint8Array): Promise<StoredRecord | undefined>
   /** The record as callers get it. */
   entry(record: StoredRecord, options: AsBytes | undefined): Entry<unknown, K>
@@ -22,34 +22,34 @@ export interface TransactionRecords<K extends Key> {
 
 /** See `Database.transaction`. */
 export async function runTransaction<V, K extends Key, T>(
-  records: TransactionRecords<K>,
+  backend: TransactionBackend<K>,
   run: (tx: Transaction<V, K>) => T | Promise<T>,
 ): Promise<T> {
   checkFunction('transaction', run)
   for (;;) {
-    const tx = new CollectedTransaction<V, K>(records)
+    const tx = new BufferedTransaction<V, K>(backend)
     let result: T
     try {
       result = await run(tx)
     } catch (error) {
       const { reads } = tx.end()
       // Between two of its reads, others may have written. Then the error may come from records that do not fit together.
-      if (await records.commit(reads, [])) throw error
+      if (await backend.commit(reads, [])) throw error
       continue
     }
     const { reads, writes } = tx.end()
-    if (await records.commit(reads, writes)) return result
+    if (await backend.commit(reads, writes)) return result
   }
 }
 
-class CollectedTransaction<V, K extends Key> implements Transaction<V, K> {
-  readonly #records: TransactionRecords<K>
+class BufferedTransaction<V, K extends Key> implements Transaction<V, K> {
+  readonly #backend: TransactionBackend<K>
   readonly #reads = new Map<string, TransactionKey>()
   readonly #writes = new Map<string, TransactionKey>()
   #hasEnded = false
 
-  constructor(records: TransactionRecords<K>) {
-    this.#records = records
+  constructor(backend: TransactionBackend<K>) {
+    this.#backend = backend
   }
 
   async get<T>(key: Key, options?: AsBytes): Promise<T> {
@@ -68,14 +68,14 @@ class CollectedTransaction<V, K extends Key> implements Transaction<V, K> {
   async getEntry<T>(key: Key, options?: AsBytes): Promise<T> {
     checkOptions('getEntry', options)
     const record = await this.#find(key)
-    return (record && this.#records.entry(record, options)) as T
+    return (record && this.#backend.entry(record, options)) as T
   }
 
   async #find(key: Key): Promise<StoredRecord | undefined> {
-    const { name, bytes } = this.#open(key)
-    const known = this.#writes.get(name) ?? this.#reads.get(name)
-    if (known !== undefined) return known.record
-    const record = await this.#records.read(bytes)
+    const { name, bytes } = this.#prepareKey(key)
+    const cached = this.#writes.get(name) ?? this.#reads.get(name)
+    if (cached !== undefined) return cached.record
+    const record = await this.#backend.read(bytes)
     // Another read of the same key may have come first.
     if (!this.#reads.has(name)) this.#reads.set(name, { key: bytes, record })
     return this.#reads.get(name)!.record
@@ -83,20 +83,20 @@ class CollectedTransaction<V, K extends Key> implements Transaction<V, K> {
 
   put(key: Key, value: V, options?: PutOptions): void {
     checkOptions('tx.put', options)
-    const { name, bytes } = this.#open(key)
+    const { name, bytes } = this.#prepareKey(key)
     const { data, tag } = encodeValue(value)
-    const expiresAt = this.#records.expiryAfter(options?.ttl)
+    const expiresAt = this.#backend.expiryAfter(options?.ttl)
     this.#writes.set(name, { key: bytes, record: { key: bytes, value: Buffer.from(data), tag, version: 0, expiresAt } })
   }
 
   del(key: Key, none?: never): void {
     checkOptions('tx.del', none)
-    const { name, bytes } = this.#open(key)
+    const { name, bytes } = this.#prepareKey(key)
     this.#writes.set(name, { key: bytes, record: undefined })
   }
 
   /** Copies the key: callers may change its bytes. */
-  #open(key: Key): { name: string; bytes: Uint8Array } {
+  #prepareKey(key: Key): { name: string; bytes: Uint8Array } {
     if (this.#hasEnded) throw new Error('the transaction has ended: its function must await all that it does with it')
     const bytes = Buffer.from(encodeKey(key))
     return { name: bytes.toString('latin1'), bytes }

@@ -19,7 +19,7 @@ const rawValues = [
 ]
 
 /** What the functions of a storage answer, one after the other. */
-async function answers(storage: Storage): Promise<unknown[]> {
+async function resultsOf(storage: Storage): Promise<unknown[]> {
   const users = prefixStorage(storage, 'users')
   const steps = [
     () => storage.getItem('none'),
@@ -50,14 +50,14 @@ async function answers(storage: Storage): Promise<unknown[]> {
     () => storage.clear(),
     () => storage.getKeys(),
   ]
-  const given: unknown[] = []
-  for (const step of steps) given.push(await step())
-  return given
+  const results: unknown[] = []
+  for (const step of steps) results.push(await step())
+  return results
 }
 
 test('answers as the memory driver of unstorage', async () => {
   const ours = createStorage({ driver: caskadeDriver({ database: open(':memory:') }) })
-  expect(await answers(ours)).toEqual(await answers(createStorage({ driver: memoryDriver() })))
+  expect(await resultsOf(ours)).toEqual(await resultsOf(createStorage({ driver: memoryDriver() })))
   await ours.dispose()
 })
 

@@ -58,13 +58,13 @@ export default function caskadeDriver(options: DriverOptions) {
 const ttlMsOf = (seconds: number | undefined): number | undefined =>
   seconds && seconds !== Number.POSITIVE_INFINITY ? seconds * 1000 : undefined
 
-interface Source {
+interface DatabaseSource {
   database(): Promise<Database>
   dispose(): Promise<void>
 }
 
-function sourceOf(options: DriverOptions): Source {
-  if (typeof (options as BaseOptions | undefined)?.base === 'string') return openedAtUse(options as BaseOptions)
+function sourceOf(options: DriverOptions): DatabaseSource {
+  if (typeof (options as BaseOptions | undefined)?.base === 'string') return lazySource(options as BaseOptions)
   if (options === undefined || !('database' in options) || typeof options.database !== 'object')
     throw new TypeError('the driver needs the option base, a directory or a URL, or the option database')
   const given = new AdapterDatabase(options.database)
@@ -72,14 +72,14 @@ function sourceOf(options: DriverOptions): Source {
 }
 
 /** Nitro also creates each driver in a thread that does not use it, and that one must not take the lock. */
-function openedAtUse({ base, driver: _, ...options }: BaseOptions): Source {
-  const place = isDirectory(base) ? resolve(base) : base
+function lazySource({ base, driver: _, ...options }: BaseOptions): DatabaseSource {
+  const location = isDirectory(base) ? resolve(base) : base
   if (isDirectory(base)) options.lockWaitMs ??= lockWaitMsDefault
   let current: AdapterDatabase | undefined
   return {
     database() {
       // A call starts the `open`, and so gets its error.
-      current ??= new AdapterDatabase(open(place, options), { warns: false })
+      current ??= new AdapterDatabase(open(location, options), { warns: false })
       const used = current
       return used.get().catch((error: unknown) => {
         // The next call starts over, but does not sit through a second wait for the lock.

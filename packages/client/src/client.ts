@@ -35,12 +35,12 @@ import { Watch } from './watch.js'
 import { WriteLanes } from './write-lanes.js'
 
 type Key = Operation['key']
-type Found = StoredRecord | undefined
+type MaybeRecord = StoredRecord | undefined
 
 /** So many keys are read at one moment. */
-const keysTogetherMax = 100
+const atomicReadKeysMax = 100
 /** Records in a page of a scan, and reads of a `getMany` that are under way. */
-const recordsAtOnce = 1000
+const batchRecordsMax = 1000
 /** A node takes a million arguments. */
 const operationsMax = 200_000
 
@@ -76,37 +76,38 @@ export class Client implements AsyncDisposable {
     this.#lanes = retryWrites ? new WriteLanes() : undefined
   }
 
-  async get(key: Key, call: CallOptions = {}): Promise<Found> {
+  async get(key: Key, call: CallOptions = {}): Promise<MaybeRecord> {
     checkCall(call)
     return (await this.#read([key], call))[0]
   }
 
   /** A strong read of up to 100 keys sees them at one moment, if their records fit into one reply. */
-  async getMany(keys: readonly Key[], call: CallOptions = {}): Promise<Found[]> {
+  async getMany(keys: readonly Key[], call: CallOptions = {}): Promise<MaybeRecord[]> {
     if (!Array.isArray(keys)) throw new TypeError(`the keys of getMany are an array, not ${kindOf(keys)}`)
     checkCall(call)
-    if (keys.length > 1 && keys.length <= keysTogetherMax && !isForAnyOwner(levelOf(call))) {
+    if (keys.length > 1 && keys.length <= atomicReadKeysMax && !isReplicaRead(levelOf(call))) {
       try {
         return await this.#read(keys, call)
       } catch (error) {
         if (!hasCode(error, 'CASKADE_TOO_LARGE') && !hasCode(error, 'CASKADE_WRONG_BUCKET_KIND')) throw error
       }
     }
-    const found: Found[] = []
-    for (let at = 0; at < keys.length; at += recordsAtOnce)
-      found.push(...(await Promise.all(keys.slice(at, at + recordsAtOnce).map((key) => this.get(key, call)))))
-    return found
+    const records: MaybeRecord[] = []
+    for (let at = 0; at < keys.length; at += batchRecordsMax)
+      records.push(...(await Promise.all(keys.slice(at, at + batchRecordsMax).map((key) => this.get(key, call)))))
+    return records
   }
 
-  #read(keys: readonly Key[], call: CallOptions): Promise<Found[]> {
+  #read(keys: readonly Key[], call: CallOptions): Promise<MaybeRecord[]> {
     const stored = keys.map(bytesOf)
     const slots = stored.map(slotOf)
-    const slot = highest(slots)
+    const slot = highestSlot(slots)
     const level = levelOf(call)
     const command = encodeCommand(['CASKADE.READ', ...keys, level, call.session?.since(slot) ?? ''])
-    const to = isForAnyOwner(level) ? 'owner' : this.#wayTo(slots)
-    const result = (reply: Reply) => (noted(reply, slots, call) as Reply[]).map((each, i) => recordOf(stored[i]!, each))
-    return this.#requests.run({ command, slot, to, kind: 'read', result, ended: undefined }, call)
+    const route = isReplicaRead(level) ? 'owner' : this.#routeOf(slots)
+    const decode = (reply: Reply) =>
+      (unwrapSessionReply(reply, slots, call) as Reply[]).map((each, i) => recordOf(stored[i]!, each))
+    return this.#requests.run({ command, slot, route, kind: 'read', decode, onEnd: undefined }, call)
   }
 
   /**
@@ -135,27 +136,27 @@ export class Client implements AsyncDisposable {
     if (operations.length > operationsMax)
       throw new CaskadeError('CASKADE_TOO_LARGE', `a write has at most ${operationsMax} operations: split it`)
     const slots = operations.map(({ key }) => slotOf(bytesOf(key)))
-    const slot = highest(slots)
+    const slot = highestSlot(slots)
     const args: Argument[] = ['CASKADE.WRITE']
     for (const operation of operations) {
       checkLength('a value', operation.value ?? '', valueBytesMax)
       pushOperation(args, operation)
     }
     const writes = operations.some(({ type }) => type !== 'check')
-    const token = writes ? lanes?.take(slot) : undefined
+    const token = writes ? lanes?.acquire(slot) : undefined
     args.push(levelOf(call), call.session ? 0 : '', token?.lane ?? '', token?.serial ?? '', 0)
     const command = encodeCommand(args)
     checkLength('a write', command, commandBytesMax)
     const kind = token ? 'write with token' : writes ? 'write' : 'read'
-    const result = (reply: Reply) => {
-      const version = noted(reply, slots, call) as number
+    const decode = (reply: Reply) => {
+      const version = unwrapSessionReply(reply, slots, call) as number
       return version < 0 ? undefined : version
     }
-    return this.#requests.run({ command, slot, to: this.#wayTo(slots), kind, result, ended: token?.release }, call)
+    return this.#requests.run({ command, slot, route: this.#routeOf(slots), kind, decode, onEnd: token?.release }, call)
   }
 
   /** A command over several partitions is a transaction, which takes longer. */
-  #wayTo(slots: readonly number[]): 'leader' | 'spare' {
+  #routeOf(slots: readonly number[]): 'leader' | 'spare' {
     const map = this.#map
     return slots.length === 1 || slots.every((slot) => map.partitionOf(slot) === map.partitionOf(slots[0]!))
       ? 'leader'
@@ -172,13 +173,13 @@ export class Client implements AsyncDisposable {
     const form = [options.reverse ? 'reverse' : 'forward', options.keysOnly ? 'keys' : 'values']
     let left = Math.ceil(options.limit ?? Number.POSITIVE_INFINITY)
     for (let after: Argument = ''; bounds !== undefined && left > 0; ) {
-      const reply = await this.#ask(
-        ['CASKADE.SCAN', ...bounds, after, Math.min(left, recordsAtOnce), ...form],
+      const reply = await this.#request(
+        ['CASKADE.SCAN', ...bounds, after, Math.min(left, batchRecordsMax), ...form],
         'read',
         call,
       )
-      const [last, ...found] = reply as [Buffer, ...[Buffer, Reply][]]
-      const records = found.slice(0, left).map(([key, record]) => recordOf(key, record)!)
+      const [last, ...entries] = reply as [Buffer, ...[Buffer, Reply][]]
+      const records = entries.slice(0, left).map(([key, record]) => recordOf(key, record)!)
       for (const { key, version, context } of records)
         if (context === undefined) call.session?.saw(slotOf(key), version)
       yield records
@@ -198,14 +199,14 @@ export class Client implements AsyncDisposable {
     checkCall(call)
     const bounds = boundsOf(range)
     if (bounds === undefined) return
-    const isAlone = this.#map.hello.epoch === 0
+    const isStandalone = this.#map.hello.epoch === 0
     const slot = anySlot()
-    const poll = (handle: string) => this.#ask(['CASKADE.CLEAR', ...bounds, handle], 'read', call, slot)
+    const poll = (handle: string) => this.#request(['CASKADE.CLEAR', ...bounds, handle], 'read', call, slot)
     // A session needs the version of each deletion.
-    let reply = isAlone || call.session !== undefined ? undefined : await this.#clears.run(poll)
+    let reply = isStandalone || call.session !== undefined ? undefined : await this.#clears.run(poll)
     // Without a handle a cluster deletes nothing. It checks the right to delete all keys, and logs who does.
-    if (isAlone || bounds[1] === '')
-      reply ??= await this.#ask(['CASKADE.CLEAR', ...bounds], isAlone ? 'write' : 'read', call)
+    if (isStandalone || bounds[1] === '')
+      reply ??= await this.#request(['CASKADE.CLEAR', ...bounds], isStandalone ? 'write' : 'read', call)
     if (reply === 1) return
     for await (const records of this.pages({ ...range, keysOnly: true }, call))
       await Promise.all(records.map(({ key }) => this.write([{ type: 'delete', key }], call)))
@@ -221,7 +222,7 @@ export class Client implements AsyncDisposable {
     slot?: number,
   ): Promise<unknown> {
     checkCall(call)
-    return this.#ask(args, 'read', call, slot)
+    return this.#request(args, 'read', call, slot)
   }
 
   /** For `@caskade/backup`: by partition, the number of its leader as last heard. Empty for a node alone. */
@@ -229,7 +230,7 @@ export class Client implements AsyncDisposable {
     return this.#map.hello.owners?.map(([leader]) => leader!) ?? []
   }
 
-  #ask(
+  #request(
     args: readonly Argument[] | Uint8Array,
     kind: 'read' | 'write',
     call: CallOptions,
@@ -237,8 +238,8 @@ export class Client implements AsyncDisposable {
   ): Promise<Reply> {
     const command =
       args instanceof Uint8Array ? Buffer.from(args.buffer, args.byteOffset, args.length) : encodeCommand(args)
-    const to = kind === 'read' ? 'spare' : 'leader'
-    return this.#requests.run({ command, slot, to, kind, result: (reply) => reply }, call)
+    const route = kind === 'read' ? 'spare' : 'leader'
+    return this.#requests.run({ command, slot, route, kind, decode: (reply) => reply }, call)
   }
 
   /**
@@ -251,7 +252,7 @@ export class Client implements AsyncDisposable {
     if (this.#closing !== undefined) throw closed()
     const watch: Watch = new Watch(this.#map, Buffer.from(prefix), call, () => this.#watches.delete(watch))
     this.#watches.add(watch)
-    this.#requests.holdUntil(watch.begun)
+    this.#requests.holdUntil(watch.ready)
     return watch
   }
 
@@ -264,7 +265,7 @@ export class Client implements AsyncDisposable {
   /** Indexes on the values of JSON records. Their queries go to the leaders. */
   indexes(call: CallOptions = {}): StoreIndexes {
     checkCall(call)
-    return indexRequests((args) => this.#ask(args, 'read', call))
+    return indexRequests((args) => this.#request(args, 'read', call))
   }
 
   /** Waits for the requests that are under way. */
@@ -290,12 +291,12 @@ function bytesOf(key: Key): Uint8Array {
 const anySlot = (): number => Math.floor(Math.random() * slotCount)
 const slotOf = (key: Uint8Array) => slotOfKey(key, 0, key.length)
 /** A transaction runs in the highest of its partitions. */
-const highest = (slots: readonly number[]) => slots.reduce((a, b) => Math.max(a, b))
+const highestSlot = (slots: readonly number[]) => slots.reduce((a, b) => Math.max(a, b))
 const levelOf = ({ consistency, session }: CallOptions) => consistency ?? (session ? 'session' : '')
-const isForAnyOwner = (level: string | number) => level === 'session' || level === 'eventual' || level === 'one'
+const isReplicaRead = (level: string | number) => level === 'session' || level === 'eventual' || level === 'one'
 
 /** In a cluster, a reply to a session comes with a version. Returns the reply without it. */
-function noted(reply: Reply, slots: readonly number[], { session }: CallOptions): Reply {
+function unwrapSessionReply(reply: Reply, slots: readonly number[], { session }: CallOptions): Reply {
   if (session === undefined || !Array.isArray(reply) || typeof reply[0] !== 'number') return reply
   for (const slot of slots) session.saw(slot, reply[0])
   return reply[1]!

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type CaskadeError, slotCount } from '@caskade/engine'
-import { type Connection, keepingAlive, silenceMs } from './connection.js'
+import { type Connection, keepProcessAlive, replyTimeoutMs } from './connection.js'
 import { closed, hasCode, unavailable } from './errors.js'
 import { type CallOptions, type ClientOptions, defaultTimeoutMs } from './options.js'
 import { Pool } from './pool.js'
@@ -32,10 +32,10 @@ export class ClusterMap {
   /** By partition. `undefined`: its address is not known. */
   #leaders: readonly (Pool | undefined)[] = []
   /** By partition: the owners in the client's zone, or else all. */
-  #near: readonly (readonly (Pool | undefined)[])[] = []
-  readonly #asked = new Set<Pool>()
+  #nearReplicas: readonly (readonly (Pool | undefined)[])[] = []
+  readonly #refreshing = new Set<Pool>()
   #refreshAtMs = performance.now() + refreshMs
-  #turn = 0
+  #roundRobin = 0
 
   constructor(seeds: readonly string[], options: ClientOptions) {
     this.#options = options
@@ -53,7 +53,7 @@ export class ClusterMap {
     }
     signal?.addEventListener('abort', end)
     try {
-      await keepingAlive(this.#greet(connections)).finally(end)
+      await keepProcessAlive(this.#handshake(connections)).finally(end)
       signal?.throwIfAborted()
     } catch (failure) {
       signal?.throwIfAborted()
@@ -67,10 +67,11 @@ export class ClusterMap {
   }
 
   /** If the first to answer is alone, the others get some time to tell of a cluster. */
-  async #greet(connections: readonly Connection[]): Promise<void> {
-    const answers = connections.map((connection) => connection.ask('CASKADE.HELLO', ''))
-    await Promise.any(answers)
-    if (this.hello.epoch === 0) await Promise.race([Promise.allSettled(answers), sleep(silenceMs, 0, { ref: false })])
+  async #handshake(connections: readonly Connection[]): Promise<void> {
+    const replies = connections.map((connection) => connection.request('CASKADE.HELLO', ''))
+    await Promise.any(replies)
+    if (this.hello.epoch === 0)
+      await Promise.race([Promise.allSettled(replies), sleep(replyTimeoutMs, 0, { ref: false })])
   }
 
   partitionOf(slot: number): number {
@@ -84,55 +85,55 @@ export class ClusterMap {
 
   leaderOf(slot: number): Pool {
     const leader = this.#leaders[this.partitionOf(slot)]
-    return isUsable(leader) ? leader : this.#anyFor(slot)
+    return isUsable(leader) ? leader : this.#fallbackFor(slot)
   }
 
   /** They take turns. */
-  ownerOf(slot: number): Pool {
-    const owners = this.#near[this.partitionOf(slot)]?.filter(isUsable) ?? []
-    return owners[this.#turn++ % owners.length] ?? this.leaderOf(slot)
+  replicaOf(slot: number): Pool {
+    const replicas = this.#nearReplicas[this.partitionOf(slot)]?.filter(isUsable) ?? []
+    return replicas[this.#roundRobin++ % replicas.length] ?? this.leaderOf(slot)
   }
 
   /** The same node for the same slot, so that its requests stay in order. If none is up, all take turns. */
-  #anyFor(slot: number): Pool {
+  #fallbackFor(slot: number): Pool {
     const all = [...this.#pools.values()]
     const up = all.filter(({ state }) => state === 'up')
-    return up[slot % up.length] ?? all.find(isUsable) ?? all[this.#turn++ % all.length]!
+    return up[slot % up.length] ?? all.find(isUsable) ?? all[this.#roundRobin++ % all.length]!
   }
 
   /** From time to time, asks one node for news, and tries those again that are not up. */
   refreshIfDue(nowMs: number): void {
     if (nowMs < this.#refreshAtMs) return
     this.#refreshAtMs = nowMs + refreshMs
-    const chosen = this.#anyFor(Math.floor(Math.random() * slotCount))
-    for (const pool of this.#pools.values()) if (pool === chosen || pool.state !== 'up') void this.#ask(pool)
+    const chosen = this.#fallbackFor(Math.floor(Math.random() * slotCount))
+    for (const pool of this.#pools.values()) if (pool === chosen || pool.state !== 'up') void this.#refresh(pool)
   }
 
-  async #ask(pool: Pool): Promise<void> {
-    if (this.#asked.has(pool)) return
-    this.#asked.add(pool)
+  async #refresh(pool: Pool): Promise<void> {
+    if (this.#refreshing.has(pool)) return
+    this.#refreshing.add(pool)
     try {
-      this.#heard(pool, await pool.spare.ask('CASKADE.HELLO', this.hello.epoch))
+      this.#onHello(pool, await pool.secondary.request('CASKADE.HELLO', this.hello.epoch))
     } catch {
       pool.state = 'down'
     }
-    this.#asked.delete(pool)
+    this.#refreshing.delete(pool)
   }
 
-  #heard(pool: Pool, reply: Reply): void {
+  #onHello(pool: Pool, reply: Reply): void {
     const hello: Hello = JSON.parse(String(reply))
-    const isSame = this.hello?.nodes.some(({ id }) => hello.nodes.some((node) => node.id === id))
-    if (!isSame && !this.#mayBeginAnew(pool, hello)) {
+    const isSameCluster = this.hello?.nodes.some(({ id }) => hello.nodes.some((node) => node.id === id))
+    if (!isSameCluster && !this.#maySwitchCluster(pool, hello)) {
       const error = unavailable(`${pool.address} is not of the same cluster as the other nodes`)
       pool.state = 'down'
       pool.close(error)
       throw error
     }
     // The nodes that were used so far have to show that they belong to the new cluster.
-    if (!isSame) for (const other of this.#pools.values()) if (other.state === 'up') other.state = 'down'
+    if (!isSameCluster) for (const other of this.#pools.values()) if (other.state === 'up') other.state = 'down'
     pool.state = 'up'
     pool.isConfirmed = true
-    if (hello.owners !== undefined && (!isSame || hello.epoch > this.hello.epoch))
+    if (hello.owners !== undefined && (!isSameCluster || hello.epoch > this.hello.epoch))
       this.#adopt(pool, hello, hello.owners)
   }
 
@@ -141,24 +142,24 @@ export class ClusterMap {
    * lead to the wrong machine, and a member that has lost its data may run alone. So among several seeds, a cluster
    * counts before a node that is alone.
    */
-  #mayBeginAnew(pool: Pool, { epoch }: Hello): boolean {
+  #maySwitchCluster(pool: Pool, { epoch }: Hello): boolean {
     if (!this.#seeds.includes(pool)) return false
     if (this.hello === undefined) return true
-    const wasAlone = this.hello.epoch === 0
-    if (this.#seeds.length > 1 && wasAlone !== (epoch === 0)) return wasAlone
+    const wasStandalone = this.hello.epoch === 0
+    if (this.#seeds.length > 1 && wasStandalone !== (epoch === 0)) return wasStandalone
     return this.#leaders.every((leader) => leader === pool || !isUsable(leader))
   }
 
-  #adopt(from: Pool, hello: Hello, owners: NonNullable<Hello['owners']>): void {
+  #adopt(from: Pool, hello: Hello, replicas: NonNullable<Hello['owners']>): void {
     this.hello = hello
     const pools = new Map(
       hello.nodes.map(({ number, address }) => [number, address ? this.#poolAt(address) : undefined]),
     )
     const inZone = hello.nodes.filter(({ zone }) => zone === this.#options.zone).map(({ number }) => number)
-    this.#leaders = owners.length === 0 ? [from] : owners.map(([leader]) => pools.get(leader!))
-    this.#near = owners.map((all) => {
-      const near = all.filter((owner) => inZone.includes(owner))
-      return (near.length > 0 ? near : all).map((owner) => pools.get(owner))
+    this.#leaders = replicas.length === 0 ? [from] : replicas.map(([leader]) => pools.get(leader!))
+    this.#nearReplicas = replicas.map((all) => {
+      const near = all.filter((replica) => inZone.includes(replica))
+      return (near.length > 0 ? near : all).map((replica) => pools.get(replica))
     })
     const needed = new Set([...this.#seeds, ...pools.values()])
     for (const pool of this.#pools.values()) {
@@ -169,7 +170,8 @@ export class ClusterMap {
   }
 
   #poolAt(address: string): Pool {
-    const pool = this.#pools.get(address) ?? new Pool(address, this.#options, (from, hello) => this.#heard(from, hello))
+    const pool =
+      this.#pools.get(address) ?? new Pool(address, this.#options, (from, hello) => this.#onHello(from, hello))
     this.#pools.set(address, pool)
     return pool
   }

@@ -1,43 +1,43 @@
 import { Socket } from 'node:net'
 import { CaskadeError } from '@caskade/engine'
 import { errorOf, unavailable } from './errors.js'
-import { type ClientOptions, presentCredentials } from './options.js'
+import { type ClientOptions, currentCredentials } from './options.js'
 import { type Argument, type Encoded, ErrorReply, encodeCommand, type Reply, ReplyReader } from './resp.js'
 import { connectTo, type Target } from './target-socket.js'
 
-/** A command and who waits for its reply. Unless it is left out, it gets one call of `answered` or `failed`. */
+/** A command and who waits for its reply. Unless it is left out, it gets one call of `onReply` or `onFailure`. */
 export interface Exchange {
   /** While it is the next to be answered, the node may be silent for so long. */
-  readonly silenceMs: number
+  readonly replyTimeoutMs: number
   /** The command is sent now. `undefined`: leave it out. */
-  take(): Encoded | undefined
-  answered(reply: Reply): void
-  /** The connection has ended, before or after `take`. */
-  failed(error: CaskadeError): void
+  takeCommand(): Encoded | undefined
+  onReply(reply: Reply): void
+  /** The connection has ended, before or after `takeCommand`. */
+  onFailure(error: CaskadeError): void
 }
 
 export interface ConnectionOptions {
-  /** For the greeting, and for `ask`. */
-  readonly silenceMs: number
+  /** For the greeting, and for `request`. */
+  readonly replyTimeoutMs: number
   /** Without its `tls`: no TLS. */
   readonly client: ClientOptions
   /** Gets the reply to CASKADE.HELLO. If it throws, nothing is sent. */
-  greeted(hello: Reply): void
-  failed(): void
+  onHello(hello: Reply): void
+  onFailure(): void
   /** The address may lead to another cluster, so a refused login says nothing about the credentials. */
   readonly isUnconfirmed?: boolean
 }
 
 /** After so long without an answer, another node is tried. */
-export const silenceMs = 2000
-const lookEveryMs = 250
+export const replyTimeoutMs = 2000
+const checkEveryMs = 250
 /** So many commands are sent without waiting for the end of the turn: the node works on them while others are made. */
-const commandsAtOnce = 64
+const flushCommandsMax = 64
 
 /** Renewed credentials that are of no use fail the socket, because nobody could catch an error of a later attempt. */
 function openSocket(host: string, port: number, client: ClientOptions): { socket: Socket; password: string } {
   try {
-    const { password = '', tls } = presentCredentials(client)
+    const { password = '', tls } = currentCredentials(client)
     return { socket: connectTo({ host, port, tls: tls as Target['tls'] }), password }
   } catch (error) {
     if (client.credentials === undefined) throw error
@@ -53,27 +53,27 @@ export class Connection {
   readonly #options: ConnectionOptions
   readonly #socket: Socket
   readonly #timer: NodeJS.Timeout
-  /** Those before `#answered` have their replies, those before `#sent` were sent. `undefined`: done, or left out. */
+  /** Those before `#replied` have their replies, those before `#sent` were sent. `undefined`: done, or left out. */
   #exchanges: (Exchange | undefined)[] = []
-  #answered = 0
+  #replied = 0
   #sent = 0
   /** So many may be sent: only the greeting at first. */
   #allowed: number
   #isFlushDue = false
-  /** Counted by `#look`, so that a pause of this process is not taken for one of the node. */
-  #silentMs = 0
+  /** Counted by `#checkTimeout`, so that a pause of this process is not taken for one of the node. */
+  #waitedMs = 0
 
   constructor(address: string, options: ConnectionOptions) {
     this.#address = address
     this.#options = options
     const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(address)!
-    const reader = new ReplyReader((reply) => this.#take(reply))
+    const reader = new ReplyReader((reply) => this.#handleReply(reply))
     const { socket, password } = openSocket(host!, Number(port), options.client)
     this.#socket = socket
       .setKeepAlive(true, 60_000)
       .unref()
       .on('data', (chunk) => {
-        this.#silentMs = 0
+        this.#waitedMs = 0
         try {
           reader.add(chunk)
         } catch (error) {
@@ -83,38 +83,43 @@ export class Connection {
       .on('drain', this.#flush)
       .on('error', (error) => this.#fail(error))
       .on('close', () => this.#fail(new Error('the node has closed the connection')))
-    this.#timer = setInterval(() => this.#look(), lookEveryMs).unref()
+    this.#timer = setInterval(() => this.#checkTimeout(), checkEveryMs).unref()
     this.#allowed = options.client.user || password ? 2 : 1
-    this.#greet(password).catch((error: Error) => this.#fail(error))
+    this.#handshake(password).catch((error: Error) => this.#fail(error))
   }
 
-  async #greet(password: string): Promise<void> {
+  async #handshake(password: string): Promise<void> {
     const { user } = this.#options.client
     const [, hello] = await Promise.all([
-      (user || password) && this.ask('AUTH', user || 'default', password),
-      this.ask('CASKADE.HELLO', ''),
+      (user || password) && this.request('AUTH', user || 'default', password),
+      this.request('CASKADE.HELLO', ''),
     ])
-    this.#options.greeted(hello)
+    this.#options.onHello(hello)
     this.#allowed = Number.POSITIVE_INFINITY
     this.#flush()
   }
 
   /** Commands without a reply. */
-  get load(): number {
-    return this.#exchanges.length - this.#answered
+  get pendingCount(): number {
+    return this.#exchanges.length - this.#replied
   }
 
   /** One attempt. An error reply rejects. */
-  ask(...args: Argument[]): Promise<Reply> {
-    return new Promise((resolve, failed) => {
-      const answered = (reply: Reply) => (reply instanceof ErrorReply ? failed(errorOf(reply)) : resolve(reply))
-      this.send({ silenceMs: this.#options.silenceMs, take: () => encodeCommand(args), answered, failed })
+  request(...args: Argument[]): Promise<Reply> {
+    return new Promise((resolve, onFailure) => {
+      const onReply = (reply: Reply) => (reply instanceof ErrorReply ? onFailure(errorOf(reply)) : resolve(reply))
+      this.send({
+        replyTimeoutMs: this.#options.replyTimeoutMs,
+        takeCommand: () => encodeCommand(args),
+        onReply,
+        onFailure,
+      })
     })
   }
 
   send(exchange: Exchange): void {
-    if (this.error !== undefined) exchange.failed(this.error)
-    else if (this.#exchanges.push(exchange) - this.#sent === commandsAtOnce) this.#flush()
+    if (this.error !== undefined) exchange.onFailure(this.error)
+    else if (this.#exchanges.push(exchange) - this.#sent === flushCommandsMax) this.#flush()
     else if (!this.#isFlushDue) {
       this.#isFlushDue = true
       process.nextTick(this.#flush)
@@ -124,7 +129,8 @@ export class Connection {
   readonly #flush = (): void => {
     this.#isFlushDue = false
     const end = Math.min(this.#exchanges.length, this.#allowed)
-    while (this.#sent < end && !this.#socket.writableNeedDrain) this.#write(Math.min(end, this.#sent + commandsAtOnce))
+    while (this.#sent < end && !this.#socket.writableNeedDrain)
+      this.#write(Math.min(end, this.#sent + flushCommandsMax))
   }
 
   #write(end: number): void {
@@ -132,7 +138,7 @@ export class Connection {
     let text = ''
     socket.cork()
     for (; this.#sent < end; this.#sent++) {
-      const command = this.#exchanges[this.#sent]!.take()
+      const command = this.#exchanges[this.#sent]!.takeCommand()
       if (command === undefined) this.#exchanges[this.#sent] = undefined
       else if (typeof command === 'string') text += command
       else {
@@ -146,32 +152,32 @@ export class Connection {
     this.#skipDone()
   }
 
-  #take(reply: Reply): void {
-    if (this.#answered >= this.#sent) throw new Error('a reply has come without a command')
-    const exchange = this.#exchanges[this.#answered]!
-    this.#exchanges[this.#answered] = undefined
+  #handleReply(reply: Reply): void {
+    if (this.#replied >= this.#sent) throw new Error('a reply has come without a command')
+    const exchange = this.#exchanges[this.#replied]!
+    this.#exchanges[this.#replied] = undefined
     this.#skipDone()
-    exchange.answered(reply)
+    exchange.onReply(reply)
   }
 
   #skipDone(): void {
-    while (this.#answered < this.#sent && this.#exchanges[this.#answered] === undefined) this.#answered++
+    while (this.#replied < this.#sent && this.#exchanges[this.#replied] === undefined) this.#replied++
   }
 
-  #look(): void {
-    const next = this.#exchanges[this.#answered]
-    this.#silentMs = next === undefined ? 0 : this.#silentMs + lookEveryMs
-    if (next !== undefined && this.#silentMs > next.silenceMs)
-      this.#fail(new Error(`no answer for ${next.silenceMs} ms`))
-    this.#exchanges.splice(0, this.#answered)
-    this.#sent -= this.#answered
-    this.#allowed -= this.#answered
-    this.#answered = 0
+  #checkTimeout(): void {
+    const next = this.#exchanges[this.#replied]
+    this.#waitedMs = next === undefined ? 0 : this.#waitedMs + checkEveryMs
+    if (next !== undefined && this.#waitedMs > next.replyTimeoutMs)
+      this.#fail(new Error(`no answer for ${next.replyTimeoutMs} ms`))
+    this.#exchanges.splice(0, this.#replied)
+    this.#sent -= this.#replied
+    this.#allowed -= this.#replied
+    this.#replied = 0
   }
 
   #fail(error: Error): void {
     if (this.error !== undefined) return
-    this.#options.failed()
+    this.#options.onFailure()
     // With several addresses of a host, there is only a code.
     const { code, reason } = error as NodeJS.ErrnoException & { reason?: unknown }
     const text = code?.startsWith('ERR_SSL_') ? `TLS has failed: ${reason}` : error.message || code
@@ -185,13 +191,13 @@ export class Connection {
     this.error ??= error
     clearInterval(this.#timer)
     this.#socket.destroy()
-    this.#sent = this.#answered = 0
-    for (const exchange of this.#exchanges.splice(0)) exchange?.failed(error)
+    this.#sent = this.#replied = 0
+    for (const exchange of this.#exchanges.splice(0)) exchange?.onFailure(error)
   }
 }
 
 /** Connections do not keep the process alive. This does, until the promise is settled. */
-export function keepingAlive<T>(promise: Promise<T>): Promise<T> {
+export function keepProcessAlive<T>(promise: Promise<T>): Promise<T> {
   const timer = setInterval(() => {}, 60_000)
   return promise.finally(() => clearInterval(timer))
 }

@@ -8,7 +8,7 @@ import {
   slotCount,
 } from '@caskade/engine'
 import type { ClusterMap } from './cluster-map.js'
-import { type Connection, keepingAlive, silenceMs } from './connection.js'
+import { type Connection, keepProcessAlive, replyTimeoutMs } from './connection.js'
 import { closed, hasCode } from './errors.js'
 import { type CallOptions, defaultTimeoutMs } from './options.js'
 import type { Argument, Reply } from './resp.js'
@@ -33,19 +33,19 @@ export class HistoryRequests {
     return {
       set: async (settings) => {
         checkHistorySettings(settings)
-        await this.#ask(settings === false ? ['OFF'] : ['ON', settings.keepMs ?? '', settings.bytesMax ?? ''], call)
+        await this.#request(settings === false ? ['OFF'] : ['ON', settings.keepMs ?? '', settings.bytesMax ?? ''], call)
       },
-      status: async () => JSON.parse(String(await this.#ask(['STATUS'], call))),
+      status: async () => JSON.parse(String(await this.#request(['STATUS'], call))),
       read: async ({ since, prefix = '', database = '', limit = '', waitMs = 0, signal = call.signal }) => {
         // A blank is no cursor either, and the empty argument means none.
         const args = ['READ', since === '' ? ' ' : (since ?? ''), prefix, database, limit, Math.min(waitMs, waitMsMax)]
-        return decodeHistoryPage((await this.#ask(args, { ...call, signal }).catch(withOldest)) as Buffer)
+        return decodeHistoryPage((await this.#request(args, { ...call, signal }).catch(withOldest)) as Buffer)
       },
     }
   }
 
   /** Each of these requests may be repeated. */
-  async #ask(args: readonly Argument[], { timeoutMs = defaultTimeoutMs, signal }: CallOptions): Promise<Reply> {
+  async #request(args: readonly Argument[], { timeoutMs = defaultTimeoutMs, signal }: CallOptions): Promise<Reply> {
     for (const deadlineMs = performance.now() + timeoutMs; ; await sleep(retryMs)) {
       signal?.throwIfAborted()
       if (this.#isClosed) throw closed()
@@ -55,7 +55,7 @@ export class HistoryRequests {
       this.#busy.add(connection)
       signal?.addEventListener('abort', abort)
       try {
-        return await keepingAlive(connection.ask('CASKADE.HISTORY', ...args))
+        return await keepProcessAlive(connection.request('CASKADE.HISTORY', ...args))
       } catch (error) {
         signal?.throwIfAborted()
         if (!hasCode(error, 'CASKADE_UNAVAILABLE')) throw error
@@ -74,7 +74,7 @@ export class HistoryRequests {
   #connection(): Connection {
     const idle = this.#idle.pop()
     if (idle !== undefined && idle.error === undefined) return idle
-    return this.#map.leaderOf(Math.floor(Math.random() * slotCount)).open(waitMsMax + silenceMs)
+    return this.#map.leaderOf(Math.floor(Math.random() * slotCount)).open(waitMsMax + replyTimeoutMs)
   }
 
   close(): void {

@@ -10,7 +10,7 @@ import { recordOf } from './records.js'
 import type { Argument, Reply } from './resp.js'
 
 /** Asks any node. Each of these requests may be repeated. */
-type Ask = (args: readonly Argument[]) => Promise<Reply>
+type SendCommand = (args: readonly Argument[]) => Promise<Reply>
 
 const pageRecordsMax = 1000
 const cursorOf = (reply: Buffer) => (reply.length === 0 ? {} : { cursor: reply.toString() })
@@ -28,28 +28,28 @@ function entryOf([key, reply]: [Buffer, Reply]): Entry {
   return { key, value, tag, version, expiresAt, sequence: 0, writtenAt: 0 }
 }
 
-export const indexRequests = (ask: Ask): StoreIndexes => ({
+export const indexRequests = (send: SendCommand): StoreIndexes => ({
   async create(name, definition) {
     checkIndexDefinition(name, definition)
-    return (await ask(['CASKADE.INDEX', 'CREATE', name, definition.prefix ?? '', ...definition.paths])) === 1
+    return (await send(['CASKADE.INDEX', 'CREATE', name, definition.prefix ?? '', ...definition.paths])) === 1
   },
   async drop(name) {
     checkIndexName(name)
-    return (await ask(['CASKADE.INDEX', 'DROP', name])) === 1
+    return (await send(['CASKADE.INDEX', 'DROP', name])) === 1
   },
-  list: async () => JSON.parse(String(await ask(['CASKADE.INDEX', 'LIST']))),
+  list: async () => JSON.parse(String(await send(['CASKADE.INDEX', 'LIST']))),
   async query(name, query = {}) {
     checkIndexName(name)
     checkIndexQuery(query)
-    const [cursor, ...found] = (await ask(['CASKADE.QUERY', name, ...queryArguments(query)])) as [
+    const [cursor, ...entries] = (await send(['CASKADE.QUERY', name, ...queryArguments(query)])) as [
       Buffer,
       ...[Buffer, Reply][],
     ]
-    return { entries: found.map(entryOf), ...cursorOf(cursor) }
+    return { entries: entries.map(entryOf), ...cursorOf(cursor) }
   },
   async check(name, from) {
     checkIndexName(name)
-    const reply = await ask(['CASKADE.INDEX', 'CHECK', name, ...(from === undefined ? [] : [from])])
+    const reply = await send(['CASKADE.INDEX', 'CHECK', name, ...(from === undefined ? [] : [from])])
     const [cursor, records, entries, missing, extra] = reply as [Buffer, number, number, Buffer[], Buffer[]]
     return { records, entries, missing, extra, ...cursorOf(cursor) }
   },

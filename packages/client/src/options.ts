@@ -64,7 +64,7 @@ const [plainPort, tlsPort] = [7379, 9379]
 export function checkCallOptions(options: CallOptions): void {
   checkCall(options)
   const { timeoutMs: _timeoutMs, signal: _signal, consistency: _consistency, session: _session, ...unknown } = options
-  refuseAny(unknown)
+  refuseUnknown(unknown)
 }
 
 /** For each call: only the types of the options that there are. */
@@ -84,7 +84,7 @@ export function checkCall(options: CallOptions): void {
 export function checkClientOptions(options: ClientOptions): void {
   checkOptionsObject('connect', options)
   const { user, password, retryWrites, poolSize, pendingBytesMax, zone, tls, credentials, ...unknown } = options
-  refuseAny(unknown)
+  refuseUnknown(unknown)
   if (credentials !== undefined && typeof credentials !== 'function')
     throw new TypeError(`credentials is a function, not ${kindOf(credentials)}`)
   if (tls !== undefined) checkTlsOptions(tls)
@@ -98,7 +98,7 @@ export function checkClientOptions(options: ClientOptions): void {
 function checkTlsOptions(options: TlsOptions): void {
   checkOptionsObject('tls', options)
   const { ca, cert, key, passphrase: _passphrase, servername: _servername, ...unknown } = options
-  refuseAny(unknown)
+  refuseUnknown(unknown)
   if ((cert === undefined) !== (key === undefined)) throw new TypeError('tls has both cert and key, or none of them')
   // Node would take a path for a list without authorities, and an empty text for its own list.
   for (const [name, given] of Object.entries({ ca, cert, key }))
@@ -120,7 +120,7 @@ export function withTlsOf(url: string, options: ClientOptions): ClientOptions {
 }
 
 /** What a new connection uses. */
-export function presentCredentials(options: ClientOptions): Pick<ClientOptions, 'password' | 'tls'> {
+export function currentCredentials(options: ClientOptions): Pick<ClientOptions, 'password' | 'tls'> {
   if (options.credentials === undefined) return options
   const given = options.credentials()
   if (given instanceof Promise) throw new TypeError('credentials returns { password, tls }, not a promise')
@@ -132,7 +132,7 @@ export function presentCredentials(options: ClientOptions): Pick<ClientOptions, 
 const needsTlsUrl = (): TypeError => new TypeError('the option tls needs a URL that begins with caskades://')
 const isTlsUrl = (url: string) => /^caskades:/i.test(url)
 
-function refuseAny(options: object): void {
+function refuseUnknown(options: object): void {
   for (const name in options) throw new TypeError(`there is no option ${name} for a server`)
 }
 

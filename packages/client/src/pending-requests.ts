@@ -2,9 +2,9 @@ import { CaskadeError } from '@caskade/engine'
 import type { ClusterMap } from './cluster-map.js'
 import { closed } from './errors.js'
 import type { CallOptions } from './options.js'
-import { type Plan, Request } from './request.js'
+import { Request, type RequestPlan } from './request.js'
 
-const lookEveryMs = 10
+const tickMs = 10
 const pauseMaxMs = 250
 
 /** The requests without a result: sends them, sends them again, and ends them at their deadlines and signals. */
@@ -30,15 +30,15 @@ export class PendingRequests {
     this.#bytesMax = bytesMax
   }
 
-  run<T>(plan: Plan<T>, call: CallOptions): Promise<T> {
+  run<T>(plan: RequestPlan<T>, call: CallOptions): Promise<T> {
     return new Promise((resolve, reject) => {
       const request = new Request(this, plan, call, resolve, reject)
       this.#add(request)
-      if (this.#onIdle !== undefined) request.giveUp(closed())
-      else if (call.signal?.aborted) request.giveUp(call.signal.reason)
+      if (this.#onIdle !== undefined) request.abort(closed())
+      else if (call.signal?.aborted) request.abort(call.signal.reason)
       else if (this.#bytes > this.#bytesMax && this.#all.size > 1) {
         const message = `requests without an answer take more than ${this.#bytesMax} bytes: await some, or raise pendingBytesMax`
-        request.giveUp(new CaskadeError('CASKADE_OVERLOADED', message))
+        request.abort(new CaskadeError('CASKADE_OVERLOADED', message))
       } else if (this.#holds > 0) this.#waiting.add(request)
       else this.#send(request)
     })
@@ -49,36 +49,36 @@ export class PendingRequests {
     this.#all.add(request)
     this.#bytes += bytes
     this.#expireAtMs = Math.min(this.#expireAtMs, deadlineMs)
-    this.#timer ??= setInterval(() => this.#look(), lookEveryMs)
+    this.#timer ??= setInterval(() => this.#tick(), tickMs)
     if (signal === undefined) return
-    const others = this.#bySignal.get(signal)
-    if (others === undefined) signal.addEventListener('abort', this.#aborted)
-    this.#bySignal.set(signal, (others ?? new Set<Request>()).add(request))
+    const signalRequests = this.#bySignal.get(signal)
+    if (signalRequests === undefined) signal.addEventListener('abort', this.#onAbort)
+    this.#bySignal.set(signal, (signalRequests ?? new Set<Request>()).add(request))
   }
 
-  ended(request: Request): void {
+  onEnd(request: Request): void {
     const { signal, bytes } = request
     this.#all.delete(request)
     if (this.#waiting.size > 0) this.#waiting.delete(request)
     this.#bytes -= bytes
     if (this.#all.size === 0) this.#onIdle?.()
     if (signal === undefined) return
-    const others = this.#bySignal.get(signal)!
-    others.delete(request)
-    if (others.size > 0) return
+    const signalRequests = this.#bySignal.get(signal)!
+    signalRequests.delete(request)
+    if (signalRequests.size > 0) return
     this.#bySignal.delete(signal)
-    signal.removeEventListener('abort', this.#aborted)
+    signal.removeEventListener('abort', this.#onAbort)
   }
 
-  readonly #aborted = ({ target }: Event): void => {
+  readonly #onAbort = ({ target }: Event): void => {
     const signal = target as AbortSignal
-    for (const request of this.#bySignal.get(signal) ?? []) request.giveUp(signal.reason)
+    for (const request of this.#bySignal.get(signal) ?? []) request.abort(signal.reason)
   }
 
   #send(request: Request): void {
-    const { to, slot } = request.plan!
-    const pool = to === 'owner' ? this.#map.ownerOf(slot) : this.#map.leaderOf(slot)
-    const connection = to === 'spare' ? pool.spare : pool.main
+    const { route, slot } = request.plan!
+    const pool = route === 'owner' ? this.#map.replicaOf(slot) : this.#map.leaderOf(slot)
+    const connection = route === 'spare' ? pool.secondary : pool.main
     connection.send(request)
   }
 
@@ -107,7 +107,7 @@ export class PendingRequests {
     for (const request of requests) this.#send(request)
   }
 
-  #look(): void {
+  #tick(): void {
     const nowMs = performance.now()
     if (nowMs >= this.#expireAtMs) {
       this.#expireAtMs = Number.POSITIVE_INFINITY

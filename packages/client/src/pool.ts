@@ -1,5 +1,5 @@
 import type { CaskadeError } from '@caskade/engine'
-import { Connection, silenceMs } from './connection.js'
+import { Connection, replyTimeoutMs } from './connection.js'
 import type { ClientOptions } from './options.js'
 import type { Reply } from './resp.js'
 
@@ -11,13 +11,13 @@ export class Pool {
   /** The user has named the address, or a node of the cluster has answered there. */
   isConfirmed = false
   readonly #options: ClientOptions
-  readonly #greeted: (pool: Pool, hello: Reply) => void
+  readonly #onHello: (pool: Pool, hello: Reply) => void
   readonly #connections: Connection[] = []
 
-  constructor(address: string, options: ClientOptions, greeted: (pool: Pool, hello: Reply) => void) {
+  constructor(address: string, options: ClientOptions, onHello: (pool: Pool, hello: Reply) => void) {
     this.address = address
     this.#options = options
-    this.#greeted = greeted
+    this.#onHello = onHello
   }
 
   /** For short commands. They run in the order in which they are sent. */
@@ -26,29 +26,29 @@ export class Pool {
   }
 
   /** For a command that would hold up those after it. */
-  get spare(): Connection {
+  get secondary(): Connection {
     const { poolSize = 4 } = this.#options
     let best = this.#at(Math.min(1, poolSize - 1))
-    for (let i = 2; i < poolSize && best.load > 0; i++)
-      if ((this.#connections[i]?.load ?? 0) < best.load) best = this.#at(i)
+    for (let i = 2; i < poolSize && best.pendingCount > 0; i++)
+      if ((this.#connections[i]?.pendingCount ?? 0) < best.pendingCount) best = this.#at(i)
     return best
   }
 
   #at(index: number): Connection {
     const connections = this.#connections
     if (connections[index] === undefined || connections[index].error !== undefined)
-      connections[index] = this.open(silenceMs)
+      connections[index] = this.open(replyTimeoutMs)
     return connections[index]
   }
 
   /** A connection beside the pool. The caller closes it. */
-  open(silenceMs: number): Connection {
+  open(replyTimeoutMs: number): Connection {
     return new Connection(this.address, {
-      silenceMs,
+      replyTimeoutMs,
       isUnconfirmed: !this.isConfirmed,
       client: this.#options,
-      greeted: (hello) => this.#greeted(this, hello),
-      failed: () => {
+      onHello: (hello) => this.#onHello(this, hello),
+      onFailure: () => {
         this.state = 'down'
       },
     })

@@ -1,25 +1,25 @@
 import { CaskadeError } from '@caskade/engine'
-import { type Exchange, silenceMs } from './connection.js'
+import { type Exchange, replyTimeoutMs } from './connection.js'
 import { errorOf, hasCode, unavailable } from './errors.js'
 import { type CallOptions, defaultTimeoutMs } from './options.js'
 import { type Encoded, ErrorReply, type Reply } from './resp.js'
 
 /** What to send, and where. */
-export interface Plan<T> {
+export interface RequestPlan<T> {
   readonly command: Encoded
   readonly slot: number
   /** `spare`: to the leader, on a connection for long commands. */
-  readonly to: 'leader' | 'owner' | 'spare'
+  readonly route: 'leader' | 'owner' | 'spare'
   /** A `write` without a token is sent again only if it surely has not run. */
   readonly kind: 'read' | 'write' | 'write with token'
-  readonly result: (reply: Reply) => T
+  readonly decode: (reply: Reply) => T
   /** Called when it has ended in any way. */
-  readonly ended?: (() => void) | undefined
+  readonly onEnd?: (() => void) | undefined
 }
 
-interface Owner {
+interface RequestTracker {
   retry(request: Request): void
-  ended(request: Request): void
+  onEnd(request: Request): void
 }
 
 /** Estimated memory of a request besides its command. */
@@ -33,82 +33,83 @@ export class Request<T = unknown> implements Exchange {
   readonly signal: AbortSignal | undefined
   readonly bytes: number
   /** `undefined`: it has ended. */
-  plan: Plan<T> | undefined
-  silenceMs: number
+  plan: RequestPlan<T> | undefined
+  replyTimeoutMs: number
   failures = 0
-  readonly #owner: Owner
+  readonly #tracker: RequestTracker
   readonly #timeoutMs: number
   readonly #resolve: (result: never) => void
   readonly #reject: (error: unknown) => void
-  #isUnderWay = false
+  #isInFlight = false
   /** An earlier attempt may have run, or may still run. */
   #mayHaveRun = false
   #lastError: CaskadeError | undefined
 
   constructor(
-    owner: Owner,
-    plan: Plan<T>,
+    tracker: RequestTracker,
+    plan: RequestPlan<T>,
     call: CallOptions,
     resolve: (result: T) => void,
     reject: (error: unknown) => void,
   ) {
-    this.#owner = owner
+    this.#tracker = tracker
     this.plan = plan
     this.#timeoutMs = call.timeoutMs ?? defaultTimeoutMs
     this.deadlineMs = performance.now() + this.#timeoutMs
     this.signal = call.signal
     this.bytes = requestBytes + plan.command.length
-    this.silenceMs =
+    this.replyTimeoutMs =
       plan.kind === 'write'
-        ? Math.max(silenceMs, this.#timeoutMs)
-        : silenceMs + Math.floor(plan.command.length / slowBytesPerMs)
+        ? Math.max(replyTimeoutMs, this.#timeoutMs)
+        : replyTimeoutMs + Math.floor(plan.command.length / slowBytesPerMs)
     this.#resolve = resolve
     this.#reject = reject
   }
 
-  take(): Encoded | undefined {
+  takeCommand(): Encoded | undefined {
     const { plan } = this
-    this.#isUnderWay = true
-    return this.#mayHaveRun && plan?.kind === 'write with token' ? markedAgain(plan.command) : plan?.command
+    this.#isInFlight = true
+    return this.#mayHaveRun && plan?.kind === 'write with token' ? markAsRetry(plan.command) : plan?.command
   }
 
-  answered(reply: Reply): void {
+  onReply(reply: Reply): void {
     if (this.plan === undefined) return
     if (reply instanceof ErrorReply) {
       const error = errorOf(reply)
-      this.#isUnderWay = error.code === 'CASKADE_UNCERTAIN'
-      if (/^(TRYAGAIN|UNCERTAIN) /.test(reply.text)) this.failed(error)
-      else this.giveUp(error)
+      this.#isInFlight = error.code === 'CASKADE_UNCERTAIN'
+      if (/^(TRYAGAIN|UNCERTAIN) /.test(reply.text)) this.onFailure(error)
+      else this.abort(error)
       return
     }
     try {
-      this.#resolve(this.plan.result(reply) as never)
+      this.#resolve(this.plan.decode(reply) as never)
       this.#end()
     } catch (error) {
-      this.giveUp(error)
+      this.abort(error)
     }
   }
 
-  failed(error: CaskadeError): void {
+  onFailure(error: CaskadeError): void {
     if (this.plan === undefined) return
     // The command may just need more time.
-    if (this.#isUnderWay) this.silenceMs = Math.max(silenceMs, Math.min(2 * this.silenceMs, this.#timeoutMs))
-    this.#mayHaveRun ||= this.#isUnderWay
-    this.#isUnderWay = false
+    if (this.#isInFlight)
+      this.replyTimeoutMs = Math.max(replyTimeoutMs, Math.min(2 * this.replyTimeoutMs, this.#timeoutMs))
+    this.#mayHaveRun ||= this.#isInFlight
+    this.#isInFlight = false
     this.#lastError = error
     this.failures++
-    if (error.code === 'CASKADE_UNAUTHORIZED' || (this.#mayHaveRun && this.plan.kind === 'write')) this.giveUp(error)
-    else this.#owner.retry(this)
+    if (error.code === 'CASKADE_UNAUTHORIZED' || (this.#mayHaveRun && this.plan.kind === 'write')) this.abort(error)
+    else this.#tracker.retry(this)
   }
 
   expire(): void {
     const last = this.#lastError
-    this.giveUp(unavailable(`no result within ${this.#timeoutMs} ms${last ? `: ${last.message}` : ''}`, last))
+    this.abort(unavailable(`no result within ${this.#timeoutMs} ms${last ? `: ${last.message}` : ''}`, last))
   }
 
   /** Any other error than `CASKADE_UNCERTAIN` promises that nothing was written. */
-  giveUp(error: unknown): void {
-    const isUncertain = this.plan!.kind !== 'read' && (this.#isUnderWay || this.#mayHaveRun)
+  abort(error: unknown): void {
+    const isUncertain = this.plan!.kind !== 'read' && (this.#isInFlight || this.#mayHaveRun)
     if (isUncertain && !hasCode(error, 'CASKADE_UNCERTAIN')) {
       const message = `the write may have been made, or may still be made: ${(error as Error)?.message ?? error}`
       this.#reject(new CaskadeError('CASKADE_UNCERTAIN', message, { cause: error }))
@@ -117,14 +118,14 @@ export class Request<T = unknown> implements Exchange {
   }
 
   #end(): void {
-    this.plan!.ended?.()
+    this.plan!.onEnd?.()
     this.plan = undefined
-    this.#owner.ended(this)
+    this.#tracker.onEnd(this)
   }
 }
 
 /** The last argument of CASKADE.WRITE becomes 1. */
-function markedAgain(command: Encoded): Encoded {
+function markAsRetry(command: Encoded): Encoded {
   const end = '1\r\n'
   return typeof command === 'string'
     ? command.slice(0, -end.length) + end

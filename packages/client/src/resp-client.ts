@@ -4,7 +4,7 @@ import type { Socket } from 'node:net'
 import { RespReader, respArray, respBulk, respError, respInteger, respNull } from './resp-reader.js'
 import { connectEventOf, connectTo, type Target } from './target-socket.js'
 
-type Words = readonly (string | Uint8Array)[]
+type Args = readonly (string | Uint8Array)[]
 
 /** A reply of RESP2. Its buffers are views of the received bytes. */
 export type RespValue<Failure> = Buffer | number | null | Failure | RespValue<Failure>[]
@@ -12,31 +12,31 @@ export type RespValue<Failure> = Buffer | number | null | Failure | RespValue<Fa
 /** A mark, a count of up to ten digits, and two ends of lines. */
 const frameBytesMax = 15
 
-export function encodeCommands(commands: readonly Words[]): Buffer {
-  let room = 0
-  for (const words of commands) {
-    room += frameBytesMax
-    for (const word of words) room += frameBytesMax + (typeof word === 'string' ? 3 : 1) * word.length
+export function encodeCommands(commands: readonly Args[]): Buffer {
+  let capacity = 0
+  for (const args of commands) {
+    capacity += frameBytesMax
+    for (const arg of args) capacity += frameBytesMax + (typeof arg === 'string' ? 3 : 1) * arg.length
   }
-  const bytes = Buffer.allocUnsafe(room)
+  const bytes = Buffer.allocUnsafe(capacity)
   let at = 0
   const endLine = () => {
     bytes[at++] = 13
     bytes[at++] = 10
   }
-  const header = (mark: number, count: number) => {
+  const header = (typeByte: number, count: number) => {
     const digits = `${count}`
-    bytes[at++] = mark
+    bytes[at++] = typeByte
     for (let i = 0; i < digits.length; i++) bytes[at++] = digits.charCodeAt(i)
     endLine()
   }
-  for (const words of commands) {
-    header(42, words.length)
-    for (const word of words) {
-      const own = typeof word === 'string' ? Buffer.from(word) : word
-      header(36, own.length)
-      bytes.set(own, at)
-      at += own.length
+  for (const args of commands) {
+    header(42, args.length)
+    for (const arg of args) {
+      const encoded = typeof arg === 'string' ? Buffer.from(arg) : arg
+      header(36, encoded.length)
+      bytes.set(encoded, at)
+      at += encoded.length
       endLine()
     }
   }
@@ -44,7 +44,7 @@ export function encodeCommands(commands: readonly Words[]): Buffer {
 }
 
 /** A command as client libraries send it. */
-export const encodeCommand = (words: Words): Buffer => encodeCommands([words])
+export const encodeCommand = (args: Args): Buffer => encodeCommands([args])
 
 /** The bulk strings of a reply, nested ones included, as latin1 text; null for a missing value. */
 export function stringsIn(reply: string): (string | null)[] {
@@ -66,7 +66,7 @@ export class RespClient {
   readonly #reader = new RespReader()
   #bytes: Buffer = Buffer.alloc(0)
   /** Free bytes behind `#bytes` in its buffer. */
-  #roomBytes = 0
+  #freeBytes = 0
   #wake: (() => void) | undefined
   closed = false
 
@@ -97,37 +97,37 @@ export class RespClient {
 
   /** The next `count` replies as the bytes they are, in latin1 text; fewer when the server closes. */
   async replies(count: number): Promise<string[]> {
-    const found: string[] = []
+    const replies: string[] = []
     let at = 0
-    while (found.length < count) {
+    while (replies.length < count) {
       const end = this.#reader.skip(this.#bytes, at, this.#bytes.length)
       if (end >= 0) {
-        found.push(this.#bytes.toString('latin1', at, end))
+        replies.push(this.#bytes.toString('latin1', at, end))
         at = end
       } else if (this.closed) {
         break
       } else {
-        await this.#more()
+        await this.#waitForData()
       }
     }
     this.#bytes = this.#bytes.subarray(at)
-    return found
+    return replies
   }
 
   /** The same as values. `errorOf` makes that of an error reply. */
   async values<Failure>(count: number, errorOf: (message: string) => Failure): Promise<RespValue<Failure>[]> {
     const reader = this.#reader
-    const found: RespValue<Failure>[] = []
+    const values: RespValue<Failure>[] = []
     /** Arrays that lack elements, the innermost last. */
     const open: { readonly elements: RespValue<Failure>[]; readonly count: number }[] = []
     let at = 0
-    while (found.length < count) {
+    while (values.length < count) {
       const end = reader.next(this.#bytes, at, this.#bytes.length)
       if (end < 0) {
         if (this.closed) break
         this.#bytes = this.#bytes.subarray(at)
         at = 0
-        await this.#more()
+        await this.#waitForData()
         continue
       }
       at = end
@@ -135,22 +135,22 @@ export class RespClient {
       else {
         let value = valueAt(reader, this.#bytes, errorOf)
         while (open.length > 0 && open.at(-1)!.elements.push(value) === open.at(-1)!.count) value = open.pop()!.elements
-        if (open.length === 0) found.push(value)
+        if (open.length === 0) values.push(value)
       }
     }
     this.#bytes = this.#bytes.subarray(at)
-    return found
+    return values
   }
 
   /** The reply to one command; empty when the server closes. */
-  async call(...words: (string | Uint8Array)[]): Promise<string> {
-    this.send(encodeCommand(words))
+  async call(...args: (string | Uint8Array)[]): Promise<string> {
+    this.send(encodeCommand(args))
     return (await this.replies(1))[0] ?? ''
   }
 
   /** Everything until the server closes. */
   async untilClosed(): Promise<string> {
-    while (!this.closed) await this.#more()
+    while (!this.closed) await this.#waitForData()
     return this.#bytes.toString('latin1')
   }
 
@@ -160,21 +160,21 @@ export class RespClient {
     const length = before.length + chunk.length
     if (before.length === 0) {
       this.#bytes = chunk
-      this.#roomBytes = 0
+      this.#freeBytes = 0
       return
     }
-    if (chunk.length <= this.#roomBytes) {
+    if (chunk.length <= this.#freeBytes) {
       this.#bytes = Buffer.from(before.buffer, before.byteOffset, length)
-      this.#roomBytes -= chunk.length
+      this.#freeBytes -= chunk.length
     } else {
       this.#bytes = Buffer.allocUnsafeSlow(2 * length).subarray(0, length)
-      this.#roomBytes = length
+      this.#freeBytes = length
       before.copy(this.#bytes)
     }
     chunk.copy(this.#bytes, before.length)
   }
 
-  async #more(): Promise<void> {
+  async #waitForData(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#wake = resolve
     })

@@ -23,8 +23,8 @@ test('values of both versions of the protocol', () => {
   expect(readAll(third)).toEqual([',1.5', '#t', '(123', '=txt:a', '!no', '%1', '+a', '~1', ':1', '>0'])
 })
 
-const whole = ['+OK\r\n', '-ERR no\r\n', ':12\r\n', '$5\r\nhello\r\n', '$-1\r\n', '_\r\n', '*2\r\n']
-test.each(whole)('%j is incomplete until its last byte', (text) => {
+const complete = ['+OK\r\n', '-ERR no\r\n', ':12\r\n', '$5\r\nhello\r\n', '$-1\r\n', '_\r\n', '*2\r\n']
+test.each(complete)('%j is incomplete until its last byte', (text) => {
   for (let length = 1; length < text.length; length++) expect(readAll(text.slice(0, length))).toEqual(['incomplete'])
 })
 

@@ -20,21 +20,21 @@ export class ErrorReply {
 /** The result shares no bytes with the arguments. */
 export function encodeCommand(args: readonly Argument[]): Encoded {
   let text = `*${args.length}\r\n`
-  let pieces: Uint8Array[] | undefined
+  let chunks: Uint8Array[] | undefined
   for (const arg of args) {
     if (arg === '') text += '$0\r\n\r\n'
     else if (typeof arg === 'number') text += `$${String(arg).length}\r\n${arg}\r\n`
     else if (typeof arg === 'string') text += `$${Buffer.byteLength(arg)}\r\n${arg}\r\n`
     else {
-      pieces ??= []
-      pieces.push(Buffer.from(`${text}$${arg.length}\r\n`), arg)
+      chunks ??= []
+      chunks.push(Buffer.from(`${text}$${arg.length}\r\n`), arg)
       text = '\r\n'
     }
   }
-  return pieces === undefined ? text : Buffer.concat([...pieces, Buffer.from(text)])
+  return chunks === undefined ? text : Buffer.concat([...chunks, Buffer.from(text)])
 }
 
-const mark = { simple: 0x2b, error: 0x2d, integer: 0x3a, bulk: 0x24, array: 0x2a }
+const typeByte = { simple: 0x2b, error: 0x2d, integer: 0x3a, bulk: 0x24, array: 0x2a }
 const lineBytesMax = 64 * 1024
 const depthMax = 8
 const notResp = 'the answer is not in the Redis protocol: is this the Redis port of a node?'
@@ -45,9 +45,9 @@ export class ReplyReader {
   /** Arrays that lack elements, the innermost last. */
   readonly #open: { readonly elements: Reply[]; readonly count: number }[] = []
   /** The beginning of a line or a value. */
-  #kept: Buffer[] = []
+  #partial: Buffer[] = []
   /** At least so many bytes of it have not come. */
-  #missing = 0
+  #missingBytes = 0
 
   constructor(onReply: (reply: Reply) => void) {
     this.#onReply = onReply
@@ -55,18 +55,18 @@ export class ReplyReader {
 
   /** Throws if the bytes are not RESP. */
   add(chunk: Buffer): void {
-    pushChunk(this.#kept, chunk)
-    this.#missing -= chunk.length
-    if (this.#missing > 0) return
-    const bytes = this.#kept.length === 1 ? this.#kept[0]! : Buffer.concat(this.#kept)
+    pushChunk(this.#partial, chunk)
+    this.#missingBytes -= chunk.length
+    if (this.#missingBytes > 0) return
+    const bytes = this.#partial.length === 1 ? this.#partial[0]! : Buffer.concat(this.#partial)
     let at = 0
     while (at < bytes.length) {
       const end = this.#read(bytes, at)
-      this.#missing = end - bytes.length
-      if (this.#missing > 0) break
+      this.#missingBytes = end - bytes.length
+      if (this.#missingBytes > 0) break
       at = end
     }
-    this.#kept = at < bytes.length ? [bytes.subarray(at)] : []
+    this.#partial = at < bytes.length ? [bytes.subarray(at)] : []
   }
 
   /** Reads one element, and returns its end. If that is beyond the bytes, nothing was read. */
@@ -77,24 +77,24 @@ export class ReplyReader {
     if (lineEnd - start > lineBytesMax) throw new Error(notResp)
     const next = lineEnd + 2
     if (next > bytes.length) return next
-    if (type === mark.simple || type === mark.error) {
+    if (type === typeByte.simple || type === typeByte.error) {
       const text = bytes.toString('utf8', start + 1, lineEnd)
-      this.#found(type === mark.error ? new ErrorReply(text) : text)
+      this.#addElement(type === typeByte.error ? new ErrorReply(text) : text)
       return next
     }
     const number = integerIn(bytes, start + 1, lineEnd)
-    if (type === mark.integer) this.#found(number)
-    else if (type === mark.array && number === 0) this.#found([])
-    else if (type === mark.array && number > 0 && this.#open.length < depthMax)
+    if (type === typeByte.integer) this.#addElement(number)
+    else if (type === typeByte.array && number === 0) this.#addElement([])
+    else if (type === typeByte.array && number > 0 && this.#open.length < depthMax)
       this.#open.push({ elements: [], count: number })
-    else if (type === mark.bulk && number >= 0 && number <= valueBytesMax) {
-      if (next + number + 2 <= bytes.length) this.#found(bytes.subarray(next, next + number))
+    else if (type === typeByte.bulk && number >= 0 && number <= valueBytesMax) {
+      if (next + number + 2 <= bytes.length) this.#addElement(bytes.subarray(next, next + number))
       return next + number + 2
     } else throw new Error(notResp)
     return next
   }
 
-  #found(element: Reply): void {
+  #addElement(element: Reply): void {
     const open = this.#open
     let complete = element
     for (; open.length > 0; open.pop()) {

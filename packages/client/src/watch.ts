@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CaskadeError } from '@caskade/engine'
 import type { ClusterMap } from './cluster-map.js'
-import { type Connection, keepingAlive, silenceMs } from './connection.js'
+import { type Connection, keepProcessAlive, replyTimeoutMs } from './connection.js'
 import { closed, hasCode, unavailable } from './errors.js'
 import { type CallOptions, defaultTimeoutMs } from './options.js'
 import { type Change, changeOf } from './records.js'
@@ -12,12 +12,12 @@ const retryMs = 100
 /** The changes of all leaders, each over a connection of its own. The nodes keep what is not asked for yet. */
 export class Watch implements AsyncIterable<Change> {
   /** Resolves when all leaders collect changes. */
-  readonly begun: Promise<void>
+  readonly ready: Promise<void>
   readonly #signal: AbortSignal | undefined
   readonly #onEnd: () => void
   #connections: Connection[] = []
   /** At most one of each connection. */
-  readonly #answers: [from: Connection, changes: Reply[] | CaskadeError][] = []
+  readonly #replies: [from: Connection, changes: Reply[] | CaskadeError][] = []
   #wake = () => {}
   #hasEnded = false
 
@@ -31,7 +31,7 @@ export class Watch implements AsyncIterable<Change> {
     this.#onEnd = onEnd
     signal?.addEventListener('abort', this.end)
     // Requests wait for it, and need the other half of their time.
-    this.begun = keepingAlive(this.#begin(map, prefix, timeoutMs / 2))
+    this.ready = keepProcessAlive(this.#begin(map, prefix, timeoutMs / 2))
   }
 
   async #begin(map: ClusterMap, prefix: Uint8Array, timeoutMs: number): Promise<void> {
@@ -40,9 +40,11 @@ export class Watch implements AsyncIterable<Change> {
       try {
         const { leaders, hello } = map
         if (leaders.includes(undefined)) throw unavailable('the address of a leader is not known')
-        this.#connections = leaders.map((pool) => pool!.open(Math.max(timeoutMs, silenceMs)))
-        await Promise.all(this.#connections.map((connection) => connection.ask('CASKADE.WATCH', prefix, hello.epoch)))
-        for (const connection of this.#connections) this.#ask(connection)
+        this.#connections = leaders.map((pool) => pool!.open(Math.max(timeoutMs, replyTimeoutMs)))
+        await Promise.all(
+          this.#connections.map((connection) => connection.request('CASKADE.WATCH', prefix, hello.epoch)),
+        )
+        for (const connection of this.#connections) this.#poll(connection)
         return
       } catch (error) {
         this.#disconnect()
@@ -54,26 +56,26 @@ export class Watch implements AsyncIterable<Change> {
     }
   }
 
-  #ask(connection: Connection): void {
-    const note = (answer: Reply | CaskadeError) => {
-      this.#answers.push([connection, answer as Reply[] | CaskadeError])
+  #poll(connection: Connection): void {
+    const enqueue = (reply: Reply | CaskadeError) => {
+      this.#replies.push([connection, reply as Reply[] | CaskadeError])
       this.#wake()
     }
-    connection.ask('CASKADE.CHANGES').then(note, note)
+    connection.request('CASKADE.CHANGES').then(enqueue, enqueue)
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Change, undefined> {
     try {
-      await this.begun
-      while (this.#goesOn()) {
-        const [from, answer] = this.#answers.shift() ?? []
-        if (answer === undefined) await keepingAlive(this.#nextAnswer())
-        else if (answer instanceof CaskadeError) {
-          const message = `changes may be missing (${answer.message}): watch again, then read the records again`
-          throw new CaskadeError('CASKADE_TOO_OLD', message, { cause: answer })
+      await this.ready
+      while (this.#isActive()) {
+        const [from, reply] = this.#replies.shift() ?? []
+        if (reply === undefined) await keepProcessAlive(this.#nextReply())
+        else if (reply instanceof CaskadeError) {
+          const message = `changes may be missing (${reply.message}): watch again, then read the records again`
+          throw new CaskadeError('CASKADE_TOO_OLD', message, { cause: reply })
         } else {
-          this.#ask(from!)
-          for (const change of answer) if (this.#goesOn()) yield changeOf(change)
+          this.#poll(from!)
+          for (const change of reply) if (this.#isActive()) yield changeOf(change)
         }
       }
     } finally {
@@ -81,13 +83,13 @@ export class Watch implements AsyncIterable<Change> {
     }
   }
 
-  #nextAnswer(): Promise<void> {
+  #nextReply(): Promise<void> {
     return new Promise((resolve) => {
       this.#wake = resolve
     })
   }
 
-  #goesOn(): boolean {
+  #isActive(): boolean {
     this.#signal?.throwIfAborted()
     return !this.#hasEnded
   }

@@ -1,11 +1,11 @@
 import { checkOptionsObject } from '@caskade/engine'
 
 /** The part of a database or sublevel that is guarded. */
-interface Guarded {
+interface GuardedLevel {
   put(key: unknown, value: unknown, options?: unknown): Promise<void>
   clear(options?: ClearOptions | null): Promise<void>
   keyEncoding(encoding: unknown): { commonName: string }
-  _sublevel(name: unknown, options: unknown): Guarded
+  _sublevel(name: unknown, options: unknown): GuardedLevel
 }
 
 type ClearOptions = Readonly<Record<string, unknown>>
@@ -18,9 +18,9 @@ const encodingsWithoutUndefined = ['utf8', 'json', 'buffer', 'view', 'hex', 'bas
  * delete everything, and `put(key, value, 60000)` never expire. This makes them errors, also in all sublevels.
  */
 export function guardCalls(database: object): void {
-  const level = database as Guarded
+  const level = database as GuardedLevel
   const { put, clear, _sublevel } = level
-  const guards: Partial<Guarded> = {
+  const guards: Partial<GuardedLevel> = {
     put(key, value, options) {
       if (options === undefined || typeof options === 'object') return put.call(level, key, value, options)
       return Promise.reject(new TypeError(`the options of put are an object, such as { ttl }, not ${typeof options}`))
@@ -39,7 +39,7 @@ export function guardCalls(database: object): void {
     Object.defineProperty(level, name, { value, writable: true, configurable: true })
 }
 
-function checkClear(level: Guarded, options: ClearOptions): void {
+function checkClear(level: GuardedLevel, options: ClearOptions): void {
   checkOptionsObject('clear', options)
   for (const name of ['prefix', 'start', 'end'])
     if (name in options) throw new TypeError(`clear has no option ${name}: it takes gt, gte, lt and lte`)

@@ -57,7 +57,7 @@ import { refuseLevelDb } from './leveldb-directory.js'
 import type { ReaderOptions } from './range-reader.js'
 import { isZeros } from './stored-key.js'
 
-type Later<T> = T | Promise<T>
+type MaybePromise<T> = T | Promise<T>
 
 interface ReadContext {
   valueEncoding?: string
@@ -209,8 +209,8 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     this.#opened = undefined
   }
 
-  protected _get(key: Encoded, options: ReadContext): Later<Encoded | undefined> {
-    return this.#inTurn(this._getSync(key, options), 1)
+  protected _get(key: Encoded, options: ReadContext): MaybePromise<Encoded | undefined> {
+    return this.#yieldIfDue(this._getSync(key, options), 1)
   }
 
   protected _getSync(key: Encoded, { valueEncoding, snapshot }: ReadContext): Encoded | undefined {
@@ -231,24 +231,24 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     }
   }
 
-  protected _getMany(keys: Encoded[], options: ReadContext): Later<(Encoded | undefined)[]> {
+  protected _getMany(keys: Encoded[], options: ReadContext): MaybePromise<(Encoded | undefined)[]> {
     // For strings this is faster than `getMany` of the engine, because it copies neither keys nor values.
     return this.#readMany(keys, (key) => this._getSync(key, options))
   }
 
-  #readMany<T>(keys: Encoded[], read: (key: Encoded) => T): Later<T[]> {
+  #readMany<T>(keys: Encoded[], read: (key: Encoded) => T): MaybePromise<T[]> {
     const results = keys.map((key, i) => {
       prefetchAt(this.#store, keys, i)
       return read(key)
     })
-    return this.#inTurn(results, keys.length)
+    return this.#yieldIfDue(results, keys.length)
   }
 
-  protected _has(key: Encoded, options: ReadContext): Later<boolean> {
-    return this.#inTurn(this.#hasSync(key, options), 1)
+  protected _has(key: Encoded, options: ReadContext): MaybePromise<boolean> {
+    return this.#yieldIfDue(this.#hasSync(key, options), 1)
   }
 
-  protected _hasMany(keys: Encoded[], options: ReadContext): Later<boolean[]> {
+  protected _hasMany(keys: Encoded[], options: ReadContext): MaybePromise<boolean[]> {
     return this.#readMany(keys, (key) => this.#hasSync(key, options))
   }
 
@@ -270,7 +270,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     return borrowPlain(this.#store, bytes, 0, bytes.length)
   }
 
-  #inTurn<T>(result: T, operations: number): Later<T> {
+  #yieldIfDue<T>(result: T, operations: number): MaybePromise<T> {
     const turn = this.#turn.spend(operations)
     return turn === undefined ? result : turn.then(() => result)
   }
@@ -291,7 +291,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     return new LevelSnapshot(this.#store.snapshot(), options)
   }
 
-  protected _put(key: Encoded, value: Encoded, options: WriteOptions & ExpiryOptions): Later<void> {
+  protected _put(key: Encoded, value: Encoded, options: WriteOptions & ExpiryOptions): MaybePromise<void> {
     try {
       this.#putSync(key, value, options.ttl)
     } catch (error) {
@@ -300,7 +300,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     return this.#acknowledge(options)
   }
 
-  protected _del(key: Encoded, options: WriteOptions): Later<void> {
+  protected _del(key: Encoded, options: WriteOptions): MaybePromise<void> {
     try {
       this.#store.deleteSync(encodedKey(key))
     } catch (error) {
@@ -309,7 +309,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     return this.#acknowledge(options)
   }
 
-  protected _batch(operations: EncodedOperation[], options: WriteOptions): Later<void> {
+  protected _batch(operations: EncodedOperation[], options: WriteOptions): MaybePromise<void> {
     try {
       this.#store.atomic(() => {
         for (const { type, key, value, ttl } of operations) {
@@ -338,7 +338,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   /** Waits for durability, for the store's backpressure, and now and then for a turn of the event loop. */
-  #acknowledge({ sync }: WriteOptions, operations = 1): Later<void> {
+  #acknowledge({ sync }: WriteOptions, operations = 1): MaybePromise<void> {
     const store = this.#store
     const waits = [sync ? store.sync() : store.durable(), store.backpressure(), this.#turn.spend(operations)].filter(
       (wait) => wait !== undefined,

@@ -3,13 +3,13 @@ import type { StoreStats } from '@caskade/engine'
 const levelsMin = 7
 const mebibytes = (bytes: number) => (bytes / 2 ** 20).toFixed(1)
 
-interface LevelFigures {
+interface LevelStats {
   tables: number
   bytes: number
 }
 
-function levelsOf({ details }: StoreStats): LevelFigures[] {
-  const levels: LevelFigures[] = []
+function levelsOf({ details }: StoreStats): LevelStats[] {
+  const levels: LevelStats[] = []
   for (let level = 0; level < levelsMin || `lsm.level${level}.tables` in details; level++) {
     levels.push({ tables: details[`lsm.level${level}.tables`] ?? 0, bytes: details[`lsm.level${level}.bytes`] ?? 0 })
   }

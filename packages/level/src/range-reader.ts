@@ -31,10 +31,10 @@ export interface ReaderOptions extends LevelRange {
 /** `all()` lets timers and sockets be served after so many entries. */
 const entriesPerPage = 1000
 const highWaterMarkBytesDefault = 16 << 10
-interface Steps extends Pick<Scan, 'prepareStep'> {
+interface ScanCursor extends Pick<Scan, 'prepareStep'> {
   readonly entries: Iterator<Entry, undefined>
 }
-const ended: Steps = { entries: { next: () => ({ done: true, value: undefined }) } }
+const endedScan: ScanCursor = { entries: { next: () => ({ done: true, value: undefined }) } }
 
 function inFormat(bytes: Uint8Array, format: Format): Encoded {
   if (format === 'utf8') return textOf(bytes, 0, bytes.length)
@@ -56,7 +56,7 @@ export class RangeReader<Item> {
   readonly #keys: boolean
   readonly #values: boolean
   readonly #highWaterMarkBytes: number
-  #scan: Steps | undefined
+  #scan: ScanCursor | undefined
 
   constructor(
     store: Store,
@@ -78,13 +78,13 @@ export class RangeReader<Item> {
 
   next(): Item | undefined | Promise<Item | undefined> {
     const turn = this.#turn.spend(1)
-    return this.#isImmediate(turn) ? this.#one() : this.#later(turn, () => this.#one())
+    return this.#isImmediate(turn) ? this.#readOne() : this.#readAsync(turn, () => this.#readOne())
   }
 
   nextv(size: number): Item[] | Promise<Item[]> {
     const turn = this.#turn.spend(Math.min(size, entriesPerPage))
-    const page = () => this.#page(size, this.#highWaterMarkBytes)
-    return this.#isImmediate(turn) ? page() : this.#later(turn, page)
+    const page = () => this.#readPage(size, this.#highWaterMarkBytes)
+    return this.#isImmediate(turn) ? page() : this.#readAsync(turn, page)
   }
 
   /** Returns at most `limit` entries. */
@@ -92,7 +92,7 @@ export class RangeReader<Item> {
     const items: Item[] = []
     for (;;) {
       const size = Math.min(entriesPerPage, limit - items.length)
-      const page = await this.#later(this.#turn.spend(size), () => this.#page(size, Number.POSITIVE_INFINITY))
+      const page = await this.#readAsync(this.#turn.spend(size), () => this.#readPage(size, Number.POSITIVE_INFINITY))
       for (const item of page) items.push(item)
       if (page.length < entriesPerPage) return items
     }
@@ -103,7 +103,7 @@ export class RangeReader<Item> {
   }
 
   /** With a signal, every read is asynchronous, so that the caller can abort it. */
-  async #later<T>(turn: Promise<void> | undefined, read: () => T): Promise<T> {
+  async #readAsync<T>(turn: Promise<void> | undefined, read: () => T): Promise<T> {
     await turn
     while (!this.#options.signal?.aborted && !this.#prepareStep()) await this.#turn.spend(Number.POSITIVE_INFINITY)
     if (this.#options.signal?.aborted) throw abortError(this.#options.signal.reason)
@@ -114,28 +114,28 @@ export class RangeReader<Item> {
     this.#scan?.entries.return?.()
     const { reverse } = this.#options
     const rest = rangeFrom(this.#range, encodedKey(target), reverse)
-    this.#scan = rest === undefined ? ended : this.#scanOf(rest)
+    this.#scan = rest === undefined ? endedScan : this.#scanOf(rest)
   }
 
   close(): void {
     this.#scan?.entries.return?.()
-    this.#scan = ended
+    this.#scan = endedScan
     if (this.#options.snapshot === undefined) this.#snapshot.close()
   }
 
-  #scanOf(range: KeyRange): Steps {
+  #scanOf(range: KeyRange): ScanCursor {
     const { reverse } = this.#options
     const scan = this.#store.scan({ ...range, reverse, keysOnly: !this.#values, snapshot: this.#snapshot })
     return { ...scan, entries: scan[Symbol.iterator]() }
   }
 
-  #one(): Item | undefined {
+  #readOne(): Item | undefined {
     const step = this.#step()
     return step.done ? undefined : this.#item(step.value)
   }
 
   /** Returns fewer than `size` entries when they have more than `bytesMax` bytes. */
-  #page(size: number, bytesMax: number): Item[] {
+  #readPage(size: number, bytesMax: number): Item[] {
     const items: Item[] = []
     let bytes = 0
     while (items.length < size) {

@@ -7,7 +7,7 @@ import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
 
 const program = fileURLToPath(new URL('./testing/pool-process.js', import.meta.url))
-const sound = { wrongBytes: 0, staleBytes: 0, files: 1, isGivenBack: true }
+const intact = { wrongBytes: 0, staleBytes: 0, files: 1, isGivenBack: true }
 const onLinux = test.runIf(process.platform === 'linux')
 
 async function mapManyAfter(shellCommand: string): Promise<Record<string, number>> {
@@ -22,12 +22,12 @@ onLinux(
   'pooled mappings share few buffers, a stale array never shows another file, and addresses go back',
   async () => {
     const found = await mapManyAfter('true')
-    expect(found).toMatchObject(sound)
+    expect(found).toMatchObject(intact)
     expect(found.buffers).toBeLessThan(15)
     expect(found.newEntries).toBeLessThan(100)
   },
 )
 
 onLinux.each(['-v', '-d'])('under ulimit %s each mapping has a buffer of its own', async (limit) => {
-  expect(await mapManyAfter(`ulimit ${limit} 8000000`)).toMatchObject({ ...sound, buffers: 960 })
+  expect(await mapManyAfter(`ulimit ${limit} 8000000`)).toMatchObject({ ...intact, buffers: 960 })
 })

@@ -60,7 +60,7 @@ export interface CloseOptions {
 }
 
 /** For `resident`: a new array would cost more than the call. */
-const fewPages = new Uint8Array(256)
+const residencyScratch = new Uint8Array(256)
 
 /** A mapped range of a file. It exists until `close`, also after its descriptor is closed. */
 export class Mapping implements Disposable {
@@ -78,21 +78,21 @@ export class Mapping implements Disposable {
   constructor(
     calls: Native,
     base: number,
-    skip: number,
+    pageOffset: number,
     length: number,
     access: 'read' | 'write',
     range?: AddressRange,
   ) {
     this.#calls = calls
     this.#base = base
-    this.#extent = skip + length
+    this.#extent = pageOffset + length
     this.length = length
-    this.pageRange = { address: base + skip, length }
+    this.pageRange = { address: base + pageOffset, length }
     this.access = access
     this.#isPooled = range !== undefined
     this.#bytes = range
-      ? new Uint8Array(range.buffer, base + skip - range.base, length)
-      : new Uint8Array(calls.view(base + skip, length))
+      ? new Uint8Array(range.buffer, base + pageOffset - range.base, length)
+      : new Uint8Array(calls.view(base + pageOffset, length))
   }
 
   /** The mapped memory. After `close` this throws; see `CloseOptions` for arrays over it. */
@@ -138,7 +138,7 @@ export class Mapping implements Disposable {
   resident(start = 0, length = this.length - start): { residentPages: number; pages: number } {
     const [address, extent] = this.#pages('mincore', start, length)
     const pages = Math.ceil(extent / this.#calls.pageSize)
-    const residency = pages <= fewPages.length ? fewPages : new Uint8Array(pages)
+    const residency = pages <= residencyScratch.length ? residencyScratch : new Uint8Array(pages)
     if (extent > 0 && this.#calls.mincore(address, extent, residency) === -1) throw this.#failure('mincore')
     let residentPages = 0
     for (let page = 0; page < pages; page++) residentPages += residency[page]! & 1
@@ -212,17 +212,17 @@ export function map(fd: number, options: MapOptions = {}): Mapping {
       `${length} bytes are more than the largest array of this Node.js version (${bufferConstants.MAX_LENGTH})`,
     )
   }
-  const skip = offset % calls.pageSize
-  const extent = skip + length
+  const pageOffset = offset % calls.pageSize
+  const extent = pageOffset + length
   // Also for a pooled mapping: a file that cannot be mapped must fail here, where it leaves no gap in the pool.
-  const base = mapPages(calls, fd, offset - skip, extent, access)
+  const base = mapPages(calls, fd, offset - pageOffset, extent, access)
   const mapAt = (address: number): boolean =>
-    calls.mmap(address, extent, protectionReadWrite, flagsFor(calls, access) | mapFixed, fd, offset - skip) !== -1
+    calls.mmap(address, extent, protectionReadWrite, flagsFor(calls, access) | mapFixed, fd, offset - pageOffset) !== -1
   let unpooled: Mapping | undefined
   try {
-    const place = options.pooled ? mapInPool(calls, extent, mapAt) : undefined
-    if (place !== undefined) return new Mapping(calls, place.address, skip, length, access, place.range)
-    unpooled = new Mapping(calls, base, skip, length, access)
+    const slot = options.pooled ? mapInPool(calls, extent, mapAt) : undefined
+    if (slot !== undefined) return new Mapping(calls, slot.address, pageOffset, length, access, slot.range)
+    unpooled = new Mapping(calls, base, pageOffset, length, access)
     return unpooled
   } finally {
     if (unpooled === undefined) calls.munmap(base, extent)

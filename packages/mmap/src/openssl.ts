@@ -17,12 +17,12 @@ export interface OpenSsl {
   addressOf(bytes: Uint8Array): number
 }
 
-let bound: OpenSsl | null | undefined
+let bindings: OpenSsl | null | undefined
 
 /** `undefined`: koffi cannot be loaded, or this program does not export OpenSSL. */
 export function openSsl(): OpenSsl | undefined {
-  if (bound === undefined) bound = bind()
-  return bound ?? undefined
+  if (bindings === undefined) bindings = bind()
+  return bindings ?? undefined
 }
 
 function bind(): OpenSsl | null {

@@ -30,7 +30,7 @@ function adviseOnLinux(range: PageRange, start: number, length: number, advice: 
   const calls = native('madvise')
   checkRange('madvise', start, length, range.length, 'mapping')
   if (process.platform !== 'linux') return 'ENOSYS'
-  const skip = (range.address + start) % calls.pageSize
-  const result = calls.madvise(range.address + start - skip, length === 0 ? 0 : skip + length, advice)
+  const pageOffset = (range.address + start) % calls.pageSize
+  const result = calls.madvise(range.address + start - pageOffset, length === 0 ? 0 : pageOffset + length, advice)
   return result === -1 ? errnoName(calls.errno()) : undefined
 }

@@ -5,7 +5,7 @@ import { mapPrivate, type Native, native, protectionReadWrite } from './native.j
 /** `RWF_NOWAIT` */
 const noWait = 8
 /** One call reads at most so many bytes. */
-const pieceBytes = 64 << 10
+const chunkBytes = 64 << 10
 /** Of a `struct iovec`: an address and a length. */
 const vectorBytes = 16
 
@@ -19,7 +19,7 @@ interface Scratch {
 let scratch: Scratch | undefined
 
 function newScratch(calls: Native): Scratch {
-  const length = vectorBytes + pieceBytes
+  const length = vectorBytes + chunkBytes
   const address = calls.mmap(0, length, protectionReadWrite, mapPrivate | calls.constants.anonymous, -1, 0)
   if (address === -1) throw new MmapError('mmap', errnoName(calls.errno()), `cannot map ${length} bytes`)
   const memory = calls.view(address, length)
@@ -42,8 +42,8 @@ export function readCached(fd: number, target: Uint8Array, position: number): nu
   scratch ??= newScratch(calls)
   let done = 0
   while (done < target.length) {
-    const wanted = Math.min(target.length - done, pieceBytes)
-    scratch.vector[1] = BigInt(wanted)
+    const requested = Math.min(target.length - done, chunkBytes)
+    scratch.vector[1] = BigInt(requested)
     const count = calls.preadv2(fd, scratch.address, 1, position + done, noWait)
     if (count === -1) {
       const code = errnoName(calls.errno())
@@ -51,12 +51,12 @@ export function readCached(fd: number, target: Uint8Array, position: number): nu
       throw new MmapError(
         'preadv2',
         code,
-        `cannot read ${wanted} bytes at offset ${position + done} of descriptor ${fd}`,
+        `cannot read ${requested} bytes at offset ${position + done} of descriptor ${fd}`,
       )
     }
     target.set(scratch.bytes.subarray(0, count), done)
     done += count
-    if (count < wanted) break
+    if (count < requested) break
   }
   return done
 }

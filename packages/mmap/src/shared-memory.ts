@@ -23,7 +23,7 @@ interface SharedMemoryCalls {
   close(fd: number): number
 }
 
-let bound: SharedMemoryCalls | undefined
+let bindings: SharedMemoryCalls | undefined
 
 /** Bound on first use, because glibc has these calls only from 2.34 on. */
 function bind(): SharedMemoryCalls {
@@ -48,28 +48,28 @@ function bind(): SharedMemoryCalls {
  */
 export function openSharedMemory(name: string, length: number, options: { create?: boolean } = {}): SharedMemory {
   const calls = native('shm_open')
-  bound ??= bind()
+  bindings ??= bind()
   const checked = (syscall: string, result: number): number => {
     if (result === -1) throw new MmapError(syscall, errnoName(calls.errno()), `cannot open shared memory ${name}`)
     return result
   }
   const { O_RDWR, O_CREAT, O_EXCL } = fs.constants
-  const fd = checked('shm_open', bound.open(name, options.create ? O_RDWR | O_CREAT | O_EXCL : O_RDWR, 'int', 0o600))
+  const fd = checked('shm_open', bindings.open(name, options.create ? O_RDWR | O_CREAT | O_EXCL : O_RDWR, 'int', 0o600))
   try {
-    if (options.create) checked('ftruncate', bound.truncate(fd, length))
+    if (options.create) checked('ftruncate', bindings.truncate(fd, length))
     else checkRange('mmap', 0, length, fs.fstatSync(fd).size, 'shared memory')
     const address = checked('mmap', calls.mmap(0, length, protectionReadWrite, mapShared, fd, 0))
-    return accessTo(calls.view(address, length), () => calls.munmap(address, length))
+    return wrapMemory(calls.view(address, length), () => calls.munmap(address, length))
   } catch (error) {
-    if (options.create) bound.unlink(name)
+    if (options.create) bindings.unlink(name)
     throw error
   } finally {
-    bound.close(fd)
+    bindings.close(fd)
   }
 }
 
 /** No array over the memory leaves this function, so none has to be detached before it is unmapped. */
-function accessTo(memory: ArrayBuffer, unmap: () => void): SharedMemory {
+function wrapMemory(memory: ArrayBuffer, unmap: () => void): SharedMemory {
   let view: DataView | undefined = new DataView(memory)
   const openView = (): DataView => {
     if (view === undefined) throw new MmapError('mmap', 'EBADF', 'the shared memory is closed')
@@ -89,7 +89,7 @@ function accessTo(memory: ArrayBuffer, unmap: () => void): SharedMemory {
 /** Processes that have the object open can go on using it. */
 export function removeSharedMemory(name: string): void {
   const calls = native('shm_unlink')
-  bound ??= bind()
-  if (bound.unlink(name) === -1)
+  bindings ??= bind()
+  if (bindings.unlink(name) === -1)
     throw new MmapError('shm_unlink', errnoName(calls.errno()), `cannot remove shared memory ${name}`)
 }

@@ -13,11 +13,11 @@ export interface TestRun {
 
 /** Runs the program in this process with `--json --quiet`. */
 export function runForTest(port: number, argv: readonly (string | number)[], signal?: AbortSignal): Promise<TestRun> {
-  return runAsTyped(port, ['--json', '--quiet', '--warmup', '0', ...argv], signal)
+  return runWithArgs(port, ['--json', '--quiet', '--warmup', '0', ...argv], signal)
 }
 
 /** Runs the program in this process. */
-export async function runAsTyped(
+export async function runWithArgs(
   port: number,
   argv: readonly (string | number)[],
   signal: AbortSignal = new AbortController().signal,

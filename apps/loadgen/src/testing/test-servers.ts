@@ -24,7 +24,7 @@ async function listen(server: Server, port: number): Promise<number> {
   return (server.address() as AddressInfo).port
 }
 
-function closing(server: Server, sockets: Set<Socket>): () => Promise<void> {
+function trackConnections(server: Server, sockets: Set<Socket>): () => Promise<void> {
   server.on('connection', (socket: Socket) => {
     sockets.add(socket)
     socket.on('close', () => sockets.delete(socket)).on('error', () => {})
@@ -44,9 +44,9 @@ export async function respTestServer(port = 0, store = new Map<string, Buffer>()
       received = Buffer.concat([received, chunk])
       const replies: Buffer[] = []
       try {
-        for (let command = takeCommand(received); command !== undefined; command = takeCommand(received)) {
+        for (let command = parseCommand(received); command !== undefined; command = parseCommand(received)) {
           received = received.subarray(command.end)
-          replies.push(answer(command.parts))
+          replies.push(respond(command.parts))
         }
       } catch {
         replies.push(Buffer.from('-ERR Protocol error\r\n'))
@@ -67,7 +67,7 @@ export async function respTestServer(port = 0, store = new Map<string, Buffer>()
     const truth = store.get(key.toString())
     return bulk(self.lie === undefined ? truth : self.lie(key.toString(), truth))
   }
-  const answer = ([name, ...rest]: Buffer[]): Buffer => {
+  const respond = ([name, ...rest]: Buffer[]): Buffer => {
     if (name!.toString() === 'GET') return get(rest[0]!)
     if (name!.toString() === 'MGET') return Buffer.concat([Buffer.from(`*${rest.length}\r\n`), ...rest.map(get)])
     if (name!.toString() === 'SET') {
@@ -76,7 +76,7 @@ export async function respTestServer(port = 0, store = new Map<string, Buffer>()
     }
     return Buffer.from('+OK\r\n')
   }
-  const close = closing(server, new Set())
+  const close = trackConnections(server, new Set())
   const self: TestServer = {
     port: await listen(server, port),
     store,
@@ -90,7 +90,7 @@ export async function respTestServer(port = 0, store = new Map<string, Buffer>()
   return self
 }
 
-function takeCommand(bytes: Buffer): { parts: Buffer[]; end: number } | undefined {
+function parseCommand(bytes: Buffer): { parts: Buffer[]; end: number } | undefined {
   const reader = new RespReader()
   let at = reader.next(bytes, 0, bytes.length)
   if (at < 0) return undefined
@@ -106,26 +106,26 @@ function takeCommand(bytes: Buffer): { parts: Buffer[]; end: number } | undefine
 /** The parts of the HTTP API that the load generator uses, from a Map. */
 export async function httpTestServer(): Promise<TestServer> {
   const store = new Map<string, Buffer>()
-  const answerFor = (key: string) => {
+  const valueFor = (key: string) => {
     const truth = store.get(key)
     return self.lie === undefined ? truth : self.lie(key, truth)
   }
   const item = (key: string, value: Buffer | undefined) => ({ key, value: value?.toString('latin1'), version: 1 })
-  const answer = async (request: IncomingMessage): Promise<[status: number, body: unknown]> => {
+  const respond = async (request: IncomingMessage): Promise<[status: number, body: unknown]> => {
     const chunks: Buffer[] = []
     for await (const chunk of request) chunks.push(chunk)
     const body = () => JSON.parse(Buffer.concat(chunks).toString())
     const url = new URL(request.url!, 'http://test')
     if (url.pathname === '/api/v1/kv/batch') {
-      const found = (body().keys as string[]).filter((key) => answerFor(key) !== undefined)
-      return [200, { items: found.map((key) => item(key, answerFor(key))) }]
+      const found = (body().keys as string[]).filter((key) => valueFor(key) !== undefined)
+      return [200, { items: found.map((key) => item(key, valueFor(key))) }]
     }
     if (url.pathname === '/api/v1/kv') {
       const prefix = url.searchParams.get('prefix')!
       const keys = self.hidden ? [] : [...store.keys()].filter((key) => key.startsWith(prefix)).sort()
       return [
         200,
-        { items: keys.slice(0, Number(url.searchParams.get('limit'))).map((key) => item(key, answerFor(key))) },
+        { items: keys.slice(0, Number(url.searchParams.get('limit'))).map((key) => item(key, valueFor(key))) },
       ]
     }
     const key = decodeURIComponent(url.pathname.slice('/api/v1/kv/'.length))
@@ -134,16 +134,16 @@ export async function httpTestServer(): Promise<TestServer> {
       store.set(key, Buffer.from(body().value, 'latin1'))
       return [200, { success: true, version: 1 }]
     }
-    const value = answerFor(key)
+    const value = valueFor(key)
     return value === undefined ? [404, { error: 'no such key' }] : [200, item(key, value)]
   }
   const server = createHttpServer(async (request: IncomingMessage, response: ServerResponse) => {
-    const [status, body] = await answer(request)
+    const [status, body] = await respond(request)
     await self.stall
     response.writeHead(status, { 'content-type': 'application/json' })
     response.end(JSON.stringify(body))
   })
-  const close = closing(server, new Set())
+  const close = trackConnections(server, new Set())
   const self: TestServer = {
     port: await listen(server, 0),
     store,

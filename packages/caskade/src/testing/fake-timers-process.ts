@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { createRequire, syncBuiltinESMExports } from 'node:module'
 
-const [place, store, order] = process.argv.slice(2) as [string, 'lsm' | 'bitcask', 'before import' | 'after open']
+const [location, store, order] = process.argv.slice(2) as [string, 'lsm' | 'bitcask', 'before import' | 'after open']
 let nowMs = 0
 
 function fakeTimers(): void {
@@ -25,7 +25,7 @@ function fakeTimers(): void {
 
 if (order === 'before import') fakeTimers()
 const { open } = await import('../open.js')
-const db = await open(place, { store, memtableBytes: 128 << 10, dataFileBytes: 128 << 10 })
+const db = await open(location, { store, memtableBytes: 128 << 10, dataFileBytes: 128 << 10 })
 if (order === 'after open') fakeTimers()
 
 await db.put('session', 'ada', { ttl: 60_000 })
@@ -40,7 +40,7 @@ for await (const change of changes) if (change.type === 'put' && change.value ==
 // Enough for flushes, compactions and pauses of the writer.
 for (let i = 0; i < 5000; i++) await db.put(`key:${i}`, 'x'.repeat(500))
 assert.equal((await db.keys({ prefix: 'key:' }).toArray()).length, 5000)
-if (place !== ':memory:') await db.backup(`${place}-backup`)
+if (location !== ':memory:') await db.backup(`${location}-backup`)
 await db.clear()
 await db.close()
 console.log('done')

@@ -27,15 +27,15 @@ type ClassicLevelClass = new (location: string, options: object) => ClassicLevel
  */
 export async function resolveClassicLevel(directory: string): Promise<ClassicLevelClass> {
   const project = createRequire(join(directory, 'package.json'))
-  const ways = [
+  const resolvers = [
     () => project.resolve('classic-level'),
     () => createRequire(project.resolve('level')).resolve('classic-level'),
     () => createRequire(import.meta.url).resolve('classic-level'),
   ]
-  for (const way of ways) {
+  for (const resolver of resolvers) {
     let path: string
     try {
-      path = way()
+      path = resolver()
     } catch {
       continue
     }

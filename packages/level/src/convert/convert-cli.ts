@@ -23,7 +23,7 @@ export interface ConvertStreams {
 
 const count = (records: number) => records.toLocaleString('en-US')
 const mebibytes = (bytes: number) => `${(bytes / 2 ** 20).toFixed(1)} MiB`
-const figures = ({ records, bytes }: ConvertProgress) =>
+const formatTotals = ({ records, bytes }: ConvertProgress) =>
   `${count(records)} ${records === 1 ? 'record' : 'records'}, ${mebibytes(bytes)}`
 
 /** Runs the command `caskade-level` and returns its exit code. */
@@ -51,7 +51,7 @@ export async function convertCli(
   }
   const started = performance.now()
   const onProgress = (progress: ConvertProgress) => {
-    if (!values.quiet && err.isTTY) err.write(`\r\x1b[K${progress.phase}: ${figures(progress)}`)
+    if (!values.quiet && err.isTTY) err.write(`\r\x1b[K${progress.phase}: ${formatTotals(progress)}`)
   }
   const clear = () => {
     if (!values.quiet && err.isTTY) err.write('\r\x1b[K')
@@ -61,7 +61,7 @@ export async function convertCli(
     clear()
     const seconds = ((performance.now() - started) / 1000).toFixed(1)
     const verified = values['no-verify'] ? 'not verified' : 'verified'
-    out.write(`converted ${source} to ${target}: ${figures(done)}, ${verified}, in ${seconds} s\n`)
+    out.write(`converted ${source} to ${target}: ${formatTotals(done)}, ${verified}, in ${seconds} s\n`)
     return 0
   } catch (error) {
     clear()

@@ -39,7 +39,7 @@ export async function convert(options: ConvertOptions): Promise<ConvertProgress>
   const { project, verify = true } = options
   const source = resolve(options.source)
   const target = resolve(options.target)
-  await checkPlaces(source, target)
+  await checkPaths(source, target)
   const ClassicLevel = await resolveClassicLevel(project)
   const db = new ClassicLevel(source, { keyEncoding: 'buffer', valueEncoding: 'buffer' })
   await db.open({ createIfMissing: false }).catch((error: Error & { cause?: Error }) => {
@@ -80,7 +80,7 @@ async function moveStore(from: string, to: string): Promise<void> {
   await rm(from, { recursive: true })
 }
 
-async function checkPlaces(source: string, target: string): Promise<void> {
+async function checkPaths(source: string, target: string): Promise<void> {
   if (!existsSync(source)) throw new ConvertError(`${source} does not exist`)
   if (!isLevelDb(source))
     throw new ConvertError(`${source} is not a LevelDB directory: its file CURRENT is missing or names no manifest`)
@@ -157,25 +157,25 @@ async function syncDirectory(path: string): Promise<void> {
 const reportEveryMs = 250
 
 class ProgressMeter {
-  readonly #now: ConvertProgress
+  readonly #progress: ConvertProgress
   readonly #report: (progress: ConvertProgress) => void
   #reportedAt = performance.now()
 
   constructor(phase: ConvertProgress['phase'], report: (progress: ConvertProgress) => void = () => {}) {
-    this.#now = { phase, records: 0, bytes: 0 }
+    this.#progress = { phase, records: 0, bytes: 0 }
     this.#report = report
   }
 
   add(records: readonly LevelRecord[]): void {
-    this.#now.records += records.length
-    for (const { key, value } of records) this.#now.bytes += key.length + value.length
+    this.#progress.records += records.length
+    for (const { key, value } of records) this.#progress.bytes += key.length + value.length
     if (performance.now() - this.#reportedAt < reportEveryMs) return
     this.#reportedAt = performance.now()
-    this.#report({ ...this.#now })
+    this.#report({ ...this.#progress })
   }
 
   end(): ConvertProgress {
-    this.#report({ ...this.#now })
-    return this.#now
+    this.#report({ ...this.#progress })
+    return this.#progress
   }
 }

@@ -55,6 +55,6 @@ const newEntries = maps().length - before.entries
 const files = maps().filter((line) => line.includes(directory)).length
 stale.length = 0
 // The range that is being filled stays.
-const isGivenBack = (): boolean => addressBytes() - before.bytes < 3 * 2 ** 30
-for (let tries = 0; tries < 200 && !isGivenBack(); tries++) await collect()
-console.log(JSON.stringify({ ...found, newEntries, files, isGivenBack: isGivenBack() }))
+const isReleased = (): boolean => addressBytes() - before.bytes < 3 * 2 ** 30
+for (let tries = 0; tries < 200 && !isReleased(); tries++) await collect()
+console.log(JSON.stringify({ ...found, newEntries, files, isGivenBack: isReleased() }))

@@ -1,5 +1,5 @@
 /** Runs up to `count` tasks at once, and commits their results in the order in which they were added. */
-export class InOrder implements AsyncDisposable {
+export class OrderedTasks implements AsyncDisposable {
   readonly #count: number
   readonly #pending: Promise<void>[] = []
   #failure: { readonly error: unknown } | undefined

@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto'
 import { open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 
-/** The name of a file that `writeWhole` has not completed. */
-export const unfinished = /\.[0-9a-f]{16}\.tmp$/
+/** The name of a file that `writeAtomically` has not completed. */
+export const temporaryNamePattern = /\.[0-9a-f]{16}\.tmp$/
 
 export async function syncDirectory(path: string): Promise<void> {
   if (process.platform === 'win32') return
@@ -11,10 +11,10 @@ export async function syncDirectory(path: string): Promise<void> {
   await directory.sync().finally(() => directory.close())
 }
 
-type Fill = (append: (bytes: Uint8Array) => Promise<void>) => Promise<void>
+type ContentWriter = (append: (bytes: Uint8Array) => Promise<void>) => Promise<void>
 
 /** Atomically and durably. */
-export async function writeWhole(path: string, content: Uint8Array | string | Fill): Promise<void> {
+export async function writeAtomically(path: string, content: Uint8Array | string | ContentWriter): Promise<void> {
   const temporary = `${path}.${randomBytes(8).toString('hex')}.tmp`
   try {
     const file = await open(temporary, 'wx', 0o600)

@@ -27,8 +27,8 @@ type Attempt = (lockWait?: AbortSignal) => Promise<Database>
 type Subscriber = (database: Database) => void
 
 /** One call of `open`, which adapters can repeat or cancel. All adapters that were given its promise get the same database. */
-export class Opening {
-  static readonly #byOutcome = new WeakMap<object, Opening>()
+export class RetryableOpen {
+  static readonly #byOutcome = new WeakMap<object, RetryableOpen>()
   /** What `open` returns. */
   readonly promise: Promise<Database>
   readonly #attempt: Attempt
@@ -40,14 +40,14 @@ export class Opening {
   #retryAtMs = Infinity
 
   /** By the promise of `open`, or by its error, which also passes through the async functions of a program. */
-  static of(outcome: unknown): Opening | undefined {
-    return Opening.#byOutcome.get(outcome as object)
+  static of(outcome: unknown): RetryableOpen | undefined {
+    return RetryableOpen.#byOutcome.get(outcome as object)
   }
 
   constructor(attempt: Attempt) {
     this.#attempt = attempt
-    this.promise = this.#latest = this.#follow(attempt(this.#lockWait.signal))
-    Opening.#byOutcome.set(this.promise, this)
+    this.promise = this.#latest = this.#track(attempt(this.#lockWait.signal))
+    RetryableOpen.#byOutcome.set(this.promise, this)
   }
 
   /** The result of a new attempt if one is due, and otherwise that of the latest. */
@@ -55,7 +55,7 @@ export class Opening {
     const leftMs = this.#retryAtMs - realRuntime.nowMs()
     if (Math.floor(leftMs) > shortPauseMs) return this.#latest
     this.#retryAtMs = Infinity
-    this.#latest = this.#follow(leftMs > 0 ? realRuntime.sleep(leftMs).then(() => this.#attempt()) : this.#attempt())
+    this.#latest = this.#track(leftMs > 0 ? realRuntime.sleep(leftMs).then(() => this.#attempt()) : this.#attempt())
     return this.#latest
   }
 
@@ -72,12 +72,12 @@ export class Opening {
     return this.#latest.catch(() => undefined)
   }
 
-  async #follow(attempt: Promise<Database>): Promise<Database> {
+  async #track(attempt: Promise<Database>): Promise<Database> {
     try {
       this.#database = await attempt
     } catch (error) {
       this.#retryAtMs = realRuntime.nowMs() + pauseMsAfter(error)
-      if (error instanceof CaskadeError) Opening.#byOutcome.set(error, this)
+      if (error instanceof CaskadeError) RetryableOpen.#byOutcome.set(error, this)
       throw error
     }
     for (const subscriber of this.#subscribers) subscriber(this.#database)

@@ -5,7 +5,7 @@ import type { Verifier } from './verifier.js'
 import { scanOperation } from './workload.js'
 
 /** Checks the replies to reads with the verifier, and counts what is wrong. */
-export class ReplyJudge {
+export class ReplyChecker {
   readonly #verifier: Verifier
   readonly #tally: RunTally
   readonly #keyOf: (record: number) => string
@@ -17,38 +17,41 @@ export class ReplyJudge {
   }
 
   /** `entry`: the request in `ring` that `reply` answers. */
-  judge(ring: InFlightRing, entry: number, reply: Reply): void {
+  check(ring: InFlightRing, entry: number, reply: Reply): void {
     this.#tally.verified += reply.count
-    if (ring.kinds[entry] === scanOperation) this.#judgeScan(ring, entry, reply)
-    else this.#judgeRead(ring, entry, reply)
+    if (ring.kinds[entry] === scanOperation) this.#checkScan(ring, entry, reply)
+    else this.#checkRead(ring, entry, reply)
   }
 
-  #judgeRead(ring: InFlightRing, entry: number, reply: Reply): void {
+  #checkRead(ring: InFlightRing, entry: number, reply: Reply): void {
     const verifier = this.#verifier
     const base = entry * ring.batch
     const count = ring.counts[entry]!
-    const named = reply.keys[0]
-    if (count === 1 && named !== undefined && named !== this.#keyOf(ring.records[base]!)) {
-      this.#tally.violation('wrong-key', () => `asked for ${this.#keyOf(ring.records[base]!)}, answered with ${named}`)
+    const replyKey = reply.keys[0]
+    if (count === 1 && replyKey !== undefined && replyKey !== this.#keyOf(ring.records[base]!)) {
+      this.#tally.violation(
+        'wrong-key',
+        () => `asked for ${this.#keyOf(ring.records[base]!)}, answered with ${replyKey}`,
+      )
       return
     }
     for (let i = 0; i < count; i++) {
       const record = ring.records[base + i]!
       const floor = ring.floors[base + i]!
-      const at = this.#itemOf(reply, i, record)
+      const at = this.#replyIndexOf(reply, i, record)
       const absent = at < 0 || reply.starts[at]! < 0
       const violation = absent
-        ? verifier.judgeAbsent(floor)
-        : verifier.judge(record, floor, reply.bytes, reply.starts[at]!, reply.ends[at]!)
+        ? verifier.checkAbsent(floor)
+        : verifier.check(record, floor, reply.bytes, reply.starts[at]!, reply.ends[at]!)
       if (violation !== undefined) this.#tally.violation(violation, () => `key ${this.#keyOf(record)}`)
     }
   }
 
   /** A range contains the record it was asked for, its keys ascend, and each value belongs to its key. */
-  #judgeScan(ring: InFlightRing, entry: number, reply: Reply): void {
+  #checkScan(ring: InFlightRing, entry: number, reply: Reply): void {
     const base = entry * ring.batch
     if (reply.count === 0) {
-      const violation = this.#verifier.judgeAbsent(ring.floors[base]!)
+      const violation = this.#verifier.checkAbsent(ring.floors[base]!)
       if (violation !== undefined) {
         this.#tally.violation(violation, () => `a range that holds ${this.#keyOf(ring.records[base]!)} is empty`)
       }
@@ -59,13 +62,13 @@ export class ReplyJudge {
       const previous = before
       if (key <= previous) this.#tally.violation('wrong-key', () => `a range has ${key} after ${previous}`)
       before = key
-      const violation = this.#verifier.judgeScanned(key, this.#keyOf, reply.bytes, reply.starts[i]!, reply.ends[i]!)
+      const violation = this.#verifier.checkScanned(key, this.#keyOf, reply.bytes, reply.starts[i]!, reply.ends[i]!)
       if (violation !== undefined) this.#tally.violation(violation, () => `key ${key}`)
     }
   }
 
   /** Position in the reply of record `i` of the request: by key if the reply has keys. -1: it is missing. */
-  #itemOf(reply: Reply, i: number, record: number): number {
+  #replyIndexOf(reply: Reply, i: number, record: number): number {
     if (i < reply.count && reply.keys[i] === undefined) return i
     const key = this.#keyOf(record)
     if (i < reply.count && reply.keys[i] === key) return i

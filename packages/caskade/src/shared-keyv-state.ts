@@ -2,19 +2,19 @@ import { prefixSuccessor } from '@caskade/engine'
 import type { Database, KeyRange } from './database.js'
 
 /** What this process knows of the Keyv stores on one database. */
-export class Neighbours {
-  static readonly #ofDatabase = new WeakMap<Database, Neighbours>()
+export class SharedKeyvState {
+  static readonly #byDatabase = new WeakMap<Database, SharedKeyvState>()
   /** Those of Keyv 5. Keyv 6 does not tell its namespace to the store. */
   readonly namespaces = new Set<string>()
   /** Stores that are not disconnected. */
-  stores = 0
+  storeCount = 0
   /** Instances of Keyv. */
-  users = 0
+  keyvCount = 0
 
-  static of(database: Database): Neighbours {
-    const neighbours = Neighbours.#ofDatabase.get(database) ?? new Neighbours()
-    Neighbours.#ofDatabase.set(database, neighbours)
-    return neighbours
+  static of(database: Database): SharedKeyvState {
+    const shared = SharedKeyvState.#byDatabase.get(database) ?? new SharedKeyvState()
+    SharedKeyvState.#byDatabase.set(database, shared)
+    return shared
   }
 
   /** The keys of a namespace, without those of others that begin like it: `app:pages` is no part of `app`. */
