@@ -21,14 +21,14 @@ test.each([
   'localhost:9000/backups',
   '127.0.0.1:9000/backups',
   '',
-])('%j is not taken for a directory', async (place) => {
-  await expect(openTarget(place)).rejects.toThrow('a target is s3://BUCKET/PATH or a directory')
+])('%j is not taken for a directory', async (location) => {
+  await expect(openTarget(location)).rejects.toThrow('a target is s3://BUCKET/PATH or a directory')
 })
 
 test.each(['backups', 's3/backups', './minio:backups', 'before-14:02', '2027-01-31T14:02:07', 'C:\\backups'])(
   '%j is a directory',
-  async (place) => {
-    expect((await openTarget(place)).place).toBe(resolve(place))
+  async (location) => {
+    expect((await openTarget(location)).place).toBe(resolve(location))
   },
 )
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { open } from './index.js'
 
-test.each(['toArray', 'for await'])('%s lets the event loop turn on its way past many deleted keys', async (way) => {
+test.each(['toArray', 'for await'])('%s lets the event loop turn on its way past many deleted keys', async (method) => {
   const directory = await mkdtemp(join(tmpdir(), 'caskade-results-'))
   const db = await open(directory)
   onTestFinished(() => db.close().then(() => rm(directory, { recursive: true, force: true })))
@@ -17,8 +17,8 @@ test.each(['toArray', 'for await'])('%s lets the event loop turn on its way past
     timer = setImmediate(count)
   }
   let timer = setImmediate(count)
-  const keys = way === 'toArray' ? await db.keys().toArray() : []
-  if (way === 'for await') for await (const key of db.keys()) keys.push(key)
+  const keys = method === 'toArray' ? await db.keys().toArray() : []
+  if (method === 'for await') for await (const key of db.keys()) keys.push(key)
   clearImmediate(timer)
   expect(keys).toEqual(['last'])
   expect(turns).toBeGreaterThanOrEqual(5)
