@@ -5,7 +5,7 @@ import type { MemberPage } from '@caskade/engine/internal'
 import type { Explanation } from '../src/admin/cluster-schema.js'
 import type { PageLogin } from '../src/admin/live/update.js'
 import type { BucketResponse } from '../src/routing/buckets/bucket-schema.js'
-import { memberOf, partsOf } from './json-parts.js'
+import { memberJson, splitJson } from './json-split.js'
 
 export interface Value {
   type: 'text' | 'json' | 'base64'
@@ -79,8 +79,8 @@ export async function listKeys(
 
 /** `null`: there is none. */
 export async function readRecord(key: string): Promise<StoredRecord | null> {
-  const answer = await (await request('POST', 'api/v1/kv/batch', `{"keys":[${keyJson(key)}]}`)).text()
-  const item = partsOf(memberOf(answer, 'items'))[0]!
+  const responseText = await (await request('POST', 'api/v1/kv/batch', `{"keys":[${keyJson(key)}]}`)).text()
+  const item = splitJson(memberJson(responseText, 'items'))[0]!
   const { found, version, context, siblings, type, size, timestamp, expiresAt } = JSON.parse(item)
   if (!found) return null
   if (type !== undefined) return { type: 'text', text: '', version, timestamp, expiresAt, collection: { type, size } }
@@ -88,7 +88,7 @@ export async function readRecord(key: string): Promise<StoredRecord | null> {
     ...siblingOf(item),
     version,
     context,
-    siblings: siblings && partsOf(memberOf(item, 'siblings')).map(siblingOf),
+    siblings: siblings && splitJson(memberJson(item, 'siblings')).map(siblingOf),
   }
 }
 
@@ -110,7 +110,7 @@ function siblingOf(json: string): Sibling {
     return { type: 'text', text: new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes), timestamp, expiresAt }
   }
   if (typeof value === 'string') return { type: encoding ?? 'text', text: value, timestamp, expiresAt }
-  return { type: 'json', text: memberOf(json, 'value'), timestamp, expiresAt }
+  return { type: 'json', text: memberJson(json, 'value'), timestamp, expiresAt }
 }
 
 export async function isMultiMaster(name: string): Promise<boolean> {
@@ -119,13 +119,13 @@ export async function isMultiMaster(name: string): Promise<boolean> {
 }
 
 /** What the user has seen, and wants to replace. The version 0 stands for no record. */
-type Seen = Pick<StoredRecord, 'version' | 'context'>
+type ExpectedVersion = Pick<StoredRecord, 'version' | 'context'>
 
 /** A strong bucket refuses the write if the record has changed. A multi-master bucket follows its rule. */
-const replacing = ({ version, context }: Seen) =>
+const preconditionOf = ({ version, context }: ExpectedVersion) =>
   context === undefined ? { condition: { ifVersion: version } } : { context }
 
-export const existsAlready = 'Nothing was changed: this key exists already.'
+export const keyExistsMessage = 'Nothing was changed: this key exists already.'
 
 /** `members`: more JSON text of the operation. */
 const write = (key: string, fields: object, members = '') =>
@@ -158,14 +158,17 @@ function valueMembers({ type, text }: Value): string {
 export async function writeRecord(
   key: string,
   value: Value,
-  { seen, ...expiry }: { seen?: Seen; ttlSeconds?: number; expiresAt?: number },
+  { expected, ...expiry }: { expected?: ExpectedVersion; ttlSeconds?: number; expiresAt?: number },
 ): Promise<void> {
-  await write(key, { type: 'put', ...expiry, ...(seen && replacing(seen)) }, valueMembers(value)).catch((error) => {
-    throw error instanceof ConflictError && seen?.version === 0 ? new Error(existsAlready) : error
-  })
+  await write(key, { type: 'put', ...expiry, ...(expected && preconditionOf(expected)) }, valueMembers(value)).catch(
+    (error) => {
+      throw error instanceof ConflictError && expected?.version === 0 ? new Error(keyExistsMessage) : error
+    },
+  )
 }
 
-export const deleteRecord = (key: string, seen: Seen) => write(key, { type: 'delete', ...replacing(seen) })
+export const deleteRecord = (key: string, expected: ExpectedVersion) =>
+  write(key, { type: 'delete', ...preconditionOf(expected) })
 
 export const explainKey = async (key: string): Promise<Explanation> =>
   (await request('GET', `api/v1/explain/${key.replaceAll('/', '%2F').replaceAll('?', '%3F')}`)).json()
@@ -193,12 +196,12 @@ export async function queryIndex(
   query: Record<string, string>,
 ): Promise<{ records: { key: string; text: string }[]; cursor?: string; hint?: string }> {
   const parameters = new URLSearchParams({ ...query, limit: '20', explain: `${query.cursor === undefined}` })
-  const answer = await (await request('GET', `api/v1/indexes/${name}/records?${parameters}`)).text()
-  const records = partsOf(memberOf(answer, 'items')).map((item) => ({
+  const responseText = await (await request('GET', `api/v1/indexes/${name}/records?${parameters}`)).text()
+  const records = splitJson(memberJson(responseText, 'items')).map((item) => ({
     key: keyOf(JSON.parse(item).key),
     text: siblingOf(item).text,
   }))
-  const { cursor, hint } = JSON.parse(answer)
+  const { cursor, hint } = JSON.parse(responseText)
   return { records, cursor, hint }
 }
 
@@ -218,7 +221,7 @@ export interface Change {
 function changeOf(line: string): Change {
   const { type, cursor, key, collection, error } = JSON.parse(line)
   if (error !== undefined) throw new Error(`The node answered: ${error.message}.`)
-  const value = type !== 'put' ? undefined : collection ? `(${collection})` : memberOf(line, 'value')
+  const value = type !== 'put' ? undefined : collection ? `(${collection})` : memberJson(line, 'value')
   return {
     type,
     cursor,

@@ -2,7 +2,7 @@ import { useEffect, useState } from 'preact/hooks'
 import type { Ring, Update } from '../src/admin/live/update.js'
 import { urlOf } from './api.js'
 
-export interface Live extends Update {
+export interface LiveState extends Update {
   ring: Ring
   /** The oldest first. */
   history: Pick<Update, 'at' | 'byKind'>[]
@@ -10,9 +10,9 @@ export interface Live extends Update {
 
 const historyMs = 120_000
 /** After so long without an update, the page connects again. */
-const silenceMs = 6000
+const idleTimeoutMs = 6000
 
-function withUpdate(before: Live | undefined, update: Update): Live {
+function withUpdate(before: LiveState | undefined, update: Update): LiveState {
   const { at, byKind, ring = before!.ring } = update
   // Nodes begin to measure with the first update.
   const history =
@@ -21,34 +21,34 @@ function withUpdate(before: Live | undefined, update: Update): Live {
 }
 
 /** The latest update. A page that is hidden disconnects, so that it causes no load. */
-export function useLive(): { live: Live | undefined; isLost: boolean } {
-  const [live, setLive] = useState<Live>()
-  const [isLost, setLost] = useState(false)
+export function useLive(): { live: LiveState | undefined; isDisconnected: boolean } {
+  const [live, setLive] = useState<LiveState>()
+  const [isDisconnected, setDisconnected] = useState(false)
   useEffect(() => {
     let events: EventSource | undefined
     let timer: number | undefined
-    const expectMore = () => {
+    const resetIdleTimer = () => {
       clearTimeout(timer)
       timer = window.setTimeout(() => {
-        setLost(true)
+        setDisconnected(true)
         connect()
-      }, silenceMs)
+      }, idleTimeoutMs)
     }
     const connect = () => {
       events?.close()
       clearTimeout(timer)
       if (document.hidden) return
       events = new EventSource(urlOf('page/events'))
-      events.onerror = () => setLost(true)
+      events.onerror = () => setDisconnected(true)
       events.onmessage = ({ data }) => {
         setLive((before) => withUpdate(before, JSON.parse(data)))
-        setLost(false)
-        expectMore()
+        setDisconnected(false)
+        resetIdleTimer()
       }
-      expectMore()
+      resetIdleTimer()
     }
     connect()
     document.addEventListener('visibilitychange', connect)
   }, [])
-  return { live, isLost }
+  return { live, isDisconnected }
 }

@@ -5,4 +5,5 @@ import type { PageLogin } from '../src/admin/live/update.js'
 /** `undefined`: the node has not told it yet. */
 export const Login = createContext<PageLogin | undefined>(undefined)
 
-export const useMay = (what: 'mayWrite' | 'maySwitchHistory'): boolean => useContext(Login)?.[what] === true
+export const usePermission = (permission: 'mayWrite' | 'maySwitchHistory'): boolean =>
+  useContext(Login)?.[permission] === true

@@ -15,7 +15,7 @@ import { ThemeButton } from './parts/theme-button.js'
 import { RingView } from './ring/ring-view.js'
 import { linkTo, useRoute } from './route.js'
 import { StorageView } from './storage/storage-view.js'
-import { useAnswer } from './use-answer.js'
+import { useRequest } from './use-request.js'
 
 const views = [
   { name: 'now', title: 'Now', View: NowView },
@@ -28,9 +28,9 @@ const views = [
 ]
 
 function Page() {
-  const { live, isLost } = useLive()
+  const { live, isDisconnected } = useLive()
   // Rights may change while the page is open.
-  const { value: login } = useAnswer(readLogin, [Math.floor((live?.at ?? 0) / 10_000), isLost])
+  const { value: login } = useRequest(readLogin, [Math.floor((live?.at ?? 0) / 10_000), isDisconnected])
   const route = useRoute()
   const view = views.find(({ name }) => name === route.view) ?? views[0]!
   const warnings = live?.warnings.length ?? 0
@@ -51,7 +51,7 @@ function Page() {
             </a>
           ))}
         </nav>
-        <span class="source hint">{live !== undefined && !isLost && `Live from node ${live.self}`}</span>
+        <span class="source hint">{live !== undefined && !isDisconnected && `Live from node ${live.self}`}</span>
         {login?.hasOthers && (
           <span class="hint">
             {login.name}
@@ -65,10 +65,10 @@ function Page() {
         {login?.mayLook === false ? (
           <p class="notice bad">The user {login.name} lacks the right +info, which this page needs.</p>
         ) : (
-          <HealthLine live={live} isLost={isLost} />
+          <HealthLine live={live} isDisconnected={isDisconnected} />
         )}
         {live !== undefined && (
-          <div class={isLost ? 'stack stale' : 'stack'}>
+          <div class={isDisconnected ? 'stack stale' : 'stack'}>
             <view.View live={live} />
           </div>
         )}

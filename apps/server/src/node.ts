@@ -5,13 +5,13 @@ import { ClusterView } from './admin/cluster-view.js'
 import { ManualCompaction } from './admin/compaction/manual-compaction.js'
 import { LiveView } from './admin/live/live-view.js'
 import { RecentWarnings } from './admin/live/recent-warnings.js'
-import { GivingUp } from './admin/members/giving-up.js'
+import { GiveUpCoordinator } from './admin/members/give-up-coordinator.js'
 import { Members } from './admin/members/members.js'
 import { clusterFields } from './admin/metrics/cluster-gauges.js'
 import { NodeHealth } from './admin/node-health.js'
 import { nodeProbes } from './admin/node-probes.js'
-import { nodeFacts, unsafeInTransit } from './admin/node-status.js'
-import { keepPartitionNotes, readPartitionNotes } from './admin/partition-notes-file.js'
+import { nodeSelfReport, nodeTransitWarnings } from './admin/node-status.js'
+import { openPartitionNotes, readPartitionNotes } from './admin/partition-notes-file.js'
 import type { ReportedNode } from './admin/reported-node.js'
 import { Scrub } from './admin/scrub/scrub.js'
 import { Backups } from './backup/backups.js'
@@ -160,7 +160,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     ...(maxmemory !== undefined && { maxmemory }),
     ...(policy && { policy }),
   })
-  const partitionNotes = keepPartitionNotes(config, savedNotes, partitions, log)
+  const partitionNotes = openPartitionNotes(config, savedNotes, partitions, log)
   const scrub = new Scrub({
     store,
     tasks: env.tasks,
@@ -289,7 +289,8 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       scrub,
       compaction: new ManualCompaction(store, partitions, env.tasks),
       members: new Members(partitions, { host: config.machine, zone: config.zone }, config.replicas),
-      givingUp: partitions && new GivingUp(partitions, (report) => log.warn({ event: 'nodes-given-up', ...report })),
+      givingUp:
+        partitions && new GiveUpCoordinator(partitions, (report) => log.warn({ event: 'nodes-given-up', ...report })),
       onFailure: (error, code, request) => httpLog('error', { ...request, err: error }, `request failed: ${code}`),
     })
     listening.push({ server: http })
@@ -305,7 +306,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     const addresses = advertisedToClients(config, ports)
     resp.addresses = addresses
     if (partitions !== undefined) partitions.node.clientAddresses = addresses
-    cluster.facts = () => nodeFacts(reported, addresses)
+    cluster.selfReport = () => nodeSelfReport(reported, addresses)
     let sentinelPort: SentinelPort | undefined
     if (hasSentinelPort(config)) {
       const { SentinelPort } = await import('./resp/sentinel-port/sentinel-port.js')
@@ -320,7 +321,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     health.phase = 'running'
     const { durability } = config
     log.info({ event: 'listening', resp: respAddress, http: httpAddress, tlsPorts: ports.tls, directory, durability })
-    for (const { level, text, advice } of unsafeInTransit(reported))
+    for (const { level, text, advice } of nodeTransitWarnings(reported))
       log[level === 'problem' ? 'error' : 'warn']({ event: 'unsafe-setup' }, `${text} ${advice}`)
 
     const hurried = new AbortController()

@@ -1,5 +1,5 @@
 import type { NodeConfig } from './config/node-config.js'
-import { type PortNumbers, wantedPorts } from './config/tls-config.js'
+import { type PortNumbers, portsToOpen } from './config/tls-config.js'
 import type { HttpPort } from './http/http-port.js'
 import type { Logger } from './log.js'
 import { listenForClusterClients } from './resp/cluster-client-port.js'
@@ -25,7 +25,7 @@ export async function openPorts(config: NodeConfig, deps: PortDeps): Promise<Ope
     const { port: httpPort } = await http.listen(ports.httpPort, config.httpHost, tls)
     return { resp: respPort, http: httpPort, clusterClient: await listenForClusterClients(resp, ports, log, tls) }
   }
-  const configured = wantedPorts(config)
+  const configured = portsToOpen(config)
   const plain = configured.plain && (await open(configured.plain))
   const tls = configured.tls && (await open(configured.tls, certificate!))
   return { ...(plain ?? tls!), ...(tls && { tls }) }

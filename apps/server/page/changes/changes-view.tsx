@@ -2,21 +2,21 @@ import { useEffect, useState } from 'preact/hooks'
 import { keyText } from '../../src/admin/live/update.js'
 import { bytesText, clockText, durationText } from '../../src/number-text.js'
 import { type Change, followChanges, readHistory, switchHistory } from '../api.js'
-import type { Live } from '../live.js'
-import { useMay } from '../login.js'
-import { Card, Problem, Tiles } from '../parts/card.js'
+import type { LiveState } from '../live.js'
+import { usePermission } from '../login.js'
+import { Card, ErrorNotice, Tiles } from '../parts/card.js'
 import { ConfirmButton } from '../parts/confirm-button.js'
 import { linkTo } from '../route.js'
-import { useAnswer } from '../use-answer.js'
+import { useRequest } from '../use-request.js'
 
 const shownMax = 50
 
-export function ChangesView({ live }: { live: Live }) {
-  const maySwitch = useMay('maySwitchHistory')
-  const [switched, setSwitched] = useState(0)
-  const { value: history, error } = useAnswer(readHistory, [Math.floor(live.at / 2000), switched])
-  const switchTo = (isOn: boolean) => () => switchHistory(isOn).then(() => setSwitched(switched + 1))
-  if (history === undefined) return <Problem text={error} />
+export function ChangesView({ live }: { live: LiveState }) {
+  const maySwitch = usePermission('maySwitchHistory')
+  const [toggleCount, setToggleCount] = useState(0)
+  const { value: history, error } = useRequest(readHistory, [Math.floor(live.at / 2000), toggleCount])
+  const switchTo = (isOn: boolean) => () => switchHistory(isOn).then(() => setToggleCount(toggleCount + 1))
+  if (history === undefined) return <ErrorNotice text={error} />
   if (!history.isOn)
     return (
       <Card
@@ -27,7 +27,7 @@ export function ChangesView({ live }: { live: Live }) {
           {maySwitch && (
             <ConfirmButton
               label="Switch on"
-              look="primary"
+              variant="primary"
               question="Switch the history on?"
               consequence="Each write is then stored twice, for a day and in up to 4 GiB on each node. Earlier releases cannot open the data any more."
               action={switchTo(true)}
@@ -72,10 +72,10 @@ function NewChanges() {
   useEffect(() => setChanges([]), [prefix])
   useEffect(() => {
     if (isPaused) return
-    const ending = new AbortController()
+    const controller = new AbortController()
     const add = (more: Change[]) => setChanges((before) => [...more.toReversed(), ...before].slice(0, shownMax))
-    void followChanges(prefix, shownMax, ending.signal, add, setStatus)
-    return () => ending.abort()
+    void followChanges(prefix, shownMax, controller.signal, add, setStatus)
+    return () => controller.abort()
   }, [prefix, isPaused])
   return (
     <>

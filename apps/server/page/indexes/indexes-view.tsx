@@ -3,21 +3,21 @@ import { keyText } from '../../src/admin/live/update.js'
 import { asJson } from '../../src/keyspace/json-argument.js'
 import { countOf } from '../../src/number-text.js'
 import { type Index, listIndexes, queryIndex } from '../api.js'
-import type { Live } from '../live.js'
-import { Card, Problem } from '../parts/card.js'
+import type { LiveState } from '../live.js'
+import { Card, ErrorNotice } from '../parts/card.js'
 import { linkTo } from '../route.js'
-import { useAnswer } from '../use-answer.js'
+import { useRequest } from '../use-request.js'
 
 const shownCharacters = 200
 const bounds = { gte: 'From', lte: 'Up to', startsWith: 'Starts with' }
 
-export function IndexesView({ live }: { live: Live }) {
-  const { value: indexes, error } = useAnswer(listIndexes, [Math.floor(live.at / 2000)])
+export function IndexesView({ live }: { live: LiveState }) {
+  const { value: indexes, error } = useRequest(listIndexes, [Math.floor(live.at / 2000)])
   const ready = indexes?.filter(({ isReady }) => isReady) ?? []
   return (
     <>
       <Card title="Indexes" hint="An index finds JSON records by their values. It is written together with them.">
-        <Problem text={error} />
+        <ErrorNotice text={error} />
         {indexes?.length === 0 && (
           <p class="empty">
             There are none yet. Create one with <code>caskade index put by-customer customer.id --prefix order:</code>
@@ -38,7 +38,7 @@ export function IndexesView({ live }: { live: Live }) {
                   By <code>{paths.join(', ')}</code>, of {prefix === '' ? 'all keys' : <code>{prefix}*</code>}.
                   {incomplete > 0 && ` Because of a limit, entries are missing for ${countOf(incomplete, 'record')}.`}
                 </p>
-                <Problem text={problem?.message ?? hint} />
+                <ErrorNotice text={problem?.message ?? hint} />
               </li>
             )
           })}
@@ -52,8 +52,11 @@ export function IndexesView({ live }: { live: Live }) {
 function QueryCard({ indexes }: { indexes: Index[] }) {
   const [chosen, setChosen] = useState('')
   const [texts, setTexts] = useState<Record<string, string>>({})
-  const [asked, setAsked] = useState<{ name: string; query: Record<string, string> }>()
-  const { value: page, error } = useAnswer(async () => asked && queryIndex(asked.name, asked.query), [asked])
+  const [submitted, setSubmitted] = useState<{ name: string; query: Record<string, string> }>()
+  const { value: page, error } = useRequest(
+    async () => submitted && queryIndex(submitted.name, submitted.query),
+    [submitted],
+  )
   const { name, paths } = indexes.find((index) => index.name === chosen) ?? indexes[0]!
   const firstEmpty = paths.findIndex((_, i) => !texts[i])
   const next = paths[firstEmpty]
@@ -71,9 +74,12 @@ function QueryCard({ indexes }: { indexes: Index[] }) {
   function submit(event: Event): void {
     event.preventDefault()
     const eq = paths.slice(0, next === undefined ? undefined : firstEmpty).map((_, i) => asJson(texts[i]!))
-    const given = next === undefined ? [] : Object.keys(bounds).filter((bound) => texts[bound])
+    const filledBounds = next === undefined ? [] : Object.keys(bounds).filter((bound) => texts[bound])
     const json = (bound: string) => (bound === 'startsWith' ? JSON.stringify(texts[bound]) : asJson(texts[bound]!))
-    setAsked({ name, query: { eq: `[${eq}]`, ...Object.fromEntries(given.map((bound) => [bound, json(bound)])) } })
+    setSubmitted({
+      name,
+      query: { eq: `[${eq}]`, ...Object.fromEntries(filledBounds.map((bound) => [bound, json(bound)])) },
+    })
   }
   return (
     <Card title="Query" hint='Empty fields do not count. 42 is a number, and "42" a string.'>
@@ -104,17 +110,17 @@ function QueryCard({ indexes }: { indexes: Index[] }) {
           <button type="submit" class="primary">
             Find
           </button>
-          {asked !== undefined && page?.cursor !== undefined && (
+          {submitted !== undefined && page?.cursor !== undefined && (
             <button
               type="button"
-              onClick={() => setAsked({ ...asked, query: { ...asked.query, cursor: page.cursor! } })}
+              onClick={() => setSubmitted({ ...submitted, query: { ...submitted.query, cursor: page.cursor! } })}
             >
               Next
             </button>
           )}
         </div>
       </form>
-      <Problem text={error} />
+      <ErrorNotice text={error} />
       <p class="hint" role="status">
         {page && countOf(page.records.length, 'record')}
         {page?.hint !== undefined && `. Hint: ${page.hint}.`}

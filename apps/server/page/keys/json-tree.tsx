@@ -1,18 +1,18 @@
 import { useMemo, useState } from 'preact/hooks'
 import { countOf, countText } from '../../src/number-text.js'
 
-const membersAtOnce = 100
+const membersPerPage = 100
 const shownCharsMax = 20_000
 
 /** A number with all the digits that were stored. */
-class Digits extends String {}
+class RawNumber extends String {}
 
 /** `undefined`: the text is no JSON object or array. */
 function treeOf(text: string): unknown {
   try {
     if (!/^\s*[[{]/.test(text)) return undefined
     return JSON.parse(text, (_, value, context?: { source: string }) =>
-      typeof value === 'number' ? new Digits(context?.source ?? value) : value,
+      typeof value === 'number' ? new RawNumber(context?.source ?? value) : value,
     )
   } catch {
     return undefined
@@ -26,7 +26,7 @@ const shortened = (text: string) =>
 
 function Member({ name, value, openLevels }: { name?: string; value: unknown; openLevels: number }) {
   const [isOpen, setOpen] = useState(openLevels > 0)
-  const [shown, setShown] = useState(membersAtOnce)
+  const [shown, setShown] = useState(membersPerPage)
   const label = name === undefined ? '' : `${name}: `
   if (typeof value === 'string')
     return (
@@ -35,7 +35,7 @@ function Member({ name, value, openLevels }: { name?: string; value: unknown; op
         <span class="string">{shortened(JSON.stringify(value))}</span>
       </div>
     )
-  if (typeof value !== 'object' || value === null || value instanceof Digits)
+  if (typeof value !== 'object' || value === null || value instanceof RawNumber)
     return (
       <div>
         {label}
@@ -57,7 +57,7 @@ function Member({ name, value, openLevels }: { name?: string; value: unknown; op
             <Member key={name} name={name} value={value} openLevels={members.length > 10 ? 0 : openLevels - 1} />
           ))}
           {members.length > shown && (
-            <button type="button" onClick={() => setShown(shown + membersAtOnce)}>
+            <button type="button" onClick={() => setShown(shown + membersPerPage)}>
               Show more
             </button>
           )}

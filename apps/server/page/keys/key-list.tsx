@@ -1,16 +1,16 @@
 import { useState } from 'preact/hooks'
 import { keyText } from '../../src/admin/live/update.js'
 import { countOf } from '../../src/number-text.js'
-import { Problem } from '../parts/card.js'
+import { ErrorNotice } from '../parts/card.js'
 import { linkTo } from '../route.js'
-import { useAnswer } from '../use-answer.js'
-import { findKeys, type Place } from './key-search.js'
+import { useRequest } from '../use-request.js'
+import { findKeys, type SearchPosition } from './key-search.js'
 
 /** `changes`: the list is read again when it grows. */
 export function KeyList({ chosen, changes }: { chosen: string | undefined; changes: number }) {
   // With the start of each page after the first, up to the one that is shown.
-  const [{ text, places }, setSearch] = useState({ text: '', places: [] as Place[] })
-  const { value: page, error } = useAnswer(() => findKeys(text, places.at(-1)), [text, places, changes])
+  const [{ text, pageStarts }, setSearch] = useState({ text: '', pageStarts: [] as SearchPosition[] })
+  const { value: page, error } = useRequest(() => findKeys(text, pageStarts.at(-1)), [text, pageStarts, changes])
   return (
     <>
       <input
@@ -20,10 +20,10 @@ export function KeyList({ chosen, changes }: { chosen: string | undefined; chang
         autocapitalize="off"
         spellcheck={false}
         value={text}
-        onInput={({ currentTarget }) => setSearch({ text: currentTarget.value, places: [] })}
+        onInput={({ currentTarget }) => setSearch({ text: currentTarget.value, pageStarts: [] })}
       />
-      <Problem text={error} />
-      <ul class="keys" key={places.length}>
+      <ErrorNotice text={error} />
+      <ul class="keys" key={pageStarts.length}>
         {page?.keys.map((key) => (
           <li key={key}>
             <a href={linkTo('keys', key)} aria-current={key === chosen}>
@@ -35,21 +35,21 @@ export function KeyList({ chosen, changes }: { chosen: string | undefined; chang
       <div class="row spread">
         <p class="hint" role="status">
           {page &&
-            `${countOf(page.keys.length, 'key')}${page.next === undefined ? '' : page.isCut ? ' so far: Next searches on' : ', and more'}`}
+            `${countOf(page.keys.length, 'key')}${page.next === undefined ? '' : page.isTruncated ? ' so far: Next searches on' : ', and more'}`}
         </p>
-        {(page?.next !== undefined || places.length > 0) && (
+        {(page?.next !== undefined || pageStarts.length > 0) && (
           <span class="row">
             <button
               type="button"
-              disabled={places.length === 0}
-              onClick={() => setSearch({ text, places: places.slice(0, -1) })}
+              disabled={pageStarts.length === 0}
+              onClick={() => setSearch({ text, pageStarts: pageStarts.slice(0, -1) })}
             >
               Previous
             </button>
             <button
               type="button"
               disabled={page?.next === undefined}
-              onClick={() => setSearch({ text, places: [...places, page!.next!] })}
+              onClick={() => setSearch({ text, pageStarts: [...pageStarts, page!.next!] })}
             >
               Next
             </button>

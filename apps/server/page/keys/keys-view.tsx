@@ -2,29 +2,29 @@ import './keys.css'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { keyText, type RankedKey } from '../../src/admin/live/update.js'
 import { bytesText, countText } from '../../src/number-text.js'
-import type { Live } from '../live.js'
-import { useMay } from '../login.js'
+import type { LiveState } from '../live.js'
+import { usePermission } from '../login.js'
 import { Bar, Card } from '../parts/card.js'
 import { linkTo, useRoute } from '../route.js'
 import { KeyList } from './key-list.js'
 import { RecordCard } from './record-card.js'
 import { RecordForm } from './record-form.js'
 
-export function KeysView({ live }: { live: Live }) {
+export function KeysView({ live }: { live: LiveState }) {
   const { key } = useRoute()
-  const mayWrite = useMay('mayWrite')
+  const mayWrite = usePermission('mayWrite')
   const [isAdding, setAdding] = useState(false)
-  const [done, setDone] = useState({ count: 0, key, message: '' })
+  const [lastAction, setLastAction] = useState({ count: 0, key, message: '' })
   const detail = useRef<HTMLDivElement>(null)
-  const finish = (message: string, about = key) => {
-    location.hash = linkTo('keys', about)
-    setDone({ count: done.count + 1, key: about, message })
+  const finish = (message: string, affectedKey = key) => {
+    location.hash = linkTo('keys', affectedKey)
+    setLastAction({ count: lastAction.count + 1, key: affectedKey, message })
   }
   // The focus takes the keyboard to the record, and on a phone also the view.
   useLayoutEffect(() => {
     setAdding(false)
-    if (key !== undefined || done.count > 0) detail.current!.focus()
-  }, [key, done])
+    if (key !== undefined || lastAction.count > 0) detail.current!.focus()
+  }, [key, lastAction])
   return (
     <>
       <div class="columns wide-second">
@@ -38,11 +38,13 @@ export function KeysView({ live }: { live: Live }) {
             )
           }
         >
-          <KeyList chosen={key} changes={done.count} />
+          <KeyList chosen={key} changes={lastAction.count} />
         </Card>
         <div ref={detail} tabIndex={-1} class="detail">
           <div role="status">
-            {done.message && done.key === key && !isAdding && <p class="notice good">{done.message}</p>}
+            {lastAction.message && lastAction.key === key && !isAdding && (
+              <p class="notice good">{lastAction.message}</p>
+            )}
           </div>
           {isAdding ? (
             <Card title="New key">
@@ -53,7 +55,7 @@ export function KeysView({ live }: { live: Live }) {
               Choose a key to read{mayWrite ? ', change or delete it, or make a new one' : ' it'}.
             </p>
           ) : (
-            <RecordCard key={`${done.count} ${key}`} recordKey={key} now={live.at} onDone={finish} />
+            <RecordCard key={`${lastAction.count} ${key}`} recordKey={key} now={live.at} onDone={finish} />
           )}
         </div>
       </div>

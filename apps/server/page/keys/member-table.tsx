@@ -3,8 +3,8 @@ import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { countOf, countText } from '../../src/number-text.js'
 import { readMembers } from '../api.js'
-import { Problem } from '../parts/card.js'
-import { useAnswer } from '../use-answer.js'
+import { ErrorNotice } from '../parts/card.js'
+import { useRequest } from '../use-request.js'
 import { MemberText } from './member-text.js'
 
 type Cell = (member: MemberPreview, rank: number) => ComponentChildren
@@ -78,27 +78,27 @@ interface MemberTableProps {
   /** Shown if the members cannot be read. */
   size: number
   /** The node has answered a request for another page. */
-  onTurned: () => void
+  onPageChange: () => void
 }
 
 /** The members of a collection, one page at a time. */
-export function MemberTable({ recordKey, size, onTurned }: MemberTableProps) {
+export function MemberTable({ recordKey, size, onPageChange }: MemberTableProps) {
   // An object, so that the same cursor can be requested again.
-  const [wanted, setWanted] = useState<{ cursor?: string }>({})
-  const { value: page, error } = useAnswer(() => readMembers(recordKey, wanted.cursor), [recordKey, wanted])
-  const turnTo = (cursor: string | undefined) => setWanted({ cursor })
+  const [pageRequest, setPageRequest] = useState<{ cursor?: string }>({})
+  const { value: page, error } = useRequest(() => readMembers(recordKey, pageRequest.cursor), [recordKey, pageRequest])
+  const goToPage = (cursor: string | undefined) => setPageRequest({ cursor })
   useEffect(() => {
-    if (page !== undefined && wanted.cursor !== undefined) onTurned()
+    if (page !== undefined && pageRequest.cursor !== undefined) onPageChange()
   }, [page])
   // The card renders with each live update, once a second.
   const rows = useMemo(() => page && page.size > 0 && <Rows page={page} />, [page])
   if (error !== undefined)
     return (
       <>
-        <Problem text={error} />
+        <ErrorNotice text={error} />
         <div class="row spread">
           <p class="hint">{countOf(size, 'member')}</p>
-          <button type="button" onClick={() => turnTo(wanted.cursor)}>
+          <button type="button" onClick={() => goToPage(pageRequest.cursor)}>
             Try again
           </button>
         </div>
@@ -116,10 +116,10 @@ export function MemberTable({ recordKey, size, onTurned }: MemberTableProps) {
         </p>
         {page.members.length < page.size && (
           <span class="row">
-            <button type="button" disabled={page.previous === undefined} onClick={() => turnTo(page.previous)}>
+            <button type="button" disabled={page.previous === undefined} onClick={() => goToPage(page.previous)}>
               Previous
             </button>
-            <button type="button" disabled={page.next === undefined} onClick={() => turnTo(page.next)}>
+            <button type="button" disabled={page.next === undefined} onClick={() => goToPage(page.next)}>
               Next
             </button>
           </span>

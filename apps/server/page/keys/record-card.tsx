@@ -2,12 +2,12 @@ import { useState } from 'preact/hooks'
 import { keyText } from '../../src/admin/live/update.js'
 import { durationText } from '../../src/number-text.js'
 import { deleteRecord, explainKey, readMembers, readRecord, type Sibling, writeRecord } from '../api.js'
-import { useMay } from '../login.js'
-import { Card, Facts, Problem } from '../parts/card.js'
+import { usePermission } from '../login.js'
+import { Card, ErrorNotice, PropertyList } from '../parts/card.js'
 import { ConfirmButton } from '../parts/confirm-button.js'
-import { Copies } from '../parts/copies.js'
+import { KeyReplicas } from '../parts/key-replicas.js'
 import { linkTo } from '../route.js'
-import { useAnswer } from '../use-answer.js'
+import { useRequest } from '../use-request.js'
 import { JsonTree } from './json-tree.js'
 import { MemberTable } from './member-table.js'
 import { RecordForm, typeNames } from './record-form.js'
@@ -24,15 +24,15 @@ interface RecordCardProps {
 const expiryText = (leftMs: number) => (leftMs > 0 ? `in ${durationText(leftMs)}` : 'it has expired')
 
 export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
-  const mayWrite = useMay('mayWrite')
+  const mayWrite = usePermission('mayWrite')
   const [isEditing, setEditing] = useState(false)
   // The record is read again after each page of members, since the key may have changed or expired.
-  const [turns, setTurns] = useState(0)
-  const { value: record, error } = useAnswer(() => readRecord(key), [key, turns])
+  const [pageChanges, setPageChanges] = useState(0)
+  const { value: record, error } = useRequest(() => readRecord(key), [key, pageChanges])
   // A user without the right to GET may still have the right to read the members.
-  const { value: firstPage } = useAnswer(async () => (error === undefined ? null : readMembers(key)), [key, error])
+  const { value: firstPage } = useRequest(async () => (error === undefined ? null : readMembers(key)), [key, error])
   const collection = error === undefined ? record?.collection : firstPage
-  const { value: explanation } = useAnswer(() => explainKey(key), [key, now])
+  const { value: explanation } = useRequest(() => explainKey(key), [key, now])
   const name = keyText(key)
   if (record && isEditing)
     return (
@@ -46,7 +46,7 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
       </Card>
     )
   const keep = (sibling: Sibling) =>
-    writeRecord(key, sibling, { seen: record!, expiresAt: sibling.expiresAt }).then(() => onDone(`Saved ${name}.`))
+    writeRecord(key, sibling, { expected: record!, expiresAt: sibling.expiresAt }).then(() => onDone(`Saved ${name}.`))
   const actions = (
     <>
       {record && mayWrite && !record.collection && (
@@ -70,9 +70,13 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
   return (
     <Card title={name} actions={actions}>
       {collection ? (
-        <MemberTable recordKey={key} size={collection.size} onTurned={() => record && setTurns(turns + 1)} />
+        <MemberTable
+          recordKey={key}
+          size={collection.size}
+          onPageChange={() => record && setPageChanges(pageChanges + 1)}
+        />
       ) : (
-        <Problem text={error} />
+        <ErrorNotice text={error} />
       )}
       {record === null && <p class="empty">There is no record with this key.</p>}
       {record && (
@@ -82,8 +86,8 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
           ) : (
             <JsonTree text={record.text} />
           )}
-          <Facts
-            facts={{
+          <PropertyList
+            properties={{
               Type: record.collection?.type ?? typeNames[record.type],
               Version: record.version,
               Written: record.timestamp && `${durationText(now - record.timestamp)} ago`,
@@ -94,7 +98,7 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
             <h3>Where it is</h3>
             <a href={linkTo('ring', key)}>Show it on the ring</a>
           </div>
-          {explanation && <Copies explanation={explanation} />}
+          {explanation && <KeyReplicas explanation={explanation} />}
         </>
       )}
     </Card>

@@ -1,7 +1,7 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { editedText, shownText } from '../../src/admin/live/edited-text.js'
-import { existsAlready, isMultiMaster, readRecord, type StoredRecord, type Value, writeRecord } from '../api.js'
-import { Problem } from '../parts/card.js'
+import { isMultiMaster, keyExistsMessage, readRecord, type StoredRecord, type Value, writeRecord } from '../api.js'
+import { ErrorNotice } from '../parts/card.js'
 import { ConfirmButton } from '../parts/confirm-button.js'
 
 export const typeNames = { text: 'Text', json: 'JSON', base64: 'Bytes in base64' }
@@ -25,13 +25,13 @@ export function RecordForm({ existing, onSaved, onCancel }: RecordFormProps) {
 
   async function save(): Promise<void> {
     const key = existing?.key ?? encodeURIComponent(name)
-    const seen = existing ?? ((await isMultiMaster(name)) ? undefined : { version: 0 })
-    if (seen === undefined && (await readRecord(key)) !== null) throw new Error(existsAlready)
+    const expected = existing ?? ((await isMultiMaster(name)) ? undefined : { version: 0 })
+    if (expected === undefined && (await readRecord(key)) !== null) throw new Error(keyExistsMessage)
     await writeRecord(
       key,
       { type, text },
       {
-        seen,
+        expected,
         ...(expiry === 'keep' && { expiresAt: existing?.expiresAt }),
         ...(expiry === 'after' && { ttlSeconds: Number(seconds) }),
       },
@@ -97,7 +97,7 @@ export function RecordForm({ existing, onSaved, onCancel }: RecordFormProps) {
           </label>
         )}
       </div>
-      <Problem text={error} />
+      <ErrorNotice text={error} />
       <div class="row">
         {existing === undefined ? (
           <button type="submit" class="primary">
@@ -106,7 +106,7 @@ export function RecordForm({ existing, onSaved, onCancel }: RecordFormProps) {
         ) : (
           <ConfirmButton
             label="Save"
-            look="primary"
+            variant="primary"
             question={existing.siblings ? 'Replace the siblings?' : 'Replace the value?'}
             consequence={existing.siblings ? 'Their values are not kept.' : 'The old value is not kept.'}
             action={save}

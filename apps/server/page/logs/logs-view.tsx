@@ -1,9 +1,9 @@
 import { countText, durationText } from '../../src/number-text.js'
-import type { Live } from '../live.js'
+import type { LiveState } from '../live.js'
 import { Card } from '../parts/card.js'
 import { NodeName } from '../parts/node-name.js'
 
-export function LogsView({ live }: { live: Live }) {
+export function LogsView({ live }: { live: LiveState }) {
   return (
     <Card
       title="Recent warnings"

@@ -4,12 +4,12 @@ import uPlot from 'uplot'
 import type { Rate } from '../../src/admin/live/update.js'
 import { clockText } from '../../src/number-text.js'
 import { kindNames } from '../../src/routing/operation-kinds.js'
-import type { Live } from '../live.js'
+import type { LiveState } from '../live.js'
 import { colorName, Dot } from '../parts/node-name.js'
 
 interface ChartProps {
-  history: Live['history']
-  figure: keyof Rate
+  history: LiveState['history']
+  metric: keyof Rate
   text: (value: number) => string
 }
 
@@ -21,7 +21,7 @@ const css = (name: string) => getComputedStyle(document.body).getPropertyValue(n
 /** Kinds have the colors after those of the first nodes. */
 export const kindColor = (kind: number): number => 4 + kind
 
-function optionsOf(text: ChartProps['text'], onPoint: (index: number | null) => void): uPlot.Options {
+function optionsOf(text: ChartProps['text'], onHover: (index: number | null) => void): uPlot.Options {
   const axis = { font, stroke: ({ root }: uPlot) => getComputedStyle(root).color, ticks: { show: false } }
   return {
     width: 0,
@@ -29,7 +29,7 @@ function optionsOf(text: ChartProps['text'], onPoint: (index: number | null) => 
     padding: [8, 24, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false } },
-    hooks: { setCursor: [({ cursor }) => onPoint(cursor.idx ?? null)] },
+    hooks: { setCursor: [({ cursor }) => onHover(cursor.idx ?? null)] },
     scales: {
       x: {
         range: ({ data: [times] }) => {
@@ -60,13 +60,13 @@ function optionsOf(text: ChartProps['text'], onPoint: (index: number | null) => 
 }
 
 /** A line for each kind of operation that has occurred. */
-export function Chart({ history, figure, text }: ChartProps) {
+export function Chart({ history, metric, text }: ChartProps) {
   const element = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot>(null)
-  const [pointed, setPointed] = useState<number | null>(null)
+  const [hoveredIndex, setHoveredIndex] = useState<number | null>(null)
   const isUsed = (kind: number) => history.some(({ byKind }) => byKind[kind]!.perSecond > 0)
   useLayoutEffect(() => {
-    const created = new uPlot(optionsOf(text, setPointed), undefined, element.current!)
+    const created = new uPlot(optionsOf(text, setHoveredIndex), undefined, element.current!)
     const observer = new ResizeObserver(([entry]) => created.setSize({ width: entry!.contentRect.width, height }))
     observer.observe(element.current!)
     plot.current = created
@@ -77,15 +77,15 @@ export function Chart({ history, figure, text }: ChartProps) {
   }, [text])
   useLayoutEffect(() => {
     const lineOf = (kind: number) =>
-      isUsed(kind) ? history.map(({ byKind }) => byKind[kind]![figure] ?? null) : history.map(() => null)
+      isUsed(kind) ? history.map(({ byKind }) => byKind[kind]![metric] ?? null) : history.map(() => null)
     plot.current!.setData([history.map(({ at }) => at / 1000), ...kindNames.map((_, kind) => lineOf(kind))])
-  }, [history, figure])
+  }, [history, metric])
   return (
     <div role="img" aria-label="A chart of the last two minutes. The table By kind has the latest figures.">
       <div ref={element} class="chart" style={{ height: `${height}px` }} />
       <div class="legend hint">
         {kindNames.map((name, kind) => {
-          const value = history[pointed ?? -1]?.byKind[kind]?.[figure]
+          const value = history[hoveredIndex ?? -1]?.byKind[kind]?.[metric]
           return (
             isUsed(kind) && (
               <span key={name} class="name">

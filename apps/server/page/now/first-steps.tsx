@@ -1,10 +1,10 @@
-import type { Live } from '../live.js'
+import type { LiveState } from '../live.js'
 import { Card } from '../parts/card.js'
 import { linkTo } from '../route.js'
 import { ExampleRequests } from './example-requests.js'
 
 /** What to try in the demo, or with a node that was never written to. */
-export function FirstSteps({ live: { isDemo, nodes } }: { live: Live }) {
+export function FirstSteps({ live: { isDemo, nodes } }: { live: LiveState }) {
   if (isDemo)
     return (
       <section class="card row spread" aria-label="Demo">

@@ -1,8 +1,8 @@
 import { countOf, countText, evictionText, latencyText } from '../../src/number-text.js'
 import { kindNames } from '../../src/routing/operation-kinds.js'
-import type { Live } from '../live.js'
+import type { LiveState } from '../live.js'
 import { Card, Tiles } from '../parts/card.js'
-import { Changes } from '../parts/changes.js'
+import { ClusterEvents } from '../parts/cluster-events.js'
 import { Dot } from '../parts/node-name.js'
 import { RingPicture } from '../ring/ring-picture.js'
 import { linkTo } from '../route.js'
@@ -10,9 +10,9 @@ import { Chart, kindColor } from './chart.js'
 import { FirstSteps } from './first-steps.js'
 import { LatencyCard } from './latency-card.js'
 
-const momentText = (ms: number) => (ms === 0 ? 'never' : new Date(ms).toLocaleString())
+const timeText = (ms: number) => (ms === 0 ? 'never' : new Date(ms).toLocaleString())
 
-export function NowView({ live }: { live: Live }) {
+export function NowView({ live }: { live: LiveState }) {
   const { total, byKind, errorsPerSecond, nodes, history, ring, backup, eviction } = live
   const alive = nodes.filter(({ state }) => state === 'alive').length
   return (
@@ -33,10 +33,10 @@ export function NowView({ live }: { live: Live }) {
       <div class="columns wide-first">
         <div class="stack">
           <Card title="Operations per second">
-            <Chart history={history} figure="perSecond" text={countText} />
+            <Chart history={history} metric="perSecond" text={countText} />
           </Card>
           <LatencyCard history={history} />
-          <Changes live={live} />
+          <ClusterEvents live={live} />
         </div>
         <div class="stack">
           <Card
@@ -56,7 +56,7 @@ export function NowView({ live }: { live: Live }) {
               <p>
                 {backup.restorableAt === 0
                   ? 'No moment is restorable'
-                  : `Restorable up to ${momentText(backup.restorableAt)}`}
+                  : `Restorable up to ${timeText(backup.restorableAt)}`}
                 .
               </p>
               {backup.problems.map((problem) => (
@@ -64,7 +64,7 @@ export function NowView({ live }: { live: Live }) {
                   <strong>Problem:</strong> {problem}
                 </p>
               ))}
-              <p>Last proven by a restore: {momentText(backup.provenAt)}.</p>
+              <p>Last proven by a restore: {timeText(backup.provenAt)}.</p>
             </Card>
           )}
           <Card title="By kind">

@@ -38,10 +38,10 @@ export function Tiles({ tiles }: { tiles: [name: string, value: string, hint: st
 }
 
 /** Those without a value are left out. */
-export function Facts({ facts }: { facts: Record<string, ComponentChildren> }) {
+export function PropertyList({ properties }: { properties: Record<string, ComponentChildren> }) {
   return (
     <dl class="facts">
-      {Object.entries(facts).map(
+      {Object.entries(properties).map(
         ([name, value]) =>
           value && (
             <div key={name}>
@@ -61,7 +61,7 @@ export const Bar = ({ part, of, color }: { part: number; of: number; color?: str
   </span>
 )
 
-export const Problem = ({ text }: { text: string | undefined }) =>
+export const ErrorNotice = ({ text }: { text: string | undefined }) =>
   text === undefined ? null : (
     <p class="notice bad" role="alert">
       {text}

@@ -1,30 +1,30 @@
 import { useId, useRef, useState } from 'preact/hooks'
-import { Problem } from './card.js'
+import { ErrorNotice } from './card.js'
 
 interface ConfirmProps {
   label: string
-  look?: 'danger' | 'primary'
+  variant?: 'danger' | 'primary'
   question: string
   consequence: string
   action: () => Promise<unknown>
 }
 
 /** A button for a destructive action, which asks first. */
-export function ConfirmButton({ label, look = 'danger', question, consequence, action }: ConfirmProps) {
+export function ConfirmButton({ label, variant = 'danger', question, consequence, action }: ConfirmProps) {
   const dialog = useRef<HTMLDialogElement>(null)
   const id = useId()
   const [error, setError] = useState<string>()
   const close = () => dialog.current?.close()
   return (
     <>
-      <button type="button" class={look} onClick={() => dialog.current!.showModal()}>
+      <button type="button" class={variant} onClick={() => dialog.current!.showModal()}>
         {label}
       </button>
       <dialog ref={dialog} aria-label={question} aria-describedby={id} onClose={() => setError(undefined)}>
         <div class="stack">
           <h2>{question}</h2>
           <p id={id}>{consequence}</p>
-          <Problem text={error} />
+          <ErrorNotice text={error} />
           <div class="row">
             <button type="button" onClick={close}>
               Cancel

@@ -1,20 +1,20 @@
 import { clockText } from '../../src/number-text.js'
-import type { Live } from '../live.js'
+import type { LiveState } from '../live.js'
 import { pageOf } from '../node-ports.js'
 
 const titles = { good: 'Healthy', warning: 'At risk', bad: 'Requests fail or wait' }
 
 /** How the cluster is, in words. Screen readers announce the title and each change, but not the seconds that pass. */
-export function HealthLine({ live, isLost }: { live: Live | undefined; isLost: boolean }) {
-  const level = isLost ? 'bad' : live?.health.level
+export function HealthLine({ live, isDisconnected }: { live: LiveState | undefined; isDisconnected: boolean }) {
+  const level = isDisconnected ? 'bad' : live?.health.level
   const others = live?.nodes.filter((each) => each.node !== live.self && each.state === 'alive' && pageOf(each)) ?? []
   return (
     <section class={`notice health ${level ?? ''}`} aria-label="Health">
       <strong class="name" role="status">
         <span class="dot" />
-        {isLost ? 'Not connected' : level ? titles[level] : 'Connecting'}
+        {isDisconnected ? 'Not connected' : level ? titles[level] : 'Connecting'}
       </strong>
-      {isLost ? (
+      {isDisconnected ? (
         <p>
           This node does not answer. The page keeps trying.{live && ` It shows the state of ${clockText(live.at)}.`}
           {others.slice(0, 3).map((each) => (

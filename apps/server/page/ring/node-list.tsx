@@ -1,13 +1,13 @@
 import { bytesText, countOf, countText } from '../../src/number-text.js'
 import { killDemoNode } from '../api.js'
-import type { Live } from '../live.js'
+import type { LiveState } from '../live.js'
 import { pageOf, portsOf } from '../node-ports.js'
-import { Bar, Card, Facts } from '../parts/card.js'
+import { Bar, Card, PropertyList } from '../parts/card.js'
 import { ConfirmButton } from '../parts/confirm-button.js'
 import { colorOf, NodeName } from '../parts/node-name.js'
 
 interface NodeListProps {
-  live: Live
+  live: LiveState
   chosen: number | undefined
   onChoose: (node: number) => void
 }
@@ -16,7 +16,7 @@ export function NodeList({ live: { nodes, ring, self, isDemo }, chosen, onChoose
   return (
     <Card title="Nodes">
       <ul class="divided">
-        {nodes.map(({ node, state, leads, holds, zone, perSecond, residentMemoryBytes, ...facts }) => (
+        {nodes.map(({ node, state, leads, holds, zone, perSecond, residentMemoryBytes, ...info }) => (
           <li key={node}>
             <div class="row spread">
               <span class="row">
@@ -24,9 +24,9 @@ export function NodeList({ live: { nodes, ring, self, isDemo }, chosen, onChoose
                   <NodeName node={node} />
                 </button>
                 <span class={state === 'dead' ? 'badge bad' : 'badge good'}>{state}</span>
-                {facts.unfitReasons && <span class="badge bad">unfit: {facts.unfitReasons.join(', ')}</span>}
+                {info.unfitReasons && <span class="badge bad">unfit: {info.unfitReasons.join(', ')}</span>}
                 {state === 'alive' &&
-                  facts.brokenLinks?.map((link) => (
+                  info.brokenLinks?.map((link) => (
                     <span key={link.node} class="badge bad">
                       no link to node {link.node}
                     </span>
@@ -49,14 +49,14 @@ export function NodeList({ live: { nodes, ring, self, isDemo }, chosen, onChoose
               {perSecond !== undefined && ` · ${countText(perSecond)} operations/s`}
             </p>
             {chosen === node && (
-              <Facts
-                facts={{
-                  Redis: (portsOf(facts) ?? facts).resp,
-                  HTTP: pageOf(facts) ? <a href={pageOf(facts)}>{portsOf(facts)?.http}</a> : facts.http,
-                  'For other nodes': facts.peers,
-                  Machine: facts.machine,
+              <PropertyList
+                properties={{
+                  Redis: (portsOf(info) ?? info).resp,
+                  HTTP: pageOf(info) ? <a href={pageOf(info)}>{portsOf(info)?.http}</a> : info.http,
+                  'For other nodes': info.peers,
+                  Machine: info.machine,
                   Memory: state === 'alive' && residentMemoryBytes && bytesText(residentMemoryBytes),
-                  Version: facts.version,
+                  Version: info.version,
                 }}
               />
             )}

@@ -1,12 +1,12 @@
 import './ring.css'
 import type { LiveNode } from '../../src/admin/live/update.js'
 import { countOf, countText } from '../../src/number-text.js'
-import type { Live } from '../live.js'
+import type { LiveState } from '../live.js'
 import { colorOf } from '../parts/node-name.js'
 import { dotsPath, nodeTransform, partitionPoint, ticksPath } from './ring-shapes.js'
 
 interface RingProps {
-  live: Live
+  live: LiveState
   /** The node whose partitions stand out. */
   chosen?: number
   onChoose?: (node: number) => void
@@ -14,10 +14,10 @@ interface RingProps {
   partition?: number
 }
 
-function captionOf({ node, state, leads, unfitReasons }: LiveNode, ownersOfKey: number[] | undefined): string {
+function captionOf({ node, state, leads, unfitReasons }: LiveNode, keyReplicas: number[] | undefined): string {
   if (state === 'dead') return 'is dead'
-  if (ownersOfKey === undefined) return unfitReasons ? 'is unfit' : `leads ${countText(leads)}`
-  return ownersOfKey[0] === node ? 'leads the key' : ownersOfKey.includes(node) ? 'has a copy' : 'has no copy'
+  if (keyReplicas === undefined) return unfitReasons ? 'is unfit' : `leads ${countText(leads)}`
+  return keyReplicas[0] === node ? 'leads the key' : keyReplicas.includes(node) ? 'has a copy' : 'has no copy'
 }
 
 export function RingPicture({
@@ -29,8 +29,8 @@ export function RingPicture({
   onChoose,
   partition = -1,
 }: RingProps) {
-  const ownersOfKey = owners[partition]
-  const label = nodes.map((each) => `Node ${each.node} ${captionOf(each, ownersOfKey)}.`).join(' ')
+  const keyReplicas = owners[partition]
+  const label = nodes.map((each) => `Node ${each.node} ${captionOf(each, keyReplicas)}.`).join(' ')
   return (
     <svg
       class={onChoose ? 'ring' : 'ring small'}
@@ -49,24 +49,24 @@ export function RingPicture({
             onClick={() => onChoose?.(node)}
           >
             <path class="led" d={dotsPath(owners, ([leader]) => leader === node)} />
-            {chosen === node && <path class="copies" d={dotsPath(owners, (those) => those.includes(node, 1))} />}
+            {chosen === node && <path class="copies" d={dotsPath(owners, (replicas) => replicas.includes(node, 1))} />}
             <path class="tokens" d={ticksPath(tokens[node])} />
             <g transform={nodeTransform(i, nodes.length)}>
               <circle r="40" />
               <text class="title" y="-2">
                 Node {node}
               </text>
-              <text y="12">{captionOf(each, ownersOfKey)}</text>
+              <text y="12">{captionOf(each, keyReplicas)}</text>
               <text y="25">{zone.length > 9 ? `…${zone.slice(-8)}` : zone}</text>
             </g>
           </g>
         )
       })}
-      {ownersOfKey && (
+      {keyReplicas && (
         <circle
           class="marker"
           r="10"
-          style={{ fill: colorOf(ownersOfKey[0]!) }}
+          style={{ fill: colorOf(keyReplicas[0]!) }}
           transform={`translate(${partitionPoint(partition, owners.length)})`}
         />
       )}

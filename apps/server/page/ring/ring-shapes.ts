@@ -3,27 +3,27 @@
 type Point = [x: number, y: number]
 
 /** Partitions follow each other clockwise, in rows of so many. */
-const lanes = 8
-const laneWidth = 9.2
+const tracks = 8
+const trackWidth = 9.2
 const outerRadius = 228
 const nodesRadius = 88
 
-function pointAt(place: number, radius: number): Point {
-  const angle = 2 * Math.PI * place
+function pointAt(fraction: number, radius: number): Point {
+  const angle = 2 * Math.PI * fraction
   return [Number((radius * Math.sin(angle)).toFixed(1)), Number((-radius * Math.cos(angle)).toFixed(1))]
 }
 
 export function partitionPoint(partition: number, partitions: number): Point {
-  const lane = partition % lanes
-  return pointAt((partition - lane) / partitions, outerRadius - lane * laneWidth)
+  const track = partition % tracks
+  return pointAt((partition - track) / partitions, outerRadius - track * trackWidth)
 }
 
 /** A dot for each partition whose owners pass the test. */
-export const dotsPath = (owners: number[][], test: (owners: number[]) => boolean): string =>
-  owners.map((each, partition) => (test(each) ? `M${partitionPoint(partition, owners.length)}h0` : '')).join('')
+export const dotsPath = (replicas: number[][], test: (replicas: number[]) => boolean): string =>
+  replicas.map((each, partition) => (test(each) ? `M${partitionPoint(partition, replicas.length)}h0` : '')).join('')
 
-export const ticksPath = (places: number[] = []): string =>
-  places.map((place) => `M${pointAt(place, outerRadius + 12)}L${pointAt(place, outerRadius + 18)}`).join('')
+export const ticksPath = (fractions: number[] = []): string =>
+  fractions.map((fraction) => `M${pointAt(fraction, outerRadius + 12)}L${pointAt(fraction, outerRadius + 18)}`).join('')
 
 /** Puts a circle with the radius 40 inside the ring. */
 export function nodeTransform(index: number, count: number): string {

@@ -2,20 +2,20 @@ import { useState } from 'preact/hooks'
 import { keyText } from '../../src/admin/live/update.js'
 import { countOf } from '../../src/number-text.js'
 import { explainKey } from '../api.js'
-import type { Live } from '../live.js'
-import { Card, Problem } from '../parts/card.js'
-import { Changes } from '../parts/changes.js'
-import { Copies } from '../parts/copies.js'
+import type { LiveState } from '../live.js'
+import { Card, ErrorNotice } from '../parts/card.js'
+import { ClusterEvents } from '../parts/cluster-events.js'
+import { KeyReplicas } from '../parts/key-replicas.js'
 import { useRoute } from '../route.js'
-import { useAnswer } from '../use-answer.js'
+import { useRequest } from '../use-request.js'
 import { NodeList } from './node-list.js'
 import { RingPicture } from './ring-picture.js'
 
-export function RingView({ live }: { live: Live }) {
+export function RingView({ live }: { live: LiveState }) {
   const [key, setKey] = useState(useRoute().key ?? '')
   const [chosen, setChosen] = useState<number>()
   const choose = (node: number) => setChosen(node === chosen ? undefined : node)
-  const { value: explanation, error } = useAnswer(
+  const { value: explanation, error } = useRequest(
     async () => (key === '' ? undefined : explainKey(key)),
     [key, live.at],
   )
@@ -43,11 +43,11 @@ export function RingView({ live }: { live: Live }) {
             value={keyText(key)}
             onInput={({ currentTarget }) => setKey(encodeURIComponent(currentTarget.value))}
           />
-          <Problem text={error} />
-          {explanation && <Copies explanation={explanation} />}
+          <ErrorNotice text={error} />
+          {explanation && <KeyReplicas explanation={explanation} />}
         </Card>
         <NodeList live={live} chosen={chosen} onChoose={choose} />
-        <Changes live={live} />
+        <ClusterEvents live={live} />
       </div>
     </div>
   )

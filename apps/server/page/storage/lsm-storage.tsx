@@ -1,12 +1,12 @@
 import type { Storage } from '../../src/admin/live/update.js'
 import { bytesText, countOf, countText, durationText } from '../../src/number-text.js'
-import { Bar, Card, Facts } from '../parts/card.js'
+import { Bar, Card, PropertyList } from '../parts/card.js'
 
 export function LsmStorage({ storage: { details, cacheBytesMax } }: { storage: Storage }) {
-  const figure = (name: string) => details[`lsm.${name}`]!
+  const stat = (name: string) => details[`lsm.${name}`]!
   const levels = Object.keys(details).flatMap((name) => /^lsm\.level(\d+)\.bytes$/.exec(name)?.[1] ?? [])
-  const bytesOf = (level: string) => figure(`level${level}.bytes`)
-  const lookups = figure('cache.hits') + figure('cache.misses')
+  const bytesOf = (level: string) => stat(`level${level}.bytes`)
+  const lookups = stat('cache.hits') + stat('cache.misses')
   return (
     <>
       <Card
@@ -17,7 +17,7 @@ export function LsmStorage({ storage: { details, cacheBytesMax } }: { storage: S
           <li>
             <span>Log</span>
             <span />
-            <span>{countOf(figure('memtable.keys'), 'key')}</span>
+            <span>{countOf(stat('memtable.keys'), 'key')}</span>
           </li>
           {levels.map((level) => (
             <li key={level}>
@@ -27,7 +27,7 @@ export function LsmStorage({ storage: { details, cacheBytesMax } }: { storage: S
                 <span class="hint">empty</span>
               ) : (
                 <span>
-                  {countOf(figure(`level${level}.tables`), 'table')}, {bytesText(bytesOf(level))}
+                  {countOf(stat(`level${level}.tables`), 'table')}, {bytesText(bytesOf(level))}
                 </span>
               )}
             </li>
@@ -39,28 +39,28 @@ export function LsmStorage({ storage: { details, cacheBytesMax } }: { storage: S
         hint="What compaction still has to merge. If it keeps growing, writes come faster than it can work, and the node slows them down."
       >
         <p>
-          <span class="figure">{bytesText(figure('debtBytes'))}</span> to merge
+          <span class="figure">{bytesText(stat('debtBytes'))}</span> to merge
         </p>
-        <Facts
-          facts={{
-            Compactions: countText(figure('compactions')),
-            'Merged so far': bytesText(figure('bytesCompacted')),
-            'Writes have waited': durationText(figure('pausedMs')),
-            'A byte is written': `${figure('amplification.write').toFixed(1)} times`,
-            'A read looks in': `at most ${countOf(figure('amplification.read'), 'place')}`,
+        <PropertyList
+          properties={{
+            Compactions: countText(stat('compactions')),
+            'Merged so far': bytesText(stat('bytesCompacted')),
+            'Writes have waited': durationText(stat('pausedMs')),
+            'A byte is written': `${stat('amplification.write').toFixed(1)} times`,
+            'A read looks in': `at most ${countOf(stat('amplification.read'), 'place')}`,
           }}
         />
       </Card>
       <Card title="Cache" hint="Blocks of tables that the node keeps in memory. The setting cache-bytes limits it.">
         <p>
-          <span class="figure">{bytesText(figure('cache.bytes'))}</span> of {bytesText(cacheBytesMax)} in use
+          <span class="figure">{bytesText(stat('cache.bytes'))}</span> of {bytesText(cacheBytesMax)} in use
         </p>
         <div>
-          <Bar part={figure('cache.bytes')} of={cacheBytesMax} />
+          <Bar part={stat('cache.bytes')} of={cacheBytesMax} />
           <p class="hint">
             {lookups === 0
               ? 'No read has needed it yet.'
-              : `It had the block for ${countText((100 * figure('cache.hits')) / lookups)} % of ${countOf(lookups, 'read')}.`}
+              : `It had the block for ${countText((100 * stat('cache.hits')) / lookups)} % of ${countOf(lookups, 'read')}.`}
           </p>
         </div>
       </Card>

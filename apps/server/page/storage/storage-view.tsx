@@ -1,14 +1,14 @@
 import { useState } from 'preact/hooks'
 import type { Storage } from '../../src/admin/live/update.js'
 import { bytesText, countText } from '../../src/number-text.js'
-import type { Live } from '../live.js'
+import type { LiveState } from '../live.js'
 import { Bar, Card } from '../parts/card.js'
 import { NodeName } from '../parts/node-name.js'
 import { BitcaskStorage } from './bitcask-storage.js'
 import { LsmStorage } from './lsm-storage.js'
 import { TasksCard } from './tasks-card.js'
 
-export function StorageView({ live: { nodes, self, at } }: { live: Live }) {
+export function StorageView({ live: { nodes, self, at } }: { live: LiveState }) {
   const [chosen, setChosen] = useState(self)
   const { storage, tasks } = nodes.find(({ node }) => node === chosen) ?? {}
   const Backend = storage !== undefined && 'lsm.debtBytes' in storage.details ? LsmStorage : BitcaskStorage

@@ -8,7 +8,7 @@ import type { NodeNotes } from '../redis/partition-notes/partition-advice.js'
 import type { UserRisk } from '../redis/users/users.js'
 import type { TransitWarning } from '../tls/transit-warnings.js'
 import type { ClusterView } from './cluster-view.js'
-import { exchange, failureOf } from './reach.js'
+import { failureReason, tcpExchange } from './reach.js'
 
 /** What a node finds out about its machine for `caskade doctor`. */
 export interface Checkup {
@@ -61,7 +61,7 @@ export async function checkup(
   const { self = 0, members = [] } = overview ?? {}
   const others = members.filter(({ number, deadForMs }) => number !== self && deadForMs === undefined)
   // Two nodes share one connection, so a wrong address shows only when the other node has to open it.
-  const reasons = await Promise.all(others.map(({ address }) => exchange(address, '').then(() => '', failureOf)))
+  const reasons = await Promise.all(others.map(({ address }) => tcpExchange(address, '').then(() => '', failureReason)))
   const { directory } = store
   const { type, bsize, bavail } = await statfs(directory)
   const { diskBytes, writesRefused } = store.stats()
@@ -79,7 +79,7 @@ export async function checkup(
     freeBytes: bsize * bavail,
     fileSystem: fileSystems[type.toString(16)] ?? 'other',
     writeFailure: writesRefused,
-    ...(await timeSync(directory).catch((error: Error) => ({ writeFailure: failureOf(error) }))),
+    ...(await timeSync(directory).catch((error: Error) => ({ writeFailure: failureReason(error) }))),
     openFilesMax: Number(/^Max open files +(\d+)/m.exec(limits)?.[1]) || undefined,
     maxClients: config.maxClients,
     cores: availableParallelism(),

@@ -10,24 +10,25 @@ export function notReadyReason(nodes: readonly RunningNode[]): string | undefine
   if (nodes[0]!.topology!.members.some(({ number, clientAddresses }) => members.has(number) && !clientAddresses))
     return 'a node has not told its addresses'
   for (const [number, { livingOthers }] of members) {
-    const missed = [...members.keys()].find((other) => other !== number && !livingOthers.includes(other))
-    if (missed !== undefined) return `node ${number} takes node ${missed} for dead`
+    const suspected = [...members.keys()].find((other) => other !== number && !livingOthers.includes(other))
+    if (suspected !== undefined) return `node ${number} takes node ${suspected} for dead`
   }
   for (const [partition, configs] of rows.entries()) {
     const { leader, owners, settled } = configs.at(-1)!
-    const copies = settled ? members.get(leader)?.copies(partition, 0) : undefined
-    if (copies === undefined) return `partition ${partition} has no leader`
+    const replication = settled ? members.get(leader)?.copies(partition, 0) : undefined
+    if (replication === undefined) return `partition ${partition} has no leader`
     // Of two nodes, the second is no owner.
-    const wanted = target[partition]!
-    const has = (node: number) => copies.followers.includes(node) && (wanted.length === 2 || owners.includes(node))
-    const behind = wanted.find((owner) => owner !== leader && members.has(owner) && !has(owner))
+    const desired = target[partition]!
+    const isCaughtUp = (node: number) =>
+      replication.followers.includes(node) && (desired.length === 2 || owners.includes(node))
+    const behind = desired.find((replica) => replica !== leader && members.has(replica) && !isCaughtUp(replica))
     if (behind !== undefined) return `node ${behind} does not have all of partition ${partition}`
     // A killed node may have lost entries. Until its leader has confirmed them, its vote cannot replace that of a node that fails.
-    const unsure = owners.find((owner) => members.get(owner)?.status(partition)?.whole === false)
-    if (unsure !== undefined) return `node ${unsure} may have lost entries of partition ${partition}`
+    const notIntact = owners.find((replica) => members.get(replica)?.status(partition)?.whole === false)
+    if (notIntact !== undefined) return `node ${notIntact} may have lost entries of partition ${partition}`
   }
   // Moves of multi-master buckets wait for nodes that do not run.
-  const canMove = prefixes !== undefined && [...claim, ...target].flat().every((owner) => members.has(owner))
-  const isMoved = target.every((wanted, partition) => wanted.every((owner) => claim[partition]!.includes(owner)))
+  const canMove = prefixes !== undefined && [...claim, ...target].flat().every((replica) => members.has(replica))
+  const isMoved = target.every((desired, partition) => desired.every((replica) => claim[partition]!.includes(replica)))
   return canMove && !isMoved ? 'multi-master buckets are being copied' : undefined
 }

@@ -31,7 +31,7 @@ const Task = Type.Object({
 export type TaskReport = Static<typeof Task>
 
 /** What a node tells of itself. Version and memory are absent if it has not answered since the asked node started. */
-const ownFacts = {
+const selfReportFields = {
   version: Type.Optional(Type.String()),
   ...addresses,
   residentMemoryBytes: Type.Optional(Type.Integer()),
@@ -60,8 +60,8 @@ const ownFacts = {
   ),
   tasks: Type.Optional(Type.Array(Task, { description: 'Its background tasks.' })),
 }
-type ToldFacts = Static<ReturnType<typeof Type.Object<typeof ownFacts>>>
-export type NodeFacts = Required<Omit<ToldFacts, 'tls'>> & Pick<ToldFacts, 'tls'>
+type PartialSelfReport = Static<ReturnType<typeof Type.Object<typeof selfReportFields>>>
+export type NodeSelfReport = Required<Omit<PartialSelfReport, 'tls'>> & Pick<PartialSelfReport, 'tls'>
 
 const Recopy = Type.Object(
   {
@@ -104,7 +104,7 @@ const Recopy = Type.Object(
 )
 export type Recopy = Static<typeof Recopy>
 
-export const ClusterAnswer = Type.Object({
+export const ClusterResponse = Type.Object({
   node: Type.Integer({
     description: 'The node that answers. Others may see the cluster differently. 0: it has not joined.',
   }),
@@ -165,13 +165,13 @@ export const ClusterAnswer = Type.Object({
       machine: Type.String(),
       zone: Type.String(),
       peers: Type.String({ description: 'For other nodes, as HOST:PORT.' }),
-      ...ownFacts,
+      ...selfReportFields,
     }),
   ),
 })
-export type ClusterReport = Static<typeof ClusterAnswer>
+export type ClusterReport = Static<typeof ClusterResponse>
 
-export const SlotsAnswer = Type.Object({
+export const SlotsResponse = Type.Object({
   epoch: Type.Integer({ description: 'Grows with each change of leaders. 0: the node is alone.' }),
   nodes: Type.Array(
     Type.Object({
@@ -183,9 +183,9 @@ export const SlotsAnswer = Type.Object({
     { description: 'The living ones. Together they have all 16384 slots.' },
   ),
 })
-export type SlotsReport = Static<typeof SlotsAnswer>
+export type SlotsReport = Static<typeof SlotsResponse>
 
-const copyFacts = {
+const keyReplicaFields = {
   leads: Type.Boolean({ description: 'It answers reads and writes of the key.' }),
   complete: Type.Boolean({ description: 'false: it is still getting the records of the partition.' }),
   record: Type.Optional(
@@ -198,10 +198,10 @@ const copyFacts = {
     }),
   ),
 }
-const CopyFacts = Type.Object(copyFacts)
-export type CopyFacts = Static<typeof CopyFacts>
+const KeyReplicaStatus = Type.Object(keyReplicaFields)
+export type KeyReplicaStatus = Static<typeof KeyReplicaStatus>
 
-export const ExplainAnswer = Type.Object({
+export const ExplainResponse = Type.Object({
   slot: Type.Integer({ description: 'The hash of the key, from 0 to 16383, as in Redis Cluster.' }),
   partition: Type.Integer({ description: 'The partition that the key belongs to.' }),
   leader: Type.Integer({ description: 'In a multi-master bucket: the owner that is asked first for a write.' }),
@@ -213,10 +213,10 @@ export const ExplainAnswer = Type.Object({
       state: Type.Union([Type.Literal('alive'), Type.Literal('silent'), Type.Literal('dead')], {
         description: 'silent: it has not answered within a second.',
       }),
-      leads: Type.Optional(copyFacts.leads),
-      complete: Type.Optional(copyFacts.complete),
-      record: copyFacts.record,
+      leads: Type.Optional(keyReplicaFields.leads),
+      complete: Type.Optional(keyReplicaFields.complete),
+      record: keyReplicaFields.record,
     }),
   ),
 })
-export type Explanation = Static<typeof ExplainAnswer>
+export type Explanation = Static<typeof ExplainResponse>

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { ClusterReport, Explanation } from './cluster-schema.js'
 import { clusterSummary, readSummary } from './cluster-summary.js'
-import { layoutSentences } from './redundancy-summary.js'
+import { layoutMessages } from './redundancy-summary.js'
 
 describe('the cluster in words', () => {
   const nodes = (dead: readonly number[]) =>
@@ -87,13 +87,13 @@ describe('the cluster in words', () => {
       { nodes: nodes([]).slice(0, 1) },
       'One node has all records. Others join it with: --join 127.0.0.1:7381',
     ],
-  ])('%s', (_name, changes, sentences) => {
-    expect(clusterSummary({ ...good, ...changes }).join(' ')).toBe(sentences)
+  ])('%s', (_name, changes, messages) => {
+    expect(clusterSummary({ ...good, ...changes }).join(' ')).toBe(messages)
   })
 
   test('the line below the table says how many machines may fail, unless the summary does', () => {
     const line = (changes: Partial<ClusterReport>) =>
-      layoutSentences({ ...good, replicas: 3, voters: [1, 2, 3], spareMachines: 1, ...changes }).join(' ')
+      layoutMessages({ ...good, replicas: 3, voters: [1, 2, 3], spareMachines: 1, ...changes }).join(' ')
     const start = 'Replication factor: 3. Voters: nodes 1, 2 and 3.'
     expect(line({})).toBe(`${start} Any machine may fail.`)
     expect(line({ spareMachines: 0 })).toBe(`${start} No machine may fail.`)

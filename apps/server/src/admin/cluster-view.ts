@@ -7,13 +7,13 @@ import { type BucketEntry, entryOf } from '../routing/buckets/multi-master.js'
 import type { Partitions } from '../routing/partitions.js'
 import { currentSlotMap } from '../routing/slot-map.js'
 import { multiMasterSummary } from './bucket-summary.js'
-import type { ClusterReport, CopyFacts, Explanation, NodeFacts, SlotsReport } from './cluster-schema.js'
+import type { ClusterReport, Explanation, KeyReplicaStatus, NodeSelfReport, SlotsReport } from './cluster-schema.js'
 import { clusterSummary, readSummary } from './cluster-summary.js'
 import type { NodeSample } from './live/node-sampler.js'
-import { withoutLackingCopies } from './scrub/damage-summary.js'
+import { effectiveRedundancy } from './scrub/damage-summary.js'
 
 /** What one node asks another, as JSON. */
-type Question = { about: 'node' } | { about: 'behind' } | { about: 'sample' } | { about: 'record'; key: string }
+type ViewRequest = { about: 'node' } | { about: 'behind' } | { about: 'sample' } | { about: 'record'; key: string }
 
 export interface ClusterViewOptions {
   store: Store
@@ -27,22 +27,22 @@ export interface ClusterViewOptions {
   isStranger?: () => boolean
 }
 
-const isStranger = 'This node is no member of the cluster that calls it, and serves no client.'
+const strangerMessage = 'This node is no member of the cluster that calls it, and serves no client.'
 
 /** The cluster as this node sees it, for people who look after it. */
 export class ClusterView {
   /** What this node tells of itself. Absent until it listens. */
-  facts: (() => NodeFacts) | undefined
+  selfReport: (() => NodeSelfReport) | undefined
   /** The same for somebody who watches the cluster. */
   sample: (() => NodeSample | undefined) | undefined
   readonly #options: ClusterViewOptions
   /** By node: the last answer, so that the version of a dead node is known. */
-  readonly #known = new Map<number, NodeFacts>()
+  readonly #lastSelfReports = new Map<number, NodeSelfReport>()
 
   constructor(options: ClusterViewOptions) {
     this.#options = options
     for (const about of ['node', 'behind', 'sample', 'record'])
-      options.partitions?.requestHandlers.set(about, (question: Question) => this.#answer(question))
+      options.partitions?.requestHandlers.set(about, (request: ViewRequest) => this.#handleRequest(request))
   }
 
   /** `undefined`: the node has not joined its cluster yet. */
@@ -82,22 +82,23 @@ export class ClusterView {
   async report(localHost = '127.0.0.1'): Promise<ClusterReport> {
     const { overview } = this
     if (overview === undefined) return notJoined
-    const { self, members, ...figures } = overview
+    const { self, members, ...totals } = overview
     const now = this.#options.clock()
     const topology = this.#options.partitions?.node.topology
     const nodes = await Promise.all(
       members.map(async (each) => {
         const { number, host, zone, address, state, deadForMs, leads, holds, recopy, unfitReasons, isWarming } = each
         const isDead = deadForMs !== undefined
-        const ask = <Facts>(question: Question) => (isDead ? undefined : this.#ask<Facts>(number, self, question))
+        const call = <Result>(request: ViewRequest) =>
+          isDead ? undefined : this.#callNode<Result>(number, self, request)
         // A node that is starting answers only the second question.
-        const [facts, partitionsBehind] = await Promise.all([
-          ask<NodeFacts>({ about: 'node' }),
-          ask<number>({ about: 'behind' }),
+        const [selfReport, partitionsBehind] = await Promise.all([
+          call<NodeSelfReport>({ about: 'node' }),
+          call<number>({ about: 'behind' }),
         ])
-        if (facts !== undefined) this.#known.set(number, facts)
+        if (selfReport !== undefined) this.#lastSelfReports.set(number, selfReport)
         const member = topology?.members.find((each) => each.number === number)
-        const addresses = facts ?? member?.clientAddresses
+        const addresses = selfReport ?? member?.clientAddresses
         const maintenanceUntil = member?.outages?.maintenanceUntilMs ?? 0
         return {
           node: number,
@@ -106,7 +107,7 @@ export class ClusterView {
           ...(isDead && { deadSince: Math.round(now - deadForMs) }),
           ...(unfitReasons && { unfitReasons: [...unfitReasons] }),
           ...(isWarming && { isWarming }),
-          ...(!isDead && facts === undefined && partitionsBehind === undefined && { isSilent: true }),
+          ...(!isDead && selfReport === undefined && partitionsBehind === undefined && { isSilent: true }),
           ...(recopy && { recopy }),
           ...(maintenanceUntil > now && { maintenanceUntil }),
           leads,
@@ -114,20 +115,20 @@ export class ClusterView {
           machine: host,
           zone,
           peers: address,
-          ...this.#known.get(number),
+          ...this.#lastSelfReports.get(number),
           ...(partitionsBehind !== undefined && { partitionsBehind }),
           ...(addresses !== undefined && asSeenAt(localHost, addresses)),
         }
       }),
     )
-    const report = { node: self, ...figures, voters: [...figures.voters], copyingTo: [...figures.copyingTo], nodes }
-    const summary = this.#options.isStranger?.() === true ? [isStranger] : clusterSummary(report)
-    return { summary, ...report, ...withoutLackingCopies(report) }
+    const report = { node: self, ...totals, voters: [...totals.voters], copyingTo: [...totals.copyingTo], nodes }
+    const summary = this.#options.isStranger?.() === true ? [strangerMessage] : clusterSummary(report)
+    return { summary, ...report, ...effectiveRedundancy(report) }
   }
 
   slots(localHost = '127.0.0.1'): SlotsReport {
-    if (this.facts === undefined) return { epoch: 0, nodes: [] }
-    const { epoch, nodes } = currentSlotMap(this.#options.partitions, this.facts())
+    if (this.selfReport === undefined) return { epoch: 0, nodes: [] }
+    const { epoch, nodes } = currentSlotMap(this.#options.partitions, this.selfReport())
     const living = nodes.filter(({ isAlive }) => isAlive)
     const members = epoch === 0 ? undefined : this.#options.partitions?.node.topology?.members
     return {
@@ -144,8 +145,10 @@ export class ClusterView {
   /** By node, of those that answer. */
   async samples({ node: self, nodes }: ClusterReport): Promise<Map<number, NodeSample>> {
     const alive = nodes.filter(({ state }) => state === 'alive').map(({ node }) => node)
-    const answers = await Promise.all(alive.map((node) => this.#ask<NodeSample>(node, self, { about: 'sample' })))
-    return new Map(answers.flatMap((sample, i) => (sample === undefined ? [] : [[alive[i]!, sample]])))
+    const responses = await Promise.all(
+      alive.map((node) => this.#callNode<NodeSample>(node, self, { about: 'sample' })),
+    )
+    return new Map(responses.flatMap((sample, i) => (sample === undefined ? [] : [[alive[i]!, sample]])))
   }
 
   async explain(key: Buffer): Promise<Explanation> {
@@ -163,40 +166,48 @@ export class ClusterView {
     const copies = await Promise.all(
       owners.map(async (node) => {
         if (dead.has(node)) return { node, state: 'dead' as const }
-        const facts = await this.#ask<CopyFacts>(node, self, { about: 'record', key: key.toString('base64') })
-        return facts === undefined ? { node, state: 'silent' as const } : { node, state: 'alive' as const, ...facts }
+        const status = await this.#callNode<KeyReplicaStatus>(node, self, {
+          about: 'record',
+          key: key.toString('base64'),
+        })
+        return status === undefined ? { node, state: 'silent' as const } : { node, state: 'alive' as const, ...status }
       }),
     )
-    const found = { partition, leader, copies }
-    const summary = isMultiMaster(bucket) ? multiMasterSummary(bucket, copies) : readSummary(found)
-    return { summary, slot: slotOfKey(key, 0, key.length), ...found, ...(bucket && { bucket: describeBucket(bucket) }) }
+    const placement = { partition, leader, copies }
+    const summary = isMultiMaster(bucket) ? multiMasterSummary(bucket, copies) : readSummary(placement)
+    return {
+      summary,
+      slot: slotOfKey(key, 0, key.length),
+      ...placement,
+      ...(bucket && { bucket: describeBucket(bucket) }),
+    }
   }
 
-  async #ask<Facts>(node: number, self: number, question: Question): Promise<Facts | undefined> {
-    if (node === self) return this.#answer(question) as Facts
-    return this.#options.partitions!.callNode(node, question)
+  async #callNode<Result>(node: number, self: number, request: ViewRequest): Promise<Result | undefined> {
+    if (node === self) return this.#handleRequest(request) as Result
+    return this.#options.partitions!.callNode(node, request)
   }
 
-  #answer(question: Question): unknown {
-    if (question.about === 'node') return this.facts?.()
-    if (question.about === 'behind') return this.#options.partitions?.node.strong?.partitionsBehind ?? 0
-    if (question.about === 'sample') return this.sample?.()
-    return this.#copyOf(Buffer.from(question.key, 'base64'))
+  #handleRequest(request: ViewRequest): unknown {
+    if (request.about === 'node') return this.selfReport?.()
+    if (request.about === 'behind') return this.#options.partitions?.node.strong?.partitionsBehind ?? 0
+    if (request.about === 'sample') return this.sample?.()
+    return this.#localReplicaStatus(Buffer.from(request.key, 'base64'))
   }
 
-  #copyOf(key: Buffer): CopyFacts {
+  #localReplicaStatus(key: Buffer): KeyReplicaStatus {
     const { partitions, store } = this.#options
-    if (partitions?.isClustered !== true) return { leads: true, complete: true, ...recordFacts(store.getEntry(key)) }
+    if (partitions?.isClustered !== true) return { leads: true, complete: true, ...recordMetadata(store.getEntry(key)) }
     const bucket = partitions.buckets?.multiMasterOf(key)
     if (bucket !== undefined) {
-      const found = partitions.bucketKeys.localRecords(bucket).read(key, partitions.clock())
-      return { leads: false, complete: true, ...recordFacts(entryOf(key, found)) }
+      const record = partitions.bucketKeys.localRecords(bucket).read(key, partitions.clock())
+      return { leads: false, complete: true, ...recordMetadata(entryOf(key, record)) }
     }
     const partition = partitions.of(key, 0, key.length)
     const { strong } = partitions.node
     const records = strong?.readHere(partition, 0, partitions.node.now)
-    const facts = records && partitions.unlessDamaged(() => recordFacts(records.getEntry(key)))
-    return { leads: strong?.status(partition)?.leads === true, complete: facts !== undefined, ...facts }
+    const metadata = records && partitions.unlessDamaged(() => recordMetadata(records.getEntry(key)))
+    return { leads: strong?.status(partition)?.leads === true, complete: metadata !== undefined, ...metadata }
   }
 }
 
@@ -221,7 +232,7 @@ const notJoined: ClusterReport = {
   nodes: [],
 }
 
-function recordFacts(entry: BucketEntry | undefined): Pick<CopyFacts, 'record'> {
+function recordMetadata(entry: BucketEntry | undefined): Pick<KeyReplicaStatus, 'record'> {
   if (entry === undefined) return {}
   const { version, writtenAt, expiresAt, value } = entry
   return {

@@ -6,7 +6,7 @@ import { Network } from '../test-cluster/network.js'
 import { caskade } from '../testing/caskade-process.js'
 import { testNode } from '../testing/test-node.js'
 
-const patiently = { timeout: 60_000, interval: 200 }
+const pollOptions = { timeout: 60_000, interval: 200 }
 const partitions = 8
 const keys = Array.from({ length: 32 }, (_, i) => `key${i}`)
 
@@ -27,7 +27,7 @@ async function found(configs: Partial<NodeConfig>[]) {
     if (!['status', 'doctor'].includes(args[0]!)) expect(code, err).toBe(0)
     return out
   }
-  await expect.poll(() => run('status'), patiently).toContain('Every partition has a leader')
+  await expect.poll(() => run('status'), pollOptions).toContain('Every partition has a leader')
   return { nodes, run }
 }
 
@@ -42,7 +42,7 @@ async function writesAll({ node, url }: Awaited<ReturnType<typeof testNode>>, va
       const body = JSON.stringify({ value })
       expect((await fetch(`${url}/api/v1/kv/${key}`, { method: 'PUT', headers, body })).ok).toBe(true)
     }
-  }, patiently)
+  }, pollOptions)
 }
 
 test.for(['drops packets', 'refuses connections'])('a third node relays where a firewall %s', async (how) => {
@@ -57,31 +57,31 @@ test.for(['drops packets', 'refuses connections'])('a third node relays where a 
   network.split([ends[0]!], how === 'drops packets')
 
   const link = 'The link between nodes 1 and 2 is broken: their messages go through node 3.'
-  await expect.poll(() => run('status'), patiently).toContain(link)
+  await expect.poll(() => run('status'), pollOptions).toContain(link)
   for (const node of nodes) await writesAll(node, 'relayed')
   expect(await run('doctor')).toContain(link)
   expect(await (await fetch(`${nodes[0]!.url}/metrics`)).text()).toContain('caskade_cluster_broken_links 1')
 
   network.heal()
-  await expect.poll(() => run('status'), patiently).not.toContain('link')
+  await expect.poll(() => run('status'), pollOptions).not.toContain('link')
   for (const node of nodes) await writesAll(node, 'direct')
 })
 
 test('status names the voters and the failures that are tolerated, and the largest zone may fail', async () => {
   const { nodes, run } = await found([...'aaabc'].map((zone) => ({ zone })))
   await run('bucket', 'put', 'cart:', '--kind', 'multi-master')
-  await expect.poll(() => run('status'), patiently).toContain('Any machine may fail, or any zone.')
+  await expect.poll(() => run('status'), pollOptions).toContain('Any machine may fail, or any zone.')
   expect(await run('status')).toContain('Replication factor: 3. Voters: nodes 1, 4 and 5.')
   expect(await run('doctor')).toMatch(/^cluster +ok/)
 
   await run('replicas', '5', '--wait')
-  await expect.poll(() => run('status'), patiently).toContain('Any machine may fail, but not every zone.')
+  await expect.poll(() => run('status'), pollOptions).toContain('Any machine may fail, but not every zone.')
   await expect
-    .poll(() => run('doctor'), patiently)
+    .poll(() => run('doctor'), pollOptions)
     .toContain('There is a zone whose failure would leave some partitions')
 
   await run('replicas', '3', '--confirm', '--wait')
-  await expect.poll(() => run('status'), patiently).toContain('Any machine may fail, or any zone.')
+  await expect.poll(() => run('status'), pollOptions).toContain('Any machine may fail, or any zone.')
   await Promise.all(nodes.slice(0, 3).map(({ node }) => node.close()))
   await writesAll(nodes[4]!, 'without zone a')
 })

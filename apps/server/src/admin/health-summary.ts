@@ -11,16 +11,16 @@ const reasonTexts: Readonly<Record<UnfitReason, string>> = {
   'crash-loop': 'its process keeps crashing',
 }
 
-export function unfitSentences({ node, unfitReasons = [], isSilent }: Member): string[] {
+export function unfitMessages({ node, unfitReasons = [], isSilent }: Member): string[] {
   if (unfitReasons.length === 0) return isSilent === true ? [`Node ${node} does not answer.`] : []
   const reasons = unfitReasons.map((reason) => `${reasonTexts[reason as UnfitReason]} (${reason})`)
   return [`Node ${node} is unfit: ${reasons.join(', and ')}.`]
 }
 
-export const warmupSentences = ({ node, isWarming }: Member): string[] =>
+export const warmupMessages = ({ node, isWarming }: Member): string[] =>
   isWarming === true ? [`Node ${node} is warming up after its start.`] : []
 
-export function clockSentences({ node, state, clockOffsetMs = 0, isClockCorrected }: Member): string[] {
+export function clockMessages({ node, state, clockOffsetMs = 0, isClockCorrected }: Member): string[] {
   if (state === 'dead' || Math.abs(clockOffsetMs) <= clockOffsetMaxMs) return []
   const how = `${durationText(Math.abs(clockOffsetMs))} ${clockOffsetMs > 0 ? 'ahead' : 'behind'}`
   const effect = isClockCorrected === true ? 'it uses the time of the others' : 'records expire at wrong times'

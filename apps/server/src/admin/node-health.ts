@@ -4,27 +4,27 @@ import { storeStats } from '../routing/store-stats.js'
 import type { StrangerFile } from '../routing/stranger-file.js'
 import { type LoopDelay, watchLoopDelay } from './metrics/loop-delay.js'
 import {
-  type MemberFacts,
+  type MemberStatus,
   notReadyReasons,
-  type ReadinessFacts,
+  type ReadinessInputs,
   type ReadinessScope,
   watchMember,
 } from './readiness.js'
 
 /** Collects the facts that decide whether a running node is ready. */
 export class NodeHealth {
-  phase: ReadinessFacts['phase'] = 'starting'
+  phase: ReadinessInputs['phase'] = 'starting'
   readonly loopDelay: LoopDelay = watchLoopDelay()
   readonly #store: Store
   readonly #partitions: Partitions | undefined
   readonly #stranger: Pick<StrangerFile, 'reason'>
-  readonly #memberFacts: () => MemberFacts | undefined
+  readonly #memberStatus: () => MemberStatus | undefined
 
   constructor(store: Store, partitions: Partitions | undefined, stranger: Pick<StrangerFile, 'reason'>) {
     this.#store = store
     this.#partitions = partitions
     this.#stranger = stranger
-    this.#memberFacts = watchMember(partitions)
+    this.#memberStatus = watchMember(partitions)
   }
 
   /** Why the node must serve no client. */
@@ -47,7 +47,7 @@ export class NodeHealth {
   notReadyReasons(scope: ReadinessScope): string[] {
     const { phase, writesRefused, loopDelay, refusal } = this
     return notReadyReasons(
-      { phase, writesRefused, loopDelayP99Ms: loopDelay.p99Ms, stranger: refusal, member: this.#memberFacts() },
+      { phase, writesRefused, loopDelayP99Ms: loopDelay.p99Ms, stranger: refusal, member: this.#memberStatus() },
       scope,
     )
   }

@@ -2,7 +2,7 @@ import { storeStats } from '../routing/store-stats.js'
 import type { Checkup } from './checkup.js'
 import { metricSources } from './metric-sources.js'
 import type { Metrics } from './metrics/node-metrics.js'
-import { nodeStatus, unsafeInTransit } from './node-status.js'
+import { nodeStatus, nodeTransitWarnings } from './node-status.js'
 import type { ReadinessScope } from './readiness.js'
 import type { ReportedNode } from './reported-node.js'
 
@@ -36,7 +36,7 @@ export function nodeProbes(node: ReportedNode): NodeProbes {
       ...(await (await import('./checkup.js')).checkup(config, stores, cluster, resp.runId)),
       refusal: health.refusal,
       userRisks: resp.users.risks,
-      transit: unsafeInTransit(node),
+      transit: nodeTransitWarnings(node),
       partitionNotes: partitionNotes?.report(),
     }),
   }

@@ -5,9 +5,9 @@ import type { Router } from '../routing/router.js'
 import { storeStats } from '../routing/store-stats.js'
 import { type TransitWarning, transitWarnings } from '../tls/transit-warnings.js'
 import { version } from '../version.js'
-import type { NodeFacts } from './cluster-schema.js'
+import type { NodeSelfReport } from './cluster-schema.js'
 import type { ReportedNode } from './reported-node.js'
-import { damageFacts } from './scrub/damage-summary.js'
+import { damageStatus } from './scrub/damage-summary.js'
 import { taskUnits } from './task-text.js'
 
 export const taskStatuses = ({ env }: Router): TaskStatus[] =>
@@ -40,7 +40,7 @@ export async function nodeStatus(node: ReportedNode): Promise<object> {
 }
 
 /** What the node contributes to the status of its cluster. */
-export function nodeFacts(node: ReportedNode, addresses: ClientAddresses): NodeFacts {
+export function nodeSelfReport(node: ReportedNode, addresses: ClientAddresses): NodeSelfReport {
   const { health, router, partitions, clusterClock } = node
   return {
     version,
@@ -51,13 +51,13 @@ export function nodeFacts(node: ReportedNode, addresses: ClientAddresses): NodeF
     refusesWrites: health.writesRefused !== undefined,
     stalledPartitions: partitions?.node.strong?.stalledPartitions ?? [],
     brokenLinks: partitions?.node.brokenLinks ?? [],
-    ...damageFacts(partitions?.node.files?.damage),
+    ...damageStatus(partitions?.node.files?.damage),
     residentMemoryBytes: process.memoryUsage.rss(),
   }
 }
 
 /** Warnings about the node's unencrypted connections and its certificate. */
-export function unsafeInTransit({ config, certificate, resp }: ReportedNode): TransitWarning[] {
+export function nodeTransitWarnings({ config, certificate, resp }: ReportedNode): TransitWarning[] {
   const advertised = resp.addresses?.tls
   return transitWarnings(config, certificate && advertised && { certificate: certificate.certificate, advertised })
 }

@@ -11,7 +11,7 @@ import {
 } from '../redis/partition-notes/partition-notes-format.js'
 import type { Partitions } from '../routing/partitions.js'
 
-export const partitionNotesOf = (directory: string): string => join(directory, 'partition-notes.json')
+export const partitionNotesPath = (directory: string): string => join(directory, 'partition-notes.json')
 
 export interface PartitionNotesFile {
   readonly notes: PartitionNotes
@@ -21,20 +21,20 @@ export interface PartitionNotesFile {
 }
 
 export const readPartitionNotes = async (directory: string): Promise<PartitionNote[]> =>
-  decodePartitionNotes(await readFile(partitionNotesOf(directory), 'utf8').catch(() => ''))
+  decodePartitionNotes(await readFile(partitionNotesPath(directory), 'utf8').catch(() => ''))
 
 /** Logs and saves the partition notes of a node. `undefined`: it will not have several partitions. */
-export function keepPartitionNotes(
+export function openPartitionNotes(
   config: NodeConfig,
   { directory, saved }: { directory: string; saved: readonly PartitionNote[] },
   partitions: Partitions | undefined,
   log: Logger,
 ): PartitionNotesFile | undefined {
   if (config.partitions === 1 || config.store === 'bitcask') return undefined
-  const path = partitionNotesOf(directory)
+  const path = partitionNotesPath(directory)
   const isFixed = (): boolean => partitions?.isClustered === true
-  const say = (about: readonly PartitionNote[]): void => {
-    for (const { text, advice } of partitionWarnings({ isFixed: isFixed(), notes: about }))
+  const logWarnings = (selected: readonly PartitionNote[]): void => {
+    for (const { text, advice } of partitionWarnings({ isFixed: isFixed(), notes: selected }))
       log.warn({ event: 'needs-one-partition' }, `${text} ${advice}`)
   }
   const save = async (): Promise<void> => {
@@ -49,14 +49,14 @@ export function keepPartitionNotes(
     saved,
     clock: config.clock,
     onChange(note, isNew) {
-      if (isNew) say([note])
+      if (isNew) logWarnings([note])
       // They stay in memory, and the store reports a full or broken disk.
       writing = writing.then(save).catch(() => {})
     },
   })
   let wasFixed = isFixed()
   partitions?.catalogListeners.push(() => {
-    if (!wasFixed && isFixed()) say(notes.all)
+    if (!wasFixed && isFixed()) logWarnings(notes.all)
     wasFixed = isFixed()
   })
   return { notes, report: () => ({ isFixed: isFixed(), notes: notes.all }), written: () => writing }

@@ -10,7 +10,7 @@ import { createTestCluster } from '../test-cluster/index.js'
 import { caskade } from '../testing/caskade-process.js'
 import { temporaryDirectory, testNode } from '../testing/test-node.js'
 import { RecentWarnings } from './live/recent-warnings.js'
-import { partitionNotesOf } from './partition-notes-file.js'
+import { partitionNotesPath } from './partition-notes-file.js'
 
 const listing = ['EVAL', "return #redis.call('keys', '*')", '0']
 const declared = (...keys: string[]) => ['EVAL', "return redis.call('incr', KEYS[1])", `${keys.length}`, ...keys]
@@ -132,7 +132,7 @@ test('with encrypted files, neither the file nor the log has a prefix', async ()
   const { node, logged, dataDir } = await start({ encryption: { keys: [Buffer.alloc(32, 7)] } })
   await send(node, declared('secret:a', 'secret:b'))
   await node.close()
-  const written = `${await logged()} ${await readFile(partitionNotesOf(dataDir))}`
+  const written = `${await logged()} ${await readFile(partitionNotesPath(dataDir))}`
   expect(written).toMatch(/--partitions 1.*spanning/)
   expect(written).not.toContain('secret')
 })

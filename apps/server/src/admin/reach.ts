@@ -4,27 +4,28 @@ import { addressFrom } from '@caskade/cluster'
 import type { Pems } from '../config/pem-files.js'
 import { tlsFailureOf } from '../tls/failure-advice.js'
 
-export const reachMs = 3000
-const answerCharsMax = 64 * 1024
+export const probeTimeoutMs = 3000
+const responseCharsMax = 64 * 1024
 
 /** Connects to HOST:PORT, sends the request, and returns what comes until the other side closes. '' only connects. */
-export async function exchange(address: string, request: string, tls?: Pems): Promise<string> {
+export async function tcpExchange(address: string, request: string, tls?: Pems): Promise<string> {
   const socket = connectTo({ ...addressFrom(address)!, tls })
-  const timer = setTimeout(() => socket.destroy(new Error(`no answer within ${reachMs} ms`)), reachMs)
+  const timer = setTimeout(() => socket.destroy(new Error(`no answer within ${probeTimeoutMs} ms`)), probeTimeoutMs)
   try {
     await once(socket, tls ? 'secureConnect' : 'connect')
     if (request === '') return ''
     socket.write(request)
-    let answer = ''
+    let response = ''
     for await (const chunk of socket) {
-      answer += chunk
-      if (answer.length > answerCharsMax) break
+      response += chunk
+      if (response.length > responseCharsMax) break
     }
-    return answer
+    return response
   } finally {
     clearTimeout(timer)
     socket.destroy()
   }
 }
 
-export const failureOf = (error: NodeJS.ErrnoException): string => tlsFailureOf(error) ?? error.code ?? error.message
+export const failureReason = (error: NodeJS.ErrnoException): string =>
+  tlsFailureOf(error) ?? error.code ?? error.message

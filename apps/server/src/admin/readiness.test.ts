@@ -1,8 +1,8 @@
 import type { RunningNode } from '@caskade/cluster'
 import { expect, test } from 'vitest'
-import { type MemberFacts, notReadyReasons, type ReadinessFacts, watchMember } from './readiness.js'
+import { type MemberStatus, notReadyReasons, type ReadinessInputs, watchMember } from './readiness.js'
 
-const alone: ReadinessFacts = {
+const standalone: ReadinessInputs = {
   phase: 'running',
   writesRefused: undefined,
   loopDelayP99Ms: 20,
@@ -10,7 +10,7 @@ const alone: ReadinessFacts = {
   member: undefined,
 }
 
-interface Situation extends Partial<MemberFacts> {
+interface Situation extends Partial<MemberStatus> {
   nodes?: number
   dead?: number[]
   /** Members whose replicas were made again elsewhere. */
@@ -21,7 +21,7 @@ interface Situation extends Partial<MemberFacts> {
 }
 
 /** As node 1 sees it. */
-function member(situation: Situation): ReadinessFacts {
+function member(situation: Situation): ReadinessInputs {
   const { nodes = 3, dead = [], empty = [], withoutLeader = 0, leads = 4, state = 'up', ...rest } = situation
   const members = Array.from({ length: nodes }, (_, i) => ({
     number: i + 1,
@@ -31,16 +31,25 @@ function member(situation: Situation): ReadinessFacts {
     holds: empty.includes(i + 1) ? 0 : 12,
   }))
   const overview = { self: 1, partitions: 32, withoutLeader, members }
-  const sound = { voters: [1, 2, 3], partitionsBehind: 0, partitionsCatchingUp: 0, isReturning: true, unfitReasons: [] }
-  return { ...alone, member: { overview, ...sound, ...rest } }
+  const healthy = {
+    voters: [1, 2, 3],
+    partitionsBehind: 0,
+    partitionsCatchingUp: 0,
+    isReturning: true,
+    unfitReasons: [],
+  }
+  return { ...standalone, member: { overview, ...healthy, ...rest } }
 }
 
 test('readiness has a reason for each problem', () => {
-  expect(notReadyReasons(alone, 'cluster')).toEqual([])
+  expect(notReadyReasons(standalone, 'cluster')).toEqual([])
   expect(notReadyReasons(member({}), 'cluster')).toEqual([])
-  const facts = member({ withoutLeader: 3, partitionsBehind: 2, unfitReasons: ['a sync hangs'] })
+  const inputs = member({ withoutLeader: 3, partitionsBehind: 2, unfitReasons: ['a sync hangs'] })
   expect(
-    notReadyReasons({ ...facts, phase: 'starting', writesRefused: 'the disk is full', loopDelayP99Ms: 900 }, 'cluster'),
+    notReadyReasons(
+      { ...inputs, phase: 'starting', writesRefused: 'the disk is full', loopDelayP99Ms: 900 },
+      'cluster',
+    ),
   ).toEqual([
     'the node is starting',
     'the store refuses writes: the disk is full',
@@ -51,19 +60,19 @@ test('readiness has a reason for each problem', () => {
   ])
 })
 
-test.each<[string, ReadinessFacts]>([
-  ['the node is draining', { ...alone, phase: 'draining' }],
-  ['a stranger', { ...alone, stranger: 'a stranger' }],
+test.each<[string, ReadinessInputs]>([
+  ['the node is draining', { ...standalone, phase: 'draining' }],
+  ['a stranger', { ...standalone, stranger: 'a stranger' }],
   ['the node has not joined its cluster yet', member({ overview: undefined })],
   ['the node is being removed', member({ state: 'leaving' })],
   ['the node is catching up in 2 of 32 partitions', member({ partitionsBehind: 2, partitionsCatchingUp: 2 })],
   ['the node is unfit: a sync hangs', member({ unfitReasons: ['a sync hangs'], leads: 0 })],
   ['the store refuses writes: full', { ...member({ leads: 0 }), writesRefused: 'full' }],
-])('both scopes say: %s', (reason, facts) => {
-  expect([notReadyReasons(facts, 'cluster'), notReadyReasons(facts, 'node')]).toEqual([[reason], [reason]])
+])('both scopes say: %s', (reason, inputs) => {
+  expect([notReadyReasons(inputs, 'cluster'), notReadyReasons(inputs, 'node')]).toEqual([[reason], [reason]])
 })
 
-test.each<[string, ReadinessFacts]>([
+test.each<[string, ReadinessInputs]>([
   ['two of seven nodes are dead', member({ nodes: 7, dead: [2, 3], withoutLeader: 7 })],
   ['it has restarted meanwhile', member({ nodes: 7, dead: [6, 7], withoutLeader: 7, partitionsBehind: 2 })],
   ['half of the nodes are dead', member({ nodes: 4, dead: [2, 3], withoutLeader: 20 })],
@@ -72,9 +81,9 @@ test.each<[string, ReadinessFacts]>([
   ['the cluster is overloaded', { ...member({}), loopDelayP99Ms: 900 }],
   ['no fit replica can take over', member({ unfitReasons: ['a sync hangs'] })],
   ['all disks are full', { ...member({}), writesRefused: 'full' }],
-])('only the scope of the node passes if %s', (_, facts) => {
-  expect(notReadyReasons(facts, 'cluster')).not.toEqual([])
-  expect(notReadyReasons(facts, 'node')).toEqual([])
+])('only the scope of the node passes if %s', (_, inputs) => {
+  expect(notReadyReasons(inputs, 'cluster')).not.toEqual([])
+  expect(notReadyReasons(inputs, 'node')).toEqual([])
 })
 
 test.each<[string, Situation]>([
@@ -88,11 +97,11 @@ test.each<[string, Situation]>([
 
 test('lag fails the scope of the node after a start or an absence, but not while it keeps leading', () => {
   const node = {} as RunningNode
-  const factsOf = watchMember({ isClustered: true, node })
+  const statusOf = watchMember({ isClustered: true, node })
   const passes = (leads: number, behind: number) => {
     const strong = { partitionsBehind: behind, partitionsCatchingUp: behind }
     Object.assign(node, member({ leads }).member, { strong })
-    return notReadyReasons({ ...alone, member: factsOf() }, 'node').length === 0
+    return notReadyReasons({ ...standalone, member: statusOf() }, 'node').length === 0
   }
   expect([passes(4, 9), passes(4, 0), passes(4, 9)]).toEqual([false, true, true])
   expect([passes(0, 9), passes(2, 1), passes(2, 0)]).toEqual([false, false, true])

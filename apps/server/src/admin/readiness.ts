@@ -4,21 +4,21 @@ import type { Partitions } from '../routing/partitions.js'
 /** `cluster`: can this node answer for all keys? `node`: does it serve as well as the other nodes can? */
 export type ReadinessScope = 'cluster' | 'node'
 
-export interface ReadinessFacts {
+export interface ReadinessInputs {
   phase: 'starting' | 'running' | 'draining'
   writesRefused: string | undefined
   loopDelayP99Ms: number
   /** Why the node serves no client: it runs at the address of a member without being that member. */
   stranger: string | undefined
   /** Absent: the node is alone. */
-  member: MemberFacts | undefined
+  member: MemberStatus | undefined
 }
 
 interface Overview extends Pick<ClusterOverview, 'self' | 'partitions' | 'withoutLeader'> {
   members: readonly Pick<ClusterOverview['members'][number], 'number' | 'state' | 'deadForMs' | 'leads' | 'holds'>[]
 }
 
-export interface MemberFacts {
+export interface MemberStatus {
   /** Absent: the node has not joined yet. */
   overview: Overview | undefined
   /** The members that appoint leaders. Empty with etcd. */
@@ -37,14 +37,14 @@ const loopDelayReadyMaxMs = 500
 /** Returns a function that reads the facts of a member, and remembers between calls whether it has caught up. */
 export function watchMember(
   partitions: Pick<Partitions, 'isClustered' | 'node'> | undefined,
-): () => MemberFacts | undefined {
+): () => MemberStatus | undefined {
   let isReturning = true
   return () => {
     if (partitions?.isClustered !== true) return undefined
     const { overview, topology, strong, unfitReasons } = partitions.node
     const { partitionsBehind = 0, partitionsCatchingUp = 0 } = strong ?? {}
     const voters = topology === undefined || topology.etcd !== undefined ? [] : topology.voters
-    isReturning = !ownEntry(overview)?.leads || (isReturning && partitionsBehind > 0)
+    isReturning = !selfEntry(overview)?.leads || (isReturning && partitionsBehind > 0)
     return { overview, voters, partitionsBehind, partitionsCatchingUp, isReturning, unfitReasons }
   }
 }
@@ -53,12 +53,12 @@ export function watchMember(
  * Why a load balancer should not send requests to the node; empty if it should. The scope `node` leaves out what all nodes
  * can have at once, because Kubernetes has no fallback for a Service without a ready pod.
  */
-export function notReadyReasons(facts: ReadinessFacts, scope: ReadinessScope): string[] {
-  const { phase, stranger, member, loopDelayP99Ms } = facts
+export function notReadyReasons(inputs: ReadinessInputs, scope: ReadinessScope): string[] {
+  const { phase, stranger, member, loopDelayP99Ms } = inputs
   const reasons: string[] = []
   if (phase !== 'running') reasons.push(`the node is ${phase}`)
   // A full or unfit node keeps its partitions only if no other replica is better off.
-  if (scope === 'cluster' || ownEntry(member?.overview)?.leads === 0) reasons.push(...faults(facts))
+  if (scope === 'cluster' || selfEntry(member?.overview)?.leads === 0) reasons.push(...faults(inputs))
   if (stranger !== undefined) reasons.push(stranger)
   else if (member !== undefined) reasons.push(...memberReasons(member, scope))
   if (scope === 'cluster' && loopDelayP99Ms > loopDelayReadyMaxMs)
@@ -66,11 +66,11 @@ export function notReadyReasons(facts: ReadinessFacts, scope: ReadinessScope): s
   return reasons
 }
 
-function ownEntry(overview: Overview | undefined): Overview['members'][number] | undefined {
+function selfEntry(overview: Overview | undefined): Overview['members'][number] | undefined {
   return overview?.members.find(({ number }) => number === overview.self)
 }
 
-function faults({ writesRefused, member }: ReadinessFacts): string[] {
+function faults({ writesRefused, member }: ReadinessInputs): string[] {
   const unfit = member?.unfitReasons ?? []
   return [
     ...(writesRefused === undefined ? [] : [`the store refuses writes: ${writesRefused}`]),
@@ -78,10 +78,10 @@ function faults({ writesRefused, member }: ReadinessFacts): string[] {
   ]
 }
 
-function memberReasons(member: MemberFacts, scope: ReadinessScope): string[] {
+function memberReasons(member: MemberStatus, scope: ReadinessScope): string[] {
   const { overview, voters } = member
   if (overview === undefined) return ['the node has not joined its cluster yet']
-  if (ownEntry(overview)?.state === 'leaving') return ['the node is being removed']
+  if (selfEntry(overview)?.state === 'leaving') return ['the node is being removed']
   const { withoutLeader, partitions } = overview
   const reasons: string[] = []
   if (scope === 'cluster' && withoutLeader > 0)
@@ -96,8 +96,8 @@ function memberReasons(member: MemberFacts, scope: ReadinessScope): string[] {
 /** A node cannot tell dead members from unreachable ones. It is cut off if those it misses could serve more than it does. */
 function isCutOff({ members, withoutLeader, partitions }: Overview, voters: readonly number[]): boolean {
   if (withoutLeader === 0) return false
-  const reached = members.filter(({ deadForMs }) => deadForMs === undefined)
-  if (2 * reached.filter(({ number }) => voters.includes(number)).length > voters.length) return false
-  const missed = members.filter(({ deadForMs, holds }) => deadForMs !== undefined && holds > 0)
-  return missed.length === reached.length ? withoutLeader === partitions : missed.length > reached.length
+  const reachable = members.filter(({ deadForMs }) => deadForMs === undefined)
+  if (2 * reachable.filter(({ number }) => voters.includes(number)).length > voters.length) return false
+  const unreachable = members.filter(({ deadForMs, holds }) => deadForMs !== undefined && holds > 0)
+  return unreachable.length === reachable.length ? withoutLeader === partitions : unreachable.length > reachable.length
 }

@@ -2,7 +2,7 @@ import { countOf, durationText } from '../number-text.js'
 import type { ClusterReport, Recopy } from './cluster-schema.js'
 import { nodeNames } from './node-names.js'
 
-const reasons: Record<NonNullable<Recopy['brake']>, (node: number | undefined) => string> = {
+const holdReasons: Record<NonNullable<Recopy['brake']>, (node: number | undefined) => string> = {
   upgrade: () => 'that begins with "caskade upgrade finish"',
   off: () => '--recopy-after-seconds is 0',
   'only-copy': () => 'no other node has them. If their disk is lost, see "caskade node give-up"',
@@ -19,46 +19,47 @@ const reasons: Record<NonNullable<Recopy['brake']>, (node: number | undefined) =
     'a multi-master bucket needs the dead owners for its quorum. If they are lost, see "caskade node remove"',
 }
 
-function sentence(
+function recopyMessage(
   { phase, inMs = 0, brake, brakeNode, partitionsLeft, progress = 0 }: Recopy,
   isDead: boolean,
-  who: string,
+  nodeText: string,
 ) {
   const when = inMs < 1000 ? 'now' : `in ${durationText(inMs)}`
-  if (phase === 'waiting') return `The partitions of ${who} get new copies on the others ${when}.`
-  if (phase === 'maintenance') return `Because of maintenance, the partitions of ${who} get new copies only ${when}.`
+  if (phase === 'waiting') return `The partitions of ${nodeText} get new copies on the others ${when}.`
+  if (phase === 'maintenance')
+    return `Because of maintenance, the partitions of ${nodeText} get new copies only ${when}.`
   if (phase === 'copying')
-    return `The partitions of ${who} are getting new copies: ${Math.floor(100 * progress)} % are done.`
+    return `The partitions of ${nodeText} are getting new copies: ${Math.floor(100 * progress)} % are done.`
   if (phase === 'copied')
-    return `Others have taken over the partitions of ${who}. A node that returns gets its share again.`
-  if (phase === 'returning') return `A share of the partitions goes back to ${who} ${when}.`
-  const reason = reasons[brake!](brakeNode)
-  if (!isDead) return `No partitions go back to ${who}: ${reason}.`
+    return `Others have taken over the partitions of ${nodeText}. A node that returns gets its share again.`
+  if (phase === 'returning') return `A share of the partitions goes back to ${nodeText} ${when}.`
+  const reason = holdReasons[brake!](brakeNode)
+  if (!isDead) return `No partitions go back to ${nodeText}: ${reason}.`
   const which = partitionsLeft === undefined ? 'the partitions' : countOf(partitionsLeft, 'partition')
-  return `No new copies are made for ${which} of ${who}: ${reason}.`
+  return `No new copies are made for ${which} of ${nodeText}: ${reason}.`
 }
 
-const isMissed = ({ state, unfitReasons }: ClusterReport['nodes'][number]) =>
+const isUnavailable = ({ state, unfitReasons }: ClusterReport['nodes'][number]) =>
   state === 'dead' || unfitReasons !== undefined
 
 /** What the cluster does about dead nodes. Those of which the same is to say share a sentence, as the nodes of a machine do. */
-export function recopySentences(nodes: ClusterReport['nodes']): string[] {
+export function recopyMessages(nodes: ClusterReport['nodes']): string[] {
   const groups = new Map<string, ClusterReport['nodes']>()
   for (const each of nodes) {
     if (each.recopy === undefined) continue
-    const text = sentence(each.recopy, isMissed(each), '')
+    const text = recopyMessage(each.recopy, isUnavailable(each), '')
     groups.set(text, [...(groups.get(text) ?? []), each])
   }
   const planned = nodes.filter(({ state, maintenanceUntil }) => state === 'alive' && maintenanceUntil !== undefined)
   return [
     ...Array.from(groups.values(), (same) =>
-      sentence(same[0]!.recopy!, isMissed(same[0]!), nodeNames(same.map(({ node }) => node))),
+      recopyMessage(same[0]!.recopy!, isUnavailable(same[0]!), nodeNames(same.map(({ node }) => node))),
     ),
-    ...planned.map(({ node, maintenanceUntil }) => maintenanceSentence([node], maintenanceUntil!)),
+    ...planned.map(({ node, maintenanceUntil }) => maintenanceMessage([node], maintenanceUntil!)),
   ]
 }
 
-export function maintenanceSentence(nodes: readonly number[], untilMs: number): string {
+export function maintenanceMessage(nodes: readonly number[], untilMs: number): string {
   if (untilMs === 0) return `The maintenance of ${nodeNames(nodes)} has ended.`
   const until = new Date(untilMs).toISOString().replace(/\.\d+/, '')
   return `Maintenance until ${until}: the partitions of ${nodeNames(nodes)} get no new copies before then.`

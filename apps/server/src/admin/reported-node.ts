@@ -11,7 +11,7 @@ import type { NodeCertificate } from '../tls/node-certificate.js'
 import type { ClusterView } from './cluster-view.js'
 import type { NodeHealth } from './node-health.js'
 import type { PartitionNotesFile } from './partition-notes-file.js'
-import type { HttpFigures, RespFigures } from './port-figures.js'
+import type { HttpStats, RespStats } from './port-stats.js'
 import type { Scrub } from './scrub/scrub.js'
 
 /** The parts of a node that its status, probes and metrics read. */
@@ -30,13 +30,13 @@ export interface ReportedNode {
   readonly backups: Pick<Backups, 'completedAt' | 'target'>
   readonly scrub: Pick<Scrub, 'endedAt'>
   readonly partitionNotes: Pick<PartitionNotesFile, 'report'> | undefined
-  readonly resp: RespFigures & {
+  readonly resp: RespStats & {
     readonly runId: string
     readonly users: Pick<Users, 'needsLogin' | 'risks'>
     readonly addresses: ClientAddresses | undefined
   }
   /** The HTTP port is created after the probes that it serves. */
-  http(): HttpFigures
+  http(): HttpStats
   /** `undefined` until all ports are open. */
   ports(): (OpenedPorts & { tls?: OpenedPorts }) | undefined
 }

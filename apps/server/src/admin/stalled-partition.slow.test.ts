@@ -5,7 +5,7 @@ import { caskade } from '../testing/caskade-process.js'
 import { pollOptions } from '../testing/fixed-nodes.js'
 import { redisClient } from '../testing/redis-client.js'
 import type { ClusterReport } from './cluster-schema.js'
-import { ClusterHistory } from './live/cluster-history.js'
+import { HealthTracker } from './live/health-tracker.js'
 
 // Multi-master buckets have no leader and no log whose commits could stall.
 test('a partition that commits nothing, although all nodes are alive, shows in the status, the page and a metric', async () => {
@@ -24,12 +24,12 @@ test('a partition that commits nothing, although all nodes are alive, shows in t
   const written = (await redisClient(leader.server)).last(`SET a ${'x'.repeat(50_000)}`)
   written.catch(() => {})
   await expect.poll(metrics, { ...pollOptions, interval: 500 }).toContain('caskade_cluster_partitions_stalled 1')
-  const sentence = `Partition 0 is stalled: it commits nothing, although writes wait at node ${leader.number}.`
-  await expect.poll(status, pollOptions).toContain(sentence)
+  const expectedSummary = `Partition 0 is stalled: it commits nothing, although writes wait at node ${leader.number}.`
+  await expect.poll(status, pollOptions).toContain(expectedSummary)
   const report = (await (await fetch(`${url}/api/v1/cluster`)).json()) as ClusterReport
-  expect(new ClusterHistory().next(report, [], 0).health).toEqual({
+  expect(new HealthTracker().next(report, [], 0).health).toEqual({
     level: 'bad',
-    sentences: expect.arrayContaining([sentence]),
+    sentences: expect.arrayContaining([expectedSummary]),
   })
   lossy.mockRestore()
   await expect.poll(metrics, pollOptions).toContain('caskade_cluster_partitions_stalled 0')

@@ -26,7 +26,7 @@ import { stopSignal } from './stop-signals.js'
 import { escapingOutput } from './terminal-text.js'
 
 /** A node of an earlier release names the multi-master buckets, which its backups lack. */
-type Answer = Backup & { omittedBuckets?: string[] }
+type BackupResponse = Backup & { omittedBuckets?: string[] }
 
 export const backup: Command = async ({ config, args, out, err }) => {
   const request: BackupRequest = { name: args[0], keep: config.optionalNumber('keep') }
@@ -38,7 +38,7 @@ export const backup: Command = async ({ config, args, out, err }) => {
       exitCode.usage,
       'a running node makes backups in its own backup-dir: start it with another one, or give --data-dir for a directory that no node has open',
     )
-  const { name, path, removed, omittedBuckets }: Answer = await (offline
+  const { name, path, removed, omittedBuckets }: BackupResponse = await (offline
     ? backUpDirectory(config, request, err)
     : backUpNode(config, request))
   for (const prefix of omittedBuckets ?? [])
@@ -139,8 +139,8 @@ export const restore: Command = async (context) => {
   const buckets = config.boolean('buckets') ? bucketBlocksIn(from, encryption) : undefined
   if (buckets) errors.push(...(await bucketFileErrors(from, encryption)))
   if (errors.length > 0) {
-    const places = errors.map(({ file, offset, message }) => `\n${file} at offset ${offset}: ${message}`)
-    throw new CliError(exitCode.corruption, `${from} is damaged, so nothing was restored:${places.join('')}`)
+    const locations = errors.map(({ file, offset, message }) => `\n${file} at offset ${offset}: ${message}`)
+    throw new CliError(exitCode.corruption, `${from} is damaged, so nothing was restored:${locations.join('')}`)
   }
   const signal = stopSignal('stopped: nothing was written')
   await writeBackup(to, (path) => store.checkpoint(path, { signal }), buckets, encryption)

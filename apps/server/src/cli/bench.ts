@@ -18,7 +18,7 @@ const verbs: Record<Protocol, Record<string, string>> = {
   http: { load: 'http PUT', run: 'http GET' },
 }
 
-interface Figures {
+interface BenchResult {
   bench: string
   n: number
   opsPerSec: number
@@ -34,7 +34,7 @@ async function measure(
   protocol: Protocol,
   requests: number,
   signal: AbortSignal,
-): Promise<Figures[]> {
+): Promise<BenchResult[]> {
   const { url, user, password, tls, respPort } = access
   const options = {
     protocol,
@@ -56,10 +56,10 @@ async function measure(
   const silent = { out: () => {}, note: () => {}, paint: { bold: String, dim: String, red: String, yellow: String } }
   const targets = settings.targets.map((target) => ({ ...target, tls }))
   const { summaries } = await runLoadgen({ ...settings, targets, user, password }, silent, signal)
-  return summaries.map((summary) => figures(verbs[protocol][summary.phase]!, summary))
+  return summaries.map((summary) => resultOf(verbs[protocol][summary.phase]!, summary))
 }
 
-function figures(bench: string, { outcome, errors, errorMessages, errorCount, latencies }: PhaseSummary): Figures {
+function resultOf(bench: string, { outcome, errors, errorMessages, errorCount, latencies }: PhaseSummary): BenchResult {
   if (outcome === 'interrupted') throw new CliError(exitCode.failed, 'interrupted')
   const [kind] = Object.keys(errors)
   if (kind !== undefined)
@@ -82,7 +82,7 @@ async function deleteRecords(client: NodeClient, records: number): Promise<void>
   }
 }
 
-function writeTable(out: Output, config: Config, results: readonly Figures[]): void {
+function writeTable(out: Output, config: Config, results: readonly BenchResult[]): void {
   const right = true
   const table = new Table(
     [
@@ -115,7 +115,7 @@ export const bench: Command = async ({ config, out }) => {
   const onInterrupt = () => interrupt.abort()
   process.once('SIGINT', onInterrupt)
   const requests = config.number('requests')
-  const results: Figures[] = []
+  const results: BenchResult[] = []
   try {
     await client.ask({ path: '/api/v1/status' })
     access.respPort ??= access.tls ? await client.respPort() : config.number('resp-port')
@@ -135,9 +135,9 @@ export const bench: Command = async ({ config, out }) => {
     process.off('SIGINT', onInterrupt)
     client.close()
   }
-  const form = config.text('output')
-  if (form === 'json') out.write(`${JSON.stringify(results)}\n`)
-  else if (form === 'ndjson') for (const result of results) out.write(`${JSON.stringify(result)}\n`)
+  const format = config.text('output')
+  if (format === 'json') out.write(`${JSON.stringify(results)}\n`)
+  else if (format === 'ndjson') for (const result of results) out.write(`${JSON.stringify(result)}\n`)
   else writeTable(out, config, results)
   return exitCode.ok
 }

@@ -2,17 +2,21 @@ import { percentEncode } from '../keyspace/percent-bytes.js'
 import type { BucketResponse } from '../routing/buckets/bucket-schema.js'
 import type { Command, CommandContext } from './command-context.js'
 import { exitCode } from './exit-code.js'
-import { type Ask, NodeClient } from './node-client.js'
+import { type HttpRequest, NodeClient } from './node-client.js'
 import { Table } from './table.js'
 import { printable } from './terminal-text.js'
 
 const pathOf = ({ args }: CommandContext) => `/api/v1/buckets/${percentEncode(Buffer.from(args[0]!))}`
 
-async function askAndPrint<Answer>({ config, out }: CommandContext, ask: Ask, forPeople: (answer: Answer) => string) {
+async function requestAndPrint<Body>(
+  { config, out }: CommandContext,
+  request: HttpRequest,
+  formatTable: (response: Body) => string,
+) {
   const client = await NodeClient.from(config)
   try {
-    const { body } = await client.ask(ask)
-    out.write(config.text('output') === 'table' ? forPeople(JSON.parse(body.toString())) : `${body}\n`)
+    const { body } = await client.ask(request)
+    out.write(config.text('output') === 'table' ? formatTable(JSON.parse(body.toString())) : `${body}\n`)
     return exitCode.ok
   } finally {
     client.close()
@@ -34,7 +38,7 @@ function bucketTable(buckets: readonly BucketResponse[]): string {
 }
 
 export const list: Command = (context) =>
-  askAndPrint(context, { path: '/api/v1/buckets' }, ({ buckets }: { buckets: BucketResponse[] }) =>
+  requestAndPrint(context, { path: '/api/v1/buckets' }, ({ buckets }: { buckets: BucketResponse[] }) =>
     bucketTable([...buckets, { prefix: '(default)', kind: 'strong', state: 'active' }]),
   )
 
@@ -50,10 +54,10 @@ export const put: Command = (context) => {
     ttlSeconds: config.optionalNumber('ttl-seconds'),
   })
   const headers = { 'content-type': 'application/json' }
-  return askAndPrint(context, { method: 'PUT', path: pathOf(context), headers, body }, (bucket: BucketResponse) =>
+  return requestAndPrint(context, { method: 'PUT', path: pathOf(context), headers, body }, (bucket: BucketResponse) =>
     bucketTable([bucket]),
   )
 }
 
 export const del: Command = (context) =>
-  askAndPrint(context, { method: 'DELETE', path: pathOf(context) }, () => 'deleted\n')
+  requestAndPrint(context, { method: 'DELETE', path: pathOf(context) }, () => 'deleted\n')

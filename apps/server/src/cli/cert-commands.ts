@@ -10,11 +10,11 @@ import { CliError, exitCode } from './exit-code.js'
 
 const dayMs = 24 * 3600_000
 /** For machines whose clocks are behind. */
-const earlierMs = 3600_000
+const backdateMs = 3600_000
 const [secretMode, publicMode] = [0o600, 0o644]
 
 const validFor = (days: number): Validity => ({
-  notBefore: new Date(Date.now() - earlierMs),
+  notBefore: new Date(Date.now() - backdateMs),
   notAfter: new Date(Date.now() + days * dayMs),
 })
 
@@ -58,12 +58,12 @@ export const issue: Command = async ({ config, args: [name = '', ...hosts], out 
   const authority = new X509Certificate(caCert)
   if (authority.publicKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1')
     throw new CliError(exitCode.failed, `${path('ca.key')} is no P-256 key, as "caskade cert init" makes them`)
-  const wanted = validFor(config.optionalNumber('valid-days') ?? 365)
+  const requested = validFor(config.optionalNumber('valid-days') ?? 365)
   // So that the node's warning comes in time.
-  const notAfter = new Date(Math.min(wanted.notAfter.getTime(), Date.parse(authority.validTo)))
+  const notAfter = new Date(Math.min(requested.notAfter.getTime(), Date.parse(authority.validTo)))
   if (notAfter.getTime() < Date.now())
     throw new CliError(exitCode.failed, `${path('ca.crt')} has expired: make a new authority`)
-  const { key, cert } = await issueCertificate({ cert: caCert, key: caKey }, name, hosts, { ...wanted, notAfter })
+  const { key, cert } = await issueCertificate({ cert: caCert, key: caKey }, name, hosts, { ...requested, notAfter })
   await replace(path(`${name}.key`), key, secretMode)
   await replace(path(`${name}.crt`), cert, publicMode)
   const holder = hosts.length === 0 ? 'a client' : `a node at ${hosts.join(', ')}`

@@ -15,20 +15,20 @@ export const checkCluster: Command = async ({ config, args, out, err }) => {
   if (args.length > 0)
     throw new CliError(exitCode.usage, 'with --cluster there is no directory to name: give a node with --url')
   const client = await NodeClient.from(config)
-  const ask = async (method: 'GET' | 'POST', ifUnknown: string): Promise<ScrubReport> => {
+  const request = async (method: 'GET' | 'POST', notFoundMessage: string): Promise<ScrubReport> => {
     const { status, body } = await client.ask({ method, path, accept: [404] })
-    if (status === 404) throw new CliError(exitCode.failed, `${client.url.origin} ${ifUnknown}`)
+    if (status === 404) throw new CliError(exitCode.failed, `${client.url.origin} ${notFoundMessage}`)
     return JSON.parse(body.toString())
   }
   try {
-    let report = await ask('POST', 'runs a release without this check: upgrade the cluster first')
+    let report = await request('POST', 'runs a release without this check: upgrade the cluster first')
     for (let shown = { step: '', text: '', atMs: 0 }; report.step !== 'ended'; ) {
       const next = { step: report.step, text: progressText(report), atMs: performance.now() }
       const isDue = next.step !== shown.step || (next.text !== shown.text && next.atMs - shown.atMs >= progressEveryMs)
       if (isDue && config.boolean('progress')) err.write(`${next.text}\n`)
       if (isDue) shown = next
       await sleep(pollMs)
-      report = await ask('GET', 'has restarted during the check: run it again')
+      report = await request('GET', 'has restarted during the check: run it again')
     }
     out.write(config.text('output') === 'table' ? `${report.summary.join('\n')}\n` : `${JSON.stringify(report)}\n`)
     if (hasFoundDamage(report)) return exitCode.corruption
@@ -39,8 +39,8 @@ export const checkCluster: Command = async ({ config, args, out, err }) => {
 }
 
 function progressText({ step, done, bytes, records, damagedNodes }: ScrubReport): string {
-  const part = `${Math.floor(100 * done)} %`
-  if (step === 'files') return `verifying checksums: ${part}, ${bytesText(bytes)}`
-  if (step === 'copies') return `comparing copies: ${part}, ${countText(records)} records`
+  const percentText = `${Math.floor(100 * done)} %`
+  if (step === 'files') return `verifying checksums: ${percentText}, ${bytesText(bytes)}`
+  if (step === 'copies') return `comparing copies: ${percentText}, ${countText(records)} records`
   return damagedNodes.length === 0 ? 'asking the nodes for damage' : `waiting for ${nodeNames(damagedNodes)} to heal`
 }

@@ -4,13 +4,13 @@ import { fileURLToPath } from 'node:url'
 import type { SettingValue } from '../config/setting-type.js'
 import { type SettingName, variableOf } from '../config/settings.js'
 import { withNodeFlags } from '../node-flags.js'
-import type { ReadyFacts } from './command-context.js'
+import type { ReadyInfo } from './command-context.js'
 import { Table } from './table.js'
 
 export type ChildSettings = Partial<Record<SettingName, SettingValue>>
 
 export interface ChildMessage {
-  ready?: ReadyFacts
+  ready?: ReadyInfo
   isRemoved?: boolean
   /** The admin page of a demo names a node to kill. */
   kill?: number
@@ -26,7 +26,7 @@ export class ChildNode {
   /** With words for how. */
   readonly ended: Promise<'was killed' | 'has stopped' | 'has failed'>
   /** Since it is ready. */
-  facts: ReadyFacts | undefined
+  readyInfo: ReadyInfo | undefined
   /** From its cluster. */
   isRemoved = false
 
@@ -51,7 +51,7 @@ export class ChildNode {
     )
     this.ready = new Promise((resolve) => {
       child.on('message', ({ ready, isRemoved = false, kill }: ChildMessage) => {
-        this.facts ??= ready
+        this.readyInfo ??= ready
         this.isRemoved ||= isRemoved
         if (ready !== undefined) resolve(true)
         if (kill !== undefined) killDemoNode?.(kill)
@@ -77,10 +77,15 @@ export function childrenTable(children: readonly ChildNode[], { withData = false
     titles.map((title) => ({ title })),
     Number.POSITIVE_INFINITY,
   )
-  const rows = children.flatMap(({ facts, process: { pid } }) =>
-    facts === undefined
+  const rows = children.flatMap(({ readyInfo, process: { pid } }) =>
+    readyInfo === undefined
       ? []
-      : [[`${facts.number}`, facts.resp, facts.http, `${pid}`, facts.directory].slice(0, titles.length)],
+      : [
+          [`${readyInfo.number}`, readyInfo.resp, readyInfo.http, `${pid}`, readyInfo.directory].slice(
+            0,
+            titles.length,
+          ),
+        ],
   )
   table.fit(rows)
   return table.header() + table.rows(rows)

@@ -101,23 +101,23 @@ test.each(['SIGINT', 'SIGKILL'] as const)('after %s the demo leaves no process a
 })
 
 test('a node of the demo that was killed starts again, with its records', async () => {
-  const said: string[] = []
+  const printed: string[] = []
   const cluster = await DemoCluster.start({
     replicas: 3,
     nodes: 1,
     ports: { resp: 0, http: 0, peer: 0 },
     restartMs: 10,
-    say: (line) => said.push(line),
+    print: (line) => printed.push(line),
   })
   onTestFinished(() => cluster.stop())
-  await cluster.joined()
+  await cluster.untilJoined()
   const [node] = cluster.nodes
   const { resp } = node!.ports
   await rawExchange(resp, 'SET greeting hello\r\nQUIT\r\n')
   const { pid } = node!.child.process
   node!.child.process.kill('SIGKILL')
-  while (said.length < 3) await sleep(20)
-  expect(said).toEqual([
+  while (printed.length < 3) await sleep(20)
+  expect(printed).toEqual([
     'Node 1 was killed. It starts again in 0 seconds.',
     `Node 1 starts again, as process ${node!.child.process.pid}.`,
     expect.stringMatching(/^One node has all records/),

@@ -21,7 +21,7 @@ export interface CommandContext {
   parent?: Parent
 }
 
-export interface ReadyFacts {
+export interface ReadyInfo {
   number: number
   resp: string
   http: string
@@ -32,7 +32,7 @@ export interface ReadyFacts {
 export interface Parent {
   /** Resolves when all its nodes are to stop. */
   stopped: Promise<void>
-  ready(facts: ReadyFacts): void
+  ready(readyInfo: ReadyInfo): void
   /** The cluster has removed this node. */
   removed(): void
   /** See `NodeConfig`. */

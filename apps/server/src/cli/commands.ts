@@ -6,7 +6,7 @@ export interface CommandDefinition {
   name: string
   alias?: string
   /** It writes control characters of its own to a terminal. Those of other commands are escaped. */
-  draws?: boolean
+  isFullScreen?: boolean
   /** `<needed>` or `[optional]`, as commander takes them. */
   arguments: readonly (readonly [name: string, help: string])[]
   help: string
@@ -223,7 +223,7 @@ export const commandDefinitions: readonly CommandDefinition[] = [
   },
   {
     name: 'status',
-    draws: true,
+    isFullScreen: true,
     arguments: [],
     help: 'Show the health of a node and its cluster',
     examples: ['caskade status', 'caskade status --watch', 'caskade status -o json'],

@@ -82,9 +82,9 @@ function progressOf({ config, err }: Context, subject: string): OnProgress {
   return ({ doneBytes, totalBytes }) => {
     if (!config.boolean('progress') || performance.now() - shownAtMs < progressEveryMs) return
     shownAtMs = performance.now()
-    const part =
+    const percentText =
       totalBytes === 0 ? '0 %' : `${Math.floor((100 * doneBytes) / totalBytes)} % of ${bytesText(totalBytes)}`
-    err.write(`compacting ${subject}: ${part}\n`)
+    err.write(`compacting ${subject}: ${percentText}\n`)
   }
 }
 

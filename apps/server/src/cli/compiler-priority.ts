@@ -4,7 +4,7 @@ import { isNode } from '../node-flags.js'
 
 /** The same as that of flushes and compactions. */
 const niceness = 10
-const everyMs = 5000
+const checkIntervalMs = 5000
 
 /** The CPU time of a thread of this process in user mode. */
 const userMsOf = (thread: number): number =>
@@ -17,10 +17,10 @@ const userMsOf = (thread: number): number =>
 export function lowerCompilerPriority(afterCpuMs = 10_000): void {
   if (!isNode || process.platform !== 'linux') return
   let threads: number[] | undefined
-  const timer = setInterval(look, everyMs).unref()
-  look()
+  const timer = setInterval(check, checkIntervalMs).unref()
+  check()
 
-  function look(): void {
+  function check(): void {
     try {
       threads ??= readdirSync('/proc/self/task').map(Number)
       if (userMsOf(process.pid) < afterCpuMs) return

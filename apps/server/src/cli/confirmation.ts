@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline'
 import type { CommandContext } from './command-context.js'
 
-export const canAsk = ({ input, err }: CommandContext): boolean =>
+export const canPrompt = ({ input, err }: CommandContext): boolean =>
   err.isTTY === true && 'isTTY' in input && input.isTTY === true
 
 /** Asks on the terminal whether to go on. The default is no. */

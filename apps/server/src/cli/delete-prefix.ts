@@ -7,7 +7,7 @@ import { createProgress } from './progress.js'
 import { linesOf, listPath, pageRecords } from './record-pages.js'
 
 /** A line of a listing without values is {"key": …}. */
-const deletion = Buffer.from('{"type": "delete", ')
+const deleteLineStart = Buffer.from('{"type": "delete", ')
 /** Keys can be long, and every node takes a body of 1 MiB. */
 const bodyBytesMax = 512 * 1024
 
@@ -38,7 +38,7 @@ export async function deletePrefix(
   }
   try {
     const deletion = { client, prefix, query, dryRun, onProgress }
-    if (!(await deleteAtNode(deletion))) await deletePageByPage(deletion)
+    if (!(await deleteOnServer(deletion))) await deletePageByPage(deletion)
   } catch (error) {
     if (!(error instanceof CliError) || deleted === 0 || dryRun) throw error
     const advice = `${countOf(deleted, 'record')} deleted so far; run the same command again for the rest`
@@ -57,7 +57,7 @@ export async function deletePrefix(
 }
 
 /** False: the node is of version 0.2, or the user lacks the right for this route. */
-async function deleteAtNode({ client, prefix, query, dryRun, onProgress }: Deletion): Promise<boolean> {
+async function deleteOnServer({ client, prefix, query, dryRun, onProgress }: Deletion): Promise<boolean> {
   let last: { deleted: number; isDone?: boolean; error?: { code: string; message: string } } = { deleted: 0 }
   const { status } = await client.ask({
     method: 'POST',
@@ -91,9 +91,9 @@ async function deletePageByPage({ client, prefix, query, dryRun, onProgress }: D
       let bytes = 0
       let count = 0
       while (count < lines.length && bytes < bodyBytesMax) bytes += lines[count++]!.length
-      const part = lines.splice(0, count)
-      if (!dryRun) await deleteListed(client, part, query)
-      deleted += part.length
+      const batch = lines.splice(0, count)
+      if (!dryRun) await deleteListed(client, batch, query)
+      deleted += batch.length
       onProgress(deleted)
     }
     if (next === undefined) return
@@ -103,7 +103,7 @@ async function deletePageByPage({ client, prefix, query, dryRun, onProgress }: D
 
 /** In halves, if the entries of indexes make it too large. */
 async function deleteListed(client: NodeClient, lines: readonly Buffer[], query: string): Promise<void> {
-  const body = Buffer.concat(lines.flatMap((line) => [deletion, line.subarray(1)]))
+  const body = Buffer.concat(lines.flatMap((line) => [deleteLineStart, line.subarray(1)]))
   const { status } = await client.writeLines(body, lines.length > 1 ? [413] : [], query)
   if (status !== 413) return
   await deleteListed(client, lines.slice(0, lines.length >> 1), query)

@@ -23,7 +23,7 @@ export interface DemoOptions {
   /** A node that has ended starts again after this time. */
   restartMs: number
   /** Gets each message for the user. */
-  say: (line: string) => void
+  print: (line: string) => void
 }
 
 export interface DemoNode {
@@ -33,7 +33,7 @@ export interface DemoNode {
   child: ChildNode
 }
 
-const askEveryMs = 500
+const pollMs = 500
 
 /** A cluster on this machine. Each node is a process. */
 export class DemoCluster {
@@ -41,14 +41,14 @@ export class DemoCluster {
   readonly #options: DemoOptions
   readonly #directory: string
   isStopping = false
-  #isLooking = false
+  #isPolling = false
 
   /** Resolves when the nodes have been started. They have not joined yet. */
   static async start(options: DemoOptions): Promise<DemoCluster> {
     const cluster = new DemoCluster(options, await mkdtemp(join(tmpdir(), 'caskade-demo-')))
-    const taken = new Set<number>()
+    const usedPorts = new Set<number>()
     for (let number = 1; number <= options.nodes; number++) {
-      const port = (first: number) => freePort(portOfChild(first, number - 1), taken)
+      const port = (first: number) => freePort(portOfChild(first, number - 1), usedPorts)
       const { resp, http, peer } = options.ports
       const ports = { resp: await port(resp), http: await port(http), peer: await port(peer) }
       cluster.#add(number, ports)
@@ -74,64 +74,64 @@ export class DemoCluster {
       ...(first === undefined ? { replicas: this.#options.replicas } : { join: `127.0.0.1:${first.ports.peer}` }),
     }
     const start = () =>
-      new ChildNode(settings, (named) => this.nodes.find((each) => each.number === named)?.child.kill())
+      new ChildNode(settings, (nodeNumber) => this.nodes.find((each) => each.number === nodeNumber)?.child.kill())
     const node = { number, ports, child: start() }
     this.nodes.push(node)
     void this.#keepRunning(node, start)
   }
 
   async #keepRunning(node: DemoNode, start: () => ChildNode): Promise<void> {
-    const { restartMs, say } = this.#options
+    const { restartMs, print } = this.#options
     for (;;) {
-      const end = await node.child.ended
+      const exitText = await node.child.ended
       if (this.isStopping) return
       if (node.child.isRemoved) {
         this.nodes = this.nodes.filter((each) => each !== node)
-        return say(`Node ${node.number} was removed from the cluster, and has ended.`)
+        return print(`Node ${node.number} was removed from the cluster, and has ended.`)
       }
-      say(`Node ${node.number} ${end}. It starts again in ${Math.round(restartMs / 1000)} seconds.`)
+      print(`Node ${node.number} ${exitText}. It starts again in ${Math.round(restartMs / 1000)} seconds.`)
       await sleep(restartMs)
       if (this.isStopping) return
       node.child = start()
-      say(`Node ${node.number} starts again, as process ${node.child.process.pid}.`)
-      void this.complete()
+      print(`Node ${node.number} starts again, as process ${node.child.process.pid}.`)
+      void this.reportWhenReplicated()
     }
   }
 
   /** How many nodes may end once all copies are complete. */
-  get spareNodes(): number {
+  get toleratedFailures(): number {
     return (Math.min(this.#options.nodes, this.#options.replicas) - 1) >> 1
   }
 
   /** Resolves when all nodes have joined, or the cluster stops. */
-  async joined(): Promise<void> {
-    const reports = await this.#reportsWith(({ nodes }) => nodes.length === this.#options.nodes)
+  async untilJoined(): Promise<void> {
+    const reports = await this.#waitForReports(({ nodes }) => nodes.length === this.#options.nodes)
     for (const [i, { node }] of reports.entries()) this.nodes[i]!.number = node
     this.nodes.sort((a, b) => a.number - b.number)
   }
 
   /** Says how safe the data is, once all partitions have all their copies. */
-  async complete(): Promise<void> {
-    if (this.#isLooking) return
-    this.#isLooking = true
-    const [report] = await this.#reportsWith(
+  async reportWhenReplicated(): Promise<void> {
+    if (this.#isPolling) return
+    this.#isPolling = true
+    const [report] = await this.#waitForReports(
       ({ nodes, withoutLeader, withFewerCopies, spareNodes }) =>
         nodes.every(({ state }) => state === 'alive') &&
         withoutLeader === 0 &&
         withFewerCopies === 0 &&
-        spareNodes >= this.spareNodes,
+        spareNodes >= this.toleratedFailures,
     )
-    this.#isLooking = false
-    if (report !== undefined) this.#options.say(report.summary.join(' '))
+    this.#isPolling = false
+    if (report !== undefined) this.#options.print(report.summary.join(' '))
   }
 
   /** The reports of all nodes, once each is as wanted. None if the cluster stops. */
-  async #reportsWith(isWanted: (report: ClusterReport) => boolean): Promise<ClusterReport[]> {
+  async #waitForReports(predicate: (report: ClusterReport) => boolean): Promise<ClusterReport[]> {
     while (!this.isStopping) {
       const reports = await Promise.all(this.nodes.map(reportOf))
-      const wanted = reports.filter((report) => report !== undefined && isWanted(report))
-      if (wanted.length === this.nodes.length) return wanted as ClusterReport[]
-      await sleep(askEveryMs)
+      const matching = reports.filter((report) => report !== undefined && predicate(report))
+      if (matching.length === this.nodes.length) return matching as ClusterReport[]
+      await sleep(pollMs)
     }
     return []
   }
@@ -159,9 +159,9 @@ async function reportOf({ ports }: DemoNode): Promise<ClusterReport | undefined>
 }
 
 /** The wanted port, or another one if it is taken. */
-async function freePort(wanted: number, taken: Set<number>): Promise<number> {
-  const port = await listenOnce(taken.has(wanted) ? 0 : wanted).catch(() => listenOnce(0))
-  if (taken.has(port)) return freePort(0, taken)
-  taken.add(port)
+async function freePort(preferred: number, usedPorts: Set<number>): Promise<number> {
+  const port = await listenOnce(usedPorts.has(preferred) ? 0 : preferred).catch(() => listenOnce(0))
+  if (usedPorts.has(port)) return freePort(0, usedPorts)
+  usedPorts.add(port)
   return port
 }

@@ -4,7 +4,7 @@ import { childrenTable } from './child-node.js'
 import type { Command, Output } from './command-context.js'
 import { DemoCluster } from './demo-cluster.js'
 import { exitCode } from './exit-code.js'
-import { wantedNodes } from './machine-plan.js'
+import { requestedNodeCount } from './machine-plan.js'
 import { commandAt } from './start-summary.js'
 
 const restartMs = 10_000
@@ -13,7 +13,7 @@ export const demo: Command = async ({ config, out }) => {
   const stopped = new Promise<void>((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => resolve())
   })
-  const nodes = wantedNodes(config) ?? 3
+  const nodes = requestedNodeCount(config) ?? 3
   const replicas = replicationFactorOf(config.optionalNumber('replicas'))
   out.write(`Starting ${nodes} ${nodes === 1 ? 'node' : 'nodes'} on this machine.\n`)
   if (process.env.CASKADE_PASSWORD) out.write('The demo ignores CASKADE_PASSWORD: its nodes have no password.\n')
@@ -22,7 +22,7 @@ export const demo: Command = async ({ config, out }) => {
     replicas,
     ports: { resp: config.number('resp-port'), http: config.number('http-port'), peer: config.number('peer-port') },
     restartMs,
-    say: (line) => out.write(`${line}\n`),
+    print: (line) => out.write(`${line}\n`),
   })
   const shown = show(cluster, out)
   await stopped
@@ -33,7 +33,7 @@ export const demo: Command = async ({ config, out }) => {
 }
 
 async function show(cluster: DemoCluster, out: Output): Promise<void> {
-  await cluster.joined()
+  await cluster.untilJoined()
   if (cluster.isStopping) return
   const { nodes } = cluster
   const [first, last] = [nodes[0]!, nodes.at(-1)!]
@@ -55,7 +55,7 @@ async function show(cluster: DemoCluster, out: Output): Promise<void> {
     '',
   ]
   out.write(`${lines.join('\n')}\n`)
-  await cluster.complete()
-  if (cluster.isStopping || cluster.spareNodes === 0) return
+  await cluster.reportWhenReplicated()
+  if (cluster.isStopping || cluster.toleratedFailures === 0) return
   out.write(`Kill one, and go on:\n\n  kill -9 ${last.child.process.pid}\n\n`)
 }

@@ -36,18 +36,18 @@ export const check: Command = async (context) => {
   const { config, args, out } = context
   if (config.boolean('cluster')) return (await import('./check-cluster.js')).checkCluster(context)
   const directory = resolve(args[0] ?? config.text('data-dir'))
-  const found = await stat(directory).catch(() => undefined)
-  if (found?.isDirectory() !== true) throw new CliError(exitCode.failed, `there is no directory ${directory}`)
+  const stats = await stat(directory).catch(() => undefined)
+  if (stats?.isDirectory() !== true) throw new CliError(exitCode.failed, `there is no directory ${directory}`)
   const mmap = config.text('mmap') === 'off' ? 'off' : 'auto'
   const encryption = await encryptionFrom(config)
   const { collections, ...report } = await verify(directory, mmap, encryption)
   report.errors.push(...(await bucketFileErrors(directory, encryption)))
   const isMember = storeExists(stateDirectoryOf(directory))
   if (isMember) {
-    const ofState = await verify(stateDirectoryOf(directory), mmap, encryption)
-    report.files += ofState.files
-    report.bytes += ofState.bytes
-    report.errors.push(...ofState.errors)
+    const stateReport = await verify(stateDirectoryOf(directory), mmap, encryption)
+    report.files += stateReport.files
+    report.bytes += stateReport.bytes
+    report.errors.push(...stateReport.errors)
   }
   const { errors } = report
   // A member may have only a part of a partition, which is being moved.
@@ -61,8 +61,10 @@ export const check: Command = async (context) => {
     for (const { file, offset, message } of errors) out.write(`${file} at offset ${offset}: ${message}\n`)
     for (const { message } of report.unusable) out.write(`${message}\n`)
     const read = `${report.files} files, ${bytesText(report.bytes)}, ${count(report.records)} records`
-    const places = damaged === 1 ? '1 place' : `${damaged} places`
-    out.write(damaged === 0 ? `${directory} is sound: ${read}\n` : `${directory} is damaged in ${places}: ${read}\n`)
+    const locationsText = damaged === 1 ? '1 place' : `${damaged} places`
+    out.write(
+      damaged === 0 ? `${directory} is sound: ${read}\n` : `${directory} is damaged in ${locationsText}: ${read}\n`,
+    )
     if (isMember && errors.length > 0)
       out.write('This node is a member of a cluster. To heal it, start it and run "caskade check --cluster".\n')
   }
@@ -82,8 +84,8 @@ async function verify(
     encryption,
   })
   const report = await store.verify()
-  const mayHaveSome = store.isFormatRaised === true && report.errors.length + report.unusable.length === 0
-  const damaged = mayHaveSome ? [...damagedCollections(store)] : []
+  const mayHaveCollections = store.isFormatRaised === true && report.errors.length + report.unusable.length === 0
+  const damaged = mayHaveCollections ? [...damagedCollections(store)] : []
   return { ...report, collections: damaged.map(({ key, message }) => ({ key: Buffer.from(key).toString(), message })) }
 }
 
@@ -148,14 +150,14 @@ export const convert: Command = async ({ config, args, out, err }) => {
   // A new store would begin with the versions that the records have had in the old one.
   await (await openStore(to, { store, uniqueVersions: true, encryption })).close()
   await using target = await openStore(to, { store, uniqueVersions: true, encryption })
-  const way = store === 'bitcask' ? 'toBitcask' : 'toLsm'
+  const method = store === 'bitcask' ? 'toBitcask' : 'toLsm'
   const catalog = source.bareCatalog!.value
   const records = await copyRecords(source, target)
-  await copyCatalog(way, catalog, target)
+  await copyCatalog(method, catalog, target)
   const stuck = target.catalog && (await waitForIndexBuilds(target.catalog.indexes, () => realRuntime.sleep(20)))
   if (stuck) throw new CliError(exitCode.failed, `the index ${stuck.name} cannot be built: ${stuck.problem!.message}`)
   await target.sync()
-  warn(err, omissionMessages(way, { ...catalog, buckets: existsSync(bucketFileOf(from)) ? 'unknown' : [] }))
+  warn(err, omissionMessages(method, { ...catalog, buckets: existsSync(bucketFileOf(from)) ? 'unknown' : [] }))
   if (storeExists(stateDirectoryOf(from))) {
     const { examineMember } = await import('../backup/stopped-member.js')
     const { missingKeys, caveats } = await examineMember(join(from, 'cluster'), isEncrypted ? keys : undefined)

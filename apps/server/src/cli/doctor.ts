@@ -3,7 +3,7 @@ import { nodeNames } from '../admin/node-names.js'
 import { countOf } from '../number-text.js'
 import type { Command } from './command-context.js'
 import { findingsOf, topics } from './doctor/findings.js'
-import { visit } from './doctor/visit.js'
+import { inspectNode } from './doctor/node-inspection.js'
 import { exitCode } from './exit-code.js'
 import { nodeAccess } from './node-address.js'
 import { NodeClient } from './node-client.js'
@@ -14,11 +14,13 @@ export const doctor: Command = async ({ config, out }) => {
   const { body } = await client.ask({ path: '/api/v1/cluster' }).finally(() => client.close())
   const report: ClusterReport = JSON.parse(body.toString())
   const living = report.nodes.filter(({ state }) => state !== 'dead')
-  const visits = await Promise.all(living.map((member) => visit(member, access, member.node === report.node)))
-  const byTopic = findingsOf(report, visits)
+  const inspections = await Promise.all(
+    living.map((member) => inspectNode(member, access, member.node === report.node)),
+  )
+  const byTopic = findingsOf(report, inspections)
   const findings = topics.flatMap((topic) => byTopic[topic].map((finding) => ({ topic, ...finding })))
   const problems = findings.filter(({ level }) => level === 'problem').length
-  const checkups = visits.flatMap(({ checkup }) => checkup ?? [])
+  const checkups = inspections.flatMap(({ checkup }) => checkup ?? [])
   const unchecked = report.nodes.map(({ node }) => node).filter((node) => !checkups.some((each) => each.node === node))
   if (config.text('output') === 'table') {
     for (const topic of topics) {

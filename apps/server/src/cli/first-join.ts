@@ -1,7 +1,7 @@
 import type { Checkup } from '../admin/checkup.js'
 import { partitionWarnings } from '../redis/partition-notes/partition-advice.js'
 import type { CommandContext } from './command-context.js'
-import { canAsk, isConfirmed } from './confirmation.js'
+import { canPrompt, isConfirmed } from './confirmation.js'
 import { CliError, exitCode } from './exit-code.js'
 import type { NodeClient } from './node-client.js'
 import { warn } from './terminal-text.js'
@@ -10,15 +10,15 @@ import { warn } from './terminal-text.js'
 export async function warnBeforeFirstJoin(node: NodeClient, context: CommandContext): Promise<void> {
   const { config, err } = context
   // A user may have the right to add nodes, and not that for a checkup.
-  const answer = await node.ask({ method: 'POST', path: '/api/v1/checkup' }).catch(() => undefined)
-  const found = answer && (JSON.parse(answer.body.toString()) as Checkup).partitionNotes
-  if (found === undefined || found.notes.length === 0) return
+  const response = await node.ask({ method: 'POST', path: '/api/v1/checkup' }).catch(() => undefined)
+  const report = response && (JSON.parse(response.body.toString()) as Checkup).partitionNotes
+  if (report === undefined || report.notes.length === 0) return
   warn(
     err,
-    partitionWarnings(found).map(({ text, advice }) => `${text}\n  ${advice}`),
+    partitionWarnings(report).map(({ text, advice }) => `${text}\n  ${advice}`),
   )
-  if (found.isFixed || config.boolean('dry-run')) return
-  if (!canAsk(context))
+  if (report.isFixed || config.boolean('dry-run')) return
+  if (!canPrompt(context))
     return warn(err, [
       'This join fixes the number of partitions. To change it later, restore a backup into a new cluster.',
     ])

@@ -5,7 +5,7 @@ import { clockText, historyText } from '../number-text.js'
 import type { Command, CommandContext } from './command-context.js'
 import { durationOf } from './duration.js'
 import { CliError, ConnectionError, type ExitCode, exitCode } from './exit-code.js'
-import { type Ask, NodeClient } from './node-client.js'
+import { type HttpRequest, NodeClient } from './node-client.js'
 import { recordText } from './record-text.js'
 import { printable } from './terminal-text.js'
 
@@ -29,16 +29,16 @@ export const on: Command = (context) => {
   return show(context, { method: 'PUT', path, headers: { 'content-type': 'application/json' }, body })
 }
 
-async function show({ config, out }: CommandContext, ask: Ask): Promise<ExitCode> {
+async function show({ config, out }: CommandContext, request: HttpRequest): Promise<ExitCode> {
   const client = await NodeClient.from(config)
   try {
-    const { body } = await client.ask(ask)
-    const found: HistoryStatus = JSON.parse(body.toString())
+    const { body } = await client.ask(request)
+    const history: HistoryStatus = JSON.parse(body.toString())
     if (config.text('output') !== 'table') out.write(`${body}\n`)
-    else if (!found.isOn) out.write('history is off\n')
+    else if (!history.isOn) out.write('history is off\n')
     else
       out.write(
-        `history is on: ${historyText(found)}\noldest cursor  ${found.oldest}\nnewest cursor  ${found.newest}\n`,
+        `history is on: ${historyText(history)}\noldest cursor  ${history.oldest}\nnewest cursor  ${history.newest}\n`,
       )
     return exitCode.ok
   } finally {
@@ -58,11 +58,11 @@ async function sinceOf({ config, err }: CommandContext, client: NodeClient): Pro
       `--since takes a cursor, a time such as 10m, a date such as 2027-01-31T12:00Z, or snapshot, not ${JSON.stringify(given)}`,
     )
   }
-  const found = await client.json<HistoryStatus>(path)
-  if (!found.isOn) return undefined
-  if (agoMs < found.keptMs) return String(Number.parseInt(found.newest, 10) - agoMs)
-  err.write(`the history begins at ${new Date(Number.parseInt(found.oldest, 10)).toISOString()}\n`)
-  return found.oldest
+  const history = await client.json<HistoryStatus>(path)
+  if (!history.isOn) return undefined
+  if (agoMs < history.keptMs) return String(Number.parseInt(history.newest, 10) - agoMs)
+  err.write(`the history begins at ${new Date(Number.parseInt(history.oldest, 10)).toISOString()}\n`)
+  return history.oldest
 }
 
 interface Change {
@@ -87,32 +87,35 @@ function changeText({ type, cursor, gte, lt, collection }: Change, line: string)
 /** When the connection ends, it goes on after the last change that it has printed. */
 export const watch: Command = async (context) => {
   const { config, out, err } = context
-  const forPeople = config.text('output') === 'table'
+  const isTable = config.text('output') === 'table'
   const prefix = percentEncode(Buffer.from(config.optionalText('prefix') ?? ''))
-  let rest = config.optionalNumber('limit') ?? Number.POSITIVE_INFINITY
-  const ending = new AbortController()
+  let remaining = config.optionalNumber('limit') ?? Number.POSITIVE_INFINITY
+  const controller = new AbortController()
   const client = await NodeClient.from(config)
   try {
     let since = await sinceOf(context, client)
     let state = 'new' as 'new' | 'reading' | 'waiting'
     const onLine = (line: string) => {
       // The last line of a connection that was cut may be incomplete.
-      if (ending.signal.aborted || !/(,"last":(true|false)|"\})\}$/.test(line)) return
+      if (controller.signal.aborted || !/(,"last":(true|false)|"\})\}$/.test(line)) return
       const change: Change = JSON.parse(line)
       const { type, cursor, error } = change
-      if (error !== undefined) return ending.abort(new CliError(exitCode.failed, `${error.message} (${error.code})`))
+      if (error !== undefined)
+        return controller.abort(new CliError(exitCode.failed, `${error.message} (${error.code})`))
       ;[since, state] = [cursor, 'reading']
-      if (!forPeople) out.write(`${line}\n`)
+      if (!isTable) out.write(`${line}\n`)
       else if (type !== 'progress') out.write(`${changeText(change, line)}\n`)
-      if (type !== 'progress' && --rest === 0) ending.abort()
+      if (type !== 'progress' && --remaining === 0) controller.abort()
     }
-    while (rest > 0) {
+    while (remaining > 0) {
       const path = `/api/v1/changes?prefix=${prefix}${since === undefined ? '' : `&since=${since}`}`
-      await client.ask({ path, onLine, signal: ending.signal, accept: state === 'new' ? [] : [503] }).catch((error) => {
-        if (!ending.signal.aborted && (state === 'new' || !(error instanceof ConnectionError))) throw error
-      })
-      if (ending.signal.reason instanceof CliError) throw ending.signal.reason
-      if (rest === 0) break
+      await client
+        .ask({ path, onLine, signal: controller.signal, accept: state === 'new' ? [] : [503] })
+        .catch((error) => {
+          if (!controller.signal.aborted && (state === 'new' || !(error instanceof ConnectionError))) throw error
+        })
+      if (controller.signal.reason instanceof CliError) throw controller.signal.reason
+      if (remaining === 0) break
       if (since === 'snapshot') throw new ConnectionError('the connection has ended within the snapshot: begin again')
       if (state === 'reading') err.write(`the connection has ended: trying to go on after ${since}\n`)
       state = 'waiting'

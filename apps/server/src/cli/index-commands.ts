@@ -28,8 +28,8 @@ const withClient =
     return run(context, client).finally(() => client.close())
   }
 
-function print({ config, out }: CommandContext, answer: object, forPeople: string): ExitCode {
-  out.write(config.text('output') === 'table' ? forPeople : `${JSON.stringify(answer)}\n`)
+function print({ config, out }: CommandContext, response: object, tableText: string): ExitCode {
+  out.write(config.text('output') === 'table' ? tableText : `${JSON.stringify(response)}\n`)
   return exitCode.ok
 }
 
@@ -53,7 +53,7 @@ function indexTable(indexes: readonly IndexStatus[]): string {
       'no entry': skipped.unmatched ?? 0,
     })
       .filter(([, count]) => count > 0)
-      .map(([why, count]) => `${countText(count)} with ${why}`)
+      .map(([reason, count]) => `${countText(count)} with ${reason}`)
       .join(', ') || '-',
   ])
   table.fit(rows)
@@ -62,15 +62,15 @@ function indexTable(indexes: readonly IndexStatus[]): string {
 }
 
 export const list: Command = withClient(async (context, client) => {
-  const answer = await client.json<{ indexes: IndexStatus[] }>('/api/v1/indexes')
-  return print(context, answer, indexTable(answer.indexes))
+  const response = await client.json<{ indexes: IndexStatus[] }>('/api/v1/indexes')
+  return print(context, response, indexTable(response.indexes))
 })
 
 export const put: Command = withClient(async (context, client) => {
   const path = pathOf(context)
   const body = JSON.stringify({ prefix: context.config.optionalText('prefix'), paths: context.args.slice(1) })
-  const answer = await client.ask({ method: 'PUT', path, headers: { 'content-type': 'application/json' }, body })
-  let status: IndexStatus = JSON.parse(answer.body.toString())
+  const response = await client.ask({ method: 'PUT', path, headers: { 'content-type': 'application/json' }, body })
+  let status: IndexStatus = JSON.parse(response.body.toString())
   while (!status.isReady) {
     if (status.problem !== undefined)
       throw new CliError(exitCode.failed, `${status.problem.message} (${status.problem.code}). The node goes on trying`)
@@ -109,17 +109,17 @@ export const check: Command = withClient(async (context, client) => {
     query = step.cursor && `?cursor=${step.cursor}`
   }
   showProgress(context, '')
-  const isSound = all.missing + all.extra === 0
+  const isIntact = all.missing + all.extra === 0
   const lines = [
     `Records: ${countText(all.records)}. Entries: ${countText(all.entries)}.`,
     ...all.missingKeys.map((key) => `lacks an entry: ${JSON.stringify(key)}`),
     ...all.extraKeys.map((key) => `has a wrong entry: ${JSON.stringify(key)}`),
-    isSound
+    isIntact
       ? 'The index is sound.'
       : `Missing entries: ${all.missing}. Wrong entries: ${all.extra}. Drop the index, and create it again.`,
   ]
   print(context, all, `${lines.join('\n')}\n`)
-  return isSound ? exitCode.ok : exitCode.failed
+  return isIntact ? exitCode.ok : exitCode.failed
 })
 
 export const query: Command = withClient(async (context, client) => {
@@ -138,9 +138,11 @@ export const query: Command = withClient(async (context, client) => {
   // A bound of the wrong type may also find too much.
   if (total === 0 || boundFlags.some((name) => parameters.has(name))) {
     // The records are printed. A node of an earlier release refuses this request.
-    const answer = await client.json<{ hint?: string }>(`${pagePath(1, undefined)}&explain=true`).catch(() => undefined)
-    const shell = answer?.hint?.endsWith('with quotes') ? ` (in a shell: '"…"')` : ''
-    if (answer?.hint !== undefined) context.err.write(`hint: ${printable(answer.hint)}${shell}\n`)
+    const response = await client
+      .json<{ hint?: string }>(`${pagePath(1, undefined)}&explain=true`)
+      .catch(() => undefined)
+    const shell = response?.hint?.endsWith('with quotes') ? ` (in a shell: '"…"')` : ''
+    if (response?.hint !== undefined) context.err.write(`hint: ${printable(response.hint)}${shell}\n`)
   }
   return exitCode.ok
 })

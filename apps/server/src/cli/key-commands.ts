@@ -2,8 +2,8 @@ import { existsSync } from 'node:fs'
 import { readdir, realpath, rm, stat } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import { encryptionKeyIds, encryptStore, type FileKey, fileKeys, newEncryptionKey } from '@caskade/engine'
-import { partitionNotesOf } from '../admin/partition-notes-file.js'
-import { forgetScrubbedKey, scrubNotesOf } from '../admin/scrub/scrub-schedule.js'
+import { partitionNotesPath } from '../admin/partition-notes-file.js'
+import { forgetScrubbedKey, scrubNotesPath } from '../admin/scrub/scrub-schedule.js'
 import { bucketFileKeys, rewriteBucketFile } from '../backup/bucket-file.js'
 import { encryptionFrom } from '../config/encryption-config.js'
 import { bytesText, countOf } from '../number-text.js'
@@ -37,9 +37,9 @@ async function* directoriesIn(directory: string, seen = new Set<string>()): Asyn
   seen.add(real)
   for (const entry of await readdir(directory, { withFileTypes: true })) {
     const path = join(directory, entry.name)
-    const found = entry.isSymbolicLink() ? await stat(path).catch(() => undefined) : entry
+    const stats = entry.isSymbolicLink() ? await stat(path).catch(() => undefined) : entry
     // Only root can read it.
-    if (found?.isDirectory() === true && entry.name !== 'lost+found') yield* directoriesIn(path, seen)
+    if (stats?.isDirectory() === true && entry.name !== 'lost+found') yield* directoriesIn(path, seen)
   }
 }
 
@@ -61,14 +61,18 @@ export const status: Command = async (context) => {
   const ids = [...new Set([...(given ?? []), ...files.map(({ keyId }) => keyId)])]
   const groups = ids.map((id) => ({ id, own: files.filter(({ keyId }) => keyId === id) }))
   if (config.text('output') !== 'table') {
-    const keys = groups.map(({ id, own }) => ({ id: id ?? null, files: own.length, bytes: sizeOf(own) }))
+    const keys = groups.map(({ id, own: keyFiles }) => ({
+      id: id ?? null,
+      files: keyFiles.length,
+      bytes: sizeOf(keyFiles),
+    }))
     out.write(`${JSON.stringify({ directory, given, keys })}\n`)
     return exitCode.ok
   }
-  for (const { id, own } of groups) {
+  for (const { id, own: keyFiles } of groups) {
     const role =
       given === undefined ? '' : id === given[0] ? ' (newest)' : given.includes(id!) ? ' (older)' : ' (not given)'
-    out.write(`${id === undefined ? 'not encrypted' : `key ${id}${role}`}: ${amountOf(own)}\n`)
+    out.write(`${id === undefined ? 'not encrypted' : `key ${id}${role}`}: ${amountOf(keyFiles)}\n`)
   }
   if (files.length === 0) out.write(`there is no store in ${directory}\n`)
   return exitCode.ok
@@ -88,8 +92,8 @@ export const rewrite: Command = async (context) => {
     if (fileKeys(each).length > 0) rewritten.push(...(await encryptStore(each, encryption)))
     for (const file of await bucketFileKeys(each))
       if (file.keyId !== id) rewritten.push(await rewriteBucketFile(file, encryption))
-    await forgetScrubbedKey(scrubNotesOf(each))
-    await rm(partitionNotesOf(each), { force: true })
+    await forgetScrubbedKey(scrubNotesPath(each))
+    await rm(partitionNotesPath(each), { force: true })
   }
   if (config.text('output') !== 'table')
     out.write(`${JSON.stringify({ directory, key: id, files: rewritten.length, bytes: sizeOf(rewritten) })}\n`)

@@ -8,9 +8,9 @@ test('a leader whose address leads to another cluster, or that is dead, is repla
   await using other = await createTestCluster({ nodes: 2, partitions: 4 })
   const config = (node: number) => (node === 3 ? { advertiseHttp: new URL(other.url).host } : {})
   await using cluster = await createTestCluster({ nodes: 3, partitions: 4, config })
-  const given = new NodeClient({ url: new URL(cluster.url), password: undefined, timeoutMs: 30_000 })
-  onTestFinished(() => given.close())
-  using leaders = new LeaderClients(given, 30_000)
+  const seed = new NodeClient({ url: new URL(cluster.url), password: undefined, timeoutMs: 30_000 })
+  onTestFinished(() => seed.close())
+  using leaders = new LeaderClients(seed, 30_000)
   const used = async () => {
     await leaders.refresh()
     return new Set(Array.from({ length: slotCount }, (_, slot) => leaders.of(slot).url.origin))

@@ -5,13 +5,13 @@ import { urlAt } from './node-address.js'
 import { NodeClient } from './node-client.js'
 
 /** An advertised address that is silent for so long counts as unreachable. */
-const probeMs = 2000
+const probeTimeoutMs = 2000
 const refreshEveryMs = 10_000
 
 /** `undefined`: the node is unreachable, or refuses this user. */
 function slotsAt(client: NodeClient): Promise<SlotsReport | undefined> {
   return client
-    .ask({ path: '/api/v1/cluster/slots', signal: AbortSignal.timeout(probeMs) })
+    .ask({ path: '/api/v1/cluster/slots', signal: AbortSignal.timeout(probeTimeoutMs) })
     .then(({ body }) => JSON.parse(body.toString()))
     .catch(() => undefined)
 }
@@ -21,7 +21,7 @@ function slotsAt(client: NodeClient): Promise<SlotsReport | undefined> {
  * cluster behind the given URL. All other requests go to that URL, whose node passes them on.
  */
 export class LeaderClients implements Disposable {
-  readonly #given: NodeClient
+  readonly #seed: NodeClient
   readonly #timeoutMs: number
   /** By address. */
   readonly #clients = new Map<string, NodeClient>()
@@ -33,10 +33,10 @@ export class LeaderClients implements Disposable {
   #refreshedMs = 0
   #isClosed = false
 
-  /** The caller closes `given`. */
-  constructor(given: NodeClient, timeoutMs: number) {
-    this.#given = given
-    this.#fallback = given
+  /** The caller closes `seed`. */
+  constructor(seed: NodeClient, timeoutMs: number) {
+    this.#seed = seed
+    this.#fallback = seed
     this.#timeoutMs = timeoutMs
   }
 
@@ -58,7 +58,7 @@ export class LeaderClients implements Disposable {
   }
 
   /** Starts a refresh if one is due. Resolves when the first one has ended. */
-  keepFresh(): Promise<void> {
+  refreshIfDue(): Promise<void> {
     this.#firstRefresh ??= this.refresh()
     if (performance.now() - this.#refreshedMs > refreshEveryMs) void this.refresh()
     return this.#firstRefresh
@@ -66,21 +66,21 @@ export class LeaderClients implements Disposable {
 
   /** Finds the present leaders. Call it after a failed request. It never rejects. */
   refresh(): Promise<void> {
-    this.#refreshing ??= this.#find().finally(() => {
+    this.#refreshing ??= this.#discover().finally(() => {
       this.#refreshing = undefined
       this.#refreshedMs = performance.now()
     })
     return this.#refreshing
   }
 
-  async #find(): Promise<void> {
-    for (const client of [this.#given, ...this.#reachable]) {
+  async #discover(): Promise<void> {
+    for (const client of [this.#seed, ...this.#reachable]) {
       const nodes = this.#isClosed ? undefined : (await slotsAt(client))?.nodes
       if (!nodes?.length || this.#isClosed) continue
       this.#fallback = client
       return this.#probe(nodes)
     }
-    this.#fallback = this.#given
+    this.#fallback = this.#seed
     this.#bySlot = []
   }
 
@@ -88,7 +88,7 @@ export class LeaderClients implements Disposable {
     const bySlot = new Array<NodeClient | undefined>(slotCount)
     const reachable: NodeClient[] = []
     const probes = nodes.map(async (node) => {
-      const address = portsFor(node, this.#given.access.tls !== undefined)?.http
+      const address = portsFor(node, this.#seed.access.tls !== undefined)?.http
       if (node.id === undefined || address === undefined) return
       const client = this.#clientAt(address)
       if (!(await slotsAt(client))?.nodes.some(({ id }) => id === node.id)) return
@@ -101,7 +101,7 @@ export class LeaderClients implements Disposable {
   }
 
   #clientAt(address: string): NodeClient {
-    const { access } = this.#given
+    const { access } = this.#seed
     const client =
       this.#clients.get(address) ??
       new NodeClient({

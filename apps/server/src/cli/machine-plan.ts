@@ -37,7 +37,7 @@ const advertised = [
 const directoryOf = (first: string, index: number) => (index === 0 ? first : join(first, 'nodes', `${index + 1}`))
 
 /** This file says that the cluster has removed the node. It would refuse to start. */
-export const removedMarkOf = (settings: ChildSettings): string => join(String(settings['data-dir']), 'REMOVED')
+export const removedMarkerPath = (settings: ChildSettings): string => join(String(settings['data-dir']), 'REMOVED')
 
 /** The indexes of the nodes after the first that have a directory. */
 function storedNodes(config: Config): number[] {
@@ -49,7 +49,7 @@ function storedNodes(config: Config): number[] {
 }
 
 /** The setting `nodes` as a number. */
-export const wantedNodes = (config: Config): number | undefined =>
+export const requestedNodeCount = (config: Config): number | undefined =>
   isAuto(config) ? Math.min(availableParallelism(), nodesMax) : config.optionalNumber('nodes')
 
 const isAuto = (config: Config) => config.resolved.get('nodes')?.value === 'auto'
@@ -57,10 +57,10 @@ const isAuto = (config: Config) => config.resolved.get('nodes')?.value === 'auto
 /** How many nodes `caskade server` runs. None that has a directory is left out: the others may need it for a majority. */
 export function nodeCount(config: Config): number {
   const stored = Math.max(0, ...storedNodes(config)) + 1
-  const wanted = wantedNodes(config) ?? stored
-  if (wanted >= stored || isAuto(config)) return Math.max(wanted, stored)
+  const requested = requestedNodeCount(config) ?? stored
+  if (requested >= stored || isAuto(config)) return Math.max(requested, stored)
   throw new ConfigError(
-    `--nodes is ${wanted}, but the data directory has ${stored} nodes. For fewer, remove the last one with ` +
+    `--nodes is ${requested}, but the data directory has ${stored} nodes. For fewer, remove the last one with ` +
       `"caskade node remove", then delete ${directoryOf(config.text('data-dir'), stored - 1)}`,
   )
 }
@@ -81,14 +81,14 @@ export function planMachine(config: Config, count: number): ChildSettings[] {
     ...settingsOf(config, index),
   }))
   checkPorts(plan)
-  const remaining = plan.filter((settings) => !existsSync(removedMarkOf(settings)))
+  const remaining = plan.filter((settings) => !existsSync(removedMarkerPath(settings)))
   if (remaining.length === 0)
     throw new ConfigError('the cluster has removed all these nodes: use an empty data directory')
   return remaining
 }
 
 /** Whether the first node may wait for this one, to found a cluster with it: `--join` names its port. */
-export const isAwaited = (plan: readonly ChildSettings[], index: number): boolean =>
+export const isInJoinList = (plan: readonly ChildSettings[], index: number): boolean =>
   joinList(String(plan[0]!.join ?? '')).some((text) => addressFrom(text)?.port === plan[index]!['peer-port'])
 
 function settingsOf(config: Config, index: number): ChildSettings {

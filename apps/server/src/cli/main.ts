@@ -6,7 +6,7 @@ import { CliError, type ExitCode, exitCode } from './exit-code.js'
 import { createProgram, exitCodeOf, type ProgramStreams } from './program.js'
 import { escapingOutput } from './terminal-text.js'
 
-function listenSentence(error: NodeJS.ErrnoException & { address?: string; port?: number }): string | undefined {
+function listenErrorMessage(error: NodeJS.ErrnoException & { address?: string; port?: number }): string | undefined {
   if (error.syscall !== 'listen') return undefined
   const address = `${error.address ?? ''}:${error.port ?? ''}`
   if (error.code === 'EADDRINUSE')
@@ -22,7 +22,7 @@ const exitCodeOfStore: Partial<Record<string, ExitCode>> = {
 }
 
 /** Message and exit code for an error. Unexpected errors keep their stack. */
-export function explain(error: unknown): { message: string; code: ExitCode } {
+export function describeError(error: unknown): { message: string; code: ExitCode } {
   if (error instanceof CliError) return { message: error.message, code: error.exitCode }
   if (error instanceof ConfigError) return { message: error.message, code: exitCode.usage }
   if (!(error instanceof Error)) return { message: String(error), code: exitCode.failed }
@@ -30,7 +30,7 @@ export function explain(error: unknown): { message: string; code: ExitCode } {
   // Of the engine, which only some commands load.
   if (typeof code === 'string' && code.startsWith('CASKADE_'))
     return { message: `${error.message} (${code})`, code: exitCodeOfStore[code] ?? exitCode.failed }
-  const message = listenSentence(error) ?? ('syscall' in error ? error.message : (error.stack ?? error.message))
+  const message = listenErrorMessage(error) ?? ('syscall' in error ? error.message : (error.stack ?? error.message))
   return { message, code: exitCode.failed }
 }
 
@@ -85,7 +85,7 @@ export async function main(
     return code
   } catch (error) {
     if (error instanceof CommanderError) return exitCodeOf(error)
-    const { message, code: failed } = explain(error)
+    const { message, code: failed } = describeError(error)
     escapingOutput(streams.err).write(`caskade: ${message}\n`)
     return failed
   }

@@ -24,7 +24,7 @@ export interface NodeAccess {
 }
 
 /** Without the password that it may have. */
-const wrongUrl = (text: string) =>
+const invalidUrlError = (text: string) =>
   new CliError(
     exitCode.usage,
     'url must be an address such as http://127.0.0.1:7380, 127.0.0.1:7380 or caskade://127.0.0.1:7379, ' +
@@ -34,7 +34,7 @@ const wrongUrl = (text: string) =>
 /** `address`: HOST or HOST:PORT. */
 function httpUrl(address: string, defaultPort: number, given: string, tls: Pems | undefined): URL {
   const host = /^[\da-f]*:[\da-f]*:[\da-f:.]*$/i.test(address) ? `[${address}]` : address.replace(/^:/, '127.0.0.1:')
-  if (!URL.canParse(`http://${host}`)) throw wrongUrl(given)
+  if (!URL.canParse(`http://${host}`)) throw invalidUrlError(given)
   const url = urlAt(host, tls)
   if (!/:\d+(?:\/|$)/.test(host)) url.port = String(defaultPort)
   return url
@@ -86,12 +86,12 @@ export async function nodeAccess(config: Config, needsHttp = true): Promise<Node
     const access = { url: httpUrl(hosts, httpPort, given, tls), user, password, tls, credentials }
     return user === undefined || isUserGiven ? access : withKnownUser(access, config)
   }
-  if (!/^(?:caskade|redis)s?$/i.test(scheme) || !/^[^/?]*(?:\/0?)?$/.test(hosts)) throw wrongUrl(given)
+  if (!/^(?:caskade|redis)s?$/i.test(scheme) || !/^[^/?]*(?:\/0?)?$/.test(hosts)) throw invalidUrlError(given)
   const respPort = settingNamed.get(tls ? 'resp-tls-port' : 'resp-port')!.default as number
   let failure: unknown
   for (const seed of hosts.split(',').map((host) => httpUrl(host, respPort, given, tls)))
     try {
-      return await accessThrough({ url: seed, user, password, tls, credentials }, config, needsHttp)
+      return await accessViaRespPort({ url: seed, user, password, tls, credentials }, config, needsHttp)
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error
       failure ??= error
@@ -118,71 +118,72 @@ export function authCommand({ user, password }: Login): string[] | undefined {
   return password === undefined ? undefined : ['AUTH', password]
 }
 
-const commandText = (words: readonly string[]) =>
-  `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`).join('')}`
+const commandText = (args: readonly string[]) =>
+  `*${args.length}\r\n${args.map((arg) => `$${Buffer.byteLength(arg)}\r\n${arg}\r\n`).join('')}`
 
 /** The same as it is sent. */
 export function authText(login: Login): string {
-  const words = authCommand(login)
-  return words === undefined ? '' : commandText(words)
+  const args = authCommand(login)
+  return args === undefined ? '' : commandText(args)
 }
 
 /** Asks the Redis port for the HTTP port. */
-async function accessThrough(access: NodeAccess, config: Config, needsHttp: boolean): Promise<NodeAccess> {
+async function accessViaRespPort(access: NodeAccess, config: Config, needsHttp: boolean): Promise<NodeAccess> {
   const { url: seed, password, tls } = access
-  const info = await askInfo(access, config.number('timeout-ms'))
+  const info = await fetchInfo(access, config.number('timeout-ms'))
   if (info.startsWith('HTTP/')) return access
   const respPort = portOf(seed)
-  const place = `${seed.hostname}:${respPort}`
+  const address = `${seed.hostname}:${respPort}`
   // A name in the URL may be that of no user, and then means `default`.
   if (info.startsWith('-WRONGPASS') && access.user !== undefined && !config.has('user'))
-    return accessThrough({ ...access, user: undefined }, config, needsHttp)
+    return accessViaRespPort({ ...access, user: undefined }, config, needsHttp)
   if (/^-NOPERM/m.test(info))
     throw new CliError(
       exitCode.failed,
-      `this user lacks +info, which finds the HTTP port of ${place}: name that port with http://`,
+      `this user lacks +info, which finds the HTTP port of ${address}: name that port with http://`,
     )
   if (/^-(?:NOAUTH|WRONGPASS)/m.test(info))
     throw new CliError(
       exitCode.failed,
       password === undefined
-        ? `${place} needs a password: give it in the URL, or with --password-file FILE`
-        : `${place} does not take this password`,
+        ? `${address} needs a password: give it in the URL, or with --password-file FILE`
+        : `${address} does not take this password`,
     )
   const field = (name: string) => new RegExp(`^${name}:(.*)\r$`, 'm').exec(info)?.[1]
   if (field('server_name') !== 'caskade')
     throw new CliError(
       exitCode.failed,
-      `${place} does not answer as a Caskade node: ${info.split('\r')[0]!.slice(0, 100)}`,
+      `${address} does not answer as a Caskade node: ${info.split('\r')[0]!.slice(0, 100)}`,
     )
   if (!needsHttp) return { ...access, respPort }
   const setting = httpPortSetting(tls)
   const [respField, httpField] = tls ? ['tls_port', 'http_tls_port'] : ['tcp_port', 'http_port']
   const isGiven = config.resolved.get(setting)?.source !== 'default'
   // Behind a port of Docker or a tunnel, the node's own number may lead to another node.
-  const told = Number(field(respField)) === respPort ? Number(field(httpField)) : undefined
-  if (!told && !isGiven)
-    throw new CliError(exitCode.usage, `the HTTP port of the node at ${place} is not known: name it with --${setting}`)
-  return { ...access, url: urlAt(`${seed.hostname}:${told || config.number(setting)}`, tls), respPort }
+  const reportedPort = Number(field(respField)) === respPort ? Number(field(httpField)) : undefined
+  if (!reportedPort && !isGiven)
+    throw new CliError(
+      exitCode.usage,
+      `the HTTP port of the node at ${address} is not known: name it with --${setting}`,
+    )
+  return { ...access, url: urlAt(`${seed.hostname}:${reportedPort || config.number(setting)}`, tls), respPort }
 }
 
 /** All that the port sends until it closes the connection. */
-function askInfo({ url: seed, tls, ...login }: NodeAccess, timeoutMs: number): Promise<string> {
+function fetchInfo({ url: seed, tls, ...login }: NodeAccess, timeoutMs: number): Promise<string> {
   return new Promise((resolve, reject) => {
-    let answer = ''
+    let reply = ''
     const socket = connectTo({ host: hostOf(seed), port: portOf(seed), tls }).setTimeout(timeoutMs)
     socket.write(authText(login) + commandText(['INFO']) + commandText(['QUIT']))
     socket.on('data', (chunk) => {
-      answer += chunk.toString('latin1')
-      if (answer.length > 1 << 20) socket.destroy()
+      reply += chunk.toString('latin1')
+      if (reply.length > 1 << 20) socket.destroy()
     })
     socket.on('timeout', () => socket.destroy(new Error(`no answer within ${timeoutMs} ms (--timeout-ms)`)))
     const fail = (error: Error) =>
       reject(connectionError(`caskade${tls ? 's' : ''}://${seed.hostname}:${portOf(seed)}`, error))
-    socket.on('error', (error) => answer === '' && fail(error))
-    socket.on('close', () =>
-      answer === '' ? fail(Object.assign(new Error(), { code: 'ECONNRESET' })) : resolve(answer),
-    )
+    socket.on('error', (error) => reply === '' && fail(error))
+    socket.on('close', () => (reply === '' ? fail(Object.assign(new Error(), { code: 'ECONNRESET' })) : resolve(reply)))
   })
 }
 

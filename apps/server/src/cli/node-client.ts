@@ -5,13 +5,13 @@ import type { Config } from '../config/resolve-config.js'
 import { CliError, exitCode } from './exit-code.js'
 import { connectionError, hostOf, type NodeAccess, nodeAccess, portOf } from './node-address.js'
 
-export interface Answer {
+export interface HttpResponse {
   status: number
   headers: IncomingHttpHeaders
   body: Buffer
 }
 
-export interface Ask {
+export interface HttpRequest {
   method?: 'GET' | 'PUT' | 'DELETE' | 'POST'
   /** Sent unchanged. (`fetch` would resolve a key named `..`.) */
   path: string
@@ -34,8 +34,8 @@ export class NodeClient {
   readonly access: NodeAccess
   #password: string | undefined
   /** For a node that refuses the login, because it has not joined the cluster of this user yet. */
-  readonly #asNewNode: string | undefined
-  #hasAnswered = false
+  readonly #newNodeAuthorization: string | undefined
+  #hasResponded = false
 
   constructor(options: NodeAccess & { timeoutMs: number; connections?: number; newNodePassword?: string | undefined }) {
     this.url = options.url
@@ -46,7 +46,7 @@ export class NodeClient {
     const { password, newNodePassword } = options
     this.access = options
     this.#password = password
-    this.#asNewNode = newNodePassword === undefined ? undefined : basic('default', newNodePassword)
+    this.#newNodeAuthorization = newNodePassword === undefined ? undefined : basic('default', newNodePassword)
   }
 
   static async from(config: Config, connections?: number): Promise<NodeClient> {
@@ -54,11 +54,11 @@ export class NodeClient {
   }
 
   /** Throws a `ConnectionError` if no answer came, and a `CliError` with the node's message for statuses from 400. */
-  async ask(asked: Ask): Promise<Answer> {
-    const { method = 'GET', path, headers, body, accept = [], signal, onLine } = asked
+  async ask(httpRequest: HttpRequest): Promise<HttpResponse> {
+    const { method = 'GET', path, headers, body, accept = [], signal, onLine } = httpRequest
     const { user, tls, credentials } = this.access
     const password = this.#password
-    const answer = await new Promise<Answer>((resolve, reject) => {
+    const httpResponse = await new Promise<HttpResponse>((resolve, reject) => {
       const sent = request(
         {
           ...(tls && (credentials?.().tls ?? tls)),
@@ -78,7 +78,7 @@ export class NodeClient {
           },
         },
         (response) => {
-          this.#hasAnswered = true
+          this.#hasResponded = true
           const chunks: Buffer[] = []
           let joined = 0
           // A proxy may cut the answer into tiny chunks. The engine's `pushChunk` would slow down the start of each command.
@@ -90,25 +90,25 @@ export class NodeClient {
               .on('line', onLine)
               .on('error', () => {})
           else response.on('data', onChunk)
-          response.on('error', (error) => reject(connectionError(this.url.origin, error, !this.#hasAnswered)))
+          response.on('error', (error) => reject(connectionError(this.url.origin, error, !this.#hasResponded)))
           response.on('end', () =>
             resolve({ status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(chunks) }),
           )
         },
       )
       sent.on('timeout', () => sent.destroy(new Error(`no answer within ${this.#timeoutMs} ms (--timeout-ms)`)))
-      sent.on('error', (error) => reject(connectionError(this.url.origin, error, !this.#hasAnswered)))
+      sent.on('error', (error) => reject(connectionError(this.url.origin, error, !this.#hasResponded)))
       sent.end(body)
     })
-    if (answer.status === 401 && credentials !== undefined) {
+    if (httpResponse.status === 401 && credentials !== undefined) {
       this.#password = credentials().password
-      if (this.#password !== password) return this.ask(asked)
+      if (this.#password !== password) return this.ask(httpRequest)
     }
-    if (answer.status === 401 && this.#asNewNode !== undefined && headers?.authorization === undefined)
-      return this.ask({ ...asked, headers: { ...headers, authorization: this.#asNewNode } })
-    if (answer.status >= 400 && !accept.includes(answer.status))
-      throw new CliError(exitCode.failed, this.refusal(answer))
-    return answer
+    if (httpResponse.status === 401 && this.#newNodeAuthorization !== undefined && headers?.authorization === undefined)
+      return this.ask({ ...httpRequest, headers: { ...headers, authorization: this.#newNodeAuthorization } })
+    if (httpResponse.status >= 400 && !accept.includes(httpResponse.status))
+      throw new CliError(exitCode.failed, this.refusal(httpResponse))
+    return httpResponse
   }
 
   /** A GET, or a POST of `body`. Throws as `ask` does. */
@@ -139,13 +139,13 @@ export class NodeClient {
     body: Buffer | string,
     accept: readonly number[] = [],
     query = '',
-    more: OutgoingHttpHeaders = {},
-  ): Promise<Answer> {
+    extraHeaders: OutgoingHttpHeaders = {},
+  ): Promise<HttpResponse> {
     const path = `/api/v1/kv/batch/write?atomic=false${query && `&${query}`}`
     return this.ask({
       method: 'POST',
       path,
-      headers: { 'content-type': 'application/x-ndjson', ...more },
+      headers: { 'content-type': 'application/x-ndjson', ...extraHeaders },
       body,
       accept,
     })
@@ -157,7 +157,7 @@ export class NodeClient {
   }
 
   /** The message for an answer with a status from 400. */
-  refusal({ status, body }: Answer): string {
+  refusal({ status, body }: HttpResponse): string {
     if (status === 401)
       return `${this.url.origin} needs a password: give it with --password-file FILE, and its user with --user NAME`
     try {

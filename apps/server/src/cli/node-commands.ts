@@ -17,7 +17,7 @@ import { waitForMoves } from './wait-for-moves.js'
 type Connect = (address: string) => NodeClient
 
 /** What a command line asks for. `addresses`: of running nodes that are to join. */
-type Wish = MemberChange & { addresses?: readonly string[] }
+type ChangeRequest = MemberChange & { addresses?: readonly string[] }
 
 const isNumber = (text: string) => /^\d+$/.test(text)
 
@@ -57,10 +57,10 @@ export const maintenance: Command = async ({ args, config, out }) => {
   }
 }
 
-async function run(context: CommandContext, wish: Wish) {
+async function run(context: CommandContext, request: ChangeRequest) {
   const { config, out } = context
   const [dryRun, wait] = [config.boolean('dry-run'), config.boolean('wait')]
-  const say = (text: string) => config.text('output') === 'table' && out.write(text)
+  const print = (text: string) => config.text('output') === 'table' && out.write(text)
   const options = { ...(await nodeAccess(config)), timeoutMs: config.number('timeout-ms') }
   const file = config.optionalText('new-node-password-file')
   const newNodePassword = file === undefined ? undefined : readPasswordFile(file).password
@@ -70,24 +70,24 @@ async function run(context: CommandContext, wish: Wish) {
     clients[clients.push(new NodeClient({ ...options, newNodePassword, url: urlOf(address, options.tls) })) - 1]!
   try {
     const { nodes } = await cluster.json<ClusterReport>('/api/v1/cluster')
-    const { change, newcomers } = await resolve(wish, nodes, connect)
+    const { change, newNodes } = await resolve(request, nodes, connect)
     const plan = await cluster.json<Plan>('/api/v1/cluster/changes', { ...change, dryRun: true })
-    if (Object.keys(wish).length > 0) say(planText(plan))
+    if (Object.keys(request).length > 0) print(planText(plan))
     if (nodes.length === 1 && change.join?.length) await warnBeforeFirstJoin(cluster, context)
-    if (dryRun) say(dryRunText)
+    if (dryRun) print(dryRunText)
     else {
-      const { join: _, replaces, ...ofMembers } = change
+      const { join: _, replaces, ...memberChange } = change
       const living = nodes.filter(({ state }) => state === 'alive')
       const members = living.map(({ peers }) => peers)
-      for (const newcomer of newcomers) {
-        const { node } = await newcomer.json<{ node: number }>('/api/v1/cluster/join', { members, replaces })
-        say(`${newcomer.url.host} has joined as node ${node}.\n`)
+      for (const newNode of newNodes) {
+        const { node } = await newNode.json<{ node: number }>('/api/v1/cluster/join', { members, replaces })
+        print(`${newNode.url.host} has joined as node ${node}.\n`)
       }
       // The last node that has joined knows of all changes so far.
-      const informed = newcomers.at(-1) ?? cluster
-      await informed.json('/api/v1/cluster/changes', ofMembers)
+      const upToDateNode = newNodes.at(-1) ?? cluster
+      await upToDateNode.json('/api/v1/cluster/changes', memberChange)
       const others = living.flatMap((each) => portsFor(each, options.tls !== undefined)?.http ?? []).map(connect)
-      say(wait ? await waitForMoves([informed, ...others], context) : notWaitingText)
+      print(wait ? await waitForMoves([upToDateNode, ...others], context) : notWaitingText)
     }
     if (config.text('output') !== 'table') out.write(`${JSON.stringify({ ...plan, dryRun })}\n`)
     return exitCode.ok
@@ -97,24 +97,24 @@ async function run(context: CommandContext, wish: Wish) {
 }
 
 /** Asks the new nodes where they are. Those that have joined already are left out, so that a command can be repeated. */
-async function resolve({ addresses = [], ...wish }: Wish, nodes: ClusterReport['nodes'], connect: Connect) {
-  const join = [...(wish.join ?? [])]
-  const newcomers: NodeClient[] = []
+async function resolve({ addresses = [], ...request }: ChangeRequest, nodes: ClusterReport['nodes'], connect: Connect) {
+  const join = [...(request.join ?? [])]
+  const newNodes: NodeClient[] = []
   for (const client of [...new Set(addresses)].map(connect)) {
     const report = await client.json<ClusterReport>('/api/v1/cluster')
-    const own = report.nodes.find(({ node }) => node === report.node)
+    const self = report.nodes.find(({ node }) => node === report.node)
     const isMember = report.nodes.some((each) =>
       nodes.some(({ node, peers }) => node === each.node && peers === each.peers),
     )
-    if (isMember && report.nodes.length > 1 && report.node !== wish.replaces) continue
-    if (own === undefined || report.nodes.length > 1)
+    if (isMember && report.nodes.length > 1 && report.node !== request.replaces) continue
+    if (self === undefined || report.nodes.length > 1)
       throw new CliError(exitCode.failed, `${client.url.host} is in a cluster already, or is joining one`)
-    join.push({ machine: own.machine, zone: own.zone })
-    newcomers.push(client)
+    join.push({ machine: self.machine, zone: self.zone })
+    newNodes.push(client)
   }
   const change: MemberChange =
-    wish.replaces !== undefined && join.length === 0 ? { remove: [wish.replaces] } : { ...wish, join }
-  return { change, newcomers }
+    request.replaces !== undefined && join.length === 0 ? { remove: [request.replaces] } : { ...request, join }
+  return { change, newNodes }
 }
 
 function urlOf(text: string, tls: Pems | undefined): URL {

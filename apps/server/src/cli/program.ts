@@ -90,7 +90,7 @@ export function createProgram(
           command.opts<{ config?: string }>().config ?? environment.CASKADE_CONFIG,
         )
         const run = await definition.load()
-        const out = definition.draws ? streams.out : escapingOutput(streams.out)
+        const out = definition.isFullScreen ? streams.out : escapingOutput(streams.out)
         finish(await run({ config, args: command.args, ...streams, out }))
       })
   }

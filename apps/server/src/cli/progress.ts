@@ -23,7 +23,7 @@ function timeText(seconds: number): string {
 }
 
 /** Measures from the first update on, so that the work of an interrupted run does not count as speed. */
-class Speed {
+class RateEstimator {
   #samples: Sample[] = []
 
   add(sample: Sample): void {
@@ -36,31 +36,31 @@ class Speed {
   }
 
   /** The records, and as far as they are known, their rate and the time left. */
-  figures({ atMs, done, records }: Sample, total: number): string[] {
+  stats({ atMs, done, records }: Sample, total: number): string[] {
     const first = this.#samples[0]!
     const seconds = (atMs - first.atMs) / 1000
-    const figures = [`${records.toLocaleString('en-US')} records`]
-    if (seconds <= 0) return figures
-    figures.push(`${Math.round((records - first.records) / seconds).toLocaleString('en-US')}/s`)
+    const stats = [`${records.toLocaleString('en-US')} records`]
+    if (seconds <= 0) return stats
+    stats.push(`${Math.round((records - first.records) / seconds).toLocaleString('en-US')}/s`)
     if (done > first.done && done < total)
-      figures.push(`${timeText((seconds * (total - done)) / (done - first.done))} left`)
-    return figures
+      stats.push(`${timeText((seconds * (total - done)) / (done - first.done))} left`)
+    return stats
   }
 }
 
 /** Shows a line every two seconds. */
 export function lineProgress(verb: string, err: Output, clock: () => number): Progress {
-  const speed = new Speed()
+  const rate = new RateEstimator()
   let last = clock()
   return {
     update(done, total, records) {
       const sample = { atMs: clock(), done, records }
-      speed.add(sample)
+      rate.add(sample)
       if (sample.atMs - last < plainEveryMs) return
       last = sample.atMs
       // An estimate may cover only the strong keys of one node.
-      const part = total === 0 || done > total ? '' : ` ${Math.floor((100 * done) / total)} %,`
-      err.write(`${verb}:${part} ${speed.figures(sample, total).join(', ')}\n`)
+      const percentText = total === 0 || done > total ? '' : ` ${Math.floor((100 * done) / total)} %,`
+      err.write(`${verb}:${percentText} ${rate.stats(sample, total).join(', ')}\n`)
     },
     stop() {},
   }
@@ -75,7 +75,7 @@ export async function createProgress(
 ): Promise<Progress> {
   if (!shown) return { update() {}, stop() {} }
   if (err.isTTY !== true) return lineProgress(verb, err, clock)
-  const speed = new Speed()
+  const rate = new RateEstimator()
   const { default: cliProgress } = await import('cli-progress')
   const bar = new cliProgress.SingleBar({
     stream: err,
@@ -89,9 +89,9 @@ export async function createProgress(
   return {
     update(done, total, records) {
       const sample = { atMs: clock(), done, records }
-      speed.add(sample)
+      rate.add(sample)
       bar.setTotal(Math.max(1, total))
-      bar.update(Math.min(done, Math.max(1, total)), { figures: speed.figures(sample, total).join(' | ') })
+      bar.update(Math.min(done, Math.max(1, total)), { figures: rate.stats(sample, total).join(' | ') })
     },
     stop() {
       bar.stop()

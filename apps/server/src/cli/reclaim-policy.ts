@@ -14,7 +14,7 @@ export type Reclaim = 'collect' | 'trim' | undefined
 /** Above this share of its limit, the process is under memory pressure. */
 const pressureShare = 1 / 2
 /** Under pressure, it collects whenever it has grown by this share of the room that was left, and by this share of the limit. */
-const [roomShare, growthShare] = [1 / 4, 1 / 16]
+const [headroomShare, growthShare] = [1 / 4, 1 / 16]
 /** Collections are a second apart for each 32 MiB of heap, which bounds their share of the CPU time. */
 const pauseMsPerHeapByte = 1000 / (32 << 20)
 /** Above this share of the limit, collections may be so many times as frequent, and the process trims between them. */
@@ -49,7 +49,7 @@ export class ReclaimPolicy {
 
     const grownBytes = anonymousBytes - this.#lowBytes
     const hasPressure = anonymousBytes > pressureShare * this.#limitBytes
-    const growthBytesMax = Math.max(roomShare * (this.#limitBytes - this.#lowBytes), growthShare * this.#limitBytes)
+    const growthBytesMax = Math.max(headroomShare * (this.#limitBytes - this.#lowBytes), growthShare * this.#limitBytes)
     const hasGarbage = isIdle
       ? grownBytes > idleAfterBytes || activeMs - this.#collected.activeMs > idleAfterActiveMs
       : hasPressure && grownBytes > growthBytesMax

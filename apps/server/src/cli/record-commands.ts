@@ -19,14 +19,14 @@ function keyBytes(key: string, config: Config): Buffer {
 
 export const keyInPath = (key: string, config: Config): string => percentEncode(keyBytes(key, config))
 
-function queryOf(config: Config, more: Record<string, number | undefined>): string {
-  return Object.entries({ consistency: config.optionalText('consistency'), ...more })
+function queryOf(config: Config, extraParameters: Record<string, number | undefined>): string {
+  return Object.entries({ consistency: config.optionalText('consistency'), ...extraParameters })
     .flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${value}`]))
     .join('&')
 }
 
-function keyPath(key: string, config: Config, more: Record<string, number | undefined>): string {
-  const query = queryOf(config, more)
+function keyPath(key: string, config: Config, extraParameters: Record<string, number | undefined>): string {
+  const query = queryOf(config, extraParameters)
   return `/api/v1/kv/${keyInPath(key, config)}${query && `?${query}`}`
 }
 
@@ -46,25 +46,25 @@ function siblingsText(body: Buffer): string {
 
 export const get: Command = async ({ config, args, out }) => {
   const client = await NodeClient.from(config)
-  const forPeople = config.text('output') === 'table'
+  const isTable = config.text('output') === 'table'
   try {
-    const ask = (accept: string) =>
+    const request = (accept: string) =>
       client.ask({
         path: keyPath(args[0]!, config, { r: config.optionalNumber('read-quorum') }),
         headers: { ...contextHeaders(config), accept },
         accept: [404, 406],
       })
-    const { status, body } = await ask(forPeople ? 'application/octet-stream' : 'application/json')
+    const { status, body } = await request(isTable ? 'application/octet-stream' : 'application/json')
     if (status === 406) {
-      const { type } = JSON.parse((await ask('application/json')).body.toString())
+      const { type } = JSON.parse((await request('application/json')).body.toString())
       if (type === undefined) throw new CliError(exitCode.failed, `${args[0]} has just been replaced: try again`)
       const { printCollection } = await import('./files/collection-export.js')
       await printCollection(config, client, { key: keyBytes(args[0]!, config), type }, out)
       return exitCode.ok
     }
     if (status === 404) throw new CliError(exitCode.failed, `there is no record under ${args[0]}`)
-    if (status === 300 && forPeople) throw new CliError(exitCode.failed, siblingsText(body).trimEnd())
-    if (!forPeople) await write(out, Buffer.concat([body, Buffer.from('\n')]))
+    if (status === 300 && isTable) throw new CliError(exitCode.failed, siblingsText(body).trimEnd())
+    if (!isTable) await write(out, Buffer.concat([body, Buffer.from('\n')]))
     else if (out.isTTY !== true) await write(out, body)
     else if (isUtf8(body)) await write(out, `${body.toString()}\n`)
     else

@@ -26,14 +26,14 @@ export function recordText(bytes: Buffer, slice: JsonSlice): RecordText {
     expiresAt: undefined,
   }
   scanner.object((name) => {
-    const found = scanner.value()
-    const raw = bytes.toString('utf8', found.start, found.end)
-    if (name === 'key') record.key = found.kind === 'other' ? raw : textOf(bytes, found)
+    const valueSlice = scanner.value()
+    const raw = bytes.toString('utf8', valueSlice.start, valueSlice.end)
+    if (name === 'key') record.key = valueSlice.kind === 'other' ? raw : textOf(bytes, valueSlice)
     else if (name === 'value') {
       record.value = raw
-      record.text = found.kind === 'other' ? undefined : textOf(bytes, found)
-    } else if (name === 'encoding') record.encoding = textOf(bytes, found)
-    else if (name === 'type') record.type = textOf(bytes, found)
+      record.text = valueSlice.kind === 'other' ? undefined : textOf(bytes, valueSlice)
+    } else if (name === 'encoding') record.encoding = textOf(bytes, valueSlice)
+    else if (name === 'type') record.type = textOf(bytes, valueSlice)
     else if (name === 'size') record.size = Number(raw)
     else if (name === 'version') record.version = Number(raw)
     else if (name === 'expiresAt') record.expiresAt = Number(raw)

@@ -1,7 +1,7 @@
 import type { ReplicasPlan, ReplicasReport } from '../admin/members/member-schema.js'
 import { replicationFactorOf } from '../config/replication-factor.js'
 import type { Command, CommandContext } from './command-context.js'
-import { canAsk, isConfirmed } from './confirmation.js'
+import { canPrompt, isConfirmed } from './confirmation.js'
 import { CliError, exitCode } from './exit-code.js'
 import { NodeClient } from './node-client.js'
 import { dryRunText, notWaitingText, planText } from './plan-text.js'
@@ -12,29 +12,29 @@ const path = '/api/v1/cluster/replicas'
 /** Shows the replication factor, or changes it. */
 export const replicas: Command = async (context) => {
   const { args, config, out } = context
-  const wanted = args[0] === undefined ? undefined : factorIn(args[0])
+  const requested = args[0] === undefined ? undefined : parseFactor(args[0])
   const [dryRun, isTable] = [config.boolean('dry-run'), config.text('output') === 'table']
-  const say = (text: string) => isTable && out.write(text)
+  const print = (text: string) => isTable && out.write(text)
   const client = await NodeClient.from(config)
   try {
     let result: object
-    if (wanted === undefined) {
+    if (requested === undefined) {
       const report = await client.json<ReplicasReport>(path)
-      say(`${report.summary.join('\n')}\n`)
+      print(`${report.summary.join('\n')}\n`)
       result = report
     } else {
-      const plan = await client.json<ReplicasPlan>(path, { replicas: wanted, dryRun: true })
-      say(planText(plan))
-      if (dryRun) say(dryRunText)
+      const plan = await client.json<ReplicasPlan>(path, { replicas: requested, dryRun: true })
+      print(planText(plan))
+      if (dryRun) print(dryRunText)
       else {
         const isLowered = plan.replicas < plan.before
         if (isLowered && !config.boolean('confirm')) await confirmLowering(plan, context)
-        await client.json(path, { replicas: wanted, confirm: isLowered })
-        if (!config.boolean('wait')) say(notWaitingText)
+        await client.json(path, { replicas: requested, confirm: isLowered })
+        if (!config.boolean('wait')) print(notWaitingText)
       }
       result = { ...plan, dryRun }
     }
-    if (config.boolean('wait') && !dryRun) say(await waitForMoves([client], context))
+    if (config.boolean('wait') && !dryRun) print(await waitForMoves([client], context))
     if (!isTable) out.write(`${JSON.stringify(result)}\n`)
     return exitCode.ok
   } finally {
@@ -42,13 +42,13 @@ export const replicas: Command = async (context) => {
   }
 }
 
-function factorIn(text: string): number {
+function parseFactor(text: string): number {
   if (/^\d+$/.test(text)) return replicationFactorOf(Number(text))
   throw new CliError(exitCode.usage, `the replication factor is a number, not ${text}`)
 }
 
 async function confirmLowering({ before, replicas }: ReplicasPlan, context: CommandContext): Promise<void> {
   const warning = `the replication factor from ${before} to ${replicas} deletes copies, and fewer nodes may fail`
-  if (!canAsk(context)) throw new CliError(exitCode.usage, `lowering ${warning}: repeat the command with --confirm`)
+  if (!canPrompt(context)) throw new CliError(exitCode.usage, `lowering ${warning}: repeat the command with --confirm`)
   if (!(await isConfirmed(context, `Lowering ${warning}.`))) throw new CliError(exitCode.failed, 'nothing was changed')
 }

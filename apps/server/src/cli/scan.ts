@@ -52,14 +52,14 @@ export async function printRecords(
   keysOnly: boolean,
 ): Promise<number> {
   const { config, out, err } = context
-  const form = config.text('output')
-  if (form === 'ndjson') {
+  const format = config.text('output')
+  if (format === 'ndjson') {
     return eachPage(context, client, pagePath, 'application/x-ndjson', async (body, cursor) => {
       await write(out, body)
       return { records: linesOf(body).length, cursor }
     })
   }
-  if (form === 'json') {
+  if (format === 'json') {
     let first = true
     await write(out, '[')
     const total = await eachPage(context, client, pagePath, 'application/json', async (body) => {

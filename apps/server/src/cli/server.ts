@@ -10,7 +10,7 @@ import { version } from '../version.js'
 import type { Command, CommandContext, Output } from './command-context.js'
 import { CliError, type ExitCode, exitCode } from './exit-code.js'
 import { nodeCount, planMachine } from './machine-plan.js'
-import { MachineRun } from './machine-run.js'
+import { NodeSupervisor } from './node-supervisor.js'
 import { prepareServerProcess } from './server-process.js'
 import { commandAt, startSummary } from './start-summary.js'
 import { onStopSignal } from './stop-signals.js'
@@ -34,7 +34,7 @@ export const server: Command = async (context) => {
   if (count === 1) return runNode(nodeConfig, context)
   const share = { 'memory-limit-bytes': Math.max(2 ** 20, Math.floor(nodeConfig.memoryLimitBytes / count)) }
   const plan = planMachine(config, count).map((settings) => ({ ...settings, ...share }))
-  return new MachineRun(plan, out).run()
+  return new NodeSupervisor(plan, out).run()
 }
 
 async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext): Promise<ExitCode> {

@@ -9,7 +9,7 @@ const networkBytesPerSecond = 1e9
 const jobsMax = 8
 const backupBytesPerLeader = 32 << 20
 /** Clients keep the rest of each core during a backup or a replacement. */
-const spareShare = 0.5
+const backgroundShare = 0.5
 /** How fast a node pulls multi-master records, unless `--move-bytes-per-second` is set. */
 const { repairBytesPerSecond } = defaultNodeConfig
 
@@ -38,7 +38,7 @@ export function durationsOf(
   const cpuSeconds = (us: number): number => (keys * us * Math.max(1, recordBytes / simulatedRecordBytes)) / 1e6
   const slowest = (...seconds: number[]): number => Math.max(bytes / networkBytesPerSecond, ...seconds)
   const backup = slowest(
-    cpuSeconds(costs.backupNodesUs) / (spareShare * nodes),
+    cpuSeconds(costs.backupNodesUs) / (backgroundShare * nodes),
     cpuSeconds(costs.backupCommandUs) / jobs,
     bytes / (backupBytesPerLeader * nodes),
   )
@@ -48,6 +48,6 @@ export function durationsOf(
   const senders = Math.max(1, replicas - 1)
   const pulls = kind === 'multi-master' ? (keys * (recordBytes + causalityBytes)) / (cores * repairBytesPerSecond) : 0
   const replace =
-    (replicas / machines) * slowest(cpuSeconds(costs.copyUs) / (cores * (1 + senders * spareShare)), pulls)
+    (replicas / machines) * slowest(cpuSeconds(costs.copyUs) / (cores * (1 + senders * backgroundShare)), pulls)
   return { backupSeconds: Math.ceil(backup), restoreSeconds: Math.ceil(restore), replaceSeconds: Math.ceil(replace) }
 }

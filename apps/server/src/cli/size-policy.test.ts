@@ -3,9 +3,9 @@ import { expect, test } from 'vitest'
 import { measured } from './size-figures.js'
 import {
   cpuUsPerOp,
+  type MachineRequirements,
+  machineRequirements,
   machinesFor,
-  type Needs,
-  needsOfMachine,
   rateOfNode,
   rewritesOf,
   simulated,
@@ -32,10 +32,10 @@ test('the replication factor sets the fewest machines, the copies, the traffic a
   expect(factors.map((replicas) => machinesFor({ ...small, replicas }, machine))).toEqual(factors)
   const backlog = { seconds: 1, bytesMax: 1e9 }
   const needs = factors.map((replicas) =>
-    needsOfMachine({ ...small, keys: 1e9, opsPerSecond: 1000, backlog, replicas }, 10),
+    machineRequirements({ ...small, keys: 1e9, opsPerSecond: 1000, backlog, replicas }, 10),
   )
   // 120 GB for each copy, on the 10, 9 or 8 machines that remain.
-  const dataOf = ({ diskBytes, backlogDiskBytes }: Needs) =>
+  const dataOf = ({ diskBytes, backlogDiskBytes }: MachineRequirements) =>
     Math.round((diskBytes - backlogDiskBytes - 2 ** 30) / 2.25e9)
   expect(needs.map(dataOf)).toEqual([12, 40, 75])
   expect(needs.map((each) => each.backlogDiskBytes)).toEqual([0, 2 * 60 * 120, 2 * 120 * 120])
@@ -44,7 +44,7 @@ test('the replication factor sets the fewest machines, the copies, the traffic a
 
 test('more replicas need more cores, for their copies and for a second dead machine', () => {
   const [one, three, five] = [1, 3, 5].map(
-    (replicas) => needsOfMachine({ ...small, opsPerSecond: 1e6, replicas }, 10).cores,
+    (replicas) => machineRequirements({ ...small, opsPerSecond: 1e6, replicas }, 10).cores,
   )
   expect(one).toBeLessThan(three!)
   expect(five).toBeGreaterThan(three!)
@@ -54,7 +54,7 @@ test('more replicas need more cores, for their copies and for a second dead mach
 
 test('no machine has more than one copy of the records', () => {
   const workload = { ...small, keys: 1e9 }
-  expect(needsOfMachine(workload, 3).diskBytes).toBe(needsOfMachine(workload, 4).diskBytes)
+  expect(machineRequirements(workload, 3).diskBytes).toBe(machineRequirements(workload, 4).diskBytes)
 })
 
 test('a pipeline between two measured ones counts as the shorter', () => {
@@ -63,7 +63,7 @@ test('a pipeline between two measured ones counts as the shorter', () => {
 })
 
 test('larger nodes compact more, so the same load needs more cores', () => {
-  const coresFor = (keys: number) => needsOfMachine({ ...small, keys, opsPerSecond: 2e6 }, 10).cores
+  const coresFor = (keys: number) => machineRequirements({ ...small, keys, opsPerSecond: 2e6 }, 10).cores
   expect(coresFor(1e10)).toBeGreaterThan(coresFor(1e6))
 })
 
@@ -77,25 +77,30 @@ test('rewrites are those of the simulation at its sizes, and lie between them el
 
 test('the disk has room for twice the writes that an absent machine misses, up to the limit', () => {
   const addedBy = (seconds: number, bytesMax: number) =>
-    needsOfMachine({ ...small, backlog: { seconds, bytesMax } }, 3).diskBytes - needsOfMachine(small, 3).diskBytes
+    machineRequirements({ ...small, backlog: { seconds, bytesMax } }, 3).diskBytes -
+    machineRequirements(small, 3).diskBytes
   expect(addedBy(600, 1e9)).toBe(2 * 3 * 120 * 600)
   expect(addedBy(Number.POSITIVE_INFINITY, 1e9)).toBe(2e9)
 })
 
 test('three machines like the measured node serve the rate of two with p99 below 10 ms', () => {
   const coresFor = (nodes: number) =>
-    needsOfMachine({ ...small, keys: measured.nodeRecords, opsPerSecond: nodes * measured.below10MsPerSecond }, 3).cores
+    machineRequirements({ ...small, keys: measured.nodeRecords, opsPerSecond: nodes * measured.below10MsPerSecond }, 3)
+      .cores
   expect([coresFor(1.99), coresFor(2.01)]).toEqual([1, 2])
 })
 
 test('a neighbour on the circle keeps a fifth of the writes of ten machines for an absent one', () => {
   const workload = { ...small, opsPerSecond: 1000, backlog: { seconds: 1, bytesMax: 1e9 } }
-  expect(needsOfMachine(workload, 10).backlogDiskBytes).toBe(2 * 60 * 120)
+  expect(machineRequirements(workload, 10).backlogDiskBytes).toBe(2 * 60 * 120)
 })
 
 test('a multi-master bucket needs more cores, memory and network, and keeps hints in place of a backlog', () => {
   const workload = { ...small, keys: 1e9, opsPerSecond: 1e6, backlog: { seconds: 600, bytesMax: 1e10 } }
-  const [strong, bucket] = [needsOfMachine(workload, 10), needsOfMachine({ ...workload, kind: 'multi-master' }, 10)]
+  const [strong, bucket] = [
+    machineRequirements(workload, 10),
+    machineRequirements({ ...workload, kind: 'multi-master' }, 10),
+  ]
   expect(bucket.cores).toBeGreaterThan(strong.cores)
   expect(bucket.memoryBytes).toBeGreaterThan((171 / 120) * 1.25 * 40e9)
   expect(bucket.networkBytesPerSecond).toBeCloseTo((1e6 * 3.6 * 211) / 9, -1)
@@ -108,8 +113,8 @@ test('requests to any of three nodes cost what was measured, and more where more
   const addedUs = (clients: object) => cpuUsPerOp(16, 0, 3, 'strong', clients) - cpuUsPerOp(16, 0)
   expect(addedUs(anyOfThree)).toBeCloseTo(measured.pipeline16Us * (measured.anyNodePipeline16Times - 1), 0)
   expect(addedUs({ forwardedShare: 1 })).toBeCloseTo(1.5 * addedUs(anyOfThree), 0)
-  const alone = { ...small, replicas: 1 }
-  expect(needsOfMachine({ ...alone, routing: 'any' }, 1)).toEqual(needsOfMachine(alone, 1))
+  const unreplicated = { ...small, replicas: 1 }
+  expect(machineRequirements({ ...unreplicated, routing: 'any' }, 1)).toEqual(machineRequirements(unreplicated, 1))
 })
 
 test('single keys over HTTP add the measured share to the Redis port', () => {
@@ -134,7 +139,7 @@ test.for(['strong', 'multi-master'] as const)('larger HTTP batches cost less for
 
 test('forwarding and HTTP add to the network traffic', () => {
   const bytes = (more: Partial<Workload>) =>
-    needsOfMachine({ ...small, opsPerSecond: 9, ...more }, 10).networkBytesPerSecond
+    machineRequirements({ ...small, opsPerSecond: 9, ...more }, 10).networkBytesPerSecond
   expect(bytes({ routing: 'any' }) - bytes({})).toBeCloseTo(1.8 * 160, -0.5)
   expect(bytes({ protocol: 'http', pipeline: 100 }) - bytes({})).toBeCloseTo(44, -0.5)
 })

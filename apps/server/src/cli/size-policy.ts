@@ -68,7 +68,7 @@ export interface Workload {
   readonly backlog?: { readonly seconds: number; readonly bytesMax: number }
 }
 
-export interface Needs {
+export interface MachineRequirements {
   /** One node runs on each. */
   readonly cores: number
   readonly memoryBytes: number
@@ -193,18 +193,18 @@ const memoryOfMachine = (workload: Workload, machines: number, cores: number): n
   Math.round(cores * memoryOfNode(dataBytesOf(workload, machines) / cores))
 
 /** What each of so many machines needs, so that the others can take over for those that may fail. */
-export function needsOfMachine(workload: Workload, machines: number): Needs {
+export function machineRequirements(workload: Workload, machines: number): MachineRequirements {
   const { opsPerSecond, recordBytes, replicas } = workload
   const working = machines - failuresOf(workload)
   const cores = coresOf(workload, machines, nodesMax)
   const dataBytes = dataBytesOf(workload, machines)
   // A write also leaves one machine, and arrives at another one, for each further copy.
-  const copies = writeShare * (replicas - 1) * 2
+  const replications = writeShare * (replicas - 1) * 2
   // A quorum read fetches the record from the other owners of a majority.
   const fetches = workload.kind === 'multi-master' ? (1 - writeShare) * (replicas >> 1) * 2 : 0
   // A forwarded request also leaves one machine and arrives at another.
   const forwards = workload.routing === 'any' ? 2 * (1 - 1 / machines) : 0
-  const transfers = 1 + copies + fetches + forwards
+  const transfers = 1 + replications + fetches + forwards
   const httpBytes = workload.protocol === 'http' ? httpKeyBytes + httpRequestBytes / workload.pipeline : 0
   const backlogDiskBytes = backlogDiskBytesOf(workload, machines, cores)
   return {
@@ -223,7 +223,10 @@ export function needsOfMachine(workload: Workload, machines: number): Needs {
 export const nodesMax = 1024
 
 /** The fewest machines of this kind that are enough. `undefined`: a cluster cannot have so many. */
-export function machinesFor(workload: Workload, machine: Pick<Needs, 'cores' | 'memoryBytes'>): number | undefined {
+export function machinesFor(
+  workload: Workload,
+  machine: Pick<MachineRequirements, 'cores' | 'memoryBytes'>,
+): number | undefined {
   for (let machines = workload.replicas; machines <= nodesMax; machines++) {
     const fits = (cores: number): boolean => memoryOfMachine(workload, machines, cores) <= machine.memoryBytes
     let coresMax = Math.min(machine.cores, Math.floor(nodesMax / machines))

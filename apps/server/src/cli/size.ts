@@ -3,7 +3,7 @@ import { bytesText, countOf, countText, durationText } from '../number-text.js'
 import type { Command } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
 import { durationsOf } from './size-durations.js'
-import { cpuUsPerOpAt, failuresOf, machinesFor, needsOfMachine, nodesMax, type Workload } from './size-policy.js'
+import { cpuUsPerOpAt, failuresOf, machineRequirements, machinesFor, nodesMax, type Workload } from './size-policy.js'
 
 type Requests = Required<Pick<Workload, 'pipeline' | 'protocol' | 'routing'>>
 
@@ -50,7 +50,7 @@ export const size: Command = async ({ config, out }) => {
     )
   const seconds = config.number('recopy-after-seconds') || Number.POSITIVE_INFINITY
   const backlog = { seconds, bytesMax: config.number('backlog-bytes-max') }
-  const each = needsOfMachine({ ...workload, backlog }, machines ?? nodesMax)
+  const each = machineRequirements({ ...workload, backlog }, machines ?? nodesMax)
   if (machines === undefined || machines * each.cores > nodesMax)
     throw new CliError(
       exitCode.failed,

@@ -3,7 +3,7 @@ import type { StoreStats } from '@caskade/engine'
 import type { TlsConfig } from '../config/tls-config.js'
 import { bytesText } from '../number-text.js'
 
-export interface SummaryFacts {
+export interface StartupInfo {
   version: string
   pid: number
   directory: string
@@ -31,29 +31,29 @@ export function commandAt(path: string): string {
   return process.env.npm_lifecycle_event === 'npx' ? 'npx caskade' : 'caskade'
 }
 
-const shown = (host: string) => (host.includes(':') ? `[${host}]` : host)
+const bracketed = (host: string) => (host.includes(':') ? `[${host}]` : host)
 /** A client cannot connect to the address that stands for all addresses of the machine. */
 export const reachable = (host: string) => (host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host)
 
 /** What each program needs for the TLS ports. */
 function tlsFlags({ caFile = 'CA_FILE', clients }: TlsConfig) {
-  const own = (cert: string, key: string) => (clients === 'required' ? ` ${cert} FILE ${key} FILE` : '')
+  const clientCertFlags = (cert: string, key: string) => (clients === 'required' ? ` ${cert} FILE ${key} FILE` : '')
   return {
-    redis: ` --tls --cacert ${caFile}${own('--cert', '--key')}`,
-    curl: ` --cacert ${caFile}${own('--cert', '--key')}`,
-    caskade: ` --tls-ca-file ${caFile}${own('--tls-cert-file', '--tls-key-file')}`,
+    redis: ` --tls --cacert ${caFile}${clientCertFlags('--cert', '--key')}`,
+    curl: ` --cacert ${caFile}${clientCertFlags('--cert', '--key')}`,
+    caskade: ` --tls-ca-file ${caFile}${clientCertFlags('--tls-cert-file', '--tls-key-file')}`,
   }
 }
 
 /** What `caskade server` prints when it is ready. */
-export function startSummary(facts: SummaryFacts): string {
-  const { resp, http, tls, peers, stats } = facts
+export function startSummary(info: StartupInfo): string {
+  const { resp, http, tls, peers, stats } = info
   const isOnlyTls = tls?.closesPlainPorts === true
   const scheme = isOnlyTls ? 'https' : 'http'
-  const base = `${scheme}://${shown(reachable(http.host))}:${http.port}`
+  const base = `${scheme}://${bracketed(reachable(http.host))}:${http.port}`
   const files = isOnlyTls ? tlsFlags(tls) : { redis: '', curl: '', caskade: '' }
   const respHost = reachable(resp.host) === '127.0.0.1' ? '' : ` -h ${reachable(resp.host)}`
-  const password = facts.passwordSet
+  const password = info.passwordSet
     ? { redis: ' --askpass', curl: ' -H "Authorization: Bearer $PASSWORD"', caskade: ' --password-file FILE' }
     : { redis: '', curl: '', caskade: '' }
   const url = base === 'http://127.0.0.1:7380' ? '' : ` --url ${base}`
@@ -63,19 +63,21 @@ export function startSummary(facts: SummaryFacts): string {
       ? 'empty'
       : `about ${stats.keysEstimate.toLocaleString('en-US')} keys, ${bytesText(stats.diskBytes)}`
   const lines = [
-    `Caskade ${facts.version} is ready (process ${facts.pid}).`,
+    `Caskade ${info.version} is ready (process ${info.pid}).`,
     '',
-    `  Redis   ${shown(resp.host)}:${resp.port}${isOnlyTls ? '   with TLS' : ''}`,
-    `  HTTP    ${scheme}://${shown(http.host)}:${http.port}   API: ${base}/openapi.json`,
+    `  Redis   ${bracketed(resp.host)}:${resp.port}${isOnlyTls ? '   with TLS' : ''}`,
+    `  HTTP    ${scheme}://${bracketed(http.host)}:${http.port}   API: ${base}/openapi.json`,
     ...(tls === undefined || isOnlyTls
       ? []
-      : [`  TLS     Redis ${shown(resp.host)}:${tls.ports.resp}, https://${shown(http.host)}:${tls.ports.http}`]),
-    ...Object.entries(facts.sentinelPorts ?? {}).map(
-      ([kind, port]) => `  Sentinel ${shown(resp.host)}:${port}${kind === 'tls' ? '   with TLS' : ''}`,
+      : [
+          `  TLS     Redis ${bracketed(resp.host)}:${tls.ports.resp}, https://${bracketed(http.host)}:${tls.ports.http}`,
+        ]),
+    ...Object.entries(info.sentinelPorts ?? {}).map(
+      ([kind, port]) => `  Sentinel ${bracketed(resp.host)}:${port}${kind === 'tls' ? '   with TLS' : ''}`,
     ),
-    ...(peers === undefined ? [] : [`  nodes   ${shown(peers.host)}:${peers.port}   others join with --join`]),
-    `  data    ${facts.directory}   ${keys}, durability ${facts.durability}`,
-    ...(facts.insecure && !facts.passwordSet
+    ...(peers === undefined ? [] : [`  nodes   ${bracketed(peers.host)}:${peers.port}   others join with --join`]),
+    `  data    ${info.directory}   ${keys}, durability ${info.durability}`,
+    ...(info.insecure && !info.passwordSet
       ? ['  warning: --insecure: everyone who can reach these ports can read and delete all data']
       : []),
     '',
@@ -83,9 +85,9 @@ export function startSummary(facts: SummaryFacts): string {
     '',
     `  redis-cli${respHost} -p ${resp.port}${files.redis}${password.redis} SET greeting hello`,
     `  curl${files.curl}${password.curl} ${base}/api/v1/kv/greeting`,
-    `  ${facts.command} get greeting${url}${files.caskade}${password.caskade}`,
+    `  ${info.command} get greeting${url}${files.caskade}${password.caskade}`,
     '',
-    `Or open ${base} in a browser${facts.passwordSet ? ', with any user name and the password' : ''}.`,
+    `Or open ${base} in a browser${info.passwordSet ? ', with any user name and the password' : ''}.`,
     '',
     'Ctrl-C stops the node. Acknowledged writes are kept.',
     '',

@@ -1,5 +1,5 @@
 import picocolors from 'picocolors'
-import { progressText, transferText } from '../admin/live/transfers.js'
+import { progressText, transferText } from '../admin/live/transfer-tracker.js'
 import { keyText, type RankedKey, type Update } from '../admin/live/update.js'
 import { bytesText, clockText, countText, latencyText } from '../number-text.js'
 import { kindNames } from '../routing/operation-kinds.js'
@@ -31,15 +31,15 @@ export function screenLines({ url, updates, problem, columns, rows, hasColors }:
       ([line]): Line => [line, style],
     )
   const right = `${latest === undefined ? '' : clockText(latest.at)}  q: quit`
-  const parts: Line[][] = [[[`Caskade  ${url}  `.padEnd(columns - right.length) + right, 'bold']]]
-  if (problem !== undefined) parts.push(wrapped(`Trying again: ${problem}`, 'red'))
+  const sections: Line[][] = [[[`Caskade  ${url}  `.padEnd(columns - right.length) + right, 'bold']]]
+  if (problem !== undefined) sections.push(wrapped(`Trying again: ${problem}`, 'red'))
   else if (latest !== undefined)
-    parts.push(
+    sections.push(
       [
         ...wrapped(latest.health.sentences.join(' '), styleOf[latest.health.level]),
         ...latest.transfers.flatMap((each) => wrapped(`${transferText(each)}: ${progressText(each)}`, 'cyan')),
       ],
-      wholeColumns(nodeLines(latest), columns),
+      fitColumns(nodeLines(latest), columns),
       operationLines(updates),
       [
         ...keyLine('Hot keys', latest.hotKeys, (amount) => `${countText(amount)}/s`),
@@ -52,8 +52,8 @@ export function screenLines({ url, updates, problem, columns, rows, hasColors }:
       ]),
     )
   const colors = picocolors.createColors(hasColors)
-  return parts
-    .flatMap((part): Line[] => (part.length === 0 ? [] : [[''], ...part]))
+  return sections
+    .flatMap((section): Line[] => (section.length === 0 ? [] : [[''], ...section]))
     .slice(1, rows + 1)
     .map(([text, style]) => {
       const safe = printable(text)
@@ -71,13 +71,14 @@ function table(titles: string[], [firstRight, lastRight]: [number, number], rows
 }
 
 /** Leaves out the columns of a table that do not fit completely. */
-function wholeColumns(lines: Line[], width: number): Line[] {
+function fitColumns(lines: Line[], width: number): Line[] {
   let end = width
   while (end > 0 && lines.some(([text]) => text.slice(end, end + 2).trim() !== '')) end--
   return lines.map(([text, style]) => [text.slice(0, end), style])
 }
 
-const known = (value: number | undefined, text: (value: number) => string) => (value === undefined ? '–' : text(value))
+const textOrDash = (value: number | undefined, text: (value: number) => string) =>
+  value === undefined ? '–' : text(value)
 
 // Spaces in titles keep the columns in place when figures change.
 
@@ -101,14 +102,14 @@ function nodeLines({ nodes }: Update): Line[] {
     nodes.map(({ node, state, leads, holds, perSecond, residentMemoryBytes, storage, zone, http }) => [
       String(node),
       state,
-      ...[leads, holds, perSecond].map((count) => known(count, countText)),
+      ...[leads, holds, perSecond].map((count) => textOrDash(count, countText)),
       ...[
         storage && residentMemoryBytes,
         storage?.diskBytes,
         storage?.disk?.freeBytes,
         storage?.details['lsm.debtBytes'],
         storage?.details['lsm.cache.bytes'],
-      ].map((bytes) => known(bytes, bytesText)),
+      ].map((bytes) => textOrDash(bytes, bytesText)),
       zone || '–',
       http ?? '–',
     ]),

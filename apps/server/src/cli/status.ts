@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterReport, TaskReport } from '../admin/cluster-schema.js'
-import { layoutSentences } from '../admin/redundancy-summary.js'
+import { layoutMessages } from '../admin/redundancy-summary.js'
 import type { TargetReport } from '../backup/target-state.js'
 import { bytesText, countOf, countText, evictionText, historyText } from '../number-text.js'
 import type { EvictionStats } from '../routing/node-eviction.js'
@@ -73,27 +73,27 @@ function backupRows({
 const tlsText = ({ ports, certificateExpiresAt }: NonNullable<Status['tls']>) =>
   `Redis port ${ports.resp}, HTTP port ${ports.http}, certificate valid until ${timeText(certificateExpiresAt)}`
 
-function nodeText(found: Status): string {
-  const warmupBytesLeft = found.store.details?.['lsm.warmupBytesLeft'] ?? 0
+function nodeText(node: Status): string {
+  const warmupBytesLeft = node.store.details?.['lsm.warmupBytesLeft'] ?? 0
   const table = new Table([{ title: '' }, { title: '' }], Number.POSITIVE_INFINITY)
   return table.rows([
-    ['state', found.ready ? 'ready' : `not ready: ${found.notReadyReasons.join('; ')}`],
-    ['version', found.version],
-    ['process', String(found.pid)],
-    ['up', uptime(found.uptimeSeconds)],
-    ['Redis', `${found.resp.host}:${found.resp.port}`],
-    ['HTTP', `${found.http.host}:${found.http.port}`],
-    ...(found.tls === undefined ? [] : [['TLS', tlsText(found.tls)]]),
-    ['data', found.directory],
-    ['durability', found.durability],
-    ['keys', `about ${countText(found.store.keysEstimate)}`],
-    ['writes', countText(found.store.writes ?? found.store.sequence)],
-    ['disk', bytesText(found.store.diskBytes)],
+    ['state', node.ready ? 'ready' : `not ready: ${node.notReadyReasons.join('; ')}`],
+    ['version', node.version],
+    ['process', String(node.pid)],
+    ['up', uptime(node.uptimeSeconds)],
+    ['Redis', `${node.resp.host}:${node.resp.port}`],
+    ['HTTP', `${node.http.host}:${node.http.port}`],
+    ...(node.tls === undefined ? [] : [['TLS', tlsText(node.tls)]]),
+    ['data', node.directory],
+    ['durability', node.durability],
+    ['keys', `about ${countText(node.store.keysEstimate)}`],
+    ['writes', countText(node.store.writes ?? node.store.sequence)],
+    ['disk', bytesText(node.store.diskBytes)],
     ...(warmupBytesLeft === 0 ? [] : [['warm-up', `${bytesText(warmupBytesLeft)} left to load`]]),
-    ...(found.history === undefined ? [] : [['history', historyText(found.history)]]),
-    ...(found.eviction === undefined ? [] : [['eviction', evictionText(found.eviction)]]),
-    ['memory', `${bytesText(found.residentMemoryBytes)}, ${bytesText(found.store.memoryBytes)} of it for the store`],
-    ...(found.backup === undefined ? [] : backupRows(found.backup)),
+    ...(node.history === undefined ? [] : [['history', historyText(node.history)]]),
+    ...(node.eviction === undefined ? [] : [['eviction', evictionText(node.eviction)]]),
+    ['memory', `${bytesText(node.residentMemoryBytes)}, ${bytesText(node.store.memoryBytes)} of it for the store`],
+    ...(node.backup === undefined ? [] : backupRows(node.backup)),
   ])
 }
 
@@ -124,12 +124,12 @@ function clusterText(report: ClusterReport): string {
     each.state === 'dead' || each.residentMemoryBytes === undefined ? '-' : bytesText(each.residentMemoryBytes),
   ])
   table.fit(rows)
-  const layout = layoutSentences(report).join(' ')
+  const layout = layoutMessages(report).join(' ')
   const members = `${table.header()}${table.rows(rows)}${layout && `\n${layout}\n`}`
   return `${summary.join('\n')}\n\n${members}\nNode ${node}, which has answered:\n\n`
 }
 
-interface Found {
+interface StatusOutput {
   ready: boolean
   /** For people, for programs, and in one line. */
   text: string
@@ -137,7 +137,7 @@ interface Found {
   line: string
 }
 
-async function ask(client: NodeClient, showsAllTasks = false): Promise<Found> {
+async function fetchStatus(client: NodeClient, showsAllTasks = false): Promise<StatusOutput> {
   const [node, cluster] = await Promise.all([
     client.json<Status>('/api/v1/status'),
     client.json<ClusterReport>('/api/v1/cluster'),
@@ -154,16 +154,16 @@ async function ask(client: NodeClient, showsAllTasks = false): Promise<Found> {
 export const status: Command = async (context) => {
   const { config, out } = context
   const client = await NodeClient.from(config)
-  const forPeople = config.text('output') === 'table'
+  const isTable = config.text('output') === 'table'
   try {
-    if (config.boolean('watch') && forPeople && out.isTTY === true) {
+    if (config.boolean('watch') && isTable && out.isTTY === true) {
       await watchOnScreen(client, context)
       return exitCode.ok
     }
     const escaping = escapingOutput(out)
-    if (config.boolean('watch')) await watch(client, escaping, forPeople)
-    const { ready, text, json } = await ask(client, config.boolean('all-tasks'))
-    escaping.write(forPeople ? text : json)
+    if (config.boolean('watch')) await watch(client, escaping, isTable)
+    const { ready, text, json } = await fetchStatus(client, config.boolean('all-tasks'))
+    escaping.write(isTable ? text : json)
     return ready ? exitCode.ok : exitCode.failed
   } finally {
     client.close()
@@ -171,16 +171,16 @@ export const status: Command = async (context) => {
 }
 
 /** For files and pipes: a line for each change, or JSON once a second. */
-async function watch(client: NodeClient, out: Output, forPeople: boolean): Promise<never> {
+async function watch(client: NodeClient, out: Output, isTable: boolean): Promise<never> {
   let before = ''
   for (;;) {
-    const found = await ask(client).catch((error: unknown) => {
+    const result = await fetchStatus(client).catch((error: unknown) => {
       if (error instanceof ConnectionError) return error.message
       throw error
     })
-    const line = typeof found === 'string' ? found : found.line
-    if (!forPeople) {
-      if (typeof found !== 'string') await write(out, found.json)
+    const line = typeof result === 'string' ? result : result.line
+    if (!isTable) {
+      if (typeof result !== 'string') await write(out, result.json)
     } else if (line !== before) {
       await write(out, `${new Date().toLocaleTimeString('en-GB')} ${line}\n`)
       before = line

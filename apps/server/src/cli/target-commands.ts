@@ -32,7 +32,7 @@ const usage = (message: string) => new CliError(exitCode.usage, message)
 
 async function targetOptions(
   { config, args }: CommandContext,
-  stopped: string,
+  stopMessage: string,
 ): Promise<TargetOptions & { signal: AbortSignal }> {
   if (config.resolved.get('s3-endpoint')?.source === 'flag' && !args[0]!.startsWith('s3://'))
     throw usage(`with --s3-endpoint the target is s3://BUCKET/PATH, not ${JSON.stringify(args[0])}`)
@@ -45,7 +45,7 @@ async function targetOptions(
       : keyLinesOf(readSecretFile(path, 'the key file'))
           .map(({ text }) => text)
           .join('\n')
-  return { key, s3: { endpoint: config.optionalText('s3-endpoint') }, signal: stopSignal(stopped) }
+  return { key, s3: { endpoint: config.optionalText('s3-endpoint') }, signal: stopSignal(stopMessage) }
 }
 
 function print({ config, out }: CommandContext, result: object, lines: readonly string[]): void {
@@ -129,17 +129,17 @@ const ageLines = (multiMasterAt: Date | undefined, at: Date | undefined): string
   multiMasterAt && at ? [multiMasterAgeText(multiMasterAt.getTime(), at.getTime())] : []
 
 export const list: Command = async (context) => {
-  const found = await listBackup(context.args[0]!, await targetOptions(context, 'stopped'))
-  print(context, found, [
-    ...found.spans.map(({ from, to }) => `restorable from ${from.toISOString()} to ${to.toISOString()}`),
-    ...found.unsure.map(
+  const listing = await listBackup(context.args[0]!, await targetOptions(context, 'stopped'))
+  print(context, listing, [
+    ...listing.spans.map(({ from, to }) => `restorable from ${from.toISOString()} to ${to.toISOString()}`),
+    ...listing.unsure.map(
       ({ from, to }) =>
         `not exact between ${from.toISOString()} and ${to.toISOString()}: a clock was wrong, or writes were lost`,
     ),
-    ...ageLines(found.multiMasterAt, found.spans.at(-1)?.to).map((line) => `any ${line}`),
-    `${countOf(found.bases.length, 'base')}; last proven: ${found.provenAt?.toISOString() ?? 'never'}`,
+    ...ageLines(listing.multiMasterAt, listing.spans.at(-1)?.to).map((line) => `any ${line}`),
+    `${countOf(listing.bases.length, 'base')}; last proven: ${listing.provenAt?.toISOString() ?? 'never'}`,
   ])
-  return found.spans.length > 0 ? exitCode.ok : exitCode.failed
+  return listing.spans.length > 0 ? exitCode.ok : exitCode.failed
 }
 
 export const prune: Command = async (context) => {
@@ -176,7 +176,7 @@ export const verify: Command = async (context) => {
 }
 
 /** A time without a zone would mean another moment on each machine. */
-function momentFrom(text: string): Date {
+function parseTimestamp(text: string): Date {
   const [, day] = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d{1,3})?)?(?:Z|[+-]\d\d:\d\d)$/.exec(text) ?? []
   const at = new Date(text.replace(' ', 'T'))
   // `Date` would take the 30th of February for a day in March.
@@ -194,7 +194,7 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
   if (isFlag('url') && isFlag('data-dir')) throw usage('restore either to --data-dir or to --url')
   const at = config.optionalText('at')
   const options = {
-    at: at === undefined ? undefined : momentFrom(at),
+    at: at === undefined ? undefined : parseTimestamp(at),
     ...(await targetOptions(context, 'stopped: the same command goes on')),
     jobs: config.optionalNumber('jobs'),
     inexact: config.boolean('inexact'),

@@ -32,6 +32,6 @@ export function escapingOutput(out: Output): Output {
   }
 }
 
-export function warn(err: Parameters<typeof escapingOutput>[0], sentences: readonly string[]): void {
-  for (const sentence of sentences) escapingOutput(err).write(`warning: ${sentence}\n`)
+export function warn(err: Parameters<typeof escapingOutput>[0], messages: readonly string[]): void {
+  for (const message of messages) escapingOutput(err).write(`warning: ${message}\n`)
 }

@@ -2,7 +2,7 @@ import { highestProtocol } from '@caskade/cluster'
 import type { UpgradeReport } from '../admin/members/member-schema.js'
 import type { Command, CommandContext } from './command-context.js'
 import { CliError, type ExitCode, exitCode } from './exit-code.js'
-import { type Ask, NodeClient } from './node-client.js'
+import { type HttpRequest, NodeClient } from './node-client.js'
 import { Table } from './table.js'
 
 export const status: Command = (context) => run(context, { path: '/api/v1/cluster/upgrade' }, statusText)
@@ -12,24 +12,24 @@ export const finish: Command = (context) =>
 
 async function run(
   { config, out }: CommandContext,
-  ask: Ask,
+  request: HttpRequest,
   textOf: (report: UpgradeReport) => string,
 ): Promise<ExitCode> {
   const client = await NodeClient.from(config)
   try {
-    const { status, body } = await client.ask({ ...ask, accept: [404] })
-    if (status === 404) throw oldRelease(client)
+    const { status, body } = await client.ask({ ...request, accept: [404] })
+    if (status === 404) throw oldReleaseError(client)
     const report: UpgradeReport = JSON.parse(body.toString())
     out.write(config.text('output') === 'table' ? textOf(report) : `${body}\n`)
     // Such a node takes the protocol of its own release for the last one.
-    if (ask.method === 'POST' && report.highest < highestProtocol) throw oldRelease(client)
+    if (request.method === 'POST' && report.highest < highestProtocol) throw oldReleaseError(client)
     return exitCode.ok
   } finally {
     client.close()
   }
 }
 
-const oldRelease = ({ url }: NodeClient): CliError =>
+const oldReleaseError = ({ url }: NodeClient): CliError =>
   new CliError(
     exitCode.failed,
     `${url.origin} still runs an old release: restart it with the new one, or name another node with --url`,

@@ -6,7 +6,7 @@ import { NodeClient } from './node-client.js'
 import { Table } from './table.js'
 import { printable } from './terminal-text.js'
 
-interface UserAnswer {
+interface UserResponse {
   name: string
   isOn: boolean
   passwords: number
@@ -17,15 +17,15 @@ interface UserAnswer {
 const pathOf = ({ args: [name] }: CommandContext) => `/api/v1/users/${encodeURIComponent(name!)}`
 
 const withClient =
-  (run: (context: CommandContext, client: NodeClient) => Promise<[answer: object, forPeople: string]>): Command =>
+  (run: (context: CommandContext, client: NodeClient) => Promise<[response: object, tableText: string]>): Command =>
   async (context): Promise<ExitCode> => {
     const client = await NodeClient.from(context.config)
-    const [answer, forPeople] = await run(context, client).finally(() => client.close())
-    context.out.write(context.config.text('output') === 'table' ? forPeople : `${JSON.stringify(answer)}\n`)
+    const [response, tableText] = await run(context, client).finally(() => client.close())
+    context.out.write(context.config.text('output') === 'table' ? tableText : `${JSON.stringify(response)}\n`)
     return exitCode.ok
   }
 
-function userTable(users: readonly UserAnswer[]): string {
+function userTable(users: readonly UserResponse[]): string {
   const table = new Table(
     ['NAME', 'STATE', 'PASSWORDS', 'RIGHTS'].map((title) => ({ title })),
     Number.POSITIVE_INFINITY,
@@ -41,8 +41,8 @@ function userTable(users: readonly UserAnswer[]): string {
 }
 
 export const list: Command = withClient(async (_context, client) => {
-  const answer = await client.json<{ users: UserAnswer[] }>('/api/v1/users')
-  return [answer, userTable(answer.users)]
+  const response = await client.json<{ users: UserResponse[] }>('/api/v1/users')
+  return [response, userTable(response.users)]
 })
 
 export const put: Command = withClient(async (context, client) => {
@@ -51,12 +51,12 @@ export const put: Command = withClient(async (context, client) => {
   const file = context.config.optionalText('new-password-file')
   const hasPassword = file !== undefined || /(^|\s)([>#]|nopass(\s|$))/i.test(rules)
   const needsPassword = !hasPassword && (await client.ask({ path, accept: [404] })).status === 404
-  const made = needsPassword ? randomBytes(24).toString('hex') : undefined
-  const body = JSON.stringify({ rules, password: file === undefined ? made : readPasswordFile(file).password })
-  const answer = await client.ask({ method: 'PUT', path, headers: { 'content-type': 'application/json' }, body })
-  const user: UserAnswer = JSON.parse(answer.body.toString())
-  const note = made === undefined ? '' : `Its password is shown only now: ${made}\n`
-  return [{ ...user, password: made }, userTable([user]) + note]
+  const generated = needsPassword ? randomBytes(24).toString('hex') : undefined
+  const body = JSON.stringify({ rules, password: file === undefined ? generated : readPasswordFile(file).password })
+  const response = await client.ask({ method: 'PUT', path, headers: { 'content-type': 'application/json' }, body })
+  const user: UserResponse = JSON.parse(response.body.toString())
+  const notice = generated === undefined ? '' : `Its password is shown only now: ${generated}\n`
+  return [{ ...user, password: generated }, userTable([user]) + notice]
 })
 
 export const del: Command = withClient(async (context, client) => {

@@ -7,21 +7,21 @@ import { addressText } from '@caskade/cluster'
 import { countOf } from '../number-text.js'
 import type { Command, CommandContext } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
-import { answerMsMax, succeedsWithin } from './verify/load.js'
+import { responseTimeoutMs, succeedsWithin } from './verify/load.js'
 import { outcomeOf, verdictText } from './verify/verdict-text.js'
 import { Verification } from './verify/verification.js'
 import { WatchedCluster } from './verify/watched-cluster.js'
 
-const lookMs = 1000
+const pollMs = 1000
 /** Before a fault the cluster must have been complete so often in a row: nodes need time to notice the last one. */
-const looksBeforeFault = 3
-const returnMsMax = 60_000
+const healthyPollsBeforeFault = 3
+const recoveryTimeoutMs = 60_000
 
 export const verify: Command = async (context) => {
   const { config, out, err } = context
   const cluster = await WatchedCluster.from(config)
-  if (!cluster.isComplete) await untilComplete(cluster, context)
-  await reachAll(cluster)
+  if (!cluster.isHealthy) await untilHealthy(cluster, context)
+  await checkReachable(cluster)
   const verification = new Verification(cluster, { seed: randomInt(2 ** 32) })
   const interrupt = new AbortController()
   const onInterrupt = () => interrupt.abort()
@@ -29,12 +29,12 @@ export const verify: Command = async (context) => {
   const { length: nodes } = cluster.nodes()
   try {
     if (nodes > 1) await verification.addStrongBucket()
-    if (config.boolean('multi-master') && nodes >= 3) await verification.addMultiMaster(await cluster.copies())
+    if (config.boolean('multi-master') && nodes >= 3) await verification.addMultiMaster(await cluster.replicaCount())
     await verification.addChangeStream()
     err.write(`Clients use ${countOf(nodes, 'node')} for ${countOf(config.number('seconds'), 'second')}.\n`)
     const faults = await watch(cluster, verification, context, interrupt.signal)
     await verification.stop()
-    if (!(await cluster.refresh())) await untilComplete(cluster, context)
+    if (!(await cluster.refresh())) await untilHealthy(cluster, context)
     const verdict = await verification.check()
     const outcome = outcomeOf(verdict)
     const report = { outcome, faults, ...verdict, late: verdict.late.length, availability: verdict.availability.all }
@@ -47,15 +47,15 @@ export const verify: Command = async (context) => {
   }
 }
 
-async function untilComplete(cluster: WatchedCluster, { err }: CommandContext): Promise<void> {
+async function untilHealthy(cluster: WatchedCluster, { err }: CommandContext): Promise<void> {
   err.write('Waiting until all nodes are alive and have their copies.\n')
-  if (!(await succeedsWithin(returnMsMax, () => cluster.refresh(), lookMs)))
+  if (!(await succeedsWithin(recoveryTimeoutMs, () => cluster.refresh(), pollMs)))
     throw new CliError(exitCode.failed, 'no verdict, because nodes or copies are missing: see "caskade status"')
 }
 
-async function reachAll(cluster: WatchedCluster): Promise<void> {
+async function checkReachable(cluster: WatchedCluster): Promise<void> {
   for (const { number, resp } of cluster.nodes()) {
-    const client = await RespClient.connect(resp.port, resp.host, answerMsMax(cluster), cluster.tls).catch(
+    const client = await RespClient.connect(resp.port, resp.host, responseTimeoutMs(cluster), cluster.tls).catch(
       ({ message }: Error) => {
         throw new CliError(
           exitCode.cannotConnect,
@@ -76,16 +76,16 @@ async function watch(
 ): Promise<number> {
   const command = context.config.optionalText('chaos')
   const endsAt = performance.now() + context.config.number('seconds') * 1000
-  let [faults, completeLooks] = [0, looksBeforeFault]
+  let [faults, healthyPolls] = [0, healthyPollsBeforeFault]
   while (performance.now() < endsAt && !signal.aborted) {
-    await delay(lookMs)
-    completeLooks = (await cluster.refresh()) ? completeLooks + 1 : 0
-    if (command === undefined || completeLooks < looksBeforeFault || signal.aborted) continue
+    await delay(pollMs)
+    healthyPolls = (await cluster.refresh()) ? healthyPolls + 1 : 0
+    if (command === undefined || healthyPolls < healthyPollsBeforeFault || signal.aborted) continue
     await causeFault(command, cluster, verification, context)
     faults++
-    completeLooks = 0
+    healthyPolls = 0
     // So that the nodes notice it, also if the time is over.
-    await delay(lookMs)
+    await delay(pollMs)
   }
   return faults
 }
@@ -104,7 +104,7 @@ async function causeFault(
     NODE_PID: `${await cluster.pidOf(node)}`,
   }
   err.write(`Running the --chaos command for node ${node.number}.\n`)
-  pace.hurry(lookMs)
+  pace.hurry(pollMs)
   const child = spawn(command, { shell: true, env: { ...process.env, ...variables }, stdio: ['ignore', 2, 2] })
   const [code, signal] = await once(child, 'exit')
   if (code !== 0 && signal !== 'SIGINT')

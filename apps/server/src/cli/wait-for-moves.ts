@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterReport } from '../admin/cluster-schema.js'
-import type { Moves } from '../admin/members/member-schema.js'
+import type { MovesReport } from '../admin/members/member-schema.js'
 import { nodeNames } from '../admin/node-names.js'
 import { countText, durationText } from '../number-text.js'
 import type { CommandContext } from './command-context.js'
@@ -17,7 +17,7 @@ export async function waitForMoves(nodes: NodeClient[], { err }: CommandContext)
   let total = 0
   let shownAtMs = 0
   for (let pauseMs = pauseMinMs; ; await sleep(pauseMs), pauseMs = Math.min(pauseMaxMs, pauseMs * 1.2)) {
-    const { moves, summary } = await askAny(nodes)
+    const { moves, summary } = await fetchMoves(nodes)
     const elapsedMs = performance.now() - startedAtMs
     if (err.isTTY === true) err.write('\r\x1b[K')
     if (moves.done) return `Done after ${durationText(elapsedMs)}.\n${summary.join('\n')}\n`
@@ -31,10 +31,10 @@ export async function waitForMoves(nodes: NodeClient[], { err }: CommandContext)
 }
 
 /** A node may end meanwhile, for example because it is the one that is removed. Then the next one is asked. */
-async function askAny(nodes: NodeClient[]): Promise<{ moves: Moves; summary: string[] }> {
+async function fetchMoves(nodes: NodeClient[]): Promise<{ moves: MovesReport; summary: string[] }> {
   for (let failures = 1; ; failures++) {
     try {
-      const moves = await nodes[0]!.json<Moves>('/api/v1/cluster/moves')
+      const moves = await nodes[0]!.json<MovesReport>('/api/v1/cluster/moves')
       return { moves, summary: moves.done ? (await nodes[0]!.json<ClusterReport>('/api/v1/cluster')).summary : [] }
     } catch (error) {
       if (failures === nodes.length) throw error
@@ -43,12 +43,16 @@ async function askAny(nodes: NodeClient[]): Promise<{ moves: Moves; summary: str
   }
 }
 
-export function progressText({ copiesLeft, surplusCopies, waitsFor }: Moves, total: number, elapsedMs: number): string {
+export function progressText(
+  { copiesLeft, surplusCopies, waitsFor }: MovesReport,
+  total: number,
+  elapsedMs: number,
+): string {
   if (waitsFor.length > 0) return `Waiting for dead ${nodeNames(waitsFor)} to be started again, or to be removed.`
   if (copiesLeft === 0 && surplusCopies !== undefined)
     return `Dropping surplus copies of partitions: ${countText(surplusCopies)} left.`
   if (copiesLeft === 0) return 'The copies are complete. The partitions are changing their owners.'
-  const part = 1 - copiesLeft / total
-  const left = part > 0.02 ? `, about ${durationText(Math.max(1000, elapsedMs / part - elapsedMs))} left` : ''
-  return `Copying: ${Math.floor(100 * part)} % of ${countText(total)} copies of partitions${left}.`
+  const fraction = 1 - copiesLeft / total
+  const left = fraction > 0.02 ? `, about ${durationText(Math.max(1000, elapsedMs / fraction - elapsedMs))} left` : ''
+  return `Copying: ${Math.floor(100 * fraction)} % of ${countText(total)} copies of partitions${left}.`
 }

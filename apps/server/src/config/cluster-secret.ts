@@ -2,7 +2,7 @@ import type { PeerSecret } from '@caskade/cluster'
 import { gates } from '@caskade/cluster/internal'
 import { ConfigError } from './config-error.js'
 import type { Config } from './resolve-config.js'
-import { isMarkedWord, readSecretFile } from './secret-file.js'
+import { isHashPrefixedWord, readSecretFile } from './secret-file.js'
 
 /** What the nodes of a cluster prove to each other, in place of the password of the clients. */
 export interface ClusterSecret {
@@ -64,7 +64,7 @@ export function commentWarnings({ clusterSecret }: Pick<Secrets, 'clusterSecret'
     warnings.push(
       'a cluster secret has a blank or begins with #: a comment needs a line of its own that begins with "# "',
     )
-  if (clusterSecret?.formerSecrets?.some(isMarkedWord))
+  if (clusterSecret?.formerSecrets?.some(isHashPrefixedWord))
     warnings.push(
       'a word that begins with # is passed over in the cluster secret file, because another line has a secret',
     )

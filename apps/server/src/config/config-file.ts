@@ -27,15 +27,15 @@ const causes: Partial<Record<YAMLError['code'], string>> = {
 const otherCause = 'write each setting as "name: value", and put a value with special characters in single quotes'
 
 /** Marks of other formats, which YAML takes for text until something else goes wrong. */
-const foreign: [RegExp, string][] = [
+const foreignSyntax: [RegExp, string][] = [
   [/^```/m, 'remove the lines with ```, which belong to Markdown'],
   [/\/[/*](?<=^[ \t]*..)/m, 'a comment begins with #'],
   [/\u00A0(?<=^[\w" \t-]*:?.)/m, 'this is a no-break space, as web pages have them: type a usual one'],
 ]
 
-function explain({ pos, code }: YAMLError, document: Document, text: string): { offset: number; cause: string } {
-  for (const [pattern, cause] of foreign) if (pattern.test(text)) return { offset: text.search(pattern), cause }
-  let found = { offset: pos[0], cause: causes[code] ?? otherCause }
+function explainError({ pos, code }: YAMLError, document: Document, text: string): { offset: number; cause: string } {
+  for (const [pattern, cause] of foreignSyntax) if (pattern.test(text)) return { offset: text.search(pattern), cause }
+  let result = { offset: pos[0], cause: causes[code] ?? otherCause }
   // The library names the place where it has given up looking for the closing quote.
   visit(document, {
     Scalar(_, { type, range }) {
@@ -45,10 +45,10 @@ function explain({ pos, code }: YAMLError, document: Document, text: string): { 
         range?.[1] === pos[0] &&
         !/^(["']).*\1$/s.test(text.slice(range[0], range[1]))
       )
-        found = { offset: range[0], cause: 'this quote is not closed' }
+        result = { offset: range[0], cause: 'this quote is not closed' }
     },
   })
-  return found
+  return result
 }
 
 /** All settings together need about a tenth. The parser is far too slow for a file of data. */
@@ -73,13 +73,13 @@ export function parseConfigFile(path: string, text: string, environment: Environ
   checkLength(path, text)
   const lineCounter = new LineCounter()
   const document = parseDocument(text, { lineCounter, prettyErrors: false })
-  const place = (offset: number) => {
+  const location = (offset: number) => {
     const { line, col } = lineCounter.linePos(offset)
     return `line ${line}, column ${col}`
   }
   for (const error of document.errors) {
-    const { offset, cause } = explain(error, document, text)
-    throw new ConfigError(`${path} is neither YAML nor JSON: ${place(offset)}: ${cause}`)
+    const { offset, cause } = explainError(error, document, text)
+    throw new ConfigError(`${path} is neither YAML nor JSON: ${location(offset)}: ${cause}`)
   }
   const { contents } = document
   // `resolveConfig` refuses all but an object.
@@ -93,7 +93,7 @@ export function parseConfigFile(path: string, text: string, environment: Environ
       return [name, setting && settingValue(setting, value, text, environment, contents.flow === true)]
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error
-      throw new ConfigError(`${path}, ${place((value ?? key).range[0])}: ${name} ${error.message}`)
+      throw new ConfigError(`${path}, ${location((value ?? key).range[0])}: ${name} ${error.message}`)
     }
   })
   return Object.fromEntries(members)
@@ -115,7 +115,7 @@ function settingValue(
   const isText = setting.type === 'text' || setting.type === 'path'
   const written = text.slice(node.range[0], node.range[1])
   if (node.value === null)
-    return nothing(setting, written, isText && /^[ \t]*#\S/.test(text.slice(node.range[1])), isJson)
+    return emptyValue(setting, written, isText && /^[ \t]*#\S/.test(text.slice(node.range[1])), isJson)
   if (typeof node.value !== 'string') return isText ? node.source : node.value
   if (setting.secret === true && node.type === 'PLAIN' && written.includes('\n'))
     throw new ConfigError('goes on in the next line, which is indented: put it in quotes, on one line')
@@ -123,7 +123,7 @@ function settingValue(
 }
 
 /** A setting without a value is unset, unless that looks like an accident. */
-function nothing(setting: Setting, written: string, hasHash: boolean, isJson: boolean): undefined {
+function emptyValue(setting: Setting, written: string, hasHash: boolean, isJson: boolean): undefined {
   if (written === '' && (setting.secret === true || hasHash))
     throw new ConfigError('is empty; put a value that begins with # in quotes')
   if (setting.secret === true && !isJson)

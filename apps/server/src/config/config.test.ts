@@ -2,7 +2,7 @@ import { chmod, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { temporaryDirectory } from '../testing/test-node.js'
-import { loadConfig, openPasswordFiles, passwordFrom } from './load-config.js'
+import { loadConfig, passwordFrom, worldAccessibleSecretFiles } from './load-config.js'
 import { nearestName } from './nearest-name.js'
 import { nodeConfigFrom } from './node-config.js'
 import { Config, resolveConfig } from './resolve-config.js'
@@ -173,7 +173,7 @@ describe('files', () => {
     for (const mode of [0o440, 0o444, 0o644, 0o640, 0o600]) {
       await chmod(path, mode)
       expect(await passwordFrom(config())).toBe('secret word')
-      expect(await openPasswordFiles(config())).toEqual(mode & 0o004 ? [path] : [])
+      expect(await worldAccessibleSecretFiles(config())).toEqual(mode & 0o004 ? [path] : [])
     }
     await expect(passwordFrom(config({ password: 'x' }))).rejects.toThrow('both password and password-file')
     await writeFile(path, '\n')

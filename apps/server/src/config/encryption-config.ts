@@ -44,8 +44,8 @@ async function outputOf(command: string): Promise<string> {
     (error: Error) => {
       child.kill('SIGKILL')
       child.stdout.destroy()
-      const why = error.name === 'AbortError' ? `it has not ended after ${commandTimeoutMs / 1000} s` : error.message
-      throw new ConfigError(`encryption-key-command has failed: ${why}`)
+      const reason = error.name === 'AbortError' ? `it has not ended after ${commandTimeoutMs / 1000} s` : error.message
+      throw new ConfigError(`encryption-key-command has failed: ${reason}`)
     },
   )
   if (code !== 0)

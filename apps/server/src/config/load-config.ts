@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises'
 import { ConfigError } from './config-error.js'
 import { Config, resolveConfig } from './resolve-config.js'
-import { isMarkedWord, readSecretFile } from './secret-file.js'
+import { isHashPrefixedWord, readSecretFile } from './secret-file.js'
 import { type Environment, expandHome } from './setting-text.js'
 import { readTextFile } from './text-file.js'
 
@@ -35,7 +35,7 @@ export function readPasswordFile(path: string, name = 'password'): GivenPassword
   const { secrets, comments } = readSecretFile(path, 'the password file')
   const first = [secrets[0], comments[0]].find((line) => line?.number === 1)?.text
   if (first === undefined) throw new ConfigError(`${path} has no password on its first line`)
-  const password = isMarkedWord(first) ? first : secrets[0]?.text
+  const password = isHashPrefixedWord(first) ? first : secrets[0]?.text
   if (password === undefined) throw new ConfigError(`${path} has only comments: add a line with the ${name}`)
   checkPassword(password, `the ${name} in ${path}`)
   return { password, ...(password !== first && { formerPassword: first }) }
@@ -69,7 +69,7 @@ export async function passwordWarnings(
   config: Config,
   passwords: Partial<Record<(typeof passwordNames)[number], string | undefined>>,
 ): Promise<string[]> {
-  const warnings = (await openPasswordFiles(config)).map(
+  const warnings = (await worldAccessibleSecretFiles(config)).map(
     (path) => `all users of this machine have access to ${path}: unless it is in a container, run "chmod o-rw ${path}"`,
   )
   for (const name of passwordNames) {
@@ -86,7 +86,7 @@ export async function passwordWarnings(
  * The password files to which all users of the machine have access. That is no error: Kubernetes, Docker and systemd
  * choose the mode of a secret, on a mount that cannot be changed.
  */
-export async function openPasswordFiles(config: Config): Promise<string[]> {
+export async function worldAccessibleSecretFiles(config: Config): Promise<string[]> {
   if (process.platform === 'win32') return []
   const paths = [...passwordNames, ...(['cluster-secret', 'tls-key', 'encryption-key'] as const)].map((name) =>
     config.optionalText(`${name}-file`),

@@ -25,7 +25,8 @@ export const readPem = (path: string | undefined, flag: string): string | undefi
  */
 export function readPems(paths: PemPaths, flag = '--tls'): Pems {
   const pems = readMatchingPems(paths, flag)
-  if (pems.cert !== undefined) expectOf(() => createSecureContext(pems), `${paths.certFile} cannot be used for TLS`)
+  if (pems.cert !== undefined)
+    orConfigError(() => createSecureContext(pems), `${paths.certFile} cannot be used for TLS`)
   return pems
 }
 
@@ -43,14 +44,14 @@ export function readMatchingPems({ certFile, keyFile, caFile }: PemPaths, flag =
     [certFile, pems.cert],
     [caFile, pems.ca],
   ])
-    if (text !== undefined) expectOf(() => new X509Certificate(text), `${path} has no certificate in PEM format`)
+    if (text !== undefined) orConfigError(() => new X509Certificate(text), `${path} has no certificate in PEM format`)
   if (pems.cert === undefined) return pems
   const { key } = pems
-  const isOwn = expectOf(
+  const keyMatches = orConfigError(
     () => new X509Certificate(pems.cert!).checkPrivateKey(createPrivateKey(key!)),
     `${keyFile} has no private key in PEM format, or one with a passphrase`,
   )
-  if (!isOwn) throw new ConfigError(`${keyFile} is not the key of the certificate in ${certFile}`)
+  if (!keyMatches) throw new ConfigError(`${keyFile} is not the key of the certificate in ${certFile}`)
   return pems
 }
 
@@ -63,19 +64,19 @@ function timeProblems(pem: string | undefined, nowMs: number): (string | undefin
   })
 }
 
-/** @throws ConfigError if the times of `next` would make connections fail now, so that `used` should stay */
-export function checkRenewal(used: Pems, next: Pems, { certFile, caFile }: PemPaths, nowMs: number): void {
-  const [own, ...issuers] = next.cert === used.cert ? [] : timeProblems(next.cert, nowMs)
-  if (own !== undefined) throw new ConfigError(`the certificate in ${certFile} ${own}`)
-  const ofIssuer = issuers.find(Boolean)
+/** @throws ConfigError if the times of `next` would make connections fail now, so that `current` should stay */
+export function checkRenewal(current: Pems, next: Pems, { certFile, caFile }: PemPaths, nowMs: number): void {
+  const [leafProblem, ...issuers] = next.cert === current.cert ? [] : timeProblems(next.cert, nowMs)
+  if (leafProblem !== undefined) throw new ConfigError(`the certificate in ${certFile} ${leafProblem}`)
+  const issuerProblem = issuers.find(Boolean)
   // A chain may have a certificate that nobody needs. That must not keep one in use that is no better.
-  if (ofIssuer !== undefined && !timeProblems(used.cert, nowMs).some(Boolean))
-    throw new ConfigError(`an authority in ${certFile} ${ofIssuer}`)
-  const trusted = next.ca === used.ca ? [] : timeProblems(next.ca, nowMs)
+  if (issuerProblem !== undefined && !timeProblems(current.cert, nowMs).some(Boolean))
+    throw new ConfigError(`an authority in ${certFile} ${issuerProblem}`)
+  const trusted = next.ca === current.ca ? [] : timeProblems(next.ca, nowMs)
   if (trusted.length > 0 && trusted.every(Boolean)) throw new ConfigError(`the authority in ${caFile} ${trusted[0]}`)
 }
 
-function expectOf<T>(run: () => T, otherwise: string): T {
+function orConfigError<T>(run: () => T, otherwise: string): T {
   try {
     return run()
   } catch (error) {

@@ -19,27 +19,27 @@ export function renewedCredentials(
 ): () => Credentials {
   const path = config.optionalText(`${name}-file`)
   const password = renewed(first.password, [path], () => readPasswordFile(path!).password)
-  const tls = renewed(first.tls, first.tls === undefined ? [] : Object.values(pemPaths), (used) => {
+  const tls = renewed(first.tls, first.tls === undefined ? [] : Object.values(pemPaths), (current) => {
     const next = readPems(pemPaths)
-    checkRenewal(used!, next, pemPaths, Date.now())
+    checkRenewal(current!, next, pemPaths, Date.now())
     return next
   })
   return () => ({ password: password(), tls: tls() })
 }
 
-function renewed<T>(first: T, paths: readonly (string | undefined)[], read: (used: T) => T): () => T {
-  let used = first
-  let usedStamp = ''
+function renewed<T>(first: T, paths: readonly (string | undefined)[], read: (current: T) => T): () => T {
+  let current = first
+  let currentStamp = ''
   return () => {
     try {
       const files = paths.flatMap((path) => (path === undefined ? [] : statSync(path)))
       const stamp = files.map(({ ino, size, ctimeMs }) => `${ino} ${size} ${ctimeMs}`).join()
       // A pipe can be read only once.
-      if (stamp !== usedStamp && files.every((file) => file.isFile())) used = read(used)
-      usedStamp = stamp
+      if (stamp !== currentStamp && files.every((file) => file.isFile())) current = read(current)
+      currentStamp = stamp
     } catch {
       // The files are being replaced, or are not valid yet. The next call looks again.
     }
-    return used
+    return current
   }
 }

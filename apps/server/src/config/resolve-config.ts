@@ -1,6 +1,6 @@
 import { ConfigError } from './config-error.js'
 import { nearestName } from './nearest-name.js'
-import { meantText } from './setting-text.js'
+import { normalizeText } from './setting-text.js'
 import { describeType, parseSetting, type SettingValue } from './setting-type.js'
 import { type Setting, type SettingName, settingNamed, settings, variableOf } from './settings.js'
 
@@ -89,7 +89,7 @@ export function resolveConfig(inputs: ConfigInputs): ResolvedConfig {
     const parsed = parseSetting(type, isList ? input.join(',') : input)
     const where = source === 'file' ? `${from}: ${name}` : from
     const isText = typeof parsed === 'string' && (type === 'text' || type === 'path')
-    const value = isText ? meantText(setting, parsed, source, where) : parsed
+    const value = isText ? normalizeText(setting, parsed, source, where) : parsed
     const { min, max } = setting as Setting
     if (value === undefined) {
       const shown = 'secret' in setting ? '(hidden)' : JSON.stringify(input)

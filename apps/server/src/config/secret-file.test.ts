@@ -11,14 +11,14 @@ import type { Config } from './resolve-config.js'
 
 const [secret, other] = ['a1'.repeat(32), 'b2'.repeat(32)]
 const comment = 'This file is managed by a tool. Do not edit.'
-const ofWindows = (text: string): string => `\uFEFF${text.replaceAll('\n', '\r\n')}`
+const asWindowsText = (text: string): string => `\uFEFF${text.replaceAll('\n', '\r\n')}`
 const savings: readonly ((text: string) => string | Buffer)[] = [
   (text) => text,
   (text) => text.replaceAll('\n', '\r'),
-  ofWindows,
-  (text) => text.replace(/.*\n/g, ofWindows),
-  (text) => Buffer.from(ofWindows(text), 'utf16le'),
-  (text) => Buffer.from(ofWindows(text), 'utf16le').swap16(),
+  asWindowsText,
+  (text) => text.replace(/.*\n/g, asWindowsText),
+  (text) => Buffer.from(asWindowsText(text), 'utf16le'),
+  (text) => Buffer.from(asWindowsText(text), 'utf16le').swap16(),
 ]
 
 async function configWith(setting: string, content: string | Buffer): Promise<Config> {

@@ -19,7 +19,7 @@ export interface SecretLines {
 const isSurelyComment = (text: string): boolean => /^(?:#+|;+|\/\/+|--)\s|^#[#=*_-]*$/.test(text)
 
 /** Such as `#x7Gq`: a generated secret, or one that was commented out. */
-export const isMarkedWord = (text: string): boolean => /^#\S+$/.test(text) && !isSurelyComment(text)
+export const isHashPrefixedWord = (text: string): boolean => /^#\S+$/.test(text) && !isSurelyComment(text)
 
 /** A secret may begin with `#`. Such a line counts only if no other line looks more like a secret. */
 export function secretLinesOf(content: string): SecretLines {
@@ -29,7 +29,7 @@ export function secretLinesOf(content: string): SecretLines {
     .filter(({ text }) => text !== '')
   const possible = lines.filter(({ text }) => !isSurelyComment(text))
   const unmarked = possible.filter(({ text }) => !text.startsWith('#'))
-  const words = possible.filter(({ text }) => isMarkedWord(text))
+  const words = possible.filter(({ text }) => isHashPrefixedWord(text))
   const secrets = [unmarked, words].find(({ length }) => length > 0) ?? possible
   const taken = new Set(secrets)
   return { secrets, comments: lines.filter((line) => !taken.has(line)) }

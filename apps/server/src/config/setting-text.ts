@@ -16,8 +16,8 @@ export function expandVariables(text: string, environment: Environment): string 
   const orLiteral = 'if it is meant as it stands, put it in single quotes'
   if (/^(?:\$[A-Z_][A-Z\d_]*|\$\(\w+\)|\$env:\w+|%\w+%)(?:$|[\\/])/.test(text))
     throw new ConfigError(`looks like a variable: write that as \${NAME}, or ${orLiteral}`)
-  return text.replace(/\$(\$?)\{([^}]*)\}/g, (whole, isEscaped: string, inside: string) => {
-    if (isEscaped !== '') return whole.slice(1)
+  return text.replace(/\$(\$?)\{([^}]*)\}/g, (match, isEscaped: string, inside: string) => {
+    if (isEscaped !== '') return match.slice(1)
     const [, name, fallback] = /^([A-Za-z_]\w*)(?::-(.*))?$/s.exec(inside) ?? []
     if (name === undefined) throw new ConfigError(`has \${ without the name of a variable: ${orLiteral}`)
     const value = environment[name]?.replace(/[\r\n]+$/, '') || fallback
@@ -34,7 +34,7 @@ export function expandHome(path: string): string {
 }
 
 /** The value of a setting of the type text or path. `where` names it in errors, which never show the value. */
-export function meantText(setting: Setting, given: string, source: string, where: string): string {
+export function normalizeText(setting: Setting, given: string, source: string, where: string): string {
   if (isVerbatim(setting)) return given
   // From `echo secret | base64`, a file of variables with CRLF, or a block of YAML.
   const text = given.replace(/^\uFEFF|[\r\n]+$/g, '')

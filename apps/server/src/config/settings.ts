@@ -53,7 +53,7 @@ const clients = [
   'upgrade finish',
 ] as const
 /** What needs the address and the password of a node. */
-const connecting = [
+const connectingCommands = [
   ...clients,
   'bucket list',
   'bucket put',
@@ -65,11 +65,21 @@ const connecting = [
   'check',
   'compact',
 ] as const
-const ofTargets = ['backup run', 'backup list', 'backup verify', 'backup prune', 'restore'] as const
-const ofSources = ['import', 'compare'] as const
-const ofKeys = ['key status', 'key rewrite'] as const
-const withFiles = ['server', 'check', 'compact', 'repair', 'dump', 'convert', 'backup', 'restore', ...ofKeys] as const
-const serverAndClients = [...server, ...connecting] as const
+const backupTargetCommands = ['backup run', 'backup list', 'backup verify', 'backup prune', 'restore'] as const
+const redisSourceCommands = ['import', 'compare'] as const
+const keyCommands = ['key status', 'key rewrite'] as const
+const dataFileCommands = [
+  'server',
+  'check',
+  'compact',
+  'repair',
+  'dump',
+  'convert',
+  'backup',
+  'restore',
+  ...keyCommands,
+] as const
+const serverAndClients = [...server, ...connectingCommands] as const
 
 /** On one machine. */
 export const nodesMax = 128
@@ -81,7 +91,7 @@ export const settings = [
     type: 'path',
     default: './data',
     help: 'data directory',
-    commands: ['server', 'check', 'repair', 'backup', 'restore', ...ofKeys],
+    commands: ['server', 'check', 'repair', 'backup', 'restore', ...keyCommands],
   },
   {
     name: 'backup-dir',
@@ -175,14 +185,14 @@ export const settings = [
     type: 'path',
     unset: 'files are not encrypted',
     help: 'file with the keys for encryption at rest, one per line, newest first',
-    commands: withFiles,
+    commands: dataFileCommands,
   },
   {
     name: 'encryption-key-command',
     type: 'text',
     secret: true,
     help: 'shell command that prints the encryption keys, such as a key management client',
-    commands: withFiles,
+    commands: dataFileCommands,
   },
   {
     name: 'value-bytes-max',
@@ -450,7 +460,7 @@ export const settings = [
     type: 'text',
     unset: 'the user in url, otherwise the user named default',
     help: 'user to log in as',
-    commands: connecting,
+    commands: connectingCommands,
   },
   {
     name: 'new-node-password-file',
@@ -642,7 +652,7 @@ export const settings = [
     type: 'text',
     unset: 'http-host and http-port',
     help: 'node address: http://127.0.0.1:7380 (http:// is optional) or caskade://127.0.0.1:7379; for TLS, https:// or caskades://',
-    commands: connecting,
+    commands: connectingCommands,
   },
   {
     name: 'timeout-ms',
@@ -659,14 +669,14 @@ export const settings = [
     default: 'table',
     help: 'output format',
     commands: [
-      ...connecting,
+      ...connectingCommands,
       'check',
       'repair',
       'backup list',
       'backup verify',
       'backup prune',
       'key new',
-      ...ofKeys,
+      ...keyCommands,
       'size',
       'config print',
     ],
@@ -890,7 +900,7 @@ export const settings = [
     type: 'text',
     unset: 'Amazon S3',
     help: 'URL of the object store, such as http://127.0.0.1:9000',
-    commands: ofTargets,
+    commands: backupTargetCommands,
   },
   { name: 'once', type: 'boolean', default: false, help: 'take one base backup and exit', commands: ['backup run'] },
   {
@@ -1033,28 +1043,28 @@ export const settings = [
     type: 'text',
     secret: true,
     help: 'password of the source; from-password-file is safer',
-    commands: ofSources,
+    commands: redisSourceCommands,
   },
   {
     name: 'from-password-file',
     type: 'path',
     help: 'file with the password of the source on its first line',
-    commands: ofSources,
+    commands: redisSourceCommands,
   },
   {
     name: 'from-ca-file',
     type: 'path',
     unset: 'the Node.js root CAs',
     help: 'PEM CA certificate for verifying the source',
-    commands: ofSources,
+    commands: redisSourceCommands,
   },
   {
     name: 'from-cert-file',
     type: 'path',
     help: 'PEM client certificate, if the source requires one',
-    commands: ofSources,
+    commands: redisSourceCommands,
   },
-  { name: 'from-key-file', type: 'path', help: 'PEM private key of from-cert-file', commands: ofSources },
+  { name: 'from-key-file', type: 'path', help: 'PEM private key of from-cert-file', commands: redisSourceCommands },
   {
     name: 'batch-records',
     type: 'integer',

@@ -7,8 +7,8 @@ import { ConfigError } from './config-error.js'
  * end. Bytes that are no text become U+FFFD.
  */
 export function decodeText(bytes: Buffer): string {
-  const mark = bytes.toString('hex', 0, 2)
-  const encoding = mark === 'fffe' ? 'utf-16le' : mark === 'feff' ? 'utf-16be' : 'utf-8'
+  const bom = bytes.toString('hex', 0, 2)
+  const encoding = bom === 'fffe' ? 'utf-16le' : bom === 'feff' ? 'utf-16be' : 'utf-8'
   // Files that were joined have a mark each.
   return new TextDecoder(encoding)
     .decode(bytes)

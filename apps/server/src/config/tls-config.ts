@@ -76,17 +76,17 @@ export interface PortNumbers {
 }
 
 /** The ports that a node opens for clients: the plain ones, those with TLS, or both. */
-export function wantedPorts(config: PortNumbers & { readonly tls?: TlsConfig | undefined }): {
+export function portsToOpen(config: PortNumbers & { readonly tls?: TlsConfig | undefined }): {
   plain: PortNumbers | undefined
   tls: PortNumbers | undefined
 } {
   const { tls } = config
-  const usual = (plainPort: number, name: SettingName) => plainPort && (settingNamed.get(name)!.default as number)
+  const defaultPort = (plainPort: number, name: SettingName) => plainPort && (settingNamed.get(name)!.default as number)
   return {
     plain: tls?.closesPlainPorts === true ? undefined : config,
     tls: tls && {
-      respPort: tls.respPort ?? usual(config.respPort, 'resp-tls-port'),
-      httpPort: tls.httpPort ?? usual(config.httpPort, 'http-tls-port'),
+      respPort: tls.respPort ?? defaultPort(config.respPort, 'resp-tls-port'),
+      httpPort: tls.httpPort ?? defaultPort(config.httpPort, 'http-tls-port'),
       clusterClientPort: tls.clusterClientPort,
     },
   }

@@ -1,5 +1,5 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
-import { ClusterAnswer, ExplainAnswer, SlotsAnswer } from '../admin/cluster-schema.js'
+import { ClusterResponse, ExplainResponse, SlotsResponse } from '../admin/cluster-schema.js'
 import type { ClusterView } from '../admin/cluster-view.js'
 import { decodePathKey } from '../keyspace/percent-bytes.js'
 import { jsonType } from './kv-context.js'
@@ -15,7 +15,7 @@ export function clusterRoutes(cluster: ClusterView): FastifyPluginAsyncTypebox {
         schema: {
           summary: 'The nodes, and how safe the data is',
           description: 'As this node sees it. It asks the others only for what they alone know.',
-          response: responseSchemas(ClusterAnswer, []),
+          response: responseSchemas(ClusterResponse, []),
         },
       },
       async ({ socket }, reply) => reply.type(jsonType).send(JSON.stringify(await cluster.report(socket.localAddress))),
@@ -27,7 +27,7 @@ export function clusterRoutes(cluster: ClusterView): FastifyPluginAsyncTypebox {
         schema: {
           summary: 'Which node leads which keys',
           description: 'A request is faster at the leader of its key. Any other node passes it on.',
-          response: responseSchemas(SlotsAnswer, []),
+          response: responseSchemas(SlotsResponse, []),
         },
       },
       async ({ socket }, reply) => reply.type(jsonType).send(JSON.stringify(cluster.slots(socket.localAddress))),
@@ -40,7 +40,7 @@ export function clusterRoutes(cluster: ClusterView): FastifyPluginAsyncTypebox {
           summary: 'Which nodes have a record, and why a read answers as it does',
           params: KeyParams,
           querystring: NoQuery,
-          response: responseSchemas(ExplainAnswer, [400]),
+          response: responseSchemas(ExplainResponse, [400]),
         },
       },
       async (request, reply) => {

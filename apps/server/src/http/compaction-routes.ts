@@ -1,5 +1,5 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
-import { CompactionAnswer } from '../admin/compaction/compaction-schema.js'
+import { CompactionResponse } from '../admin/compaction/compaction-schema.js'
 import type { ManualCompaction } from '../admin/compaction/manual-compaction.js'
 import { Type } from '../schema-type.js'
 import { responseSchemas } from './kv-schema.js'
@@ -12,7 +12,7 @@ const NodeQuery = Type.Object(
 )
 
 /** What `caskade compact` uses. */
-export function compactionRoutes(compaction: Pick<ManualCompaction, 'ask'>): FastifyPluginAsyncTypebox {
+export function compactionRoutes(compaction: Pick<ManualCompaction, 'request'>): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.post(
       path,
@@ -21,10 +21,10 @@ export function compactionRoutes(compaction: Pick<ManualCompaction, 'ask'>): Fas
           summary: 'Rewrite the files of one node without overwritten, deleted and expired records',
           description: 'It answers at once, and the compaction goes on. If one is running, it reports that one.',
           querystring: NodeQuery,
-          response: responseSchemas(CompactionAnswer, [400, 503]),
+          response: responseSchemas(CompactionResponse, [400, 503]),
         },
       },
-      ({ query }) => compaction.ask(query.node, true),
+      ({ query }) => compaction.request(query.node, true),
     )
 
     app.get(
@@ -33,10 +33,10 @@ export function compactionRoutes(compaction: Pick<ManualCompaction, 'ask'>): Fas
         schema: {
           summary: 'The progress or the result of the last compaction that was requested for a node',
           querystring: NodeQuery,
-          response: responseSchemas(CompactionAnswer, [400, 404, 503]),
+          response: responseSchemas(CompactionResponse, [400, 404, 503]),
         },
       },
-      ({ query }) => compaction.ask(query.node, false),
+      ({ query }) => compaction.request(query.node, false),
     )
   }
 }

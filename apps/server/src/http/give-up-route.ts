@@ -1,6 +1,6 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
-import type { GivingUp } from '../admin/members/giving-up.js'
-import { GiveUpAnswer } from '../admin/members/member-schema.js'
+import type { GiveUpCoordinator } from '../admin/members/give-up-coordinator.js'
+import { GiveUpResponse } from '../admin/members/member-schema.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
 import { jsonType } from './kv-context.js'
@@ -15,7 +15,7 @@ const GiveUpQuery = Type.Object(
 )
 
 /** `/api/v1/cluster/give-up`. `givingUp` is absent if the node can have no others. */
-export function giveUpRoute(givingUp: GivingUp | undefined): FastifyPluginAsyncTypebox {
+export function giveUpRoute(givingUp: GiveUpCoordinator | undefined): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.post(
       '/api/v1/cluster/give-up',
@@ -24,7 +24,7 @@ export function giveUpRoute(givingUp: GivingUp | undefined): FastifyPluginAsyncT
           summary: 'Go on without nodes that are lost for good, even if they were a majority',
           description: 'This may lose acknowledged writes, and cannot be undone.',
           querystring: GiveUpQuery,
-          response: responseSchemas(GiveUpAnswer, [400, 503]),
+          response: responseSchemas(GiveUpResponse, [400, 503]),
         },
       },
       async ({ query: { nodes, acceptLoss = false } }, reply) => {

@@ -3,7 +3,7 @@ import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox'
 import fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
 import type { ClusterView } from '../admin/cluster-view.js'
 import type { ManualCompaction } from '../admin/compaction/manual-compaction.js'
-import type { GivingUp } from '../admin/members/giving-up.js'
+import type { GiveUpCoordinator } from '../admin/members/give-up-coordinator.js'
 import type { Members } from '../admin/members/members.js'
 import type { Scrub } from '../admin/scrub/scrub.js'
 import type { Backups } from '../backup/backups.js'
@@ -59,8 +59,8 @@ export interface HttpServerOptions extends PageOptions, CheckOptions {
   cluster: ClusterView
   members: Members
   scrub: Pick<Scrub, 'request' | 'report'>
-  compaction: Pick<ManualCompaction, 'ask'>
-  givingUp?: GivingUp | undefined
+  compaction: Pick<ManualCompaction, 'request'>
+  givingUp?: GiveUpCoordinator | undefined
   limits?: Partial<HttpLimits>
   /** The routes are made when the first request arrives. That takes longer than the rest of a node's start. */
   isLazy?: boolean

@@ -1,15 +1,15 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import {
   ChangeBody,
-  JoinAnswer,
   JoinBody,
-  MaintenanceAnswer,
+  JoinResponse,
   MaintenanceBody,
-  MovesAnswer,
-  PlanAnswer,
-  ReplicasAnswer,
+  MaintenanceResponse,
+  MovesResponse,
+  PlanResponse,
   ReplicasBody,
-  ReplicasPlanAnswer,
+  ReplicasPlanResponse,
+  ReplicationFactorResponse,
 } from '../admin/members/member-schema.js'
 import type { Members } from '../admin/members/members.js'
 import { jsonBody, readJsonBody } from './json-body.js'
@@ -26,7 +26,7 @@ export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
           description: 'Answers when the cluster has agreed. The partitions move afterwards. It may be repeated.',
           querystring: NoQuery,
           body: jsonBody(ChangeBody),
-          response: responseSchemas(PlanAnswer, [400, 415, 503]),
+          response: responseSchemas(PlanResponse, [400, 415, 503]),
         },
       },
       (request) => members.change(readJsonBody(request, ChangeBody)),
@@ -39,7 +39,7 @@ export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
           summary: 'For a time, make no new copies of the partitions of these nodes if they are dead',
           querystring: NoQuery,
           body: jsonBody(MaintenanceBody),
-          response: responseSchemas(MaintenanceAnswer, [400, 409, 415, 503]),
+          response: responseSchemas(MaintenanceResponse, [400, 409, 415, 503]),
         },
       },
       (request) => members.maintenance(readJsonBody(request, MaintenanceBody)),
@@ -47,7 +47,7 @@ export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
 
     app.get(
       '/api/v1/cluster/replicas',
-      { schema: { summary: 'The replication factor', response: responseSchemas(ReplicasAnswer, [503]) } },
+      { schema: { summary: 'The replication factor', response: responseSchemas(ReplicationFactorResponse, [503]) } },
       () => members.replicas(),
     )
 
@@ -59,7 +59,7 @@ export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
           description: 'Answers when the cluster has agreed. The partitions move afterwards. It may be repeated.',
           querystring: NoQuery,
           body: jsonBody(ReplicasBody),
-          response: responseSchemas(ReplicasPlanAnswer, [400, 409, 415, 503]),
+          response: responseSchemas(ReplicasPlanResponse, [400, 409, 415, 503]),
         },
       },
       (request) => members.changeReplicas(readJsonBody(request, ReplicasBody)),
@@ -67,7 +67,7 @@ export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
 
     app.get(
       '/api/v1/cluster/moves',
-      { schema: { summary: 'How far the partitions have moved', response: responseSchemas(MovesAnswer, []) } },
+      { schema: { summary: 'How far the partitions have moved', response: responseSchemas(MovesResponse, []) } },
       () => members.moves(),
     )
 
@@ -78,7 +78,7 @@ export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
           summary: 'Make this node, which is alone and was never written to, join a cluster',
           querystring: NoQuery,
           body: jsonBody(JoinBody),
-          response: responseSchemas(JoinAnswer, [400, 415]),
+          response: responseSchemas(JoinResponse, [400, 415]),
         },
       },
       (request) => members.join(readJsonBody(request, JoinBody)),

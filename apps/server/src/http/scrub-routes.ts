@@ -1,6 +1,6 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { Scrub } from '../admin/scrub/scrub.js'
-import { ScrubAnswer } from '../admin/scrub/scrub-schema.js'
+import { ScrubResponse } from '../admin/scrub/scrub-schema.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { NoQuery, responseSchemas } from './kv-schema.js'
 
@@ -15,7 +15,7 @@ export function scrubRoutes(scrub: Pick<Scrub, 'request' | 'report'>): FastifyPl
           description:
             'It answers at once, and goes on. Damage that it finds heals. Only one such check runs at a node.',
           querystring: NoQuery,
-          response: responseSchemas(ScrubAnswer, [400]),
+          response: responseSchemas(ScrubResponse, [400]),
         },
       },
       () => scrub.request(),
@@ -27,7 +27,7 @@ export function scrubRoutes(scrub: Pick<Scrub, 'request' | 'report'>): FastifyPl
         schema: {
           summary: 'The progress or the result of the last check that was begun at this node',
           querystring: NoQuery,
-          response: responseSchemas(ScrubAnswer, [400, 404]),
+          response: responseSchemas(ScrubResponse, [400, 404]),
         },
       },
       () => {

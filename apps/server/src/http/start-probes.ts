@@ -4,7 +4,7 @@ import { type Cancel, every } from '@caskade/engine/internal'
 import { httpLimits } from '../config/http-limits.js'
 import { isLoopback } from '../config/loopback.js'
 import type { NodeConfig } from '../config/node-config.js'
-import { wantedPorts } from '../config/tls-config.js'
+import { portsToOpen } from '../config/tls-config.js'
 import type { Logger } from '../log.js'
 import type { NodeCertificate } from '../tls/node-certificate.js'
 import { eventsType, isEventSource, retryStream } from './event-source.js'
@@ -42,7 +42,7 @@ export class StartProbes {
 
   #listen(): void {
     if (this.#servers.length > 0) return
-    const { plain, tls } = wantedPorts(this.#config)
+    const { plain, tls } = portsToOpen(this.#config)
     if (plain?.httpPort) this.#listenAt(plain.httpPort, createServer())
     if (tls?.httpPort) this.#listenAt(tls.httpPort, this.#certificate!.serve(createHttpsServer))
   }

@@ -1,5 +1,5 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
-import { UpgradeAnswer } from '../admin/members/member-schema.js'
+import { UpgradeResponse } from '../admin/members/member-schema.js'
 import type { Upgrade } from '../admin/members/upgrade.js'
 import { NoQuery, responseSchemas } from './kv-schema.js'
 
@@ -12,7 +12,7 @@ export function upgradeRoutes(upgrade: Upgrade): FastifyPluginAsyncTypebox {
         schema: {
           summary: 'The protocol of the cluster and of each node, and what waits for a higher one',
           querystring: NoQuery,
-          response: responseSchemas(UpgradeAnswer, [400, 503]),
+          response: responseSchemas(UpgradeResponse, [400, 503]),
         },
       },
       () => upgrade.status(),
@@ -25,7 +25,7 @@ export function upgradeRoutes(upgrade: Upgrade): FastifyPluginAsyncTypebox {
           summary: 'Raise the protocol of the cluster, if every node runs the new release',
           description: 'Afterwards no node can go back to the old release. It may be repeated.',
           querystring: NoQuery,
-          response: responseSchemas(UpgradeAnswer, [400, 409, 500, 503]),
+          response: responseSchemas(UpgradeResponse, [400, 409, 500, 503]),
         },
       },
       () => upgrade.finish(),

@@ -5,7 +5,7 @@ import { createServer as createTlsServer } from 'node:tls'
 import { addressText, type ClientAddresses } from '@caskade/cluster'
 import { keyBytesMax, type Store, valueBytesMax as storeValueBytesMax } from '@caskade/engine'
 import { type Cancel, every, type PageCacheStats } from '@caskade/engine/internal'
-import type { CommandFigures } from '../admin/port-figures.js'
+import type { CommandStats } from '../admin/port-stats.js'
 import { Backups } from '../backup/backups.js'
 import { invalidClasses, readEventClasses } from '../config/event-classes.js'
 import { listenBacklog } from '../config/listen-backlog.js'
@@ -263,7 +263,7 @@ export class RespServer {
   }
 
   /** Totals of each command that this node has run or replied to. */
-  *commandStats(): Generator<CommandFigures> {
+  *commandStats(): Generator<CommandStats> {
     const { commands, statistics, replyStatistics } = this.#node
     for (const [number, command] of [...commands.numbered, undefined].entries()) {
       const calls = statistics.calls[number] ?? 0

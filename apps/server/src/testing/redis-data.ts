@@ -3,8 +3,8 @@ import { fileURLToPath } from 'node:url'
 import { SeededRandom } from '@caskade/engine/testing'
 import { RespClient } from '@caskade/loadgen/testing'
 import { onTestFinished } from 'vitest'
-import { type Answer, RedisConnection } from '../cli/files/redis-connection.js'
-import { factsIn, scoreIn } from '../cli/move-in/value-pages.js'
+import { RedisConnection, type RedisReply } from '../cli/files/redis-connection.js'
+import { parseInfoMap, parseScore } from '../cli/move-in/value-pages.js'
 import { type Argument, counterMax } from '../rdb/rdb-format.js'
 import { RandomCollectionCommands } from './random-collection-commands.js'
 import { cachedRedis, majorOf, RedisProcess, type RedisSettings, redisMajor, valkeyMajor } from './redis-process.js'
@@ -37,10 +37,10 @@ export class TestLink extends RedisConnection {
     return RespClient.connect(this.#port)
   }
 
-  protected async begin(): Promise<void> {}
+  protected async handshake(): Promise<void> {}
 
   /** Commands with blanks between their words. */
-  run(...lines: string[]): Promise<Answer[]> {
+  run(...lines: string[]): Promise<RedisReply[]> {
     return this.pipeline(lines.map((line) => line.split(' ')))
   }
 }
@@ -132,18 +132,18 @@ export class RandomWrites {
   }
 }
 
-const plain = (reply: Answer | undefined): unknown =>
+const plain = (reply: RedisReply | undefined): unknown =>
   Array.isArray(reply) ? reply.map(plain) : Buffer.isBuffer(reply) ? reply.toString('latin1') : reply
 const pairsOf = (items: unknown[]) => items.flatMap((item, i) => (i % 2 === 0 ? [[item, items[i + 1]]] : []))
 
-function streamIn(reply: Answer, isExact: boolean): unknown {
-  const stream = factsIn(reply)
-  const groups = (stream.groups as Answer[]).map(factsIn).map((group) => ({
+function streamIn(reply: RedisReply, isExact: boolean): unknown {
+  const stream = parseInfoMap(reply)
+  const groups = (stream.groups as RedisReply[]).map(parseInfoMap).map((group) => ({
     name: plain(group.name),
     last: plain(group['last-delivered-id']),
     pending: (plain(group.pending) as unknown[][]).map(([id, consumer, , count]) => [id, consumer, isExact && count]),
     read: isExact && group['entries-read'],
-    consumers: isExact && (group.consumers as Answer[]).map((consumer) => plain(factsIn(consumer).name)),
+    consumers: isExact && (group.consumers as RedisReply[]).map((consumer) => plain(parseInfoMap(consumer).name)),
   }))
   return [
     ...['entries', 'last-generated-id', 'entries-added', 'max-deleted-entry-id'].map((name) => plain(stream[name])),
@@ -176,7 +176,7 @@ export async function contentOf(
         zset: async () =>
           pairsOf(await all('ZRANGE', '0', '-1', 'WITHSCORES')).map(([member, score]) => [
             member,
-            scoreIn(score as Buffer) + 0,
+            parseScore(score as Buffer) + 0,
           ]),
         stream: async () => streamIn(await link.call('XINFO', 'STREAM', key, 'FULL', 'COUNT', '0'), isExact),
       }

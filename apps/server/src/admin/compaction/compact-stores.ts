@@ -9,8 +9,8 @@ async function diskBytesOf(stores: readonly Store[]): Promise<number> {
   for (const { directory } of stores)
     for (const name of await readdir(directory)) {
       // Background work may have removed the file.
-      const found = await stat(join(directory, name)).catch(() => undefined)
-      if (found?.isFile() === true) bytes += 512 * found.blocks
+      const stats = await stat(join(directory, name)).catch(() => undefined)
+      if (stats?.isFile() === true) bytes += 512 * stats.blocks
     }
   return bytes
 }

@@ -1,7 +1,7 @@
 import type { Static } from 'typebox'
 import { Type } from '../../schema-type.js'
 
-export const CompactionAnswer = Type.Object({
+export const CompactionResponse = Type.Object({
   state: Type.Union([Type.Literal('running'), Type.Literal('done'), Type.Literal('failed')]),
   doneBytes: Type.Integer({ description: 'Size of the files that have been rewritten.' }),
   totalBytes: Type.Integer({ description: 'Size of all files to rewrite. The estimate can change.' }),
@@ -9,4 +9,4 @@ export const CompactionAnswer = Type.Object({
   diskBytesAfter: Type.Optional(Type.Integer({ description: 'The same when it is done.' })),
   failure: Type.Optional(Type.String({ description: 'Why it has failed.' })),
 })
-export type CompactionReport = Static<typeof CompactionAnswer>
+export type CompactionReport = Static<typeof CompactionResponse>

@@ -5,16 +5,16 @@ import type { Partitions } from '../../routing/partitions.js'
 import { compactStores } from './compact-stores.js'
 import type { CompactionReport } from './compaction-schema.js'
 
-interface Question {
+interface CompactionPeerRequest {
   readonly about: 'compaction'
   readonly begins: boolean
 }
 
-interface Answer {
+interface CompactionPeerResponse {
   readonly report?: CompactionReport | undefined
 }
 
-const answerMs = 5000
+const peerTimeoutMs = 5000
 
 /** Runs the compaction that an operator requests for this node, and forwards requests for other nodes. */
 export class ManualCompaction {
@@ -27,29 +27,29 @@ export class ManualCompaction {
     this.#store = store
     this.#partitions = partitions
     this.#tasks = tasks
-    partitions?.requestHandlers.set('compaction', (question: Question) => this.#answer(question))
+    partitions?.requestHandlers.set('compaction', (request: CompactionPeerRequest) => this.#handleRequest(request))
   }
 
   /** The node's last compaction. `begins`: it first starts one, unless one is running. */
-  async ask(node: number, begins: boolean): Promise<CompactionReport> {
-    const answer = await this.#askNode(node, { about: 'compaction', begins })
-    if (answer === undefined)
+  async request(node: number, begins: boolean): Promise<CompactionReport> {
+    const response = await this.#callNode(node, { about: 'compaction', begins })
+    if (response === undefined)
       throw new RequestError('CASKADE_UNAVAILABLE', `node ${node} does not answer, or runs a version before 0.3.0`)
-    if (answer.report === undefined)
+    if (response.report === undefined)
       throw new RequestError('CASKADE_NOT_FOUND', `node ${node} has not begun a compaction since its last start`)
-    return answer.report
+    return response.report
   }
 
-  async #askNode(node: number, question: Question): Promise<Answer | undefined> {
+  async #callNode(node: number, request: CompactionPeerRequest): Promise<CompactionPeerResponse | undefined> {
     const cluster = this.#partitions
     const members = cluster?.node.topology?.members
-    if (node === (members === undefined ? 1 : cluster!.node.member)) return this.#answer(question)
+    if (node === (members === undefined ? 1 : cluster!.node.member)) return this.#handleRequest(request)
     if (members?.some(({ number, state }) => number === node && state !== 'removed') !== true)
       throw new RequestError('CASKADE_BAD_REQUEST', `there is no node ${node}`)
-    return cluster!.livingOthers.includes(node) ? cluster!.callNode(node, question, answerMs) : undefined
+    return cluster!.livingOthers.includes(node) ? cluster!.callNode(node, request, peerTimeoutMs) : undefined
   }
 
-  #answer({ begins }: Question): Answer {
+  #handleRequest({ begins }: CompactionPeerRequest): CompactionPeerResponse {
     if (begins && this.#report?.state !== 'running') {
       this.#report = { state: 'running', doneBytes: 0, totalBytes: 0, diskBytesBefore: 0 }
       this.#tasks

@@ -7,7 +7,7 @@ const windowSeconds = 5
 /** With fewer samples a key may have been hit by chance. */
 const samplesMin = 4
 
-export const highest = (keys: Iterable<[key: string, amount: number]>): RankedKey[] =>
+export const topKeys = (keys: Iterable<[key: string, amount: number]>): RankedKey[] =>
   Array.from(keys, ([key, amount]) => ({ key, amount }))
     .sort((a, b) => b.amount - a.amount)
     .slice(0, rankedKeysMax)
@@ -19,7 +19,7 @@ export class HotKeys {
   #seconds = 0
   #weightMax = 1
   /** Of the last complete window. */
-  #before: RankedKey[] = []
+  #lastWindow: RankedKey[] = []
 
   /** Takes the samples of so many seconds. Returns the hot keys with their operations per second. */
   add(samples: readonly KeySample[], seconds: number): RankedKey[] {
@@ -30,14 +30,14 @@ export class HotKeys {
       this.#weightMax = Math.max(this.#weightMax, weight)
     }
     const isComplete = this.#seconds >= windowSeconds
-    if (!isComplete && this.#before.length > 0) return this.#before
-    const hot = highest(
+    if (!isComplete && this.#lastWindow.length > 0) return this.#lastWindow
+    const hot = topKeys(
       [...this.#operations]
         .filter(([, operations]) => operations >= samplesMin * this.#weightMax)
         .map(([key, operations]) => [percentEncode(Buffer.from(key, 'latin1')), operations / this.#seconds]),
     )
     if (isComplete) {
-      this.#before = hot
+      this.#lastWindow = hot
       this.#operations.clear()
       this.#seconds = 0
       this.#weightMax = 1

@@ -5,11 +5,11 @@ import { createLog } from '../../log.js'
 import { Traffic } from '../../routing/traffic.js'
 import { temporaryDirectory } from '../../testing/test-node.js'
 import { BigKeys } from './big-keys.js'
-import { ClusterHistory } from './cluster-history.js'
+import { HealthTracker } from './health-tracker.js'
 import { HotKeys } from './hot-keys.js'
 import { rateOf } from './rates.js'
 import { RecentWarnings } from './recent-warnings.js'
-import { progressText, Transfers } from './transfers.js'
+import { progressText, TransferTracker } from './transfer-tracker.js'
 import type { LiveNode, Storage } from './update.js'
 
 test('percentiles are those of all nodes together', () => {
@@ -50,7 +50,7 @@ const both = Array.from({ length: 4 }, () => [1, 2])
 const positions = (...byNode: number[][]) => new Map(byNode.map((applied, i) => [i + 1, { applied }]))
 
 test('a move has its progress, and the time that is left', () => {
-  const transfers = new Transfers()
+  const transfers = new TransferTracker()
   const at = (ms: number, done: number) =>
     transfers.next(
       both.map((owners, i) => (i < done ? owners : [1])),
@@ -64,7 +64,7 @@ test('a move has its progress, and the time that is left', () => {
 })
 
 test('an owner is catching up if it lacks older writes, not only the latest ones', () => {
-  const transfers = new Transfers()
+  const transfers = new TransferTracker()
   const next = (leader: number, follower: number[]) =>
     transfers.next(
       both,
@@ -86,8 +86,8 @@ test('an owner is catching up if it lacks older writes, not only the latest ones
 })
 
 test('the death and the return of a node are told once', () => {
-  const history = new ClusterHistory()
-  const next = (facts: Partial<LiveNode>, withoutLeader = 0) => {
+  const history = new HealthTracker()
+  const next = (overrides: Partial<LiveNode>, withoutLeader = 0) => {
     const node: LiveNode = {
       node: 3,
       state: 'alive',
@@ -96,7 +96,7 @@ test('the death and the return of a node are told once', () => {
       machine: '',
       zone: '',
       peers: '',
-      ...facts,
+      ...overrides,
     }
     return history.next({ nodes: [node], summary: ['Summary.'], withoutLeader, withFewerCopies: 0 }, [], 40_000)
   }

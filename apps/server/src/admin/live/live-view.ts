@@ -8,7 +8,7 @@ import type { NodeEviction } from '../../routing/node-eviction.js'
 import type { Partitions } from '../../routing/partitions.js'
 import type { Traffic } from '../../routing/traffic.js'
 import type { ClusterView } from '../cluster-view.js'
-import type { RespFigures } from '../port-figures.js'
+import type { RespStats } from '../port-stats.js'
 import type { NodeSample, NodeSampler } from './node-sampler.js'
 import type { RecentWarnings } from './recent-warnings.js'
 import type { Ring } from './update.js'
@@ -20,7 +20,7 @@ export interface LiveSources {
   env: DatabaseEnv
   partitions: Partitions | undefined
   cluster: ClusterView
-  resp: RespFigures
+  resp: RespStats
   traffic: Traffic
   warnings: RecentWarnings
   backups: Pick<Backups, 'target'>
@@ -30,9 +30,9 @@ export interface LiveSources {
 
 export const viewersMax = 64
 /** A busy node waits twice as long. */
-const everyMs = 1000
+const updateIntervalMs = 1000
 /** A node stops measuring when nobody has asked for so long. */
-const watchedMs = 4000
+const samplingTimeoutMs = 4000
 
 /**
  * Sends an update of the cluster to each viewer once a second, as server-sent events. Without viewers, here or at another
@@ -61,7 +61,7 @@ export class LiveView {
     if (viewer.closed) return
     this.#viewers.set(viewer, { seesKeys })
     viewer.once('close', () => this.#viewers.delete(viewer))
-    viewer.write(`retry: ${everyMs}\n\n`)
+    viewer.write(`retry: ${updateIntervalMs}\n\n`)
     if (!this.#isSending) this.#sendWhileWatched().catch((error: unknown) => this.#fail(error))
   }
 
@@ -73,7 +73,7 @@ export class LiveView {
 
   async #sendWhileWatched(): Promise<void> {
     this.#isSending = true
-    const pause = () => sleepUnless(this.#sources.env.runtime, everyMs, this.#closing.signal)
+    const pause = () => sleepUnless(this.#sources.env.runtime, updateIntervalMs, this.#closing.signal)
     try {
       const { UpdateBuilder } = await import('./update-builder.js')
       const builder = new UpdateBuilder(this.#sources)
@@ -91,19 +91,19 @@ export class LiveView {
     const { ring, ...built } = await builder.next()
     const rest = { ...built, backup: this.#sources.backups.target.reported, eviction: this.#sources.eviction.stats }
     const event = (data: object) => Buffer.from(`data: ${JSON.stringify(data)}\n\n`)
-    const short = event(rest)
-    let whole: Buffer | undefined
-    for (const [viewer, known] of this.#viewers) {
+    const withoutRing = event(rest)
+    let withRing: Buffer | undefined
+    for (const [viewer, state] of this.#viewers) {
       // A viewer that does not read misses updates, so that they do not pile up.
       if (viewer.writableNeedDrain) continue
-      const hasRing = known.ring === ring
-      if (!hasRing) whole ??= event({ ...rest, ring })
-      if (known.seesKeys()) viewer.write(hasRing ? short : whole)
+      const hasRing = state.ring === ring
+      if (!hasRing) withRing ??= event({ ...rest, ring })
+      if (state.seesKeys()) viewer.write(hasRing ? withoutRing : withRing)
       else {
         const warnings = rest.warnings.map((warning) => ({ ...warning, details: '' }))
         viewer.write(event({ ...rest, hotKeys: [], bigKeys: [], warnings, ...(!hasRing && { ring }) }))
       }
-      known.ring = ring
+      state.ring = ring
     }
   }
 
@@ -121,7 +121,7 @@ export class LiveView {
       this.#sources.traffic.isWatched = true
     }
     this.#cancelUnwatch?.()
-    this.#cancelUnwatch = this.#sources.env.runtime.after(watchedMs, () => this.#stopSampling())
+    this.#cancelUnwatch = this.#sources.env.runtime.after(samplingTimeoutMs, () => this.#stopSampling())
   }
 
   #stopSampling(): void {

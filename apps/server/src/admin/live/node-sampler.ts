@@ -4,12 +4,12 @@ import { storeStats } from '../../routing/store-stats.js'
 import { BigKeys } from './big-keys.js'
 import { HotKeys } from './hot-keys.js'
 import type { LiveSources } from './live-view.js'
-import type { Operations } from './rates.js'
+import type { OperationStats } from './rates.js'
 import type { RankedKey, Storage, Warning } from './update.js'
 
 /** What a node tells of its last second. */
 export interface NodeSample {
-  byKind: Operations[]
+  byKind: OperationStats[]
   errorsPerSecond: number
   storage: Storage
   hotKeys: RankedKey[]
@@ -22,13 +22,13 @@ export interface NodeSample {
 }
 
 /** Several nodes may ask. Within this time they get the same sample. */
-const sampleMs = 800
+const sampleTtlMs = 800
 /** A walk through the store begins by sorting the latest writes, which would delay the clients. */
-const walkPerSecondMax = 1000
+const scanOpsPerSecondMax = 1000
 
 const sum = (numbers: readonly number[]) => numbers.reduce((a, b) => a + b, 0)
 /** CONFIG RESETSTAT sets counters back. */
-const growth = (now: readonly number[], before: readonly number[]) =>
+const deltas = (now: readonly number[], before: readonly number[]) =>
   now.map((n, i) => Math.max(0, n - (before[i] ?? 0)))
 
 /** Measures this node. It exists only while somebody watches. */
@@ -53,14 +53,14 @@ export class NodeSampler {
 
   sample(): NodeSample {
     const before = this.#totals
-    if (this.#latest !== undefined && this.#sources.env.runtime.nowMs() - before.atMs < sampleMs) return this.#latest
+    if (this.#latest !== undefined && this.#sources.env.runtime.nowMs() - before.atMs < sampleTtlMs) return this.#latest
     const { traffic, partitions, warnings } = this.#sources
     const now = totalsOf(this.#sources)
     this.#totals = now
     const seconds = (now.atMs - before.atMs) / 1000
-    const byKind = now.runs.map((runs, i) => ({
-      perSecond: sum(growth(runs, before.runs[i]!)) / seconds,
-      buckets: growth(now.waits[i]!, before.waits[i]!),
+    const byKind = now.executionBuckets.map((executionBuckets, i) => ({
+      perSecond: sum(deltas(executionBuckets, before.executionBuckets[i]!)) / seconds,
+      buckets: deltas(now.latencyBuckets[i]!, before.latencyBuckets[i]!),
     }))
     const keys = traffic.takeKeys()
     this.isBusy = now.idleMs - before.idleMs < (now.atMs - before.atMs) / 2
@@ -72,7 +72,7 @@ export class NodeSampler {
       hotKeys: this.#hotKeys.add(keys, seconds),
       bigKeys: this.#bigKeys.step(
         keys,
-        this.isBusy || sum(byKind.map(({ perSecond }) => perSecond)) > walkPerSecondMax,
+        this.isBusy || sum(byKind.map(({ perSecond }) => perSecond)) > scanOpsPerSecondMax,
       ),
       warnings: warnings.list((id) => topology?.members.findLast((member) => member.id === id)?.number),
       copied: partitions?.copying.copied,
@@ -89,20 +89,20 @@ interface Totals {
   atMs: number
   idleMs: number
   /** Buckets by kind: of the operations that this node has run, and of those for which its clients have waited. */
-  runs: number[][]
-  waits: number[][]
+  executionBuckets: number[][]
+  latencyBuckets: number[][]
   errors: number
 }
 
 function totalsOf({ env, resp, traffic }: LiveSources): Totals {
-  const waited = (of: number) => traffic.latencies.addBuckets(of, [])
-  const runs = [...resp.bucketsByKind(), waited(kind.httpRead), waited(kind.httpWrite)]
-  const waits = [waited(kind.redisRead), waited(kind.redisWrite), ...runs.slice(2)]
+  const bucketsOf = (kindIndex: number) => traffic.latencies.addBuckets(kindIndex, [])
+  const executionBuckets = [...resp.bucketsByKind(), bucketsOf(kind.httpRead), bucketsOf(kind.httpWrite)]
+  const latencyBuckets = [bucketsOf(kind.redisRead), bucketsOf(kind.redisWrite), ...executionBuckets.slice(2)]
   return {
     atMs: env.runtime.nowMs(),
     idleMs: performance.nodeTiming.idleTime,
-    runs,
-    waits,
+    executionBuckets,
+    latencyBuckets,
     errors: resp.counters.errorReplies + traffic.httpErrors,
   }
 }

@@ -1,21 +1,21 @@
 import type { Rate } from './update.js'
 
 /** Operations of one kind on one node. */
-export interface Operations {
+export interface OperationStats {
   perSecond: number
   /** See `CommandStatistics.addBuckets`. */
   buckets: number[]
 }
 
 /** The rate of all of them together. */
-export function rateOf(parts: readonly Operations[]): Rate {
+export function rateOf(groups: readonly OperationStats[]): Rate {
   const buckets: number[] = []
   let [perSecond, count] = [0, 0]
-  for (const part of parts) {
-    perSecond += part.perSecond
-    for (let i = 0; i < part.buckets.length; i++) {
-      buckets[i] = (buckets[i] ?? 0) + part.buckets[i]!
-      count += part.buckets[i]!
+  for (const group of groups) {
+    perSecond += group.perSecond
+    for (let i = 0; i < group.buckets.length; i++) {
+      buckets[i] = (buckets[i] ?? 0) + group.buckets[i]!
+      count += group.buckets[i]!
     }
   }
   return count === 0

@@ -7,33 +7,33 @@ const detailsCharsMax = 300
 
 /** The latest lines of the log that somebody should look at. Repeated ones are counted. */
 export class RecentWarnings {
-  /** The oldest first. `about`: the id of another node. */
-  readonly #kept = new Map<string, Warning & { about: unknown }>()
+  /** The oldest first. `peerId`: the id of another node. */
+  readonly #warnings = new Map<string, Warning & { peerId: unknown }>()
 
   add({ level, time, event, msg, err, pid: _pid, component: _component, stack: _stack, ...fields }: LogLine): void {
     const name = `${event ?? msg}${fields.verdict === undefined ? '' : ` ${fields.verdict}`}`
     // `caskade doctor` and health checks only connect.
     if (name === 'peer-refused' && fields.reason === 'the other side has closed the connection') return
-    const known = adviceByEvent.find(([pattern]) =>
+    const match = adviceByEvent.find(([pattern]) =>
       pattern.test(`${name}${level === 'error' && fields.code ? ` ${fields.code}` : ''}`),
     )
     // The cluster logs most of its events as `info`.
-    if ((known === undefined && !['warn', 'error', 'fatal'].includes(level)) || 'suppressed' in fields) return
-    const [, text = msg ?? name, advice = generalAdvice] = known ?? []
-    const about = fields.node ?? fields.peer
-    const key = `${text} ${about}`
-    const times = (this.#kept.get(key)?.times ?? 0) + 1
+    if ((match === undefined && !['warn', 'error', 'fatal'].includes(level)) || 'suppressed' in fields) return
+    const [, text = msg ?? name, advice = generalAdvice] = match ?? []
+    const peerId = fields.node ?? fields.peer
+    const key = `${text} ${peerId}`
+    const times = (this.#warnings.get(key)?.times ?? 0) + 1
     const details = `${name} ${JSON.stringify({ ...fields, error: err?.message })}`.slice(0, detailsCharsMax)
     const isError = level === 'error' || level === 'fatal'
-    this.#kept.delete(key)
-    this.#kept.set(key, { at: Date.parse(time), times, isError, text, advice, details, about })
-    if (this.#kept.size > warningsMax) this.#kept.delete(this.#kept.keys().next().value!)
+    this.#warnings.delete(key)
+    this.#warnings.set(key, { at: Date.parse(time), times, isError, text, advice, details, peerId })
+    if (this.#warnings.size > warningsMax) this.#warnings.delete(this.#warnings.keys().next().value!)
   }
 
   list(numberOf: (id: unknown) => number | undefined): Warning[] {
-    return Array.from(this.#kept.values(), ({ about, ...warning }) => ({
+    return Array.from(this.#warnings.values(), ({ peerId, ...warning }) => ({
       ...warning,
-      text: warning.text.replace('{node}', () => `node ${numberOf(about) ?? about}`),
+      text: warning.text.replace('{node}', () => `node ${numberOf(peerId) ?? peerId}`),
     }))
   }
 }

@@ -1,11 +1,11 @@
 import { buildRing, type Topology } from '@caskade/cluster'
 import { kindNames } from '../../routing/operation-kinds.js'
-import { ClusterHistory } from './cluster-history.js'
-import { highest } from './hot-keys.js'
+import { HealthTracker } from './health-tracker.js'
+import { topKeys } from './hot-keys.js'
 import type { LiveSources } from './live-view.js'
 import type { NodeSample } from './node-sampler.js'
 import { rateOf } from './rates.js'
-import { Transfers } from './transfers.js'
+import { TransferTracker } from './transfer-tracker.js'
 import type { RankedKey, Ring, Update } from './update.js'
 
 const warningsMax = 50
@@ -13,12 +13,12 @@ const warningsMax = 50
 /** Asks all nodes for their samples, and combines them. */
 export class UpdateBuilder {
   readonly #sources: LiveSources
-  readonly #history = new ClusterHistory()
-  readonly #transfers = new Transfers()
+  readonly #healthTracker = new HealthTracker()
+  readonly #transfers = new TransferTracker()
   /** The ring stays the same object until the topology changes. */
   #ring: Ring
   /** The latest of each living node, so that progress and warnings stay while a busy node answers too late. */
-  readonly #known = new Map<number, NodeSample>()
+  readonly #lastSamples = new Map<number, NodeSample>()
   #epoch: number | undefined
 
   constructor(sources: LiveSources) {
@@ -33,20 +33,20 @@ export class UpdateBuilder {
     const samples = await cluster.samples(report)
     if (topology !== undefined && topology.epoch !== this.#epoch) this.#ring = ringOf(topology)
     this.#epoch = topology?.epoch
-    for (const { node, state } of report.nodes) if (state === 'dead') this.#known.delete(node)
-    for (const [node, sample] of samples) this.#known.set(node, sample)
+    for (const { node, state } of report.nodes) if (state === 'dead') this.#lastSamples.delete(node)
+    for (const [node, sample] of samples) this.#lastSamples.set(node, sample)
     const at = config.clock()
     const all = [...samples.values()]
     const nodes = report.nodes.map((node) => {
       const sample = samples.get(node.node)
       return { ...node, ...(sample && { perSecond: rateOf(sample.byKind).perSecond, storage: sample.storage }) }
     })
-    const transfers = topology ? this.#transfers.next(this.#ring.owners, topology.target, this.#known, at) : []
+    const transfers = topology ? this.#transfers.next(this.#ring.owners, topology.target, this.#lastSamples, at) : []
     return {
       at,
       self: report.node,
       isDemo: config.killDemoNode !== undefined,
-      ...this.#history.next({ ...report, nodes }, transfers, at),
+      ...this.#healthTracker.next({ ...report, nodes }, transfers, at),
       total: rateOf(all.flatMap(({ byKind }) => byKind)),
       byKind: kindNames.map((_, i) => rateOf(all.map(({ byKind }) => byKind[i]!))),
       errorsPerSecond: all.reduce((sum, { errorsPerSecond }) => sum + errorsPerSecond, 0),
@@ -54,7 +54,7 @@ export class UpdateBuilder {
       transfers,
       hotKeys: combined(all, 'hotKeys', (a, b) => a + b),
       bigKeys: combined(all, 'bigKeys', Math.max),
-      warnings: [...this.#known]
+      warnings: [...this.#lastSamples]
         .flatMap(([node, { warnings }]) => warnings.map((warning) => ({ ...warning, node })))
         .sort((a, b) => b.at - a.at)
         .slice(0, warningsMax),
@@ -71,16 +71,16 @@ function combined(
   const amounts = new Map<string, number>()
   for (const sample of samples)
     for (const { key, amount } of sample[list]) amounts.set(key, combine(amounts.get(key) ?? 0, amount))
-  return highest(amounts)
+  return topKeys(amounts)
 }
 
 function ringOf({ rows, members }: Topology): Ring {
-  const placesOf = (tokens: Uint32Array) => Array.from(tokens, (token) => Number((token / 2 ** 32).toFixed(4)))
+  const positionsOf = (tokens: Uint32Array) => Array.from(tokens, (token) => Number((token / 2 ** 32).toFixed(4)))
   return {
     owners: rows.map((each) => {
       const { leader, owners } = each.at(-1)!
-      return [leader, ...owners.filter((owner) => owner !== leader)]
+      return [leader, ...owners.filter((replica) => replica !== leader)]
     }),
-    tokens: Object.fromEntries(members.map((member) => [member.number, placesOf(buildRing([member]).tokens)])),
+    tokens: Object.fromEntries(members.map((member) => [member.number, positionsOf(buildRing([member]).tokens)])),
   }
 }

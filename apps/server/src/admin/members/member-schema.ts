@@ -22,7 +22,7 @@ export const ChangeBody = Type.Object(
 )
 export type MemberChange = Static<typeof ChangeBody>
 
-export const PlanAnswer = Type.Object({
+export const PlanResponse = Type.Object({
   summary: Type.Array(Type.String(), { description: 'The same in sentences, for people.' }),
   copies: Type.Integer({ description: 'Copies of partitions that must be made.' }),
   bytes: Type.Integer({ description: 'Of their keys and values: an estimate.' }),
@@ -31,14 +31,14 @@ export const PlanAnswer = Type.Object({
     { description: 'Numbers of partitions.' },
   ),
 })
-export type Plan = Static<typeof PlanAnswer>
+export type Plan = Static<typeof PlanResponse>
 
-export const ReplicasAnswer = Type.Object({
+export const ReplicationFactorResponse = Type.Object({
   summary: Type.Array(Type.String(), { description: 'The same in sentences, for people.' }),
   replicas: Type.Integer({ description: 'The replication factor. A standalone node has that of its --replicas.' }),
   copies: Type.Integer({ description: 'The copies that each partition should have: fewer if there are fewer nodes.' }),
 })
-export type ReplicasReport = Static<typeof ReplicasAnswer>
+export type ReplicasReport = Static<typeof ReplicationFactorResponse>
 
 export const ReplicasBody = Type.Object(
   {
@@ -50,12 +50,12 @@ export const ReplicasBody = Type.Object(
 )
 export type ReplicasChange = Static<typeof ReplicasBody>
 
-export const ReplicasPlanAnswer = Type.Object({
-  ...PlanAnswer.properties,
+export const ReplicasPlanResponse = Type.Object({
+  ...PlanResponse.properties,
   before: Type.Integer({ description: 'The replication factor before the change.' }),
   replicas: Type.Integer({ description: 'The replication factor after the change.' }),
 })
-export type ReplicasPlan = Static<typeof ReplicasPlanAnswer>
+export type ReplicasPlan = Static<typeof ReplicasPlanResponse>
 
 export const MaintenanceBody = Type.Object(
   {
@@ -64,15 +64,15 @@ export const MaintenanceBody = Type.Object(
   },
   closed,
 )
-export type Maintenance = Static<typeof MaintenanceBody>
+export type MaintenanceRequest = Static<typeof MaintenanceBody>
 
-export const MaintenanceAnswer = Type.Object({
+export const MaintenanceResponse = Type.Object({
   summary: Type.Array(Type.String(), { description: 'The same in sentences, for people.' }),
   until: Type.Integer({ description: 'Milliseconds since the epoch. 0: it has ended.' }),
 })
-export type MaintenanceReport = Static<typeof MaintenanceAnswer>
+export type MaintenanceReport = Static<typeof MaintenanceResponse>
 
-export const MovesAnswer = Type.Object({
+export const MovesResponse = Type.Object({
   done: Type.Boolean({ description: 'Every partition is on the nodes where it should be.' }),
   copiesLeft: Type.Number({ description: 'Copies of partitions that have yet to be made. One half made counts 0.5.' }),
   surplusCopies: Type.Optional(
@@ -81,7 +81,7 @@ export const MovesAnswer = Type.Object({
   waitsFor: Type.Array(Type.Integer(), { description: 'Dead nodes that should get partitions.' }),
   sentBytes: Type.Integer({ description: 'Of all copies that the living nodes have sent since they started.' }),
 })
-export type Moves = Static<typeof MovesAnswer>
+export type MovesReport = Static<typeof MovesResponse>
 
 export const JoinBody = Type.Object(
   {
@@ -90,11 +90,11 @@ export const JoinBody = Type.Object(
   },
   closed,
 )
-export type Join = Static<typeof JoinBody>
+export type JoinRequest = Static<typeof JoinBody>
 
-export const JoinAnswer = Type.Object({ node: Type.Integer({ description: 'Its number in the cluster.' }) })
+export const JoinResponse = Type.Object({ node: Type.Integer({ description: 'Its number in the cluster.' }) })
 
-export const GiveUpAnswer = Type.Object({
+export const GiveUpResponse = Type.Object({
   summary: Type.Array(Type.String(), { description: 'The same in sentences, for people.' }),
   nodes: Type.Array(Type.Integer()),
   done: Type.Boolean({ description: 'false: nothing was changed.' }),
@@ -114,9 +114,9 @@ export const GiveUpAnswer = Type.Object({
     { description: 'The partitions that may lose acknowledged writes.' },
   ),
 })
-export type GiveUpReport = Static<typeof GiveUpAnswer>
+export type GiveUpReport = Static<typeof GiveUpResponse>
 
-export const UpgradeAnswer = Type.Object({
+export const UpgradeResponse = Type.Object({
   summary: Type.Array(Type.String(), { description: 'The same in sentences, for people.' }),
   protocol: Type.Optional(Type.Integer({ description: 'That the cluster uses. Absent: the node is alone.' })),
   highest: Type.Integer({ description: 'The highest protocol of the node that answers.' }),
@@ -130,4 +130,4 @@ export const UpgradeAnswer = Type.Object({
   ),
   waiting: Type.Array(Type.String(), { description: 'What begins only when the upgrade is finished.' }),
 })
-export type UpgradeReport = Static<typeof UpgradeAnswer>
+export type UpgradeReport = Static<typeof UpgradeResponse>

@@ -4,9 +4,9 @@ import { progressText } from '../../cli/wait-for-moves.js'
 import type { NodeConfig } from '../../config/node-config.js'
 import { caskade } from '../../testing/caskade-process.js'
 import { testNode } from '../../testing/test-node.js'
-import type { Moves } from './member-schema.js'
+import type { MovesReport } from './member-schema.js'
 
-const patiently = { timeout: 60_000 }
+const pollOptions = { timeout: 60_000 }
 
 async function start(machine: string, config: Partial<NodeConfig> = {}) {
   const { node, url } = await testNode({ machine, peerPort: 0, partitions: 16, requestTimeoutMs: 30_000, ...config })
@@ -18,7 +18,7 @@ async function start(machine: string, config: Partial<NodeConfig> = {}) {
     url,
     redis,
     run,
-    moves: async () => (await (await fetch(`${url}/api/v1/cluster/moves`)).json()) as Moves,
+    moves: async () => (await (await fetch(`${url}/api/v1/cluster/moves`)).json()) as MovesReport,
     async ok(line: string) {
       const { code, out, err } = await run(line)
       expect(code, err).toBe(0)
@@ -82,7 +82,7 @@ test('a node with records grows to four nodes and shrinks again, and no request 
 
   await a.ok('node drain 1 --wait')
   expect(await a.ok('status')).toMatch(/1 +drained /)
-  await expect.poll(() => [...a.node.store.borrowRange({ limit: 1 })].length, patiently).toBe(0)
+  await expect.poll(() => [...a.node.store.borrowRange({ limit: 1 })].length, pollOptions).toBe(0)
   await a.ok('node add 1 --wait')
 
   await c.node.handOver()
@@ -105,11 +105,11 @@ test('the first of two nodes goes on while the second is away, and copying goes 
   const [a, b] = await Promise.all([start('a', { moveBytesPerSecond: 4 << 20 }), start('b')])
   await fill(a.redis, 5000)
   await a.ok(`node add ${b.url}`)
-  await expect.poll(() => b.node.store.stats().sequence, { ...patiently, interval: 5 }).toBeGreaterThan(2500)
+  await expect.poll(() => b.node.store.stats().sequence, { ...pollOptions, interval: 5 }).toBeGreaterThan(2500)
   await b.node.close()
   expect(await a.redis.call('SET', 'key:1', 'meanwhile')).toBe('+OK\r\n')
   for (const key of ['key:0', 'key:999']) expect(await a.redis.call('DEL', key)).toBe(':1\r\n')
-  await expect.poll(a.moves, patiently).toMatchObject({ done: false, waitsFor: [2] })
+  await expect.poll(a.moves, pollOptions).toMatchObject({ done: false, waitsFor: [2] })
   const again = await start('b', { dataDir: b.node.config.dataDir })
   await a.ok(`node add ${again.url} --wait`)
   const { store } = again.node

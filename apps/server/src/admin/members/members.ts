@@ -10,57 +10,55 @@ import { type DeferrableRequest, whenSorted } from '../../routing/deferrable-req
 import { becomingMemberError } from '../../routing/partition-error.js'
 import type { Partitions } from '../../routing/partitions.js'
 import { requireGate } from '../../routing/protocol-gate.js'
-import { pairSentences } from '../cluster-summary.js'
-import { maintenanceSentence } from '../recopy-summary.js'
+import { pairMessages } from '../cluster-summary.js'
+import { maintenanceMessage } from '../recopy-summary.js'
 import type {
-  Join,
-  Maintenance,
+  JoinRequest,
   MaintenanceReport,
+  MaintenanceRequest,
   MemberChange,
-  Moves,
+  MovesReport,
   Plan,
   ReplicasChange,
   ReplicasPlan,
   ReplicasReport,
 } from './member-schema.js'
 import {
-  copiesAfterSentence,
-  factorSentence,
-  fewerNodesSentences,
-  smallerBucketSentences,
-  standaloneSentence,
+  factorMessage,
+  fewerNodesMessages,
+  replicasAfterMessage,
+  smallerBucketMessages,
+  standaloneMessage,
 } from './replicas-summary.js'
 import { Upgrade } from './upgrade.js'
 
-const changeMs = 15_000
+const changeTimeoutMs = 15_000
 const maintenanceMaxMs = 30 * 86_400_000
 const sampledRecords = 200
 
-interface SizeQuestion extends DeferrableRequest {
+interface SizeRequest extends DeferrableRequest {
   readonly about: 'size'
 }
 
 /** Changes the nodes of the cluster and its replication factor, and tells how far the partitions have followed. */
 export class Members {
   readonly upgrade: Upgrade
-  readonly #given: Partitions | undefined
-  readonly #place: { host: string; zone: string }
+  readonly #optionalPartitions: Partitions | undefined
+  readonly #location: { host: string; zone: string }
   readonly #configuredReplicas: number
 
   /** Without `partitions`, the node can have no others. `replicas`: its setting. */
-  constructor(partitions: Partitions | undefined, place: { host: string; zone: string }, replicas?: number) {
+  constructor(partitions: Partitions | undefined, location: { host: string; zone: string }, replicas?: number) {
     this.#configuredReplicas = replicationFactorOf(replicas)
-    this.#given = partitions
-    this.#place = place
+    this.#optionalPartitions = partitions
+    this.#location = location
     this.upgrade = new Upgrade(partitions)
     partitions?.requestHandlers.set('copying', () => partitions.copying)
-    partitions?.requestHandlers.set('size', (question: SizeQuestion) =>
-      estimatedBytes(partitions.node.records, question),
-    )
+    partitions?.requestHandlers.set('size', (request: SizeRequest) => estimatedBytes(partitions.node.records, request))
   }
 
   get #partitions(): Partitions {
-    if (this.#given !== undefined) return this.#given
+    if (this.#optionalPartitions !== undefined) return this.#optionalPartitions
     throw refusal('this node cannot be in a cluster: it has no peer port, or its store is bitcask')
   }
 
@@ -69,42 +67,43 @@ export class Members {
   }
 
   /** If one of the changes is not possible, none is made. */
-  async change(wanted: MemberChange): Promise<Plan> {
+  async change(request: MemberChange): Promise<Plan> {
     const { joinsOf, loneTopology } = await import('@caskade/cluster/changes')
-    const { dryRun = false, join = [], replaces } = wanted
+    const { dryRun = false, join = [], replaces } = request
     if (!dryRun && (join.length > 0 || replaces !== undefined))
       throw refusal('"join" and "replaces" need "dryRun": a new node joins with its own /api/v1/cluster/join')
     const { node, count } = this.#partitions
-    const topology = node.topology ?? loneTopology(this.#place, count, node.settings)
-    const changes = changesOf(wanted, topology, this.#dead, node.strong?.self)
+    const topology = node.topology ?? loneTopology(this.#location, count, node.settings)
+    const changes = changesOf(request, topology, this.#dead, node.strong?.self)
     const joins = joinsOf(
       join.map(({ machine, zone }) => ({ host: machine, zone })),
       replaces,
     )
     const plan = await this.#plan(topology, [...joins, ...changes])
-    if (!dryRun && !node.isAlone) for (const change of changes) await this.#make(change)
+    if (!dryRun && !node.isAlone) for (const change of changes) await this.#commitChange(change)
     return plan
   }
 
   replicas(): ReplicasReport {
-    const node = this.#given?.node
+    const node = this.#optionalPartitions?.node
     if (node === undefined || node.isAlone) {
       const replicas = this.#configuredReplicas
-      return { summary: [factorSentence(replicas), standaloneSentence], replicas, copies: 1 }
+      return { summary: [factorMessage(replicas), standaloneMessage], replicas, copies: 1 }
     }
     if (node.topology === undefined) throw becomingMemberError()
     const [{ replicas }, copies] = [node.settings, node.topology.target[0]!.length]
-    return { summary: [factorSentence(replicas), ...fewerNodesSentences(replicas, copies)], replicas, copies }
+    return { summary: [factorMessage(replicas), ...fewerNodesMessages(replicas, copies)], replicas, copies }
   }
 
   async changeReplicas({ replicas, dryRun = false, confirm = false }: ReplicasChange): Promise<ReplicasPlan> {
     const problem = replicationFactorRefusal(replicas)
     if (problem !== undefined) throw refusal(problem)
-    if (this.#given?.isClustered !== true)
+    if (this.#optionalPartitions?.isClustered !== true)
       throw refusal(`this node is standalone: restart it with --replicas ${replicas} before other nodes join it`)
-    const { node, runtime, count, buckets } = this.#given
+    const { node, runtime, count, buckets } = this.#optionalPartitions
     const before = this.replicas().replicas
-    if (replicas !== before) requireGate(this.#given, gates.replicationFactor, 'changes of the replication factor')
+    if (replicas !== before)
+      requireGate(this.#optionalPartitions, gates.replicationFactor, 'changes of the replication factor')
     const change: TopologyChange = { type: 'setSettings', settings: { replicas } }
     const plan = await this.#plan(node.topology!, [change])
     if (replicas < before) {
@@ -119,16 +118,16 @@ export class Members {
         )
     }
     if (!dryRun) {
-      await this.#make(change)
+      await this.#commitChange(change)
       // The next request to this node must see the moves that have begun.
-      await until(runtime, { timeoutMs: changeMs, everyMs: 20 }, () => node.settings.replicas === replicas)
+      await until(runtime, { timeoutMs: changeTimeoutMs, everyMs: 20 }, () => node.settings.replicas === replicas)
     }
     const copies = sum(plan.nodes.map(({ after }) => after)) / count
     const summary = [
-      factorSentence(replicas, before),
+      factorMessage(replicas, before),
       ...plan.summary,
-      ...fewerNodesSentences(replicas, copies),
-      ...smallerBucketSentences(replicas, buckets?.multiMaster ?? []),
+      ...fewerNodesMessages(replicas, copies),
+      ...smallerBucketMessages(replicas, buckets?.multiMaster ?? []),
     ]
     return { ...plan, summary, before, replicas }
   }
@@ -143,23 +142,23 @@ export class Members {
       copies === 0
         ? 'This needs no new copies.'
         : `This needs ${countText(copies)} new copies of partitions, about ${bytesText(bytes)}.`,
-      copiesAfterSentence(plan.copies, plan.members.filter(({ after }) => after > 0).length),
-      ...pairSentences(plan.pair),
+      replicasAfterMessage(plan.copies, plan.members.filter(({ after }) => after > 0).length),
+      ...pairMessages(plan.pair),
     ]
     return { summary, copies, bytes, nodes: plan.members.map(({ number, ...counts }) => ({ node: number, ...counts })) }
   }
 
-  async maintenance({ nodes, forMs }: Maintenance): Promise<MaintenanceReport> {
+  async maintenance({ nodes, forMs }: MaintenanceRequest): Promise<MaintenanceReport> {
     if (this.#partitions.node.isAlone) throw refusal('this node is alone, so no other makes copies in its place')
     if (nodes.length === 0) throw refusal('name at least one node')
     if (forMs > maintenanceMaxMs) throw refusal('maintenance lasts at most 30 days: for longer, drain the node')
     const until = forMs === 0 ? 0 : Math.floor(this.#partitions.clock()) + forMs
-    await this.#make({ type: 'maintenance', members: nodes, untilMs: until })
-    return { summary: [maintenanceSentence(nodes, until)], until }
+    await this.#commitChange({ type: 'maintenance', members: nodes, untilMs: until })
+    return { summary: [maintenanceMessage(nodes, until)], until }
   }
 
-  async #make(change: TopologyChange): Promise<void> {
-    const result = await this.#partitions.node.change(change, changeMs)
+  async #commitChange(change: TopologyChange): Promise<void> {
+    const result = await this.#partitions.node.change(change, changeTimeoutMs)
     if (result.status === 'ok') return
     const { code, message } = result
     const mayWorkLater = code === 'CASKADE_UNCERTAIN' || code === 'CASKADE_UNAVAILABLE' || code === 'CASKADE_OVERLOADED'
@@ -176,15 +175,15 @@ export class Members {
   async #bytesOfAllNodes(): Promise<number> {
     const partitions = this.#partitions
     return whenSorted(partitions.runtime, async (canWait) => {
-      const question: SizeQuestion = { about: 'size', canWait }
-      const others = await partitions.callOthers<number | null>(question)
-      const all = [estimatedBytes(partitions.node.records, question), ...others]
+      const request: SizeRequest = { about: 'size', canWait }
+      const others = await partitions.callOthers<number | null>(request)
+      const all = [estimatedBytes(partitions.node.records, request), ...others]
       return all.every((bytes) => bytes !== null) ? sum(all) : null
     })
   }
 
-  async moves(): Promise<Moves> {
-    const partitions = this.#given
+  async moves(): Promise<MovesReport> {
+    const partitions = this.#optionalPartitions
     if (partitions?.node.topology === undefined)
       return { done: partitions?.isClustered !== true, copiesLeft: 0, waitsFor: [], sentBytes: 0 }
     const { copiesLeft, hasWantedOwners } = await import('@caskade/cluster/changes')
@@ -203,7 +202,7 @@ export class Members {
     }
   }
 
-  async join({ members, replaces }: Join): Promise<{ node: number }> {
+  async join({ members, replaces }: JoinRequest): Promise<{ node: number }> {
     const { node } = this.#partitions
     const addresses = members.flatMap((text) => addressFrom(text) ?? [])
     if (addresses.length === 0 || addresses.length < members.length) throw refusal('"members" is a list of HOST:PORT')
@@ -211,7 +210,7 @@ export class Members {
       throw error instanceof RangeError ? refusal(error.message) : error
     })
     this.#partitions.onJoining?.()
-    const deadlineMs = this.#partitions.runtime.nowMs() + changeMs
+    const deadlineMs = this.#partitions.runtime.nowMs() + changeTimeoutMs
     while (node.strong === undefined) {
       if (node.joinRefusal !== undefined) throw refusal(`${node.joinRefusal}, and with --join`)
       if (this.#partitions.runtime.nowMs() > deadlineMs)
@@ -242,7 +241,7 @@ function changesOf(
 }
 
 /** Of keys and values, if all records are like the first ones. `null`: a scan would hold up the clients; ask again. */
-function estimatedBytes(store: Store, { canWait }: SizeQuestion): number | null {
+function estimatedBytes(store: Store, { canWait }: SizeRequest): number | null {
   if (canWait && !store.prepareScan()) return null
   const lengths: number[] = []
   for (const { keyStart, keyEnd, valueStart, valueEnd } of store.borrowRange({ limit: sampledRecords }))

@@ -1,29 +1,29 @@
 import { bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { countOf } from '../../number-text.js'
 
-export const standaloneSentence =
+export const standaloneMessage =
   'This node is standalone and has the only copy. The factor applies once other nodes join it.'
 
-export function factorSentence(replicas: number, before: number = replicas): string {
+export function factorMessage(replicas: number, before: number = replicas): string {
   return replicas === before
     ? `The replication factor is ${replicas}.`
     : `The replication factor goes from ${before} to ${replicas}.`
 }
 
 /** `copies`: how many each partition can have on the present nodes. */
-export function fewerNodesSentences(replicas: number, copies: number): string[] {
+export function fewerNodesMessages(replicas: number, copies: number): string[] {
   if (copies >= replicas) return []
   return [`Only ${countOf(copies, 'node')} can hold partitions: add ${replicas - copies} for ${replicas} copies.`]
 }
 
 /** Raising the factor does not raise the N of a bucket. */
-export const smallerBucketSentences = (replicas: number, buckets: readonly MultiMasterBucket[]): string[] =>
+export const smallerBucketMessages = (replicas: number, buckets: readonly MultiMasterBucket[]): string[] =>
   buckets
     .filter(({ replication }) => replication.n < replicas)
     .map((bucket) => `The ${bucketLabel(bucket)} keeps n=${bucket.replication.n}: "caskade bucket put" changes that.`)
 
 /** `holders`: the number of nodes with partitions after a change. */
-export function copiesAfterSentence(copies: number, holders: number): string {
+export function replicasAfterMessage(copies: number, holders: number): string {
   if (copies > 1) return `Afterwards each partition has ${copies} copies.`
   return holders === 1
     ? 'Afterwards only one node has the records.'

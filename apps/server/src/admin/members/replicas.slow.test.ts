@@ -10,9 +10,9 @@ import type { Node } from '../../node.js'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { caskade } from '../../testing/caskade-process.js'
 import { temporaryDirectory, testNode } from '../../testing/test-node.js'
-import type { Moves } from './member-schema.js'
+import type { MovesReport } from './member-schema.js'
 
-const patiently = { timeout: 60_000 }
+const pollOptions = { timeout: 60_000 }
 const partitions = 8
 
 async function start(machine: string, config: Partial<NodeConfig> = {}) {
@@ -33,12 +33,12 @@ async function start(machine: string, config: Partial<NodeConfig> = {}) {
     },
     async post(body: object) {
       const headers = { 'content-type': 'application/json' }
-      const answer = await fetch(`${url}/api/v1/cluster/replicas`, {
+      const response = await fetch(`${url}/api/v1/cluster/replicas`, {
         method: 'POST',
         headers,
         body: JSON.stringify(body),
       })
-      return { status: answer.status, ...((await answer.json()) as object) }
+      return { status: response.status, ...((await response.json()) as object) }
     },
   }
 }
@@ -52,7 +52,7 @@ async function found(count: number, config: Partial<NodeConfig> = {}) {
     partitions,
   )
   await expect
-    .poll(() => nodes.map(({ node }) => node.partitions!.node.overview?.withoutLeader), patiently)
+    .poll(() => nodes.map(({ node }) => node.partitions!.node.overview?.withoutLeader), pollOptions)
     .toEqual(nodes.map(() => 0))
   return nodes
 }
@@ -101,7 +101,7 @@ test('other factors are refused with the reason', async () => {
 test('the progress of lowering counts the surplus copies', async () => {
   const a = (await found(3))[0]!
   const { node } = a.node.partitions!
-  const moves = async () => (await (await fetch(`${a.url}/api/v1/cluster/moves`)).json()) as Moves
+  const moves = async () => (await (await fetch(`${a.url}/api/v1/cluster/moves`)).json()) as MovesReport
   const justLowered = { ...node.topology!, settings: { ...node.settings, replicas: 1 } }
   const topology = vi.spyOn(node, 'topology', 'get').mockReturnValue(justLowered)
   expect(progressText(await moves(), 0, 1000)).toBe('Dropping surplus copies of partitions: 16 left.')
@@ -151,7 +151,7 @@ test('five nodes go from three replicas to five, one and three under writes, and
       ),
     )
   const expectCopies = async (replicas: number, n: number) => {
-    await expect.poll(() => [strongCopies(), cartCopies()], patiently).toEqual([replicas * keys, n * keys])
+    await expect.poll(() => [strongCopies(), cartCopies()], pollOptions).toEqual([replicas * keys, n * keys])
     for (const prefix of ['key:', 'cart:']) {
       for (let i = 0; i < keys; i++)
         expect(await a.redis.call('GET', `${prefix}${i}`)).toBe(`$${`${i}`.length}\r\n${i}\r\n`)
@@ -189,5 +189,5 @@ test('five nodes go from three replicas to five, one and three under writes, and
   expect(changes.trim().split('\n')).toHaveLength(counted)
 
   await nodes[4]!.node.halt()
-  await expect.poll(() => a.post({ replicas: 1, dryRun: true }), patiently).toMatchObject(refusal('node 5 is dead'))
+  await expect.poll(() => a.post({ replicas: 1, dryRun: true }), pollOptions).toMatchObject(refusal('node 5 is dead'))
 })

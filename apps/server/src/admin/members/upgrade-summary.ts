@@ -2,30 +2,30 @@ import type { UpgradeReport } from './member-schema.js'
 
 type Nodes = UpgradeReport['nodes']
 
-export const aloneSentence = 'This node is alone, so there is nothing to do: only a cluster has a protocol.'
+export const standaloneUpgradeMessage = 'This node is alone, so there is nothing to do: only a cluster has a protocol.'
 
 const named = (nodes: Nodes): string =>
   `${nodes.length === 1 ? 'Node' : 'Nodes'} ${nodes.map(({ node, peers }) => `${node} (${peers})`).join(', ')}`
 
-/** What keeps the cluster from protocol `wanted`, and what to do. Empty: nothing does. */
-export function obstacleSentences(nodes: Nodes, wanted: number): string[] {
-  const old = nodes.filter(({ highest }) => highest !== undefined && highest < wanted)
+/** What keeps the cluster from protocol `targetProtocol`, and what to do. Empty: nothing does. */
+export function blockerMessages(nodes: Nodes, targetProtocol: number): string[] {
+  const old = nodes.filter(({ highest }) => highest !== undefined && highest < targetProtocol)
   const silent = nodes.filter(({ highest }) => highest === undefined)
-  const sentences: string[] = []
+  const messages: string[] = []
   if (old.length > 0)
-    sentences.push(
+    messages.push(
       `${named(old)} still ${old.length === 1 ? 'runs an old release: restart it' : 'run an old release: restart them'} with the new one.`,
     )
   if (silent.length > 0)
-    sentences.push(
+    messages.push(
       `${named(silent)} ${silent.length === 1 ? 'does not answer: start it, or take it' : 'do not answer: start them, or take them'} out with "caskade node remove".`,
     )
-  return sentences
+  return messages
 }
 
-export function upgradeSentences(protocol: number, highest: number, nodes: Nodes): string[] {
+export function upgradeMessages(protocol: number, highest: number, nodes: Nodes): string[] {
   if (protocol >= highest) return [`The cluster uses protocol ${protocol}. There is nothing to do.`]
-  const obstacles = obstacleSentences(nodes, highest)
+  const blockers = blockerMessages(nodes, highest)
   const ready = `All nodes speak protocol ${highest}: "caskade upgrade finish" makes them use it. After that no node can go back.`
-  return [`The cluster uses protocol ${protocol}.`, ...(obstacles.length > 0 ? obstacles : [ready])]
+  return [`The cluster uses protocol ${protocol}.`, ...(blockers.length > 0 ? blockers : [ready])]
 }

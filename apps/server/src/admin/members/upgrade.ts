@@ -9,23 +9,23 @@ import {
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../../routing/partitions.js'
 import type { UpgradeReport } from './member-schema.js'
-import { aloneSentence, obstacleSentences, upgradeSentences } from './upgrade-summary.js'
+import { blockerMessages, standaloneUpgradeMessage, upgradeMessages } from './upgrade-summary.js'
 
 /** A question is lost if the connection is just being made. */
-const askTries = 3
-const askMs = 1500
-const raiseMs = 10_000
-const changeMs = 10_000
-const spreadMs = 2000
+const requestAttempts = 3
+const requestTimeoutMs = 1500
+const raiseTimeoutMs = 10_000
+const changeTimeoutMs = 10_000
+const propagationTimeoutMs = 2000
 const pollMs = 20
 
-interface ProtocolQuestion {
+interface ProtocolRequest {
   readonly about: 'protocol'
   /** The node is to make its directory unreadable for old programs. */
   readonly raise?: boolean
 }
 
-interface ProtocolFacts {
+interface ProtocolStatus {
   readonly highest: number
   /** That of the node's topology. */
   readonly uses?: number | undefined
@@ -44,52 +44,54 @@ interface ProtocolFacts {
  */
 export class Upgrade {
   readonly #partitions: Partitions | undefined
-  #raised: Pick<ProtocolFacts, 'isRaised' | 'failure'> | undefined
+  #raised: Pick<ProtocolStatus, 'isRaised' | 'failure'> | undefined
 
   /** Without `partitions`, the node can have no others. */
   constructor(partitions: Partitions | undefined) {
     this.#partitions = partitions
-    partitions?.requestHandlers.set('protocol', (question: ProtocolQuestion) => this.#answer(question))
+    partitions?.requestHandlers.set('protocol', (request: ProtocolRequest) => this.#handleRequest(request))
   }
 
   async status(): Promise<UpgradeReport> {
     const highest = highestProtocol
     if (this.#partitions?.isClustered !== true)
-      return { summary: [aloneSentence], highest, done: true, nodes: [], waiting: [] }
+      return { summary: [standaloneUpgradeMessage], highest, done: true, nodes: [], waiting: [] }
     const nodes = await Promise.all(
       [...presentMembers(this.#topology).values()].map(async ({ number, address }) => {
-        const spoken = await this.#highestOf(number)
-        return { node: number, peers: address, ...(spoken !== undefined && { highest: spoken }) }
+        const supported = await this.#highestOf(number)
+        return { node: number, peers: address, ...(supported !== undefined && { highest: supported }) }
       }),
     )
     const protocol = protocolOf(this.#topology)
     const waiting = waitingMends(protocol).map(({ text }) => text)
-    const summary = upgradeSentences(protocol, highest, nodes)
+    const summary = upgradeMessages(protocol, highest, nodes)
     return { summary, protocol, highest, done: protocol >= highest, nodes, waiting }
   }
 
   async finish(): Promise<UpgradeReport> {
     const before = await this.status()
     if (before.done) return before
-    const obstacles = obstacleSentences(before.nodes, highestProtocol)
-    if (obstacles.length > 0)
-      throw new RequestError('CASKADE_UPGRADE_NEEDED', `nothing was changed. ${obstacles.join(' ')}`)
+    const blockers = blockerMessages(before.nodes, highestProtocol)
+    if (blockers.length > 0)
+      throw new RequestError('CASKADE_UPGRADE_NEEDED', `nothing was changed. ${blockers.join(' ')}`)
 
     const ready = before.nodes.map(({ node }) => node)
     const failures = (await Promise.all(ready.map((node) => this.#raiseStoresOf(node)))).flat()
-    if (failures.length > 0) throw unfinished('CASKADE_UPGRADE_NEEDED', failures.join('; '))
+    if (failures.length > 0) throw unfinishedError('CASKADE_UPGRADE_NEEDED', failures.join('; '))
 
     const result = await this.#partitions!.node.change(
       { type: 'raiseProtocol', protocol: highestProtocol, ready },
-      changeMs,
+      changeTimeoutMs,
     )
     if (result.status === 'error') {
       const { code, message } = result
-      if (code === 'CASKADE_UNCERTAIN') throw unfinished(code, 'the change was not confirmed in time')
-      throw unfinished(code === 'CASKADE_UPGRADE_NEEDED' ? code : 'CASKADE_UNAVAILABLE', message)
+      if (code === 'CASKADE_UNCERTAIN') throw unfinishedError(code, 'the change was not confirmed in time')
+      throw unfinishedError(code === 'CASKADE_UPGRADE_NEEDED' ? code : 'CASKADE_UNAVAILABLE', message)
     }
     // Whoever asks another node next should get the same answer. A node that misses this learns it with its next message.
-    await Promise.all(ready.map((node) => this.#poll(node, {}, spreadMs, ({ uses }) => uses === highestProtocol)))
+    await Promise.all(
+      ready.map((node) => this.#poll(node, {}, propagationTimeoutMs, ({ uses }) => uses === highestProtocol)),
+    )
     const summary = [
       `The cluster now uses protocol ${highestProtocol}. No node can go back to an older release.`,
       ...(before.waiting.length > 0 ? ['From now on:'] : []),
@@ -111,51 +113,53 @@ export class Upgrade {
   async #highestOf(node: number): Promise<number | undefined> {
     const partitions = this.#partitions!
     if (node === partitions.node.member) return highestProtocol
-    const question = Buffer.from(JSON.stringify({ about: 'protocol' } satisfies ProtocolQuestion))
-    for (let tries = 0; tries < askTries; tries++) {
+    const request = Buffer.from(JSON.stringify({ about: 'protocol' } satisfies ProtocolRequest))
+    for (let tries = 0; tries < requestAttempts; tries++) {
       // An old program gives an empty answer to a question that it does not know, and any program does so while it starts.
-      if ((await partitions.callNode(node, { about: 'copying' }, askMs)) === undefined) continue
-      const answer = await partitions.node.ask(node, question, askMs)
-      if (answer?.length === 0) return lowestProtocol
-      if (answer !== undefined) return (JSON.parse(Buffer.from(answer).toString()) as ProtocolFacts).highest
+      if ((await partitions.callNode(node, { about: 'copying' }, requestTimeoutMs)) === undefined) continue
+      const response = await partitions.node.ask(node, request, requestTimeoutMs)
+      if (response?.length === 0) return lowestProtocol
+      if (response !== undefined) return (JSON.parse(Buffer.from(response).toString()) as ProtocolStatus).highest
     }
     return undefined
   }
 
   /** Returns what went wrong. */
   async #raiseStoresOf(node: number): Promise<string[]> {
-    const facts = await this.#poll(
+    const status = await this.#poll(
       node,
       { raise: true },
-      raiseMs,
+      raiseTimeoutMs,
       (each) => each.isRaised ?? each.failure !== undefined,
     )
-    if (facts === undefined) return [`node ${node} has stopped answering, or has gone back to an old release`]
-    return facts.failure === undefined ? [] : [`node ${node} cannot write to its disk (${facts.failure})`]
+    if (status === undefined) return [`node ${node} has stopped answering, or has gone back to an old release`]
+    return status.failure === undefined ? [] : [`node ${node} cannot write to its disk (${status.failure})`]
   }
 
   /** Asks until the answer is the awaited one. `undefined`: that has not come in time. */
   async #poll(
     node: number,
-    more: Omit<ProtocolQuestion, 'about'>,
+    fields: Omit<ProtocolRequest, 'about'>,
     timeoutMs: number,
-    isAwaited: (facts: ProtocolFacts) => boolean,
-  ): Promise<ProtocolFacts | undefined> {
+    isAwaited: (status: ProtocolStatus) => boolean,
+  ): Promise<ProtocolStatus | undefined> {
     const partitions = this.#partitions!
-    const question: ProtocolQuestion = { about: 'protocol', ...more }
+    const request: ProtocolRequest = { about: 'protocol', ...fields }
     const { runtime } = this.#partitions!
     for (const untilMs = runtime.nowMs() + timeoutMs; runtime.nowMs() < untilMs; await runtime.sleep(pollMs)) {
       const isSelf = node === partitions.node.member
-      const facts = isSelf ? this.#answer(question) : await partitions.callNode<ProtocolFacts>(node, question, askMs)
-      if (facts !== undefined && isAwaited(facts)) return facts
+      const status = isSelf
+        ? this.#handleRequest(request)
+        : await partitions.callNode<ProtocolStatus>(node, request, requestTimeoutMs)
+      if (status !== undefined && isAwaited(status)) return status
     }
     return undefined
   }
 
-  #answer({ raise }: ProtocolQuestion): ProtocolFacts {
+  #handleRequest({ raise }: ProtocolRequest): ProtocolStatus {
     const { node } = this.#partitions!
-    const facts = { highest: highestProtocol, uses: node.topology && protocolOf(node.topology) }
-    if (raise !== true) return facts
+    const status = { highest: highestProtocol, uses: node.topology && protocolOf(node.topology) }
+    if (raise !== true) return status
     if (this.#raised === undefined) {
       this.#raised = {}
       node.formats.raise().then(
@@ -166,13 +170,13 @@ export class Upgrade {
     const raised = this.#raised
     // A failure is told once. The next question begins a new attempt.
     if (raised.failure !== undefined) this.#raised = undefined
-    return { ...facts, ...raised }
+    return { ...status, ...raised }
   }
 }
 
-const unfinished = (code: RequestError['code'], why: string): RequestError =>
+const unfinishedError = (code: RequestError['code'], reason: string): RequestError =>
   new RequestError(
     code,
-    `the upgrade is not finished: ${why}. Some nodes can no longer go back to the old release. ` +
+    `the upgrade is not finished: ${reason}. Some nodes can no longer go back to the old release. ` +
       'Run all nodes with the new one, and repeat "caskade upgrade finish"',
   )

@@ -43,10 +43,10 @@ export class HttpCounters {
   }
 
   #counterOf(method: string, route: string, status: number): RouteCounter {
-    const ofRoute = this.#byRoute.get(route) ?? []
-    for (const known of ofRoute) if (known.status === status && known.method === method) return known
+    const counters = this.#byRoute.get(route) ?? []
+    for (const existing of counters) if (existing.status === status && existing.method === method) return existing
     const counter = { method, route, status, count: 0, seconds: 0, buckets: requestSecondsBounds.map(() => 0) }
-    this.#byRoute.set(route, [...ofRoute, counter])
+    this.#byRoute.set(route, [...counters, counter])
     this.routes.set(`${method} ${route} ${status}`, counter)
     return counter
   }

@@ -7,7 +7,7 @@ import type { Backups } from '../../backup/backups.js'
 import type { RespCounters } from '../../redis/statistics/resp-counters.js'
 import type { NodeEviction } from '../../routing/node-eviction.js'
 import type { NodeHistoryStats } from '../../routing/node-history.js'
-import type { CommandFigures, HttpFigures, RespFigures } from '../port-figures.js'
+import type { CommandStats, HttpStats, RespStats } from '../port-stats.js'
 import { clusterGauges, damageGauges, recopyLabels } from './cluster-gauges.js'
 import { histogramText, type Series } from './histogram-text.js'
 import { type HttpCounters, requestSecondsBounds } from './http-counters.js'
@@ -35,8 +35,8 @@ export interface MetricSources {
   version: string
   /** Seconds since the epoch. */
   startedAtSeconds: number
-  http: HttpFigures
-  resp: RespFigures
+  http: HttpStats
+  resp: RespStats
   stats: () => StoreStats
   userKeys: () => number | Promise<number>
   loopDelay: LoopDelay
@@ -339,7 +339,7 @@ export function createMetrics(sources: MetricSources): Metrics {
     },
   })
   /** Read once for each scrape. */
-  let commands: CommandFigures[] = []
+  let commands: CommandStats[] = []
   for (const [name, help, read] of [
     ['caskade_resp_commands_total', 'Commands that were run, by name.', ({ calls }) => calls],
     [
@@ -353,7 +353,7 @@ export function createMetrics(sources: MetricSources): Metrics {
       'Commands refused before they started, by name.',
       ({ rejected }) => rejected,
     ],
-  ] satisfies [string, string, (figures: CommandFigures) => number][])
+  ] satisfies [string, string, (command: CommandStats) => number][])
     new Counter({
       name,
       help,
@@ -361,7 +361,7 @@ export function createMetrics(sources: MetricSources): Metrics {
       registers,
       collect() {
         this.reset()
-        for (const figures of commands) this.inc({ command: figures.name }, read(figures))
+        for (const command of commands) this.inc({ command: command.name }, read(command))
       },
     })
 
@@ -388,10 +388,10 @@ export function createMetrics(sources: MetricSources): Metrics {
       overview = sources.cluster()
       stats = sources.stats()
       // Which figures there are depends on the backend.
-      for (const [detail, figure] of Object.entries(stats.details)) {
-        const { name, value } = storeMetric(detail, figure)
-        const known = registry.getSingleMetric(name) as Gauge | undefined
-        const metric = known ?? new Gauge({ name, help: `The figure ${detail} of the store.`, registers })
+      for (const [detail, rawValue] of Object.entries(stats.details)) {
+        const { name, value } = storeMetric(detail, rawValue)
+        const existing = registry.getSingleMetric(name) as Gauge | undefined
+        const metric = existing ?? new Gauge({ name, help: `The figure ${detail} of the store.`, registers })
         metric.set(value)
       }
       return [
@@ -445,12 +445,12 @@ function* requestSeries(counters: HttpCounters): Generator<Series> {
 /** Upper bounds of the buckets of command times, in microseconds: from 2 us to 2 s, each four times the one before. */
 const commandBounds = Array.from({ length: 11 }, (_, index) => 2 * 4 ** index)
 
-function* commandSeries(figures: Iterable<CommandFigures>): Generator<Series> {
-  for (const { name, calls, microseconds, histogram: found } of figures)
+function* commandSeries(commands: Iterable<CommandStats>): Generator<Series> {
+  for (const { name, calls, microseconds, histogram: counts } of commands)
     yield {
       labels: { command: name },
       count: calls,
       seconds: microseconds / 1e6,
-      upTo: commandBounds.map((bound) => [bound / 1e6, found.findLast(([below]) => below <= bound)?.[1] ?? 0]),
+      upTo: commandBounds.map((bound) => [bound / 1e6, counts.findLast(([below]) => below <= bound)?.[1] ?? 0]),
     }
 }

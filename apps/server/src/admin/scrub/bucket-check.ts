@@ -1,29 +1,29 @@
 import type { ReplicaDifference } from '@caskade/cluster'
 import { escaped } from '@caskade/engine/internal'
-import { type Difference, reportedKeysMax } from './copy-repair.js'
+import { type Difference, reportedKeysMax } from './replica-repair.js'
 
-const undecided = 'some replicas have a value that others have deleted or lost'
+const undecidedMessage = 'some replicas have a value that others have deleted or lost'
 
 /**
  * Turns what the nodes have found in their multi-master buckets into one difference for each partition. A node has already
  * removed the values whose deletion all other replicas confirm.
  */
-export function bucketDifferences(found: ReadonlyMap<number, readonly ReplicaDifference[]>): Difference[] {
-  const all = [...found].flatMap(([node, differences]) => differences.map((each) => ({ ...each, node })))
+export function bucketDifferences(differencesByNode: ReadonlyMap<number, readonly ReplicaDifference[]>): Difference[] {
+  const all = [...differencesByNode].flatMap(([node, differences]) => differences.map((each) => ({ ...each, node })))
   return [...new Set(all.map(({ partition }) => partition))].map((partition) => {
-    const own = all.filter((each) => each.partition === partition)
+    const inPartition = all.filter((each) => each.partition === partition)
     // Each node that has such a value reports it.
-    const undecidedKeys = Math.max(...own.map((each) => each.undecided))
-    const keys = [...new Set(own.flatMap((each) => each.keys))].slice(0, reportedKeysMax)
+    const undecidedKeys = Math.max(...inPartition.map((each) => each.undecided))
+    const keys = [...new Set(inPartition.flatMap((each) => each.keys))].slice(0, reportedKeysMax)
     return {
       partition,
-      nodes: own.filter(({ removed }) => removed > 0).map(({ node }) => node),
+      nodes: inPartition.filter(({ removed }) => removed > 0).map(({ node }) => node),
       mayLoseWrites: false,
-      keyCount: own.reduce((sum, { removed }) => sum + removed, undecidedKeys),
+      keyCount: inPartition.reduce((sum, { removed }) => sum + removed, undecidedKeys),
       keys: keys.map((key) => escaped(Buffer.from(key, 'latin1'))),
       kept: [],
       isReplaced: undecidedKeys === 0,
-      ...(undecidedKeys > 0 && { unresolved: undecided }),
+      ...(undecidedKeys > 0 && { unresolved: undecidedMessage }),
     }
   })
 }

@@ -1,23 +1,23 @@
 import type { MemberDamage } from '@caskade/cluster'
 import { countOf } from '../../number-text.js'
-import type { ClusterReport, NodeFacts } from '../cluster-schema.js'
+import type { ClusterReport, NodeSelfReport } from '../cluster-schema.js'
 import { reportedTolerance } from '../redundancy-summary.js'
 
-type DamageFacts = Pick<NodeFacts, 'damagedPartitions' | 'lastingDamage' | 'partitionsWithLosses' | 'keptRecords'>
+type DamageStatus = Pick<NodeSelfReport, 'damagedPartitions' | 'lastingDamage' | 'partitionsWithLosses' | 'keptRecords'>
 type Member = Pick<
   ClusterReport['nodes'][number],
-  'node' | 'state' | 'partitionsBehind' | 'refusesWrites' | keyof DamageFacts
+  'node' | 'state' | 'partitionsBehind' | 'refusesWrites' | keyof DamageStatus
 >
 
 /** What a node tells the others. */
-export const damageFacts = (damage: MemberDamage | undefined): DamageFacts => ({
+export const damageStatus = (damage: MemberDamage | undefined): DamageStatus => ({
   damagedPartitions: damage?.partitions ?? 0,
   lastingDamage: damage?.lasting ?? '',
   partitionsWithLosses: damage?.partitionsWithLosses ?? 0,
   keptRecords: [...(damage?.keptRecords ?? [])],
 })
 
-export function damageSentences({ node, state, damagedPartitions = 0, lastingDamage = '' }: Member): string[] {
+export function damageMessages({ node, state, damagedPartitions = 0, lastingDamage = '' }: Member): string[] {
   if (state === 'dead') return []
   if (lastingDamage !== '') return [`Node ${node} has damage that does not heal by itself: ${lastingDamage}.`]
   if (damagedPartitions === 0) return []
@@ -25,29 +25,32 @@ export function damageSentences({ node, state, damagedPartitions = 0, lastingDam
 }
 
 /** Why a living node cannot take the place of another one: it is damaged, or it is catching up. */
-export function lackSentences(member: Member): string[] {
+export function missingDataMessages(member: Member): string[] {
   const { node, partitionsBehind = 0 } = member
-  const damage = damageSentences(member)
+  const damage = damageMessages(member)
   // A disk that refuses writes has its own sentence, and catches up with nothing.
   if (damage.length > 0 || partitionsBehind === 0 || member.refusesWrites === true) return damage
   return [`Node ${node} is catching up in ${countOf(partitionsBehind, 'partition')}.`]
 }
 
-export function lossSentences({ node, partitionsWithLosses = 0, keptRecords = [] }: Member): string[] {
-  const kept = keptRecords.map(
+export function lossMessages({ node, partitionsWithLosses = 0, keptRecords = [] }: Member): string[] {
+  const savedMessages = keptRecords.map(
     (directory) => `Node ${node} has saved records that the cluster may lack in ${directory}: load or delete them.`,
   )
-  if (partitionsWithLosses === 0) return kept
+  if (partitionsWithLosses === 0) return savedMessages
   return [
     `Since its start, node ${node} has found that writes may be lost in ${countOf(partitionsWithLosses, 'partition')}.`,
-    ...kept,
+    ...savedMessages,
   ]
 }
 
-type Figures = Pick<ClusterReport, 'withFewerCopies' | 'fewestCopies' | 'spareNodes' | 'spareMachines' | 'spareZones'>
+type RedundancyStats = Pick<
+  ClusterReport,
+  'withFewerCopies' | 'fewestCopies' | 'spareNodes' | 'spareMachines' | 'spareZones'
+>
 
 /** A copy that is damaged or catching up does not count. Programs wait for these figures before they stop the next node. */
-export function withoutLackingCopies(report: Omit<ClusterReport, 'summary'>): Figures {
+export function effectiveRedundancy(report: Omit<ClusterReport, 'summary'>): RedundancyStats {
   const { nodes, withFewerCopies, fewestCopies } = report
   const tolerance = reportedTolerance(report)
   const counts = nodes

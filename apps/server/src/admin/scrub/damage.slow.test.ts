@@ -11,7 +11,7 @@ import { caskade } from '../../testing/caskade-process.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { temporaryDirectory, testNode } from '../../testing/test-node.js'
 
-const patiently = { timeout: 90_000, interval: 100 }
+const pollOptions = { timeout: 90_000, interval: 100 }
 const keysOf = (prefix: string, count = 1500) => Array.from({ length: count }, (_, i) => `${prefix}${i}`)
 const keys = keysOf('key:')
 const textOf = (key: string) => createHash('sha512').update(key).digest('base64')
@@ -38,7 +38,7 @@ async function filled(nodes = 3, config: TestNodeConfig = {}) {
   await fill(cluster.node(1))
   // A node that starts applies the last entry of each partition again. That must not cover the keys of a damaged block.
   await fill(cluster.node(1), keys.slice(0, 110))
-  await expect.poll(() => wrongKeys(cluster.nodes.at(-1)!, 'eventual'), patiently).toEqual([])
+  await expect.poll(() => wrongKeys(cluster.nodes.at(-1)!, 'eventual'), pollOptions).toEqual([])
   const logOf = (node: number) => readFileSync(join(logs, `${node}`), 'utf8')
   const hasLoss = () => cluster.nodes.some(({ number }) => logOf(number).includes('writes-may-be-lost'))
   return Object.assign(cluster, { logOf, hasLoss })
@@ -49,9 +49,9 @@ async function wrongKeys(node: TestClusterNode, how: 'redis' | 'eventual' = 'red
   if (how === 'redis') values.push(...(await (await redisClient(node.server)).all(...which.map((key) => `GET ${key}`))))
   for (let at = 0; how === 'eventual' && at < which.length; at += 500) {
     const body = JSON.stringify({ keys: which.slice(at, at + 500) })
-    const answer = await clientOf(node.server).ask('POST', '/api/v1/kv/batch?consistency=eventual', body)
-    expect(answer.status, answer.text).toBe(200)
-    values.push(...answer.body.items.map((item: { value?: string } | null) => item?.value))
+    const response = await clientOf(node.server).ask('POST', '/api/v1/kv/batch?consistency=eventual', body)
+    expect(response.status, response.text).toBe(200)
+    values.push(...response.body.items.map((item: { value?: string } | null) => item?.value))
   }
   return which.flatMap((key, i) => (values[i] === textOf(key) ? [] : [`${key}: ${values[i]}`]))
 }
@@ -82,7 +82,7 @@ const check = (node: TestClusterNode) => caskade(['check', '--cluster', '--url',
 const metricsOf = async (node: TestClusterNode) => (await fetch(`${node.url}/metrics`)).text()
 
 async function expectHealed(cluster: Awaited<ReturnType<typeof filled>>, number: number) {
-  await expect.poll(() => cluster.logOf(number), patiently).toMatch(/"warn".*store-damaged[\s\S]*damage-healed/)
+  await expect.poll(() => cluster.logOf(number), pollOptions).toMatch(/"warn".*store-damaged[\s\S]*damage-healed/)
   expect(await check(cluster.node(1))).toMatchObject({ code: 0, out: expect.stringContaining('All is sound.') })
   expect(await wrongKeys(cluster.node(number), 'eventual')).toEqual([])
   expect(cluster.hasLoss()).toBe(false)
@@ -119,7 +119,7 @@ describe('a damaged table at one node of three reaches no client, and heals', ()
   ])('if %s meets it', async (_, meet) => {
     await using cluster = await filled()
     await damage(cluster, 2)
-    await expect.poll(async () => (await reportOf(cluster.node(2))).nodes[1].leads, patiently).toBeGreaterThan(1)
+    await expect.poll(async () => (await reportOf(cluster.node(2))).nodes[1].leads, pollOptions).toBeGreaterThan(1)
     await cluster.ready()
     await meet(cluster)
     await expectHealed(cluster, 2)
@@ -139,7 +139,7 @@ describe('a damaged table at one node of three reaches no client, and heals', ()
   test('if the copy for a new node meets it, while the third node is dead', async () => {
     await using cluster = await filled()
     await damage(cluster, 2)
-    await expect.poll(async () => (await reportOf(cluster.node(2))).nodes[1].leads, patiently).toBeGreaterThan(1)
+    await expect.poll(async () => (await reportOf(cluster.node(2))).nodes[1].leads, pollOptions).toBeGreaterThan(1)
     await cluster.kill(3)
     const added = await cluster.add()
     expect(await caskade(['node', 'remove', '3', '--wait', '--url', cluster.node(1).url])).toMatchObject({ code: 0 })
@@ -174,13 +174,13 @@ describe('a flipped bit in a log that a running node writes reaches no client', 
     const later = keysOf('later:', 100)
     await cluster.stop(3)
     await fill(cluster.node(1), later)
-    await expect.poll(() => wrongKeys(cluster.node(2), 'eventual', later), patiently).toEqual([])
+    await expect.poll(() => wrongKeys(cluster.node(2), 'eventual', later), pollOptions).toEqual([])
     flipValues(join(cluster.node(2).server.store.directory, 'cluster/journal'), later)
     await cluster.restart(3)
-    await expect.poll(() => wrongKeys(cluster.node(3), 'eventual', later), patiently).toEqual([])
+    await expect.poll(() => wrongKeys(cluster.node(3), 'eventual', later), pollOptions).toEqual([])
     expect(cluster.logOf(2)).toContain('journal-damaged')
     expect(cluster.logOf(2)).not.toContain('strong-storage-failed')
-    await expect.poll(async () => (await check(cluster.node(1))).code, patiently).toBe(0)
+    await expect.poll(async () => (await check(cluster.node(1))).code, pollOptions).toBe(0)
     const before = cluster.logOf(2).length
     await cluster.restart(2)
     expect(cluster.logOf(2).slice(before)).not.toContain('journal-damaged')
@@ -209,7 +209,7 @@ describe('a flipped bit in a log that a running node writes reaches no client', 
     await fill(cluster.node(1), own)
     flipValues(join(cluster.node(2).server.store.directory, 'cluster/node'), own.slice(0, 10))
     expect(await wrongKeys(cluster.node(2), 'redis', own)).toEqual([])
-    await expect.poll(async () => (await check(cluster.node(1))).code, patiently).toBe(0)
+    await expect.poll(async () => (await check(cluster.node(1))).code, pollOptions).toBe(0)
     await Promise.all([cluster.kill(1), cluster.kill(3)])
     expect(await wrongKeys(cluster.node(2), 'redis', own)).toEqual([])
   })
@@ -218,7 +218,7 @@ describe('a flipped bit in a log that a running node writes reaches no client', 
 test('the warm-up finds damage that no client has read, and the node heals', async () => {
   await using cluster = await filled(3, { warmupBytes: 2 ** 30 })
   await damage(cluster, 2)
-  await expect.poll(() => cluster.logOf(2), patiently).toMatch(/warmup-failed.*store-damaged/s)
+  await expect.poll(() => cluster.logOf(2), pollOptions).toMatch(/warmup-failed.*store-damaged/s)
   await expectHealed(cluster, 2)
 })
 
@@ -237,13 +237,13 @@ test('status, doctor and the metrics show a damaged node until it has healed', a
   await damage(cluster, 2)
   cluster.partition(2, { silent: true })
   await expect(async () => [...cluster.node(2).server.store.scan()]).rejects.toThrow('is damaged')
-  await expect.poll(() => metricsOf(cluster.node(2)), patiently).toMatch(/^caskade_cluster_partitions_damaged 8/m)
-  const sentence = 'Node 2 was damaged, and is learning 8 partitions again from the others.'
+  await expect.poll(() => metricsOf(cluster.node(2)), pollOptions).toMatch(/^caskade_cluster_partitions_damaged 8/m)
+  const expectedSummary = 'Node 2 was damaged, and is learning 8 partitions again from the others.'
   for (const command of ['status', 'doctor'])
-    expect((await caskade([command, '--url', cluster.node(2).url])).out).toContain(sentence)
+    expect((await caskade([command, '--url', cluster.node(2).url])).out).toContain(expectedSummary)
   cluster.heal()
-  await expect.poll(() => metricsOf(cluster.node(2)), patiently).toMatch(/^caskade_cluster_partitions_damaged 0/m)
-  await expect.poll(async () => (await reportOf(cluster.node(1))).summary[0], patiently).toContain('and 3 copies')
+  await expect.poll(() => metricsOf(cluster.node(2)), pollOptions).toMatch(/^caskade_cluster_partitions_damaged 0/m)
+  await expect.poll(async () => (await reportOf(cluster.node(1))).summary[0], pollOptions).toContain('and 3 copies')
 })
 
 test('on five nodes under writes, the check finds copies that differ although all checksums match', async () => {
@@ -292,7 +292,7 @@ test('the scrub in the background finds damage in a running node that no client 
   flip(store.directory)
   await expectHealed(cluster, 2)
   await expect
-    .poll(() => metricsOf(cluster.node(3)), patiently)
+    .poll(() => metricsOf(cluster.node(3)), pollOptions)
     .toMatch(/^caskade_cluster_scrub_ended_timestamp_seconds 1/m)
 })
 
@@ -308,8 +308,8 @@ describe('a multi-master bucket', () => {
     if (what === 'a listing') expect(await bucketClient(cluster.node(2)).keys('prefix=m:')).toHaveLength(own.length)
     else expect(await check(cluster.node(1))).toMatchObject({ code: 4, out: expect.stringContaining('has healed') })
     expect(await wrongKeys(cluster.node(2), 'redis', own)).toEqual([])
-    await expect.poll(() => cluster.logOf(2), patiently).toMatch(/records-discarded[\s\S]*partition-refetched/)
-    await expect.poll(async () => (await check(cluster.node(1))).code, patiently).toBe(0)
+    await expect.poll(() => cluster.logOf(2), pollOptions).toMatch(/records-discarded[\s\S]*partition-refetched/)
+    await expect.poll(async () => (await check(cluster.node(1))).code, pollOptions).toBe(0)
     await Promise.all([cluster.kill(1), cluster.kill(3)])
     expect(await wrongKeys(cluster.node(2), 'redis', own)).toEqual([])
   })
@@ -337,10 +337,10 @@ describe('a multi-master bucket', () => {
     await cluster.stop(3)
     await damage(cluster, 2, flipBuckets())
     expect(await wrongKeys(cluster.node(2), 'redis', own)).toEqual([])
-    await expect.poll(summary, patiently).toContain('node 2 has found that writes may be lost')
-    await expect.poll(summary, patiently).not.toContain('is learning')
+    await expect.poll(summary, pollOptions).toContain('node 2 has found that writes may be lost')
+    await expect.poll(summary, pollOptions).not.toContain('is learning')
     await cluster.restart(3)
-    await expect.poll(summary, patiently).not.toContain('may be lost')
+    await expect.poll(summary, pollOptions).not.toContain('may be lost')
   })
 
   test('with N=1, the keys of the damaged block fail, and all others are served', async () => {

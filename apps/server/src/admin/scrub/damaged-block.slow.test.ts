@@ -7,7 +7,7 @@ import { expect, test, vi } from 'vitest'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { redisClient } from '../../testing/redis-client.js'
 
-const patiently = { timeout: 90_000, interval: 100 }
+const pollOptions = { timeout: 90_000, interval: 100 }
 const numbers = Array.from({ length: 3000 }, (_, i) => i)
 const noiseOf = (text: string): string => createHash('sha256').update(text).digest('hex')
 const writesOf = (i: number, round: string): string[] => [
@@ -60,15 +60,15 @@ test.each(ciCases(['encrypted', 'plain'], 0))(
       return [...recordsOf(cluster.node(1).server.store).filter((record) => !own.delete(record)), ...own]
     }
     await run(['CASKADE.HISTORY ON', 'CASKADE.INDEX CREATE by-name order: name'])
-    await expect.poll(() => client.last('CASKADE.INDEX LIST'), patiently).toContain('"isReady":true')
+    await expect.poll(() => client.last('CASKADE.INDEX LIST'), pollOptions).toContain('"isReady":true')
     await run(numbers.flatMap((i) => writesOf(i, 'old')))
-    await expect.poll(differences, patiently).toEqual([])
+    await expect.poll(differences, pollOptions).toEqual([])
     await store.compactRange()
     // Each block of the next table hides older records.
     await run(
       numbers.flatMap((i) => (i % 3 === 0 ? [`DEL order:${i}`, `HDEL hash:${i % 4} ${i}`] : writesOf(i, 'new'))),
     )
-    await expect.poll(differences, patiently).toEqual([])
+    await expect.poll(differences, pollOptions).toEqual([])
     await store.flush()
 
     using discard = vi.spyOn(store.healing!, 'discardDamagedBlocks')
@@ -78,8 +78,8 @@ test.each(ciCases(['encrypted', 'plain'], 0))(
       flipInNewestTable(store, part)
       for await (const { damage } of store.healing!.checkFiles()) if (damage !== undefined) break
       await run(numbers.slice(0, 10).flatMap((i) => writesOf(i, `${part}`)))
-      await expect.poll(() => partitions!.node.files!.damage.partitions, patiently).toBe(0)
-      await expect.poll(differences, patiently).toEqual([])
+      await expect.poll(() => partitions!.node.files!.damage.partitions, pollOptions).toBe(0)
+      await expect.poll(differences, pollOptions).toEqual([])
       // It counts what was erased, and what was sent.
       expect((store.stats().sequence - sequence) / records).toBeLessThan(0.05)
       await cluster.ready()

@@ -13,8 +13,8 @@ const textOf = (key: string): string => createHash('sha512').update(key).digest(
 function flipValue(directory: string, ending: string): void {
   for (const name of readdirSync(directory).filter((each) => each.endsWith(ending))) {
     const bytes = readFileSync(join(directory, name))
-    const places = keys.slice(500).map((key) => bytes.lastIndexOf(textOf(key)))
-    const at = places.find((place) => place > 0)
+    const offsets = keys.slice(500).map((key) => bytes.lastIndexOf(textOf(key)))
+    const at = offsets.find((offset) => offset > 0)
     if (at === undefined) continue
     bytes[at]! ^= 1
     writeFileSync(join(directory, name), bytes)
@@ -27,7 +27,7 @@ function flipValue(directory: string, ending: string): void {
 test('with one replica, a kill loses nothing, and a corrupt journal and table cost only the keys of one block', async () => {
   await using cluster = await createTestCluster({ nodes: 3, partitions: 4, replicas: 1 })
   const client = await redisClient(cluster.node(1).server)
-  const run = (...words: string[]) => caskade([...words, '--url', cluster.node(1).url])
+  const run = (...args: string[]) => caskade([...args, '--url', cluster.node(1).url])
   const wrongReplies = async () =>
     (await client.all(...keys.map((key) => `GET ${key}`))).filter((reply, i) => reply !== textOf(keys[i]!))
   const { directory } = cluster.node(2).server.store

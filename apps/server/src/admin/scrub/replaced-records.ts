@@ -1,7 +1,7 @@
 import { type EncryptionOptions, type Entry, openStore, type Store, versionMin } from '@caskade/engine'
 
 /** `directory`: absent while there are no records. */
-export type KeepProgress = { readonly isDone: boolean; readonly directory?: string; readonly failure?: string }
+export type SaveProgress = { readonly isDone: boolean; readonly directory?: string; readonly failure?: string }
 
 /** With this clock no record expires. */
 const clock = (): number => 0
@@ -13,7 +13,7 @@ export class ReplacedRecords {
   #store: Store | undefined
   #work: Promise<void> = Promise.resolve()
   #step = 0
-  #progress: KeepProgress = { isDone: true }
+  #progress: SaveProgress = { isDone: true }
 
   constructor(directory: string, encryption: EncryptionOptions | undefined) {
     this.#directory = directory
@@ -21,7 +21,7 @@ export class ReplacedRecords {
   }
 
   /** Call it with the same step until it is done: then the records are on disk. Without `read`, it closes the store. */
-  keep(step: number, read: (() => readonly Entry[]) | undefined): KeepProgress {
+  save(step: number, read: (() => readonly Entry[]) | undefined): SaveProgress {
     if (step === this.#step) return this.#progress
     const progress = { isDone: false }
     this.#step = step
@@ -56,7 +56,7 @@ export class ReplacedRecords {
   }
 
   close(): Promise<void> {
-    this.keep(-1, undefined)
+    this.save(-1, undefined)
     return this.#work
   }
 }
@@ -69,13 +69,13 @@ export async function* replacedLines(
   const store = await openStore(directory, { encryption, clock, readOnly: true })
   try {
     for await (const { key, value, version, expiresAt, tag } of store.scan())
-      yield JSON.stringify({ key: shown(key), value: shown(value), version, expiresAt, tag })
+      yield JSON.stringify({ key: textOrBase64(key), value: textOrBase64(value), version, expiresAt, tag })
   } finally {
     await store.close()
   }
 }
 
-function shown(bytes: Uint8Array): string | { base64: string } {
+function textOrBase64(bytes: Uint8Array): string | { base64: string } {
   const text = Buffer.from(bytes).toString()
   return /[\p{Cc}\p{Cf}\ufffd]/u.test(text) ? { base64: Buffer.from(bytes).toString('base64') } : text
 }

@@ -17,8 +17,9 @@ export const encodeScrubNotes = (notes: ScrubNotes): string => `${JSON.stringify
 /** `undefined`: they are damaged, or of another version. */
 export function decodeScrubNotes(text: string): ScrubNotes | undefined {
   try {
-    const { version: found, endedAt, hasEnded, after } = JSON.parse(text)
-    const isValid = found === version && Number.isSafeInteger(endedAt) && ['string', 'undefined'].includes(typeof after)
+    const { version: storedVersion, endedAt, hasEnded, after } = JSON.parse(text)
+    const isValid =
+      storedVersion === version && Number.isSafeInteger(endedAt) && ['string', 'undefined'].includes(typeof after)
     return isValid ? { endedAt, hasEnded: hasEnded === true, after } : undefined
   } catch {
     return undefined

@@ -1,13 +1,13 @@
 import type { ReplicaDifference } from '@caskade/cluster'
 import { sleepUnless, type TaskRound } from '@caskade/engine/internal'
 import { bucketDifferences } from './bucket-check.js'
-import { CopyCheck, type CopyCheckOptions } from './copy-check.js'
-import { CopyRepair, type Difference } from './copy-repair.js'
 import type { FileProgress } from './file-check.js'
+import { ReplicaComparison, type ReplicaComparisonOptions } from './replica-comparison.js'
+import { type Difference, ReplicaRepair } from './replica-repair.js'
 import type { ScrubReport } from './scrub-schema.js'
 import { scrubSummary } from './scrub-summary.js'
 
-export interface ScrubRunOptions extends CopyCheckOptions {
+export interface ScrubRunOptions extends ReplicaComparisonOptions {
   /** All members, dead ones too, unless they are out. */
   readonly nodes: () => readonly number[]
   /** In the background: it takes little of the processors, and waits for nodes that do not answer. */
@@ -20,13 +20,13 @@ export interface ScrubRunOptions extends CopyCheckOptions {
 }
 
 /** The wait for healing ends after so long without progress. */
-const healingPatienceMs = 30_000
+const healingTimeoutMs = 30_000
 /** A run that somebody waits for asks so often, before it goes on without a node or a copy. */
 const triesMax = 5
 /** One in the background waits for more than an hour. */
 const pacedTriesMax = 1000
 /** Its rests are so many times shorter once it has found a difference, which stays until the comparison ends. */
-const haste = 20
+const speedupAfterDifference = 20
 
 /** One scrub of the whole cluster: checksums first, and when that damage has healed, the comparison of the copies. */
 export class ScrubRun {
@@ -35,7 +35,7 @@ export class ScrubRun {
   readonly #pollMs: number
   #step: ScrubReport['step'] = 'files'
   readonly #files = new Map<number, FileProgress>()
-  readonly #repair: CopyRepair
+  readonly #repair: ReplicaRepair
   readonly #uncheckedNodes = new Set<number>()
   readonly #uncheckedPartitions = new Set<number>()
   #nodesWithBuckets: number[] = []
@@ -47,19 +47,20 @@ export class ScrubRun {
   constructor(options: ScrubRunOptions, pollMs: number) {
     this.#options = options
     this.#pollMs = pollMs
-    this.#repair = new CopyRepair(options)
+    this.#repair = new ReplicaRepair(options)
   }
 
   get report(): ScrubReport {
     const files = [...this.#files]
-    const sum = (of: (progress: FileProgress) => number) => files.reduce((total, [, each]) => total + of(each), 0)
+    const sum = (read: (progress: FileProgress) => number) => files.reduce((total, [, each]) => total + read(each), 0)
     const bytes = sum(({ bytes }) => bytes)
     const { done: records, total } = this.#options.round
-    const part = this.#step === 'files' ? bytes / (sum(({ bytesTotal }) => bytesTotal) || 1) : records / (total || 1)
+    const fraction =
+      this.#step === 'files' ? bytes / (sum(({ bytesTotal }) => bytesTotal) || 1) : records / (total || 1)
     const failure = this.#failure ?? files.find(([, each]) => each.failure !== undefined)?.[1].failure
-    const figures = {
+    const stats = {
       step: this.#step,
-      done: this.#step === 'ended' ? 1 : Math.min(0.99, part),
+      done: this.#step === 'ended' ? 1 : Math.min(0.99, fraction),
       bytes,
       records,
       damage: files.flatMap(([node, { damage }]) => damage.map((message) => ({ node, message }))),
@@ -70,18 +71,18 @@ export class ScrubRun {
       ...(this.#nodesWithLosses.length > 0 && { nodesWithLosses: this.#nodesWithLosses }),
       ...(failure !== undefined && { failure }),
     }
-    return { summary: scrubSummary(figures), ...figures }
+    return { summary: scrubSummary(stats), ...stats }
   }
 
   /** The report has the error too. */
   async run(): Promise<void> {
-    const { after, nodes, rows, runtime } = this.#options
+    const { after, nodes, partitionConfigs, runtime } = this.#options
     const id = runtime.uniqueName()
     try {
       if (after === undefined) await Promise.all(nodes().map((node) => this.#checkFiles(node, id)))
       await this.#awaitHealing()
-      if (rows().length === 0) return
-      await this.#compareCopies(after ?? '')
+      if (partitionConfigs().length === 0) return
+      await this.#compareReplicas(after ?? '')
       await this.#compareBuckets(id)
       await this.#awaitHealing()
     } catch (error) {
@@ -99,9 +100,9 @@ export class ScrubRun {
   }
 
   #checkFiles(node: number, id: string): Promise<void> {
-    const { ask, isPaced } = this.#options
+    const { callNode, isPaced } = this.#options
     return this.#untilDone(node, async () => {
-      const progress = await ask(node, 'files', { id, isPaced })
+      const progress = await callNode(node, 'files', { id, isPaced })
       if (progress !== undefined) this.#files.set(node, { ...progress })
       return progress
     })
@@ -109,40 +110,40 @@ export class ScrubRun {
 
   /** All nodes compare their own multi-master records at the same time. */
   async #compareBuckets(id: string): Promise<void> {
-    const { ask, onDifference } = this.#options
-    const found = new Map<number, readonly ReplicaDifference[]>()
+    const { callNode, onDifference } = this.#options
+    const differencesByNode = new Map<number, readonly ReplicaDifference[]>()
     const compare = async (node: number) => {
-      const progress = await ask(node, 'buckets', { id })
-      if (progress !== undefined) found.set(node, progress.differences)
+      const progress = await callNode(node, 'buckets', { id })
+      if (progress !== undefined) differencesByNode.set(node, progress.differences)
       for (const partition of progress?.unchecked ?? []) this.#uncheckedPartitions.add(partition)
       return progress
     }
     await Promise.all(this.#nodesWithBuckets.map((node) => this.#untilDone(node, () => compare(node))))
-    this.#bucketDifferences = bucketDifferences(found)
+    this.#bucketDifferences = bucketDifferences(differencesByNode)
     for (const difference of this.#bucketDifferences) onDifference(difference)
   }
 
-  async #untilDone(node: number, ask: () => Promise<{ readonly isDone: boolean } | undefined>): Promise<void> {
+  async #untilDone(node: number, poll: () => Promise<{ readonly isDone: boolean } | undefined>): Promise<void> {
     const { nodes, isPaced } = this.#options
-    for (let silences = 0; nodes().includes(node); await this.#pause()) {
-      const progress = await ask()
+    for (let missedPolls = 0; nodes().includes(node); await this.#pause()) {
+      const progress = await poll()
       if (progress?.isDone === true) return
-      silences = progress === undefined ? silences + 1 : 0
-      if (silences < (isPaced ? pacedTriesMax : triesMax)) continue
+      missedPolls = progress === undefined ? missedPolls + 1 : 0
+      if (missedPolls < (isPaced ? pacedTriesMax : triesMax)) continue
       this.#uncheckedNodes.add(node)
       return
     }
   }
 
   async #awaitHealing(): Promise<void> {
-    const { ask, nodes, rows } = this.#options
+    const { callNode, nodes, partitionConfigs } = this.#options
     this.#step = 'healing'
-    let [fewest, sinceMs] = [Number.POSITIVE_INFINITY, 0]
+    let [lastLeft, sinceMs] = [Number.POSITIVE_INFINITY, 0]
     for (; ; await this.#pause()) {
-      const all = await Promise.all(nodes().map(async (node) => ({ node, ...(await ask(node, 'health', {})) })))
+      const all = await Promise.all(nodes().map(async (node) => ({ node, ...(await callNode(node, 'health', {})) })))
       // Without a cluster, no other node has the records.
       const cannotHeal = (node: number) =>
-        rows().length === 0 && this.#files.get(node)!.damage.length > (this.#files.get(node)!.healed ?? 0)
+        partitionConfigs().length === 0 && this.#files.get(node)!.damage.length > (this.#files.get(node)!.healed ?? 0)
       // A damaged node that does not answer is not known to have healed.
       const wasDamaged = (node: number) =>
         this.#damagedNodes.includes(node) ||
@@ -155,30 +156,30 @@ export class ScrubRun {
       this.#nodesWithBuckets = all.filter(({ hasBuckets }) => hasBuckets).map(({ node }) => node)
       this.#options.round.total = all.reduce((sum, { records = 0 }) => sum + records, 0)
       const left = all.reduce((sum, { healing = 0 }) => sum + healing, 0)
-      if (left !== fewest) [fewest, sinceMs] = [left, this.#options.runtime.nowMs()]
-      if (left === 0 || this.#options.runtime.nowMs() - sinceMs > healingPatienceMs) return
+      if (left !== lastLeft) [lastLeft, sinceMs] = [left, this.#options.runtime.nowMs()]
+      if (left === 0 || this.#options.runtime.nowMs() - sinceMs > healingTimeoutMs) return
     }
   }
 
-  async #compareCopies(start: string): Promise<void> {
+  async #compareReplicas(start: string): Promise<void> {
     const { isPaced, round, onCompared, onDifference } = this.#options
     this.#step = 'copies'
-    const check = new CopyCheck(this.#options)
-    let hasFound = false
+    const comparison = new ReplicaComparison(this.#options)
+    let hasDifference = false
     for (let after: string | undefined = start, tries = 1; after !== undefined; tries++) {
-      const { upTo, records, workedMs, verdicts, unchecked } = await check.step(after, this.#uncheckedPartitions)
-      await round.pause(hasFound ? workedMs / haste : workedMs)
+      const { upTo, records, workedMs, verdicts, unchecked } = await comparison.step(after, this.#uncheckedPartitions)
+      await round.pause(hasDifference ? workedMs / speedupAfterDifference : workedMs)
       if (unchecked.length > 0 && tries < (isPaced ? pacedTriesMax : triesMax)) {
         await this.#pause()
         continue
       }
       for (const partition of unchecked) this.#uncheckedPartitions.add(partition)
-      await this.#repair.note(verdicts)
-      hasFound ||= this.#repair.differences.length > 0
+      await this.#repair.record(verdicts)
+      hasDifference ||= this.#repair.differences.length > 0
       round.done += records
       ;[after, tries] = [upTo, 0]
       // A scrub that goes on after a restart must find the differences again.
-      if (upTo !== undefined && !hasFound) onCompared?.(upTo)
+      if (upTo !== undefined && !hasDifference) onCompared?.(upTo)
     }
     await this.#repair.replace(this.#uncheckedPartitions, onDifference)
   }

@@ -2,7 +2,7 @@ import { readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { decodeScrubNotes, encodeScrubNotes, type ScrubNotes } from './scrub-notes-format.js'
 
-export const scrubNotesOf = (directory: string): string => join(directory, 'cluster', 'scrub.json')
+export const scrubNotesPath = (directory: string): string => join(directory, 'cluster', 'scrub.json')
 
 async function writeNotes(path: string, notes: ScrubNotes): Promise<void> {
   await writeFile(`${path}.new`, encodeScrubNotes(notes), { mode: 0o600 })
@@ -19,12 +19,12 @@ export async function forgetScrubbedKey(path: string): Promise<void> {
 export class ScrubSchedule {
   readonly #path: string
   readonly #intervalMs: number
-  readonly #notesKeys: boolean
+  readonly #storesKeys: boolean
   #notes: ScrubNotes | undefined
   #isChanged = false
 
-  constructor(path: string, intervalMs: number, notesKeys = true) {
-    this.#notesKeys = notesKeys
+  constructor(path: string, intervalMs: number, storesKeys = true) {
+    this.#storesKeys = storesKeys
     this.#path = path
     this.#intervalMs = intervalMs
   }
@@ -39,7 +39,7 @@ export class ScrubSchedule {
   }
 
   /** Call it now and then: reads the file the first time, and writes it after a change. */
-  async keep(nowMs: number): Promise<void> {
+  async persist(nowMs: number): Promise<void> {
     if (this.#notes === undefined) {
       const text = await readFile(this.#path, 'utf8').catch(() => undefined)
       // After damage the next scrub is due at once.
@@ -49,7 +49,7 @@ export class ScrubSchedule {
     }
     if (!this.#isChanged) return
     this.#isChanged = false
-    await writeNotes(this.#path, this.#notesKeys ? this.#notes : { ...this.#notes, after: undefined })
+    await writeNotes(this.#path, this.#storesKeys ? this.#notes : { ...this.#notes, after: undefined })
   }
 
   /** Also if the clock was far ahead when the last one ended. */
@@ -59,12 +59,12 @@ export class ScrubSchedule {
     )
   }
 
-  compared(after: string): void {
+  markCompared(after: string): void {
     this.#notes = { ...this.#notes!, after }
     this.#isChanged = true
   }
 
-  ended(endedAt: number): void {
+  markEnded(endedAt: number): void {
     this.#notes = { endedAt, hasEnded: true }
     this.#isChanged = true
   }

@@ -3,7 +3,7 @@ import { Type } from '../../schema-type.js'
 
 const Nodes = (description: string) => Type.Array(Type.Integer(), { description })
 
-export const ScrubAnswer = Type.Object({
+export const ScrubResponse = Type.Object({
   summary: Type.Array(Type.String(), { description: 'The same in sentences, for people.' }),
   step: Type.Union([Type.Literal('files'), Type.Literal('healing'), Type.Literal('copies'), Type.Literal('ended')], {
     description: 'Checksums are verified, damage heals, the copies are compared; in this order.',
@@ -40,4 +40,4 @@ export const ScrubAnswer = Type.Object({
   nodesWithLosses: Type.Optional(Nodes('They have reported since their start that writes may be lost.')),
   failure: Type.Optional(Type.String({ description: 'Why the check ended early.' })),
 })
-export type ScrubReport = Static<typeof ScrubAnswer>
+export type ScrubReport = Static<typeof ScrubResponse>

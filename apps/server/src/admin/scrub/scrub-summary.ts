@@ -2,61 +2,61 @@ import { bytesText, countOf, countText } from '../../number-text.js'
 import { nodeNames } from '../node-names.js'
 import type { ScrubReport } from './scrub-schema.js'
 
-type Figures = Omit<ScrubReport, 'summary'>
+type ScrubStats = Omit<ScrubReport, 'summary'>
 
-export const hasFoundDamage = ({ damage, differences, damagedNodes }: Figures): boolean =>
+export const hasFoundDamage = ({ damage, differences, damagedNodes }: ScrubStats): boolean =>
   damage.length + differences.length + damagedNodes.length > 0
 
-export const isComplete = ({ uncheckedNodes, uncheckedPartitions, failure }: Figures): boolean =>
+export const isComplete = ({ uncheckedNodes, uncheckedPartitions, failure }: ScrubStats): boolean =>
   uncheckedNodes.length + uncheckedPartitions === 0 && failure === undefined
 
 const namedPartitionsMax = 20
 
-function differenceSentences(differences: Figures['differences'], showsKeys: boolean): string[] {
+function differenceMessages(differences: ScrubStats['differences'], showsKeys: boolean): string[] {
   // Those that need an operator come first.
   const named = differences.toSorted((a, b) => Number(a.isReplaced) - Number(b.isReplaced)).slice(0, namedPartitionsMax)
-  const sentences = named.map(({ partition, keyCount, keys, unresolved }) => {
+  const messages = named.map(({ partition, keyCount, keys, unresolved }) => {
     const list = showsKeys ? `: ${keys.join(', ')}${keyCount > keys.length ? ' and others' : ''}` : ''
     const reason = unresolved === undefined ? '' : ` Nothing was changed, because ${unresolved}.`
     return `The copies of partition ${partition} differ in ${countOf(keyCount, 'key')}${list}.${reason}`
   })
   if (differences.length > named.length)
-    sentences.push(`"-o json" lists all ${countOf(differences.length, 'partition')} whose copies differ.`)
+    messages.push(`"-o json" lists all ${countOf(differences.length, 'partition')} whose copies differ.`)
   const kept = differences
     .flatMap(({ kept }) => kept)
     .map(({ node, directory }) => `Node ${node} has kept its differing records: run "caskade dump ${directory}" there.`)
-  return [...sentences, ...new Set(kept)]
+  return [...messages, ...new Set(kept)]
 }
 
-export function scrubSummary(report: Figures, showsKeys = true): string[] {
+export function scrubSummary(report: ScrubStats, showsKeys = true): string[] {
   const { step, bytes, records, damage, differences, uncheckedNodes, uncheckedPartitions, damagedNodes, failure } =
     report
-  const sentences = damage.map(({ node, message }) => `Node ${node}: ${message}.`)
+  const messages = damage.map(({ node, message }) => `Node ${node}: ${message}.`)
   for (const node of new Set(differences.flatMap(({ nodes }) => nodes))) {
     const count = differences.filter(({ nodes }) => nodes.includes(node)).length
-    sentences.push(`The copies of node ${node} were wrong in ${countOf(count, 'partition')}.`)
+    messages.push(`The copies of node ${node} were wrong in ${countOf(count, 'partition')}.`)
   }
-  sentences.push(...differenceSentences(differences, showsKeys))
+  messages.push(...differenceMessages(differences, showsKeys))
   const losses = differences.filter(({ mayLoseWrites, isReplaced }) => mayLoseWrites && isReplaced).length
-  if (losses > 0) sentences.push(`Writes may be lost in ${countOf(losses, 'partition')}.`)
-  if (failure !== undefined) sentences.push(`The check has ended early: ${failure}.`)
-  if (uncheckedNodes.length > 0) sentences.push(`Not checked, for lack of an answer: ${nodeNames(uncheckedNodes)}.`)
+  if (losses > 0) messages.push(`Writes may be lost in ${countOf(losses, 'partition')}.`)
+  if (failure !== undefined) messages.push(`The check has ended early: ${failure}.`)
+  if (uncheckedNodes.length > 0) messages.push(`Not checked, for lack of an answer: ${nodeNames(uncheckedNodes)}.`)
   if (uncheckedPartitions > 0)
-    sentences.push(`Not compared: the copies of ${countOf(uncheckedPartitions, 'partition')}.`)
-  sentences.push(`Verified ${bytesText(bytes)} of files, and compared ${countText(records)} copies of records.`)
-  if (step !== 'ended') return sentences
+    messages.push(`Not compared: the copies of ${countOf(uncheckedPartitions, 'partition')}.`)
+  messages.push(`Verified ${bytesText(bytes)} of files, and compared ${countText(records)} copies of records.`)
+  if (step !== 'ended') return messages
   const left = differences.filter(({ isReplaced }) => !isReplaced).length
   if (left > 0)
-    sentences.push(
+    messages.push(
       `Still different: the copies of ${countOf(left, 'partition')}. Write or delete these keys, and check again.`,
     )
   if (damagedNodes.length > 0)
-    sentences.push(`Still damaged: ${nodeNames(damagedNodes)}. "caskade status" says what happens, or what to do.`)
-  else if (left === 0) sentences.push(conclusion(report, losses > 0))
-  return sentences
+    messages.push(`Still damaged: ${nodeNames(damagedNodes)}. "caskade status" says what happens, or what to do.`)
+  else if (left === 0) messages.push(conclusion(report, losses > 0))
+  return messages
 }
 
-function conclusion(report: Figures, mayHaveLost: boolean): string {
+function conclusion(report: ScrubStats, mayHaveLost: boolean): string {
   if (!hasFoundDamage(report)) return isComplete(report) ? 'All is sound.' : 'What could be checked is sound.'
   if (!isComplete(report)) return 'Damage was found, and the check is incomplete: run it again.'
   if (!mayHaveLost && report.nodesWithLosses !== undefined)

@@ -3,9 +3,9 @@ import type { EncryptionOptions, Store } from '@caskade/engine'
 import { type Cancel, every, type TaskHandle, type Tasks } from '@caskade/engine/internal'
 import type { Logger } from '../../log.js'
 import type { Partitions } from '../../routing/partitions.js'
-import { type AskNode, ScrubAnswers, type ScrubQuestions, type ScrubTopic } from './scrub-answers.js'
+import { type CallNode, type ScrubCalls, ScrubHandlers, type ScrubTopic } from './scrub-handlers.js'
 import { ScrubRun, type ScrubRunOptions } from './scrub-run.js'
-import { ScrubSchedule, scrubNotesOf } from './scrub-schedule.js'
+import { ScrubSchedule, scrubNotesPath } from './scrub-schedule.js'
 import type { ScrubReport } from './scrub-schema.js'
 import { hasFoundDamage, isComplete, scrubSummary } from './scrub-summary.js'
 
@@ -21,39 +21,43 @@ export interface ScrubOptions {
   readonly log: Logger
 }
 
-type Question = { readonly about: 'scrub'; readonly topic: ScrubTopic; readonly question: never }
+type ScrubRequest = { readonly about: 'scrub'; readonly topic: ScrubTopic; readonly question: never }
 
-const name = 'scrub'
-const lookMsMax = 60_000
+const taskName = 'scrub'
+const tickIntervalMsMax = 60_000
 /** A node that reads from a slow disk may need a while. */
-const answerMs = 5000
+const peerTimeoutMs = 5000
 
 /** The scrubs that this node runs: on request, and in the background if it is the first living member. */
 export class Scrub {
   readonly #options: ScrubOptions
-  readonly #answers: ScrubAnswers
+  readonly #handlers: ScrubHandlers
   readonly #schedule: ScrubSchedule
   readonly #cancelTimer: Cancel
   readonly #background: TaskHandle
   #isClosed = false
   #requested: ScrubRun | undefined
-  #keeping: Promise<void> = Promise.resolve()
+  #persisting: Promise<void> = Promise.resolve()
 
   constructor(options: ScrubOptions) {
     const { store, partitions, tasks, intervalMs } = options
     this.#options = options
-    this.#answers = new ScrubAnswers(store, partitions, tasks, options.encryption)
-    this.#schedule = new ScrubSchedule(scrubNotesOf(store.directory), intervalMs, options.encryption === undefined)
-    partitions?.requestHandlers.set('scrub', ({ topic, question }: Question) => this.#answer(topic, question))
-    const onCompared = (upTo: string) => this.#schedule.compared(upTo)
+    this.#handlers = new ScrubHandlers(store, partitions, tasks, options.encryption)
+    this.#schedule = new ScrubSchedule(scrubNotesPath(store.directory), intervalMs, options.encryption === undefined)
+    partitions?.requestHandlers.set('scrub', ({ topic, question: params }: ScrubRequest) =>
+      this.#handleRequest(topic, params),
+    )
+    const onCompared = (upTo: string) => this.#schedule.markCompared(upTo)
     this.#background = tasks.add({
-      name,
+      name: taskName,
       pace: 'slow',
       isWanted: () => this.#isDue,
       run: (round) => this.#run({ isPaced: true, round, after: this.#schedule.after, onCompared }),
     })
-    this.#cancelTimer = every(tasks.runtime, Math.min(intervalMs || lookMsMax, lookMsMax), () => this.#look())
-    this.#look()
+    this.#cancelTimer = every(tasks.runtime, Math.min(intervalMs || tickIntervalMsMax, tickIntervalMsMax), () =>
+      this.#tick(),
+    )
+    this.#tick()
   }
 
   /** See `ScrubSchedule.endedAt`. */
@@ -69,7 +73,7 @@ export class Scrub {
   /** Begins one at full speed, unless such a one runs. */
   request(): ScrubReport {
     if (this.#requested === undefined || this.#requested.report.step === 'ended')
-      this.#options.tasks.runOnce(name, 'full', (round) => this.#run({ isPaced: false, round })).catch(() => {})
+      this.#options.tasks.runOnce(taskName, 'full', (round) => this.#run({ isPaced: false, round })).catch(() => {})
     return this.#requested!.report
   }
 
@@ -84,14 +88,14 @@ export class Scrub {
     return isFirst && this.#schedule.isDue(this.#options.clock())
   }
 
-  #look(): void {
+  #tick(): void {
     const { clock, log } = this.#options
     if (this.#cluster?.node.strong === undefined) return
-    this.#keeping = this.#keeping
-      .then(() => this.#schedule.keep(clock()))
+    this.#persisting = this.#persisting
+      .then(() => this.#schedule.persist(clock()))
       .catch((error: unknown) => log.warn({ event: 'scrub-not-noted', reason: String(error) }))
     // Waking a scrub that runs would cut its rest short.
-    if (this.#options.tasks.status(name).state !== 'running') this.#background.wake()
+    if (this.#options.tasks.status(taskName).state !== 'running') this.#background.wake()
   }
 
   async #run(options: Pick<ScrubRunOptions, 'isPaced' | 'round' | 'after' | 'onCompared'>): Promise<void> {
@@ -100,24 +104,25 @@ export class Scrub {
     const showsKeys = this.#options.encryption === undefined
     const topology = () => cluster?.node.topology
     // A dead node that is out has no records that count.
-    const isAsked = ({ number, state }: Topology['members'][number]) =>
+    const isParticipant = ({ number, state }: Topology['members'][number]) =>
       state !== 'removed' && (state !== 'out' || cluster!.node.strong?.dead.includes(number) !== true)
     const nodes = () =>
       topology()
-        ?.members.filter(isAsked)
+        ?.members.filter(isParticipant)
         .map(({ number }) => number) ?? [1]
     const run = new ScrubRun(
       {
         ...options,
-        ask: this.#ask,
+        callNode: this.#callNode,
         clock,
         runtime: tasks.runtime,
         nodes,
-        rows: () => topology()?.rows.map((configs) => configs.at(-1)!) ?? [],
+        partitionConfigs: () => topology()?.rows.map((configs) => configs.at(-1)!) ?? [],
         onDifference: ({ partition, nodes, mayLoseWrites, keyCount, keys, kept, unresolved }) => {
-          const facts = { partition, nodes, keyCount, ...(showsKeys && { keys }), kept }
-          if (unresolved !== undefined) return log.error({ event: 'copies-not-replaced', ...facts, reason: unresolved })
-          log.warn({ event: 'copies-differ', ...facts })
+          const fields = { partition, nodes, keyCount, ...(showsKeys && { keys }), kept }
+          if (unresolved !== undefined)
+            return log.error({ event: 'copies-not-replaced', ...fields, reason: unresolved })
+          log.warn({ event: 'copies-differ', ...fields })
           if (mayLoseWrites) cluster?.node.strong?.noteLoss(partition, { reason: 'the copies of its owners differ' })
         },
       },
@@ -131,27 +136,27 @@ export class Scrub {
       const endedAt = clock()
       // One that has failed in the background is not repeated at once.
       if (cluster !== undefined && (isComplete(report) || options.isPaced))
-        for (const node of nodes()) void this.#ask(node, 'ended', { endedAt })
+        for (const node of nodes()) void this.#callNode(node, 'ended', { endedAt })
     })
   }
 
-  readonly #ask: AskNode = async (node, topic, question) => {
+  readonly #callNode: CallNode = async (node, topic, params) => {
     const cluster = this.#cluster
     if (cluster !== undefined && node !== cluster.node.member) {
-      const asked = { about: 'scrub', topic, question }
-      return cluster.livingOthers.includes(node) ? cluster.callNode(node, asked, answerMs) : undefined
+      const request = { about: 'scrub', topic, question: params }
+      return cluster.livingOthers.includes(node) ? cluster.callNode(node, request, peerTimeoutMs) : undefined
     }
     // Clients have a turn between two steps.
     await this.#options.tasks.runtime.nextTurn()
-    return this.#answer(topic, question as never) as never
+    return this.#handleRequest(topic, params as never) as never
   }
 
   /** A later release may ask for more, and gets no answer. */
-  #answer(topic: ScrubTopic, question: never): unknown {
+  #handleRequest(topic: ScrubTopic, params: never): unknown {
     if (this.#isClosed) return undefined
-    if (topic !== 'ended') return this.#answers[topic]?.(question)
-    this.#schedule.ended((question as ScrubQuestions['ended'][0]).endedAt)
-    this.#look()
+    if (topic !== 'ended') return this.#handlers[topic]?.(params)
+    this.#schedule.markEnded((params as ScrubCalls['ended'][0]).endedAt)
+    this.#tick()
     return true
   }
 
@@ -159,7 +164,7 @@ export class Scrub {
   async close(): Promise<void> {
     this.#cancelTimer?.()
     this.#isClosed = true
-    await this.#answers.close()
-    await this.#keeping
+    await this.#handlers.close()
+    await this.#persisting
   }
 }

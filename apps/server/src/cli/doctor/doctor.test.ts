@@ -78,7 +78,7 @@ test('a node tries the addresses of the others', async () => {
   expect(found.unreached).toEqual([{ node: 3, reason: 'ECONNREFUSED' }])
 })
 
-const sound: Checkup = {
+const healthy: Checkup = {
   node: 1,
   unreached: [],
   directory: '/data',
@@ -104,7 +104,7 @@ test.each<[Partial<Checkup>, RegExp]>([
   [{ usedMemoryBytes: 900 }, /^warning.*of memory/],
 ])('a checkup with %j gives %s', (found, expected) => {
   const report = { nodes: [{ node: 1, state: 'alive', machine: 'a', peers: 'a:1' }] } as ClusterReport
-  const findings = findingsOf(report, [{ member: report.nodes[0]!, failures: {}, checkup: { ...sound, ...found } }])
+  const findings = findingsOf(report, [{ member: report.nodes[0]!, failures: {}, checkup: { ...healthy, ...found } }])
   expect(
     Object.values(findings)
       .flat()

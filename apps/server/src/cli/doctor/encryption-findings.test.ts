@@ -1,9 +1,12 @@
 import { expect, test } from 'vitest'
 import type { Checkup } from '../../admin/checkup.js'
-import { ofEncryption } from './encryption-findings.js'
+import { encryptionFindings } from './encryption-findings.js'
 
 const findingsOf = (...nodes: (boolean | undefined)[]) =>
-  Array.from(ofEncryption(nodes.map((isEncrypted, i) => ({ node: i + 1, isEncrypted }) as Checkup)), ({ text }) => text)
+  Array.from(
+    encryptionFindings(nodes.map((isEncrypted, i) => ({ node: i + 1, isEncrypted }) as Checkup)),
+    ({ text }) => text,
+  )
 
 test('warns only if some nodes encrypt their files and others do not; a node of an earlier release does not tell', () => {
   expect([findingsOf(true, true), findingsOf(false, undefined)]).toEqual([[], []])

@@ -3,7 +3,7 @@ import { nodeNames } from '../../admin/node-names.js'
 import type { Finding } from './finding.js'
 
 /** Every node has copies of records, so one with plain files shows what the others hide. */
-export function* ofEncryption(checkups: readonly Checkup[]): Generator<Finding> {
+export function* encryptionFindings(checkups: readonly Checkup[]): Generator<Finding> {
   const plain = checkups.filter(({ isEncrypted }) => isEncrypted !== true).map(({ node }) => node)
   if (plain.length > 0 && plain.length < checkups.length)
     yield {

@@ -1,19 +1,19 @@
 import { clockOffsetMaxMs } from '@caskade/cluster/internal'
 import type { Checkup } from '../../admin/checkup.js'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
-import { stallSentences } from '../../admin/cluster-summary.js'
-import { unfitSentences } from '../../admin/health-summary.js'
+import { stallMessages } from '../../admin/cluster-summary.js'
+import { unfitMessages } from '../../admin/health-summary.js'
 import { nodeNames } from '../../admin/node-names.js'
-import { linkSentences } from '../../admin/redundancy-summary.js'
-import { damageSentences, lossSentences } from '../../admin/scrub/damage-summary.js'
+import { linkMessages } from '../../admin/redundancy-summary.js'
+import { damageMessages, lossMessages } from '../../admin/scrub/damage-summary.js'
 import { bytesText, countOf, countText, durationText } from '../../number-text.js'
 import { partitionWarnings } from '../../redis/partition-notes/partition-advice.js'
-import { ofEncryption } from './encryption-findings.js'
+import { encryptionFindings } from './encryption-findings.js'
 import { type Finding, problem, warning } from './finding.js'
 import { layoutFindings } from './layout-findings.js'
+import type { Listener, NodeInspection } from './node-inspection.js'
 import { tlsFindings } from './tls-findings.js'
 import { userFindings } from './user-findings.js'
-import type { Listener, Visit } from './visit.js'
 
 export const topics = ['cluster', 'addresses', 'tls', 'users', 'clocks', 'disks', 'limits', 'programs'] as const
 
@@ -23,29 +23,29 @@ const syncMsMax = 100
 const filesBesidesClients = 1000
 const memoryShareMax = 0.8
 
-/** What is wrong, and what to do about it. `visits`: of the living nodes. */
+/** What is wrong, and what to do about it. `inspections`: of the living nodes. */
 export function findingsOf(
   report: ClusterReport,
-  visits: readonly Visit[],
+  inspections: readonly NodeInspection[],
 ): Record<(typeof topics)[number], Finding[]> {
-  const checkups = visits.flatMap(({ checkup }) => checkup ?? [])
-  const machines = [...new Set(visits.map(({ member }) => member.machine))]
+  const checkups = inspections.flatMap(({ checkup }) => checkup ?? [])
+  const machines = [...new Set(inspections.map(({ member }) => member.machine))]
   return {
     cluster: [
       ...checkups.flatMap(({ refusal }) =>
         refusal ? [problem('The node is a stranger.', `In full: ${refusal}.`)] : [],
       ),
-      ...ofCluster(report),
+      ...clusterFindings(report),
       ...layoutFindings(report),
     ],
-    addresses: visits.flatMap((visit) => [...ofAddresses(visit, checkups)]),
+    addresses: inspections.flatMap((inspection) => [...addressFindings(inspection, checkups)]),
     tls: tlsFindings(checkups),
     users: userFindings(checkups),
-    clocks: visits.flatMap((visit) => [...ofClock(visit)]),
-    disks: [...checkups.flatMap((checkup) => [...ofDisk(checkup)]), ...ofEncryption(checkups)],
+    clocks: inspections.flatMap((inspection) => [...clockFindings(inspection)]),
+    disks: [...checkups.flatMap((checkup) => [...diskFindings(checkup)]), ...encryptionFindings(checkups)],
     limits: [
-      ...checkups.flatMap((checkup) => [...ofOpenFiles(checkup)]),
-      ...machines.flatMap((machine) => [...ofMachine(machine, visits)]),
+      ...checkups.flatMap((checkup) => [...openFileFindings(checkup)]),
+      ...machines.flatMap((machine) => [...machineFindings(machine, inspections)]),
     ],
     programs: partitionWarnings({
       isFixed: checkups.some(({ partitionNotes }) => partitionNotes?.isFixed),
@@ -54,7 +54,7 @@ export function findingsOf(
   }
 }
 
-function* ofCluster({
+function* clusterFindings({
   nodes,
   withoutLeader,
   withFewerCopies,
@@ -80,8 +80,8 @@ function* ofCluster({
       `There is no leader for ${countOf(withoutLeader, 'partition')}.`,
       `If this lasts for more than some seconds, ${replicas === 1 ? 'their' : 'most of their'} nodes are dead or cut off: bring them back.`,
     )
-  for (const text of stallSentences(nodes)) yield problem(text, 'The runbook for a stalled partition has the steps.')
-  for (const text of nodes.filter(({ unfitReasons }) => unfitReasons).flatMap(unfitSentences))
+  for (const text of stallMessages(nodes)) yield problem(text, 'The runbook for a stalled partition has the steps.')
+  for (const text of nodes.filter(({ unfitReasons }) => unfitReasons).flatMap(unfitMessages))
     yield problem(text, 'The runbook for an unfit node has the steps.')
   if (withFewerCopies > 0 && dead.length === 0)
     yield warning(
@@ -90,12 +90,11 @@ function* ofCluster({
     )
   for (const node of nodes) {
     const advice = 'Check its disk. The runbook for a damaged member has the steps.'
-    for (const text of damageSentences(node)) yield (node.lastingDamage ? problem : warning)(text, advice)
-    for (const text of lossSentences(node))
+    for (const text of damageMessages(node)) yield (node.lastingDamage ? problem : warning)(text, advice)
+    for (const text of lossMessages(node))
       yield warning(text, 'Its log names the cause. The runbook for a damaged member has the steps.')
   }
-  for (const text of linkSentences(nodes))
-    yield problem(text, 'Check the firewall and the route between the two nodes.')
+  for (const text of linkMessages(nodes)) yield problem(text, 'Check the firewall and the route between the two nodes.')
   const versions = new Set(nodes.flatMap(({ version }) => version ?? []))
   if (versions.size > 1)
     yield warning(`The nodes have different versions: ${[...versions].join(', ')}.`, 'Finish the upgrade.')
@@ -106,9 +105,13 @@ const listeners: [listener: Listener, name: string, flag: string][] = [
   ['clusterClient', 'cluster client', '--advertise-cluster-client'],
   ['http', 'HTTP', '--advertise-http'],
 ]
-const openOrSet = (flag: string) => `Open the port in the firewall, or give the node the right address with ${flag}.`
+const addressAdvice = (flag: string) =>
+  `Open the port in the firewall, or give the node the right address with ${flag}.`
 
-function* ofAddresses({ member, failures, isTls }: Visit, checkups: readonly Checkup[]): Generator<Finding> {
+function* addressFindings(
+  { member, failures, isTls }: NodeInspection,
+  checkups: readonly Checkup[],
+): Generator<Finding> {
   const { node } = member
   const ports = (isTls && member.tls) || member
   const suffix = isTls ? '-tls' : ''
@@ -116,7 +119,7 @@ function* ofAddresses({ member, failures, isTls }: Visit, checkups: readonly Che
     if (failures[listener] !== undefined)
       yield problem(
         `The ${name} address of node ${node}, ${ports[listener] ?? 'unknown'}, does not work from here: ${failures[listener]}.`,
-        openOrSet(flag + suffix),
+        addressAdvice(flag + suffix),
       )
   const failed = checkups.flatMap(({ node: from, unreached }) =>
     unreached.filter((each) => each.node === node).map(({ reason }) => ({ from, reason })),
@@ -125,7 +128,7 @@ function* ofAddresses({ member, failures, isTls }: Visit, checkups: readonly Che
     const from = nodeNames(failed.map((each) => each.from))
     yield problem(
       `Node ${node} cannot be reached at ${member.peers} from ${from}: ${failed[0]!.reason}.`,
-      openOrSet('--advertise'),
+      addressAdvice('--advertise'),
     )
   }
   if (ports.resp !== undefined && ports.clusterClient === ports.resp)
@@ -135,7 +138,7 @@ function* ofAddresses({ member, failures, isTls }: Visit, checkups: readonly Che
     )
 }
 
-function* ofClock({ member, clockOffsetMs = 0 }: Visit): Generator<Finding> {
+function* clockFindings({ member, clockOffsetMs = 0 }: NodeInspection): Generator<Finding> {
   if (Math.abs(clockOffsetMs) <= clockOffsetMaxMs) return
   const how = `${durationText(Math.abs(clockOffsetMs))} ${clockOffsetMs > 0 ? 'ahead of' : 'behind'}`
   yield problem(
@@ -144,7 +147,7 @@ function* ofClock({ member, clockOffsetMs = 0 }: Visit): Generator<Finding> {
   )
 }
 
-function* ofDisk({
+function* diskFindings({
   node,
   directory,
   writeFailure,
@@ -174,7 +177,7 @@ function* ofDisk({
     )
 }
 
-function* ofOpenFiles({ node, openFilesMax, maxClients }: Checkup): Generator<Finding> {
+function* openFileFindings({ node, openFilesMax, maxClients }: Checkup): Generator<Finding> {
   const needed = maxClients + filesBesidesClients
   if (openFilesMax !== undefined && openFilesMax < needed)
     yield warning(
@@ -183,16 +186,16 @@ function* ofOpenFiles({ node, openFilesMax, maxClients }: Checkup): Generator<Fi
     )
 }
 
-function* ofMachine(machine: string, visits: readonly Visit[]): Generator<Finding> {
-  const here = visits.filter(({ member }) => member.machine === machine)
-  const checkup = here.find((visit) => visit.checkup !== undefined)?.checkup
+function* machineFindings(machine: string, inspections: readonly NodeInspection[]): Generator<Finding> {
+  const onMachine = inspections.filter(({ member }) => member.machine === machine)
+  const checkup = onMachine.find((inspection) => inspection.checkup !== undefined)?.checkup
   if (checkup === undefined) return
-  if (here.length > checkup.cores)
+  if (onMachine.length > checkup.cores)
     yield warning(
-      `${here.length} nodes share ${countOf(checkup.cores, 'core')} on ${machine}.`,
+      `${onMachine.length} nodes share ${countOf(checkup.cores, 'core')} on ${machine}.`,
       'Run at most one node for each core.',
     )
-  const used = here.reduce((bytes, visit) => bytes + (visit.checkup?.usedMemoryBytes ?? 0), 0)
+  const used = onMachine.reduce((bytes, inspection) => bytes + (inspection.checkup?.usedMemoryBytes ?? 0), 0)
   if (used > memoryShareMax * checkup.memoryBytes)
     yield warning(
       `The nodes on ${machine} use ${bytesText(used)} of ${bytesText(checkup.memoryBytes)} of memory.`,

@@ -4,7 +4,7 @@ import type { Failover } from './failover.js'
 import { ImportWindow, type InputPosition } from './import-window.js'
 import { LeaderWriter } from './leader-writer.js'
 import { bodyOf, type PackedLine, pack, type RequestLimits, requestsByLeader } from './line-requests.js'
-import { type BadLine, shortLines, type Write } from './line-writes.js'
+import { type BadLine, type ImportWrite, splitIntoLines } from './line-writes.js'
 
 export interface SenderOptions extends RequestLimits {
   failover: Failover
@@ -14,7 +14,7 @@ export interface SenderOptions extends RequestLimits {
   /** The longest body that the node takes. */
   bodyBytesMax: number
   /** Concurrent requests, if they are spread over so many nodes. */
-  flightsMax(nodes: number): number
+  inFlightMax(nodes: number): number
   start: InputPosition
   warn(message: string): void
   /** Absent: a line that the node refuses ends the import. */
@@ -47,7 +47,7 @@ const roundMs = 2000
 export class BatchSender {
   readonly #options: SenderOptions
   readonly #window: ImportWindow
-  #writes: Write[] = []
+  #writes: ImportWrite[] = []
   #bytes = 0
   #siblings = 0
   /** The keys of the first `#keyed` writes, as latin1. They are collected only for conditions. */
@@ -63,7 +63,7 @@ export class BatchSender {
 
   constructor(options: SenderOptions) {
     this.#options = options
-    this.#window = new ImportWindow(options.flightsMax(1), options.start)
+    this.#window = new ImportWindow(options.inFlightMax(1), options.start)
     this.#writer = new LeaderWriter(
       options.failover,
       options.nodeClockMs,
@@ -78,11 +78,11 @@ export class BatchSender {
   }
 
   /** A promise, if the caller is to wait before the next write. */
-  add(write: Write): Promise<void> | undefined {
+  add(write: ImportWrite): Promise<void> | undefined {
     const { recordsMax, bytesMax, onRefused } = this.#options
     // Only the node can tell whether it takes such a line. It must not take others down with it.
     const mayBeRefused = !isPlain(write)
-    if (write.bytes.length >= bytesMax || (mayBeRefused && onRefused !== undefined)) return this.#addAlone(write)
+    if (write.bytes.length >= bytesMax || (mayBeRefused && onRefused !== undefined)) return this.#addAsOwnBatch(write)
     // A node checks conditions against the state before the batch, so they would not see an earlier line of it.
     const needsEarlier = write.operation.conditions.length > 0 && this.#hasKey(write.operation.key)
     const isFull = this.#bytes + write.bytes.length >= bytesMax || this.#siblings + siblingsOf(write) > batchSiblingsMax
@@ -97,17 +97,17 @@ export class BatchSender {
     return this.#keys.has(key.toString('latin1'))
   }
 
-  async #addAlone(write: Write): Promise<void> {
+  async #addAsOwnBatch(write: ImportWrite): Promise<void> {
     await this.#flush()
     const { bodyBytesMax } = this.#options
-    const lines = write.bytes.length < bodyBytesMax ? [write.bytes] : shortLines(write, bodyBytesMax)
+    const lines = write.bytes.length < bodyBytesMax ? [write.bytes] : splitIntoLines(write, bodyBytesMax)
     for (const bytes of lines) {
       this.#push({ ...write, bytes }, bytes === lines.at(-1) ? 1 : 0)
       await this.#flush(bytes !== lines[0])
     }
   }
 
-  #push(write: Write, records: number): void {
+  #push(write: ImportWrite, records: number): void {
     this.#writes.push(write)
     this.#siblings += siblingsOf(write)
     this.#bytes += write.bytes.length + 1
@@ -141,9 +141,9 @@ export class BatchSender {
       this.#enqueue(end, isContinued ? 'continued' : arePlain ? 'plain' : 'conditional', async () => [lines])
       return this.#queue
     }
-    void failover.leaders.keepFresh()
-    const onTime = () => (this.#queued === 0 ? this.#sendRound() : this.#round?.timer.refresh())
-    this.#round ??= { lines: [], bytes: 0, end, timer: setTimeout(onTime, roundMs) }
+    void failover.leaders.refreshIfDue()
+    const onTimer = () => (this.#queued === 0 ? this.#sendRound() : this.#round?.timer.refresh())
+    this.#round ??= { lines: [], bytes: 0, end, timer: setTimeout(onTimer, roundMs) }
     const round = this.#round
     round.lines.push(...lines)
     round.bytes += bytes
@@ -163,20 +163,20 @@ export class BatchSender {
     const { leaders } = this.#options.failover
     this.#enqueue(end, 'repeatable', async () => {
       // A small import does not wait for silent addresses.
-      if (lines.length > this.#options.recordsMax) await leaders.keepFresh()
+      if (lines.length > this.#options.recordsMax) await leaders.refreshIfDue()
       return requestsByLeader(lines, (slot) => leaders.of(slot), this.#options)
     })
   }
 
   /** The input up to `end` counts as stored only after all of these requests. */
   #enqueue(end: InputPosition, kind: RequestKind, requestsOf: () => Promise<PackedLine[][]>): void {
-    const { failover, flightsMax } = this.#options
+    const { failover, inFlightMax } = this.#options
     const start = this.#queuedEnd
     this.#queuedEnd = end
     this.#queued++
     const send = async () => {
       const requests = await requestsOf()
-      this.#window.flightsMax = flightsMax(kind === 'repeatable' ? failover.leaders.reachableCount : 1)
+      this.#window.inFlightMax = inFlightMax(kind === 'repeatable' ? failover.leaders.reachableCount : 1)
       for (const lines of requests) {
         const keys = lines.map(({ key }) => key)
         await this.#window.add(keys, lines === requests.at(-1) ? end : start, () => this.#send(lines, kind))
@@ -192,17 +192,17 @@ export class BatchSender {
     const before = this.acknowledged
     const body = bodyOf(writes)
     const { slot, bytes, start, end } = writes.at(-1)!
-    const answer = await (kind === 'repeatable'
-      ? this.#writer.retried(body, slot)
-      : this.#writer.once(body, kind !== 'continued'))
-    if (answer.status === 200) return onStored(bytes.subarray(start, end), before)
-    const message = failover.leaders.fallback.refusal(answer)
+    const response = await (kind === 'repeatable'
+      ? this.#writer.writeWithRetry(body, slot)
+      : this.#writer.writeOnce(body, kind !== 'continued'))
+    if (response.status === 200) return onStored(bytes.subarray(start, end), before)
+    const message = failover.leaders.fallback.refusal(response)
     // The node counts the lines and operations of one batch.
     const [, line, operation] = /^line (\d+) of the body: |the key of operation (\d+)/.exec(message) ?? []
     const refused = writes.length === 1 ? writes[0] : writes[line === undefined ? Number(operation) : Number(line) - 1]
     const cause = message.replace(/^line \d+ of the body: /, '').replace(/the key of operation \d+/, 'the key')
     // Entries of indexes may have made it too large. Regrouped lines are no range that a message could name.
-    if (refused === undefined && (kind === 'repeatable' || (kind === 'plain' && answer.status === 413))) {
+    if (refused === undefined && (kind === 'repeatable' || (kind === 'plain' && response.status === 413))) {
       await this.#send(writes.slice(0, writes.length >> 1), kind)
       return this.#send(writes.slice(writes.length >> 1), kind)
     }
@@ -217,7 +217,7 @@ export class BatchSender {
 }
 
 /** Whether it can be stored twice. */
-const siblingsOf = ({ operation }: Write): number => operation.siblings?.length ?? 0
+const siblingsOf = ({ operation }: ImportWrite): number => operation.siblings?.length ?? 0
 
-const isPlain = ({ operation: { conditions, context, siblings } }: Write): boolean =>
+const isPlain = ({ operation: { conditions, context, siblings } }: ImportWrite): boolean =>
   conditions.length === 0 && context === undefined && siblings === undefined

@@ -8,22 +8,25 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { caskade } from '../../testing/caskade-process.js'
 import { temporaryDirectory } from '../../testing/test-node.js'
-import { type Answer, type Ask, NodeClient } from '../node-client.js'
+import { type HttpRequest, type HttpResponse, NodeClient } from '../node-client.js'
 
 const linesOf = (count: number, value: number) =>
   Array.from({ length: count }, (_, i) => `{"key": "k${1000 + i}", "value": ${value}}\n`).join('')
 const exported = async (url: string) => (await caskade(['export', '--url', url])).out
 
 /** Hides the leaders, as from a restricted user. `onWrite` may return a status in place of the node's answer. */
-async function proxyTo(url: string, onWrite: (send: () => Promise<Answer>) => number | undefined): Promise<string> {
+async function proxyTo(
+  url: string,
+  onWrite: (send: () => Promise<HttpResponse>) => number | undefined,
+): Promise<string> {
   const node = new NodeClient({ url: new URL(url), password: undefined, timeoutMs: 30_000 })
   const proxy = createServer(async (request, response) => {
     const { method, url: path, headers } = request
     const body = await buffer(request)
-    const send = () => node.ask({ method, path, headers, body, accept: [404, 408, 500, 503] } as Ask)
+    const send = () => node.ask({ method, path, headers, body, accept: [404, 408, 500, 503] } as HttpRequest)
     const status = method === 'POST' ? onWrite(send) : path!.endsWith('/slots') ? 403 : undefined
-    const answer = status === undefined ? await send() : { status, headers: {}, body: '' }
-    response.writeHead(answer.status, answer.headers).end(answer.body)
+    const result = status === undefined ? await send() : { status, headers: {}, body: '' }
+    response.writeHead(result.status, result.headers).end(result.body)
   })
   await once(proxy.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => {
@@ -90,7 +93,7 @@ test('a node of 0.3.0 gets the lines without the parameter replace, with one war
 
 test('a delayed attempt cannot overwrite a later line', { timeout: 120_000 }, async () => {
   await using cluster = await createTestCluster({ nodes: 2, partitions: 4 })
-  const attempts: (() => Promise<Answer>)[] = []
+  const attempts: (() => Promise<HttpResponse>)[] = []
   const url = await proxyTo(cluster.url, (send) => (attempts.push(send) === 1 ? 504 : undefined))
   const input = linesOf(1, 1) + linesOf(1, 2)
   expect((await caskade(['import', '-', '--batch-records', '1', '--url', url], { input })).code).toBe(0)

@@ -5,7 +5,7 @@ import { keyJson } from '../../http/record-json.js'
 import type { Argument } from '../../rdb/rdb-format.js'
 import { type Output, write } from '../command-context.js'
 import type { NodeClient } from '../node-client.js'
-import { type Answer, RedisError } from './redis-connection.js'
+import { RedisError, type RedisReply } from './redis-connection.js'
 import { RedisLink } from './redis-link.js'
 
 /** What a listing says of a collection. */
@@ -17,36 +17,36 @@ export interface ListedCollection {
 
 /** A line has about so many bytes of members, or one longer member. */
 const lineBytes = 1 << 20
-const membersAtOnce = 1000
+const membersPerRequest = 1000
 
 /** Every line of a collection has it. */
-export const typeMember: Buffer = Buffer.from(', "type": "')
+export const typeMarker: Buffer = Buffer.from(', "type": "')
 
 type Link = Pick<RedisLink, 'select' | 'call'>
 
 /** `undefined`: the line of the listing is of another record. */
 export function listedCollection(line: Buffer): ListedCollection | undefined {
   // In the key, quotes are escaped. So the first of these follows it, and any later one is inside a value.
-  const at = line.indexOf(typeMember)
+  const at = line.indexOf(typeMarker)
   if (at < 0 || line.subarray(0, at).includes(', "value": ')) return undefined
   const { key, type, expiresAt } = JSON.parse(line.toString())
   return { key: typeof key === 'string' ? Buffer.from(key) : Buffer.from(key.base64, 'base64'), type, expiresAt }
 }
 
-const json = (bytes: Answer) => keyJson(bytes as Buffer)
+const json = (bytes: RedisReply) => keyJson(bytes as Buffer)
 const listJson = (texts: readonly string[]) => `[${texts.join(', ')}]`
-const pairsOf = (flat: Answer) =>
-  (flat as Answer[]).flatMap((each, i, all) => (i % 2 === 0 ? [[each, all[i + 1] as Answer] as const] : []))
-const fieldsOf = (flat: Answer) => Object.fromEntries(pairsOf(flat).map(([name, value]) => [String(name), value]))
-const scoreJson = (score: Answer) => (String(score).endsWith('inf') ? `"${score}"` : String(score))
+const pairsOf = (flat: RedisReply) =>
+  (flat as RedisReply[]).flatMap((each, i, all) => (i % 2 === 0 ? [[each, all[i + 1] as RedisReply] as const] : []))
+const fieldsOf = (flat: RedisReply) => Object.fromEntries(pairsOf(flat).map(([name, value]) => [String(name), value]))
+const scoreJson = (score: RedisReply) => (String(score).endsWith('inf') ? `"${score}"` : String(score))
 
 /** The name of a list in a line, and the JSON of some of its items. */
-type Part = [name: 'members' | 'groups' | 'pending', items: string[], more?: string]
+type Section = [name: 'members' | 'groups' | 'pending', items: string[], more?: string]
 
-class Reader {
+class CollectionReader {
   readonly #link: Link
   readonly #key: Uint8Array
-  #count = membersAtOnce
+  #count = membersPerRequest
 
   constructor(link: Link, key: Uint8Array) {
     this.#link = link
@@ -54,67 +54,67 @@ class Reader {
   }
 
   /** Asks for fewer members if the reply would be too long. */
-  async #some(words: (count: number) => Argument[]): Promise<Answer[]> {
+  async #fetchPage(argsOf: (count: number) => Argument[]): Promise<RedisReply[]> {
     for (;;)
       try {
-        return (await this.#link.call(...words(this.#count))) as Answer[]
+        return (await this.#link.call(...argsOf(this.#count))) as RedisReply[]
       } catch (error) {
         if (!(error instanceof RedisError) || !error.message.startsWith('ERR') || this.#count === 1) throw error
         this.#count = Math.ceil(this.#count / 10)
       }
   }
 
-  async *#scanned(command: string, itemsOf: (found: Answer[]) => string[]): AsyncGenerator<Part> {
+  async *#scan(command: string, itemsOf: (page: RedisReply[]) => string[]): AsyncGenerator<Section> {
     let cursor = '0'
     do {
-      const [next, found] = await this.#some((count) => [command, this.#key, cursor, 'COUNT', `${count}`])
-      yield ['members', itemsOf(found as Answer[])]
+      const [next, page] = await this.#fetchPage((count) => [command, this.#key, cursor, 'COUNT', `${count}`])
+      yield ['members', itemsOf(page as RedisReply[])]
       cursor = String(next)
     } while (cursor !== '0')
   }
 
-  hash = () => this.#scanned('HSCAN', (found) => pairsOf(found).map((pair) => listJson(pair.map(json))))
-  set = () => this.#scanned('SSCAN', (found) => found.map(json))
+  hash = () => this.#scan('HSCAN', (page) => pairsOf(page).map((pair) => listJson(pair.map(json))))
+  set = () => this.#scan('SSCAN', (page) => page.map(json))
   zset = () =>
-    this.#scanned('ZSCAN', (found) => pairsOf(found).map(([name, score]) => listJson([json(name), scoreJson(score)])))
+    this.#scan('ZSCAN', (page) => pairsOf(page).map(([name, score]) => listJson([json(name), scoreJson(score)])))
 
-  async *list(): AsyncGenerator<Part> {
+  async *list(): AsyncGenerator<Section> {
     for (let at = 0; ; at += this.#count) {
-      const found = await this.#some((count) => ['LRANGE', this.#key, `${at}`, `${at + count - 1}`])
-      yield ['members', found.map(json)]
-      if (found.length < this.#count) return
+      const page = await this.#fetchPage((count) => ['LRANGE', this.#key, `${at}`, `${at + count - 1}`])
+      yield ['members', page.map(json)]
+      if (page.length < this.#count) return
     }
   }
 
   /** Each item of the replies begins with its id. */
-  async *#byId(words: (start: string, count: string) => Argument[]): AsyncGenerator<Answer[][]> {
+  async *#byId(argsOf: (start: string, count: string) => Argument[]): AsyncGenerator<RedisReply[][]> {
     for (let start = '-'; ; ) {
-      const found = (await this.#some((count) => words(start, `${count}`))) as Answer[][]
-      yield found
-      if (found.length < this.#count) return
-      start = `(${found.at(-1)![0]}`
+      const page = (await this.#fetchPage((count) => argsOf(start, `${count}`))) as RedisReply[][]
+      yield page
+      if (page.length < this.#count) return
+      start = `(${page.at(-1)![0]}`
     }
   }
 
-  async *stream(): AsyncGenerator<Part> {
+  async *stream(): AsyncGenerator<Section> {
     const [link, key] = [this.#link, this.#key]
-    for await (const found of this.#byId((start, count) => ['XRANGE', key, start, '+', 'COUNT', count]))
-      yield ['members', found.map(([id, fields]) => listJson([json(id!), listJson((fields as Answer[]).map(json))]))]
+    for await (const page of this.#byId((start, count) => ['XRANGE', key, start, '+', 'COUNT', count]))
+      yield ['members', page.map(([id, fields]) => listJson([json(id!), listJson((fields as RedisReply[]).map(json))]))]
     const info = fieldsOf(await link.call('XINFO', 'STREAM', key))
-    const groups = ((await link.call('XINFO', 'GROUPS', key)) as Answer[]).map(fieldsOf)
+    const groups = ((await link.call('XINFO', 'GROUPS', key)) as RedisReply[]).map(fieldsOf)
     const items: string[] = []
     for (const { name, 'last-delivered-id': lastId, 'entries-read': read } of groups) {
-      const consumers = (await link.call('XINFO', 'CONSUMERS', key, name as Buffer)) as Answer[]
+      const consumers = (await link.call('XINFO', 'CONSUMERS', key, name as Buffer)) as RedisReply[]
       const names = listJson(consumers.map((each) => json(fieldsOf(each).name!)))
       items.push(listJson([json(name!), json(lastId!), `${read ?? -1}`, names]))
     }
     const ids = `"lastId": "${info['last-generated-id']}", "maxDeletedId": "${info['max-deleted-entry-id']}"`
     yield ['groups', items, `, ${ids}, "entriesAdded": ${info['entries-added']}`]
     for (const { name } of groups)
-      for await (const found of this.#byId((start, count) => ['XPENDING', key, name as Buffer, start, '+', count]))
+      for await (const page of this.#byId((start, count) => ['XPENDING', key, name as Buffer, start, '+', count]))
         yield [
           'pending',
-          found.map(([id, consumer, idleMs, count]) =>
+          page.map(([id, consumer, idleMs, count]) =>
             listJson([json(name!), json(id!), json(consumer!), `${idleMs}`, `${count}`]),
           ),
         ]
@@ -123,16 +123,16 @@ class Reader {
 
 /** Each with its line feed. None, if the key has gone since it was listed. */
 export async function* collectionLines(link: Link, { key, type, expiresAt }: ListedCollection): AsyncGenerator<Buffer> {
-  const reader = new Reader(link, await link.select(key))
+  const reader = new CollectionReader(link, await link.select(key))
   const start = `{"key": ${keyJson(key)}, "type": "${type}"`
   const end = `${expiresAt === undefined ? '' : `, "expiresAt": ${expiresAt}`}}\n`
   let more = ''
   try {
-    for await (const [name, items, others = ''] of reader[type]())
-      for (let from = 0; from < items.length || (from === 0 && others !== ''); more = ', "more": true') {
+    for await (const [name, items, extraJson = ''] of reader[type]())
+      for (let from = 0; from < items.length || (from === 0 && extraJson !== ''); more = ', "more": true') {
         let [to, bytes] = [from + 1, items[from]?.length ?? 0]
         for (; to < items.length && bytes + items[to]!.length < lineBytes; to++) bytes += items[to]!.length
-        yield Buffer.from(`${start}${more}, "${name}": ${listJson(items.slice(from, to))}${others}${end}`)
+        yield Buffer.from(`${start}${more}, "${name}": ${listJson(items.slice(from, to))}${extraJson}${end}`)
         from = to
       }
   } catch (error) {

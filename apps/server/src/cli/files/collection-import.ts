@@ -5,11 +5,11 @@ import { JsonScanner, storedDepthMax } from '../../keyspace/json-scanner.js'
 import type { Argument } from '../../rdb/rdb-format.js'
 import { settleMs } from './failover.js'
 import type { FailoverLink } from './failover-link.js'
-import { expiryJson, Fault, type ImportRules, type Member } from './line-writes.js'
+import { expiryJson, type ImportRules, type JsonMember, RecordError } from './line-writes.js'
 import { RedisError } from './redis-connection.js'
 
 /** One line of a hash, list, set, sorted set or stream. */
-export interface Piece {
+export interface CollectionChunk {
   line: number
   bytes: Buffer
   /** As the store has it. */
@@ -23,16 +23,16 @@ export interface Piece {
 }
 
 const types = ['hash', 'list', 'set', 'zset', 'stream']
-const ofAll = ['key', 'type', 'more', 'members', 'expiresAt']
-const ofStreams = [...ofAll, 'groups', 'pending', 'lastId', 'maxDeletedId', 'entriesAdded']
+const commonMembers = ['key', 'type', 'more', 'members', 'expiresAt']
+const streamMembers = [...commonMembers, 'groups', 'pending', 'lastId', 'maxDeletedId', 'entriesAdded']
 /** A node takes a million arguments. */
-const itemsOfCommandMax = 10_000
+const itemsPerCommandMax = 10_000
 
 /** Of a value of the file that has not the form that it should. */
-class Unexpected extends Error {}
+class UnexpectedValueError extends Error {}
 
-function expect<T>(value: T, isRight: boolean, form: string): T {
-  if (!isRight) throw new Unexpected(`expected ${form}, not ${JSON.stringify(value)?.slice(0, 40)}`)
+function expect<T>(value: T, isValid: boolean, form: string): T {
+  if (!isValid) throw new UnexpectedValueError(`expected ${form}, not ${JSON.stringify(value)?.slice(0, 40)}`)
   return value
 }
 
@@ -58,49 +58,51 @@ function bytesOf(value: unknown, bytesMax: number): Buffer {
   return bytes
 }
 
-export const hasItems = (members: readonly Member[]): boolean =>
+export const hasItems = (members: readonly JsonMember[]): boolean =>
   members.some(({ name }) => ['members', 'groups', 'pending'].includes(name))
 
 /** Lines of an export are shorter, unless they have long members. */
 const longListBytes = 2 << 20
 
 /** Tries the items of the list at `at` one by one, and keeps none. */
-function checkItems(bytes: Buffer, { at, json }: Member, take: (item: unknown) => unknown): void {
-  if (!json.startsWith('[')) throw new Unexpected(`expected a list, not ${json.slice(0, 40)}`)
+function checkItems(bytes: Buffer, { at, json }: JsonMember, parse: (item: unknown) => unknown): void {
+  if (!json.startsWith('[')) throw new UnexpectedValueError(`expected a list, not ${json.slice(0, 40)}`)
   const scanner = new JsonScanner(bytes, at)
   scanner.array(() => {
     const { start, end } = scanner.value(storedDepthMax + 1)
-    take(JSON.parse(bytes.toString('utf8', start, end)))
+    parse(JSON.parse(bytes.toString('utf8', start, end)))
   })
 }
 
 /** `undefined`: the line is of no collection. @throws Fault */
-export function pieceOf(
+export function collectionChunkOf(
   line: number,
   bytes: Buffer,
-  members: readonly Member[],
+  members: readonly JsonMember[],
   rules: ImportRules,
-): Piece | undefined {
+): CollectionChunk | undefined {
   const named = (name: string) => members.findLast((member) => member.name === name)
   const type = types.find((each) => named('type')?.json === `"${each}"`)
   if (type === undefined) return undefined
-  const unknown = members.find(({ name }) => !(type === 'stream' ? ofStreams : ofAll).includes(name))
+  const unknown = members.find(({ name }) => !(type === 'stream' ? streamMembers : commonMembers).includes(name))
   if (unknown !== undefined)
-    throw new Fault(unknown.at, `a line of a ${type} has no member "${unknown.name.slice(0, 40)}"`)
+    throw new RecordError(unknown.at, `a line of a ${type} has no member "${unknown.name.slice(0, 40)}"`)
   // A listing has such lines. They would delete the key.
-  if (!hasItems(members)) throw new Fault(0, `a line of a ${type} has "members"`)
+  if (!hasItems(members)) throw new RecordError(0, `a line of a ${type} has "members"`)
 
-  function read<T>(name: string, take: (value: unknown) => T, takeItem?: (item: unknown) => unknown): T {
+  function read<T>(name: string, parse: (value: unknown) => T, parseItem?: (item: unknown) => unknown): T {
     const member = named(name)
     try {
-      if (takeItem && member && member.json.length > longListBytes) checkItems(bytes, member, takeItem)
-      return take(member && JSON.parse(member.json))
+      if (parseItem && member && member.json.length > longListBytes) checkItems(bytes, member, parseItem)
+      return parse(member && JSON.parse(member.json))
     } catch (error) {
-      throw error instanceof Unexpected ? new Fault(member?.at ?? 0, `${name}: ${error.message}`) : error
+      throw error instanceof UnexpectedValueError
+        ? new RecordError(member?.at ?? 0, `${name}: ${error.message}`)
+        : error
     }
   }
-  const each = <T>(name: string, take: (item: unknown) => T) =>
-    read(name, (value = []) => listOf(value).map(take), take)
+  const each = <T>(name: string, parse: (item: unknown) => T) =>
+    read(name, (value = []) => listOf(value).map(parse), parse)
   const text = (value: unknown) => bytesOf(value, rules.valueBytesMax)
   const prefix = Buffer.from(rules.keyPrefix)
   const key = Buffer.concat([
@@ -111,16 +113,16 @@ export function pieceOf(
   const expiresAt = expiry === undefined ? 0 : Number(expiryJson(String(JSON.parse(expiry.json)), expiry.at))
   const isMore = read('more', (value = false) => expect(value as boolean, typeof value === 'boolean', 'true or false'))
 
-  const adding = (command: string, wordsOf: (item: unknown) => Argument[]): Piece['commands'] => {
-    const items = each('members', wordsOf)
+  const batchedCommands = (command: string, argsOf: (item: unknown) => Argument[]): CollectionChunk['commands'] => {
+    const items = each('members', argsOf)
     return (name) =>
-      Array.from({ length: Math.ceil(items.length / itemsOfCommandMax) }, (_, i) => [
+      Array.from({ length: Math.ceil(items.length / itemsPerCommandMax) }, (_, i) => [
         command,
         name,
-        ...items.slice(i * itemsOfCommandMax, (i + 1) * itemsOfCommandMax).flat(),
+        ...items.slice(i * itemsPerCommandMax, (i + 1) * itemsPerCommandMax).flat(),
       ])
   }
-  const ofStream = (): Piece['commands'] => {
+  const streamCommands = (): CollectionChunk['commands'] => {
     const entries = each('members', (item) => {
       const [id, fields] = listOf(item, 2)
       const { length } = listOf(fields)
@@ -164,21 +166,21 @@ export function pieceOf(
             ['XGROUP', 'CREATE', name, '', '0', 'MKSTREAM'],
             ['XGROUP', 'DESTROY', name, ''],
           ]),
-      ...entries.map((words) => ['XADD', name, ...words]),
+      ...entries.map((args) => ['XADD', name, ...args]),
       ...(ids ? [['XSETID', name, ...ids]] : []),
       ...groups.flatMap(({ group, start, consumers }) => [
         ['XGROUP', 'CREATE', name, group, ...start, 'MKSTREAM'],
         ...consumers.map((consumer) => ['XGROUP', 'CREATECONSUMER', name, group, consumer]),
       ]),
-      ...pending.map((words) => ['XCLAIM', name, ...words]),
+      ...pending.map((args) => ['XCLAIM', name, ...args]),
     ]
   }
   const commands = {
-    hash: () => adding('HSET', (item) => listOf(item, 2).map(text)),
-    list: () => adding('RPUSH', (item) => [text(item)]),
-    set: () => adding('SADD', (item) => [text(item)]),
-    zset: () => adding('ZADD', (item) => [scoreOf(listOf(item, 2)[1]), text(listOf(item)[0])]),
-    stream: ofStream,
+    hash: () => batchedCommands('HSET', (item) => listOf(item, 2).map(text)),
+    list: () => batchedCommands('RPUSH', (item) => [text(item)]),
+    set: () => batchedCommands('SADD', (item) => [text(item)]),
+    zset: () => batchedCommands('ZADD', (item) => [scoreOf(listOf(item, 2)[1]), text(listOf(item)[0])]),
+    stream: streamCommands,
   }[type]!()
   return { line, bytes, key, type, isMore, expiresAt, commands }
 }
@@ -189,9 +191,9 @@ const lengthCommands: Record<string, string> = { list: 'LLEN', stream: 'XLEN' }
 const hasCode = (error: unknown, code: string): boolean => error instanceof RedisError && error.message.startsWith(code)
 
 /** The first line replaces the key. Each line is one transaction. */
-export async function storePiece(link: FailoverLink, piece: Piece): Promise<void> {
-  const key = await link.select(piece.key)
-  const lengthCommand = piece.isMore ? lengthCommands[piece.type] : undefined
+export async function storeCollectionChunk(link: FailoverLink, chunk: CollectionChunk): Promise<void> {
+  const key = await link.select(chunk.key)
+  const lengthCommand = chunk.isMore ? lengthCommands[chunk.type] : undefined
   const lengthBefore = lengthCommand && (await link.call(lengthCommand, key))
   let failedMs: number | undefined
   await link.retry(async (connection) => {
@@ -202,14 +204,14 @@ export async function storePiece(link: FailoverLink, piece: Piece): Promise<void
     try {
       await connection.pipeline([
         ['MULTI'],
-        ...(piece.isMore ? [] : [['DEL', key]]),
-        ...piece.commands(key),
-        ...(piece.expiresAt === 0 ? [] : [['PEXPIREAT', key, `${piece.expiresAt}`]]),
+        ...(chunk.isMore ? [] : [['DEL', key]]),
+        ...chunk.commands(key),
+        ...(chunk.expiresAt === 0 ? [] : [['PEXPIREAT', key, `${chunk.expiresAt}`]]),
         ['EXEC'],
       ])
     } catch (error) {
       // The uncertain attempt has created the groups.
-      if (failedMs !== undefined && piece.isMore && hasCode(error, 'BUSYGROUP')) return
+      if (failedMs !== undefined && chunk.isMore && hasCode(error, 'BUSYGROUP')) return
       if (connection.hasConnected && !hasCode(error, 'TRYAGAIN')) failedMs = performance.now()
       throw error
     }

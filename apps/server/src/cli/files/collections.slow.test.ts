@@ -5,7 +5,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { caskade } from '../../testing/caskade-process.js'
 import { deployments, temporaryDirectory, testNode } from '../../testing/test-node.js'
 
-const many = (count: number, words: (i: number) => string[]) => Array.from({ length: count }, (_, i) => words(i)).flat()
+const many = (count: number, args: (i: number) => string[]) => Array.from({ length: count }, (_, i) => args(i)).flat()
 const binary = Buffer.of(0xff, 0, 0x22)
 const expiresAt = '4102444800000'
 
@@ -57,12 +57,12 @@ async function opened(start = testNode) {
   return {
     async call(commands: (string | Buffer)[][]) {
       const replies: string[] = []
-      for (const words of commands) replies.push(await client.call(...words))
+      for (const args of commands) replies.push(await client.call(...args))
       expect(replies.filter((reply) => reply.startsWith('-'))).toEqual([])
       return replies
     },
     url,
-    run: (...words: string[]) => caskade([...words, '--url', url, '--password', 'password']),
+    run: (...args: string[]) => caskade([...args, '--url', url, '--password', 'password']),
   }
 }
 
@@ -74,7 +74,7 @@ describe.each(deployments)('$where', (place) => {
       ['SET', 'list', 'old'],
       ['HSET', 'hash', 'old', '1'],
     ])
-    const wanted = await source.call(reading)
+    const expected = await source.call(reading)
     for (const format of ['ndjson', 'json']) {
       const path = join(await temporaryDirectory(), 'records')
       expect(await source.run('export', path, '--format', format)).toMatchObject({
@@ -94,9 +94,9 @@ describe.each(deployments)('$where', (place) => {
         })
       expect(await target.run('import', path)).toMatchObject({ code: 0, out: expect.stringContaining(' 10 records') })
       const found = await target.call(reading)
-      for (const [i, words] of reading.entries())
-        expect(found[i]!.slice(0, 100_000), `${words}`).toBe(wanted[i]!.slice(0, 100_000))
-      expect(found.join() === wanted.join()).toBe(true)
+      for (const [i, args] of reading.entries())
+        expect(found[i]!.slice(0, 100_000), `${args}`).toBe(expected[i]!.slice(0, 100_000))
+      expect(found.join() === expected.join()).toBe(true)
     }
 
     const read = (accept: string) =>

@@ -4,7 +4,7 @@ import { stringify } from 'csv-stringify/sync'
 import { readLine } from '../../http/write-decoder.js'
 import { JsonScanner } from '../../keyspace/json-scanner.js'
 import { countOf } from '../../number-text.js'
-import type { ExportForm } from './export-form.js'
+import type { ExportFormatter } from './export-formatter.js'
 import { membersOf } from './json-records.js'
 import { guarded, guardedInside, guardedSuffix } from './spreadsheet-text.js'
 
@@ -41,7 +41,7 @@ function cellsOf(line: Buffer): string[] {
   ]
 }
 
-export function csvForm(): ExportForm {
+export function csvFormatter(): ExportFormatter {
   let longCells = 0
   return {
     // Without the byte order mark Excel does not read UTF-8.

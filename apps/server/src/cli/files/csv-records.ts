@@ -9,19 +9,19 @@ import {
   type BadLine,
   causeOf,
   expiryJson,
-  Fault,
   type ImportRules,
+  type ImportWrite,
+  type JsonMember,
   keyJson,
-  type Member,
   notUtf8,
+  RecordError,
   type RecordReader,
-  type Write,
   writeOf,
 } from './line-writes.js'
-import { longBytes, longSiblingsBytes, offsetBeyond, tooLarge } from './long-records.js'
+import { offsetBeyond, recordTextBytesMax, siblingsTextBytesMax, tooLargeError } from './long-records.js'
 import { guardedSuffix, unguarded, unguardedInside } from './spreadsheet-text.js'
 
-type RowMembers = (cells: readonly string[]) => Member[]
+type RowMembers = (cells: readonly string[]) => JsonMember[]
 
 const quoted = (names: readonly string[]) =>
   names
@@ -35,12 +35,12 @@ function checkedJson(text: string, at: number): string {
     scanner.value(storedDepthMax + 2)
     scanner.finish()
   } catch (error) {
-    throw error instanceof JsonSyntaxError ? new Fault(at, `the cell is not JSON: ${causeOf(error)}`) : error
+    throw error instanceof JsonSyntaxError ? new RecordError(at, `the cell is not JSON: ${causeOf(error)}`) : error
   }
   return text.includes('\n') ? withoutBlanks(scanner.bytes).toString() : text
 }
 
-function valueMembers(text: string, encoding: string, at: number, encodingAt: number): Member[] {
+function valueMembers(text: string, encoding: string, at: number, encodingAt: number): JsonMember[] {
   if (encoding === 'json') return [{ name: 'value', json: checkedJson(text, at), at }]
   if (encoding === 'siblings')
     return [
@@ -51,16 +51,20 @@ function valueMembers(text: string, encoding: string, at: number, encodingAt: nu
   if (encoding === '' || encoding === 'text') return [value]
   if (encoding === 'base64' || encoding === 'base64-text')
     return [value, { name: 'encoding', json: `"${encoding}"`, at: encodingAt }]
-  throw new Fault(encodingAt, `the encoding is text, json, base64, base64-text or siblings, not ${quoted([encoding])}`)
+  throw new RecordError(
+    encodingAt,
+    `the encoding is text, json, base64, base64-text or siblings, not ${quoted([encoding])}`,
+  )
 }
 
-function keyMember(text: string, encoding: string, at: number, encodingAt: number): Member {
+function keyMember(text: string, encoding: string, at: number, encodingAt: number): JsonMember {
   if (encoding === '' || encoding === 'text') return { name: 'key', json: JSON.stringify(text), at }
-  if (encoding !== 'base64') throw new Fault(encodingAt, `keyEncoding is text or base64, not ${quoted([encoding])}`)
+  if (encoding !== 'base64')
+    throw new RecordError(encodingAt, `keyEncoding is text or base64, not ${quoted([encoding])}`)
   try {
     return { name: 'key', json: keyJson(base64Bytes(text, 'the key', 'CASKADE_INVALID_KEY')), at }
   } catch (error) {
-    throw new Fault(at, (error as Error).message)
+    throw new RecordError(at, (error as Error).message)
   }
 }
 
@@ -77,12 +81,16 @@ function recordMembers(names: readonly string[], { warn, valueBytesMax }: Import
       const name = cell(encodingAt).trim()
       const isGuarded = name.endsWith(guardedSuffix)
       const kind = isGuarded ? name.slice(0, -guardedSuffix.length) : name
-      const [raw, lengthMax] = [cells[at] ?? '', (kind === 'siblings' ? longSiblingsBytes : longBytes)(valueBytesMax)]
+      const [raw, lengthMax] = [
+        cells[at] ?? '',
+        (kind === 'siblings' ? siblingsTextBytesMax : recordTextBytesMax)(valueBytesMax),
+      ]
       const isJson = kind === 'json' || kind === 'siblings'
       if (isJson ? offsetBeyond(raw, lengthMax) !== undefined : raw.length > lengthMax)
-        throw tooLarge(at, 'the cell', valueBytesMax)
+        throw tooLargeError(at, 'the cell', valueBytesMax)
       const text = isGuarded ? unguardedInside(cell(at)) : cell(at)
-      if ((kind === '' || kind === 'text') && text.length > valueBytesMax) throw tooLarge(at, 'the cell', valueBytesMax)
+      if ((kind === '' || kind === 'text') && text.length > valueBytesMax)
+        throw tooLargeError(at, 'the cell', valueBytesMax)
       return [text, kind]
     }
     const members = [
@@ -94,7 +102,7 @@ function recordMembers(names: readonly string[], { warn, valueBytesMax }: Import
     if (seconds === '') return members
     // In 1.000 the point may stand between thousands.
     if (!/^\d+(?:\.\d\d?)?$/.test(seconds))
-      throw new Fault(ttlSeconds, `ttlSeconds is a number such as 3600 or 1.5, not ${quoted([seconds])}`)
+      throw new RecordError(ttlSeconds, `ttlSeconds is a number such as 3600 or 1.5, not ${quoted([seconds])}`)
     return [...members, { name: 'ttlSeconds', json: String(Number(seconds)), at: ttlSeconds }]
   }
 }
@@ -104,11 +112,11 @@ function documentMembers(names: readonly string[], fields: readonly string[], va
   const starts = names.flatMap((name, at) => (name === '' ? [] : [{ at, start: `${JSON.stringify(name)}:` }]))
   return (cells) => {
     const empty = keys.find((at) => cells[at]!.trim() === '')
-    if (empty !== undefined) throw new Fault(empty, 'the cell with the key is empty')
+    if (empty !== undefined) throw new RecordError(empty, 'the cell with the key is empty')
     let length = 0
     for (const { at } of starts) {
       length += cells[at]!.length
-      if (length > valueBytesMax) throw tooLarge(at, 'the row', valueBytesMax)
+      if (length > valueBytesMax) throw tooLargeError(at, 'the row', valueBytesMax)
     }
     return [
       { name: 'key', json: JSON.stringify(keys.map((at) => cells[at]).join(':')), at: keys[0]! },
@@ -117,22 +125,22 @@ function documentMembers(names: readonly string[], fields: readonly string[], va
   }
 }
 
-function findHeader(head: string, wanted: readonly string[]): Header | BadLine {
+function findHeader(head: string, requiredColumns: readonly string[]): Header | BadLine {
   let widest: Header | undefined
   const width = (header: Header | undefined) => header?.names.filter(Boolean).length ?? 0
-  let found: Header | undefined
+  let fallback: Header | undefined
   for (const header of possibleHeaders(head)) {
-    const hasAll = wanted.every((name) => columnOf(header.names, name) !== -1)
+    const hasAll = requiredColumns.every((name) => columnOf(header.names, name) !== -1)
     // A title can be the name of the key alone.
     if (hasAll && header.names.length > 1 && width(header) > 1) return header
-    if (hasAll) found ??= header
+    if (hasAll) fallback ??= header
     if (width(header) > width(widest)) widest = header
   }
-  if (found !== undefined) return found
+  if (fallback !== undefined) return fallback
   const { line = 1, names = [] } = widest ?? {}
   const cause = names.join().includes('\ufffd')
     ? notUtf8
-    : `the file is not JSON, and as CSV it has no header with ${quoted(wanted)}; this line has ${quoted(names)}. ` +
+    : `the file is not JSON, and as CSV it has no header with ${quoted(requiredColumns)}; this line has ${quoted(names)}. ` +
       'Name the column with the keys: --key FIELD. A table without a header needs the first line "key,value"'
   return { line, column: '1', cause, isFatal: true }
 }
@@ -177,18 +185,21 @@ export async function* csvRecords(text: InputText, rules: ImportRules): RecordRe
   const isStillUtf8 = utf8Check()
   let isUtf8 = true
   let hasPaddedKey = false
-  let last: Write | undefined
+  let last: ImportWrite | undefined
 
-  function read({ line, cells }: Row): Write {
+  function read({ line, cells }: Row): ImportWrite {
     const broken = isUtf8 ? -1 : cells.findIndex((cell) => cell.includes('\ufffd'))
-    if (broken !== -1) throw new Fault(broken, notUtf8)
+    if (broken !== -1) throw new RecordError(broken, notUtf8)
     if (cells.length < width)
-      throw new Fault(cells.length, `the cell is missing: the row has ${cells.length} of ${width} columns`)
+      throw new RecordError(cells.length, `the cell is missing: the row has ${cells.length} of ${width} columns`)
     const more = cells.findIndex((cell, at) => at >= width && cell.trim() !== '')
     if (more !== -1)
-      throw new Fault(more, `the header has no such column: put a cell with ${quoted([header.delimiter])} in quotes`)
+      throw new RecordError(
+        more,
+        `the header has no such column: put a cell with ${quoted([header.delimiter])} in quotes`,
+      )
     if (names.every((name, at) => name === (cells[at] ?? '').trim()))
-      throw new Fault(0, 'the row repeats the header, as in files that were joined')
+      throw new RecordError(0, 'the row repeats the header, as in files that were joined')
     for (const at of unnamed)
       if (cells[at]!.trim() !== '' && unnamed.delete(at)) warn(`column ${at + 1} has no name, and is left out`)
     last = writeOf(line, membersOf(cells), rules)
@@ -200,14 +211,14 @@ export async function* csvRecords(text: InputText, rules: ImportRules): RecordRe
     return last
   }
 
-  function* records(rows: Iterable<Row | BrokenRow>): Generator<Write | BadLine> {
+  function* records(rows: Iterable<Row | BrokenRow>): Generator<ImportWrite | BadLine> {
     for (const row of rows) {
       if ('cause' in row) yield badLine(row.line, row.cell, row.cause)
       else if (row.line !== header.line && row.cells.some((cell) => cell.trim() !== ''))
         try {
           yield read(row)
         } catch (error) {
-          if (!(error instanceof Fault)) throw error
+          if (!(error instanceof RecordError)) throw error
           yield badLine(row.line, error.at, error.message)
         }
     }

@@ -28,7 +28,7 @@ const cr = 0x0d
 const cellsMax = 100_000
 
 /** What is known of a row so far. Offsets count from its first byte. */
-class OpenRow {
+class PartialRow {
   /** `closed`: after a quote that ends the cell, unless a second one follows. `broken`: its first line is being left out. */
   state: 'plain' | 'quoted' | 'closed' | 'broken' = 'plain'
   scanned = 0
@@ -51,7 +51,7 @@ export class RowReader {
   readonly #isSpaced: boolean
   readonly #rowBytesMax: number
   #line: number
-  #row = new OpenRow()
+  #row = new PartialRow()
   /** The row begins at `#from`, and the text so far ends at `#to`. */
   #bytes = Buffer.alloc(0)
   #from = 0
@@ -75,11 +75,11 @@ export class RowReader {
         if (this.#bytes[this.#from] === lf) this.#from++
       } else if (row.state === 'broken') this.#skipLine()
       else {
-        const cause = this.#scan(row) ?? this.#faultOfWhole(row, isLast)
+        const cause = this.#scan(row) ?? this.#rowError(row, isLast)
         if (cause !== undefined) {
           row.state = 'broken'
           yield { line: this.#line++, cell: row.bounds.length / 2, cause }
-        } else if (isLast || this.#from + row.scanned < this.#to) yield this.#take(row)
+        } else if (isLast || this.#from + row.scanned < this.#to) yield this.#finishRow(row)
         else return
       }
     }
@@ -97,7 +97,7 @@ export class RowReader {
   }
 
   /** Goes on to the end of the row or of the text so far. Returns what is wrong on the way. */
-  #scan(row: OpenRow): string | undefined {
+  #scan(row: PartialRow): string | undefined {
     const bytes = this.#bytes
     const from = this.#from
     let at = from + row.scanned
@@ -128,7 +128,7 @@ export class RowReader {
     return undefined
   }
 
-  #faultOfWhole({ scanned, doubledQuotes, state }: OpenRow, isLast: boolean): string | undefined {
+  #rowError({ scanned, doubledQuotes, state }: PartialRow, isLast: boolean): string | undefined {
     if (scanned - doubledQuotes > this.#rowBytesMax)
       return `the row is longer than ${bytesText(this.#rowBytesMax)}: a ${state === 'plain' ? 'line end' : 'closing quote'} may be missing`
     return isLast && state === 'quoted' ? 'the quote that opens the cell is never closed' : undefined
@@ -139,7 +139,7 @@ export class RowReader {
     return this.#isSpaced ? text.trimStart() : text
   }
 
-  #take({ bounds, cellStart, scanned, lines }: OpenRow): Row {
+  #finishRow({ bounds, cellStart, scanned, lines }: PartialRow): Row {
     const row: Row = { line: this.#line, cells: [] }
     bounds.push(cellStart, scanned)
     for (let i = 0; i < bounds.length; i += 2) {
@@ -160,7 +160,7 @@ export class RowReader {
       const byte = this.#bytes[this.#from++]
       if (byte !== lf && byte !== cr) continue
       this.#isAfterCr = byte === cr
-      this.#row = new OpenRow()
+      this.#row = new PartialRow()
       return
     }
   }

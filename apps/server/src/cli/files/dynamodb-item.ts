@@ -1,8 +1,8 @@
 // A line of DynamoDB's export to S3 is {"Item": {"name": {"S": "Ada"}, …}}: each value is an object that names its type.
 import { JsonScanner, storedDepthMax } from '../../keyspace/json-scanner.js'
-import { Fault, type Member } from './line-writes.js'
+import { type JsonMember, RecordError } from './line-writes.js'
 
-export const isDynamoItem = ([first, ...others]: readonly Member[]): boolean =>
+export const isDynamoItem = ([first, ...others]: readonly JsonMember[]): boolean =>
   first?.name === 'Item' &&
   others.length === 0 &&
   /^\{\s*"[^"]*"\s*:\s*\{\s*"(?:[SNB]S?|M|L|BOOL|NULL)"/.test(first.json)
@@ -16,13 +16,14 @@ function rawString(scanner: JsonScanner): string {
 function number(scanner: JsonScanner): string {
   const { offset } = scanner
   const text = scanner.string()
-  const [, sign = '', whole = '', fraction = '', exponent = ''] =
+  const [, sign = '', integer = '', fraction = '', exponent = ''] =
     /^([+-]?)(\d*)(?:\.(\d*))?([eE][+-]?\d+)?$/.exec(text) ?? []
-  if (whole + fraction === '') throw new Fault(offset, `${JSON.stringify(text.slice(0, 40))} is no number (type N)`)
-  return `${sign.replace('+', '')}${whole.replace(/^0+/, '') || '0'}${fraction && `.${fraction}`}${exponent}`
+  if (integer + fraction === '')
+    throw new RecordError(offset, `${JSON.stringify(text.slice(0, 40))} is no number (type N)`)
+  return `${sign.replace('+', '')}${integer.replace(/^0+/, '') || '0'}${fraction && `.${fraction}`}${exponent}`
 }
 
-function word(scanner: JsonScanner): string {
+function booleanLiteral(scanner: JsonScanner): string {
   if (scanner.peek() !== 0x74 && scanner.peek() !== 0x66) scanner.fail('true or false')
   const { start, end } = scanner.value()
   return scanner.bytes.toString('latin1', start, end)
@@ -48,9 +49,9 @@ function typed(scanner: JsonScanner, type: string, depth: number): string | unde
     case 'N':
       return number(scanner)
     case 'BOOL':
-      return word(scanner)
+      return booleanLiteral(scanner)
     case 'NULL':
-      word(scanner)
+      booleanLiteral(scanner)
       return 'null'
     case 'SS':
     case 'BS':
@@ -72,8 +73,9 @@ const depthMax = 100
 function attribute(scanner: JsonScanner, depth: number): string {
   scanner.peek()
   const { offset } = scanner
-  if (depth > depthMax) throw new Fault(offset, `the item is nested deeper than ${depthMax}`)
-  const noType = () => new Fault(offset, 'a value of DynamoDB has one type: S, N, B, BOOL, NULL, M, L, SS, NS or BS')
+  if (depth > depthMax) throw new RecordError(offset, `the item is nested deeper than ${depthMax}`)
+  const noType = () =>
+    new RecordError(offset, 'a value of DynamoDB has one type: S, N, B, BOOL, NULL, M, L, SS, NS or BS')
   let json: string | undefined
   scanner.object((type) => {
     json = json === undefined ? typed(scanner, type, depth) : undefined
@@ -92,6 +94,6 @@ export function plainDocument(line: Buffer): string {
     else scanner.value(storedDepthMax)
   })
   scanner.finish()
-  if (document === undefined) throw new Fault(0, 'a line of a full export of DynamoDB has the member "Item"')
+  if (document === undefined) throw new RecordError(0, 'a line of a full export of DynamoDB has the member "Item"')
   return document
 }

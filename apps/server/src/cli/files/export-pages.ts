@@ -2,7 +2,7 @@ import { slotCount } from '@caskade/engine'
 import { cursorAfter, decodeCursor } from '../../http/list-cursor.js'
 import { comparePrefix } from '../../keyspace/bucket-table.js'
 import type { BucketResponse } from '../../routing/buckets/bucket-schema.js'
-import type { Answer } from '../node-client.js'
+import type { HttpResponse } from '../node-client.js'
 import { linesOf, listPath, pageRecords } from '../record-pages.js'
 import type { Failover } from './failover.js'
 
@@ -32,7 +32,7 @@ interface ExportPage {
 const rangeCount = 16
 const rangeSlots = slotCount / rangeCount
 
-const cursorOf = ({ headers }: Answer) => headers['caskade-cursor'] as string | undefined
+const cursorOf = ({ headers }: HttpResponse) => headers['caskade-cursor'] as string | undefined
 
 function keyOfLine(line: Buffer): Buffer {
   const { key } = JSON.parse(line.toString()) as { key: string | { base64: string } }
@@ -43,33 +43,33 @@ function keyOfLine(line: Buffer): Buffer {
 export class ExportPages {
   readonly #failover: Failover
   readonly #prefix: string | undefined
-  readonly #left: (() => number) | undefined
+  readonly #remaining: (() => number) | undefined
   /** Of the multi-master buckets that may still be read in parallel. */
   #buckets: string[] | undefined
 
-  /** `left`: the number of records that may still be exported. With such a limit, pages are read one by one. */
-  constructor(failover: Failover, prefix: string | undefined, left: (() => number) | undefined) {
+  /** `remaining`: the number of records that may still be exported. With such a limit, pages are read one by one. */
+  constructor(failover: Failover, prefix: string | undefined, remaining: (() => number) | undefined) {
     this.#failover = failover
     this.#prefix = prefix
-    this.#left = left
+    this.#remaining = remaining
   }
 
   async *from(start: ExportPosition | undefined): AsyncGenerator<ExportPage, undefined> {
     let cursor = start?.bucket === undefined ? start?.cursor : yield* this.#bucket(start.cursor, start.bucket)
-    let ahead: Promise<Answer> | undefined
+    let prefetch: Promise<HttpResponse> | undefined
     for (let limit = this.#limit; limit > 0; limit = this.#limit) {
-      const answer = await (ahead ?? this.#read(listPath(this.#prefix, limit, cursor)))
-      cursor = cursorOf(answer)
-      if (cursor === undefined) return void (yield { body: answer.body, next: undefined })
+      const response = await (prefetch ?? this.#read(listPath(this.#prefix, limit, cursor)))
+      cursor = cursorOf(response)
+      if (cursor === undefined) return void (yield { body: response.body, next: undefined })
       const bucket = await this.#bucketAt(cursor)
-      ahead = bucket || this.#left ? undefined : this.#read(listPath(this.#prefix, limit, cursor))
-      yield { body: answer.body, next: { cursor, bucket } }
+      prefetch = bucket || this.#remaining ? undefined : this.#read(listPath(this.#prefix, limit, cursor))
+      yield { body: response.body, next: { cursor, bucket } }
       if (bucket !== undefined) cursor = yield* this.#bucket(cursor, bucket)
     }
   }
 
   get #limit(): number {
-    return Math.min(pageRecords, this.#left?.() ?? pageRecords)
+    return Math.min(pageRecords, this.#remaining?.() ?? pageRecords)
   }
 
   /** Returns the cursor of the bucket's last record. */
@@ -82,17 +82,17 @@ export class ExportPages {
         : this.#read(this.#pathOf(prefix, index, ranges[index]!.cursor), index * rangeSlots)
     const reads = ranges.map((_, index) => read(index))
     for (let index = start.turn; ranges.some(({ isDone }) => !isDone); index = (index + 1) % rangeCount) {
-      const answer = await reads[index]
-      if (answer === undefined) continue
-      const next = cursorOf(answer)
-      const last = next === undefined ? linesOf(answer.body).at(-1) : undefined
+      const response = await reads[index]
+      if (response === undefined) continue
+      const next = cursorOf(response)
+      const last = next === undefined ? linesOf(response.body).at(-1) : undefined
       ranges[index] = {
         cursor: next ?? (last ? cursorAfter(keyOfLine(last)) : ranges[index]!.cursor),
         isDone: next === undefined,
       }
       reads[index] = read(index)
       yield {
-        body: answer.body,
+        body: response.body,
         next: { cursor, bucket: { prefix, ranges: [...ranges], turn: (index + 1) % rangeCount } },
       }
     }
@@ -101,7 +101,7 @@ export class ExportPages {
 
   /** `undefined`: the cursor is in no multi-master bucket, or in one that must be read page by page. */
   async #bucketAt(cursor: string): Promise<ExportPosition['bucket']> {
-    if (!this.#failover.isCluster || this.#left !== undefined || !cursor.startsWith('a')) return undefined
+    if (!this.#failover.isCluster || this.#remaining !== undefined || !cursor.startsWith('a')) return undefined
     this.#buckets ??= await this.#multiMasterPrefixes()
     const key = decodeCursor(cursor)
     const index = this.#buckets.findIndex((each) => comparePrefix(key, 0, key.length, Buffer.from(each)) === 0)
@@ -124,7 +124,7 @@ export class ExportPages {
     return `${listPath(prefix, limit, cursor)}&slots=${range * rangeSlots}-${(range + 1) * rangeSlots - 1}`
   }
 
-  #read(path: string, slot?: number): Promise<Answer> {
+  #read(path: string, slot?: number): Promise<HttpResponse> {
     const page = this.#failover.read(
       { path: `${path}&databases=true`, headers: { accept: 'application/x-ndjson' } },
       slot,

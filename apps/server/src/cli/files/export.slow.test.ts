@@ -43,12 +43,12 @@ async function expectRoundTrips(from: Server, newNode: () => Promise<Server>, tr
 /** Passes requests on to a node, and cuts the connection of those to `path` after the first `count`. */
 async function failingProxy(url: string, path: string, count: number): Promise<string> {
   let left = count
-  const proxy = createServer((asked, answer) => {
-    if (asked.url!.startsWith(path) && left-- <= 0) return void asked.socket.destroy()
-    const passed = request(url + asked.url, { method: asked.method, headers: asked.headers }, (answered) =>
-      answered.pipe(answer.writeHead(answered.statusCode!, answered.headers)),
+  const proxy = createServer((incoming, outgoing) => {
+    if (incoming.url!.startsWith(path) && left-- <= 0) return void incoming.socket.destroy()
+    const forwarded = request(url + incoming.url, { method: incoming.method, headers: incoming.headers }, (upstream) =>
+      upstream.pipe(outgoing.writeHead(upstream.statusCode!, upstream.headers)),
     )
-    asked.pipe(passed.on('error', () => answer.destroy()))
+    incoming.pipe(forwarded.on('error', () => outgoing.destroy()))
   })
   await once(proxy.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => void proxy.close().closeAllConnections())

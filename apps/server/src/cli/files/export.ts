@@ -11,15 +11,15 @@ import { NodeClient } from '../node-client.js'
 import { createProgress } from '../progress.js'
 import { linesOf } from '../record-pages.js'
 import { warn } from '../terminal-text.js'
-import { collectionLines, listedCollection, typeMember } from './collection-export.js'
-import { arrayForm, type ExportForm, ndjsonForm } from './export-form.js'
+import { collectionLines, listedCollection, typeMarker } from './collection-export.js'
+import { arrayFormatter, type ExportFormatter, ndjsonFormatter } from './export-formatter.js'
 import { ExportPages, type ExportPosition } from './export-pages.js'
 import { Failover } from './failover.js'
 import { FailoverLink } from './failover-link.js'
-import { nodeFacts, presentParts } from './node-facts.js'
 import { oldCheckpointKey, oldCheckpointPrefix } from './old-checkpoints.js'
 import { hasWitness, ProgressFile, type Witness, witnessIn } from './progress-file.js'
 import { RedisLink } from './redis-link.js'
+import { fetchServerInfo, fetchSourceContents } from './server-info.js'
 
 interface ExportProgress extends ExportPosition {
   records: number
@@ -29,12 +29,12 @@ interface ExportProgress extends ExportPosition {
   witness: Witness
 }
 
-const isPacked = (path: string) => /\.gz$/i.test(path)
+const isGzip = (path: string) => /\.gz$/i.test(path)
 
-async function formOf(format: string): Promise<ExportForm> {
+async function formatterOf(format: string): Promise<ExportFormatter> {
   if (format === 'dynamodb') throw new CliError(exitCode.usage, 'an export has the format ndjson, json, csv or rdb')
-  if (format === 'csv') return (await import('./csv-export.js')).csvForm()
-  return format === 'json' ? arrayForm : ndjsonForm
+  if (format === 'csv') return (await import('./csv-export.js')).csvFormatter()
+  return format === 'json' ? arrayFormatter : ndjsonFormatter
 }
 
 /** The hash to go on with, if the file still begins with what the earlier run wrote. */
@@ -49,8 +49,16 @@ async function hashOfPart(path: string, { bytes, digest }: ExportProgress): Prom
 }
 
 /** The lines of a page without old checkpoints. If no line needs a closer look, `lines` has the page in one piece. */
-function recordsOf(page: Buffer, form: ExportForm): { lines: Buffer[]; count: number; last: Buffer | undefined } {
-  if (form !== ndjsonForm || page.length === 0 || page.includes(typeMember) || page.includes(oldCheckpointPrefix)) {
+function recordsOf(
+  page: Buffer,
+  formatter: ExportFormatter,
+): { lines: Buffer[]; count: number; last: Buffer | undefined } {
+  if (
+    formatter !== ndjsonFormatter ||
+    page.length === 0 ||
+    page.includes(typeMarker) ||
+    page.includes(oldCheckpointPrefix)
+  ) {
     const lines = linesOf(page).filter((line) => oldCheckpointKey(line) === undefined)
     return { lines, count: lines.length, last: lines.at(-1) }
   }
@@ -70,7 +78,7 @@ async function writeFile(path: string, chunks: AsyncIterable<Buffer>, keptBytes:
     const append = async (source: AsyncIterable<Buffer>) => {
       for await (const chunk of source) await file.appendFile(chunk)
     }
-    await (isPacked(path) ? pipeline(chunks, createGzip({ chunkSize: 256 * 1024 }), append) : append(chunks))
+    await (isGzip(path) ? pipeline(chunks, createGzip({ chunkSize: 256 * 1024 }), append) : append(chunks))
     await file.sync()
   } finally {
     await file.close()
@@ -94,8 +102,9 @@ function report(
 }
 
 /** An export of some keys is no copy of the database. */
-async function warnOfLeftOut({ config, err }: CommandContext, client: NodeClient): Promise<void> {
-  if (!config.has('prefix') && !config.has('limit')) warn(err, omissionMessages('export', await presentParts(client)))
+async function warnOfOmissions({ config, err }: CommandContext, client: NodeClient): Promise<void> {
+  if (!config.has('prefix') && !config.has('limit'))
+    warn(err, omissionMessages('export', await fetchSourceContents(client)))
 }
 
 /** It always begins again. */
@@ -110,7 +119,7 @@ async function exportRdb(context: CommandContext, path: string): Promise<ExitCod
     performance.now(),
   )
   try {
-    const { keysEstimate } = await nodeFacts(client)
+    const { keysEstimate } = await fetchServerInfo(client)
     const rdb = new RdbExport(link, config.optionalText('prefix'))
     const chunks = rdb.chunks(() => progress.update(rdb.keys, keysEstimate, rdb.keys))
     if (path === '-') for await (const chunk of chunks) await write(out, chunk)
@@ -119,7 +128,7 @@ async function exportRdb(context: CommandContext, path: string): Promise<ExitCod
       progress.stop()
       report(context, path, rdb.keys, rdb.bytes, started)
     }
-    await warnOfLeftOut(context, client)
+    await warnOfOmissions(context, client)
     return exitCode.ok
   } finally {
     progress.stop()
@@ -134,7 +143,7 @@ export const exportFile: Command = async (context) => {
   const toFile = path !== '-'
   const format = config.optionalText('format') ?? /\.(csv|rdb)(?:\.gz)?$/.exec(path.toLowerCase())?.[1] ?? 'ndjson'
   if (format === 'rdb') return exportRdb(context, path)
-  const form = await formOf(format)
+  const formatter = await formatterOf(format)
   const prefix = config.optionalText('prefix')
   const limit = config.optionalNumber('limit') ?? Number.POSITIVE_INFINITY
   const client = await NodeClient.from(config)
@@ -142,17 +151,18 @@ export const exportFile: Command = async (context) => {
   const started = clock()
   let saved: ProgressFile<ExportProgress> | undefined
   try {
-    const { place, keysEstimate } = await nodeFacts(client)
+    const { identity, keysEstimate } = await fetchServerInfo(client)
     using failover = await Failover.of(client, config.number('timeout-ms'))
     using link = new FailoverLink(config, failover)
     // Compressed data cannot be continued.
-    if (toFile && !isPacked(path)) saved = new ProgressFile(`${path}.part`, [place, format, prefix, limit])
-    const found = config.boolean('restart') ? undefined : saved?.read()
-    const kept = found && (await hasWitness(client, found.witness)) && (await hashOfPart(`${path}.part`, found))
-    const earlier = kept ? found : undefined
-    const hash = kept || createHash('sha256')
-    let { records = 0, bytes = 0 } = earlier ?? {}
-    if (earlier !== undefined)
+    if (toFile && !isGzip(path)) saved = new ProgressFile(`${path}.part`, [identity, format, prefix, limit])
+    const stored = config.boolean('restart') ? undefined : saved?.read()
+    const resumedHash =
+      stored && (await hasWitness(client, stored.witness)) && (await hashOfPart(`${path}.part`, stored))
+    const resumed = resumedHash ? stored : undefined
+    const hash = resumedHash || createHash('sha256')
+    let { records = 0, bytes = 0 } = resumed ?? {}
+    if (resumed !== undefined)
       err.write(`resuming ${path} after ${countOf(records, 'record')} (--restart begins again)\n`)
     const progress = await createProgress('exporting', err, config.boolean('progress') && toFile, clock)
 
@@ -162,12 +172,12 @@ export const exportFile: Command = async (context) => {
       return chunk
     }
     /** The lines of a page, with the members of its collections. */
-    async function* filled(lines: readonly Buffer[]): AsyncGenerator<Buffer> {
+    async function* expandCollections(lines: readonly Buffer[]): AsyncGenerator<Buffer> {
       let plain: Buffer[] = []
-      const take = () => {
-        const [taken, isFirst] = [plain, bytes === Buffer.byteLength(form.start)]
+      const flush = () => {
+        const [batch, isFirst] = [plain, bytes === Buffer.byteLength(formatter.start)]
         plain = []
-        return counted(form.page(taken, isFirst))
+        return counted(formatter.page(batch, isFirst))
       }
       for (const line of lines) {
         const collection = listedCollection(line)
@@ -178,26 +188,26 @@ export const exportFile: Command = async (context) => {
             `CSV cannot hold a ${collection.type}: export as NDJSON, or with a --prefix that has no collections`,
           )
         else
-          for await (const piece of collectionLines(link, collection)) {
-            plain.push(piece)
-            yield take()
+          for await (const collectionLine of collectionLines(link, collection)) {
+            plain.push(collectionLine)
+            yield flush()
           }
       }
-      if (plain.length > 0) yield take()
+      if (plain.length > 0) yield flush()
     }
     async function* chunks(): AsyncGenerator<Buffer> {
-      if (earlier === undefined) yield counted(Buffer.from(form.start))
+      if (resumed === undefined) yield counted(Buffer.from(formatter.start))
       const pages = new ExportPages(failover, prefix, config.has('limit') ? () => limit - records : undefined)
-      for await (const { body, next } of pages.from(earlier)) {
-        const { lines, count, last } = recordsOf(body, form)
+      for await (const { body, next } of pages.from(resumed)) {
+        const { lines, count, last } = recordsOf(body, formatter)
         records += count
-        yield* filled(lines)
+        yield* expandCollections(lines)
         progress.update(records, prefix === undefined ? keysEstimate : 0, records)
         if (next === undefined) break
         const witness = saved && last && witnessIn(last)
         if (witness) saved!.save({ records, bytes, digest: hash.copy().digest('hex'), ...next, witness })
       }
-      yield counted(Buffer.from(form.end))
+      yield counted(Buffer.from(formatter.end))
     }
 
     try {
@@ -207,9 +217,9 @@ export const exportFile: Command = async (context) => {
       progress.stop()
     }
     saved?.remove()
-    const warning = form.warning?.()
+    const warning = formatter.warning?.()
     if (warning !== undefined) err.write(`warning: ${warning}\n`)
-    await warnOfLeftOut(context, failover.leaders.fallback)
+    await warnOfOmissions(context, failover.leaders.fallback)
     if (toFile) report(context, path, records, bytes, started)
     return exitCode.ok
   } finally {

@@ -1,7 +1,7 @@
 import type { Config } from '../../config/resolve-config.js'
 import type { Argument } from '../../rdb/rdb-format.js'
 import type { Failover } from './failover.js'
-import { type Answer, RedisError } from './redis-connection.js'
+import { RedisError, type RedisReply } from './redis-connection.js'
 import { RedisLink } from './redis-link.js'
 
 /** A Redis connection that retries. If its node fails, it connects again, to another one if necessary. */
@@ -24,8 +24,8 @@ export class FailoverLink implements Disposable {
   }
 
   /** Only for reads. */
-  call(...words: Argument[]): Promise<Answer> {
-    return this.retry((link) => link.call(...words))
+  call(...args: Argument[]): Promise<RedisReply> {
+    return this.retry((link) => link.call(...args))
   }
 
   async retry<T>(attempt: (link: RedisLink) => Promise<T>): Promise<T> {

@@ -4,7 +4,7 @@ export interface InputPosition {
   line: number
 }
 
-interface Flight {
+interface InFlightBatch {
   end: InputPosition
   sent: Promise<void>
   done: boolean
@@ -15,16 +15,16 @@ interface Flight {
  * an earlier one with the same key. Every record before `acknowledged` is written.
  */
 export class ImportWindow {
-  flightsMax: number
+  inFlightMax: number
   #pending = 0
-  readonly #byKey = new Map<string, Flight>()
-  #failed: Flight | undefined
-  #onRoom: (() => void) | undefined
-  #flights: Flight[] = []
+  readonly #byKey = new Map<string, InFlightBatch>()
+  #failed: InFlightBatch | undefined
+  #onSlotFree: (() => void) | undefined
+  #batches: InFlightBatch[] = []
   #acknowledged: InputPosition
 
-  constructor(flightsMax: number, start: InputPosition) {
-    this.flightsMax = Math.max(1, flightsMax)
+  constructor(inFlightMax: number, start: InputPosition) {
+    this.inFlightMax = Math.max(1, inFlightMax)
     this.#acknowledged = start
   }
 
@@ -39,36 +39,36 @@ export class ImportWindow {
     send: () => Promise<void>,
   ): Promise<void> {
     for (const key of keys) if (this.#byKey.has(key)) await this.#byKey.get(key)!.sent
-    while (this.#pending >= this.flightsMax && this.#failed === undefined)
+    while (this.#pending >= this.inFlightMax && this.#failed === undefined)
       await new Promise<void>((resolve) => {
-        this.#onRoom = resolve
+        this.#onSlotFree = resolve
       })
     await this.#failed?.sent
-    const flight: Flight = { end, sent: Promise.resolve(), done: false }
-    for (const key of keys) this.#byKey.set(key, flight)
+    const batch: InFlightBatch = { end, sent: Promise.resolve(), done: false }
+    for (const key of keys) this.#byKey.set(key, batch)
     this.#pending++
-    flight.sent = send().then(() => {
-      flight.done = true
+    batch.sent = send().then(() => {
+      batch.done = true
       for (const key of keys) this.#byKey.delete(key)
       this.#pending--
-      this.#onRoom?.()
+      this.#onSlotFree?.()
       this.#advance()
     })
     // The next `add` or `finish` reports the failure; unhandled, it would end the process.
-    flight.sent.catch(() => {
-      this.#failed ??= flight
-      this.#onRoom?.()
+    batch.sent.catch(() => {
+      this.#failed ??= batch
+      this.#onSlotFree?.()
     })
-    this.#flights.push(flight)
+    this.#batches.push(batch)
   }
 
   /** Waits for all batches; rejects with the first failure. */
   async finish(): Promise<void> {
-    const results = await Promise.allSettled(this.#flights.map(({ sent }) => sent))
+    const results = await Promise.allSettled(this.#batches.map(({ sent }) => sent))
     for (const result of results) if (result.status === 'rejected') throw result.reason
   }
 
   #advance(): void {
-    while (this.#flights[0]?.done === true) this.#acknowledged = this.#flights.shift()!.end
+    while (this.#batches[0]?.done === true) this.#acknowledged = this.#batches.shift()!.end
   }
 }

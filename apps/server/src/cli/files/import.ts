@@ -12,19 +12,19 @@ import { NodeClient } from '../node-client.js'
 import { createProgress } from '../progress.js'
 import { printable } from '../terminal-text.js'
 import { BatchSender, RefusedError } from './batch-sender.js'
-import { type Piece, storePiece } from './collection-import.js'
+import { type CollectionChunk, storeCollectionChunk } from './collection-import.js'
 import { Failover } from './failover.js'
 import { FailoverLink } from './failover-link.js'
 import type { InputPosition } from './import-window.js'
 import { type InputText, openText } from './input-text.js'
 import { jsonRecords } from './json-records.js'
 import type { BadLine, ImportRules, RecordReader } from './line-writes.js'
-import { longBytes } from './long-records.js'
+import { recordTextBytesMax } from './long-records.js'
 import { LostRecords } from './lost-records.js'
-import { type NodeFacts, nodeFacts, siblingPrefixes } from './node-facts.js'
 import { deleteOldCheckpoints, oldCheckpointKey } from './old-checkpoints.js'
 import { hasWitness, ProgressFile, type Witness, witnessIn } from './progress-file.js'
 import { RedisError } from './redis-connection.js'
+import { fetchServerInfo, type ServerInfo, siblingPrefixes } from './server-info.js'
 
 /** The node had the records up to `position` before it got the witness. So it has all of them, or lacks the witness. */
 interface ImportProgress {
@@ -42,7 +42,7 @@ interface Outcome {
   badLines: number
 }
 
-const badText = ({ line, column, cause }: BadLine) => printable(`line ${line}, column ${column}: ${cause}`)
+const badLineText = ({ line, column, cause }: BadLine) => printable(`line ${line}, column ${column}: ${cause}`)
 
 function isCsv({ name, head }: InputText, format: string | undefined): boolean {
   if (format !== undefined) return format === 'csv'
@@ -51,7 +51,11 @@ function isCsv({ name, head }: InputText, format: string | undefined): boolean {
   return !/json(?:l|lines)?(?:\.gz)?$/i.test(name) && !/^\s*[[{]/.test(head)
 }
 
-async function readerOf(text: InputText, format: string | undefined, rules: ImportRules): Promise<RecordReader<Piece>> {
+async function readerOf(
+  text: InputText,
+  format: string | undefined,
+  rules: ImportRules,
+): Promise<RecordReader<CollectionChunk>> {
   if (isCsv(text, format)) return (await import('./csv-records.js')).csvRecords(text, rules)
   return jsonRecords(text, rules, format === undefined ? undefined : format === 'dynamodb')
 }
@@ -64,147 +68,155 @@ function keyFieldsOf(config: Config): string[] | undefined {
 }
 
 /** Requests mostly wait, so even one core keeps four of them under way. */
-function flightsMaxOf(config: Config, nodes: number): number {
+function inFlightMaxOf(config: Config, nodes: number): number {
   const jobs = config.optionalNumber('jobs')
   return config.optionalNumber('in-flight') ?? Math.min(64, Math.max(jobs ?? 4, jobsOf(jobs) * nodes))
 }
 
 /** A dry run can do without a node. */
-async function factsOf({ config, err }: CommandContext, client: NodeClient): Promise<NodeFacts> {
+async function serverInfoOf({ config, err }: CommandContext, client: NodeClient): Promise<ServerInfo> {
   try {
-    const facts = await nodeFacts(client)
-    if (facts.isCache)
+    const serverInfo = await fetchServerInfo(client)
+    if (serverInfo.isCache)
       err.write(
         'warning: eviction is on, so keys may be deleted during the import, and a collection may arrive in part. ' +
           'To keep all, first run CONFIG SET maxmemory 0\n',
       )
-    return facts
+    return serverInfo
   } catch (error) {
     if (!config.boolean('dry-run') || !(error instanceof ConnectionError)) throw error
     err.write(
       `warning: no node answers at ${client.url.origin}, so values are checked against the default of value-bytes-max\n`,
     )
     const valueBytesMax = settingNamed.get('value-bytes-max')!.default as number
-    return { place: '', clockMs: Date.now(), valueBytesMax, keysEstimate: 0, isOrdered: false }
+    return { identity: '', clockMs: Date.now(), valueBytesMax, keysEstimate: 0, isOrdered: false }
   }
 }
 
-async function store(context: CommandContext, text: InputText, client: NodeClient): Promise<Outcome> {
+async function importRecords(context: CommandContext, text: InputText, client: NodeClient): Promise<Outcome> {
   const { config, err } = context
-  const isDry = config.boolean('dry-run')
+  const isDryRun = config.boolean('dry-run')
   const skips = config.boolean('skip-bad-lines')
   const format = config.optionalText('format')
   // On a terminal, the line takes the place of the bar.
-  const say = (message: string) => err.write(`${err.isTTY === true ? '\r\x1b[K' : ''}${message}\n`)
-  const warn = (message: string) => void say(`warning: ${printable(message)}`)
+  const printLine = (message: string) => err.write(`${err.isTTY === true ? '\r\x1b[K' : ''}${message}\n`)
+  const warn = (message: string) => void printLine(`warning: ${printable(message)}`)
   const keyFields = keyFieldsOf(config)
   const keyPrefix = config.optionalText('key-prefix') ?? ''
-  const facts = await factsOf(context, client)
-  const factsAtMs = performance.now()
-  const { valueBytesMax = storeValueBytesMax } = facts
+  const serverInfo = await serverInfoOf(context, client)
+  const infoAtMs = performance.now()
+  const { valueBytesMax = storeValueBytesMax } = serverInfo
   // Up to 64 MiB an export writes text with escapes, which can make it six times as long.
-  const recordBytesMax = Math.max(64 << 20, longBytes(valueBytesMax)) + (1 << 20)
+  const recordBytesMax = Math.max(64 << 20, recordTextBytesMax(valueBytesMax)) + (1 << 20)
   const reader = await readerOf(text, format, { valueBytesMax, recordBytesMax, keyFields, keyPrefix, warn })
 
   // With the beginning of the data in it, the progress cannot be read without the data.
-  const job = [facts.place, text.stamp, text.head.slice(0, 1 << 16), format, keyFields, keyPrefix, valueBytesMax]
-  const saved = isDry || text.stamp === undefined ? undefined : new ProgressFile<ImportProgress>(text.name, job)
-  const earlier = config.boolean('restart') ? undefined : saved?.read()
-  const resumes = earlier !== undefined && (await hasWitness(client, earlier.witness, earlier.sinceMs))
-  const start = resumes ? earlier.position : { records: 0, line: 0 }
-  if (resumes) say(`resuming ${basename(text.name)} after ${countText(start.line)} lines`)
+  const job = [
+    serverInfo.identity,
+    text.stamp,
+    text.head.slice(0, 1 << 16),
+    format,
+    keyFields,
+    keyPrefix,
+    valueBytesMax,
+  ]
+  const saved = isDryRun || text.stamp === undefined ? undefined : new ProgressFile<ImportProgress>(text.name, job)
+  const previous = config.boolean('restart') ? undefined : saved?.read()
+  const resumes = previous !== undefined && (await hasWitness(client, previous.witness, previous.sinceMs))
+  const start = resumes ? previous.position : { records: 0, line: 0 }
+  if (resumes) printLine(`resuming ${basename(text.name)} after ${countText(start.line)} lines`)
 
   const outcome: Outcome = { records: 0, bytes: 0, resumedAfter: start.line, expired: 0, badLines: 0 }
-  const list = (bad: BadLine) => {
+  const reportBadLine = (bad: BadLine) => {
     outcome.badLines++
-    say(`${text.name}: ${badText(bad)}`)
+    printLine(`${text.name}: ${badLineText(bad)}`)
   }
   let refused = 0
   const bodyBytesMax = jsonBytesMaxOf(valueBytesMax)
   const timeoutMs = config.number('timeout-ms')
-  using failover = isDry ? new Failover(client, timeoutMs, false) : await Failover.of(client, timeoutMs)
+  using failover = isDryRun ? new Failover(client, timeoutMs, false) : await Failover.of(client, timeoutMs)
   const sender = new BatchSender({
     failover,
     siblingPrefixes: failover.isCluster ? await siblingPrefixes(client) : [],
-    nodeClockMs: facts.clockMs + performance.now() - factsAtMs,
+    nodeClockMs: serverInfo.clockMs + performance.now() - infoAtMs,
     recordsMax: config.number('batch-records'),
     bytesMax: Math.min(config.number('batch-bytes'), bodyBytesMax),
     bodyBytesMax,
-    flightsMax: (nodes) => flightsMaxOf(config, nodes),
+    inFlightMax: (nodes) => inFlightMaxOf(config, nodes),
     start,
     warn,
     onRefused: skips
       ? (bad) => {
           refused++
-          list(bad)
+          reportBadLine(bad)
         }
       : undefined,
     onStored(line, position) {
       const witness = saved && position.records > start.records && witnessIn(line)
-      if (witness) saved.save({ position, witness, sinceMs: facts.clockMs })
+      if (witness) saved.save({ position, witness, sinceMs: serverInfo.clockMs })
     },
   })
-  const lost = new LostRecords(facts.clockMs, keyFields !== undefined)
+  const lost = new LostRecords(serverInfo.clockMs, keyFields !== undefined)
   const clock = () => performance.now()
-  const progress = await createProgress(isDry ? 'checking' : 'importing', err, config.boolean('progress'), clock)
+  const progress = await createProgress(isDryRun ? 'checking' : 'importing', err, config.boolean('progress'), clock)
 
   using link = new FailoverLink(config, failover)
-  let before = start.records
+  let toSkip = start.records
   /** The key that the line before has stored a piece of. */
   let unfinished: Buffer | undefined
   let collections = 0
 
   /** Pieces are not counted in the progress. An import that is resumed begins with the first line of a collection. */
-  async function take(piece: Piece, isAfterOwn: boolean): Promise<BadLine | undefined> {
-    const bad = (cause: string) => ({ line: piece.line, column: '1', cause })
-    if (piece.isMore && !isAfterOwn) return bad('a line with "more" must follow a good line of the same key')
-    if (before <= 0) {
+  async function storeChunk(chunk: CollectionChunk, followsSameKey: boolean): Promise<BadLine | undefined> {
+    const bad = (cause: string) => ({ line: chunk.line, column: '1', cause })
+    if (chunk.isMore && !followsSameKey) return bad('a line with "more" must follow a good line of the same key')
+    if (toSkip <= 0) {
       // An earlier line may have the same key.
-      if (!isDry) await sender.finish()
-      const refusal = isDry ? undefined : await storePiece(link, piece).catch(refusalIn)
+      if (!isDryRun) await sender.finish()
+      const refusal = isDryRun ? undefined : await storeCollectionChunk(link, chunk).catch(refusalIn)
       if (refusal !== undefined) return bad(refusal)
-      collections += Number(!piece.isMore)
-      outcome.records += Number(!piece.isMore)
-      outcome.bytes += piece.bytes.length + 1
+      collections += Number(!chunk.isMore)
+      outcome.records += Number(!chunk.isMore)
+      outcome.bytes += chunk.bytes.length + 1
     }
-    unfinished = piece.key
+    unfinished = chunk.key
     return undefined
   }
 
   try {
     for await (const records of reader) {
-      for (const found of records) {
+      for (const item of records) {
         const keyBefore = unfinished
         unfinished = undefined
-        const record = 'isMore' in found ? await take(found, keyBefore?.equals(found.key) === true) : found
+        const record = 'isMore' in item ? await storeChunk(item, keyBefore?.equals(item.key) === true) : item
         if (record === undefined) continue
         if ('cause' in record) {
-          if (record.isFatal || !(skips || isDry)) throw new RefusedError(badText(record))
-          list(record)
+          if (record.isFatal || !(skips || isDryRun)) throw new RefusedError(badLineText(record))
+          reportBadLine(record)
           continue
         }
         if (oldCheckpointKey(record.bytes) !== undefined) continue
-        lost.note(record)
-        if (before-- > 0) continue
+        lost.track(record)
+        if (toSkip-- > 0) continue
         outcome.records++
         outcome.bytes += record.bytes.length + 1
-        const sent = isDry ? undefined : sender.add(record)
+        const sent = isDryRun ? undefined : sender.add(record)
         if (sent !== undefined) await sent
       }
-      if (before <= 0) progress.update(text.read(), text.size, outcome.records)
+      if (toSkip <= 0) progress.update(text.read(), text.size, outcome.records)
     }
     await sender.finish()
     // The import is complete, whatever comes of this.
-    if (!isDry && facts.isOrdered) await deleteOldCheckpoints(failover.leaders.fallback).catch(() => {})
+    if (!isDryRun && serverInfo.isOrdered) await deleteOldCheckpoints(failover.leaders.fallback).catch(() => {})
     saved?.remove()
   } catch (error) {
     // What went wrong with an earlier line comes first.
-    const first = await sender.stop().then(
+    const firstError = await sender.stop().then(
       () => error,
       (failure: unknown) => failure,
     )
-    if (first instanceof RefusedError) saved?.remove()
-    throw interrupted(first, text, isDry ? undefined : sender.acknowledged.records + collections - refused)
+    if (firstError instanceof RefusedError) saved?.remove()
+    throw interrupted(firstError, text, isDryRun ? undefined : sender.acknowledged.records + collections - refused)
   } finally {
     saved?.close()
     progress.stop()
@@ -234,7 +246,7 @@ function interrupted(error: unknown, { name, stamp }: InputText, stored: number 
 async function importRedis(context: CommandContext, text?: InputText): Promise<ExitCode> {
   const client = await NodeClient.from(context.config)
   try {
-    const { valueBytesMax = storeValueBytesMax } = await factsOf(context, client)
+    const { valueBytesMax = storeValueBytesMax } = await serverInfoOf(context, client)
     if (text !== undefined)
       return await (await import('../move-in/import-rdb.js')).importRdb(context, client, valueBytesMax, text)
     return await (await import('../move-in/import-from.js')).importFrom(context, client, valueBytesMax)
@@ -259,7 +271,7 @@ export const importFile: Command = async (context) => {
   let client: NodeClient | undefined
   try {
     client = await NodeClient.from(config, Number.POSITIVE_INFINITY)
-    const outcome = await store(context, text, client)
+    const outcome = await importRecords(context, text, client)
     const { records, bytes, badLines } = outcome
     const dryRun = config.boolean('dry-run')
     const seconds = (performance.now() - started) / 1000
@@ -270,8 +282,8 @@ export const importFile: Command = async (context) => {
       out.write(`${JSON.stringify({ ...outcome, seconds, recordsPerSecond, dryRun })}\n`)
     else if (dryRun) out.write(`would import ${amount}${bad}\n`)
     else out.write(`imported ${amount} in ${seconds.toFixed(2)} s: ${countText(recordsPerSecond)} records/s${bad}\n`)
-    const hasWorked = badLines === 0 || (config.boolean('skip-bad-lines') && records + outcome.resumedAfter > 0)
-    return hasWorked ? exitCode.ok : exitCode.failed
+    const succeeded = badLines === 0 || (config.boolean('skip-bad-lines') && records + outcome.resumedAfter > 0)
+    return succeeded ? exitCode.ok : exitCode.failed
   } finally {
     text.close()
     client?.close()

@@ -40,7 +40,7 @@ async function* joined(head: Buffer, rest: AsyncIterable<Buffer>): AsyncGenerato
   yield* rest
 }
 
-async function* unpacked(chunks: AsyncIterable<Buffer>, name: string): AsyncGenerator<Buffer> {
+async function* gunzipped(chunks: AsyncIterable<Buffer>, name: string): AsyncGenerator<Buffer> {
   try {
     // Errors of both streams reach the reader of the second.
     yield* pipeline(chunks, createGunzip({ chunkSize: chunkBytes }), () => {})
@@ -52,7 +52,7 @@ async function* unpacked(chunks: AsyncIterable<Buffer>, name: string): AsyncGene
 }
 
 /** Half of a character begins with this byte. It is not UTF-8, so the readers report its line and column. */
-const noText = 0xff
+const invalidUtf8Byte = 0xff
 
 function utf8Of(text: string): Buffer {
   const bytes = Buffer.from(text)
@@ -60,7 +60,7 @@ function utf8Of(text: string): Buffer {
   for (let i = 0, at = 0; i < text.length; i++) {
     const code = text.codePointAt(i)!
     if (code > 0xffff) i++
-    else if (code >= 0xd800 && code <= 0xdfff) bytes[at] = noText
+    else if (code >= 0xd800 && code <= 0xdfff) bytes[at] = invalidUtf8Byte
     at += code < 0x80 ? 1 : code < 0x800 ? 2 : code <= 0xffff ? 3 : 4
   }
   return bytes
@@ -77,11 +77,11 @@ async function* fromUtf16(chunks: AsyncIterable<Buffer>, isBigEndian: boolean): 
     const units = bytes.subarray(0, end)
     yield utf8Of((isBigEndian ? units.swap16() : units).toString('utf16le'))
   }
-  if (left.length > 0) yield Buffer.of(noText)
+  if (left.length > 0) yield Buffer.of(invalidUtf8Byte)
 }
 
 /** How a file begins, as latin1, and what it is then. */
-const otherFiles: readonly (readonly [RegExp, string])[] = [
+const unsupportedFormats: readonly (readonly [RegExp, string])[] = [
   [
     /^(?:#TS:\d+\r\n)?\*\d+\r?\n\$\d+\r?\n/,
     `a file of Redis commands (AOF): ${appendOnlyAdvice}. Plain commands can also go to the Redis port with "redis-cli -p 7379 --pipe < FILE"`,
@@ -98,9 +98,9 @@ const otherFiles: readonly (readonly [RegExp, string])[] = [
 
 async function textOf(source: AsyncIterable<Buffer>, name: string): Promise<Pick<InputText, 'head' | 'chunks'>> {
   let { head, rest } = await peek(source)
-  if (head[0] === 0x1f && head[1] === 0x8b) ({ head, rest } = await peek(unpacked(joined(head, rest), name)))
+  if (head[0] === 0x1f && head[1] === 0x8b) ({ head, rest } = await peek(gunzipped(joined(head, rest), name)))
   const start = head.toString('latin1', 0, 64)
-  for (const [pattern, what] of otherFiles)
+  for (const [pattern, what] of unsupportedFormats)
     if (pattern.test(start)) throw new CliError(exitCode.failed, `${name} is ${what}`)
   // Without a byte order mark, UTF-16 shows by the zero bytes of its first two characters.
   const isBigEndian = /^(?:\xfe\xff|\0[^\0]\0[^\0])/.test(start)
@@ -114,21 +114,21 @@ async function textOf(source: AsyncIterable<Buffer>, name: string): Promise<Pick
 export async function openText(path: string, input: NodeJS.ReadableStream): Promise<InputText> {
   const name = path === '-' ? 'standard input' : path
   const unreadable = (error: Error) => new CliError(exitCode.usage, `cannot read ${name}: ${error.message}`)
-  const found = path === '-' ? undefined : await stat(path).catch((error) => Promise.reject(unreadable(error)))
-  if (found?.isDirectory()) {
+  const stats = path === '-' ? undefined : await stat(path).catch((error) => Promise.reject(unreadable(error)))
+  if (stats?.isDirectory()) {
     const isAppendOnly = (await readdir(path)).some((file) => file.endsWith('.aof.manifest'))
     const what = isAppendOnly
       ? `has an append-only file (AOF): ${appendOnlyAdvice}`
       : 'is not a file: import its files one by one'
     throw new CliError(exitCode.usage, `${path} ${what}`)
   }
-  const file = found && createReadStream(path, { highWaterMark: chunkBytes })
+  const file = stats && createReadStream(path, { highWaterMark: chunkBytes })
   const stream = file ?? (input as Readable)
   try {
     return {
       name,
-      size: found?.size ?? 0,
-      stamp: found?.isFile() ? `${found.size} ${found.mtimeMs} ${found.ctimeMs}` : undefined,
+      size: stats?.size ?? 0,
+      stamp: stats?.isFile() ? `${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}` : undefined,
       ...(await textOf(stream, name)),
       read: () => file?.bytesRead ?? 0,
       close: () => stream.destroy(),

@@ -25,7 +25,7 @@ export function itemSplitter(head: string, itemBytesMax: number): ItemSplitter {
 }
 
 /** The item that goes on in the next chunk. */
-class OpenItem {
+class PartialItem {
   #parts: Buffer[] = []
   length = 0
 
@@ -60,7 +60,7 @@ const isBlank = (byte: number) => byte === 0x20 || byte === 0x0a || byte === 0x0
 class LineSplitter implements ItemSplitter {
   readonly lineEnd: number
   readonly #bytesMax: number
-  readonly #open = new OpenItem()
+  readonly #partial = new PartialItem()
   #line = 1
 
   constructor(lineEnd: number, bytesMax: number) {
@@ -71,15 +71,15 @@ class LineSplitter implements ItemSplitter {
   *push(chunk: Buffer): Generator<JsonItem | BadLine> {
     let from = 0
     for (let end = chunk.indexOf(this.lineEnd); end !== -1; end = chunk.indexOf(this.lineEnd, from)) {
-      let bytes = this.#open.take(chunk.subarray(from, end))
+      let bytes = this.#partial.take(chunk.subarray(from, end))
       from = end + 1
       const line = this.#line++
       // Files that were joined have a byte order mark at the start of each.
       if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) bytes = bytes.subarray(3)
       if (!bytes.every(isBlank)) yield { bytes, line, column: 1 }
     }
-    this.#open.add(chunk.subarray(from))
-    if (this.#open.length > this.#bytesMax) yield fatal(this.#line, 1, tooLong(this.#bytesMax))
+    this.#partial.add(chunk.subarray(from))
+    if (this.#partial.length > this.#bytesMax) yield fatal(this.#line, 1, tooLong(this.#bytesMax))
   }
 
   finish(): Iterable<JsonItem | BadLine> {
@@ -91,7 +91,7 @@ class LineSplitter implements ItemSplitter {
 class BracketSplitter implements ItemSplitter {
   readonly lineEnd: number
   readonly #bytesMax: number
-  readonly #open = new OpenItem()
+  readonly #partial = new PartialItem()
   #line = 1
   /** Of the latest byte, in characters. */
   #column = 0
@@ -111,25 +111,25 @@ class BracketSplitter implements ItemSplitter {
     for (let from = 0; from < chunk.length; ) {
       const isOpen = this.#depth > 0
       const to = isOpen ? this.#itemEnd(chunk, from) : from + 1
-      if (isOpen && this.#depth === 0) yield { bytes: this.#open.take(chunk.subarray(from, to)), ...this.#start }
-      else if (isOpen) this.#open.add(chunk.subarray(from))
+      if (isOpen && this.#depth === 0) yield { bytes: this.#partial.take(chunk.subarray(from, to)), ...this.#start }
+      else if (isOpen) this.#partial.add(chunk.subarray(from))
       else if (chunk[from] === 0x7b) {
         this.#start = { line: this.#line, column: ++this.#column }
         this.#depth = 1
-        this.#open.add(chunk.subarray(from, to))
-      } else if (!this.#takeSeparator(chunk[from]!)) {
+        this.#partial.add(chunk.subarray(from, to))
+      } else if (!this.#consumeSeparator(chunk[from]!)) {
         const found = JSON.stringify([...chunk.toString('utf8', from, from + 4)][0])
         return yield fatal(this.#line, this.#column, `expected a record, which is an object, found ${found}`)
       }
       from = to
     }
-    if (this.#open.length > this.#bytesMax)
+    if (this.#partial.length > this.#bytesMax)
       yield fatal(this.#start.line, this.#start.column, `${tooLong(this.#bytesMax)}: a closing bracket may be missing`)
   }
 
   *finish(): Generator<JsonItem | BadLine> {
     // Parsing the item shows where a bracket or a quote is missing.
-    if (this.#depth > 0) yield { bytes: this.#open.take(Buffer.alloc(0)), ...this.#start }
+    if (this.#depth > 0) yield { bytes: this.#partial.take(Buffer.alloc(0)), ...this.#start }
     if (this.#depth > 0 || this.#isInArray)
       yield fatal(this.#line, this.#column + 1, 'the file ends before its last bracket is closed: it may be cut')
   }
@@ -141,7 +141,7 @@ class BracketSplitter implements ItemSplitter {
     } else if ((byte & 0xc0) !== 0x80) this.#column++
   }
 
-  #takeSeparator(byte: number): boolean {
+  #consumeSeparator(byte: number): boolean {
     this.#count(byte)
     if (byte !== (this.#isInArray ? 0x5d : 0x5b)) return byte === 0x2c || isBlank(byte)
     this.#isInArray = !this.#isInArray

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { operationMembers, readLine } from '../../http/write-decoder.js'
 import { JsonScanner, JsonSyntaxError, storedDepthMax } from '../../keyspace/json-scanner.js'
-import { hasItems, type Piece, pieceOf } from './collection-import.js'
+import { type CollectionChunk, collectionChunkOf, hasItems } from './collection-import.js'
 import { isDynamoItem, plainDocument } from './dynamodb-item.js'
 import type { InputText } from './input-text.js'
 import { itemSplitter, type JsonItem, withoutBlanks } from './json-items.js'
@@ -10,26 +10,32 @@ import {
   type BadLine,
   causeOf,
   expiryJson,
-  Fault,
   type ImportRules,
-  type Member,
+  type ImportWrite,
+  type JsonMember,
   notUtf8,
+  RecordError,
   type RecordReader,
-  type Write,
   writeOf,
 } from './line-writes.js'
-import { besidesValueBytes, longBytes, longSiblingsBytes, offsetBeyond, tooLarge } from './long-records.js'
+import {
+  offsetBeyond,
+  recordOverheadBytes,
+  recordTextBytesMax,
+  siblingsTextBytesMax,
+  tooLargeError,
+} from './long-records.js'
 
 /** A value that takes several lines loses its white space, so that it does not depend on indents and line ends. */
 function oneLine(json: Buffer): string {
   return (json.includes(0x0a) || json.includes(0x0d) ? withoutBlanks(json) : json).toString()
 }
 
-function eachMember(bytes: Buffer, take: (name: string, start: number, end: number) => void): void {
+function eachMember(bytes: Buffer, onMember: (name: string, start: number, end: number) => void): void {
   const scanner = new JsonScanner(bytes)
   scanner.object((name) => {
     const { start, end } = scanner.value(storedDepthMax + 2)
-    take(name, start, end)
+    onMember(name, start, end)
   })
   scanner.finish()
 }
@@ -38,18 +44,18 @@ function eachMember(bytes: Buffer, take: (name: string, start: number, end: numb
 const membersMax = 100
 
 /** The members of a record. */
-export function membersOf(bytes: Buffer): Member[] {
-  const members: Member[] = []
+export function membersOf(bytes: Buffer): JsonMember[] {
+  const members: JsonMember[] = []
   eachMember(bytes, (name, at, end) => {
     if (members.push({ name, json: oneLine(bytes.subarray(at, end)), at }) > membersMax)
-      throw noRecord(0, `the object has more than ${membersMax} members`, members)
+      throw notARecordError(0, `the object has more than ${membersMax} members`, members)
   })
   return members
 }
 
 /** The members of a document with which one of `fields` begins. For messages also the first others, without their JSON. */
-function someMembers(bytes: Buffer, fields: readonly string[] = []): Member[] {
-  const members = new Map<string, Member>()
+function selectMembers(bytes: Buffer, fields: readonly string[] = []): JsonMember[] {
+  const members = new Map<string, JsonMember>()
   eachMember(bytes, (name, at, end) => {
     const isWanted = fields.some((field) => field.startsWith(name))
     if (isWanted || members.size < membersMax)
@@ -58,74 +64,74 @@ function someMembers(bytes: Buffer, fields: readonly string[] = []): Member[] {
   return [...members.values()]
 }
 
-const noRecord = (at: number, cause: string, members: readonly Member[]): Fault =>
-  new Fault(
+const notARecordError = (at: number, cause: string, members: readonly JsonMember[]): RecordError =>
+  new RecordError(
     at,
     `${cause}: a record has key, value, and perhaps encoding and expiresAt or ttlSeconds. ` +
       `To store whole objects, name the field with their key: --key FIELD. This one has ${namesOf(members)}`,
   )
 
-const namesOf = (members: readonly Member[]) =>
+const namesOf = (members: readonly JsonMember[]) =>
   members
     .slice(0, 10)
     .map(({ name }) => JSON.stringify(name.slice(0, 40)))
     .join(', ') + (members.length > 10 ? ', …' : '')
 
 /** A string as it is, and a number as its digits. */
-function keyText({ name, json, at }: Member): string {
+function keyText({ name, json, at }: JsonMember): string {
   if (json.startsWith('"')) return JSON.parse(json) as string
   if (/^-?\d+(?:\.\d*[1-9])?$/.test(json)) return json
-  const [inner] = json.startsWith('{') ? someMembers(Buffer.from(json)) : []
+  const [inner] = json.startsWith('{') ? selectMembers(Buffer.from(json)) : []
   const advice = inner === undefined ? '' : `; --key ${name}.${inner.name} names a field inside`
-  throw new Fault(at, `a key is a string or plain digits, but "${name}" is ${json.slice(0, 40)}${advice}`)
+  throw new RecordError(at, `a key is a string or plain digits, but "${name}" is ${json.slice(0, 40)}${advice}`)
 }
 
 /** Of the answers to a read. An import is a new write. */
-const answerMembers = new Set(['version', 'timestamp', 'found'])
+const responseMembers = new Set(['version', 'timestamp', 'found'])
 
 function siblingsJson(json: string): string {
   const scanner = new JsonScanner(Buffer.from(json))
   const siblings: string[] = []
   scanner.array(() => {
     const { start, end } = scanner.value(storedDepthMax + 1)
-    const members = membersOf(scanner.bytes.subarray(start, end)).filter(({ name }) => !answerMembers.has(name))
+    const members = membersOf(scanner.bytes.subarray(start, end)).filter(({ name }) => !responseMembers.has(name))
     siblings.push(`{${members.map(({ name, json }) => `${JSON.stringify(name)}:${json}`).join()}}`)
   })
   return `[${siblings.join()}]`
 }
 
-function recordMembers(members: readonly Member[]): Member[] {
-  const unknown = members.find(({ name }) => !operationMembers.includes(name) && !answerMembers.has(name))
-  if (unknown !== undefined) throw noRecord(unknown.at, `unknown member ${namesOf([unknown])}`, members)
-  const isAnswer = members.some(({ name }) => name === 'version')
+function recordMembers(members: readonly JsonMember[]): JsonMember[] {
+  const unknown = members.find(({ name }) => !operationMembers.includes(name) && !responseMembers.has(name))
+  if (unknown !== undefined) throw notARecordError(unknown.at, `unknown member ${namesOf([unknown])}`, members)
+  const isResponse = members.some(({ name }) => name === 'version')
   return members.flatMap((member) => {
     const { name, json, at } = member
-    if (answerMembers.has(name) || (isAnswer && name === 'context')) return []
+    if (responseMembers.has(name) || (isResponse && name === 'context')) return []
     if (json === 'null' && name !== 'value' && name !== 'key' && name !== 'condition' && name !== 'type') return []
     if (name === 'key' && !json.startsWith('{')) return { ...member, json: JSON.stringify(keyText(member)) }
     if (name === 'expiresAt' && json.startsWith('"')) return { ...member, json: expiryJson(JSON.parse(json), at) }
-    if (name === 'siblings' && isAnswer && json.startsWith('[{')) return { ...member, json: siblingsJson(json) }
+    if (name === 'siblings' && isResponse && json.startsWith('[{')) return { ...member, json: siblingsJson(json) }
     return member
   })
 }
 
 /** `field`: a name, or names with dots that lead into the document. */
-function fieldOf(members: readonly Member[], field: string): Member | undefined {
+function fieldOf(members: readonly JsonMember[], field: string): JsonMember | undefined {
   const found = members.findLast(({ name }) => name === field)
   if (found !== undefined) return found
   const outer = members.findLast(({ name, json }) => field.startsWith(`${name}.`) && json.startsWith('{'))
   if (outer === undefined) return undefined
   const rest = field.slice(outer.name.length + 1)
-  const inner = fieldOf(someMembers(Buffer.from(outer.json), [rest]), rest)
+  const inner = fieldOf(selectMembers(Buffer.from(outer.json), [rest]), rest)
   return inner && { name: field, json: inner.json, at: outer.at }
 }
 
-function documentMembers(bytes: Buffer, fields: readonly string[]): Member[] {
-  const members = someMembers(bytes, fields)
+function documentMembers(bytes: Buffer, fields: readonly string[]): JsonMember[] {
+  const members = selectMembers(bytes, fields)
   const parts = fields.map((field) => {
     const found = fieldOf(members, field)
     if (found !== undefined) return found
-    throw new Fault(0, `the document has no field "${field}" (--key), but ${namesOf(members) || 'none at all'}`)
+    throw new RecordError(0, `the document has no field "${field}" (--key), but ${namesOf(members) || 'none at all'}`)
   })
   const value = bytes.subarray(bytes.indexOf('{'), bytes.lastIndexOf('}') + 1)
   return [
@@ -134,24 +140,24 @@ function documentMembers(bytes: Buffer, fields: readonly string[]): Member[] {
   ]
 }
 
-function dynamoMembers(bytes: Buffer, fields: readonly string[] | undefined): Member[] {
+function dynamoMembers(bytes: Buffer, fields: readonly string[] | undefined): JsonMember[] {
   const document = Buffer.from(plainDocument(bytes))
   if (fields === undefined)
-    throw new Fault(
+    throw new RecordError(
       0,
       'this is an export of DynamoDB: name its partition key with --key FIELD, or with a sort key --key FIELD,FIELD. ' +
-        `The item has ${namesOf(someMembers(document))}`,
+        `The item has ${namesOf(selectMembers(document))}`,
     )
   // Places in the document are not places in the file.
   try {
     return documentMembers(document, fields).map((member) => ({ ...member, at: 0 }))
   } catch (error) {
-    throw error instanceof Fault ? new Fault(0, error.message) : error
+    throw error instanceof RecordError ? new RecordError(0, error.message) : error
   }
 }
 
 /** Most lines are operations as they stand. */
-function unchanged({ bytes, line }: JsonItem, { valueBytesMax, keyPrefix }: ImportRules): Write | undefined {
+function parseVerbatim({ bytes, line }: JsonItem, { valueBytesMax, keyPrefix }: ImportRules): ImportWrite | undefined {
   if (keyPrefix !== '') return undefined
   try {
     return { line, bytes, operation: readLine(new JsonScanner(bytes), valueBytesMax) }
@@ -178,11 +184,13 @@ function firstNotUtf8(bytes: Buffer): number {
 
 /** Refuses an object that is surely too long, and reads only its beginning. */
 function checkLength(bytes: Buffer, { valueBytesMax, keyFields }: ImportRules): void {
-  if (bytes.length <= longBytes(valueBytesMax)) return
-  const valueMax = bytes.includes('"encoding"') ? longBytes(valueBytesMax) : valueBytesMax + besidesValueBytes
-  const end = offsetBeyond(bytes, bytes.includes('"siblings"') ? longSiblingsBytes(valueBytesMax) : valueMax)
+  if (bytes.length <= recordTextBytesMax(valueBytesMax)) return
+  const valueMax = bytes.includes('"encoding"')
+    ? recordTextBytesMax(valueBytesMax)
+    : valueBytesMax + recordOverheadBytes
+  const end = offsetBeyond(bytes, bytes.includes('"siblings"') ? siblingsTextBytesMax(valueBytesMax) : valueMax)
   if (end === undefined) return
-  const members: Member[] = []
+  const members: JsonMember[] = []
   const scanner = new JsonScanner(bytes, 0, end)
   try {
     scanner.object((name) => {
@@ -196,7 +204,7 @@ function checkLength(bytes: Buffer, { valueBytesMax, keyFields }: ImportRules): 
   }
   // A line of a collection has many values.
   if (keyFields !== undefined || !hasItems(members))
-    throw tooLarge(0, `the object with ${namesOf(members)}`, valueBytesMax)
+    throw tooLargeError(0, `the object with ${namesOf(members)}`, valueBytesMax)
 }
 
 /** By the text at which JSON ends. */
@@ -225,31 +233,31 @@ export async function* jsonRecords(
   text: InputText,
   rules: ImportRules,
   isDynamo: boolean | undefined,
-): RecordReader<Piece> {
+): RecordReader<CollectionChunk> {
   const splitter = itemSplitter(text.head, rules.recordBytesMax)
   const { keyFields } = rules
 
-  function read(item: JsonItem): Write | Piece {
+  function read(item: JsonItem): ImportWrite | CollectionChunk {
     const { bytes, line } = item
-    if (!isUtf8(bytes)) throw new Fault(firstNotUtf8(bytes), notUtf8)
+    if (!isUtf8(bytes)) throw new RecordError(firstNotUtf8(bytes), notUtf8)
     checkLength(bytes, rules)
-    isDynamo ??= isDynamoItem(someMembers(bytes, ['Item'])) && !keyFields?.[0]?.startsWith('Item.')
+    isDynamo ??= isDynamoItem(selectMembers(bytes, ['Item'])) && !keyFields?.[0]?.startsWith('Item.')
     if (isDynamo) return writeOf(line, dynamoMembers(bytes, keyFields), rules)
     if (keyFields !== undefined) return writeOf(line, documentMembers(bytes, keyFields), rules)
-    const write = bytes.includes(splitter.lineEnd) ? undefined : unchanged(item, rules)
+    const write = bytes.includes(splitter.lineEnd) ? undefined : parseVerbatim(item, rules)
     if (write !== undefined) return write
     const members = membersOf(bytes)
-    return pieceOf(line, bytes, members, rules) ?? writeOf(line, recordMembers(members), rules)
+    return collectionChunkOf(line, bytes, members, rules) ?? writeOf(line, recordMembers(members), rules)
   }
 
-  function* records(items: Iterable<JsonItem | BadLine>): Generator<Write | Piece | BadLine> {
+  function* records(items: Iterable<JsonItem | BadLine>): Generator<ImportWrite | CollectionChunk | BadLine> {
     for (const item of items) {
       if ('cause' in item) return yield item
       try {
         yield read(item)
       } catch (error) {
         if (error instanceof JsonSyntaxError) yield badLine(item, splitter.lineEnd, error.offset, causeOf(error))
-        else if (error instanceof Fault) yield badLine(item, splitter.lineEnd, error.at, error.message)
+        else if (error instanceof RecordError) yield badLine(item, splitter.lineEnd, error.at, error.message)
         else throw error
       }
     }

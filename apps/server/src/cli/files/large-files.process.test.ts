@@ -15,9 +15,9 @@ interface Input {
   isPackedUtf16?: boolean
 }
 
-async function refusalOf(words: string[], { start, repeated, end, isPackedUtf16 }: Input) {
+async function refusalOf(args: string[], { start, repeated, end, isPackedUtf16 }: Input) {
   const { url } = await nodeWithCommands()
-  const { child, ended } = startCaskade([...words, '--url', url], { env: { NODE_OPTIONS: '--max-old-space-size=150' } })
+  const { child, ended } = startCaskade([...args, '--url', url], { env: { NODE_OPTIONS: '--max-old-space-size=150' } })
   const encoding = isPackedUtf16 ? 'utf16le' : 'utf8'
   const part = Buffer.from(repeated.repeat((1 << 20) / repeated.length), encoding)
   let mib = 0
@@ -82,8 +82,8 @@ test('files of settings, secrets and certificates are read only up to their limi
 test('the longest values are stored, however long their text is', async () => {
   const server = await nodeWithCommands()
   const longest = (fill: string) => fill.repeat((8 << 20) / fill.length)
-  const store = async (input: string, words = ['import', '-', '--no-progress']) =>
-    expect(await caskade([...words, '--url', server.url], { input })).toMatchObject({ code: 0, err: '' })
+  const store = async (input: string, args = ['import', '-', '--no-progress']) =>
+    expect(await caskade([...args, '--url', server.url], { input })).toMatchObject({ code: 0, err: '' })
   const has = async (value: string) => expect((await server.caskade('get', 'a')).out === value).toBe(true)
   await store(JSON.stringify({ key: 'a', value: longest('\0') }))
   await has(longest('\0'))

@@ -1,10 +1,10 @@
 import type { OutgoingHttpHeaders } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Answer, NodeClient } from '../node-client.js'
-import { checkAnswer, type Failover, settleMs, transientStatuses } from './failover.js'
+import type { HttpResponse, NodeClient } from '../node-client.js'
+import { checkResponse, type Failover, settleMs, transientStatuses } from './failover.js'
 
 /** Their cause is in the lines. */
-const refusals = [400, 409, 412, 413]
+const refusalStatuses = [400, 409, 412, 413]
 
 /** Sends lines of NDJSON to the leader of their slot: docs/server/import-and-export.md#when-a-node-fails */
 export class LeaderWriter {
@@ -25,15 +25,20 @@ export class LeaderWriter {
   }
 
   /** `replaces`: false if the lines add siblings to their keys. */
-  once(body: Buffer, replaces = true): Promise<Answer> {
+  writeOnce(body: Buffer, replaces = true): Promise<HttpResponse> {
     const client = this.#failover.leaders.fallback
-    return replaces ? this.#replace(client, body, refusals) : client.writeLines(body, refusals)
+    return replaces ? this.#replace(client, body, refusalStatuses) : client.writeLines(body, refusalStatuses)
   }
 
-  async #replace(client: NodeClient, body: Buffer, accept: number[], headers?: OutgoingHttpHeaders): Promise<Answer> {
+  async #replace(
+    client: NodeClient,
+    body: Buffer,
+    accept: number[],
+    headers?: OutgoingHttpHeaders,
+  ): Promise<HttpResponse> {
     if (!this.#oldNodes.has(client)) {
-      const answer = await client.writeLines(body, accept, 'replace=true', headers)
-      if (answer.status !== 400 || !/unknown .*parameter "replace"/.test(client.refusal(answer))) return answer
+      const response = await client.writeLines(body, accept, 'replace=true', headers)
+      if (response.status !== 400 || !/unknown .*parameter "replace"/.test(client.refusal(response))) return response
       this.#oldNodes.add(client)
       this.#warn?.(
         'the node has an earlier release: in buckets with the rule siblings, lines are added to the values of their keys',
@@ -44,9 +49,9 @@ export class LeaderWriter {
   }
 
   /** For lines that may be stored twice. Resolves when no failed attempt can overwrite a later write any more. */
-  async retried(body: Buffer, slot: number): Promise<Answer> {
+  async writeWithRetry(body: Buffer, slot: number): Promise<HttpResponse> {
     const failover = this.#failover
-    if (!failover.isCluster) return this.once(body)
+    if (!failover.isCluster) return this.writeOnce(body)
     /** Of the attempts with an unknown outcome. */
     const deadlines: number[] = []
     const final = await failover.retry(async () => {
@@ -55,16 +60,16 @@ export class LeaderWriter {
       const deadlineMs = performance.now() + transitMs
       deadlines.push(deadlineMs)
       const headers = { 'caskade-deadline': Math.ceil(deadlineMs + this.#clockOffsetMs) }
-      const answer = await this.#replace(client, body, [...refusals, ...transientStatuses], headers)
-      if (answer.status < 500) deadlines.pop()
-      if (answer.status === 408) this.#noteLate(answer, transitMs, deadlineMs)
-      return checkAnswer(client, answer)
+      const response = await this.#replace(client, body, [...refusalStatuses, ...transientStatuses], headers)
+      if (response.status < 500) deadlines.pop()
+      if (response.status === 408) this.#onDeadlineMissed(response, transitMs, deadlineMs)
+      return checkResponse(client, response)
     })
     if (deadlines.length > 0) await sleep(Math.max(0, deadlines.at(-1)! - performance.now()) + settleMs)
     return final
   }
 
-  #noteLate({ headers }: Answer, transitMs: number, deadlineMs: number): void {
+  #onDeadlineMissed({ headers }: HttpResponse, transitMs: number, deadlineMs: number): void {
     const nowMs = performance.now()
     // The node's clock is ahead, for example after this machine was suspended.
     if (nowMs < deadlineMs && headers.date !== undefined) this.#clockOffsetMs = Date.parse(headers.date) - nowMs

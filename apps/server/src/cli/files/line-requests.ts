@@ -1,5 +1,5 @@
 import { copyBytes, slotOfKey } from '@caskade/engine'
-import type { Write } from './line-writes.js'
+import type { ImportWrite } from './line-writes.js'
 
 /** A write that waits to be sent. It keeps neither its parsed operation nor the chunk of the input in memory. */
 export interface PackedLine {
@@ -19,7 +19,7 @@ export interface RequestLimits {
   readonly bytesMax: number
 }
 
-export function pack(writes: readonly Write[]): PackedLine[] {
+export function pack(writes: readonly ImportWrite[]): PackedLine[] {
   const bytes = Buffer.allocUnsafe(writes.reduce((sum, write) => sum + write.bytes.length + 1, 0))
   let end = 0
   return writes.map(({ line, bytes: json, operation: { key } }) => {

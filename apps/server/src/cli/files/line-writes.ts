@@ -16,7 +16,7 @@ export interface ImportRules {
   warn(message: string): void
 }
 
-export interface Write {
+export interface ImportWrite {
   /** Where the record begins in the file. */
   line: number
   /** The operation as JSON, without a line end. */
@@ -34,10 +34,10 @@ export interface BadLine {
 }
 
 /** Yields the records of each piece of a file. */
-export type RecordReader<Other = never> = AsyncIterable<Iterable<Write | BadLine | Other>>
+export type RecordReader<Other = never> = AsyncIterable<Iterable<ImportWrite | BadLine | Other>>
 
 /** What is wrong with a record. `at`: a byte of its JSON, or a cell of its row. */
-export class Fault extends Error {
+export class RecordError extends Error {
   readonly at: number
 
   constructor(at: number, message: string) {
@@ -52,7 +52,7 @@ export const causeOf = (error: JsonSyntaxError | RequestError): string =>
   `${error.message.replace(/ at byte \d+$/, '')} (${error.code})`
 
 /** A member of an operation, and where the file has it. */
-export interface Member {
+export interface JsonMember {
   name: string
   json: string
   at: number
@@ -61,10 +61,10 @@ export interface Member {
 export const keyJson = (key: Buffer): string =>
   isUtf8(key) ? JSON.stringify(key.toString()) : `{"base64":"${key.toString('base64')}"}`
 
-const memberText = ({ name, json }: Member) => `"${name}":${json}`
+const memberText = ({ name, json }: JsonMember) => `"${name}":${json}`
 
 /** @throws Fault at the member that the node would refuse */
-export function writeOf(line: number, members: readonly Member[], rules: ImportRules): Write {
+export function writeOf(line: number, members: readonly JsonMember[], rules: ImportRules): ImportWrite {
   const write = checkedWrite(line, members, rules)
   if (rules.keyPrefix === '') return write
   const json = keyJson(Buffer.concat([Buffer.from(rules.keyPrefix), write.operation.key]))
@@ -78,7 +78,7 @@ const memberOfCode: Record<string, string> = {
   CASKADE_TOO_LARGE: 'value',
 }
 
-function checkedWrite(line: number, members: readonly Member[], { valueBytesMax }: ImportRules): Write {
+function checkedWrite(line: number, members: readonly JsonMember[], { valueBytesMax }: ImportRules): ImportWrite {
   try {
     // Before it is copied. Other JSON than a string is stored as it is.
     for (const { name, json } of members)
@@ -89,13 +89,13 @@ function checkedWrite(line: number, members: readonly Member[], { valueBytesMax 
   } catch (error) {
     if (error instanceof RequestError) {
       const named = memberOfCode[error.code] ?? error.message
-      throw new Fault(members.findLast(({ name }) => named.includes(name))?.at ?? 0, causeOf(error))
+      throw new RecordError(members.findLast(({ name }) => named.includes(name))?.at ?? 0, causeOf(error))
     }
     if (!(error instanceof JsonSyntaxError)) throw error
     let end = 0
     for (const member of members) {
       end += 1 + Buffer.byteLength(memberText(member))
-      if (end >= error.offset) throw new Fault(member.at, `${member.name}: ${causeOf(error)}`)
+      if (end >= error.offset) throw new RecordError(member.at, `${member.name}: ${causeOf(error)}`)
     }
     throw error
   }
@@ -110,14 +110,14 @@ export function expiryJson(text: string, at: number): string {
   const ms = day === undefined ? Number.NaN : Date.parse(text.replace(/[+-]\d\d$/, '$&:00'))
   // Date.parse takes February 30 for a day in March. An expiry of 0 would stand for none.
   if (!Number.isNaN(ms) && new Date(day!).toJSON()?.startsWith(day!)) return String(Math.max(1, ms))
-  throw new Fault(
+  throw new RecordError(
     at,
     'expiresAt is in whole milliseconds since the epoch, or a time with its zone such as 2100-01-01T00:00:00Z, ' +
       `not ${JSON.stringify(text.slice(0, 40))}`,
   )
 }
 
-function shortMembers({ value, tag, expiresAt, ttlMs }: Operation): string {
+function compactMembers({ value, tag, expiresAt, ttlMs }: Operation): string {
   const expiry = ttlMs === 0 ? `"expiresAt":${expiresAt}` : `"ttlSeconds":${ttlMs / 1000}`
   if (tag === valueTag.json) return `${expiry},"value":${value}`
   const encoding = tag === valueTag.text ? 'base64-text' : 'base64'
@@ -125,7 +125,7 @@ function shortMembers({ value, tag, expiresAt, ttlMs }: Operation): string {
 }
 
 /** The same write in lines that fit into a request: text in base64 instead of escapes, and siblings in groups, the oldest first. */
-export function shortLines({ operation }: Write, bytesMax: number): Buffer[] {
+export function splitIntoLines({ operation }: ImportWrite, bytesMax: number): Buffer[] {
   const { type, key, conditions, context, siblings } = operation
   const [condition] = conditions
   const start = JSON.stringify({
@@ -135,19 +135,19 @@ export function shortLines({ operation }: Write, bytesMax: number): Buffer[] {
     context: context && Buffer.from(context).toString('base64url'),
   }).slice(0, -1)
   if (type === 'delete') return [Buffer.from(`${start}}`)]
-  if (siblings === undefined) return [Buffer.from(`${start},${shortMembers(operation)}}`)]
+  if (siblings === undefined) return [Buffer.from(`${start},${compactMembers(operation)}}`)]
   const lineOf = (group: readonly string[]) => Buffer.from(`${start},"value":0,"siblings":[${group.join()}]}`)
   const groups: string[][] = []
-  let room = 0
+  let freeBytes = 0
   for (const sibling of siblings) {
-    const json = `{${shortMembers(sibling)}}`
+    const json = `{${compactMembers(sibling)}}`
     const bytes = Buffer.byteLength(json) + 1
-    if (bytes > room) {
+    if (bytes > freeBytes) {
       groups.unshift([])
-      room = bytesMax - lineOf([]).length
+      freeBytes = bytesMax - lineOf([]).length
     }
     groups[0]!.push(json)
-    room -= bytes
+    freeBytes -= bytes
   }
   return groups.map(lineOf)
 }

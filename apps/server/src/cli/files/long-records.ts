@@ -1,17 +1,18 @@
 // Turning a record into a write copies it several times. One that is surely too long is refused before that.
-import { Fault } from './line-writes.js'
+import { RecordError } from './line-writes.js'
 
 /** For the key and the other members of a record. */
-export const besidesValueBytes: number = 1 << 20
+export const recordOverheadBytes: number = 1 << 20
 
 /**
  * No record is longer, apart from blanks and escapes. Base64 or the apostrophes of an export add at most half to a value.
  */
-export const longBytes = (valueBytesMax: number): number =>
-  Math.ceil(1.5 * Math.max(valueBytesMax, 4 << 20)) + besidesValueBytes
+export const recordTextBytesMax = (valueBytesMax: number): number =>
+  Math.ceil(1.5 * Math.max(valueBytesMax, 4 << 20)) + recordOverheadBytes
 
 /** The same for a record with siblings. Each of five replicas can accept 4 MiB, and the line repeats the latest value. */
-export const longSiblingsBytes = (valueBytesMax: number): number => longBytes(Math.max(valueBytesMax, 24 << 20))
+export const siblingsTextBytesMax = (valueBytesMax: number): number =>
+  recordTextBytesMax(Math.max(valueBytesMax, 24 << 20))
 
 /** Where JSON gets longer than `lengthMax`, if it does. Blanks between tokens do not count, and an escape counts as 1. */
 export function offsetBeyond(json: Buffer | string, lengthMax: number): number | undefined {
@@ -27,8 +28,8 @@ export function offsetBeyond(json: Buffer | string, lengthMax: number): number |
   return undefined
 }
 
-export const tooLarge = (at: number, what: string, valueBytesMax: number): Fault =>
-  new Fault(
+export const tooLargeError = (at: number, what: string, valueBytesMax: number): RecordError =>
+  new RecordError(
     at,
     `${what} is too long: a value has at most ${valueBytesMax} bytes, by the setting value-bytes-max (CASKADE_TOO_LARGE)`,
   )

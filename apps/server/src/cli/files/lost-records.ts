@@ -1,6 +1,6 @@
 import { isLongPast, longPastText } from '../../http/past-expiry.js'
 import { countOf } from '../../number-text.js'
-import type { Write } from './line-writes.js'
+import type { ImportWrite } from './line-writes.js'
 
 /** Keys are compared within runs of so many records: all keys would need memory without a limit. */
 const runRecords = 1000
@@ -21,7 +21,7 @@ export class LostRecords {
     this.#lines = hasUniqueKeys ? new Map() : undefined
   }
 
-  note({ line, operation: { key, expiresAt } }: Write): void {
+  track({ line, operation: { key, expiresAt } }: ImportWrite): void {
     if (expiresAt !== 0 && expiresAt <= this.#clockMs) {
       if (this.expired++ === 0) this.#firstExpiredLine = line
       if (isLongPast(expiresAt)) this.#longPast ??= expiresAt

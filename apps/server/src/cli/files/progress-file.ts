@@ -25,8 +25,8 @@ export interface Witness {
 
 /** `undefined`: this record could be gone for other reasons, or cannot be asked for. */
 function witnessOf({ type, key, value, expiresAt, ttlMs, siblings }: Operation): Witness | undefined {
-  const isBrief = (expiresAt !== 0 && expiresAt < Date.now() + 60_000) || (ttlMs !== 0 && ttlMs < 60_000)
-  if (type !== 'put' || isBrief || siblings !== undefined || key.length > 4096) return undefined
+  const expiresSoon = (expiresAt !== 0 && expiresAt < Date.now() + 60_000) || (ttlMs !== 0 && ttlMs < 60_000)
+  if (type !== 'put' || expiresSoon || siblings !== undefined || key.length > 4096) return undefined
   return { key: percentEncode(key), valueDigest: digest(value) }
 }
 

@@ -2,7 +2,7 @@ import { encodeCommands, type RespClient, type RespValue } from '@caskade/client
 import type { Argument } from '../../rdb/rdb-format.js'
 import { CliError, ConnectionError, exitCode } from '../exit-code.js'
 
-export type Answer = RespValue<RedisError>
+export type RedisReply = RespValue<RedisError>
 
 export class RedisError extends CliError {
   constructor(message: string) {
@@ -21,7 +21,7 @@ export abstract class RedisConnection {
   readonly #timeoutMs: number
   #client: RespClient | undefined
   /** The replies to the latest call. */
-  #replies: Promise<Answer[]> = Promise.resolve([])
+  #replies: Promise<RedisReply[]> = Promise.resolve([])
 
   constructor(timeoutMs: number) {
     this.#timeoutMs = timeoutMs
@@ -34,30 +34,30 @@ export abstract class RedisConnection {
   protected abstract open(): Promise<RespClient>
 
   /** Sends what comes before all other commands. */
-  protected abstract begin(): Promise<void>
+  protected abstract handshake(): Promise<void>
 
-  async call(...words: Argument[]): Promise<Answer> {
-    return (await this.pipeline([words]))[0]!
+  async call(...args: Argument[]): Promise<RedisReply> {
+    return (await this.pipeline([args]))[0]!
   }
 
   /** @throws RedisError for the first error among the replies, also inside that of an EXEC */
-  async pipeline(commands: Commands): Promise<Answer[]> {
-    const answers = await this.answers(commands)
-    const error = answers.flat().find((answer) => answer instanceof RedisError)
+  async pipeline(commands: Commands): Promise<RedisReply[]> {
+    const replies = await this.tryPipeline(commands)
+    const error = replies.flat().find((reply) => reply instanceof RedisError)
     if (error !== undefined) throw error
-    return answers
+    return replies
   }
 
   /** With the errors among them. */
-  async answers(commands: Commands): Promise<Answer[]> {
+  async tryPipeline(commands: Commands): Promise<RedisReply[]> {
     if (this.#client === undefined) {
       this.#client = await this.open()
-      await this.begin()
+      await this.handshake()
     }
     const client = this.#client
-    let isLate = false
+    let isTimedOut = false
     const timer = setTimeout(() => {
-      isLate = true
+      isTimedOut = true
       client.close()
     }, this.#timeoutMs)
     client.send(encodeCommands(commands))
@@ -67,7 +67,7 @@ export abstract class RedisConnection {
       .finally(() => clearTimeout(timer))
     if (replies.length < commands.length)
       throw new ConnectionError(
-        `${this.name} ${isLate ? 'has not answered (--timeout-ms)' : 'has closed the connection'}`,
+        `${this.name} ${isTimedOut ? 'has not answered (--timeout-ms)' : 'has closed the connection'}`,
       )
     return replies
   }

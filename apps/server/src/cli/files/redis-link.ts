@@ -49,10 +49,10 @@ export class RedisLink extends RedisConnection {
     })
   }
 
-  protected async begin(): Promise<void> {
+  protected async handshake(): Promise<void> {
     const { user = 'default', password, respPort } = this.#access
     // HTTP ignores a password that the node does not need. If it was wrong, HTTP has said so before.
-    if (password !== undefined) await this.answers([['AUTH', user, password]])
+    if (password !== undefined) await this.tryPipeline([['AUTH', user, password]])
     if (respPort !== undefined) return
     // Behind a port of Docker or a tunnel, the node's own number may lead to another node.
     const { directory, pid } = await this.#http.json<{ directory: string; pid: number }>('/api/v1/status')

@@ -5,8 +5,8 @@ import type { Config } from '../../config/resolve-config.js'
 import { jsonBytesMaxOf } from '../../http/write-decoder.js'
 import { CliError, ConnectionError, exitCode } from '../exit-code.js'
 import { NodeClient } from '../node-client.js'
-import { tooLarge } from './long-records.js'
-import { nodeFacts } from './node-facts.js'
+import { tooLargeError } from './long-records.js'
+import { fetchServerInfo } from './server-info.js'
 
 /** Up to this length, a file is sent without asking the node for its limit. */
 const shortBytes = 1 << 20
@@ -14,7 +14,7 @@ const shortBytes = 1 << 20
 async function valueBytesMaxOf(config: Config): Promise<number> {
   const client = await NodeClient.from(config)
   try {
-    return (await nodeFacts(client)).valueBytesMax ?? storeValueBytesMax
+    return (await fetchServerInfo(client)).valueBytesMax ?? storeValueBytesMax
   } catch (error) {
     if (error instanceof ConnectionError) throw error
     // A user may have the right to write, but not to see the status.
@@ -35,7 +35,7 @@ export async function readValueFile(path: string, input: NodeJS.ReadableStream, 
     if (length <= shortBytes) continue
     bytesMax ??= await valueBytesMaxOf(config)
     if (length > (config.text('type') === 'json' ? jsonBytesMaxOf(bytesMax) : bytesMax))
-      throw new CliError(exitCode.failed, tooLarge(0, path === '-' ? 'standard input' : path, bytesMax).message)
+      throw new CliError(exitCode.failed, tooLargeError(0, path === '-' ? 'standard input' : path, bytesMax).message)
   }
   return Buffer.concat(chunks)
 }

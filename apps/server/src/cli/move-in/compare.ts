@@ -4,22 +4,30 @@ import { checkHeader, mergeValue, registerCount } from '../../redis/commands/hyp
 import { ReplyError } from '../../redis/record-type.js'
 import type { Command } from '../command-context.js'
 import { exitCode } from '../exit-code.js'
-import { type Answer, type RedisConnection, RedisError } from '../files/redis-connection.js'
+import { type RedisConnection, RedisError, type RedisReply } from '../files/redis-connection.js'
 import { RedisLink } from '../files/redis-link.js'
 import { NodeClient } from '../node-client.js'
 import { createProgress } from '../progress.js'
 import { realExpiry } from './held-expiry.js'
 import { canSelect, expiryTimes, keyLabel, scanKeys } from './key-scan.js'
 import { RedisSource } from './redis-source.js'
-import { isFollowing, isPlaceKey } from './stream-place.js'
-import { entryPages, factsIn, listPages, memberPages, pendingPages, scoreIn, sizeCommands } from './value-pages.js'
+import { isFollowing, isPositionKey } from './replication-position.js'
+import {
+  entryPages,
+  listPages,
+  memberPages,
+  parseInfoMap,
+  parseScore,
+  pendingPages,
+  sizeCommands,
+} from './value-pages.js'
 
 /** The two servers are asked one after the other, and their clocks may differ. */
 const expiryToleranceMs = 2000
 /** So many values are in memory at once. */
-const keysAtOnce = 50
+const keysPerBatch = 50
 
-type Pair = readonly [source: RedisConnection, node: RedisConnection]
+type ConnectionPair = readonly [source: RedisConnection, node: RedisConnection]
 
 const isSame = (a: unknown, b: unknown): boolean =>
   Array.isArray(a) && Array.isArray(b)
@@ -36,7 +44,7 @@ function registersIn(value: Buffer): Buffer {
 }
 
 /** Equal HyperLogLogs can differ in their packing, and in the count that Redis has cached. */
-function isSameString(a: Answer, b: Answer): boolean {
+function isSameString(a: RedisReply, b: RedisReply): boolean {
   try {
     return isSame(a, b) || (Buffer.isBuffer(a) && Buffer.isBuffer(b) && registersIn(a).equals(registersIn(b)))
   } catch (error) {
@@ -46,7 +54,7 @@ function isSameString(a: Answer, b: Answer): boolean {
 }
 
 async function haveSamePages<Item>(
-  [source, node]: Pair,
+  [source, node]: ConnectionPair,
   pagesOf: (link: RedisConnection) => AsyncGenerator<Item[], undefined>,
   compared = (item: Item): unknown => item,
 ): Promise<boolean> {
@@ -58,18 +66,19 @@ async function haveSamePages<Item>(
   }
 }
 
-const askBoth = (pair: Pair, ...words: (string | Buffer)[]) => Promise.all(pair.map((link) => link.call(...words)))
+const callBoth = (pair: ConnectionPair, ...args: (string | Buffer)[]) =>
+  Promise.all(pair.map((link) => link.call(...args)))
 
-async function streamDifference(pair: Pair, key: Buffer): Promise<string | undefined> {
+async function streamDifference(pair: ConnectionPair, key: Buffer): Promise<string | undefined> {
   if (!(await haveSamePages(pair, (link) => entryPages(link, key)))) return 'its entries differ'
-  const [theirs, ours] = (await askBoth(pair, 'XINFO', 'STREAM', key)).map(
-    (answer) => factsIn(answer)['last-generated-id'],
+  const [theirs, ours] = (await callBoth(pair, 'XINFO', 'STREAM', key)).map(
+    (reply) => parseInfoMap(reply)['last-generated-id'],
   )
   if (!isSame(theirs, ours)) return 'its last id differs'
-  const groupsIn = (answer: Answer) =>
-    (answer as Answer[]).map(factsIn).map((group) => [group.name, group['last-delivered-id']])
-  const [groups, ownGroups] = (await askBoth(pair, 'XINFO', 'GROUPS', key)).map(groupsIn)
-  if (!isSame(groups, ownGroups)) return 'its groups differ'
+  const groupsIn = (reply: RedisReply) =>
+    (reply as RedisReply[]).map(parseInfoMap).map((group) => [group.name, group['last-delivered-id']])
+  const [groups, nodeGroups] = (await callBoth(pair, 'XINFO', 'GROUPS', key)).map(groupsIn)
+  if (!isSame(groups, nodeGroups)) return 'its groups differ'
   for (const [group] of groups!)
     if (
       !(await haveSamePages(
@@ -83,32 +92,32 @@ async function streamDifference(pair: Pair, key: Buffer): Promise<string | undef
 }
 
 async function memberDifference(
-  [source, node]: Pair,
+  [source, node]: ConnectionPair,
   key: Buffer,
   type: 'set' | 'zset' | 'hash',
 ): Promise<string | undefined> {
   for await (const page of memberPages(source, key, type)) {
     const names = type === 'set' ? page : page.filter((_, i) => i % 2 === 0)
-    const found = (await node.call(
+    const results = (await node.call(
       { set: 'SMISMEMBER', zset: 'ZMSCORE', hash: 'HMGET' }[type],
       key,
       ...names,
-    )) as Answer[]
-    const differs = (value: Answer, i: number) =>
+    )) as RedisReply[]
+    const differs = (value: RedisReply, i: number) =>
       type === 'set'
         ? value !== 1
         : type === 'hash'
           ? !isSame(value, page[2 * i + 1])
-          : value === null || scoreIn(value) !== scoreIn(page[2 * i + 1]!)
-    const at = found.findIndex(differs)
+          : value === null || parseScore(value) !== parseScore(page[2 * i + 1]!)
+    const at = results.findIndex(differs)
     if (at >= 0) return `its member ${keyLabel(0, names[at]!)} is missing or differs`
   }
   return undefined
 }
 
-async function collectionDifference(pair: Pair, key: Buffer, type: string): Promise<string | undefined> {
+async function collectionDifference(pair: ConnectionPair, key: Buffer, type: string): Promise<string | undefined> {
   if (!Object.hasOwn(sizeCommands, type)) return 'its type cannot be compared'
-  const [theirs, ours] = await askBoth(pair, sizeCommands[type as keyof typeof sizeCommands], key)
+  const [theirs, ours] = await callBoth(pair, sizeCommands[type as keyof typeof sizeCommands], key)
   if (theirs !== ours)
     return `it has ${countOf(ours as number, 'member')} here, and ${countText(theirs as number)} at the source`
   if (type === 'stream') return streamDifference(pair, key)
@@ -117,52 +126,60 @@ async function collectionDifference(pair: Pair, key: Buffer, type: string): Prom
 }
 
 /** The times at which these keys expire at the node. -2: it lacks the key, or cannot have it. */
-async function timesAt(node: RedisConnection, keys: readonly Buffer[], isHeld: boolean): Promise<number[]> {
-  const answers = await node.answers(keys.map((key) => ['PEXPIRETIME', key]))
-  return answers.map((time) => {
+async function timesAt(node: RedisConnection, keys: readonly Buffer[], isExpiryHeld: boolean): Promise<number[]> {
+  const replies = await node.tryPipeline(keys.map((key) => ['PEXPIRETIME', key]))
+  return replies.map((time) => {
     if (time instanceof RedisError && !time.message.startsWith('ERR')) throw time
-    return typeof time !== 'number' ? -2 : isHeld ? realExpiry(time) : time
+    return typeof time !== 'number' ? -2 : isExpiryHeld ? realExpiry(time) : time
   })
 }
 
 const isAboutToExpire = (time: number) => time >= 0 && time < Date.now() + expiryToleranceMs
 
 /** For each of these keys of the source. */
-async function differencesOf(pair: Pair, keys: readonly Buffer[], isHeld: boolean): Promise<(string | undefined)[]> {
+async function differencesOf(
+  pair: ConnectionPair,
+  keys: readonly Buffer[],
+  isExpiryHeld: boolean,
+): Promise<(string | undefined)[]> {
   const [source, node] = pair
-  const askTypes = keys.map((key) => ['TYPE', key])
-  const [types, ownTypes] = await Promise.all([source.pipeline(askTypes), node.answers(askTypes)])
-  const askValues = keys.map((key, i) => [`${types[i]}` === 'string' ? 'GET' : 'EXISTS', key])
-  const [values, ownValues] = await Promise.all([source.answers(askValues), node.answers(askValues)])
-  const [times, ownTimes] = await Promise.all([expiryTimes(source, keys), timesAt(node, keys, isHeld)])
+  const typeCommands = keys.map((key) => ['TYPE', key])
+  const [types, nodeTypes] = await Promise.all([source.pipeline(typeCommands), node.tryPipeline(typeCommands)])
+  const valueCommands = keys.map((key, i) => [`${types[i]}` === 'string' ? 'GET' : 'EXISTS', key])
+  const [values, nodeValues] = await Promise.all([source.tryPipeline(valueCommands), node.tryPipeline(valueCommands)])
+  const [times, nodeTimes] = await Promise.all([expiryTimes(source, keys), timesAt(node, keys, isExpiryHeld)])
   const differenceOf = async (key: Buffer, i: number) => {
-    const [type, time, ownTime] = [`${types[i]}`, times[i]!, ownTimes[i]!]
+    const [type, time, nodeTime] = [`${types[i]}`, times[i]!, nodeTimes[i]!]
     if (time === -2) return undefined
-    if (ownTime === -2) return 'it is missing here'
-    if (type !== `${ownTypes[i]}`) return `it is a ${ownTypes[i]} here, and a ${type} at the source`
-    if (Math.abs(time - ownTime) > expiryToleranceMs) return 'its expiry differs'
+    if (nodeTime === -2) return 'it is missing here'
+    if (type !== `${nodeTypes[i]}`) return `it is a ${nodeTypes[i]} here, and a ${type} at the source`
+    if (Math.abs(time - nodeTime) > expiryToleranceMs) return 'its expiry differs'
     if (type !== 'string') return collectionDifference(pair, key, type)
     if (values[i] instanceof RedisError) throw values[i]
-    return isSameString(values[i]!, ownValues[i]!) ? undefined : 'its value differs'
+    return isSameString(values[i]!, nodeValues[i]!) ? undefined : 'its value differs'
   }
   // A key may expire between two looks at it.
-  const found = await Promise.allSettled(keys.map(differenceOf))
-  return found.map((result, i) => {
+  const results = await Promise.allSettled(keys.map(differenceOf))
+  return results.map((result, i) => {
     if (result.status === 'fulfilled' && result.value === undefined) return undefined
     if (times[i]! >= 0 && times[i]! <= Date.now()) return undefined
     if (result.status === 'rejected') throw result.reason
-    return ownTimes[i] === -2 && isAboutToExpire(times[i]!) ? undefined : result.value
+    return nodeTimes[i] === -2 && isAboutToExpire(times[i]!) ? undefined : result.value
   })
 }
 
 /** Those of these keys of the node that no master of the source has. */
-async function onlyHere(sources: readonly RedisSource[], database: number, keys: readonly Buffer[]): Promise<Buffer[]> {
+async function keysOnlyOnNode(
+  sources: readonly RedisSource[],
+  database: number,
+  keys: readonly Buffer[],
+): Promise<Buffer[]> {
   let unknown = [...keys]
   for (const source of sources) {
     if (!(await canSelect(source, database))) continue
     // Each master of a cluster answers with an error for the keys of the others.
-    const answers = await source.answers(unknown.map((key) => ['EXISTS', key]))
-    unknown = unknown.filter((_, i) => answers[i] !== 1)
+    const replies = await source.tryPipeline(unknown.map((key) => ['EXISTS', key]))
+    unknown = unknown.filter((_, i) => replies[i] !== 1)
   }
   return unknown
 }
@@ -174,7 +191,7 @@ export const compare: Command = async ({ config, args, out, err }) => {
   const isTable = config.text('output') === 'table'
   const progress = await createProgress('comparing', err, config.boolean('progress'), () => performance.now())
   let [count, differences] = [0, 0]
-  const tell = (database: number, key: Buffer, difference: string) => {
+  const reportDifference = (database: number, key: Buffer, difference: string) => {
     differences++
     out.write(
       isTable
@@ -183,29 +200,29 @@ export const compare: Command = async ({ config, args, out, err }) => {
     )
   }
   try {
-    const isHeld = await isFollowing(node)
+    const isExpiryHeld = await isFollowing(node)
     for (const source of sources)
       for await (const { database, keys: page } of scanKeys(source)) {
         const hasDatabase = await canSelect(node, database)
-        for (let at = 0; at < page.length; at += keysAtOnce) {
-          const keys = page.slice(at, at + keysAtOnce)
-          const found = hasDatabase
-            ? await differencesOf([source, node], keys, isHeld)
+        for (let at = 0; at < page.length; at += keysPerBatch) {
+          const keys = page.slice(at, at + keysPerBatch)
+          const results = hasDatabase
+            ? await differencesOf([source, node], keys, isExpiryHeld)
             : keys.map(() => 'it is missing here')
-          for (const [i, difference] of found.entries())
-            if (difference !== undefined) tell(database, keys[i]!, difference)
+          for (const [i, difference] of results.entries())
+            if (difference !== undefined) reportDifference(database, keys[i]!, difference)
         }
         count += page.length
         progress.update(0, 0, count)
       }
     for await (const { database, keys } of scanKeys(node)) {
-      const unknown = await onlyHere(
+      const unknown = await keysOnlyOnNode(
         sources,
         database,
-        keys.filter((key) => !(isHeld && isPlaceKey(database, key))),
+        keys.filter((key) => !(isExpiryHeld && isPositionKey(database, key))),
       )
-      for (const [i, time] of (await timesAt(node, unknown, isHeld)).entries())
-        if (time !== -2 && !isAboutToExpire(time)) tell(database, unknown[i]!, 'it is only here')
+      for (const [i, time] of (await timesAt(node, unknown, isExpiryHeld)).entries())
+        if (time !== -2 && !isAboutToExpire(time)) reportDifference(database, unknown[i]!, 'it is only here')
     }
   } finally {
     progress.stop()

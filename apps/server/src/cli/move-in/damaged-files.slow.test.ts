@@ -39,7 +39,7 @@ test.for(files)(
     const rules = {
       valueBytesMax: 8 << 20,
       holdsExpiry: false,
-      onUnfit() {},
+      onIncompatible() {},
       onRefused() {},
       onWarning() {},
       onProgress() {},
@@ -122,16 +122,16 @@ test.for(files)(
     for (let round = rounds(10_000, 600); round > 0; round--) {
       const body = Buffer.concat([mutated(random.pick(values), random), Buffer.of(10, 0)])
       const payload = Buffer.concat([body, new Crc64().update(body).bytes])
-      const [, answer, old, dumped] = await link.answers([
+      const [, reply, old, dumped] = await link.tryPipeline([
         ['SET', 'k', 'old'],
         ['RESTORE', 'k', '0', payload, 'REPLACE'],
         ['GET', 'k'],
         ['DUMP', 'k'],
       ])
-      const isRefused = answer instanceof RedisError
+      const isRefused = reply instanceof RedisError
       outcomes[isRefused ? 'refused' : 'restored']++
       assert(Buffer.isBuffer(dumped), `${dumped}`)
-      assert(!isRefused || (`${old}` === 'old' && /^(?:ERR|BUSYGROUP) /.test(answer.message)), `${answer}`)
+      assert(!isRefused || (`${old}` === 'old' && /^(?:ERR|BUSYGROUP) /.test(reply.message)), `${reply}`)
     }
     expect(logged).not.toHaveBeenCalled()
     expect(Math.min(outcomes.restored, outcomes.refused)).toBeGreaterThan(30)

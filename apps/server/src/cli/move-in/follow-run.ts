@@ -4,28 +4,28 @@ import { bytesText, countOf } from '../../number-text.js'
 import { CliError, ConnectionError, type ExitCode, exitCode } from '../exit-code.js'
 import type { RedisConnection } from '../files/redis-connection.js'
 import { onStopSignal } from '../stop-signals.js'
-import type { Attempts } from './attempts.js'
 import { Follower } from './follower.js'
 import { releaseExpiry } from './held-expiry.js'
 import type { ImportReport } from './import-report.js'
 import { KeyLoader, type LoadCounts } from './key-loader.js'
 import { scanKeys } from './key-scan.js'
 import type { RedisSource } from './redis-source.js'
-import { NoReplication, Replica } from './replica.js'
-import { ending, incomplete, placeIn, placeKey, placeText } from './stream-place.js'
+import { PsyncRefusedError, Replica } from './replica.js'
+import { endingMarker, incompleteMarker, parsePosition, positionKey, positionText } from './replication-position.js'
+import type { Retrier } from './retrier.js'
 import type { Master } from './write-applier.js'
 
-const lookMs = 200
+const pollMs = 200
 const reportEveryMs = 5000
 /** A cluster may need a minute to copy, rename or trim a large collection. */
 const largeCommandMs = 120_000
-const goOn =
+const resumeAdvice =
   'No key expires until the import has ended. The same command goes on; without the source, "caskade import --finish" ends it'
 
-interface FollowParts {
+interface FollowDeps {
   readonly config: Config
   readonly report: ImportReport
-  readonly attempts: Attempts
+  readonly retrier: Retrier
   /** `extraMs`: an answer may take so much longer than --timeout-ms. */
   openNode(extraMs?: number): RedisConnection
   /** All masters. */
@@ -34,7 +34,7 @@ interface FollowParts {
 
 /** `caskade import --follow`: docs/guides/move-from-redis.md */
 export class FollowRun {
-  readonly #parts: FollowParts
+  readonly #deps: FollowDeps
   #counts: LoadCounts = { keys: 0, expired: 0, types: {} }
   #applied = 0
   /** The node has keys of this import, or of an earlier one. */
@@ -46,29 +46,29 @@ export class FollowRun {
   /** Ctrl-C was pressed while it followed. */
   #isEnding = false
 
-  constructor(parts: FollowParts) {
-    this.#parts = parts
-    this.#mustLoad = parts.config.boolean('restart')
+  constructor(deps: FollowDeps) {
+    this.#deps = deps
+    this.#mustLoad = deps.config.boolean('restart')
   }
 
   async run(): Promise<ExitCode> {
-    const { config, report, attempts } = this.#parts
+    const { config, report, retrier } = this.#deps
     try {
-      await attempts.run(() => (config.boolean('finish') ? this.#checkBegun() : this.#follow()))
-      await attempts.run(() => this.#finish())
+      await retrier.run(() => (config.boolean('finish') ? this.#checkBegun() : this.#follow()))
+      await retrier.run(() => this.#finish())
     } catch (error) {
       throw this.#hasBegun && error instanceof CliError
-        ? new CliError(error.exitCode, `${error.message}\n${goOn}`)
+        ? new CliError(error.exitCode, `${error.message}\n${resumeAdvice}`)
         : error
     }
     return report.end(this.#counts, this.#applied)
   }
 
   /** What the node has for each master. */
-  async #storedPlaces(node: RedisConnection): Promise<string[]> {
+  async #storedPositions(node: RedisConnection): Promise<string[]> {
     const stored: string[] = []
     for (await node.call('SELECT', '0'); ; ) {
-      const text = await node.call('GET', placeKey(stored.length))
+      const text = await node.call('GET', positionKey(stored.length))
       if (text === null) break
       stored.push(`${text}`)
     }
@@ -77,39 +77,39 @@ export class FollowRun {
   }
 
   async #checkBegun(): Promise<void> {
-    const stored = await this.#storedPlaces(this.#parts.openNode())
+    const stored = await this.#storedPositions(this.#deps.openNode())
     if (stored.length === 0)
       throw new CliError(exitCode.failed, 'the node has no import with --follow that has not ended')
-    const lacking = stored.includes(incomplete)
+    const warning = stored.includes(incompleteMarker)
       ? 'keys of the source are missing'
       : 'the last writes of the source may be missing'
-    if (stored[0] !== ending) this.#parts.report.say(`warning: ${lacking}`)
+    if (stored[0] !== endingMarker) this.#deps.report.print(`warning: ${warning}`)
   }
 
   async #follow(): Promise<void> {
-    const { report, attempts, openNode, openSources } = this.#parts
+    const { report, retrier, openNode, openSources } = this.#deps
     const node = openNode()
-    const stored = await this.#storedPlaces(node)
-    if (stored[0] === ending) return
+    const stored = await this.#storedPositions(node)
+    if (stored[0] === endingMarker) return
     if (stored.length === 0 && !this.#isEmptying && !(await scanKeys(node).next()).done)
       throw new CliError(
         exitCode.failed,
         '--follow needs an empty node, because it deletes all keys whenever it must load the source again',
       )
     const sources = await openSources()
-    attempts.noteContact()
-    let masters = await this.#join(sources, this.#mustLoad || stored.length !== sources.length ? [] : stored)
-    if (masters.some(({ replica }) => replica.isFull)) {
-      if (!masters.every(({ replica }) => replica.isFull)) {
+    retrier.markConnected()
+    let masters = await this.#connect(sources, this.#mustLoad || stored.length !== sources.length ? [] : stored)
+    if (masters.some(({ replica }) => replica.isFullResync)) {
+      if (!masters.every(({ replica }) => replica.isFullResync)) {
         for (const { replica } of masters) replica.stop()
-        masters = await this.#join(sources, [])
+        masters = await this.#connect(sources, [])
       }
-      if (stored.length > 0) report.say('the import cannot go on where it was, so everything is loaded again')
+      if (stored.length > 0) report.print('the import cannot go on where it was, so everything is loaded again')
       await this.#load(masters, node)
-    } else report.say('going on where the import was')
+    } else report.print('going on where the import was')
     this.#stopped ??= onStopSignal(() => process.exit(exitCode.failed)).then(() => {
       this.#isEnding = true
-      report.say(
+      report.print(
         'ending when all writes so far are applied. A second signal breaks off, and the same command goes on later',
       )
     })
@@ -126,12 +126,12 @@ export class FollowRun {
     for (const result of results) if (result.status === 'rejected') throw result.reason
   }
 
-  #join(sources: readonly RedisSource[], stored: readonly string[]): Promise<Master[]> {
-    const join = async (source: RedisSource, number: number): Promise<Master> => {
-      const replica = this.#parts.attempts.keep(new Replica(source))
-      const master = { number, replica, slots: await source.slots(), stored: stored[number] ?? incomplete }
-      await replica.begin(placeIn(master.stored, master.slots)).catch((error: unknown) => {
-        if (!(error instanceof NoReplication)) throw error
+  #connect(sources: readonly RedisSource[], stored: readonly string[]): Promise<Master[]> {
+    const connect = async (source: RedisSource, number: number): Promise<Master> => {
+      const replica = this.#deps.retrier.track(new Replica(source))
+      const master = { number, replica, slots: await source.slots(), stored: stored[number] ?? incompleteMarker }
+      await replica.begin(parsePosition(master.stored, master.slots)).catch((error: unknown) => {
+        if (!(error instanceof PsyncRefusedError)) throw error
         const advice = 'Give its user +psync and +replconf, or stop the writers and leave out --follow'
         throw new CliError(
           exitCode.failed,
@@ -140,41 +140,41 @@ export class FollowRun {
       })
       return master
     }
-    return Promise.all(sources.map(join))
+    return Promise.all(sources.map(connect))
   }
 
   async #load(masters: readonly Master[], node: RedisConnection): Promise<void> {
-    const { report } = this.#parts
+    const { report } = this.#deps
     const receive = ({ replica }: Master) => replica.snapshot((done, total) => report.rules.onProgress(done, total, 0))
-    const files = await report.during('receiving', () => Promise.all(masters.map(receive)))
+    const files = await report.withProgress('receiving', () => Promise.all(masters.map(receive)))
     const checker = new KeyLoader(undefined, report.rules)
-    for (const file of files) await report.during('checking', () => checker.loadFile(file))
-    if (checker.counts.keys === 0 && this.#hasBegun && !this.#parts.config.boolean('restart'))
+    for (const file of files) await report.withProgress('checking', () => checker.loadFile(file))
+    if (checker.counts.keys === 0 && this.#hasBegun && !this.#deps.config.boolean('restart'))
       throw new CliError(
         exitCode.failed,
         'the source is empty now, so the node may have the only copy of its keys. --restart deletes them',
       )
-    const note = () =>
+    const savePositions = () =>
       node.pipeline([
         ['SELECT', '0'],
-        ['MSET', ...masters.flatMap(({ number, stored }) => [placeKey(number), stored])],
+        ['MSET', ...masters.flatMap(({ number, stored }) => [positionKey(number), stored])],
       ])
-    for (const master of masters) master.stored = incomplete
-    await note()
+    for (const master of masters) master.stored = incompleteMarker
+    await savePositions()
     this.#hasBegun = this.#isEmptying = true
     await node.call('FLUSHALL')
-    await note()
+    await savePositions()
     this.#isEmptying = this.#mustLoad = false
     const loader = new KeyLoader(node, report.rulesAfterCheck)
     for (const master of masters) {
       const { replica, number, slots } = master
-      const database = await report.during('importing', () => loader.loadFile(files[number]!))
-      replica.place = { ...replica.place, database }
-      master.stored = placeText(replica.place, slots)
+      const database = await report.withProgress('importing', () => loader.loadFile(files[number]!))
+      replica.position = { ...replica.position, database }
+      master.stored = positionText(replica.position, slots)
     }
-    await note()
+    await savePositions()
     this.#counts = loader.counts
-    report.say(`loaded ${countOf(loader.counts.keys, 'key')}; following the source`)
+    report.print(`loaded ${countOf(loader.counts.keys, 'key')}; following the source`)
   }
 
   async #offsetOf({ replica: { source }, slots }: Master): Promise<number> {
@@ -187,38 +187,38 @@ export class FollowRun {
 
   /** Tells the lag. After a signal it resolves as soon as all writes up to then are applied. */
   async #watch(masters: readonly Master[], isDone: () => boolean): Promise<void> {
-    const { report, attempts } = this.#parts
-    const appliedNow = () => masters.map(({ replica }) => replica.place.offset)
-    let [saidAtMs, wasLevel] = [performance.now(), false]
+    const { report, retrier } = this.#deps
+    const appliedNow = () => masters.map(({ replica }) => replica.position.offset)
+    let [reportedAtMs, wasCaughtUp] = [performance.now(), false]
     for (let last: number[] | undefined; !isDone(); ) {
       const [isEnding, before] = [this.#isEnding, appliedNow()]
       const offsets = last ?? (await Promise.all(masters.map((master) => this.#offsetOf(master))))
       if (isEnding) last = offsets
-      await sleep(lookMs)
+      await sleep(pollMs)
       const applied = appliedNow()
       const lag = offsets.reduce((sum, offset, i) => sum + Math.max(0, offset - applied[i]!), 0)
-      if (lag === 0 || `${applied}` !== `${before}`) attempts.noteProgress()
+      if (lag === 0 || `${applied}` !== `${before}`) retrier.markProgress()
       if (lag === 0 && isEnding) return
-      if (lag === 0 && !wasLevel)
-        report.say('in step with the source. To move the clients, stop their writes and press Ctrl-C here')
-      const isDue = performance.now() - saidAtMs > reportEveryMs
-      if (lag > 0 && isDue) report.say(`${bytesText(lag)} behind the source`)
-      if (lag === 0 || isDue) [saidAtMs, wasLevel] = [performance.now(), lag === 0]
+      if (lag === 0 && !wasCaughtUp)
+        report.print('in step with the source. To move the clients, stop their writes and press Ctrl-C here')
+      const isDue = performance.now() - reportedAtMs > reportEveryMs
+      if (lag > 0 && isDue) report.print(`${bytesText(lag)} behind the source`)
+      if (lag === 0 || isDue) [reportedAtMs, wasCaughtUp] = [performance.now(), lag === 0]
     }
   }
 
   /** From its first step on, no run of the import writes to the node again. */
   async #finish(): Promise<void> {
-    const { report, openNode } = this.#parts
+    const { report, openNode } = this.#deps
     const node = openNode()
-    const stored = await this.#storedPlaces(node)
+    const stored = await this.#storedPositions(node)
     if (stored.length === 0) return
-    await node.call('SET', placeKey(0), ending)
-    report.say('the clients can move now. The keys get their times of expiry meanwhile')
-    await report.during('finishing', () => releaseExpiry(node, (keys) => report.rules.onProgress(0, 0, keys)))
+    await node.call('SET', positionKey(0), endingMarker)
+    report.print('the clients can move now. The keys get their times of expiry meanwhile')
+    await report.withProgress('finishing', () => releaseExpiry(node, (keys) => report.rules.onProgress(0, 0, keys)))
     await node.pipeline([
       ['SELECT', '0'],
-      ['DEL', ...stored.map((_, number) => placeKey(number))],
+      ['DEL', ...stored.map((_, number) => positionKey(number))],
     ])
   }
 }

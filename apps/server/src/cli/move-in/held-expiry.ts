@@ -8,10 +8,10 @@ import { lower } from './source-writes.js'
  * it expires there. So each time of expiry is moved 142,000 years ahead, and back when the import ends.
  */
 
-export const heldMs = 2 ** 52
+export const holdOffsetMs = 2 ** 52
 
 /** While the node follows a source: the time that a key really has, from the answer to PEXPIRETIME. */
-export const realExpiry = (ms: number): number => (ms >= heldMs ? ms - heldMs : ms)
+export const realExpiry = (ms: number): number => (ms >= holdOffsetMs ? ms - holdOffsetMs : ms)
 
 const units: Record<string, [ms: number, isRelative: boolean]> = {
   ex: [1000, true],
@@ -28,31 +28,31 @@ const unitOfCommand: Record<string, string> = {
   psetex: 'px',
 }
 
-function held(unit: string, amount: Argument): string {
+function heldExpiryOf(unit: string, amount: Argument): string {
   const [ms, isRelative] = units[unit]!
-  return `${heldMs + Math.max(0, ms * Number(lower(amount)) + (isRelative ? Date.now() : 0))}`
+  return `${holdOffsetMs + Math.max(0, ms * Number(lower(amount)) + (isRelative ? Date.now() : 0))}`
 }
 
 /** A command of the source, with its expiry held. The node refuses a time that is too late then. */
-export function withHeldExpiry(words: readonly Argument[]): readonly Argument[] {
-  const name = lower(words[0])
-  const [, key, second, ...rest] = words as [Argument, Argument, Argument, ...Argument[]]
+export function withHeldExpiry(argv: readonly Argument[]): readonly Argument[] {
+  const name = lower(argv[0])
+  const [, key, second, ...rest] = argv as [Argument, Argument, Argument, ...Argument[]]
   const unit = unitOfCommand[name]
   // The source has checked the conditions.
   if (unit !== undefined)
     return name.endsWith('setex')
-      ? ['SET', key, rest[0]!, 'PXAT', held(unit, second)]
-      : ['PEXPIREAT', key, held(unit, second)]
+      ? ['SET', key, rest[0]!, 'PXAT', heldExpiryOf(unit, second)]
+      : ['PEXPIREAT', key, heldExpiryOf(unit, second)]
   if (name === 'restore' && lower(second) !== '0') {
-    const isAbsolute = rest.some((word) => lower(word) === 'absttl')
-    return ['RESTORE', key, held(isAbsolute ? 'pxat' : 'px', second), ...rest, 'ABSTTL']
+    const isAbsolute = rest.some((arg) => lower(arg) === 'absttl')
+    return ['RESTORE', key, heldExpiryOf(isAbsolute ? 'pxat' : 'px', second), ...rest, 'ABSTTL']
   }
-  const at = name === 'set' ? words.findIndex((word, i) => i > 2 && Object.hasOwn(units, lower(word))) : -1
-  return at < 0 ? words : words.toSpliced(at, 2, 'PXAT', held(lower(words[at]), words[at + 1]!))
+  const at = name === 'set' ? argv.findIndex((arg, i) => i > 2 && Object.hasOwn(units, lower(arg))) : -1
+  return at < 0 ? argv : argv.toSpliced(at, 2, 'PXAT', heldExpiryOf(lower(argv[at]), argv[at + 1]!))
 }
 
 /** Clients may be writing already, so each key is looked at and changed in one step. */
-const release = `local ms = redis.call('pexpiretime', KEYS[1]) if ms >= ${heldMs} then redis.call('pexpireat', KEYS[1], string.format('%d', ms - ${heldMs})) end`
+const releaseExpiryScript = `local ms = redis.call('pexpiretime', KEYS[1]) if ms >= ${holdOffsetMs} then redis.call('pexpireat', KEYS[1], string.format('%d', ms - ${holdOffsetMs})) end`
 
 /** Until a pass over the keys finds none: a client may rename one that the pass has not reached. */
 export async function releaseExpiry(node: RedisConnection, onKeys: (count: number) => void): Promise<void> {
@@ -60,9 +60,9 @@ export async function releaseExpiry(node: RedisConnection, onKeys: (count: numbe
     hasFound = false
     for await (const { keys } of scanKeys(node)) {
       const times = (await node.pipeline(keys.map((key) => ['PEXPIRETIME', key]))) as number[]
-      const held = keys.filter((_, i) => times[i]! >= heldMs)
-      await node.pipeline(held.map((key) => ['EVAL', release, '1', key]))
-      hasFound ||= held.length > 0
+      const heldKeys = keys.filter((_, i) => times[i]! >= holdOffsetMs)
+      await node.pipeline(heldKeys.map((key) => ['EVAL', releaseExpiryScript, '1', key]))
+      hasFound ||= heldKeys.length > 0
       count += keys.length
       onKeys(count)
     }

@@ -6,37 +6,38 @@ import { ConnectionError, type ExitCode } from '../exit-code.js'
 import type { RedisConnection } from '../files/redis-connection.js'
 import { RedisLink } from '../files/redis-link.js'
 import type { NodeClient } from '../node-client.js'
-import { Attempts } from './attempts.js'
 import { FollowRun } from './follow-run.js'
 import { ImportReport } from './import-report.js'
-import { KeyLoader, type LoadCounts, type LoadRules, NewerFile, type RdbFile } from './key-loader.js'
+import { KeyLoader, type LoadCounts, type LoadRules, NewerFileError, type RdbFile } from './key-loader.js'
 import { expiryTimes, keyLabel, scanKeys } from './key-scan.js'
 import { RedisSource } from './redis-source.js'
-import { NoReplication, Replica } from './replica.js'
+import { PsyncRefusedError, Replica } from './replica.js'
+import { Retrier } from './retrier.js'
 
 /* `caskade import --from`: docs/guides/move-from-redis.md */
 
 /** Commands of operators and replicas, which programs do not need. */
-const ofOperators =
+const adminCommands =
   /^(?:psync|sync|replconf|replicaof|slaveof|role|monitor|debug|shutdown|bgrewriteaof|cluster|config|hotkeys|trimslots|latency|memory|module|client\|(?:un)?pause)(?:\||$)/
 /** So many values of a scan are in memory at once. */
-const dumpedAtOnce = 20
+const dumpsPerBatch = 20
 const scanWarning = 'keys are scanned: stop the writers, or their writes may be missed'
 
 async function checkCommands(sources: readonly RedisSource[], report: ImportReport): Promise<void> {
   const table = new CommandTable()
-  const lacking = new Set<string>()
+  const missing = new Set<string>()
   for (const source of sources) {
     const fields = Object.entries(await source.info('commandstats'))
     if (fields.length === 0)
-      report.say(`${source.name} does not tell which commands its clients use: give its user +info`)
+      report.print(`${source.name} does not tell which commands its clients use: give its user +info`)
     for (const [field, value] of fields) {
       const name = field.replace('cmdstat_', '').toLowerCase()
-      if (table.named(name) === undefined && !ofOperators.test(name) && !value.startsWith('calls=0,')) lacking.add(name)
+      if (table.named(name) === undefined && !adminCommands.test(name) && !value.startsWith('calls=0,'))
+        missing.add(name)
     }
   }
-  for (const name of [...lacking].sort())
-    report.rules.onUnfit(
+  for (const name of [...missing].sort())
+    report.rules.onIncompatible(
       `the command ${name.replace('|', ' ').toUpperCase()}: clients of the source have used it, and Caskade lacks it`,
     )
 }
@@ -44,8 +45,8 @@ async function checkCommands(sources: readonly RedisSource[], report: ImportRepo
 async function scan(source: RedisSource, loader: KeyLoader, rules: LoadRules): Promise<void> {
   for await (const { database, keys } of scanKeys(source)) {
     const times = await expiryTimes(source, keys)
-    for (let at = 0; at < keys.length; at += dumpedAtOnce) {
-      const payloads = await source.pipeline(keys.slice(at, at + dumpedAtOnce).map((key) => ['DUMP', key]))
+    for (let at = 0; at < keys.length; at += dumpsPerBatch) {
+      const payloads = await source.pipeline(keys.slice(at, at + dumpsPerBatch).map((key) => ['DUMP', key]))
       for (const [i, payload] of (payloads as (Buffer | null)[]).entries()) {
         const [key, time] = [keys[at + i]!, times[at + i]!]
         if (payload === null || time === -2) continue
@@ -55,7 +56,7 @@ async function scan(source: RedisSource, loader: KeyLoader, rules: LoadRules): P
           await loader.load({ database, expiresAt: time < 0 ? undefined : time, value })
         } catch (error) {
           if (!(error instanceof RdbError)) throw error
-          rules.onUnfit(`the key ${keyLabel(database, key)}: ${error.message}`)
+          rules.onIncompatible(`the key ${keyLabel(database, key)}: ${error.message}`)
         }
       }
     }
@@ -68,12 +69,12 @@ async function scan(source: RedisSource, loader: KeyLoader, rules: LoadRules): P
 async function snapshotOf(replica: Replica, report: ImportReport): Promise<RdbFile | undefined> {
   try {
     await replica.begin(undefined)
-    return await report.during('receiving', () =>
+    return await report.withProgress('receiving', () =>
       replica.snapshot((done, total) => report.rules.onProgress(done, total, 0)),
     )
   } catch (error) {
-    if (!(error instanceof NoReplication)) throw error
-    report.say(`${replica.source.name} refuses PSYNC (${error.message}), so its ${scanWarning}`)
+    if (!(error instanceof PsyncRefusedError)) throw error
+    report.print(`${replica.source.name} refuses PSYNC (${error.message}), so its ${scanWarning}`)
     return undefined
   } finally {
     replica.stop()
@@ -81,27 +82,27 @@ async function snapshotOf(replica: Replica, report: ImportReport): Promise<RdbFi
 }
 
 /** `node`: none for a dry run. */
-async function copy(
+async function copyKeys(
   sources: readonly RedisSource[],
   node: RedisConnection | undefined,
   report: ImportReport,
-  attempts: Attempts,
+  retrier: Retrier,
 ): Promise<LoadCounts> {
   const slotsNow = async () => `${await Promise.all(sources.map((source) => source.slots()))}`
   const slots = await slotsNow()
   const files: (RdbFile | undefined)[] = []
-  for (const source of sources) files.push(await snapshotOf(attempts.keep(new Replica(source)), report))
+  for (const source of sources) files.push(await snapshotOf(retrier.track(new Replica(source)), report))
   const pass = async (verb: string, target: RedisConnection | undefined, rules: LoadRules, scans: boolean) => {
     const loader = new KeyLoader(target, rules)
     for (const [i, file] of files.entries())
-      if (file !== undefined) await report.during(verb, () => loader.loadFile(file))
-      else if (scans) await report.during('scanning', () => scan(sources[i]!, loader, rules))
+      if (file !== undefined) await report.withProgress(verb, () => loader.loadFile(file))
+      else if (scans) await report.withProgress('scanning', () => scan(sources[i]!, loader, rules))
     return loader.counts
   }
   const check = () => pass('checking', undefined, report.rules, node === undefined)
   const checked = await check().catch((error: unknown) => {
-    if (!(error instanceof NewerFile && report.goesOn)) throw error
-    report.beginAgain(`the snapshot has a type that this release does not know, so the ${scanWarning}`)
+    if (!(error instanceof NewerFileError && report.continuesOnError)) throw error
+    report.restart(`the snapshot has a type that this release does not know, so the ${scanWarning}`)
     files.fill(undefined)
     return check()
   })
@@ -119,21 +120,21 @@ export async function importFrom(
   const { config } = context
   const follows = (config.boolean('follow') || config.boolean('finish')) && !config.boolean('dry-run')
   const report = new ImportReport(context, valueBytesMax, follows)
-  const attempts = new Attempts((message) => report.say(message))
-  const openNode = (extraMs = 0) => attempts.keep(new RedisLink(config, client, extraMs))
+  const retrier = new Retrier((message) => report.print(message))
+  const openNode = (extraMs = 0) => retrier.track(new RedisLink(config, client, extraMs))
   const openSources = async () =>
-    (await RedisSource.all(config.text('from'), config)).map((source) => attempts.keep(source))
-  if (follows) return new FollowRun({ config, report, attempts, openNode, openSources }).run()
-  const counts = await attempts.run(async () => {
+    (await RedisSource.all(config.text('from'), config)).map((source) => retrier.track(source))
+  if (follows) return new FollowRun({ config, report, retrier, openNode, openSources }).run()
+  const counts = await retrier.run(async () => {
     const sources = await openSources()
-    if (report.isDry) {
+    if (report.isDryRun) {
       await checkCommands(sources, report)
-      return copy(sources, undefined, report, attempts)
+      return copyKeys(sources, undefined, report, retrier)
     }
     const node = openNode()
     await node.call('SELECT', '0')
-    attempts.noteContact()
-    return copy(sources, node, report, attempts)
+    retrier.markConnected()
+    return copyKeys(sources, node, report, retrier)
   })
   return report.end(counts)
 }

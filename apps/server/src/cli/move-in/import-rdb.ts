@@ -40,11 +40,11 @@ export async function importRdb(
   const node = new RedisLink(context.config, client)
   try {
     const checker = new KeyLoader(undefined, report.rules)
-    await report.during('checking', () => checker.loadFile(file))
-    if (report.isDry) return report.end(checker.counts)
+    await report.withProgress('checking', () => checker.loadFile(file))
+    if (report.isDryRun) return report.end(checker.counts)
     const loader = new KeyLoader(node, report.rulesAfterCheck)
     await report
-      .during('importing', () => loader.loadFile(file))
+      .withProgress('importing', () => loader.loadFile(file))
       .catch((error: Error) => {
         const advice = 'Some keys may be stored, one of them in part: run the same command again'
         throw new CliError(error instanceof CliError ? error.exitCode : exitCode.failed, `${error.message}\n${advice}`)

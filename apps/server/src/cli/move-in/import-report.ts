@@ -9,13 +9,13 @@ const warningsMax = 100
 
 /** What an import from Redis tells its user. */
 export class ImportReport {
-  readonly isDry: boolean
+  readonly isDryRun: boolean
   /** What does not fit stops nothing. */
-  readonly goesOn: boolean
+  readonly continuesOnError: boolean
   readonly rules: LoadRules
   /** For a file that was read before: what does not fit has been told. */
   readonly rulesAfterCheck: LoadRules
-  #unfit = 0
+  #incompatibleCount = 0
   readonly #warnings = new Set<string>()
   #progress: Progress | undefined
   readonly #context: CommandContext
@@ -23,17 +23,17 @@ export class ImportReport {
 
   constructor(context: CommandContext, valueBytesMax: number, holdsExpiry: boolean) {
     this.#context = context
-    this.isDry = context.config.boolean('dry-run')
-    this.goesOn = this.isDry || context.config.boolean('skip')
+    this.isDryRun = context.config.boolean('dry-run')
+    this.continuesOnError = this.isDryRun || context.config.boolean('skip')
     this.rules = {
       valueBytesMax,
       holdsExpiry,
-      onUnfit: (message, isDamaged) => this.#noteUnfit(message, isDamaged),
-      onRefused: (message) => this.#noteUnfit(message),
+      onIncompatible: (message, isDamaged) => this.#handleIncompatible(message, isDamaged),
+      onRefused: (message) => this.#handleIncompatible(message),
       onWarning: (message) => this.#warn(message),
       onProgress: (done, total, keys) => this.#progress?.update(done, total, keys),
     }
-    this.rulesAfterCheck = { ...this.rules, onUnfit() {} }
+    this.rulesAfterCheck = { ...this.rules, onIncompatible() {} }
     if (context.config.resolved.get('format')?.source === 'flag' && context.config.text('format') !== 'rdb')
       throw new CliError(exitCode.usage, 'this is data of Redis: leave out --format')
     for (const flag of ['key', 'key-prefix'] as const)
@@ -42,52 +42,54 @@ export class ImportReport {
   }
 
   /** On a terminal, the line takes the place of the bar. */
-  say(message: string): void {
+  print(message: string): void {
     const { err } = this.#context
     err.write(`${err.isTTY === true ? '\r\x1b[K' : ''}${printable(message)}\n`)
   }
 
   /** Shows the progress of the work. */
-  async during<T>(verb: string, work: () => Promise<T>): Promise<T> {
+  async withProgress<T>(verb: string, work: () => Promise<T>): Promise<T> {
     const { err, config } = this.#context
     this.#progress = await createProgress(verb, err, config.boolean('progress'), () => performance.now())
     return work().finally(() => this.#progress?.stop())
   }
 
   /** What does not fit will be found again. */
-  beginAgain(reason: string): void {
-    this.say(reason)
-    this.#unfit = 0
+  restart(reason: string): void {
+    this.print(reason)
+    this.#incompatibleCount = 0
   }
 
   #warn(message: string): void {
     if (this.#warnings.size > warningsMax || this.#warnings.has(message)) return
-    this.say(`warning: ${this.#warnings.add(message).size > warningsMax ? 'further warnings are not shown' : message}`)
+    this.print(
+      `warning: ${this.#warnings.add(message).size > warningsMax ? 'further warnings are not shown' : message}`,
+    )
   }
 
-  #noteUnfit(message: string, isDamaged = false): void {
-    if (!this.goesOn)
+  #handleIncompatible(message: string, isDamaged = false): void {
+    if (!this.continuesOnError)
       throw new CliError(
         isDamaged ? exitCode.corruption : exitCode.failed,
         `cannot keep ${printable(message)}\n--dry-run lists all that does not fit, and --skip leaves it out`,
       )
-    this.#unfit++
-    this.say(`${this.isDry ? 'does not fit' : 'left out'}: ${message}`)
+    this.#incompatibleCount++
+    this.print(`${this.isDryRun ? 'does not fit' : 'left out'}: ${message}`)
   }
 
   /** `commands`: those that were applied after the snapshot. */
   end({ keys, expired, types }: LoadCounts, commands?: number): ExitCode {
     const { config, out } = this.#context
-    const [seconds, unfit] = [(performance.now() - this.#startMs) / 1000, this.#unfit]
+    const [seconds, unfit] = [(performance.now() - this.#startMs) / 1000, this.#incompatibleCount]
     const byType = Object.entries(types).map(([type, count]) => `${countText(count)} ${type}`)
     const parts = [
-      `${this.isDry ? 'would import' : 'imported'} ${countOf(keys, 'key')}${keys > 0 ? ` (${byType.sort().join(', ')})` : ''}`,
+      `${this.isDryRun ? 'would import' : 'imported'} ${countOf(keys, 'key')}${keys > 0 ? ` (${byType.sort().join(', ')})` : ''}`,
       ...(commands === undefined ? [] : [`applied ${countOf(commands, 'command')}`]),
       ...(expired > 0 ? [`${countText(expired)} had expired`] : []),
-      ...(unfit > 0 ? [`${countText(unfit)} ${this.isDry ? 'would not fit' : 'left out'}`] : []),
+      ...(unfit > 0 ? [`${countText(unfit)} ${this.isDryRun ? 'would not fit' : 'left out'}`] : []),
     ]
-    const outcome = { keys, types, expired, unfit, commands, seconds, dryRun: this.isDry }
+    const outcome = { keys, types, expired, unfit, commands, seconds, dryRun: this.isDryRun }
     out.write(config.text('output') === 'table' ? `${parts.join('; ')}\n` : `${JSON.stringify(outcome)}\n`)
-    return this.isDry && unfit > 0 ? exitCode.failed : exitCode.ok
+    return this.isDryRun && unfit > 0 ? exitCode.failed : exitCode.ok
   }
 }

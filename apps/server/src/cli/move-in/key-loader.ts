@@ -8,16 +8,16 @@ import type { TypeName } from '../../rdb/value-reader.js'
 import { expiresAtMax } from '../../redis/commands/expire-time.js'
 import { CliError, exitCode } from '../exit-code.js'
 import { type RedisConnection, RedisError } from '../files/redis-connection.js'
-import { heldMs } from './held-expiry.js'
+import { holdOffsetMs } from './held-expiry.js'
 import { keyLabel } from './key-scan.js'
-import { isPlaceKey } from './stream-place.js'
+import { isPositionKey } from './replication-position.js'
 
 export interface LoadRules {
   readonly valueBytesMax: number
-  /** See `heldMs`. */
+  /** See `holdOffsetMs`. */
   readonly holdsExpiry: boolean
   /** Hears of what cannot be kept. It may throw. */
-  onUnfit(message: string, isDamaged?: boolean): void
+  onIncompatible(message: string, isDamaged?: boolean): void
   /** The same for a key that the node refuses, which no check finds before. */
   onRefused(message: string): void
   /** Hears of a key that is kept with a difference. */
@@ -37,7 +37,7 @@ export interface RdbFile extends RdbSource {
 }
 
 /** The file is sound, but cannot be read to its end. */
-export class NewerFile extends CliError {}
+export class NewerFileError extends CliError {}
 
 const newerAdvice =
   'The file is not damaged, but newer than this release. "caskade import --from URL --skip", without --follow, copies the other keys from a server that has loaded it'
@@ -81,21 +81,21 @@ export class KeyLoader {
     let [streamDatabase, isInKey] = [0, false]
     let current: RdbKey | undefined
     try {
-      for (const found of readRdb(input, this.#rules.valueBytesMax)) {
-        if ('problem' in found) this.#rules.onUnfit(found.problem)
-        else if ('streamDatabase' in found) streamDatabase = found.streamDatabase
+      for (const entry of readRdb(input, this.#rules.valueBytesMax)) {
+        if ('problem' in entry) this.#rules.onIncompatible(entry.problem)
+        else if ('streamDatabase' in entry) streamDatabase = entry.streamDatabase
         else {
-          current = found
+          current = entry
           isInKey = true
-          for (const _ of this.#write(found)) {
+          for (const _ of this.#write(entry)) {
             await this.#send()
             this.#rules.onProgress(input.offset, size, this.counts.keys)
           }
-          if (found.value.damage !== undefined) {
+          if (entry.value.damage !== undefined) {
             isKnownIntact ||= isIntact(file)
-            if (!isKnownIntact) throw new RdbError(found.value.damage)
+            if (!isKnownIntact) throw new RdbError(entry.value.damage)
           }
-          this.#tell(found)
+          this.#reportProblems(entry)
           isInKey = false
         }
       }
@@ -105,7 +105,7 @@ export class KeyLoader {
         current === undefined ? ', before the first key' : `, ${isInKey ? 'in' : 'after'} ${labelOf(current)}`
       const message = `${name} cannot be read at offset ${input.offset}${where}: ${error.message}`
       if (error instanceof UnknownTypeError && isIntact(file))
-        throw new NewerFile(exitCode.failed, `${message}\n${newerAdvice}`)
+        throw new NewerFileError(exitCode.failed, `${message}\n${newerAdvice}`)
       throw new CliError(exitCode.corruption, message)
     }
     await this.finish()
@@ -114,18 +114,18 @@ export class KeyLoader {
 
   async load(key: RdbKey): Promise<void> {
     for (const _ of this.#write(key)) await this.#send()
-    this.#tell(key)
+    this.#reportProblems(key)
   }
 
   #hasExpired({ expiresAt }: RdbKey): boolean {
     return !this.#rules.holdsExpiry && expiresAt !== undefined && expiresAt <= Date.now()
   }
 
-  #tell(found: RdbKey): void {
-    const { problem, damage, warnings } = found.value
-    if (this.#hasExpired(found)) return
-    if (problem !== undefined) this.#rules.onUnfit(`${labelOf(found)}: ${problem}`, damage !== undefined)
-    else for (const warning of warnings) this.#rules.onWarning(`${labelOf(found)}: ${warning}`)
+  #reportProblems(entry: RdbKey): void {
+    const { problem, damage, warnings } = entry.value
+    if (this.#hasExpired(entry)) return
+    if (problem !== undefined) this.#rules.onIncompatible(`${labelOf(entry)}: ${problem}`, damage !== undefined)
+    else for (const warning of warnings) this.#rules.onWarning(`${labelOf(entry)}: ${warning}`)
   }
 
   #count(typeName: TypeName, change: number): void {
@@ -134,44 +134,44 @@ export class KeyLoader {
   }
 
   /** Yields when the batch is full. */
-  *#write(found: RdbKey): Generator<undefined, undefined> {
-    const { database, expiresAt, value } = found
+  *#write(entry: RdbKey): Generator<undefined, undefined> {
+    const { database, expiresAt, value } = entry
     const { key, typeName } = value
     const { holdsExpiry } = this.#rules
     value.problem ??=
       database < databaseCount ? keyProblem(database, key, 0, key.length) : `there are only ${databaseCount} databases`
-    if (expiresAt !== undefined && expiresAt > expiresAtMax - (holdsExpiry ? heldMs : 0))
+    if (expiresAt !== undefined && expiresAt > expiresAtMax - (holdsExpiry ? holdOffsetMs : 0))
       value.problem ??= 'it expires in more than 140,000 years'
-    if (holdsExpiry && isPlaceKey(database, key)) value.problem ??= 'the import needs this name'
-    const hasExpired = this.#hasExpired(found)
-    const expiry = expiresAt === undefined ? undefined : `${Math.max(0, expiresAt) + (holdsExpiry ? heldMs : 0)}`
+    if (holdsExpiry && isPositionKey(database, key)) value.problem ??= 'the import needs this name'
+    const hasExpired = this.#hasExpired(entry)
+    const expiry = expiresAt === undefined ? undefined : `${Math.max(0, expiresAt) + (holdsExpiry ? holdOffsetMs : 0)}`
     let hasWritten = false
     for (const command of value.commands()) {
       if (++this.#read % batchCommands === 0) yield
       if (hasExpired || this.#node === undefined) continue
-      if (!hasWritten && typeName !== 'string') this.#add(found, ['DEL', key])
+      if (!hasWritten && typeName !== 'string') this.#add(entry, ['DEL', key])
       hasWritten = true
       if (typeName === 'string' && expiry !== undefined) command.push('PXAT', expiry)
-      this.#add(found, command)
+      this.#add(entry, command)
       if (this.#bytes >= batchBytes) yield
     }
     if (hasExpired) this.counts.expired++
     else if (value.problem !== undefined) {
-      if (hasWritten) this.#add(found, ['DEL', key])
+      if (hasWritten) this.#add(entry, ['DEL', key])
     } else {
-      if (hasWritten && typeName !== 'string' && expiry !== undefined) this.#add(found, ['PEXPIREAT', key, expiry])
+      if (hasWritten && typeName !== 'string' && expiry !== undefined) this.#add(entry, ['PEXPIREAT', key, expiry])
       this.#count(typeName, 1)
     }
   }
 
-  #add(found: RdbKey, command: Argument[]): void {
-    if (found.database !== this.#database) {
-      this.#database = found.database
-      this.#add(found, ['SELECT', `${found.database}`])
+  #add(entry: RdbKey, command: Argument[]): void {
+    if (entry.database !== this.#database) {
+      this.#database = entry.database
+      this.#add(entry, ['SELECT', `${entry.database}`])
     }
     this.#batch.push(command)
-    this.#keys.push(found)
-    for (const word of command) this.#bytes += word.length
+    this.#keys.push(entry)
+    for (const arg of command) this.#bytes += arg.length
   }
 
   /** The next batch is read while the node works on this one. */
@@ -183,15 +183,15 @@ export class KeyLoader {
     this.#keys = []
     this.#bytes = 0
     await this.#sent
-    this.#sent = this.#node!.answers(batch).then((answers) => {
-      for (const [at, answer] of answers.entries()) {
-        const found = keys[at]!
-        if (!(answer instanceof RedisError) || found === this.#lastRefused) continue
-        if (!isRefusal(answer) || batch[at]![0] === 'SELECT')
-          throw new RedisError(`${answer.message} (for ${labelOf(found)})`)
-        this.#rules.onRefused(`${labelOf(found)}: the node answers ${answer.message}`)
-        this.#lastRefused = found
-        const { database, value } = found
+    this.#sent = this.#node!.tryPipeline(batch).then((replies) => {
+      for (const [at, reply] of replies.entries()) {
+        const entry = keys[at]!
+        if (!(reply instanceof RedisError) || entry === this.#lastRefused) continue
+        if (!isRefusal(reply) || batch[at]![0] === 'SELECT')
+          throw new RedisError(`${reply.message} (for ${labelOf(entry)})`)
+        this.#rules.onRefused(`${labelOf(entry)}: the node answers ${reply.message}`)
+        this.#lastRefused = entry
+        const { database, value } = entry
         if (value.problem === undefined)
           this.#refused.push({ database, key: Buffer.from(value.key), typeName: value.typeName })
       }

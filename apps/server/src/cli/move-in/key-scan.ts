@@ -24,9 +24,9 @@ export async function* scanPages(
 ): AsyncGenerator<Buffer[], undefined> {
   let cursor = '0'
   do {
-    const [next, found] = (await link.call(...start, cursor, 'COUNT', '200', ...options)) as [Buffer, Buffer[]]
+    const [next, items] = (await link.call(...start, cursor, 'COUNT', '200', ...options)) as [Buffer, Buffer[]]
     cursor = next.toString()
-    if (found.length > 0) yield found
+    if (items.length > 0) yield items
   } while (cursor !== '0')
 }
 
@@ -35,7 +35,7 @@ export async function* scanKeys(
   link: RedisConnection,
   prefix?: string,
 ): AsyncGenerator<{ database: number; keys: Buffer[] }, undefined> {
-  const [info] = await link.answers([['INFO', 'keyspace']])
+  const [info] = await link.tryPipeline([['INFO', 'keyspace']])
   const used = Array.from(`${info}`.matchAll(/^db(\d+):/gm), ([, number]) => Number(number))
   const options = prefix === undefined ? [] : ['MATCH', `${prefix.replace(/[\\*?[]/g, '\\$&')}*`]
   for (const database of new Set([...Array(databaseCount).keys(), ...used])) {
@@ -47,11 +47,11 @@ export async function* scanKeys(
 
 /** A cluster of Redis has only database 0. */
 export const canSelect = async (link: RedisConnection, database: number): Promise<boolean> =>
-  !((await link.answers([['SELECT', `${database}`]]))[0] instanceof RedisError) || database === 0
+  !((await link.tryPipeline([['SELECT', `${database}`]]))[0] instanceof RedisError) || database === 0
 
 /** As PEXPIRETIME answers, which Redis has since 7.0: -1 is never, and -2 no such key. */
 export async function expiryTimes(link: RedisConnection, keys: readonly Buffer[]): Promise<number[]> {
-  const times = await link.answers(keys.map((key) => ['PEXPIRETIME', key]))
+  const times = await link.tryPipeline(keys.map((key) => ['PEXPIRETIME', key]))
   if (times.every((time) => typeof time === 'number')) return times
   const left = (await link.pipeline(keys.map((key) => ['PTTL', key]))) as number[]
   return left.map((ms) => (ms < 0 ? ms : Date.now() + ms))

@@ -79,8 +79,8 @@ test('any version is read, and an unknown type is not called damage', async () =
   })
   await load('VALKEY081\0\x01b\x012')
   const restore = (value: string) => ['RESTORE', 'c', '0', withChecksum(`${value}\x14\0`), 'REPLACE']
-  const answers = await link.answers([`${metadata}\0\x013`, '\x63?', '\x1c\0\0'].map(restore))
-  expect(`${answers}`).toMatch(/^OK,.*cannot be kept: its type 99 is unknown,.*cannot be kept: it is an array$/)
+  const replies = await link.tryPipeline([`${metadata}\0\x013`, '\x63?', '\x1c\0\0'].map(restore))
+  expect(`${replies}`).toMatch(/^OK,.*cannot be kept: its type 99 is unknown,.*cannot be kept: it is an array$/)
   expect(`${await link.call('MGET', 'a', 'b', 'c')}`).toBe('1,2,3')
 })
 

@@ -8,9 +8,9 @@ import { follow } from '../../testing/following-import.js'
 import { contentOf, RandomWrites, redis8, startSource, TestLink, valkey } from '../../testing/redis-data.js'
 import { deployments } from '../../testing/test-node.js'
 
-async function following(program: string, place = 0, ...flags: string[]) {
+async function following(program: string, deployment = 0, ...flags: string[]) {
   const source = await startSource({ 'stream-node-max-entries': 3 }, program)
-  const node = await nodeWithCommands(deployments[place]!.testNode)
+  const node = await nodeWithCommands(deployments[deployment]!.testNode)
   const run = follow(source.url, node.url, ...flags)
   await run.waitForOutput('in step with the source')
   const end = async () => {
@@ -24,7 +24,7 @@ async function following(program: string, place = 0, ...flags: string[]) {
 /** Each line has a key of its own in place of `#`, so that no later write hides a wrong one. */
 const commandsOf = (lines: string[]) => lines.flatMap((line, i) => line.replaceAll('#', `key${i}`).split('; '))
 
-const ofBoth = [
+const commonWrites = [
   'SET # ex; SET # 2 IFEQ ex PXAT 4000000000000; SET # 3 IFEQ 2 GET KEEPTTL; SET # 4 IFEQ 2',
   'MSETEX 2 # 1 #b 2; MSETEX 2 # ex #b 4 XX EX 90000; MSETEX 1 # 5 KEEPTTL; MSETEX 2 # 6 #c 7 NX',
   'MULTI; MSETEX 2 # 1 #b 2 EXAT 4000000000 NX; INCR #; MSETEX 1 #b 3; EXEC',
@@ -32,7 +32,7 @@ const ofBoth = [
   'HSETEX # FIELDS 4 a 1 b 2 c 3 1 4; HGETDEL # FIELDS 1 a; HGETEX # PXAT 1 FIELDS 1 b; HEXPIRE # 0 FIELDS 1 c',
 ]
 
-const ofRedis = [
+const redisOnlyWrites = [
   'SET # 1 IFNE 2; SET # 2 IFDNE 0000000000000000 EX 90000; SET #b 1; DELEX #b; SET #c 1; DELEX #c IFEQ 1',
   'INCREX # BYINT 5 UBOUND 3 SATURATE EX 90000; INCREX # BYFLOAT 0.5',
   'HSETEX # FIELDS 1 a 1 FNX',
@@ -91,17 +91,17 @@ async function comparable(port: number): Promise<unknown> {
 
 test.skipIf(!valkey.isInstalled)('the new writes of Valkey are applied', async () => {
   const { link, redis, node, end } = await following(valkey.program)
-  await link.run(...commandsOf([...ofBoth, 'SET # 1; DELIFEQ # 1', 'HSETEX # NX FIELDS 1 a 1']))
+  await link.run(...commandsOf([...commonWrites, 'SET # 1; DELIFEQ # 1', 'HSETEX # NX FIELDS 1 a 1']))
   await end()
   expect(await contentOf(node.respPort)).toEqual(await contentOf(redis.port))
 })
 
 describe.skipIf(!redis8.isInstalled)('from Redis 8', () => {
-  test.for([0, 1])('its new writes are applied, alone and in a cluster: %i', async (place) => {
-    const { link, redis, node, url, end } = await following(redis8.program, place)
-    const random = new SeededRandom(place)
-    const streams = Array.from({ length: rounds(600, place === 0 ? 200 : 30) }, () => streamLine(random))
-    await link.run('SELECT 2', ...commandsOf([...ofBoth, ...ofRedis, ...streams]))
+  test.for([0, 1])('its new writes are applied, alone and in a cluster: %i', async (deployment) => {
+    const { link, redis, node, url, end } = await following(redis8.program, deployment)
+    const random = new SeededRandom(deployment)
+    const streams = Array.from({ length: rounds(600, deployment === 0 ? 200 : 30) }, () => streamLine(random))
+    await link.run('SELECT 2', ...commandsOf([...commonWrites, ...redisOnlyWrites, ...streams]))
     const err = await end()
     for (const text of [keyWarning.producers, keyWarning.released]) expect(err).toContain(`in database 2: ${text}`)
     expect(await comparable(node.respPort)).toEqual(await comparable(redis.port))
@@ -110,7 +110,7 @@ describe.skipIf(!redis8.isInstalled)('from Redis 8', () => {
 
   test('old commands arrive in the form in which it sends them, and by snapshot and scan', async () => {
     const { link, redis, node, url, end } = await following(redis8.program)
-    await link.answers(new RandomWrites(8).next(rounds(20_000, 3000)))
+    await link.tryPipeline(new RandomWrites(8).next(rounds(20_000, 3000)))
     await end()
     expect(await contentOf(node.respPort, { isExact: false })).toEqual(await contentOf(redis.port, { isExact: false }))
     for (const right of ['+psync', '-psync']) {
@@ -173,8 +173,8 @@ describe.skipIf(!redis8.isInstalled)('from Redis 8', () => {
     }).listen(0, '127.0.0.1')
     onTestFinished(() => void later.close())
     await once(later, 'listening')
-    const words = ['import', '--from', `redis://127.0.0.1:${(later.address() as AddressInfo).port}`]
-    expect(await caskade(...words)).toMatchObject({ code: 1, err: expect.stringContaining('its type 99 is unknown') })
-    expect(await caskade(...words, '--skip')).toMatchObject({ code: 0, out: 'imported 1 key (1 string); 1 left out\n' })
+    const args = ['import', '--from', `redis://127.0.0.1:${(later.address() as AddressInfo).port}`]
+    expect(await caskade(...args)).toMatchObject({ code: 1, err: expect.stringContaining('its type 99 is unknown') })
+    expect(await caskade(...args, '--skip')).toMatchObject({ code: 0, out: 'imported 1 key (1 string); 1 left out\n' })
   })
 })

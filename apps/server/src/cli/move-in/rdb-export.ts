@@ -18,36 +18,48 @@ import {
 } from '../../rdb/rdb-writer.js'
 import { idOf } from '../../redis/commands/collections/stream-codec.js'
 import { CliError, exitCode } from '../exit-code.js'
-import { type Answer, type RedisConnection, RedisError } from '../files/redis-connection.js'
+import { type RedisConnection, RedisError, type RedisReply } from '../files/redis-connection.js'
 import { realExpiry } from './held-expiry.js'
 import { keyLabel, scanKeys } from './key-scan.js'
-import { isFollowing, isPlaceKey } from './stream-place.js'
-import { entryPages, factsIn, listPages, memberPages, pendingPages, scoreIn, sizeCommands } from './value-pages.js'
+import { isFollowing, isPositionKey } from './replication-position.js'
+import {
+  entryPages,
+  listPages,
+  memberPages,
+  parseInfoMap,
+  parseScore,
+  pendingPages,
+  sizeCommands,
+} from './value-pages.js'
 
 /** A collection with more members is read in parts. */
 const dumpedMembersMax = 1000
 /** So many values are asked for at once. */
-const keysAtOnce = 50
+const keysPerBatch = 50
 const dumpFooterBytes = 10
 const chunkBytes = 256 << 10
 
-type Parts = AsyncGenerator<Buffer, undefined>
+type ByteStream = AsyncGenerator<Buffer, undefined>
 
-const idIn = (answer: Answer | undefined): StreamId => idOf(`${answer}`)
+const idIn = (reply: RedisReply | undefined): StreamId => idOf(`${reply}`)
 
-class Changed extends Error {}
+class KeyChangedError extends Error {}
 
 /** The file has the count before the items, so it must still be right after them. */
-async function* counted<Item>(count: unknown, pages: AsyncIterable<Item[]>, encode: (page: Item[]) => Buffer[]): Parts {
-  let found = 0
+async function* counted<Item>(
+  count: unknown,
+  pages: AsyncIterable<Item[]>,
+  encode: (page: Item[]) => Buffer[],
+): ByteStream {
+  let seen = 0
   for await (const page of pages) {
-    found += page.length
+    seen += page.length
     yield Buffer.concat(encode(page))
   }
-  if (found !== count) throw new Changed()
+  if (seen !== count) throw new KeyChangedError()
 }
 
-async function* groupParts(node: RedisConnection, key: Buffer, group: Record<string, Answer>): Parts {
+async function* groupParts(node: RedisConnection, key: Buffer, group: Record<string, RedisReply>): ByteStream {
   const [name, count] = [group.name as Buffer, group.pending as number]
   yield encodeGroup(
     name,
@@ -56,45 +68,52 @@ async function* groupParts(node: RedisConnection, key: Buffer, group: Record<str
     count,
   )
   // Redis refuses a file in which the consumers have other entries than their group.
-  let [ofGroup, ofConsumers] = [0n, 0n]
+  let [groupIdSum, consumerIdSum] = [0n, 0n]
   yield* counted(count, pendingPages(node, key, name), (page) =>
     page.map(([id, , idleMs, deliveries]) => {
-      ofGroup += idIn(id)
+      groupIdSum += idIn(id)
       return encodePending(idIn(id), Date.now() - idleMs, deliveries)
     }),
   )
-  const consumers = ((await node.call('XINFO', 'CONSUMERS', key, name)) as Answer[]).map(factsIn)
+  const consumers = ((await node.call('XINFO', 'CONSUMERS', key, name)) as RedisReply[]).map(parseInfoMap)
   yield encodeLength(consumers.length)
   for (const consumer of consumers) {
     yield encodeConsumer(consumer.name as Buffer, Date.now() - (consumer.idle as number), consumer.pending as number)
     yield* counted(consumer.pending, pendingPages(node, key, name, consumer.name as Buffer), (page) =>
       page.map(([id]) => {
-        ofConsumers += idIn(id)
+        consumerIdSum += idIn(id)
         return encodeStreamId(idIn(id))
       }),
     )
   }
-  if (ofGroup !== ofConsumers) throw new Changed()
+  if (groupIdSum !== consumerIdSum) throw new KeyChangedError()
 }
 
-async function* streamParts(node: RedisConnection, key: Buffer, size: number): Parts {
+async function* streamParts(node: RedisConnection, key: Buffer, size: number): ByteStream {
   yield encodeLength(Math.ceil(size / streamNodeEntries))
   yield* counted(size, entryPages(node, key), (page) => [
     encodeStreamNode(page.map(([id, fields]) => ({ id: idIn(id), fields }))),
   ])
-  const facts = factsIn(await node.call('XINFO', 'STREAM', key))
-  const ids = ['last-generated-id', 'recorded-first-entry-id', 'max-deleted-entry-id'].map((name) => idIn(facts[name]))
-  const groups = ((await node.call('XINFO', 'GROUPS', key)) as Answer[]).map(factsIn)
-  yield encodeStreamMetadata(size, ids, facts['entries-added'] as number, groups.length)
+  const info = parseInfoMap(await node.call('XINFO', 'STREAM', key))
+  const ids = ['last-generated-id', 'recorded-first-entry-id', 'max-deleted-entry-id'].map((name) => idIn(info[name]))
+  const groups = ((await node.call('XINFO', 'GROUPS', key)) as RedisReply[]).map(parseInfoMap)
+  yield encodeStreamMetadata(size, ids, info['entries-added'] as number, groups.length)
   for (const group of groups) yield* groupParts(node, key, group)
 }
 
-async function* valueParts(node: RedisConnection, key: Buffer, type: keyof typeof sizeCommands, size: number): Parts {
+async function* valueParts(
+  node: RedisConnection,
+  key: Buffer,
+  type: keyof typeof sizeCommands,
+  size: number,
+): ByteStream {
   if (type === 'stream') return yield* streamParts(node, key, size)
   yield encodeLength(size)
   const pages = type === 'list' ? listPages(node, key) : memberPages(node, key, type)
   yield* counted(type === 'hash' || type === 'zset' ? 2 * size : size, pages, (page) =>
-    page.map((element, i) => (type === 'zset' && i % 2 === 1 ? encodeScore(scoreIn(element)) : encodeString(element))),
+    page.map((element, i) =>
+      type === 'zset' && i % 2 === 1 ? encodeScore(parseScore(element)) : encodeString(element),
+    ),
   )
 }
 
@@ -110,56 +129,56 @@ export class RdbExport {
     this.#prefix = prefix
   }
 
-  async *chunks(onChunk: () => void): Parts {
+  async *chunks(onChunk: () => void): ByteStream {
     const crc = new Crc64()
-    let [parts, taken] = [[] as Buffer[], 0]
-    const take = () => {
+    let [parts, flushedBytes] = [[] as Buffer[], 0]
+    const flush = () => {
       const chunk = Buffer.concat(parts)
       crc.update(chunk)
-      ;[parts, taken] = [[], this.bytes]
+      ;[parts, flushedBytes] = [[], this.bytes]
       onChunk()
       return chunk
     }
     for await (const part of this.#parts()) {
       parts.push(part)
       this.bytes += part.length
-      if (this.bytes - taken >= chunkBytes) yield take()
+      if (this.bytes - flushedBytes >= chunkBytes) yield flush()
     }
-    yield take()
+    yield flush()
     this.bytes += crc.bytes.length
     yield crc.bytes
   }
 
-  async *#parts(): Parts {
-    const isHeld = await isFollowing(this.#node)
+  async *#parts(): ByteStream {
+    const isExpiryHeld = await isFollowing(this.#node)
     yield fileStart
     let selected = -1
     for await (const { database, keys } of scanKeys(this.#node, this.#prefix)) {
       if (database !== selected) yield encodeDatabase(database)
       selected = database
-      const own = keys.filter((key) => !(isHeld && isPlaceKey(database, key)))
-      for (let at = 0; at < own.length; at += keysAtOnce)
-        yield* this.#keyParts(database, own.slice(at, at + keysAtOnce), isHeld)
+      const userKeys = keys.filter((key) => !(isExpiryHeld && isPositionKey(database, key)))
+      for (let at = 0; at < userKeys.length; at += keysPerBatch)
+        yield* this.#keyParts(database, userKeys.slice(at, at + keysPerBatch), isExpiryHeld)
     }
     yield fileEnd
   }
 
-  async *#keyParts(database: number, keys: readonly Buffer[], isHeld: boolean): Parts {
+  async *#keyParts(database: number, keys: readonly Buffer[], isExpiryHeld: boolean): ByteStream {
     const node = this.#node
     const types = (await node.pipeline(keys.map((key) => ['TYPE', key]))).map(String) as (keyof typeof sizeCommands)[]
     const sizes = (await node.pipeline(keys.map((key, i) => [sizeCommands[types[i]!] ?? 'EXISTS', key]))) as number[]
-    const answers = await node.answers(
+    const replies = await node.tryPipeline(
       keys.flatMap((key, i) => [
         [sizes[i]! > dumpedMembersMax ? 'EXISTS' : 'DUMP', key],
         ['PEXPIRETIME', key],
       ]),
     )
     for (const [i, key] of keys.entries()) {
-      const [type, dumped, time] = [types[i]!, answers[2 * i], answers[2 * i + 1]]
+      const [type, dumped, time] = [types[i]!, replies[2 * i], replies[2 * i + 1]]
       if (typeof time !== 'number') throw time
       if (dumped === null || time === -2) continue
       this.keys++
-      const expiresAt = isHeld ? realExpiry(time) : time
+      const expiresAt = isExpiryHeld ? realExpiry(time) : time
       if (Buffer.isBuffer(dumped)) {
         yield Buffer.concat([encodeKey(key, dumped[0]!, expiresAt), dumped.subarray(1, -dumpFooterBytes)])
         continue
@@ -170,7 +189,7 @@ export class RdbExport {
       try {
         yield* valueParts(node, key, type, sizes[i]!)
       } catch (error) {
-        if (!(error instanceof Changed)) throw error
+        if (!(error instanceof KeyChangedError)) throw error
         throw new CliError(
           exitCode.failed,
           `the key ${keyLabel(database, key)} has changed while it was read: stop its writers, and export again`,

@@ -78,7 +78,7 @@ describe.for(sourcePrograms)('$name', ({ name: server, program, isInstalled }) =
       const { redis, link, save, url } = await startSource(encodings[name], program)
       // Longer elements get a node of their own.
       if (name === 'plain') await link.run('DEBUG QUICKLIST-PACKED-THRESHOLD 1000')
-      await link.answers(new RandomWrites(name.length + server.length).next(rounds(20_000, 3000)))
+      await link.tryPipeline(new RandomWrites(name.length + server.length).next(rounds(20_000, 3000)))
       await addLargeCollections(link)
       const expected = await contentOf(redis.port)
       expect(Object.keys(expected).length).toBeGreaterThan(100)
@@ -113,7 +113,7 @@ describe.for(sourcePrograms)('$name', ({ name: server, program, isInstalled }) =
 
   test.skipIf(!isInstalled)('what it dumps is restored by a node, and the other way round', async () => {
     const { redis, link } = await startSource({ 'sanitize-dump-payload': 'yes' }, program)
-    await link.answers(new RandomWrites(5).next(2000).filter(([name]) => name !== 'SELECT'))
+    await link.tryPipeline(new RandomWrites(5).next(2000).filter(([name]) => name !== 'SELECT'))
     await addLargeCollections(link)
     const expected = await contentOf(redis.port)
     const { port } = (await testNode()).node.resp
@@ -164,7 +164,7 @@ test.skipIf(!hasRedis)('RESTORE has the replies and the events of Redis', async 
       ['RESTORE', ...line.split(' ').map((word) => (word === '?' ? payload! : word))],
       ['LRANGE', 'k', '0', '-1'],
     ])
-    const replies = await client.answers([...commands, ['DUMP', 'k'], ['PUBLISH', 'end', '']])
+    const replies = await client.tryPipeline([...commands, ['DUMP', 'k'], ['PUBLISH', 'end', '']])
     const events: string[] = []
     // Each PING takes the next message as its reply.
     while (!events.at(-1)?.includes(',end,')) events.push(`${await listener.call('PING')}`)

@@ -7,9 +7,9 @@ import { type Credentials, renewedCredentials } from '../../config/renewed-files
 import type { Config } from '../../config/resolve-config.js'
 import { tlsFailureOf } from '../../tls/failure-advice.js'
 import { CliError, ConnectionError, exitCode } from '../exit-code.js'
-import { type Answer, RedisConnection, RedisError } from '../files/redis-connection.js'
+import { RedisConnection, RedisError, type RedisReply } from '../files/redis-connection.js'
 import { authCommand, hostOf } from '../node-address.js'
-import { factsIn } from './value-pages.js'
+import { parseInfoMap } from './value-pages.js'
 
 interface Access {
   readonly user: string | undefined
@@ -82,8 +82,8 @@ export class RedisSource extends RedisConnection {
   async #hasCluster(): Promise<boolean> {
     const { cluster_enabled } = await this.info('cluster')
     if (cluster_enabled !== undefined) return cluster_enabled === '1'
-    const [hello] = await this.answers([['HELLO', '2']])
-    return Array.isArray(hello) && `${factsIn(hello).mode}` === 'cluster'
+    const [hello] = await this.tryPipeline([['HELLO', '2']])
+    return Array.isArray(hello) && `${parseInfoMap(hello).mode}` === 'cluster'
   }
 
   /** A word that changes with the slots of a master. A key that moves to another one could be missed, or deleted after it has arrived. */
@@ -112,26 +112,26 @@ export class RedisSource extends RedisConnection {
     })
   }
 
-  protected async begin(): Promise<void> {
-    const [answer] = await this.answers([this.auth ?? ['PING']])
-    this.#checkReady(answer!)
-    if (answer instanceof RedisError && !answer.message.startsWith('NOPERM'))
+  protected async handshake(): Promise<void> {
+    const [reply] = await this.tryPipeline([this.auth ?? ['PING']])
+    this.#checkReady(reply!)
+    if (reply instanceof RedisError && !reply.message.startsWith('NOPERM'))
       throw new CliError(
         exitCode.failed,
-        `${this.name} answers: ${answer.message}. A login goes into its URL, or into --from-password-file`,
+        `${this.name} answers: ${reply.message}. A login goes into its URL, or into --from-password-file`,
       )
   }
 
   /** The fields of a section of INFO. None if it is forbidden. */
   async info(section: string): Promise<Record<string, string>> {
-    const [answer] = await this.answers([['INFO', section]])
-    this.#checkReady(answer!)
-    return infoFields(answer!)
+    const [reply] = await this.tryPipeline([['INFO', section]])
+    this.#checkReady(reply!)
+    return infoFields(reply!)
   }
 
-  #checkReady(answer: Answer): void {
-    if (answer instanceof RedisError && isNotReady(answer.message))
-      throw new ConnectionError(`${this.name} answers: ${answer.message}`)
+  #checkReady(reply: RedisReply): void {
+    if (reply instanceof RedisError && isNotReady(reply.message))
+      throw new ConnectionError(`${this.name} answers: ${reply.message}`)
   }
 }
 
@@ -146,10 +146,10 @@ function decoded(text: string): string {
   }
 }
 
-const infoFields = (answer: Answer): Record<string, string> =>
+const infoFields = (reply: RedisReply): Record<string, string> =>
   Object.fromEntries(
     Array.from(
-      Buffer.isBuffer(answer) ? answer.toString().matchAll(/^([^#:\r\n]+):(.*)\r$/gm) : [],
+      Buffer.isBuffer(reply) ? reply.toString().matchAll(/^([^#:\r\n]+):(.*)\r$/gm) : [],
       ([, name, value]) => [name, value],
     ),
   )

@@ -3,24 +3,24 @@ import { encodeCommands } from '@caskade/client/internal'
 import { CliError, ConnectionError, exitCode } from '../exit-code.js'
 import type { RdbFile } from './key-loader.js'
 import { isNotReady, type RedisSource } from './redis-source.js'
+import type { ReplicationPosition } from './replication-position.js'
 import { Spool } from './spool.js'
-import type { StreamPlace } from './stream-place.js'
 
 /** The source does not allow PSYNC. The message is its answer. */
-export class NoReplication extends Error {}
+export class PsyncRefusedError extends Error {}
 
 /** Without a length, a snapshot ends with the same random bytes that its header has. */
-const markBytes = 40
+const eofMarkBytes = 40
 /** A master sends something every ten seconds. */
-const silenceMsMax = 60_000
+const idleTimeoutMs = 60_000
 const none = Buffer.alloc(0)
 
 /** A connection on which a master sends a snapshot and then all its writes. It is always read: a master closes one that falls behind. */
 export class Replica {
   /** Where the writes begin, and later how far they are done. The master is told that. */
-  place!: StreamPlace
+  position!: ReplicationPosition
   /** It sends a snapshot first. Otherwise it goes on where it was asked to. */
-  isFull = false
+  isFullResync = false
   readonly source: RedisSource
   readonly #socket: Socket
   readonly #snapshot = new Spool()
@@ -32,13 +32,13 @@ export class Replica {
   #unread: Buffer = none
   #failure: Error | undefined
   #wake: (() => void) | undefined
-  #acknowledging: NodeJS.Timeout | undefined
+  #ackTimer: NodeJS.Timeout | undefined
 
   constructor(source: RedisSource) {
     this.source = source
     const lost = (reason: string) =>
       this.#fail(new ConnectionError(`the connection to ${source.name} has ended: ${reason}`))
-    this.#socket = source.socket().setTimeout(silenceMsMax, () => lost('it is silent'))
+    this.#socket = source.socket().setTimeout(idleTimeoutMs, () => lost('it is silent'))
     this.#socket.on('error', ({ message }) => lost(message)).on('close', () => lost('it was closed'))
     this.#socket.on('data', (chunk: Buffer) => {
       try {
@@ -62,7 +62,7 @@ export class Replica {
   }
 
   /** Until something arrives, or this time is over. */
-  async wait(ms = silenceMsMax): Promise<void> {
+  async wait(ms = idleTimeoutMs): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure
     let timer: NodeJS.Timeout | undefined
     await new Promise<void>((resolve) => {
@@ -83,25 +83,25 @@ export class Replica {
     }
   }
 
-  #ask(...words: string[]): Promise<string> {
-    this.#socket.write(encodeCommands([words]))
+  #call(...argv: string[]): Promise<string> {
+    this.#socket.write(encodeCommands([argv]))
     return this.#line()
   }
 
   /** `after`: what is done already. */
-  async begin(after: StreamPlace | undefined): Promise<void> {
+  async begin(after: ReplicationPosition | undefined): Promise<void> {
     const { auth, name } = this.source
-    if (auth !== undefined) await this.#ask(...auth)
-    await this.#ask('REPLCONF', 'capa', 'eof', 'capa', 'psync2')
-    const answer = await this.#ask('PSYNC', after?.id ?? '?', `${after === undefined ? -1 : after.offset + 1}`)
-    const [word, id, offset] = answer.split(' ')
-    this.isFull = word === '+FULLRESYNC'
-    if (this.isFull) this.place = { id: id!, offset: Number(offset), database: 0 }
-    else if (word === '+CONTINUE' && after !== undefined) {
-      this.place = { ...after, id: id ?? after.id }
-      this.#keepWrites()
-    } else if (isNotReady(answer.slice(1))) throw new ConnectionError(`${name} answers: ${answer.slice(1)}`)
-    else throw new NoReplication(answer.slice(1))
+    if (auth !== undefined) await this.#call(...auth)
+    await this.#call('REPLCONF', 'capa', 'eof', 'capa', 'psync2')
+    const reply = await this.#call('PSYNC', after?.id ?? '?', `${after === undefined ? -1 : after.offset + 1}`)
+    const [status, id, offset] = reply.split(' ')
+    this.isFullResync = status === '+FULLRESYNC'
+    if (this.isFullResync) this.position = { id: id!, offset: Number(offset), database: 0 }
+    else if (status === '+CONTINUE' && after !== undefined) {
+      this.position = { ...after, id: id ?? after.id }
+      this.#spoolWrites()
+    } else if (isNotReady(reply.slice(1))) throw new ConnectionError(`${name} answers: ${reply.slice(1)}`)
+    else throw new PsyncRefusedError(reply.slice(1))
   }
 
   /** Call it at once after `begin`. */
@@ -115,12 +115,12 @@ export class Replica {
     let tail = none
     let isComplete = false
     this.#receive = (chunk) => {
-      const own = chunk.subarray(0, Math.min(chunk.length, length - snapshot.size))
-      snapshot.add(own)
-      tail = Buffer.concat([tail, own.subarray(-markBytes)]).subarray(-markBytes)
+      const snapshotPart = chunk.subarray(0, Math.min(chunk.length, length - snapshot.size))
+      snapshot.add(snapshotPart)
+      tail = Buffer.concat([tail, snapshotPart.subarray(-eofMarkBytes)]).subarray(-eofMarkBytes)
       isComplete = snapshot.size === length || mark?.equals(tail) === true
-      this.#unread = chunk.subarray(own.length)
-      if (isComplete) this.#keepWrites()
+      this.#unread = chunk.subarray(snapshotPart.length)
+      if (isComplete) this.#spoolWrites()
     }
     this.#receive(this.#unread)
     while (!isComplete) {
@@ -134,19 +134,19 @@ export class Replica {
     }
   }
 
-  #keepWrites(): void {
+  #spoolWrites(): void {
     this.#receive = (chunk) => this.#writes.add(chunk)
     this.#receive(this.#unread)
     this.#unread = none
-    const acknowledge = () => this.#socket.write(encodeCommands([['REPLCONF', 'ACK', `${this.place.offset}`]]))
+    const acknowledge = () => this.#socket.write(encodeCommands([['REPLCONF', 'ACK', `${this.position.offset}`]]))
     acknowledge()
-    this.#acknowledging = setInterval(acknowledge, 1000)
+    this.#ackTimer = setInterval(acknowledge, 1000)
   }
 
   /** The next command with its length in the stream. `undefined`: it has not arrived whole. */
-  nextCommand(): { words: Buffer[]; bytes: number } | undefined {
+  nextCommand(): { argv: Buffer[]; bytes: number } | undefined {
     for (;;) {
-      const command = commandIn(this.#unread)
+      const command = parseCommand(this.#unread)
       if (command !== undefined) {
         this.#unread = this.#unread.subarray(command.bytes)
         return command
@@ -159,7 +159,7 @@ export class Replica {
 
   /** Ends what waits for it. */
   stop(): void {
-    clearInterval(this.#acknowledging)
+    clearInterval(this.#ackTimer)
     this.#fail(new ConnectionError('the import has stopped'))
   }
 
@@ -171,7 +171,7 @@ export class Replica {
   }
 }
 
-function commandIn(bytes: Buffer): { words: Buffer[]; bytes: number } | undefined {
+function parseCommand(bytes: Buffer): { argv: Buffer[]; bytes: number } | undefined {
   let at = 0
   const header = (mark: string) => {
     const end = bytes.indexOf(10, at)
@@ -182,13 +182,13 @@ function commandIn(bytes: Buffer): { words: Buffer[]; bytes: number } | undefine
     at = end + 1
     return count
   }
-  const words: Buffer[] = []
+  const argv: Buffer[] = []
   const count = header('*')
-  while (count !== undefined && words.length < count) {
+  while (count !== undefined && argv.length < count) {
     const length = header('$')
     if (length === undefined || at + length + 2 > bytes.length) return undefined
-    words.push(bytes.subarray(at, at + length))
+    argv.push(bytes.subarray(at, at + length))
     at += length + 2
   }
-  return count === undefined ? undefined : { words, bytes: at }
+  return count === undefined ? undefined : { argv, bytes: at }
 }

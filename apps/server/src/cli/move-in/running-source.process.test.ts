@@ -13,14 +13,14 @@ import { deployments, temporaryDirectory } from '../../testing/test-node.js'
 vi.setConfig({ testTimeout: 180_000 })
 
 const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 20 })
-const ofReplicas = { isExact: false }
+const inexact = { isExact: false }
 
 /** Writes until it is stopped. */
 function startLoad(port: number) {
   const [link, writes] = [new TestLink(port), new RandomWrites(7)]
   let [isStopped, batches] = [false, 0]
   const running = (async () => {
-    for (; !isStopped; batches++) await link.answers(writes.next(20)).then(() => sleep(10))
+    for (; !isStopped; batches++) await link.tryPipeline(writes.next(20)).then(() => sleep(10))
   })()
   running.catch(() => {})
   return {
@@ -73,7 +73,7 @@ describe.for(ciCases(sourcePrograms, -1))('$name', ({ program, isInstalled }) =>
       await load.stop()
       await link.run('CLIENT PAUSE 600000 WRITE')
       expect(await run.stop()).toMatchObject({ code: 0, err: expect.stringContaining('the clients can move now') })
-      expect(await contentOf(node.respPort, ofReplicas)).toEqual(await contentOf(redis.port, ofReplicas))
+      expect(await contentOf(node.respPort, inexact)).toEqual(await contentOf(redis.port, inexact))
       expect(`${await link.call('INFO', 'stats')}`).toContain('sync_full:1\r')
     },
   )
@@ -105,7 +105,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     await load.some()
     await load.stop()
     expect((await run.stop()).code).toBe(0)
-    expect(await contentOf(node.respPort, ofReplicas)).toEqual(await contentOf(redis.port, ofReplicas))
+    expect(await contentOf(node.respPort, inexact)).toEqual(await contentOf(redis.port, inexact))
   })
 
   test('a key does not expire while its renewal is on the way, also from a replica; --finish ends an import without its source', async () => {
@@ -198,7 +198,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
       'tls-key-file': files.keyFile,
       'tls-ca-cert-file': files.caFile,
     })
-    await link.answers(new RandomWrites(3).next(1500))
+    await link.tryPipeline(new RandomWrites(3).next(1500))
     await link.run(
       'ACL SETUSER mover on >p@ss ~* +@read +@connection +info +psync +replconf',
       'ACL SETUSER reader on >secret ~* +@read +@connection',
@@ -217,7 +217,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
       expect((await caskade('compare', ...source)).code).toBe(0)
     }
     await new TestLink(respPort).run('FLUSHALL')
-    const failureOf = async (...words: string[]) => (await caskade('import', '--from', ...words)).err
+    const failureOf = async (...args: string[]) => (await caskade('import', '--from', ...args)).err
     expect(await failureOf(...reader, '--follow')).toContain('Give its user +psync and +replconf')
     expect(await failureOf(as('mover:hunter2'), ...tls)).toMatch(/^(?!.*hunter2).*WRONGPASS/s)
     expect(await failureOf(as('mover:p%40ss'))).toContain('name that with --from-ca-file')
@@ -238,7 +238,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     // Each master takes those of its slots.
     const write = () =>
       Promise.all(
-        [a, b].map(({ link }) => link.answers(Array.from({ length: 100 }, (_, i) => ['RPUSH', `list:${i}`, 'a']))),
+        [a, b].map(({ link }) => link.tryPipeline(Array.from({ length: 100 }, (_, i) => ['RPUSH', `list:${i}`, 'a']))),
       )
     const expected = async () =>
       Object.assign({}, ...(await Promise.all([a, b].map(({ redis }) => contentOf(redis.port, { databases: 1 })))))

@@ -15,7 +15,7 @@ export class Spool {
   #key = randomBytes(32)
   /** Of the file. */
   size = 0
-  #taken = 0
+  #readOffset = 0
 
   constructor() {
     const directory = mkdtempSync(join(tmpdir(), 'caskade-import-'))
@@ -44,14 +44,14 @@ export class Spool {
     this.size += bytes.length
   }
 
-  /** The next bytes, at least `wanted` if so many wait. Empty: none do. */
-  take(wanted = 0): Buffer {
-    const bytes = Buffer.allocUnsafe(Math.min(Math.max(wanted, chunkBytes), this.size - this.#taken))
-    const read = this.read(bytes, this.#taken)
-    this.#taken += read
-    if (this.#taken === this.size && read > 0) {
+  /** The next bytes, at least `bytesMin` if so many wait. Empty: none do. */
+  take(bytesMin = 0): Buffer {
+    const bytes = Buffer.allocUnsafe(Math.min(Math.max(bytesMin, chunkBytes), this.size - this.#readOffset))
+    const read = this.read(bytes, this.#readOffset)
+    this.#readOffset += read
+    if (this.#readOffset === this.size && read > 0) {
       ftruncateSync(this.#descriptor)
-      this.size = this.#taken = 0
+      this.size = this.#readOffset = 0
       // No position is used twice with one key.
       this.#key = randomBytes(32)
     }

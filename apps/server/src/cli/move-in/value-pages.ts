@@ -1,19 +1,19 @@
 import { sequenceMax } from '@caskade/engine'
 import type { Argument } from '../../rdb/rdb-format.js'
 import { streamNodeEntries } from '../../rdb/rdb-writer.js'
-import type { Answer, RedisConnection } from '../files/redis-connection.js'
+import type { RedisConnection, RedisReply } from '../files/redis-connection.js'
 import { scanPages } from './key-scan.js'
 
 /* Reads large collections in parts, with commands that Redis and Caskade both have. */
 
 export const sizeCommands = { list: 'LLEN', set: 'SCARD', zset: 'ZCARD', hash: 'HLEN', stream: 'XLEN' } as const
-const partMembers = streamNodeEntries
+const membersPerPage = streamNodeEntries
 
 type Entry = [id: Buffer, fields: Buffer[]]
 
 export async function* listPages(link: RedisConnection, key: Buffer): AsyncGenerator<Buffer[], undefined> {
-  for (let first = 0; ; first += partMembers) {
-    const elements = (await link.call('LRANGE', key, `${first}`, `${first + partMembers - 1}`)) as Buffer[]
+  for (let first = 0; ; first += membersPerPage) {
+    const elements = (await link.call('LRANGE', key, `${first}`, `${first + membersPerPage - 1}`)) as Buffer[]
     if (elements.length === 0) return
     yield elements
   }
@@ -29,12 +29,12 @@ export const memberPages = (
 /** Pages of `XRANGE` or `XPENDING`, whose items begin with an id. */
 async function* idPages<Item extends [Buffer, ...unknown[]]>(
   link: RedisConnection,
-  words: (first: string, count: string) => Argument[],
+  argsOf: (first: string, count: string) => Argument[],
 ): AsyncGenerator<Item[], undefined> {
   for (let first = '-'; ; ) {
-    const items = (await link.call(...words(first, `${partMembers}`))) as unknown as Item[]
+    const items = (await link.call(...argsOf(first, `${membersPerPage}`))) as unknown as Item[]
     if (items.length > 0) yield items
-    if (items.length < partMembers) return
+    if (items.length < membersPerPage) return
     // Redis 5 has no exclusive ranges.
     const [ms, sequence] = `${items.at(-1)![0]}`.split('-').map(BigInt) as [bigint, bigint]
     if (ms === sequenceMax && sequence === sequenceMax) return
@@ -56,7 +56,7 @@ export const pendingPages = (
   idPages(link, (first, count) => ['XPENDING', key, group, first, '+', count, ...consumer])
 
 /** A reply of XINFO. */
-export const factsIn = (answer: Answer): Record<string, Answer> =>
-  Object.fromEntries((answer as Answer[]).flatMap((name, i, all) => (i % 2 === 0 ? [[`${name}`, all[i + 1]!]] : [])))
+export const parseInfoMap = (reply: RedisReply): Record<string, RedisReply> =>
+  Object.fromEntries((reply as RedisReply[]).flatMap((name, i, all) => (i % 2 === 0 ? [[`${name}`, all[i + 1]!]] : [])))
 
-export const scoreIn = (text: Answer): number => Number(`${text}`.replace('inf', 'Infinity'))
+export const parseScore = (text: RedisReply): number => Number(`${text}`.replace('inf', 'Infinity'))

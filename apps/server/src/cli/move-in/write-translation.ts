@@ -8,27 +8,27 @@ import { bitopScript, countScript, deleteScript, releaseScript, trimScript } fro
  * and is refused by name.
  */
 
-export interface Step {
+export interface TranslatedCommand {
   /** Of its command. For a script, of the command that it stands for. */
   readonly name: string
-  readonly words: readonly Argument[]
+  readonly argv: readonly Argument[]
   /** Of a script. */
   readonly keys?: Buffer[]
 }
 
 interface Translation {
   /** After a break between two of them, all are applied again. That must do no harm. */
-  readonly steps: readonly Step[]
+  readonly steps: readonly TranslatedCommand[]
   /** Why it cannot be applied. */
   readonly problem?: string
   readonly warning?: string | undefined
 }
 
 /** `undefined`: it stays as it is. */
-type Rule = (words: Buffer[], name: string) => Translation | undefined
+type Rule = (argv: Buffer[], name: string) => Translation | undefined
 
 const command = (name: string, args: readonly Argument[]): Translation => ({
-  steps: [{ name, words: [name, ...args] }],
+  steps: [{ name, argv: [name, ...args] }],
 })
 
 function script(
@@ -40,27 +40,27 @@ function script(
 ): Translation {
   const all = [...keys, ...Array.from({ length: scratchCount }, (_, i) => `caskade:import:scratch:${i}`)]
   const counts = scratchCount > 0 ? [`${scratchCount}`] : []
-  return { steps: [{ name, keys, words: ['EVAL', source, `${all.length}`, ...all, ...counts, ...args] }] }
+  return { steps: [{ name, keys, argv: ['EVAL', source, `${all.length}`, ...all, ...counts, ...args] }] }
 }
 
 /** As the start and the end of a range, an id without its second part would mean many. */
-const wholeId = (id: Buffer): Argument => (id.includes('-') ? id : `${id}-0`)
+const fullId = (id: Buffer): Argument => (id.includes('-') ? id : `${id}-0`)
 
 /** For each option, how many words follow it. A function gets the first of them. */
 type Syntax = Readonly<Record<string, number | ((next: string) => number)>>
 
 /** The options from `start` on, each with all its words, and the words from the first on that is no option. */
-function optionsIn(words: Buffer[], start: number, syntax: Syntax) {
+function parseOptions(argv: Buffer[], start: number, syntax: Syntax) {
   const options = new Map<string, Buffer[]>()
   let at = start
-  for (let name = lower(words[at]); Object.hasOwn(syntax, name); name = lower(words[at])) {
+  for (let name = lower(argv[at]); Object.hasOwn(syntax, name); name = lower(argv[at])) {
     const count = syntax[name]!
-    const end = at + 1 + (typeof count === 'number' ? count : count(lower(words[at + 1])))
-    options.set(name, words.slice(at, end))
+    const end = at + 1 + (typeof count === 'number' ? count : count(lower(argv[at + 1])))
+    options.set(name, argv.slice(at, end))
     at = end
   }
   const pick = (some: Syntax): Buffer[] => Object.keys(some).flatMap((name) => options.get(name) ?? [])
-  return { options, pick, rest: words.slice(at) }
+  return { options, pick, rest: argv.slice(at) }
 }
 
 const counted = (width: number) => (count: string) => 1 + width * Math.max(0, Number(count))
@@ -68,54 +68,54 @@ const threshold = (next: string) => (next === '=' || next === '~' ? 2 : 1)
 
 const times: Syntax = { ex: 1, px: 1, exat: 1, pxat: 1 }
 const expiry: Syntax = { ...times, keepttl: 0 }
-const ofSet: Syntax = { ...expiry, nx: 0, xx: 0, get: 0, ifeq: 1, ifne: 1, ifdeq: 1, ifdne: 1 }
+const setOptions: Syntax = { ...expiry, nx: 0, xx: 0, get: 0, ifeq: 1, ifne: 1, ifdeq: 1, ifdne: 1 }
 const references: Syntax = { keepref: 0, delref: 0, acked: 0 }
 const bounds: Syntax = { maxlen: threshold, minid: threshold }
 const producers: Syntax = { idmp: 2, idmpauto: 1 }
-const ofTrims: Syntax = { ...references, ...bounds, ...producers, nomkstream: 0, limit: 1 }
+const trimOptions: Syntax = { ...references, ...bounds, ...producers, nomkstream: 0, limit: 1 }
 
-const set: Rule = (words) => {
-  if (words.length === 3) return undefined
-  const { pick, rest } = optionsIn(words, 3, ofSet)
-  return command('set', [words[1]!, words[2]!, ...pick(expiry), ...rest])
+const set: Rule = (argv) => {
+  if (argv.length === 3) return undefined
+  const { pick, rest } = parseOptions(argv, 3, setOptions)
+  return command('set', [argv[1]!, argv[2]!, ...pick(expiry), ...rest])
 }
 
-const msetex: Rule = (words) => {
-  const pairs = words.slice(2, 2 + 2 * Number(lower(words[1])))
-  const { pick, rest } = optionsIn(words, 2 + pairs.length, ofSet)
+const msetex: Rule = (argv) => {
+  const pairs = argv.slice(2, 2 + 2 * Number(lower(argv[1])))
+  const { pick, rest } = parseOptions(argv, 2 + pairs.length, setOptions)
   const options = [...pick(expiry), ...rest]
   return {
     steps: pairs.flatMap((key, i) => (i % 2 === 0 ? command('set', [key, pairs[i + 1]!, ...options]).steps : [])),
   }
 }
 
-const expiringFields: Rule = (words, name) => ({ steps: [{ name, words }], problem: keyWarning.expiringFields })
+const expiringFields: Rule = (argv, name) => ({ steps: [{ name, argv }], problem: keyWarning.expiringFields })
 
-const hsetex: Rule = (words, name) => {
-  const { options, pick, rest } = optionsIn(words, 2, { ...expiry, nx: 0, xx: 0, fnx: 0, fxx: 0, fields: counted(2) })
+const hsetex: Rule = (argv, name) => {
+  const { options, pick, rest } = parseOptions(argv, 2, { ...expiry, nx: 0, xx: 0, fnx: 0, fxx: 0, fields: counted(2) })
   const fields = options.get('fields')
   if (rest.length > 0 || fields === undefined) return undefined
-  return pick(times).length > 0 ? expiringFields(words, name) : command('hset', [words[1]!, ...fields.slice(2)])
+  return pick(times).length > 0 ? expiringFields(argv, name) : command('hset', [argv[1]!, ...fields.slice(2)])
 }
 
-const bitop: Rule = (words, name) =>
-  /^(?:diff1?|andor|one)$/.test(lower(words[1]))
-    ? script(name, bitopScript, words.slice(2), [lower(words[1])], 3)
+const bitop: Rule = (argv, name) =>
+  /^(?:diff1?|andor|one)$/.test(lower(argv[1]))
+    ? script(name, bitopScript, argv.slice(2), [lower(argv[1])], 3)
     : undefined
 
-const combineSorted: Rule = (words, name) => {
-  const keys = words.slice(3, 3 + Number(lower(words[2])))
-  const { options, rest } = optionsIn(words, 3 + keys.length, { weights: keys.length, aggregate: 1 })
+const combineSorted: Rule = (argv, name) => {
+  const keys = argv.slice(3, 3 + Number(lower(argv[2])))
+  const { options, rest } = parseOptions(argv, 3 + keys.length, { weights: keys.length, aggregate: 1 })
   if (rest.length > 0 || lower(options.get('aggregate')?.[1]) !== 'count') return undefined
-  return script(name, countScript, [words[1]!, ...keys], [name, ...(options.get('weights') ?? [])], keys.length + 1)
+  return script(name, countScript, [argv[1]!, ...keys], [name, ...(options.get('weights') ?? [])], keys.length + 1)
 }
 
 const ackedTrim = 'Redis does not send all that decides a trim with ACKED, so acknowledged entries may differ'
 
 /** A master sends the exact bound to which it has trimmed, and leaves the LIMIT of the inexact form in the command. */
-const addOrTrim: Rule = (words, name) => {
-  const { options, pick, rest } = optionsIn(words, 2, ofTrims)
-  const [key, bound, mode] = [words[1]!, pick(bounds), lower(pick(references)[0])]
+const addOrTrim: Rule = (argv, name) => {
+  const { options, pick, rest } = parseOptions(argv, 2, trimOptions)
+  const [key, bound, mode] = [argv[1]!, pick(bounds), lower(pick(references)[0])]
   const warning = pick(producers).length > 0 ? keyWarning.producers : undefined
   // It sends a repeated entry too, which it has not added, and so has given no id.
   if (warning !== undefined && lower(rest[0]) === '*') return { steps: [], warning }
@@ -129,20 +129,20 @@ const addOrTrim: Rule = (words, name) => {
   }
 }
 
-const deleteEntries: Rule = (words, name) => {
-  const { options, pick, rest } = optionsIn(words, name === 'xackdel' ? 3 : 2, { ...references, ids: counted(1) })
+const deleteEntries: Rule = (argv, name) => {
+  const { options, pick, rest } = parseOptions(argv, name === 'xackdel' ? 3 : 2, { ...references, ids: counted(1) })
   const ids = options.get('ids')
   if (rest.length > 0 || ids === undefined) return undefined
   return script(
     name,
     deleteScript,
-    [words[1]!],
-    [lower(pick(references)[0]), name, words[2]!, ...ids.slice(2).map(wholeId)],
+    [argv[1]!],
+    [lower(pick(references)[0]), name, argv[2]!, ...ids.slice(2).map(fullId)],
   )
 }
 
-const xnack: Rule = (words, name) => {
-  const { options, rest } = optionsIn(words, 3, {
+const xnack: Rule = (argv, name) => {
+  const { options, rest } = parseOptions(argv, 3, {
     silent: 0,
     fail: 0,
     fatal: 0,
@@ -153,29 +153,29 @@ const xnack: Rule = (words, name) => {
   const ids = options.get('ids')
   if (rest.length > 0 || ids === undefined) return undefined
   const count = options.get('retrycount')?.[1] ?? (options.has('fatal') ? Number.POSITIVE_INFINITY : undefined)
-  const deliveries = count === undefined ? lower(words[3]) : counterText(Number(`${count}`))
-  const args = [words[2]!, deliveries, `${options.has('force')}`, ...ids.slice(2).map(wholeId)]
-  return { ...script(name, releaseScript, [words[1]!], args), warning: keyWarning.released }
+  const deliveries = count === undefined ? lower(argv[3]) : counterText(Number(`${count}`))
+  const args = [argv[2]!, deliveries, `${options.has('force')}`, ...ids.slice(2).map(fullId)]
+  return { ...script(name, releaseScript, [argv[1]!], args), warning: keyWarning.released }
 }
 
 /** A master sends it for one id, and always with the same options. */
-const xclaim: Rule = (words, name) =>
-  lower(words[8]) === 'retrycount'
-    ? command(name, [...words.slice(1, 9), counterText(Number(lower(words[9]))), ...words.slice(10)])
+const xclaim: Rule = (argv, name) =>
+  lower(argv[8]) === 'retrycount'
+    ? command(name, [...argv.slice(1, 9), counterText(Number(lower(argv[9]))), ...argv.slice(10)])
     : undefined
 
-const ofProducers: Rule = () => ({ steps: [], warning: keyWarning.producers })
+const producerCommand: Rule = () => ({ steps: [], warning: keyWarning.producers })
 
 const rules = new Map(
   Object.entries<Rule>({
     set,
     // Unlike MSETNX, MSET can be divided.
-    msetnx: (words) => command('mset', words.slice(1)),
+    msetnx: (argv) => command('mset', argv.slice(1)),
     msetex,
-    delex: (words) => command('del', [words[1]!]),
+    delex: (argv) => command('del', [argv[1]!]),
     bitop,
     hsetex,
-    hgetdel: (words) => (lower(words[2]) === 'fields' ? command('hdel', [words[1]!, ...words.slice(4)]) : undefined),
+    hgetdel: (argv) => (lower(argv[2]) === 'fields' ? command('hdel', [argv[1]!, ...argv.slice(4)]) : undefined),
     hpexpireat: expiringFields,
     hpersist: () => ({ steps: [] }),
     zunionstore: combineSorted,
@@ -186,11 +186,11 @@ const rules = new Map(
     xackdel: deleteEntries,
     xnack,
     xclaim,
-    xcfgset: ofProducers,
-    xidmprecord: ofProducers,
+    xcfgset: producerCommand,
+    xidmprecord: producerCommand,
   }),
 )
 
 /** `name`: the first word, in lower case. */
-export const translate = (name: string, words: Buffer[]): Translation =>
-  rules.get(name)?.(words, name) ?? { steps: [{ name, words }] }
+export const translate = (name: string, argv: Buffer[]): Translation =>
+  rules.get(name)?.(argv, name) ?? { steps: [{ name, argv }] }

@@ -16,7 +16,7 @@ interface Change {
 }
 
 /** The second reader goes back by at most so many changes, and reads at most a tenth of them. */
-const keptMax = 5000
+const retainedMax = 5000
 const violationsMax = 10
 
 /**
@@ -28,7 +28,7 @@ export class ChangeStreamLoad implements Load {
   readonly #context: LoadContext
   readonly #http: HttpConnections
   readonly #prefix: string
-  readonly #copy = new Map<string, Change>()
+  readonly #materialized = new Map<string, Change>()
   /** The newest changes, as they came. */
   #lines: string[] = []
   #cursor = 'snapshot'
@@ -38,7 +38,7 @@ export class ChangeStreamLoad implements Load {
   #resets = 0
   readonly #violations: string[] = []
   readonly #differences: string[] = []
-  readonly #ending = new AbortController()
+  readonly #closing = new AbortController()
   readonly #readers: Promise<unknown>
 
   constructor(context: LoadContext, http: HttpConnections) {
@@ -51,17 +51,17 @@ export class ChangeStreamLoad implements Load {
   /** From a random node, until `onLine` returns false, or the connection ends. False: the node has refused for good. */
   async #read(since: string, onLine: (line: string) => boolean): Promise<boolean> {
     const { random, target } = this.#context
-    const ending = new AbortController()
-    const end = () => ending.abort()
-    this.#ending.signal.addEventListener('abort', end)
+    const controller = new AbortController()
+    const end = () => controller.abort()
+    this.#closing.signal.addEventListener('abort', end)
     try {
       const { status } = await this.#http.of(random.pick(target.nodes())).ask({
         path: `/api/v1/changes?prefix=${this.#prefix}&since=${since}`,
-        signal: ending.signal,
+        signal: controller.signal,
         accept: [410, 500, 503],
         onLine: (line) => {
           // It may be an error, or the part of a line.
-          if (!ending.signal.aborted && !(/,"last":(true|false)\}$/.test(line) && onLine(line))) end()
+          if (!controller.signal.aborted && !(/,"last":(true|false)\}$/.test(line) && onLine(line))) end()
         },
       })
       return status !== 410
@@ -70,23 +70,23 @@ export class ChangeStreamLoad implements Load {
       if (/CASKADE_BAD_CURSOR/.test(error.message)) this.#violations.push(`a node refuses the cursor ${since}`)
       return true
     } finally {
-      this.#ending.signal.removeEventListener('abort', end)
+      this.#closing.signal.removeEventListener('abort', end)
     }
   }
 
   async #follow(): Promise<void> {
-    while (!this.#ending.signal.aborted) {
+    while (!this.#closing.signal.aborted) {
       if (this.#cursor === 'snapshot') {
-        this.#copy.clear()
+        this.#materialized.clear()
         this.#lines = []
         this.#sum = 0
       }
       let rest = 1 + this.#context.random.below(1000)
-      const isKept = await this.#read(
+      const isRetained = await this.#read(
         this.#cursor,
         (line) => this.#apply(line) && (this.#cursor === 'snapshot' || --rest > 0),
       )
-      if (!isKept) this.#cursor = 'snapshot'
+      if (!isRetained) this.#cursor = 'snapshot'
       await delay(20)
     }
   }
@@ -103,12 +103,13 @@ export class ChangeStreamLoad implements Load {
     this.#cursor = cursor
     if (type !== 'progress') {
       this.#count++
-      const before = this.#copy.get(key)
+      const before = this.#materialized.get(key)
       if (cursor !== 'snapshot' && before !== undefined && before.cursor !== 'snapshot' && version < before.version)
         this.#violations.push(`${key} goes back from version ${before.version} to ${version}, at ${cursor}`)
       if (/:money\d+$/.test(key)) this.#sum += Number(value ?? 0) - Number(before?.value ?? 0)
-      this.#copy.set(key, change)
-      if (cursor !== 'snapshot' && this.#lines.push(line) > 2 * keptMax) this.#lines = this.#lines.slice(keptMax)
+      this.#materialized.set(key, change)
+      if (cursor !== 'snapshot' && this.#lines.push(line) > 2 * retainedMax)
+        this.#lines = this.#lines.slice(retainedMax)
     }
     if (last && this.#sum !== 0) {
       this.#violations.push(`after the commit that ends at ${cursor}, the sum of the money is ${this.#sum}`)
@@ -118,18 +119,18 @@ export class ChangeStreamLoad implements Load {
   }
 
   async #repeat(): Promise<void> {
-    for (; !this.#ending.signal.aborted; await delay(250)) {
+    for (; !this.#closing.signal.aborted; await delay(250)) {
       const start = this.#context.random.below(this.#lines.length + 1)
-      const [first, ...wanted] = this.#lines.slice(start, start + keptMax / 10)
-      if (wanted.length === 0) continue
+      const [first, ...expectedLines] = this.#lines.slice(start, start + retainedMax / 10)
+      if (expectedLines.length === 0) continue
       const { cursor }: Change = JSON.parse(first!)
       await this.#read(cursor, (line) => {
         if (line.startsWith('{"type":"progress"')) return true
         this.#count++
-        const expected = wanted.shift()
+        const expected = expectedLines.shift()
         if (line !== expected)
           this.#differences.push(`after ${cursor}, one reader got\n${expected}\nand another\n${line}`)
-        return line === expected && wanted.length > 0
+        return line === expected && expectedLines.length > 0
       })
     }
   }
@@ -138,7 +139,7 @@ export class ChangeStreamLoad implements Load {
   async stop(): Promise<void> {}
 
   async close(): Promise<void> {
-    this.#ending.abort()
+    this.#closing.abort()
     await this.#readers
   }
 
@@ -148,18 +149,20 @@ export class ChangeStreamLoad implements Load {
     const records: Change[] = []
     let cursor: string | undefined
     do {
-      const answer = await this.#http.ask(random.pick(target.nodes()), { path: listPath(prefix, pageRecords, cursor) })
-      if (answer === 'uncertain' || answer.status !== 200) return 'the records cannot be listed'
-      const page = JSON.parse(answer.body.toString())
+      const response = await this.#http.request(random.pick(target.nodes()), {
+        path: listPath(prefix, pageRecords, cursor),
+      })
+      if (response === 'uncertain' || response.status !== 200) return 'the records cannot be listed'
+      const page = JSON.parse(response.body.toString())
       records.push(...page.items)
       cursor = page.cursor
     } while (cursor !== undefined)
     // What a leader has written by a clock that was far ahead comes only when the other clocks have got there.
     const due = records.filter(({ timestamp = 0 }) => timestamp < Date.now() + recoveryMsMax / 2)
-    const wrong = due.find(({ key, value }) => this.#copy.get(key)?.value !== value)
+    const wrong = due.find(({ key, value }) => this.#materialized.get(key)?.value !== value)
     if (wrong !== undefined)
-      return `applying the stream gives ${JSON.stringify(this.#copy.get(wrong.key))}, but the record is ${JSON.stringify(wrong)}`
-    const count = [...this.#copy.values()].filter(({ type }) => type === 'put').length
+      return `applying the stream gives ${JSON.stringify(this.#materialized.get(wrong.key))}, but the record is ${JSON.stringify(wrong)}`
+    const count = [...this.#materialized.values()].filter(({ type }) => type === 'put').length
     if (due.length < records.length || count === records.length) return undefined
     return `applying the stream gives ${count} records in place of ${records.length}`
   }

@@ -1,8 +1,8 @@
 import { addressText } from '@caskade/cluster'
 import { ConnectionError } from '../exit-code.js'
 import { urlAt } from '../node-address.js'
-import { type Answer, type Ask, NodeClient } from '../node-client.js'
-import { answerMsMax, type LoadContext, type TargetNode } from './load.js'
+import { type HttpRequest, type HttpResponse, NodeClient } from '../node-client.js'
+import { type LoadContext, responseTimeoutMs, type TargetNode } from './load.js'
 
 /** The statuses with which a node may answer a correct request. */
 const accept = [404, 409, 500, 503, 507]
@@ -17,15 +17,15 @@ export class HttpConnections {
   }
 
   /** `uncertain`: no answer came. Throws for a status that a correct request cannot have. */
-  async ask(node: TargetNode, ask: Ask): Promise<Answer | 'uncertain'> {
+  async request(node: TargetNode, request: HttpRequest): Promise<HttpResponse | 'uncertain'> {
     const { target, late } = this.#context
     const sentAtMs = performance.now()
     try {
-      return await this.of(node).ask({ ...ask, accept: [...accept, ...(ask.accept ?? [])] })
+      return await this.of(node).ask({ ...request, accept: [...accept, ...(request.accept ?? [])] })
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error
-      if (performance.now() - sentAtMs > answerMsMax(target) - 10)
-        late.push({ node: node.number, sentAtMs, request: `${ask.method ?? 'GET'} ${ask.path}` })
+      if (performance.now() - sentAtMs > responseTimeoutMs(target) - 10)
+        late.push({ node: node.number, sentAtMs, request: `${request.method ?? 'GET'} ${request.path}` })
       return 'uncertain'
     }
   }
@@ -38,7 +38,7 @@ export class HttpConnections {
       new NodeClient({
         url: urlAt(address, target.tls),
         tls: target.tls,
-        timeoutMs: answerMsMax(target),
+        timeoutMs: responseTimeoutMs(target),
         user: target.user,
         password: target.password,
         credentials: target.credentials,

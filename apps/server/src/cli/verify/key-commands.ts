@@ -9,23 +9,26 @@ export interface SentCommand {
 }
 
 /** `wrongReply`: the command cannot have it. */
-export type CommandAnswer = Failure | { readonly result: CommandResult } | { readonly wrongReply: string }
+export type CommandResponse = Failure | { readonly result: CommandResult } | { readonly wrongReply: string }
 
 /** Sends commands through one of the nodes, and tells through which. */
 export type SendCommands = (
   commands: readonly SentCommand[],
   nodes: readonly TargetNode[],
-) => Promise<{ node: number | undefined; answers: CommandAnswer[] }>
+) => Promise<{ node: number | undefined; responses: CommandResponse[] }>
 
 /** As a pipeline of Redis commands. */
 export const sendOverResp =
   (connections: RespConnections): SendCommands =>
   async (commands, nodes) => {
-    const connection = await connections.take(nodes)
-    if (connection === undefined) return { node: undefined, answers: commands.map(() => 'refused') }
+    const connection = await connections.acquire(nodes)
+    if (connection === undefined) return { node: undefined, responses: commands.map(() => 'refused') }
     const replies = await connections.send(connection, commands.map(redisCommand))
-    connections.giveBack(connection)
-    return { node: connection.node.number, answers: commands.map(({ command }, i) => answerOf(command, replies[i])) }
+    connections.release(connection)
+    return {
+      node: connection.node.number,
+      responses: commands.map(({ command }, i) => parseReply(command, replies[i])),
+    }
   }
 
 function redisCommand({ key, command }: SentCommand): string[] {
@@ -45,7 +48,7 @@ function redisCommand({ key, command }: SentCommand): string[] {
   }
 }
 
-function answerOf({ kind }: KeyCommand, reply: string | undefined): CommandAnswer {
+function parseReply({ kind }: KeyCommand, reply: string | undefined): CommandResponse {
   if (reply === undefined) return 'uncertain'
   if (kind === 'get' && reply.startsWith('$')) return { result: stringsIn(reply)[0]! }
   if ((kind === 'set' || kind === 'setIfAbsent') && reply === '+OK\r\n') return { result: true }

@@ -64,7 +64,7 @@ export interface Load {
 }
 
 /** How long a client waits for an answer: until the deadline of the node, and a second for the way. */
-export const answerMsMax = ({ requestTimeoutMs }: Target): number => requestTimeoutMs + 1000
+export const responseTimeoutMs = ({ requestTimeoutMs }: Target): number => requestTimeoutMs + 1000
 
 /** After the faults have ended, everything must work again within this time. */
 export const recoveryMsMax = 30_000

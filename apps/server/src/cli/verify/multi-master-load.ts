@@ -10,7 +10,7 @@ import {
   type Target,
   type TargetNode,
 } from './load.js'
-import { type BucketKey, MultiMasterSession, wholeKey } from './multi-master-session.js'
+import { type BucketKey, fullKey, MultiMasterSession } from './multi-master-session.js'
 
 const clients = 4
 /** A key gets about so many operations. Then another one takes its place: that keeps the check short. */
@@ -35,7 +35,7 @@ export class MultiMasterLoad implements Load {
   readonly #buckets: readonly Bucket[]
   readonly #operations: Operation[] = []
   readonly #keys = new Map<string, BucketKey>()
-  readonly #wrongAnswers: string[] = []
+  readonly #wrongResponses: string[] = []
   readonly #running: Promise<unknown>[]
   #sessions = 0
   #lastId = 0
@@ -46,7 +46,7 @@ export class MultiMasterLoad implements Load {
     this.#connections = connections
     this.#buckets = buckets
     this.#running = Array.from({ length: clients }, () =>
-      this.#run().catch(({ message }: Error) => this.#wrongAnswers.push(`wrong answer: ${message}`)),
+      this.#run().catch(({ message }: Error) => this.#wrongResponses.push(`wrong answer: ${message}`)),
     )
   }
 
@@ -73,7 +73,7 @@ export class MultiMasterLoad implements Load {
 
   async check(): Promise<Check> {
     // First, because the final reads would repair what differs.
-    const copies = await this.#differingCopies()
+    const copies = await this.#divergentReplicas()
     const finalReads = await this.#readAll()
     const operations = this.#operations.sort((a, b) => a.id - b.id)
     const unobserved = { probes: [], topologies: [], changes: [], finalTopologies: [] }
@@ -81,7 +81,7 @@ export class MultiMasterLoad implements Load {
     return {
       promise: 'Multi-master buckets keep the promises of each level, and their copies converge',
       operations: operations.filter(({ outcome }) => outcome === 'ok').length,
-      violations: [...this.#wrongAnswers, ...violations.map(({ checker, message }) => `${checker}: ${message}`)],
+      violations: [...this.#wrongResponses, ...violations.map(({ checker, message }) => `${checker}: ${message}`)],
     }
   }
 
@@ -90,7 +90,7 @@ export class MultiMasterLoad implements Load {
   }
 
   #use(key: BucketKey): BucketKey {
-    this.#keys.set(wholeKey(key), key)
+    this.#keys.set(fullKey(key), key)
     return key
   }
 
@@ -110,31 +110,33 @@ export class MultiMasterLoad implements Load {
   }
 
   /** Waits until all owners have the same records. Returns those of the keys for which that does not happen. */
-  async #differingCopies(): Promise<ReplicaCopy[]> {
+  async #divergentReplicas(): Promise<ReplicaCopy[]> {
     const beganAt = performance.now()
     const differing: ReplicaCopy[] = []
     for (const key of this.#keys.values()) {
-      let copies: ReplicaCopy[] = []
+      let replicas: ReplicaCopy[] = []
       const areEqual = await succeedsWithin(
         beganAt + convergenceMsMax(this.#context.target) - performance.now(),
         async () => {
-          copies = await this.#copiesOf(key)
-          return copies.every(({ record, damaged }) => !damaged && record === copies[0]!.record)
+          replicas = await this.#replicasOf(key)
+          return replicas.every(({ record, damaged }) => !damaged && record === replicas[0]!.record)
         },
       )
-      if (!areEqual) differing.push(...copies)
+      if (!areEqual) differing.push(...replicas)
     }
     if (differing.length === 0) this.convergedAfterMs = Math.round(performance.now() - beganAt)
     return differing
   }
 
-  async #copiesOf(bucketKey: BucketKey): Promise<ReplicaCopy[]> {
+  async #replicasOf(bucketKey: BucketKey): Promise<ReplicaCopy[]> {
     const { random, target } = this.#context
-    const [key, asked] = [wholeKey(bucketKey), random.pick(target.nodes())]
+    const [key, coordinator] = [fullKey(bucketKey), random.pick(target.nodes())]
     const unreadable = (node: number) => ({ node, key, record: '', damaged: true })
-    const answer = await this.#connections.ask(asked, { path: `/api/v1/explain/${encodeURIComponent(key)}` })
-    if (answer === 'uncertain' || answer.status !== 200) return [unreadable(asked.number)]
-    const { copies }: Explanation = JSON.parse(answer.body.toString())
+    const response = await this.#connections.request(coordinator, {
+      path: `/api/v1/explain/${encodeURIComponent(key)}`,
+    })
+    if (response === 'uncertain' || response.status !== 200) return [unreadable(coordinator.number)]
+    const { copies }: Explanation = JSON.parse(response.body.toString())
     // The version of a record is a hash of its history.
     return copies.map(({ node, state, record }) =>
       state === 'alive' ? { node, key, record: JSON.stringify(record) } : unreadable(node),

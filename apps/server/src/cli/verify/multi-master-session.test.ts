@@ -1,7 +1,7 @@
 import type { Bucket } from '@caskade/cluster/checking'
 import { expect, test } from 'vitest'
 import { contextHeader, contextText } from '../../routing/context-text.js'
-import type { Ask } from '../node-client.js'
+import type { HttpRequest } from '../node-client.js'
 import type { HttpConnections } from './http-connections.js'
 import type { TargetNode } from './load.js'
 import { MultiMasterSession } from './multi-master-session.js'
@@ -11,13 +11,13 @@ async function refusedWrite(stampMs: number) {
   const context = Buffer.alloc(15)
   context[0] = 0xc2
   context.writeUIntBE(stampMs, 1, 6)
-  const ask = async (_: TargetNode, { method, accept = [] }: Ask) => {
+  const request = async (_: TargetNode, { method, accept = [] }: HttpRequest) => {
     if (method === 'GET')
       return { status: 200, headers: { [contextHeader]: contextText(context) }, body: '{"value":"v"}' }
     if (!accept.includes(400)) throw new Error('a wrong answer')
     return { status: 400, headers: {}, body: '{"error":{"code":"CASKADE_BAD_REQUEST"}}' }
   }
-  const session = new MultiMasterSession(1, { ask } as unknown as HttpConnections, () => 1)
+  const session = new MultiMasterSession(1, { request } as unknown as HttpConnections, () => 1)
   const key = { bucket: { name: 'b', n: 3, r: 2, w: 2 } as Bucket, key: 'k' }
   await session.run({} as TargetNode, 'get', key, 'quorum')
   return session.run({} as TargetNode, 'put', key, 'quorum')

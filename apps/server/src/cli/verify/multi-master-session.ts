@@ -1,7 +1,7 @@
 import { decodeContext } from '@caskade/cluster'
 import { answersNeeded, type Bucket, type Operation } from '@caskade/cluster/checking'
 import { contextFrom, contextHeader } from '../../routing/context-text.js'
-import type { Answer, Ask } from '../node-client.js'
+import type { HttpRequest, HttpResponse } from '../node-client.js'
 import type { HttpConnections } from './http-connections.js'
 import type { TargetNode } from './load.js'
 
@@ -11,10 +11,10 @@ export interface BucketKey {
   readonly key: string
 }
 
-export const wholeKey = ({ bucket, key }: BucketKey): string => `${bucket.name}/${key}`
+export const fullKey = ({ bucket, key }: BucketKey): string => `${bucket.name}/${key}`
 
 /** What a session knows of a key. */
-interface Known {
+interface KeyState {
   /** That of the last answer, and the values that it covers. */
   context: string | undefined
   values: readonly string[]
@@ -31,7 +31,7 @@ interface Body {
 }
 
 /** A node may refuse a context whose stamp is 5 seconds ahead of its clock: docs/cluster/multi-master-formats.md. */
-const aheadMs = 4000
+const contextAheadMsMax = 4000
 
 const methods = { get: 'GET', put: 'PUT', delete: 'DELETE' } as const
 
@@ -40,7 +40,7 @@ export class MultiMasterSession {
   readonly #number: number
   readonly #connections: HttpConnections
   readonly #nextId: () => number
-  readonly #known = new Map<string, Known>()
+  readonly #keyStates = new Map<string, KeyState>()
 
   constructor(number: number, connections: HttpConnections, nextId: () => number) {
     this.#number = number
@@ -50,14 +50,14 @@ export class MultiMasterSession {
 
   async run(
     node: TargetNode,
-    wanted: Operation['kind'],
+    requestedKind: Operation['kind'],
     key: BucketKey,
     level: Operation['level'],
   ): Promise<Operation> {
-    const known = this.#known.get(wholeKey(key)) ?? { context: undefined, values: [], sessionContexts: [] }
-    this.#known.set(wholeKey(key), known)
+    const state = this.#keyStates.get(fullKey(key)) ?? { context: undefined, values: [], sessionContexts: [] }
+    this.#keyStates.set(fullKey(key), state)
     // Without a context, the client would not know which values it deletes.
-    const kind = wanted === 'delete' && known.context === undefined ? 'get' : wanted
+    const kind = requestedKind === 'delete' && state.context === undefined ? 'get' : requestedKind
     const id = this.#nextId()
     const operation: Operation = {
       id,
@@ -68,7 +68,7 @@ export class MultiMasterSession {
       ...answersNeeded(key.bucket, level),
       ...(level === 'eventual' && { w: 1 }),
       value: kind === 'put' ? `v${id}` : '',
-      seen: kind === 'get' ? [] : known.values,
+      seen: kind === 'get' ? [] : state.values,
       expiresAtMs: Number.POSITIVE_INFINITY,
       beganAtMs: performance.now(),
       endedAtMs: Number.POSITIVE_INFINITY,
@@ -79,23 +79,25 @@ export class MultiMasterSession {
       contested: false,
       unanswered: false,
     }
-    const answer = await this.#connections.ask(node, requestOf(operation, known))
-    if (answer !== 'uncertain') noteAnswer(operation, answer, known)
+    const response = await this.#connections.request(node, requestOf(operation, state))
+    if (response !== 'uncertain') recordResponse(operation, response, state)
     return operation
   }
 }
 
-function requestOf(operation: Operation, known: Known): Ask {
+function requestOf(operation: Operation, state: KeyState): HttpRequest {
   const { kind, level, value } = operation
-  const context = kind !== 'get' ? known.context : level === 'session' ? known.sessionContexts.join() : undefined
+  const context = kind !== 'get' ? state.context : level === 'session' ? state.sessionContexts.join() : undefined
   // Also a node that is cut off from all others takes such a write.
-  const alone = level === 'eventual' && kind !== 'get' ? '&w=1' : ''
+  const quorumQuery = level === 'eventual' && kind !== 'get' ? '&w=1' : ''
   const isAhead =
-    kind !== 'get' && context !== undefined && decodeContext(contextFrom(context)).stampMs > Date.now() + aheadMs
+    kind !== 'get' &&
+    context !== undefined &&
+    decodeContext(contextFrom(context)).stampMs > Date.now() + contextAheadMsMax
   return {
     ...(isAhead && { accept: [400] }),
     method: methods[kind],
-    path: `/api/v1/kv/${encodeURIComponent(wholeKey(operation))}?consistency=${level}${alone}`,
+    path: `/api/v1/kv/${encodeURIComponent(fullKey(operation))}?consistency=${level}${quorumQuery}`,
     headers: {
       ...(context && { [contextHeader]: context }),
       ...(kind === 'put' && { 'content-type': 'application/json' }),
@@ -104,7 +106,7 @@ function requestOf(operation: Operation, known: Known): Ask {
   }
 }
 
-function noteAnswer(operation: Operation, { status, headers, body }: Answer, known: Known): void {
+function recordResponse(operation: Operation, { status, headers, body }: HttpResponse, state: KeyState): void {
   const { value = operation.value, timestamp, version, siblings, error }: Body = JSON.parse(body.toString())
   const isOk = status < 400 || status === 404
   operation.code = isOk ? '' : (error?.code ?? String(status))
@@ -114,10 +116,10 @@ function noteAnswer(operation: Operation, { status, headers, body }: Answer, kno
   if (!isOk) return
   operation.timestampMs = timestamp
   if (version !== undefined) operation.version = version
-  known.values = siblings?.map((sibling) => sibling.value) ?? (value === '' ? [] : [value])
-  known.context = headers[contextHeader]?.toString() || undefined
-  if (operation.kind === 'get') operation.values = known.values
-  if (known.context === undefined) return
-  if (operation.kind !== 'get') known.sessionContexts.push(known.context)
-  else if (operation.level === 'session') known.sessionContexts = [known.context]
+  state.values = siblings?.map((sibling) => sibling.value) ?? (value === '' ? [] : [value])
+  state.context = headers[contextHeader]?.toString() || undefined
+  if (operation.kind === 'get') operation.values = state.values
+  if (state.context === undefined) return
+  if (operation.kind !== 'get') state.sessionContexts.push(state.context)
+  else if (operation.level === 'session') state.sessionContexts = [state.context]
 }

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest'
-import type { CommandAnswer } from './key-commands.js'
+import type { CommandResponse } from './key-commands.js'
 import { ObservedKeys } from './observed-keys.js'
 
 /** Increments a counter once for each answer. */
-async function violationsOf(...answers: (number | CommandAnswer)[]) {
+async function violationsOf(...responses: (number | CommandResponse)[]) {
   const observed = new ObservedKeys(async () => {
-    const answer = answers.shift()!
-    return { node: 1, answers: [typeof answer === 'number' ? { result: answer } : answer] }
+    const response = responses.shift()!
+    return { node: 1, responses: [typeof response === 'number' ? { result: response } : response] }
   })
-  while (answers.length > 0) await observed.send([{ key: 'k', command: { kind: 'increment', by: 1 } }], [])
+  while (responses.length > 0) await observed.send([{ key: 'k', command: { kind: 'increment', by: 1 } }], [])
   return (await observed.check([])).violations
 }
 

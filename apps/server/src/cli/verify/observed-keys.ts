@@ -1,13 +1,13 @@
 import { checkLinearizability, describeConflict, type KeyOperation } from '@caskade/cluster/checking'
-import type { CommandAnswer, SendCommands, SentCommand } from './key-commands.js'
+import type { CommandResponse, SendCommands, SentCommand } from './key-commands.js'
 import { type Check, recoveryMsMax, succeedsWithin, type TargetNode } from './load.js'
 
 interface ObservedKey {
   /** In the order of their ends. */
   operations: KeyOperation[]
-  underWay: number
+  inFlight: number
   /** A violation was found, so nothing more is kept. */
-  isWrong: boolean
+  hasViolation: boolean
 }
 
 /** After so many more operations, those of a counter are checked and forgotten. */
@@ -22,7 +22,7 @@ export class ObservedKeys {
   readonly #send: SendCommands
   readonly #keys = new Map<string, ObservedKey>()
   readonly #violations: string[] = []
-  #answered = 0
+  #completedCount = 0
 
   constructor(send: SendCommands) {
     this.#send = send
@@ -34,13 +34,13 @@ export class ObservedKeys {
 
   /** Returns the node that was used, when it answered, and the commands that have no result. */
   async send<Sent extends SentCommand>(commands: readonly Sent[], nodes: readonly TargetNode[]) {
-    for (const { key } of commands) this.#observed(key).underWay++
+    for (const { key } of commands) this.#observed(key).inFlight++
     const invokedAt = performance.now()
-    const { node, answers } = await this.#send(commands, nodes)
+    const { node, responses } = await this.#send(commands, nodes)
     const answeredAt = performance.now()
     const client = `of node ${node}`
     const failed = commands.filter(
-      ({ key, command }, i) => !this.#note({ client, key, command, invokedAt }, answers[i]!, answeredAt),
+      ({ key, command }, i) => !this.#record({ client, key, command, invokedAt }, responses[i]!, answeredAt),
     )
     return { node, answeredAt, failed }
   }
@@ -49,46 +49,46 @@ export class ObservedKeys {
   async check(nodes: readonly TargetNode[]): Promise<Omit<Check, 'promise'>> {
     await Promise.all(nodes.map((node) => this.#readAll(node)))
     for (const [key, observed] of this.#keys) this.#check(key, observed)
-    return { operations: this.#answered, violations: this.#violations }
+    return { operations: this.#completedCount, violations: this.#violations }
   }
 
   #observed(key: string): ObservedKey {
-    if (!this.#keys.has(key)) this.#keys.set(key, { operations: [], underWay: 0, isWrong: false })
+    if (!this.#keys.has(key)) this.#keys.set(key, { operations: [], inFlight: 0, hasViolation: false })
     return this.#keys.get(key)!
   }
 
   /** Returns whether the command has a result. */
-  #note(sent: KeyOperation, answer: CommandAnswer, answeredAt: number): boolean {
+  #record(sent: KeyOperation, response: CommandResponse, answeredAt: number): boolean {
     const { client, key, command, invokedAt } = sent
     const observed = this.#observed(key)
-    observed.underWay--
-    if (answer === 'refused') return false
-    if (answer !== 'uncertain' && 'result' in answer) {
-      this.#answered++
-      this.#add(observed, { client, key, command, invokedAt, answeredAt, result: answer.result })
+    observed.inFlight--
+    if (response === 'refused') return false
+    if (response !== 'uncertain' && 'result' in response) {
+      this.#completedCount++
+      this.#add(observed, { client, key, command, invokedAt, answeredAt, result: response.result })
       return true
     }
-    if (answer !== 'uncertain')
-      this.#violate(`${command.kind} ${key} has the reply ${JSON.stringify(answer.wrongReply)}`)
+    if (response !== 'uncertain')
+      this.#violate(`${command.kind} ${key} has the reply ${JSON.stringify(response.wrongReply)}`)
     if (command.kind !== 'get') this.#add(observed, sent)
     return false
   }
 
   #add(observed: ObservedKey, operation: KeyOperation): void {
-    if (observed.isWrong) return
-    if (observed.operations.push(operation) % operationsPerCheck !== 0 || observed.underWay > 0) return
-    const fewer = summaryOfCounter(observed.operations)
-    if (fewer === undefined) return
+    if (observed.hasViolation) return
+    if (observed.operations.push(operation) % operationsPerCheck !== 0 || observed.inFlight > 0) return
+    const summary = summaryOfCounter(observed.operations)
+    if (summary === undefined) return
     this.#check(operation.key, observed)
-    observed.operations = fewer
+    observed.operations = summary
   }
 
   #check(key: string, observed: ObservedKey): void {
-    if (observed.isWrong || this.#violations.length === violationsMax) return
+    if (observed.hasViolation || this.#violations.length === violationsMax) return
     const { verdict, conflict } = checkLinearizability(observed.operations)
     if (verdict === 'undecided') this.undecided.add(key)
     if (verdict !== 'violation') return
-    observed.isWrong = true
+    observed.hasViolation = true
     const round = (ms: number) => Number(ms.toFixed(2))
     const shown = conflict.map((each) => ({
       ...each,
@@ -122,9 +122,9 @@ export class ObservedKeys {
 function summaryOfCounter(operations: readonly KeyOperation[]): KeyOperation[] | undefined {
   const last = operations.at(-1)!
   if (last.command.kind !== 'increment' || typeof last.result !== 'number') return undefined
-  const answered = operations.filter(({ answeredAt }) => answeredAt !== undefined)
-  if (answered.some((other) => other !== last && other.answeredAt! >= last.invokedAt)) return undefined
-  const certain = answered.reduce((sum, { command }) => sum + (command.kind === 'increment' ? command.by : 0), 0)
-  const open = operations.filter(({ answeredAt }) => answeredAt === undefined).slice(last.result - certain)
-  return [...open, { ...last, client: 'for all earlier ones', command: { kind: 'increment', by: last.result } }]
+  const completed = operations.filter(({ answeredAt }) => answeredAt !== undefined)
+  if (completed.some((other) => other !== last && other.answeredAt! >= last.invokedAt)) return undefined
+  const certain = completed.reduce((sum, { command }) => sum + (command.kind === 'increment' ? command.by : 0), 0)
+  const pending = operations.filter(({ answeredAt }) => answeredAt === undefined).slice(last.result - certain)
+  return [...pending, { ...last, client: 'for all earlier ones', command: { kind: 'increment', by: last.result } }]
 }

@@ -7,7 +7,7 @@ import { Random } from '@caskade/loadgen'
 import { expect, onTestFinished, test } from 'vitest'
 import { RedisProcess, redisMajor } from '../../testing/redis-process.js'
 import { HotKeyLoad } from './hot-key-load.js'
-import type { CommandAnswer, SentCommand } from './key-commands.js'
+import type { CommandResponse, SentCommand } from './key-commands.js'
 import type { Target } from './load.js'
 import { Pace } from './pace.js'
 import { verdictText } from './verdict-text.js'
@@ -15,7 +15,7 @@ import { Verification } from './verification.js'
 
 // The checkers must agree with what is known of other stores.
 
-const patient = { timeout: 100_000 }
+const longTimeout = { timeout: 100_000 }
 
 function targetOf(ports: readonly number[]): Target {
   const nodes = ports.map((port) => ({ host: '127.0.0.1', port })).map((resp, number) => ({ number, resp, http: resp }))
@@ -42,10 +42,10 @@ test.skipIf(redisMajor() === 0)(
     await (await RespClient.connect(primary.port)).call('CONFIG', 'SET', 'repl-diskless-sync', 'no')
     const client = await RespClient.connect(replica.port)
     await client.call('REPLICAOF', '127.0.0.1', String(await farAway(primary.port)))
-    await expect.poll(() => client.call('INFO', 'replication'), patient).toContain('master_link_status:up')
+    await expect.poll(() => client.call('INFO', 'replication'), longTimeout).toContain('master_link_status:up')
     const verdictOf = async (...ports: number[]) => {
       const verification = new Verification(targetOf(ports), { seed: ports.length, speed: 20 })
-      await expect.poll(() => verification.partitions.availability.all?.requests, patient).toBeGreaterThan(200)
+      await expect.poll(() => verification.partitions.availability.all?.requests, longTimeout).toBeGreaterThan(200)
       return verdictText(await verification.check().finally(() => verification.close()))
     }
     expect(await verdictOf(primary.port)).toContain('Passed')
@@ -57,7 +57,7 @@ test.skipIf(redisMajor() === 0)(
 )
 
 /** A write reads the key, and replaces it if nobody has changed it since. */
-async function runInEtcd({ url }: EtcdProcess, sent: SentCommand): Promise<CommandAnswer> {
+async function runInEtcd({ url }: EtcdProcess, sent: SentCommand): Promise<CommandResponse> {
   const call = async <Answer>(name: string, body: object) => {
     const options = { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(1000) }
     const response = await fetch(`${url}/v3/kv/${name}`, options)
@@ -89,14 +89,14 @@ test.skipIf(!hasEtcd())('three members of etcd pass, while one is killed (needs 
   const context = { target: { ...target, nodes: () => target.nodes() }, prefix: '', random, pace, late: [] }
   const load = new HotKeyLoad(context, async (commands, nodes) => {
     const node = random.pick(nodes).number
-    const answers = await Promise.all(commands.map((sent) => runInEtcd(members[node]!, sent)))
-    results += answers.filter((answer) => typeof answer === 'object').length
-    return { node, answers }
+    const responses = await Promise.all(commands.map((sent) => runInEtcd(members[node]!, sent)))
+    results += responses.filter((response) => typeof response === 'object').length
+    return { node, responses }
   })
-  await expect.poll(() => results, patient).toBeGreaterThan(150)
+  await expect.poll(() => results, longTimeout).toBeGreaterThan(150)
   await members[2]!.kill()
   target = targetOf([0, 0])
-  await expect.poll(() => results, patient).toBeGreaterThan(results + 150)
+  await expect.poll(() => results, longTimeout).toBeGreaterThan(results + 150)
   pace.stop()
   await load.stop()
   expect((await load.check()).violations).toEqual([])

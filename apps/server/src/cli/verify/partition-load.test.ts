@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Random } from '@caskade/loadgen'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import type { CommandAnswer, SendCommands } from './key-commands.js'
+import type { CommandResponse, SendCommands } from './key-commands.js'
 import type { LoadContext, TargetNode } from './load.js'
 import { PartitionLoad } from './partition-load.js'
 
@@ -10,12 +10,14 @@ test('a partition is writable at its first new write through the given nodes, ev
   onTestFinished(() => void vi.useRealTimers())
   const nodes = [{ number: 0 }, { number: 1 }] as TargetNode[]
   const target = { nodes: (): readonly TargetNode[] => nodes, partitions: 2 }
-  const pipelines: ((node: number, answer: CommandAnswer) => void)[] = []
+  const pipelines: ((node: number, response: CommandResponse) => void)[] = []
   const send: SendCommands = (commands) =>
-    new Promise((resolve) => pipelines.push((node, answer) => resolve({ node, answers: commands.map(() => answer) })))
+    new Promise((resolve) =>
+      pipelines.push((node, response) => resolve({ node, responses: commands.map(() => response) })),
+    )
   // Each second it sends a pipeline with one write, to partitions 0 and 1 in turn.
   const load = new PartitionLoad({ target, prefix: '', random: new Random(1) } as LoadContext, send, 20_000)
-  const answerNext = async (node: number): Promise<void> => {
+  const respondToNext = async (node: number): Promise<void> => {
     vi.advanceTimersByTime(1000)
     pipelines.pop()!(node, { result: 1 })
     await nextTurn()
@@ -27,7 +29,7 @@ test('a partition is writable at its first new write through the given nodes, ev
   // Two writes of partition 0 do not count: one was sent before the call, and one goes through node 0.
   vi.advanceTimersByTime(1)
   earlier!(1, { result: 1 })
-  for (const node of [1, 0, 1, 1, 1, 1]) await answerNext(node)
+  for (const node of [1, 0, 1, 1, 1, 1]) await respondToNext(node)
   probe!(1, { result: 1 })
   expect(await writableMs).toBe(4001)
   await load.stop()

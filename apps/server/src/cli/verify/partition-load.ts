@@ -48,7 +48,7 @@ export class PartitionLoad implements Load {
   readonly #context: LoadContext
   readonly #increments: readonly PartitionCommand[]
   readonly #timer: NodeJS.Timeout
-  readonly #underWay = new Set<Promise<void>>()
+  readonly #inFlight = new Set<Promise<void>>()
   readonly #listeners = new Set<WriteListener>()
   #next = 0
 
@@ -98,21 +98,21 @@ export class PartitionLoad implements Load {
   async stop(): Promise<void> {
     clearInterval(this.#timer)
     const stoppedAtMs = performance.now()
-    await Promise.all(this.#underWay)
+    await Promise.all(this.#inFlight)
     for (const partition of this.keys.keys()) this.#endWait(partition, stoppedAtMs)
   }
 
   async check(): Promise<Check> {
     // `untilWritable` may have been called after `stop`.
-    await Promise.all(this.#underWay)
+    await Promise.all(this.#inFlight)
     const promise =
       'In each partition, no acknowledged write is lost, repeated or out of order, and no refused one is made'
     return { promise, ...(await this.observed.check(this.#context.target.nodes())) }
   }
 
   #track(request: Promise<void>): void {
-    const tracked = request.then(() => void this.#underWay.delete(tracked))
-    this.#underWay.add(tracked)
+    const tracked = request.then(() => void this.#inFlight.delete(tracked))
+    this.#inFlight.add(tracked)
   }
 
   async #sendNext(): Promise<void> {

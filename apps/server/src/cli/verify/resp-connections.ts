@@ -1,6 +1,6 @@
 import { encodeCommands, RespClient } from '@caskade/client/internal'
 import { authCommand } from '../node-address.js'
-import { answerMsMax, type LoadContext, type TargetNode } from './load.js'
+import { type LoadContext, responseTimeoutMs, type TargetNode } from './load.js'
 
 export interface Connection {
   readonly node: TargetNode
@@ -28,7 +28,7 @@ export class RespConnections {
   }
 
   /** A connection to any of these nodes. `undefined`: none accepts one. */
-  async take(nodes = this.#context.target.nodes()): Promise<Connection | undefined> {
+  async acquire(nodes = this.#context.target.nodes()): Promise<Connection | undefined> {
     const left = [...nodes]
     while (left.length > 0) {
       const node = left.splice(this.#context.random.below(left.length), 1)[0]!
@@ -38,7 +38,7 @@ export class RespConnections {
     return undefined
   }
 
-  giveBack(connection: Connection): void {
+  release(connection: Connection): void {
     const idle = this.#idleOf(connection.node)
     if (idle.length < idlePerNodeMax) idle.push(connection)
     else connection.client.close()
@@ -52,7 +52,7 @@ export class RespConnections {
       const names = new Set(commands.map(([name]) => name))
       late.push({ node: node.number, sentAtMs, request: `${commands.length} of ${[...names].join(', ')}` })
       client.close()
-    }, answerMsMax(target))
+    }, responseTimeoutMs(target))
     client.send(encodeCommands(commands))
     return client.replies(commands.length).finally(() => clearTimeout(timer))
   }

@@ -6,16 +6,16 @@ import type { Check, Load, LoadContext } from './load.js'
 import { type Connection, failureOf, type RespConnections } from './resp-connections.js'
 
 /** A group of clients gets so many answers. Then another one takes its place, with new lists: that keeps the check short. */
-const answersPerGroup = 300
+const responsesPerGroup = 300
 const partitions = 4
 
-interface Answer {
+interface TransactionResult {
   readonly outcome: CommandOutcome
-  readonly found: readonly (string | null)[]
+  readonly values: readonly (string | null)[]
 }
 
-const unavailable: Answer = { outcome: 'unavailable', found: [] }
-const uncertain: Answer = { outcome: 'uncertain', found: [] }
+const unavailable: TransactionResult = { outcome: 'unavailable', values: [] }
+const uncertain: TransactionResult = { outcome: 'uncertain', values: [] }
 
 /** Redis clients whose transactions use lists and accounts in several partitions, through all nodes. */
 export class TransactionLoad implements Load {
@@ -51,9 +51,9 @@ export class TransactionLoad implements Load {
       },
       after: (_, action) => void pace.next().then(action),
       ask: async (command, _, timeoutMs, ended) => {
-        const { outcome, found } = await this.#ask({ ...command, keys: command.keys.map(keyOf) }, timeoutMs)
-        ended(outcome, Buffer.from(JSON.stringify(found)), 0)
-        if (group.answered < answersPerGroup || this.#isStopped || group !== this.#groups.at(-1)) return
+        const { outcome, values } = await this.#execute({ ...command, keys: command.keys.map(keyOf) }, timeoutMs)
+        ended(outcome, Buffer.from(JSON.stringify(values)), 0)
+        if (group.answered < responsesPerGroup || this.#isStopped || group !== this.#groups.at(-1)) return
         group.stop()
         this.#startGroup()
       },
@@ -63,21 +63,21 @@ export class TransactionLoad implements Load {
     this.#keys.push(...group.keys.map(keyOf))
   }
 
-  async #ask(command: ListCommand, timeoutMs: number): Promise<Answer> {
-    const connection = await this.#connections.take()
+  async #execute(command: ListCommand, timeoutMs: number): Promise<TransactionResult> {
+    const connection = await this.#connections.acquire()
     if (connection === undefined) return unavailable
     // Some clients leave in the middle of a transaction.
     const timer = timeoutMs < patienceMs ? setTimeout(() => connection.client.close(), timeoutMs) : undefined
-    const answer = await this.#run(connection, command)
+    const result = await this.#run(connection, command)
     clearTimeout(timer)
     // It may still watch keys.
-    if (answer.outcome !== 'ok') connection.client.close()
-    this.#connections.giveBack(connection)
-    return answer
+    if (result.outcome !== 'ok') connection.client.close()
+    this.#connections.release(connection)
+    return result
   }
 
   /** Reads the values between MULTI and EXEC, or before them with WATCH, or with MGET alone. */
-  async #run(connection: Connection, { keys, appends, money }: ListCommand): Promise<Answer> {
+  async #run(connection: Connection, { keys, appends, money }: ListCommand): Promise<TransactionResult> {
     const { random } = this.#context
     const send = (commands: string[][]) => this.#connections.send(connection, commands)
     const reads = keys.map((key) => ['GET', key])
@@ -95,14 +95,14 @@ export class TransactionLoad implements Load {
     if (failureOf(reply) === 'refused' || (isWatched && reply === '*-1\r\n')) return unavailable
     const all = [...before, reply].join('')
     if (reply.startsWith(`*${isMget ? keys.length : commands.length - 2}\r\n`) && !/^-[A-Z]/m.test(all))
-      return { outcome: 'ok', found: stringsIn(all).slice(0, keys.length) }
+      return { outcome: 'ok', values: stringsIn(all).slice(0, keys.length) }
     this.#wrongReplies.push(`wrong reply to a transaction: ${JSON.stringify(all.slice(0, 200))}`)
     return uncertain
   }
 
   /** Whether one transaction can read all keys now: none is locked. */
   async canReadAll(): Promise<boolean> {
-    return (await this.#ask({ keys: this.#keys, appends: [] }, patienceMs)).outcome === 'ok'
+    return (await this.#execute({ keys: this.#keys, appends: [] }, patienceMs)).outcome === 'ok'
   }
 
   async stop(): Promise<void> {

@@ -97,12 +97,12 @@ export class Verification {
     const { random, target } = this.context
     const put = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '{}' } as const
     await succeedsWithin(recoveryMsMax, async () => {
-      const answer = await this.#http.ask(random.pick(target.nodes()), {
+      const response = await this.#http.request(random.pick(target.nodes()), {
         path: '/api/v1/history',
         ...(switchesOn && put),
       })
-      if (answer === 'uncertain' || answer.status >= 500) return false
-      if (answer.status === 200 && JSON.parse(answer.body.toString()).isOn) {
+      if (response === 'uncertain' || response.status >= 500) return false
+      if (response.status === 200 && JSON.parse(response.body.toString()).isOn) {
         this.#changeStream = new ChangeStreamLoad(this.context, this.#http)
         this.#loads.push(this.#changeStream)
       }
@@ -149,8 +149,8 @@ export class Verification {
     while (all.length > 0) {
       const deletions = all.splice(0, deletesPerPipeline)
       const areDeleted = await succeedsWithin(recoveryMsMax, async () => {
-        const { answers } = await sendOverResp(this.#resp)(deletions, this.context.target.nodes())
-        return answers.every((answer) => typeof answer === 'object' && 'result' in answer)
+        const { responses } = await sendOverResp(this.#resp)(deletions, this.context.target.nodes())
+        return responses.every((response) => typeof response === 'object' && 'result' in response)
       })
       if (!areDeleted) return false
     }
@@ -176,8 +176,8 @@ export class Verification {
     return succeedsWithin(recoveryMsMax, async () => {
       const path = `/api/v1/buckets/${encodeURIComponent(prefix)}`
       const body = settings && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(settings) }
-      const answer = await this.#http.ask(random.pick(target.nodes()), { method, path, ...body })
-      return answer !== 'uncertain' && (answer.status === 200 || (method === 'DELETE' && answer.status === 404))
+      const response = await this.#http.request(random.pick(target.nodes()), { method, path, ...body })
+      return response !== 'uncertain' && (response.status === 200 || (method === 'DELETE' && response.status === 404))
     })
   }
 }

@@ -6,7 +6,7 @@ import { portsFor } from '../../routing/client-ports.js'
 import { CliError, exitCode } from '../exit-code.js'
 import { type NodeAccess, nodeAccess, urlAt } from '../node-address.js'
 import { NodeClient } from '../node-client.js'
-import { answerMsMax, type Target, type TargetNode } from './load.js'
+import { responseTimeoutMs, type Target, type TargetNode } from './load.js'
 
 /** A running cluster, as its nodes describe it. */
 export class WatchedCluster implements Target {
@@ -18,7 +18,7 @@ export class WatchedCluster implements Target {
   readonly repairIntervalSeconds: number
   partitions = 0
   /** All nodes are alive, and each partition has a leader and all its copies. */
-  isComplete = false
+  isHealthy = false
   readonly #access: NodeAccess
   readonly #nodes = new Map<number, TargetNode>()
 
@@ -39,7 +39,7 @@ export class WatchedCluster implements Target {
       config.number('request-timeout-ms'),
       config.number('repair-interval-seconds'),
     )
-    await cluster.#askAt(access.url)
+    await cluster.#refreshFrom(access.url)
     return cluster
   }
 
@@ -48,22 +48,22 @@ export class WatchedCluster implements Target {
     return [...this.#nodes.values()]
   }
 
-  /** Asks one node after another, until one answers. Returns `isComplete`. */
+  /** Asks one node after another, until one answers. Returns `isHealthy`. */
   async refresh(): Promise<boolean> {
-    this.isComplete = false
+    this.isHealthy = false
     for (const node of this.nodes()) {
       try {
-        await this.#askAt(this.#urlOf(node))
+        await this.#refreshFrom(this.#urlOf(node))
         break
       } catch (error) {
         if (!(error instanceof CliError)) throw error
       }
     }
-    return this.isComplete
+    return this.isHealthy
   }
 
   /** How many copies each partition should have. */
-  async copies(): Promise<number> {
+  async replicaCount(): Promise<number> {
     return (await this.#get<ClusterReport>(this.#access.url, '/api/v1/cluster')).copiesWanted
   }
 
@@ -75,7 +75,7 @@ export class WatchedCluster implements Target {
     return urlAt(addressText(http), this.tls)
   }
 
-  async #askAt(url: URL): Promise<void> {
+  async #refreshFrom(url: URL): Promise<void> {
     const { nodes, partitions, withoutLeader, withFewerCopies } = await this.#get<ClusterReport>(url, '/api/v1/cluster')
     if (nodes.length === 0) throw new CliError(exitCode.failed, `${url.origin} has not joined its cluster yet`)
     for (const number of this.#nodes.keys()) if (!nodes.some(({ node }) => node === number)) this.#nodes.delete(number)
@@ -87,11 +87,11 @@ export class WatchedCluster implements Target {
     if (this.#nodes.size === 0)
       throw new CliError(exitCode.failed, `no node has told ports ${this.tls ? 'with' : 'without'} TLS`)
     this.partitions = partitions
-    this.isComplete = withoutLeader + withFewerCopies === 0 && nodes.every(({ state }) => state === 'alive')
+    this.isHealthy = withoutLeader + withFewerCopies === 0 && nodes.every(({ state }) => state === 'alive')
   }
 
   async #get<Body>(url: URL, path: string): Promise<Body> {
-    const client = new NodeClient({ ...this.#access, url, timeoutMs: answerMsMax(this) })
+    const client = new NodeClient({ ...this.#access, url, timeoutMs: responseTimeoutMs(this) })
     const { body } = await client.ask({ path }).finally(() => client.close())
     return JSON.parse(body.toString())
   }

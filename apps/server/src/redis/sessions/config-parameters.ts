@@ -1,6 +1,6 @@
 import { databaseCount, type EvictionSettings } from '@caskade/engine'
 import { evictionPolicies, readMemorySize } from '@caskade/engine/internal'
-import { invalidClasses, readEventClasses, shownEventClasses } from '../../config/event-classes.js'
+import { formatEventClasses, invalidClasses, readEventClasses } from '../../config/event-classes.js'
 import type { KeyspaceNotifications } from '../pubsub/keyspace/keyspace-notifications.js'
 import type { RespLimits } from '../resp-limits.js'
 import type { LatencyEvents } from '../statistics/latency-events.js'
@@ -140,7 +140,7 @@ export class ConfigParameters {
       },
       {
         name: 'notify-keyspace-events',
-        get: () => shownEventClasses(notifications.setting.classes),
+        get: () => formatEventClasses(notifications.setting.classes),
         set: (text) => {
           const classes = readEventClasses(text)
           return classes === undefined ? invalidClasses : () => notifications.set(classes)

@@ -1,11 +1,11 @@
 import { type CopyReading, type CopyVerdict, judgeCopies, type ScrubRange } from '@caskade/cluster'
 import type { Runtime } from '@caskade/engine/internal'
-import { type AskNode, expiryMarginMs, type ScrubQuestions, type Timed } from './scrub-answers.js'
+import { type CallNode, expiryMarginMs, type ScrubCalls, type Timed } from './scrub-handlers.js'
 
-export interface CopyCheckOptions {
-  readonly ask: AskNode
+export interface ReplicaComparisonOptions {
+  readonly callNode: CallNode
   /** By partition, as the topology has them now. */
-  readonly rows: () => readonly { readonly owners: readonly number[] }[]
+  readonly partitionConfigs: () => readonly { readonly owners: readonly number[] }[]
   readonly runtime: Runtime
   readonly clock: () => number
 }
@@ -29,49 +29,49 @@ const sortingStepsMax = 10_000
 /** So often the copies of a partition are read again, if an owner is behind the others. */
 const readingsMax = 20
 
-type Digests = NonNullable<ScrubQuestions['digests'][1]['answer']>
+type Digests = NonNullable<ScrubCalls['digests'][1]['answer']>
 
 /**
  * Compares the owners of all strong partitions, one range of keys after the other. A store has the keys of all its
  * partitions in one order, so each node reads each range once, and answers with a digest for each partition. Records are
  * compared only where digests differ. That may be because of a write: `judgeCopies` tells.
  */
-export class CopyCheck {
-  readonly #options: CopyCheckOptions
+export class ReplicaComparison {
+  readonly #options: ReplicaComparisonOptions
   /** The node whose records decide where a range ends. */
-  #pilot = 0
+  #boundaryNode = 0
   /** By node, in this step. */
   #workedMs = new Map<number, number>()
 
-  constructor(options: CopyCheckOptions) {
+  constructor(options: ReplicaComparisonOptions) {
     this.#options = options
   }
 
   /** Compares the next range, without the partitions in `skipped`. */
   async step(after: string, skipped: ReadonlySet<number>): Promise<ComparedRange> {
-    const rows = this.#options.rows()
+    const configs = this.#options.partitionConfigs()
     this.#workedMs = new Map()
-    const { range, answers } = await this.#digests(after, [...new Set(rows.flatMap(({ owners }) => owners))])
+    const { range, responses } = await this.#digests(after, [...new Set(configs.flatMap(({ owners }) => owners))])
     const beganMs = this.#options.runtime.nowMs()
-    const copies = new Map(
-      [...answers].map(([node, { digests, unreadable }]) => [
+    const replicas = new Map(
+      [...responses].map(([node, { digests, unreadable }]) => [
         node,
         { digests: new Map(digests), unreadable: new Set(unreadable) },
       ]),
     )
     const [unchecked, differing]: [number[], number[]] = [[], []]
-    for (const [partition, { owners }] of rows.entries()) {
+    for (const [partition, { owners }] of configs.entries()) {
       if (skipped.has(partition)) continue
-      const digestOf = (node: number) => copies.get(node)!.digests.get(partition)
-      if (owners.some((node) => copies.get(node)?.unreadable.has(partition) !== false)) unchecked.push(partition)
+      const digestOf = (node: number) => replicas.get(node)!.digests.get(partition)
+      if (owners.some((node) => replicas.get(node)?.unreadable.has(partition) !== false)) unchecked.push(partition)
       else if (owners.some((node) => digestOf(node) !== digestOf(owners[0]!))) differing.push(partition)
     }
-    const ownMs = this.#options.runtime.nowMs() - beganMs
-    const verdicts = await this.#judge(range, differing)
+    const localMs = this.#options.runtime.nowMs() - beganMs
+    const verdicts = await this.#evaluate(range, differing)
     return {
       upTo: range.upTo,
-      records: [...answers.values()].reduce((sum, { records }) => sum + records, 0),
-      workedMs: ownMs + Math.max(0, ...this.#workedMs.values()),
+      records: [...responses.values()].reduce((sum, { records }) => sum + records, 0),
+      workedMs: localMs + Math.max(0, ...this.#workedMs.values()),
       verdicts,
       unchecked: [...unchecked, ...differing.filter((partition) => !verdicts.has(partition))],
     }
@@ -82,44 +82,44 @@ export class CopyCheck {
     const livesUntilMs = this.#options.clock() + expiryMarginMs
     const silent = new Set<number>()
     for (let upTo: string | undefined; ; ) {
-      const left = nodes.filter((node) => !silent.has(node))
-      const answers = new Map<number, Digests>()
-      if (left.length === 0) return { range: { after, livesUntilMs }, answers }
-      if (!left.includes(this.#pilot)) this.#pilot = left[0]!
-      const pilot = this.#pilot
+      const responsive = nodes.filter((node) => !silent.has(node))
+      const responses = new Map<number, Digests>()
+      if (responsive.length === 0) return { range: { after, livesUntilMs }, responses }
+      if (!responsive.includes(this.#boundaryNode)) this.#boundaryNode = responsive[0]!
+      const boundaryNode = this.#boundaryNode
       const read = async (node: number, recordsMax: number) => {
         const range = { after, upTo, livesUntilMs }
-        const answer = await this.#sorted(node, (canWait) =>
-          this.#options.ask(node, 'digests', { range, canWait, recordsMax }),
+        const response = await this.#callUntilSorted(node, (canWait) =>
+          this.#options.callNode(node, 'digests', { range, canWait, recordsMax }),
         )
-        if (answer === undefined) silent.add(node)
-        else answers.set(node, answer)
-        return answer?.stoppedAt
+        if (response === undefined) silent.add(node)
+        else responses.set(node, response)
+        return response?.stoppedAt
       }
-      upTo = (await read(pilot, recordsPerStep)) ?? upTo
-      if (silent.has(pilot)) continue
-      const others = left.filter((node) => node !== pilot)
+      upTo = (await read(boundaryNode, recordsPerStep)) ?? upTo
+      if (silent.has(boundaryNode)) continue
+      const others = responsive.filter((node) => node !== boundaryNode)
       const stops = await Promise.all(others.map((node) => read(node, 2 * recordsPerStep)))
-      const fuller = others[stops.findIndex((key) => key !== undefined)]
-      if (fuller === undefined) return { range: { after, upTo, livesUntilMs } as ScrubRange, answers }
-      this.#pilot = fuller
+      const denserNode = others[stops.findIndex((key) => key !== undefined)]
+      if (denserNode === undefined) return { range: { after, upTo, livesUntilMs } as ScrubRange, responses }
+      this.#boundaryNode = denserNode
     }
   }
 
   /** Leaves out partitions that could not be judged. */
-  async #judge(range: ScrubRange, partitions: readonly number[]): Promise<Map<number, CopyVerdict>> {
+  async #evaluate(range: ScrubRange, partitions: readonly number[]): Promise<Map<number, CopyVerdict>> {
     const verdicts = new Map<number, CopyVerdict>()
     if (partitions.length === 0) return verdicts
-    const rows = this.#options.rows()
-    const firsts = await this.#readings(range, partitions, rows)
-    for (let open = partitions, tries = 0; open.length > 0 && tries < readingsMax; tries++) {
+    const configs = this.#options.partitionConfigs()
+    const firstReadings = await this.#readings(range, partitions, configs)
+    for (let undecided = partitions, tries = 0; undecided.length > 0 && tries < readingsMax; tries++) {
       // A follower hears of the last commit only after a while.
       if (tries > 0) await this.#options.runtime.sleep(10 * tries)
-      const seconds = await this.#readings(range, open, rows)
-      open = open.filter((partition) => {
-        const { owners } = rows[partition]!
+      const secondReadings = await this.#readings(range, undecided, configs)
+      undecided = undecided.filter((partition) => {
+        const { owners } = configs[partition]!
         const readings = owners.flatMap((member) => {
-          const [first, second] = [firsts, seconds].map((all) => all.get(member)?.get(partition))
+          const [first, second] = [firstReadings, secondReadings].map((all) => all.get(member)?.get(partition))
           return first === undefined || second === undefined ? [] : [{ member, first, second }]
         })
         if (readings.length < owners.length) return false
@@ -132,22 +132,26 @@ export class CopyCheck {
   }
 
   /** By node and partition. */
-  async #readings(range: ScrubRange, wanted: readonly number[], rows: ReturnType<CopyCheckOptions['rows']>) {
-    const nodes = [...new Set(wanted.flatMap((partition) => rows[partition]!.owners))]
+  async #readings(
+    range: ScrubRange,
+    selected: readonly number[],
+    configs: ReturnType<ReplicaComparisonOptions['partitionConfigs']>,
+  ) {
+    const nodes = [...new Set(selected.flatMap((partition) => configs[partition]!.owners))]
     const read = async (node: number): Promise<[number, Map<number, CopyReading>]> => {
-      const partitions = wanted.filter((partition) => rows[partition]!.owners.includes(node))
-      const answer = await this.#sorted(node, (canWait) =>
-        this.#options.ask(node, 'marks', { range, canWait, partitions }),
+      const partitions = selected.filter((partition) => configs[partition]!.owners.includes(node))
+      const response = await this.#callUntilSorted(node, (canWait) =>
+        this.#options.callNode(node, 'marks', { range, canWait, partitions }),
       )
-      return [node, new Map(answer?.readings)]
+      return [node, new Map(response?.readings)]
     }
     return new Map(await Promise.all(nodes.map(read)))
   }
 
   /** Asks until the node has sorted its memtable. */
-  async #sorted<Answer>(node: number, ask: (canWait: boolean) => Promise<Timed<Answer> | undefined>) {
+  async #callUntilSorted<Result>(node: number, call: (canWait: boolean) => Promise<Timed<Result> | undefined>) {
     for (let steps = 0; ; steps++) {
-      const timed = await ask(steps < sortingStepsMax)
+      const timed = await call(steps < sortingStepsMax)
       this.#workedMs.set(node, (this.#workedMs.get(node) ?? 0) + (timed?.ms ?? 0))
       if (timed === undefined || timed.answer !== undefined) return timed?.answer
     }

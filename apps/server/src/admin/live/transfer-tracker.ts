@@ -9,33 +9,33 @@ type Positions = ReadonlyMap<number, { applied: readonly number[]; copied?: Reco
 const graceCalls = 2
 
 /** Finds the nodes that lack partitions or writes, and estimates from their progress when they will have them. */
-export class Transfers {
+export class TransferTracker {
   #earlier: Positions[] = []
   #starts = new Map<string, { at: number; done: number }>()
 
-  /** `owners`: the leader first. `target`: the owners as they should be. */
-  next(owners: ByPartition, target: ByPartition, positions: Positions, at: number): Transfer[] {
+  /** `replicas`: the leader first. `target`: the owners as they should be. */
+  next(replicas: ByPartition, target: ByPartition, positions: Positions, at: number): Transfer[] {
     const earlier = this.#earlier.push(new Map(positions)) > graceCalls ? this.#earlier.shift() : undefined
-    const found: Transfer[] = []
+    const transfers: Transfer[] = []
     for (const [node, { applied }] of positions) {
       const move: Transfer = { node, type: 'move', done: 0, total: 0 }
       const catchUp: Transfer = { node, type: 'catch-up', done: 0, total: 0 }
-      for (let partition = 0; partition < owners.length; partition++) {
+      for (let partition = 0; partition < replicas.length; partition++) {
         if (!target[partition]!.includes(node)) continue
         move.total++
-        if (!owners[partition]!.includes(node)) continue
+        if (!replicas[partition]!.includes(node)) continue
         move.done++
         catchUp.total++
-        const needed = earlier?.get(owners[partition]![0]!)?.applied[partition] ?? 0
+        const needed = earlier?.get(replicas[partition]![0]!)?.applied[partition] ?? 0
         if (applied[partition]! >= Math.max(needed, 0)) catchUp.done++
       }
       move.done += Math.floor([...positions.values()].reduce((sum, { copied }) => sum + (copied?.[node] ?? 0), 0))
-      const open = [move, catchUp].find(({ done, total }) => done < total)
-      if (open !== undefined) found.push(open)
+      const unfinished = [move, catchUp].find(({ done, total }) => done < total)
+      if (unfinished !== undefined) transfers.push(unfinished)
     }
     const starts = this.#starts
     this.#starts = new Map()
-    for (const transfer of found) {
+    for (const transfer of transfers) {
       const { node, type, done, total } = transfer
       const name = `${type} ${node}`
       const start = starts.get(name) ?? { at, done }
@@ -43,7 +43,7 @@ export class Transfers {
       // The first few partitions say little about the speed.
       if (done - start.done > total / 50) transfer.leftMs = ((total - done) * (at - start.at)) / (done - start.done)
     }
-    return found
+    return transfers
   }
 }
 

@@ -1,7 +1,7 @@
 import type { RedisConnection } from '../files/redis-connection.js'
 
 /** A place in the stream of a master's writes. */
-export interface StreamPlace {
+export interface ReplicationPosition {
   readonly id: string
   /** Of the last byte that is done. */
   readonly offset: number
@@ -10,22 +10,22 @@ export interface StreamPlace {
 }
 
 /** In database 0 of the node, for each master from 0 on: how far its writes are applied. It is written together with them. */
-export const placeKey = (master: number): string => `caskade:import:${master}`
+export const positionKey = (master: number): string => `caskade:import:${master}`
 
-export const isPlaceKey = (database: number, key: Buffer): boolean =>
+export const isPositionKey = (database: number, key: Buffer): boolean =>
   database === 0 && key.length < 20 && /^caskade:import:\d+$/.test(key.toString('latin1'))
 
 /** In place of a place: the node is no copy of any moment of the source. */
-export const incomplete = 'incomplete'
+export const incompleteMarker = 'incomplete'
 /** In place of the first place: all writes are applied, and clients may have moved. */
-export const ending = 'ending'
+export const endingMarker = 'ending'
 
 /** `slots`: see `RedisSource.slots`. */
-export const placeText = ({ id, offset, database }: StreamPlace, slots: string): string =>
+export const positionText = ({ id, offset, database }: ReplicationPosition, slots: string): string =>
   `${id} ${offset} ${database} ${slots}`
 
 /** `undefined`: it is no place from which a master with these slots can go on. */
-export function placeIn(text: string, slots: string): StreamPlace | undefined {
+export function parsePosition(text: string, slots: string): ReplicationPosition | undefined {
   const [id, offset, database, oldSlots] = text.split(' ')
   return oldSlots === slots ? { id: id!, offset: Number(offset), database: Number(database) } : undefined
 }
@@ -35,6 +35,6 @@ export const isFollowing = async (node: RedisConnection): Promise<boolean> =>
   (
     await node.pipeline([
       ['SELECT', '0'],
-      ['EXISTS', placeKey(0)],
+      ['EXISTS', positionKey(0)],
     ])
   )[1] === 1

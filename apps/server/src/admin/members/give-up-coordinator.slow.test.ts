@@ -2,7 +2,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { createTestCluster, type TestCluster } from '../../test-cluster/index.js'
 import type { GiveUpReport } from './member-schema.js'
 
-const patience = { timeout: 60_000, interval: 50 }
+const pollOptions = { timeout: 60_000, interval: 50 }
 const keys = Array.from({ length: 100 }, (_, i) => `key${i}`)
 let cluster: TestCluster
 const at = (number: number) => cluster.node(number).server
@@ -14,7 +14,7 @@ async function create(nodes: number, config = {}): Promise<void> {
   cluster = await createTestCluster({
     nodes,
     partitions: 16,
-    config: { requestTimeoutMs: patience.timeout, ...config },
+    config: { requestTimeoutMs: pollOptions.timeout, ...config },
   })
 }
 afterEach(() => cluster.close())
@@ -28,7 +28,7 @@ const settled = (...members: number[]) =>
       expect(claim).toEqual(target)
       expect(rows.flat().filter((config) => !config.settled || config.owners.length > 3)).toEqual([])
     }
-  }, patience)
+  }, pollOptions)
 
 const call = (number: number, path: string, init?: RequestInit) =>
   fetch(`http://127.0.0.1:${at(number).http.port}/api/v1/${path}`, init)
@@ -48,7 +48,7 @@ async function giveUp(number: number, lost: readonly number[], acceptLoss: boole
 }
 
 /** Until the nodes are considered dead. */
-const plan = (number: number, lost: readonly number[]) => vi.waitFor(() => giveUp(number, lost, false), patience)
+const plan = (number: number, lost: readonly number[]) => vi.waitFor(() => giveUp(number, lost, false), pollOptions)
 
 test('two nodes of five go on, and lose only the partitions that the report names', async () => {
   const all = [1, 2, 3, 4, 5]
@@ -70,8 +70,8 @@ test('two nodes of five go on, and lose only the partitions that the report name
   expect(topologyAt(a).members.filter(({ id }) => at(a).partitions!.node.givenUp!.has(id))).toEqual([])
 
   await giveUp(a, lost, true)
-  const hasCopy = (key: string) => left[at(a).partitions!.of(Buffer.from(key), 0, key.length)]!.length > 0
-  const expected = keys.map((key) => (hasCopy(key) ? 'before' : undefined))
+  const hasReplica = (key: string) => left[at(a).partitions!.of(Buffer.from(key), 0, key.length)]!.length > 0
+  const expected = keys.map((key) => (hasReplica(key) ? 'before' : undefined))
   expect(await readAll(b)).toEqual(expected)
   await cluster.add()
   await settled(a, b, 6)
@@ -83,7 +83,7 @@ test('a survivor that was away tells since when writes are lost, and the old nod
   await create(3)
   await settled(1, 2, 3)
   await writeAll(1, 'before')
-  await vi.waitFor(() => expect(keys.filter((key) => !at(3).store.getEntry(Buffer.from(key)))).toEqual([]), patience)
+  await vi.waitFor(() => expect(keys.filter((key) => !at(3).store.getEntry(Buffer.from(key)))).toEqual([]), pollOptions)
   await stop(3)
   await writeAll(1, 'lost')
   const { timestamp } = (await (await call(1, 'kv/key0')).json()) as { timestamp: number }
@@ -108,7 +108,7 @@ test('the second node of two goes on with its copy', async () => {
   await writeAll(1, 'before')
   await cluster.add()
   const complete = () => at(2).partitions!.node.strong!.ownCopies.filter(({ last }) => last.number > 0)
-  await vi.waitFor(() => expect(complete()).toHaveLength(16), patience)
+  await vi.waitFor(() => expect(complete()).toHaveLength(16), pollOptions)
   await stop(1)
   await plan(2, [1])
   await giveUp(2, [1], true)
@@ -121,7 +121,7 @@ test('a node whose copies were incomplete reports them as lost, and takes writes
   await create(1, { moveBytesPerSecond: 1 << 20 })
   for (let i = 0; i < 300; i++) at(1).store.putSync(Buffer.from(`{key0}${i}`), Buffer.alloc(100_000))
   await cluster.add()
-  await vi.waitFor(() => expect(at(2).store.stats().sequence).toBeGreaterThan(0), patience)
+  await vi.waitFor(() => expect(at(2).store.stats().sequence).toBeGreaterThan(0), pollOptions)
   await stop(1)
   await plan(2, [1])
   expect((await giveUp(2, [1], true)).summary.join()).toContain('have no copy left')

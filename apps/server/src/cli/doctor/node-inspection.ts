@@ -1,7 +1,7 @@
 import { clockOffsetMs } from '@caskade/cluster/internal'
 import type { Checkup } from '../../admin/checkup.js'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
-import { exchange, failureOf, reachMs } from '../../admin/reach.js'
+import { failureReason, probeTimeoutMs, tcpExchange } from '../../admin/reach.js'
 import { portsFor } from '../../routing/client-ports.js'
 import { idOf } from '../../routing/slot-map.js'
 import { authText, type NodeAccess, urlAt } from '../node-address.js'
@@ -11,7 +11,7 @@ export type Listener = 'resp' | 'clusterClient' | 'http'
 type Member = ClusterReport['nodes'][number]
 
 /** What `caskade doctor` has found at a living node. */
-export interface Visit {
+export interface NodeInspection {
   readonly member: Member
   /** The TLS addresses were tried, not the plain ones: the password must not leave as plain text. */
   readonly isTls?: boolean
@@ -22,12 +22,12 @@ export interface Visit {
   readonly clockOffsetMs?: number
 }
 
-/** `isAsked`: the node has answered already, at the address of `access`. */
-export async function visit(member: Member, access: NodeAccess, isAsked: boolean): Promise<Visit> {
+/** `isSeed`: the node has answered already, at the address of `access`. */
+export async function inspectNode(member: Member, access: NodeAccess, isSeed: boolean): Promise<NodeInspection> {
   const { tls } = access
   const isTls = tls !== undefined
   const ports = portsFor(member, isTls)
-  const failures: Visit['failures'] = {}
+  const failures: NodeInspection['failures'] = {}
   const attempt = async <T>(listener: Listener, run: (address: string) => Promise<T>) => {
     try {
       if (ports === undefined) throw new Error(isTls ? 'the node has no TLS ports' : 'the node has only TLS ports')
@@ -35,28 +35,29 @@ export async function visit(member: Member, access: NodeAccess, isAsked: boolean
       if (address === undefined) throw new Error('the node has not told it yet')
       return await run(address)
     } catch (error) {
-      failures[listener] = failureOf(error as Error)
+      failures[listener] = failureReason(error as Error)
       return undefined
     }
   }
   const atAdvertised = await attempt('http', async (address) => {
-    await exchange(address, '', tls)
-    return askOverHttp({ ...access, url: urlAt(address, tls) }, member)
+    await tcpExchange(address, '', tls)
+    return probeHttp({ ...access, url: urlAt(address, tls) }, member)
   })
-  const found = atAdvertised ?? (isAsked ? await askOverHttp(access, member).catch(() => undefined) : undefined)
-  const askThere = (address: string) => askOverResp(address, access, member.node, found?.checkup.runId)
-  await Promise.all([attempt('resp', askThere), attempt('clusterClient', askThere)])
-  return { member, isTls, failures, ...found }
+  const result = atAdvertised ?? (isSeed ? await probeHttp(access, member).catch(() => undefined) : undefined)
+  const probeRespAt = (address: string) => probeResp(address, access, member.node, result?.checkup.runId)
+  await Promise.all([attempt('resp', probeRespAt), attempt('clusterClient', probeRespAt)])
+  return { member, isTls, failures, ...result }
 }
 
-async function askOverHttp(access: NodeAccess, { node, peers }: Member) {
-  const client = new NodeClient({ ...access, timeoutMs: 5 * reachMs })
-  const ask = async (method: 'GET' | 'POST', path: string) => JSON.parse(`${(await client.ask({ method, path })).body}`)
+async function probeHttp(access: NodeAccess, { node, peers }: Member) {
+  const client = new NodeClient({ ...access, timeoutMs: 5 * probeTimeoutMs })
+  const request = async (method: 'GET' | 'POST', path: string) =>
+    JSON.parse(`${(await client.ask({ method, path })).body}`)
   try {
-    const checkup: Checkup = await ask('POST', '/api/v1/checkup')
+    const checkup: Checkup = await request('POST', '/api/v1/checkup')
     if (checkup.node !== node || (checkup.peers ?? peers) !== peers) throw new Error('another node answers there')
     const [localMs, startMs] = [Date.now(), performance.now()]
-    const { clockMs } = await ask('GET', '/api/v1/status')
+    const { clockMs } = await request('GET', '/api/v1/status')
     return {
       checkup,
       clockOffsetMs: -clockOffsetMs([{ localMs, peerMs: clockMs, roundTripMs: performance.now() - startMs }]),
@@ -66,8 +67,8 @@ async function askOverHttp(access: NodeAccess, { node, peers }: Member) {
   }
 }
 
-async function askOverResp(address: string, access: NodeAccess, node: number, runId = ''): Promise<void> {
-  const answer = await exchange(address, `${authText(access)}CLUSTER MYID\r\nINFO server\r\nQUIT\r\n`, access.tls)
-  if (answer.includes(idOf({ number: node })) && answer.includes(runId)) return
-  throw new Error(/^-([ -~]{1,100})/.exec(answer)?.[1] ?? 'another node or program answers there')
+async function probeResp(address: string, access: NodeAccess, node: number, runId = ''): Promise<void> {
+  const reply = await tcpExchange(address, `${authText(access)}CLUSTER MYID\r\nINFO server\r\nQUIT\r\n`, access.tls)
+  if (reply.includes(idOf({ number: node })) && reply.includes(runId)) return
+  throw new Error(/^-([ -~]{1,100})/.exec(reply)?.[1] ?? 'another node or program answers there')
 }

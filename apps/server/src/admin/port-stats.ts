@@ -4,7 +4,7 @@ import type { RespCounters } from '../redis/statistics/resp-counters.js'
 import type { HttpCounters } from './metrics/http-counters.js'
 
 /** Totals of one command since the start or CONFIG RESETSTAT. */
-export interface CommandFigures {
+export interface CommandStats {
   /** Such as `get` or `client|list`. */
   name: string
   kind: string
@@ -22,18 +22,18 @@ export interface CommandFigures {
 }
 
 /** What metrics and the admin page read of the Redis port. */
-export interface RespFigures {
+export interface RespStats {
   readonly counters: Readonly<RespCounters>
   readonly connections: number
   readonly clientBytes: number
   readonly collectionCache: PageCacheStats
   readonly errorsByCode: ReadonlyMap<string, number>
-  commandStats(): Iterable<CommandFigures>
+  commandStats(): Iterable<CommandStats>
   bucketsByKind(): number[][]
 }
 
 /** What metrics read of the HTTP port. */
-export interface HttpFigures {
+export interface HttpStats {
   readonly counters: HttpCounters
   connections(): Promise<number>
   readonly bodyBudget: { readonly used: number; readonly abortedCount: number }

@@ -3,9 +3,9 @@ import { evicts, type SourceContents } from '@caskade/engine/internal'
 import type { NodeClient } from '../node-client.js'
 
 /** What import and export need to know of a node. */
-export interface NodeFacts {
+export interface ServerInfo {
   /** The same after a restart, also on another port. */
-  place: string
+  identity: string
   clockMs: number
   /** `undefined`: a node of an earlier release does not tell. */
   valueBytesMax: number | undefined
@@ -15,7 +15,7 @@ export interface NodeFacts {
   isCache?: boolean
 }
 
-export async function nodeFacts(client: NodeClient): Promise<NodeFacts> {
+export async function fetchServerInfo(client: NodeClient): Promise<ServerInfo> {
   const { directory, clockMs, valueBytesMax, store, eviction } = await client.json<{
     directory: string
     clockMs?: number
@@ -23,10 +23,17 @@ export async function nodeFacts(client: NodeClient): Promise<NodeFacts> {
     eviction?: EvictionSettings
     store: { keysEstimate: number; details: object }
   }>('/api/v1/status')
-  const place = `${client.url.hostname} ${directory}`
+  const identity = `${client.url.hostname} ${directory}`
   const isOrdered = Object.keys(store.details).some((name) => name.startsWith('lsm.'))
   const isCache = eviction !== undefined && evicts(eviction)
-  return { place, clockMs: clockMs ?? Date.now(), valueBytesMax, keysEstimate: store.keysEstimate, isOrdered, isCache }
+  return {
+    identity,
+    clockMs: clockMs ?? Date.now(),
+    valueBytesMax,
+    keysEstimate: store.keysEstimate,
+    isOrdered,
+    isCache,
+  }
 }
 
 /** The prefixes of the buckets that keep siblings, as latin1. */
@@ -37,7 +44,7 @@ export async function siblingPrefixes(client: NodeClient): Promise<string[]> {
 }
 
 /** What the database has besides its records, as far as this user may see it. */
-export async function presentParts(client: NodeClient): Promise<SourceContents> {
+export async function fetchSourceContents(client: NodeClient): Promise<SourceContents> {
   /** An earlier release answers 404, and a store without the feature 409. */
   async function field<T>(route: string, name = route): Promise<T | 'unknown' | undefined> {
     return client

@@ -1,10 +1,10 @@
-import { progressText, transferText } from '../../src/admin/live/transfers.js'
+import { progressText, transferText } from '../../src/admin/live/transfer-tracker.js'
 import { clockText } from '../../src/number-text.js'
-import type { Live } from '../live.js'
+import type { LiveState } from '../live.js'
 import { Bar, Card } from './card.js'
 import { colorOf } from './node-name.js'
 
-export function Changes({ live: { changes, transfers } }: { live: Live }) {
+export function ClusterEvents({ live: { changes, transfers } }: { live: LiveState }) {
   return (
     <Card title="What happened">
       {transfers.map((transfer) => (

@@ -1,9 +1,9 @@
 import { countOf, durationText } from '../../number-text.js'
 import type { ClusterReport } from '../cluster-schema.js'
-import { stallSentences } from '../cluster-summary.js'
-import { linkSentences } from '../redundancy-summary.js'
-import { lossSentences } from '../scrub/damage-summary.js'
-import { transferText } from './transfers.js'
+import { stallMessages } from '../cluster-summary.js'
+import { linkMessages } from '../redundancy-summary.js'
+import { lossMessages } from '../scrub/damage-summary.js'
+import { transferText } from './transfer-tracker.js'
 import type { Change, Health, LiveNode, Transfer } from './update.js'
 
 type Report = Pick<ClusterReport, 'summary' | 'withoutLeader' | 'withFewerCopies'> & { nodes: LiveNode[] }
@@ -11,30 +11,30 @@ type Report = Pick<ClusterReport, 'summary' | 'withoutLeader' | 'withFewerCopies
 const changesMax = 20
 
 /** Says in words how the cluster is, and what has changed while somebody has watched. */
-export class ClusterHistory {
+export class HealthTracker {
   #changes: Change[] = []
   #before: { nodes: LiveNode[]; level: Health['level'] } | undefined
   /** By node: how many partitions it led when it last answered. */
-  readonly #led = new Map<number, number>()
+  readonly #partitionsLed = new Map<number, number>()
 
   next(report: Report, transfers: readonly Transfer[], at: number): { health: Health; changes: Change[] } {
     const health = this.#health(report, transfers, at)
-    const say = (level: Change['level'], text: string) => {
+    const addChange = (level: Change['level'], text: string) => {
       if (text !== this.#changes[0]?.text) this.#changes = [{ at, level, text }, ...this.#changes].slice(0, changesMax)
     }
     const before = this.#before ?? { nodes: report.nodes, level: health.level }
-    for (const now of report.nodes) {
-      const { node, state } = now
-      const was = before.nodes.find((each) => each.node === node)
-      if (was === undefined) say('good', `Node ${node} has joined.`)
-      else if (was.state !== state && state === 'dead') say('bad', `Node ${node} has stopped answering.`)
-      else if (was.state !== state) say('good', `Node ${node} is back.`)
-      const led = this.#led.get(node) ?? 0
-      if (isReplaced(now) && was !== undefined && !isReplaced(was) && led > 0)
-        say('warning', `Other nodes now lead the ${countOf(led, 'partition')} of node ${node}.`)
-      if (now.storage !== undefined) this.#led.set(node, now.leads)
+    for (const current of report.nodes) {
+      const { node, state } = current
+      const previous = before.nodes.find((each) => each.node === node)
+      if (previous === undefined) addChange('good', `Node ${node} has joined.`)
+      else if (previous.state !== state && state === 'dead') addChange('bad', `Node ${node} has stopped answering.`)
+      else if (previous.state !== state) addChange('good', `Node ${node} is back.`)
+      const partitionsLed = this.#partitionsLed.get(node) ?? 0
+      if (isReplaced(current) && previous !== undefined && !isReplaced(previous) && partitionsLed > 0)
+        addChange('warning', `Other nodes now lead the ${countOf(partitionsLed, 'partition')} of node ${node}.`)
+      if (current.storage !== undefined) this.#partitionsLed.set(node, current.leads)
     }
-    if (health.level === 'good' && before.level !== 'good') say('good', health.sentences[0]!)
+    if (health.level === 'good' && before.level !== 'good') addChange('good', health.sentences[0]!)
     this.#before = { nodes: report.nodes, level: health.level }
     return { health, changes: this.#changes }
   }
@@ -50,24 +50,27 @@ export class ClusterHistory {
     const dead = nodes.flatMap(({ node, deadSince, leads }) => {
       if (deadSince === undefined) return []
       const since = `Node ${node} has been dead for ${durationText(at - deadSince)}`
-      const moved = (this.#led.get(node) ?? 0) - leads
+      const moved = (this.#partitionsLed.get(node) ?? 0) - leads
       if (moved <= 0) return [`${since}${leads === 0 ? '; other nodes lead its partitions' : ''}.`]
       return [`${since}; ${countOf(moved, 'partition')} ${moved === 1 ? 'has a new leader' : 'have new leaders'}.`]
     })
     // A node has no figures the first time that it is asked.
     const silent = nodes
-      .filter((each) => isSilent(each) && this.#before?.nodes.some((was) => was.node === each.node && !was.storage))
+      .filter(
+        (each) =>
+          isSilent(each) && this.#before?.nodes.some((previous) => previous.node === each.node && !previous.storage),
+      )
       .map(({ node }) => `Node ${node} sends no figures: it is starting, or very busy.`)
     const behind = transfers.filter(({ type }) => type === 'catch-up').map((each) => `${transferText(each)}.`)
     const isBad =
       withoutLeader > 0 ||
-      stallSentences(nodes).length > 0 ||
+      stallMessages(nodes).length > 0 ||
       refusing.length > 0 ||
       nodes.length === 0 ||
       nodes.some((node) => node.lastingDamage)
-    const troubles =
-      [...dead, ...silent, ...behind, ...nodes.flatMap(lossSentences), ...linkSentences(nodes)].length + withFewerCopies
-    const level = isBad ? 'bad' : troubles > 0 ? 'warning' : 'good'
+    const warningCount =
+      [...dead, ...silent, ...behind, ...nodes.flatMap(lossMessages), ...linkMessages(nodes)].length + withFewerCopies
+    const level = isBad ? 'bad' : warningCount > 0 ? 'warning' : 'good'
     return { level, sentences: [...refusing, ...dead, ...silent, ...behind, ...summary] }
   }
 }

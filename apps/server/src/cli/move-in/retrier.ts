@@ -7,30 +7,30 @@ const retryMs = 1000
 /** So often in a row it begins again without getting any further. */
 const retriesMax = 120
 
-const isPassing = (error: unknown): error is Error =>
+const isTransient = (error: unknown): error is Error =>
   error instanceof ConnectionError ||
   (error instanceof RedisError &&
     (isNotReady(error.message) || /^(?:TRYAGAIN|UNCERTAIN|CLUSTERDOWN)/.test(error.message)))
 
 /** Begins some work again when the node or the source has failed for a while. */
-export class Attempts {
+export class Retrier {
   /** Since the last progress. `undefined`: nothing has worked yet, so an address may be wrong. */
   #failures: number | undefined
   #open: { close(): void }[] = []
-  readonly #say: (message: string) => void
+  readonly #print: (message: string) => void
 
-  constructor(say: (message: string) => void) {
-    this.#say = say
+  constructor(print: (message: string) => void) {
+    this.#print = print
   }
 
   async run<T>(attempt: () => Promise<T>): Promise<T> {
-    for (let told = ''; ; await sleep(retryMs)) {
+    for (let lastMessage = ''; ; await sleep(retryMs)) {
       try {
         return await attempt()
       } catch (error) {
-        if (!isPassing(error) || this.#failures === undefined || ++this.#failures > retriesMax) throw error
-        if (this.#failures === 1 || error.message !== told) this.#say(`${error.message}; trying again`)
-        told = error.message
+        if (!isTransient(error) || this.#failures === undefined || ++this.#failures > retriesMax) throw error
+        if (this.#failures === 1 || error.message !== lastMessage) this.#print(`${error.message}; trying again`)
+        lastMessage = error.message
       } finally {
         for (const each of this.#open.splice(0)) each.close()
       }
@@ -38,17 +38,17 @@ export class Attempts {
   }
 
   /** It is closed when the attempt ends. */
-  keep<T extends { close(): void }>(opened: T): T {
+  track<T extends { close(): void }>(opened: T): T {
     this.#open.push(opened)
     return opened
   }
 
   /** The node and the source have answered. */
-  noteContact(): void {
+  markConnected(): void {
     this.#failures ??= 0
   }
 
-  noteProgress(): void {
+  markProgress(): void {
     this.#failures = 0
   }
 }

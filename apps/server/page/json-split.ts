@@ -1,7 +1,7 @@
 // Parts of JSON text as they are stored. Parsed and written again, they would lose digits of long numbers.
 
 /** The items of an array, or the names and values of an object in turn. */
-export function partsOf(json: string): string[] {
+export function splitJson(json: string): string[] {
   const parts: string[] = []
   for (let at = 1, start = 1, depth = 0, isInString = false; at < json.length; at++) {
     const character = json[at]!
@@ -18,5 +18,5 @@ export function partsOf(json: string): string[] {
 }
 
 /** For an object without blanks between its members. */
-export const memberOf = (json: string, name: string): string =>
-  partsOf(json).find((_, i, parts) => i % 2 === 1 && parts[i - 1] === `"${name}"`)!
+export const memberJson = (json: string, name: string): string =>
+  splitJson(json).find((_, i, parts) => i % 2 === 1 && parts[i - 1] === `"${name}"`)!

@@ -7,7 +7,11 @@ function roleOf({ state, leads, complete }: Explanation['copies'][number]): stri
 }
 
 /** The way from a key to its owners, and the version that each has. */
-export function Copies({ explanation: { slot, partition, leader, copies, bucket } }: { explanation: Explanation }) {
+export function KeyReplicas({
+  explanation: { slot, partition, leader, copies, bucket },
+}: {
+  explanation: Explanation
+}) {
   return (
     <>
       <ol class="steps">
@@ -40,13 +44,13 @@ export function Copies({ explanation: { slot, partition, leader, copies, bucket 
           </tr>
         </thead>
         <tbody>
-          {copies.map((copy) => (
-            <tr key={copy.node}>
+          {copies.map((replica) => (
+            <tr key={replica.node}>
               <th scope="row">
-                <NodeName node={copy.node} />
+                <NodeName node={replica.node} />
               </th>
-              <td>{roleOf(copy)}</td>
-              <td>{copy.record?.version ?? (copy.complete ? 'no record' : '–')}</td>
+              <td>{roleOf(replica)}</td>
+              <td>{replica.record?.version ?? (replica.complete ? 'no record' : '–')}</td>
             </tr>
           ))}
         </tbody>

@@ -13,13 +13,13 @@ import { nodeNames } from '../node-names.js'
 import { giveUpSummary } from './give-up-summary.js'
 import type { GiveUpReport } from './member-schema.js'
 
-interface Question {
+interface GiveUpRequest {
   readonly about: 'give-up'
   /** The ids of nodes that the asked one must refuse from now on. */
   readonly refuse: readonly string[]
 }
 
-interface Survivor {
+interface SurvivorStatus {
   readonly epoch: number
   /** The other nodes that it considers alive. */
   readonly living: readonly number[]
@@ -28,35 +28,35 @@ interface Survivor {
   readonly copies: readonly PartitionCopy[]
 }
 
-const stepMs = 8000
-const askAgainMs = 100
+const stepTimeoutMs = 8000
+const retryMs = 100
 
 /** Lets the cluster go on without nodes that are lost for good. docs/cluster/topology.md explains the steps. */
-export class GivingUp {
+export class GiveUpCoordinator {
   readonly #partitions: Partitions
   readonly #onGivenUp: (report: GiveUpReport) => void
 
   constructor(partitions: Partitions, onGivenUp: (report: GiveUpReport) => void) {
     this.#partitions = partitions
     this.#onGivenUp = onGivenUp
-    partitions.requestHandlers.set('give-up', (question: Question) => this.#answer(question))
+    partitions.requestHandlers.set('give-up', (request: GiveUpRequest) => this.#handleRequest(request))
   }
 
   /** Without `acceptsLoss` it only tells what would be lost. */
   async run(lost: readonly number[], acceptsLoss: boolean): Promise<GiveUpReport> {
     const { node } = this.#partitions
     const ids = lost.map((number) => this.#idOf(number))
-    const planned = await this.#survey(lost, [])
+    const planned = await this.#pollSurvivors(lost, [])
     const refusal = giveUpRefusal(node.topology!, lost)
     if (refusal !== undefined) throw new RequestError('CASKADE_BAD_REQUEST', refusal)
     if (!acceptsLoss) return reportOf(node.topology!, planned, false)
 
-    const change = await this.#survey(lost, ids)
+    const change = await this.#pollSurvivors(lost, ids)
     const report = reportOf(node.topology!, change, true)
     // Before the change: if its answer is lost, nobody could tell this any more.
     this.#onGivenUp(report)
-    const result = await node.change(change, stepMs)
-    if (result.status !== 'ok') throw unfinished('the other nodes have not agreed in time')
+    const result = await node.change(change, stepTimeoutMs)
+    if (result.status !== 'ok') throw unfinishedError('the other nodes have not agreed in time')
     return report
   }
 
@@ -65,61 +65,63 @@ export class GivingUp {
     const member = topology?.members.find((each) => each.number === number && each.state !== 'removed')
     if (member === undefined || strong === undefined)
       throw new RequestError('CASKADE_BAD_REQUEST', `there is no node ${number}: "caskade status" lists the nodes`)
-    if (number === strong.self) throw notLost([number])
+    if (number === strong.self) throw notLostError([number])
     return member.id
   }
 
   /** Asks all survivors, until they refuse these ids, and this node has the newest topology that any of them has. */
-  async #survey(lost: readonly number[], refuse: readonly string[]): Promise<GiveUp> {
+  async #pollSurvivors(lost: readonly number[], refuse: readonly string[]): Promise<GiveUp> {
     const { node } = this.#partitions
     const isFirst = refuse.length === 0
-    const deadlineMs = this.#partitions.runtime.nowMs() + stepMs
+    const deadlineMs = this.#partitions.runtime.nowMs() + stepTimeoutMs
     for (;;) {
-      const asked = survivorsOf(node.topology!, lost)
-      const answers = await Promise.all(asked.map((member) => this.#ask(member, { about: 'give-up', refuse })))
-      const living = lost.filter((member) => answers.some((answer) => answer?.living.includes(member)))
-      if (isFirst && living.length > 0) throw notLost(living)
-      const silent = asked.filter((_, i) => answers[i] === undefined)
-      if (isFirst && silent.length > 0) throw notAnswered(silent)
-      const late = survivorsOf(node.topology!, lost).filter((member) => {
-        const answer = answers[asked.indexOf(member)]
-        return answer?.refuses !== true || answer.epoch > node.topology!.epoch
+      const survivors = survivorsOf(node.topology!, lost)
+      const responses = await Promise.all(
+        survivors.map((member) => this.#callNode(member, { about: 'give-up', refuse })),
+      )
+      const living = lost.filter((member) => responses.some((response) => response?.living.includes(member)))
+      if (isFirst && living.length > 0) throw notLostError(living)
+      const silent = survivors.filter((_, i) => responses[i] === undefined)
+      if (isFirst && silent.length > 0) throw noResponseError(silent)
+      const pending = survivorsOf(node.topology!, lost).filter((member) => {
+        const response = responses[survivors.indexOf(member)]
+        return response?.refuses !== true || response.epoch > node.topology!.epoch
       })
-      if (late.length === 0)
-        return { type: 'giveUp', members: lost, copies: answers.flatMap((each) => each?.copies ?? []) }
+      if (pending.length === 0)
+        return { type: 'giveUp', members: lost, copies: responses.flatMap((each) => each?.copies ?? []) }
       if (this.#partitions.runtime.nowMs() > deadlineMs)
-        throw unfinished(`check the disk and the log of ${nodeNames(late)}`)
-      await this.#partitions.runtime.sleep(askAgainMs)
+        throw unfinishedError(`check the disk and the log of ${nodeNames(pending)}`)
+      await this.#partitions.runtime.sleep(retryMs)
     }
   }
 
-  async #ask(member: number, question: Question): Promise<Survivor | undefined> {
+  async #callNode(member: number, request: GiveUpRequest): Promise<SurvivorStatus | undefined> {
     const partitions = this.#partitions
     return member === partitions.node.strong?.self
-      ? this.#answer(question)
-      : partitions.callNode(member, question, stepMs)
+      ? this.#handleRequest(request)
+      : partitions.callNode(member, request, stepTimeoutMs)
   }
 
-  #answer({ refuse }: Question): Survivor {
+  #handleRequest({ refuse }: GiveUpRequest): SurvivorStatus {
     const { topology, strong, givenUp } = this.#partitions.node
     const refuses = refuse.length === 0 || givenUp!.add(refuse)
     return { epoch: topology!.epoch, living: strong!.livingOthers, refuses, copies: strong!.ownCopies }
   }
 }
 
-const notLost = (nodes: readonly number[]) =>
+const notLostError = (nodes: readonly number[]) =>
   new RequestError(
     'CASKADE_BAD_REQUEST',
     `only dead nodes can be given up, and the cluster considers ${nodeNames(nodes)} alive. Nothing was changed`,
   )
 
-const notAnswered = (nodes: readonly number[]) =>
+const noResponseError = (nodes: readonly number[]) =>
   new RequestError(
     'CASKADE_UNAVAILABLE',
     `no answer from ${nodeNames(nodes)}: each node must either run or be given up. Nothing was changed`,
   )
 
-const unfinished = (reason: string) =>
+const unfinishedError = (reason: string) =>
   new RequestError('CASKADE_UNCERTAIN', `the command may not be complete: ${reason}. Then run it again`)
 
 function reportOf(topology: Topology, change: GiveUp, done: boolean): GiveUpReport {

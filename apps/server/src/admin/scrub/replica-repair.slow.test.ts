@@ -17,12 +17,12 @@ test('the scrub names differing keys, keeps what it replaces, and changes nothin
   })
   const client = await redisClient(cluster.node(1).server)
   const storeOf = (node: number) => cluster.node(node).server.store
-  const copiesOf = (key: string) => [1, 2, 3].map((node) => String(storeOf(node).getSync(Buffer.from(key))))
+  const replicaValues = (key: string) => [1, 2, 3].map((node) => String(storeOf(node).getSync(Buffer.from(key))))
   // The two lie in different ranges of the comparison.
   const [first, last] = ['a', 'z\x1b[2J']
   const setBoth = async () => {
     await client.all(`SET ${first} right EX 9000`, `SET ${last} right`)
-    await expect.poll(() => [first, last].flatMap(copiesOf), { timeout: 30_000 }).toEqual(Array(6).fill('right'))
+    await expect.poll(() => [first, last].flatMap(replicaValues), { timeout: 30_000 }).toEqual(Array(6).fill('right'))
   }
   const change = (node: number, name: string, value: string) => {
     const { key, version, expiresAt, tag } = storeOf(node).getEntry(Buffer.from(name))!
@@ -34,11 +34,11 @@ test('the scrub names differing keys, keeps what it replaces, and changes nothin
     return out
   }
   const expectUnchanged = async (reason: string) => {
-    const before = [first, last].map(copiesOf)
+    const before = [first, last].map(replicaValues)
     const out = await check()
     expect(out).toContain(`Nothing was changed, because ${reason}`)
     expect(out).toMatch(/Still different.*\n$/)
-    expect([first, last].map(copiesOf)).toEqual(before)
+    expect([first, last].map(replicaValues)).toEqual(before)
     await setBoth()
   }
   await client.all(...Array.from({ length: 2500 }, (_, i) => `SET key${i} value`))
@@ -61,7 +61,7 @@ test('the scrub names differing keys, keeps what it replaces, and changes nothin
   const out = await check()
   expect(out).toContain('differ in 2 keys: "a", "z\\x1b[2J".')
   expect(out).toContain('The damage has healed.')
-  expect([first, last].flatMap(copiesOf)).toEqual(Array(6).fill('right'))
+  expect([first, last].flatMap(replicaValues)).toEqual(Array(6).fill('right'))
   const directory = /caskade dump (.*)" there/.exec(out)![1]!
   expect(readdirSync(directory).filter((name) => readFileSync(join(directory, name)).includes('replaced'))).toEqual([])
   const keyFile = join(await temporaryDirectory(), 'key')

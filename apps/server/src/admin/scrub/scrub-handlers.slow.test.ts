@@ -5,7 +5,7 @@ import { openStore } from '@caskade/engine'
 import { realRuntime, Tasks } from '@caskade/engine/internal'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Partitions } from '../../routing/partitions.js'
-import { ScrubAnswers } from './scrub-answers.js'
+import { ScrubHandlers } from './scrub-handlers.js'
 
 test('a node whose clock was ahead says up to which time its records may have expired', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'caskade-scrub-'))
@@ -24,8 +24,8 @@ test('a node whose clock was ahead says up to which time its records may have ex
 
   const strong = { store: { records, partitionOf: () => 0 }, appliedEntry: () => ({ number: 1, time: 0 }) }
   const partitions = { clock, node: { strong }, unlessDamaged: (read: () => unknown) => read() }
-  const answers = new ScrubAnswers(records, partitions as unknown as Partitions, new Tasks(realRuntime))
-  const marks = answers.marks({ range: { after: '', livesUntilMs: nowMs }, canWait: false, partitions: [0] })
+  const handlers = new ScrubHandlers(records, partitions as unknown as Partitions, new Tasks(realRuntime))
+  const marks = handlers.marks({ range: { after: '', livesUntilMs: nowMs }, canWait: false, partitions: [0] })
   const [, reading] = marks!.answer!.readings[0]!
   expect(reading.marks).toEqual([])
   expect(reading.livesUntilMs).toBeGreaterThanOrEqual(expiresAt)

@@ -7,14 +7,14 @@ import { version } from '../version.js'
 import { ChildNode, type ChildSettings, childrenTable } from './child-node.js'
 import type { Output } from './command-context.js'
 import { CliError, type ExitCode, exitCode } from './exit-code.js'
-import { isAwaited, listeners, removedMarkOf } from './machine-plan.js'
+import { isInJoinList, listeners, removedMarkerPath } from './machine-plan.js'
 import { onStopSignal } from './stop-signals.js'
 
 /** A node that ends starts again after a second. If it ends again soon, the pause doubles up to this. */
 const pauseSecondsMax = 32
 
 /** `caskade server` with several nodes: starts a process for each, starts it again if it ends, and passes signals on. */
-export class MachineRun {
+export class NodeSupervisor {
   readonly #plan: readonly ChildSettings[]
   readonly #out: Output
   readonly #children: ChildNode[] = []
@@ -30,20 +30,20 @@ export class MachineRun {
     // A node joins before it opens its ports. If it failed then, the cluster would have a member that never runs.
     for (const settings of this.#plan)
       for (const [port, host] of listeners) await listenOnce(Number(settings[port] ?? 0), String(settings[host]))
-    const stopped = this.#takeSignals()
-    let ends: string[]
+    const stopped = this.#handleSignals()
+    let exits: string[]
     try {
       await Promise.race([stopped, this.#serve()])
     } finally {
       this.#stopping.abort()
       for (const child of this.#children) child.stop()
-      ends = await Promise.all(this.#children.map(({ ended }) => ended))
+      exits = await Promise.all(this.#children.map(({ ended }) => ended))
     }
     this.#out.write('Stopped.\n')
-    return ends.every((end) => end === 'has stopped') ? exitCode.ok : exitCode.failed
+    return exits.every((exit) => exit === 'has stopped') ? exitCode.ok : exitCode.failed
   }
 
-  async #takeSignals(): Promise<void> {
+  async #handleSignals(): Promise<void> {
     process.on('SIGHUP', () => {
       // Earlier, the signal might end the node.
       for (const child of this.#children) void child.ready.then(() => child.process.kill('SIGHUP'))
@@ -58,11 +58,11 @@ export class MachineRun {
     const indexes = [...this.#plan.keys()]
     this.#out.write(`Starting ${countOf(indexes.length, 'node')} on this machine.\n`)
     // New nodes join those that were there before, and get no directory if one of those cannot start.
-    const earlier = indexes.filter(
-      (index) => index === 0 || existsSync(String(this.#plan[index]!['data-dir'])) || isAwaited(this.#plan, index),
+    const existing = indexes.filter(
+      (index) => index === 0 || existsSync(String(this.#plan[index]!['data-dir'])) || isInJoinList(this.#plan, index),
     )
-    await Promise.all(earlier.map((index) => this.#start(index)))
-    await Promise.all(indexes.filter((index) => !earlier.includes(index)).map((index) => this.#start(index)))
+    await Promise.all(existing.map((index) => this.#start(index)))
+    await Promise.all(indexes.filter((index) => !existing.includes(index)).map((index) => this.#start(index)))
     this.#out.write(
       `Caskade ${version} is ready (process ${process.pid}).\n\n${childrenTable(this.#children, { withData: true })}\n` +
         'Each node answers for all keys. Ctrl-C stops them all. Acknowledged writes are kept.\n',
@@ -87,17 +87,17 @@ export class MachineRun {
   async #keepRunning(index: number): Promise<void> {
     const { signal } = this.#stopping
     let child = this.#children[index]!
-    const name = `Node ${child.facts!.number}`
+    const name = `Node ${child.readyInfo!.number}`
     for (let pauseSeconds = 1; ; pauseSeconds = Math.min(2 * pauseSeconds, pauseSecondsMax)) {
       const startMs = performance.now()
-      const end = await child.ended
+      const exit = await child.ended
       if (child.isRemoved) {
-        await writeFile(removedMarkOf(this.#plan[index]!), '').catch((error) => this.#out.write(`${error}\n`))
+        await writeFile(removedMarkerPath(this.#plan[index]!), '').catch((error) => this.#out.write(`${error}\n`))
         return void this.#out.write(`${name} was removed from the cluster, and has ended.\n`)
       }
       signal.throwIfAborted()
       if (performance.now() - startMs > 1000 * pauseSecondsMax) pauseSeconds = 1
-      this.#out.write(`${name} ${end}. It starts again in ${countOf(pauseSeconds, 'second')}.\n`)
+      this.#out.write(`${name} ${exit}. It starts again in ${countOf(pauseSeconds, 'second')}.\n`)
       await sleep(1000 * pauseSeconds, undefined, { signal })
       child = this.#fork(index)
       if (await child.ready) this.#out.write(`${name} is ready again, as process ${child.process.pid}.\n`)
