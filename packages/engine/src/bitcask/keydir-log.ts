@@ -21,6 +21,10 @@ interface UndoRecord {
   fileOffset: number
   /** Bytes of that record. They are kept here because undoing must not read the file: a read can fail. */
   fileSize: number
+  /** The expiry statistics of the active file's summary before the write. */
+  expiringBytes: number
+  expiresFrom: number
+  expiresBy: number
 }
 
 /**
@@ -87,8 +91,21 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
       else keydir.insert(slot, hash, data.index, offset)
       data.liveBytes += sizeOf(data, offset)
     } else if (found) keydir.remove()
+    if (this.inAtomic) {
+      const { expiringBytes, expiresFrom, expiresBy } = data.summary
+      this.#undo.push({
+        slot,
+        hash,
+        offset,
+        file: oldFile,
+        fileOffset: oldOffset,
+        fileSize: oldSize,
+        expiringBytes,
+        expiresFrom,
+        expiresBy,
+      })
+    }
     addToSummary(data.summary, record.sequence, record.kind !== kindPut, recordFrameBytes(record), record.expiresAt)
-    if (this.inAtomic) this.#undo.push({ slot, hash, offset, file: oldFile, fileOffset: oldOffset, fileSize: oldSize })
   }
 
   override atomic<T>(apply: () => T): T {
@@ -129,7 +146,11 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
       this.#sequenceBefore + (this.#ingestSequence === 0 ? this.#undo.length : Math.min(this.#undo.length, 1))
     if (summary.records === 0) summary.smallestSequence = summary.largestSequence = 0
     const first = undone.at(-1)
-    if (first !== undefined) active.truncateFrame(first.offset, keptCount)
+    if (first === undefined) return
+    summary.expiringBytes = first.expiringBytes
+    summary.expiresFrom = first.expiresFrom
+    summary.expiresBy = first.expiresBy
+    active.truncateFrame(first.offset, keptCount)
   }
 
   #restore(slot: number, hash: number, offset: number, oldFile: number, oldOffset: number): void {

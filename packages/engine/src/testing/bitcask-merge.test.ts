@@ -202,6 +202,29 @@ test.each(races)('a merge does not undo $name between any two of its steps', asy
   }
 })
 
+test.each([
+  ['committed', 1],
+  ['rolled back', 0],
+])('expired writes that were %s cause %i merges', async (outcome, merges) => {
+  let now = 0
+  const store = await open(new PowerCutStorage({ mapped: true }), { clock: () => now })
+  fill(store, 'kept', 'value')
+  const write = () =>
+    store.atomic(() => {
+      store.putSync(bytes('a'), new Uint8Array(4000), { expiresAt: 500 })
+      if (outcome === 'rolled back') throw new Error(outcome)
+    })
+  if (outcome === 'committed') write()
+  else expect(write).toThrow(outcome)
+  await store.flush()
+  now = 1000
+  fill(store, 'later', 'value')
+  await store.flush()
+  for (let i = 0; i < 1000; i++) await null
+  expect(store.stats().details['bitcask.merges']).toBe(merges)
+  await store.close()
+})
+
 test('when the clock goes back, older values of overwritten and of expired records do not return', async () => {
   let now = 400
   const clock = () => now
