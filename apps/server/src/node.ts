@@ -289,7 +289,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       scrub,
       compaction: new ManualCompaction(store, partitions, env.tasks),
       members: new Members(partitions, { host: config.machine, zone: config.zone }, config.replicas),
-      givingUp:
+      giveUpCoordinator:
         partitions && new GiveUpCoordinator(partitions, (report) => log.warn({ event: 'nodes-given-up', ...report })),
       onFailure: (error, code, request) => httpLog('error', { ...request, err: error }, `request failed: ${code}`),
     })

@@ -59,9 +59,9 @@ export const status: Command = async (context) => {
   const given = encryption && encryptionKeyIds(encryption)
   const files = await filesIn(directory)
   const ids = [...new Set([...(given ?? []), ...files.map(({ keyId }) => keyId)])]
-  const groups = ids.map((id) => ({ id, own: files.filter(({ keyId }) => keyId === id) }))
+  const groups = ids.map((id) => ({ id, keyFiles: files.filter(({ keyId }) => keyId === id) }))
   if (config.text('output') !== 'table') {
-    const keys = groups.map(({ id, own: keyFiles }) => ({
+    const keys = groups.map(({ id, keyFiles }) => ({
       id: id ?? null,
       files: keyFiles.length,
       bytes: sizeOf(keyFiles),
@@ -69,7 +69,7 @@ export const status: Command = async (context) => {
     out.write(`${JSON.stringify({ directory, given, keys })}\n`)
     return exitCode.ok
   }
-  for (const { id, own: keyFiles } of groups) {
+  for (const { id, keyFiles } of groups) {
     const role =
       given === undefined ? '' : id === given[0] ? ' (newest)' : given.includes(id!) ? ' (older)' : ' (not given)'
     out.write(`${id === undefined ? 'not encrypted' : `key ${id}${role}`}: ${amountOf(keyFiles)}\n`)

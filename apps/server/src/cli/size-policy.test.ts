@@ -69,7 +69,7 @@ test('larger nodes compact more, so the same load needs more cores', () => {
 
 test('rewrites are those of the simulation at its sizes, and lie between them elsewhere', () => {
   const rewrites = (records: number) => rewritesOf(records * simulatedRecordBytes)
-  for (const [records, wanted] of simulated) expect(rewrites(records)).toBeCloseTo(wanted)
+  for (const [records, expected] of simulated) expect(rewrites(records)).toBeCloseTo(expected)
   expect(rewrites(0)).toBe(simulated[0]![1])
   expect(rewrites(Math.sqrt(1e8 * 2e8))).toBeCloseTo((rewrites(1e8) + rewrites(2e8)) / 2)
   expect(rewrites(1e9)).toBeGreaterThan(rewrites(5e8))

@@ -10,8 +10,8 @@ const cluster = await createTestCluster({
   config: { password: 'secret', requestTimeoutMs: 30_000 },
 })
 afterAll(() => cluster.close())
-const run = (...words: string[]) => caskade([...words, '--url', cluster.url, '--password', 'secret'])
-const verify = (...words: string[]) => run('verify', '--seconds', '1', '--request-timeout-ms', '30000', ...words)
+const run = (...args: string[]) => caskade([...args, '--url', cluster.url, '--password', 'secret'])
+const verify = (...args: string[]) => run('verify', '--seconds', '1', '--request-timeout-ms', '30000', ...args)
 const keys = async () => (await run('scan', '--keys-only', '-o', 'ndjson')).out
 
 test('verify checks both kinds of bucket, runs the --chaos command, and leaves only what was there', async () => {

@@ -14,8 +14,8 @@ const GiveUpQuery = Type.Object(
   { additionalProperties: false },
 )
 
-/** `/api/v1/cluster/give-up`. `givingUp` is absent if the node can have no others. */
-export function giveUpRoute(givingUp: GiveUpCoordinator | undefined): FastifyPluginAsyncTypebox {
+/** `/api/v1/cluster/give-up`. `giveUpCoordinator` is absent if the node can have no others. */
+export function giveUpRoute(giveUpCoordinator: GiveUpCoordinator | undefined): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.post(
       '/api/v1/cluster/give-up',
@@ -28,11 +28,11 @@ export function giveUpRoute(givingUp: GiveUpCoordinator | undefined): FastifyPlu
         },
       },
       async ({ query: { nodes, acceptLoss = false } }, reply) => {
-        if (givingUp === undefined) throw new RequestError('CASKADE_BAD_REQUEST', 'this node is in no cluster')
+        if (giveUpCoordinator === undefined) throw new RequestError('CASKADE_BAD_REQUEST', 'this node is in no cluster')
         if (!/^\d+(,\d+)*$/.test(nodes))
           throw new RequestError('CASKADE_BAD_REQUEST', 'nodes are named by their numbers: "caskade status" lists them')
         const lost = [...new Set(nodes.split(',').map(Number))].sort((a, b) => a - b)
-        return reply.type(jsonType).send(JSON.stringify(await givingUp.run(lost, acceptLoss)))
+        return reply.type(jsonType).send(JSON.stringify(await giveUpCoordinator.run(lost, acceptLoss)))
       },
     )
   }

@@ -60,7 +60,7 @@ export interface HttpServerOptions extends PageOptions, CheckOptions {
   members: Members
   scrub: Pick<Scrub, 'request' | 'report'>
   compaction: Pick<ManualCompaction, 'request'>
-  givingUp?: GiveUpCoordinator | undefined
+  giveUpCoordinator?: GiveUpCoordinator | undefined
   limits?: Partial<HttpLimits>
   /** The routes are made when the first request arrives. That takes longer than the rest of a node's start. */
   isLazy?: boolean
@@ -201,7 +201,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     nodeRoutes(options.probes),
     clusterRoutes(options.cluster),
     memberRoutes(options.members),
-    giveUpRoute(options.givingUp),
+    giveUpRoute(options.giveUpCoordinator),
     upgradeRoutes(options.members.upgrade),
     scrubRoutes(options.scrub),
     compactionRoutes(options.compaction),

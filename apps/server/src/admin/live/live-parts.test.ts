@@ -86,7 +86,7 @@ test('an owner is catching up if it lacks older writes, not only the latest ones
 })
 
 test('the death and the return of a node are told once', () => {
-  const history = new HealthTracker()
+  const tracker = new HealthTracker()
   const next = (overrides: Partial<LiveNode>, withoutLeader = 0) => {
     const node: LiveNode = {
       node: 3,
@@ -98,7 +98,7 @@ test('the death and the return of a node are told once', () => {
       peers: '',
       ...overrides,
     }
-    return history.next({ nodes: [node], summary: ['Summary.'], withoutLeader, withFewerCopies: 0 }, [], 40_000)
+    return tracker.next({ nodes: [node], summary: ['Summary.'], withoutLeader, withFewerCopies: 0 }, [], 40_000)
   }
   const dead = { state: 'dead', deadSince: 0 } as const
   next({ storage: {} as Storage })

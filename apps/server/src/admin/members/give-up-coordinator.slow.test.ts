@@ -62,7 +62,7 @@ test('two nodes of five go on, and lose only the partitions that the report name
   await stop(...lost)
   const planned = await plan(a, lost)
   await expect(giveUp(a, lost.slice(1), true)).rejects.toThrow(`no answer from node ${lost[0]}`)
-  const left = topologyAt(a).rows.map((rows) => rows[0]!.owners.filter((owner) => !lost.includes(owner)))
+  const left = topologyAt(a).rows.map((rows) => rows[0]!.owners.filter((replica) => !lost.includes(replica)))
   expect(planned.affected.map(({ partition, node }) => [partition, node])).toEqual(
     left.flatMap((owners, partition) => (owners.length < 2 ? [[partition, owners[0]]] : [])),
   )

@@ -143,15 +143,15 @@ test('five nodes go from three replicas to five, one and three under writes, and
   counting.catch(() => {})
 
   const stored = (count: (node: Node) => number) => nodes.reduce((sum, { node }) => sum + count(node), 0)
-  const strongCopies = () => stored(({ store }) => [...store.borrowRange({ prefix: Buffer.from('key:') })].length)
-  const cartCopies = () =>
+  const strongReplicas = () => stored(({ store }) => [...store.borrowRange({ prefix: Buffer.from('key:') })].length)
+  const cartReplicas = () =>
     stored(({ partitions: own }) =>
       Array.from({ length: partitions }, (_, i) => own!.node.replicaStore!.scan(i, undefined, keys).length).reduce(
         (x, y) => x + y,
       ),
     )
-  const expectCopies = async (replicas: number, n: number) => {
-    await expect.poll(() => [strongCopies(), cartCopies()], pollOptions).toEqual([replicas * keys, n * keys])
+  const expectReplicas = async (replicas: number, n: number) => {
+    await expect.poll(() => [strongReplicas(), cartReplicas()], pollOptions).toEqual([replicas * keys, n * keys])
     for (const prefix of ['key:', 'cart:']) {
       for (let i = 0; i < keys; i++)
         expect(await a.redis.call('GET', `${prefix}${i}`)).toBe(`$${`${i}`.length}\r\n${i}\r\n`)
@@ -166,7 +166,7 @@ test('five nodes go from three replicas to five, one and three under writes, and
   expect(factorOf(a.node)).toBe(3)
   expect((await a.run('bucket put big: --kind multi-master --owners 5')).err).toContain('n is at most 3')
   await a.ok('replicas 5 --wait')
-  await expectCopies(5, 3)
+  await expectReplicas(5, 3)
 
   expect(JSON.parse(await a.ok('bucket put big: --kind multi-master -o json'))).toMatchObject({ n: 5, r: 3, w: 3 })
   expect((await a.run('replicas 3 --confirm')).err).toContain('the bucket "big:" has n=5')
@@ -179,10 +179,10 @@ test('five nodes go from three replicas to five, one and three under writes, and
   expect(factorOf(a.node)).toBe(5)
   const lowered = await a.run('replicas 1 --wait', { isTerminal: true, answer: 'y' })
   expect(lowered).toMatchObject({ code: 0, out: expect.stringContaining('This needs no new copies.') })
-  await expectCopies(1, 1)
+  await expectReplicas(1, 1)
 
   await a.ok('replicas 3 --wait')
-  await expectCopies(3, 1)
+  await expectReplicas(3, 1)
   isOver = true
   await counting
   const changes = await a.ok(`watch --since 1h --prefix count: --limit ${counted} -o ndjson`)

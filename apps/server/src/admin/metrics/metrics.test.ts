@@ -8,8 +8,8 @@ test.each([
   ['lsm.pausedMs', 1500, 'caskade_store_lsm_paused_seconds', 1.5],
   ['lsm.cacheBytes', 10, 'caskade_store_lsm_cache_bytes', 10],
   ['lsm.flush.count', 1, 'caskade_store_lsm_flush', 1],
-])('the figure %s is a metric Prometheus takes', (detail, figure, name, value) => {
-  expect(storeMetric(detail, figure)).toEqual({ name, value })
+])('the figure %s is a metric Prometheus takes', (detail, rawValue, name, value) => {
+  expect(storeMetric(detail, rawValue)).toEqual({ name, value })
 })
 
 test('a histogram has the text that prom-client gives it', async () => {

@@ -48,9 +48,9 @@ test.each([
   ['a1 a2 a3', { replicas: 1, spareNodes: 0 }, ['one replica']],
   ['a1 b2 c3', { replicas: 5, spareMachines: 1, spareZones: 1 }, ['only 3 nodes']],
   ['a1 a1 a1 a2 a3', { replicas: 5, spareMachines: 0, spareZones: 0 }, ['There is a machine whose failure']],
-])('the layout %s with %o gets the warnings %o', (layout, figures, warnings) => {
+])('the layout %s with %o gets the warnings %o', (layout, overrides, warnings) => {
   const nodes = layout.split(' ').map(([zone, machine], i) => ({ node: i + 1, state: 'alive', zone, machine }))
-  const report = { nodes, withoutLeader: 0, withFewerCopies: 0, spareNodes: 1, ...figures } as ClusterReport
+  const report = { nodes, withoutLeader: 0, withFewerCopies: 0, spareNodes: 1, ...overrides } as ClusterReport
   const texts = findingsOf(report, []).cluster.map(({ text }) => text)
   expect(texts).toEqual(warnings.map((text) => expect.stringContaining(text)))
 })

@@ -66,9 +66,9 @@ async function opened(start = testNode) {
   }
 }
 
-describe.each(deployments)('$where', (place) => {
+describe.each(deployments)('$where', (deployment) => {
   test('an export of all types is imported with the same content, also twice and over other records', async () => {
-    const [source, target] = [await opened(place.testNode), await opened()]
+    const [source, target] = [await opened(deployment.testNode), await opened()]
     await source.call(filling)
     await target.call([
       ['SET', 'list', 'old'],
@@ -101,8 +101,8 @@ describe.each(deployments)('$where', (place) => {
 
     const read = (accept: string) =>
       fetch(`${source.url}/api/v1/kv/zset`, { headers: { accept, authorization: 'Bearer password' } })
-    const { timestamp: _, ...answer } = (await (await read('application/json')).json()) as Record<string, unknown>
-    expect(answer).toEqual({
+    const { timestamp: _, ...response } = (await (await read('application/json')).json()) as Record<string, unknown>
+    expect(response).toEqual({
       key: 'zset',
       type: 'zset',
       size: 5,

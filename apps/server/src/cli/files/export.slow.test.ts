@@ -222,10 +222,10 @@ describe('after an interruption', () => {
         .trim()
         .split('\n')
         .map((line) => JSON.parse(line).key as string)
-    const whole = (await server.caskade('export')).out
-    expect(keysIn(whole).toSorted()).toEqual(all.map(({ key }) => key).sort())
+    const complete = (await server.caskade('export')).out
+    expect(keysIn(complete).toSorted()).toEqual(all.map(({ key }) => key).sort())
     expect(
-      keysIn(whole).map((key) => key[0]),
+      keysIn(complete).map((key) => key[0]),
       'the bucket has its place',
     ).toEqual(all.map(({ key }) => key[0]).sort())
     expect(keysIn((await server.caskade('export', '--prefix', 'p:b')).out)).toHaveLength(1200)
@@ -244,7 +244,7 @@ describe('after an interruption', () => {
     })
     expect((await server.caskade('export', file)).err).toContain('stopped in p:')
     expect((await server.caskade('export', file)).err).toMatch(/after 2,\d{3} records/)
-    expect((await readFile(file, 'utf8')) === whole).toBe(true)
+    expect((await readFile(file, 'utf8')) === complete).toBe(true)
 
     for (const query of [
       'slots=0-5',

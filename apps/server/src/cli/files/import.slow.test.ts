@@ -79,9 +79,9 @@ describe('files give the same records as clean ones', () => {
   })
 
   test('standard input is read as a file is', async () => {
-    const { url, caskade: ask } = await importer()
+    const { url, caskade: runCommand } = await importer()
     expect((await caskade(['import', '-', '--url', url], { input: gzipSync(utf16(`\ufeff${table}`)) })).code).toBe(0)
-    expect((await ask('get', 'b')).out).toBe('two, é😀')
+    expect((await runCommand('get', 'b')).out).toBe('two, é😀')
   })
 })
 

@@ -53,9 +53,12 @@ const bugs: Record<string, [Omit<BugRun, 'roundsMax'>, RegExp]> = {
   ],
 }
 
-test.for(ciCases(Object.entries(bugs), 3, 4))('the clients find over TCP: %s', async ([, [run, said]], { expect }) => {
-  expect(await verdictOf({ ...run, roundsMax: 40, until: said.source })).toMatch(said)
-})
+test.for(ciCases(Object.entries(bugs), 3, 4))(
+  'the clients find over TCP: %s',
+  async ([, [run, expected]], { expect }) => {
+    expect(await verdictOf({ ...run, roundsMax: 40, until: expected.source })).toMatch(expected)
+  },
+)
 
 test('without a bug, they find nothing in the same faults', async ({ expect }) => {
   expect(await verdictOf({ cuts: true, multiMaster: true, history: true, roundsMax: 1 })).not.toContain('FAILED')

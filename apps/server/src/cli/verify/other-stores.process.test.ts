@@ -58,11 +58,11 @@ test.skipIf(redisMajor() === 0)(
 
 /** A write reads the key, and replaces it if nobody has changed it since. */
 async function runInEtcd({ url }: EtcdProcess, sent: SentCommand): Promise<CommandResponse> {
-  const call = async <Answer>(name: string, body: object) => {
+  const call = async <Body>(name: string, body: object) => {
     const options = { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(1000) }
     const response = await fetch(`${url}/v3/kv/${name}`, options)
     if (!response.ok) throw new Error(await response.text())
-    return (await response.json()) as Answer
+    return (await response.json()) as Body
   }
   const key = btoa(sent.key)
   const found = await call<{ kvs?: { value: string; mod_revision: string }[] }>('range', { key }).catch(() => undefined)
