@@ -1,32 +1,35 @@
 import type { MemberNumber } from './identity.js'
 
 /**
- * The owners of each partition, in ring order. The table is part of the topology, so that all nodes use the same one.
- * Immutable.
+ * Replica placement: the replicas of each partition, in ring order. The table is immutable, and is part of the topology
+ * so that all nodes use the same placement.
  */
 export type Claim = readonly (readonly MemberNumber[])[]
 
-/** Equal for the same owners in any order. */
+/** Returns a key that is equal for the same set of replicas in any order. */
 export const copysetKey = (replicas: readonly MemberNumber[]): string => replicas.toSorted((a, b) => a - b).join()
 
-/** How many partitions each member owns; members that own none are absent. */
+/** Counts the partitions that each member replicates. Members without partitions are omitted. */
 export function loadsOf(claim: Claim): Map<MemberNumber, number> {
   const loads = new Map<MemberNumber, number>()
   for (const replicas of claim) for (const member of replicas) loads.set(member, (loads.get(member) ?? 0) + 1)
   return loads
 }
 
-/** How the owners of one partition differ between two claims. */
+/** The replicas that one partition gains and loses between two claims. */
 export interface ReplicaChange {
   partition: number
-  /** Ascending. As many as in `lost`, unless the number of members or replicas changed. */
+  /**
+   * The added replicas, in ascending order. Has the same length as `lost`, unless the member count or replication
+   * factor changed.
+   */
   gained: MemberNumber[]
   lost: MemberNumber[]
 }
 
 /**
- * The partitions whose owners differ between two claims over the same partitions. The order of the owners does not
- * count.
+ * Lists the partitions whose replica sets differ between two claims with the same partition count. Replica order is
+ * ignored.
  */
 export function replicaChanges(from: Claim, to: Claim): ReplicaChange[] {
   const changes: ReplicaChange[] = []

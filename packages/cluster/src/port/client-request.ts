@@ -1,32 +1,36 @@
 /**
- * How many owners must take part in a request:
+ * Consistency level of a multi-master request: how many replicas must take part.
  *
  * - `quorum` (default): the bucket's r and w, with r + w > n. Hints do not count. A read sees every write that was
  *   acknowledged before the read began.
- * - `all`: every owner.
- * - `one`: any one owner.
- * - `eventual`: the bucket's w, where a hint on a fallback counts in its owner's place. A read asks any one owner.
- * - `session`: the bucket's w. A read is answered once it has found everything that `sessionContext` has seen.
+ * - `all`: every replica.
+ * - `one`: any one replica.
+ * - `eventual`: a sloppy write quorum of the bucket's w, in which a hint on a fallback node counts for its replica. A
+ *   read queries any one replica.
+ * - `session`: the bucket's w. A read returns once it has found every write that `sessionContext` covers.
  */
 export type Level = 'one' | 'quorum' | 'all' | 'eventual' | 'session'
 
-/** 64 random bits, the same for all retries of one write. Both halves are 0 if there is no id. */
+/** Identifies a write across retries: 64 random bits. Both halves are 0 if the write has no id. */
 export interface RequestId {
   readonly high: number
   readonly low: number
 }
 
-/** The write is refused unless this holds. Checked by the owner that mints the write, against its own record only. */
+/**
+ * Precondition of a write. Only the replica that mints the write checks the condition, against its local record, and
+ * rejects the write if the condition fails.
+ */
 export type Condition = { readonly ifAbsent: true } | { readonly ifVersion: number }
 
 interface Request {
-  /** Chosen by the caller, who gets it back in `NodeSink.reply`. */
+  /** Id chosen by the caller. `NodeSink.reply` passes it back with the result. */
   readonly id: number
   readonly bucket: string
   readonly level?: Level
   /**
-   * On this node's monotonic clock. A request that is still open then fails: with CASKADE_UNCERTAIN if it may have
-   * written.
+   * Deadline on this node's monotonic clock. A request that is still in flight at the deadline fails, with
+   * CASKADE_UNCERTAIN if it may have written.
    */
   readonly deadlineMs: number
 }
@@ -34,11 +38,11 @@ interface Request {
 export interface GetRequest extends Request {
   readonly type: 'get'
   readonly key: Uint8Array
-  /** Overrides the r of the level. */
+  /** Overrides the read quorum of the consistency level. */
   readonly r?: number
   /**
-   * For the level `session`: `joinContexts` of the contexts of all answers that this session got for its writes and
-   * `session` reads of this key.
+   * Causal context that a read at level `session` must cover. Build it with `joinContexts` from the contexts of all
+   * responses to the session's writes and `session` reads of this key.
    */
   readonly sessionContext?: Uint8Array
 }
@@ -47,15 +51,15 @@ export interface GetManyRequest extends Request {
   readonly type: 'getMany'
   readonly keys: readonly Uint8Array[]
   readonly r?: number
-  /** For the level `session`: for each key what `GetRequest.sessionContext` is for one. */
+  /** One `GetRequest.sessionContext` per key. Used only at level `session`. */
   readonly sessionContexts?: readonly (Uint8Array | undefined)[]
 }
 
 interface Write extends Request {
   readonly key: Uint8Array
   /**
-   * The context of the read whose values this write replaces. Without it the write is concurrent with all existing
-   * values, except under the rule `lww`, where it replaces them.
+   * Causal context from the read whose values this write replaces. A write without a context is concurrent with all
+   * existing values, except under the `lww` rule, where it replaces them.
    */
   readonly context?: Uint8Array
   readonly w?: number
@@ -63,20 +67,25 @@ interface Write extends Request {
   readonly condition?: Condition
 }
 
-/** All values of a key from a backup or export. `siblingsMax` does not apply to them. */
+/** All sibling values of a key from a backup or export. The `siblingsMax` limit does not apply to them. */
 export interface RestoredRecord {
-  /** At least one, the latest first. An `expiresAt` of 0 means never. */
+  /** The siblings, newest first. Never empty. An `expiresAt` of 0 means no expiry. */
   readonly values: readonly { readonly value: Uint8Array; readonly expiresAt: number }[]
-  /** It also replaces the minter's siblings that the context does not cover, so repeating it is harmless. */
+  /**
+   * Whether the write also replaces siblings at the minting replica that its context does not cover, which makes it
+   * safe to repeat.
+   */
   readonly replaces: boolean
 }
 
 export interface PutRequest extends Write {
   readonly type: 'put'
   readonly value: Uint8Array
-  /** Milliseconds since 1970. */
+  /** Expiry time, in milliseconds since 1970. */
   readonly expiresAt?: number
-  /** Written instead of `value`. Not for the rule `lww`. Needs the protocol gate `recordCopies`. */
+  /**
+   * Siblings to write instead of `value`. Not allowed under the `lww` rule. Requires the protocol gate `recordCopies`.
+   */
   readonly restoredRecord?: RestoredRecord | undefined
 }
 
@@ -84,5 +93,8 @@ export interface DeleteRequest extends Write {
   readonly type: 'delete'
 }
 
-/** The node keeps references to the byte arrays until it answers. The caller must not change them before that. */
+/**
+ * A request to a multi-master bucket. The node references the request's byte arrays until it replies, so the caller
+ * must not modify them before then.
+ */
 export type ClientRequest = GetRequest | GetManyRequest | PutRequest | DeleteRequest

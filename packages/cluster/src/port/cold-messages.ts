@@ -1,10 +1,11 @@
 import type { MemberNumber, NodeId } from './identity.js'
 import type { Now } from './now.js'
 
-/** Receives messages that are not part of client requests: those of membership, coordination, repair and moves. */
+/** Receives the messages that are off the hot path of client requests: membership, coordination, repair and moves. */
 export interface ColdReceiver {
   /**
-   * `from` is the sender of the frame and may not be a member yet: then `member` is 0. `body` is valid until this returns.
+   * Handles one message. `from` is the sender of the frame, and `member` is 0 if that node is not a member yet. `body`
+   * is valid only during the call.
    *
    * @throws MalformedFrameError
    */
@@ -12,7 +13,8 @@ export interface ColdReceiver {
 }
 
 /**
- * Adds such a message to the next frame. Its type decides whether it waits for the store (`waitsForSync`).
- * Returns false if there is no room for it: sooner with `canWait`, for a caller that then tries it again.
+ * Adds a message for a `ColdReceiver` to the peer's next frame. The message type determines whether sending waits for a
+ * store sync (`waitsForSync`).
+ * Returns false if the peer's queue is full. A caller that will retry sets `canWait`, which lowers the queue limit.
  */
 export type SendCold = (to: NodeId, type: number, body: Uint8Array, canWait?: boolean) => boolean

@@ -1,4 +1,4 @@
-/** The index of the first item for which `goesBefore` is false, by binary search. */
+/** Binary search: returns the index of the first item for which `goesBefore` is false. */
 export function firstIndex<T>(sorted: ArrayLike<T>, goesBefore: (item: T) => boolean): number {
   let low = 0
   let high = sorted.length

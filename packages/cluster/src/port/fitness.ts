@@ -1,16 +1,28 @@
 import type { MemberNumber } from './identity.js'
 
-/** What the health verdicts mean for placement. Like `Liveness` it may be wrong, and no acknowledged write depends on it. */
+/**
+ * Member health, as leader placement sees it. Like `Liveness`, it may be wrong, and no acknowledged write depends on
+ * it.
+ */
 export interface Fitness {
-  /** Why the member is unfit, by its last report. Empty if it is fit, or has not reported. */
+  /**
+   * Returns why the member is unfit, according to its last health report. Empty if the member is fit or has not
+   * reported.
+   */
   reasonsOf(member: MemberNumber): readonly string[]
-  /** Its disk is stalled, so it can neither vote nor acknowledge. */
+  /** Whether the member's disk is stalled, so that it can neither vote nor acknowledge writes. */
   isStalled(member: MemberNumber): boolean
-  /** It has started recently, and still loads its tables. That does not make it unfit. `undefined`: it has not reported. */
+  /**
+   * Whether the member started recently and is still preloading its tables, which does not make it unfit. Returns
+   * `undefined` if the member has not reported.
+   */
   isWarming(member: MemberNumber): boolean | undefined
-  /** It has recently reported that it is fit, and shows no early sign of this node's trouble. */
+  /**
+   * Whether leadership may move to the member: it recently reported itself fit, and shows no early sign of a disk stall
+   * or CPU starvation that would make the move pointless.
+   */
   mayTakeOver(member: MemberNumber): boolean
-  /** This node is unfit and still has the symptom. */
+  /** Whether this node should give up leadership: it is unfit, and the symptom persists. */
   readonly shouldYield: boolean
 }
 

@@ -1,5 +1,5 @@
 /**
- * 16 random hex digits, chosen once and stored on the node's disk. They identify the node, whose address may change.
+ * Identifies a node independently of its address: 16 random hex digits, generated once and stored on the node's disk.
  */
 export type NodeId = string
 
@@ -9,7 +9,10 @@ export type NodeId = string
  */
 export type MemberNumber = number
 
-/** Identifies the creator of dots: `member * 2^32 + epoch`, a safe integer. `epoch` is the member's minting epoch. */
+/**
+ * The actor of a dot in a version vector: `member * 2^32 + epoch`, a safe integer. `epoch` is the member's minting
+ * epoch.
+ */
 export type Actor = number
 
 /** The identity of one incarnation of a node. */
@@ -18,10 +21,10 @@ export interface NodeIdentity {
   readonly clusterId: string
   readonly id: NodeId
   readonly member: MemberNumber
-  /** Starts with 1. A node that lost its data gets the next incarnation and a new member number. */
+  /** Incarnation number, starting at 1. A node that lost its data gets the next incarnation and a new member number. */
   readonly incarnation: number
 }
 
-/** In the same order. */
+/** Whether both lists have the same members in the same order. */
 export const sameMembers = (a: readonly MemberNumber[], b: readonly MemberNumber[]): boolean =>
   a === b || (a.length === b.length && a.every((each, i) => each === b[i]))

@@ -4,16 +4,19 @@ import type { Now } from './now.js'
 export type Verdict = 'alive' | 'suspect' | 'dead' | 'left'
 
 /**
- * Which nodes are worth asking. A verdict may be wrong. It affects which nodes are asked first and, if it lasts, where
- * copies are made. No acknowledged write depends on it.
+ * The failure detector's view of the nodes. A verdict may be wrong. It determines which nodes are contacted first and,
+ * if it persists, where data is re-replicated. No acknowledged write depends on it.
  */
 export interface Liveness {
   of(node: NodeId): Verdict
-  /** Its heartbeats have stopped and probes have failed, or its process has ended. This is known before the verdict `dead`. */
+  /**
+   * Whether the member's process has exited, or its heartbeats have stopped and probes have failed. This is known
+   * before the verdict becomes `dead`.
+   */
   isUnreachable?(member: MemberNumber): boolean
-  /** The node has become silent, and should be probed before its turn. */
+  /** Requests an immediate probe of a node that has stopped responding. */
   probeSoon?(node: NodeId, now: Now): void
 }
 
-/** For nodes without membership. */
+/** `Liveness` for nodes that run no failure detector. */
 export const everyoneAlive: Liveness = { of: () => 'alive' }

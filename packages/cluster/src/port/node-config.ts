@@ -1,39 +1,53 @@
-/** Limits on the memory and the waiting times of one node. */
+/** Memory limits and timeouts of one node. */
 export interface NodeConfig {
   /**
-   * Client requests and forwarded writes that may be open at the same time. More are refused with CASKADE_OVERLOADED.
+   * Maximum number of client requests and forwarded writes in flight. Further requests fail with CASKADE_OVERLOADED.
    */
   readonly requestsInFlightMax: number
-  /** Bytes of messages that may wait for one peer. More are dropped, as if the network had lost them. */
+  /** Maximum bytes of messages queued for one peer. Further messages are dropped, as if the network had lost them. */
   readonly peerBytesMax: number
-  /** Most keys of one `getMany`. */
+  /** Maximum number of keys in one `getMany`. */
   readonly batchKeysMax: number
-  /** A read asks further replicas when the first ones take three times as long as usual, limited to this range. */
+  /**
+   * Bounds of the hedge delay. A read queries more replicas when the first ones take three times their usual latency,
+   * clamped to these bounds.
+   */
   readonly hedgeDelayMinMs: number
   readonly hedgeDelayMaxMs: number
-  /** Time after which a write is sent again to owners that have not answered. Doubles with each repetition. */
+  /** Time after which a write is resent to replicas that have not responded. Doubles with each retry. */
   readonly resendIntervalMs: number
-  /** Limit on the hints that this node keeps for other nodes. Beyond it, repair brings the missing writes. */
+  /**
+   * Maximum bytes of hints that this node stores for other nodes. Beyond the limit, anti-entropy delivers the missing
+   * writes.
+   */
   readonly hintBytesMax: number
-  /** Bytes of hints sent per second, to all nodes together. */
+  /** Rate limit for hinted handoff, across all peers. */
   readonly hintReplayBytesPerSecond: number
-  /** All owners of a partition are compared at least this often while they are alive. Infinity: never. */
+  /** Maximum interval between anti-entropy comparisons of a partition's live replicas. `Infinity` disables them. */
   readonly repairIntervalMs: number
-  /** Bytes per second that this node fetches from others to repair its partitions and to take over new ones. */
+  /** Rate limit for the data that this node fetches to repair its partitions and to take over new ones. */
   readonly repairBytesPerSecond: number
   /**
-   * Deleted and expired records are kept at least this long. A write that takes longer to reach an owner is refused.
+   * Minimum time for which tombstones and expired records are kept. A write that takes longer to reach a replica is
+   * rejected.
    */
   readonly tombstoneGraceMs: number
-  /** In a cluster with buckets, a member that is away for longer is removed. Infinity: never. */
+  /**
+   * Time after which an absent member is removed, in a cluster with multi-master buckets. `Infinity` disables removal.
+   */
   readonly awayMaxMs: number
-  /** The partitions of a member that is dead for so long get new copies on the others. Infinity: never. */
+  /**
+   * Time after which a dead member's partitions are re-replicated to other members. `Infinity` disables re-replication.
+   */
   readonly recopyAfterMs: number
-  /** But not if a disk would then be fuller than this, from 0 to 1. */
+  /** Re-replication does not start if it would fill a disk beyond this fraction, from 0 to 1. */
   readonly recopyDiskShareMax: number
-  /** Whether this node may drive moves. If no node may, an administrator has to propose each step. */
+  /** Whether this node may drive partition moves. If no node may, an administrator has to propose each step. */
   readonly drivesMoves: boolean
-  /** A remote stamp that is further ahead of this node's wall clock does not advance the hybrid clock. */
+  /**
+   * Maximum tolerated clock skew. A remote timestamp that is further ahead of this node's wall clock does not advance
+   * the hybrid clock.
+   */
   readonly clockSkewMaxMs: number
 }
 

@@ -1,20 +1,29 @@
 import type { NodeId } from './identity.js'
 import type { Result } from './result.js'
 
-/** Receives the effects of a node. The calls must return at once and must not call the node. */
+/** Receives a node's outputs: frames, replies and events. The methods must not block or call back into the node. */
 export interface NodeSink {
-  /** The receiver may keep the frame. The network may lose or delay it, but must not deliver it twice. */
+  /**
+   * Sends a frame to a peer. The sink may retain the frame. The network may lose or delay a frame, but must not deliver
+   * it twice.
+   */
   send(peer: NodeId, frame: Uint8Array): void
-  /** The same for snapshots, on a connection of their own. Absent: they are part of the other frames. */
+  /**
+   * Sends a frame of snapshot data on a separate connection. If this method is absent, snapshots travel in ordinary
+   * frames.
+   */
   sendBulk?(peer: NodeId, frame: Uint8Array): void
-  /** Frames for this peer should wait: it does not take what was sent. `tick` must be called when it does. */
+  /**
+   * Backpressure: whether the node should hold back frames because the peer is not draining its connection. `tick` must
+   * be called when the connection drains.
+   */
   isFull?(peer: NodeId): boolean
-  /** Bytes have lately arrived from this peer, perhaps of a frame that is not complete yet. */
+  /** Whether bytes have recently arrived from the peer, even if they do not form a complete frame yet. */
   isReceiving?(peer: NodeId): boolean
-  /** Closes the connection to this peer, and drops the frames that wait for one. */
+  /** Closes the connection to the peer, and drops the frames that are waiting for a connection. */
   disconnect?(peer: NodeId): void
-  /** The answer to the request with this id. Called once for each request. */
+  /** Delivers the result of the request with this id. Called exactly once per request. */
   reply(id: number, result: Result): void
-  /** A rare event that belongs in a log or a counter. Never called for each operation. */
+  /** Reports a rare event for a log or a counter. Never called per operation. */
   event(name: string, details: Readonly<Record<string, string | number>>): void
 }

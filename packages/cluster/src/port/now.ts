@@ -1,16 +1,25 @@
-/** The time of an input. It is always an argument: the state machines never read a clock. */
+/**
+ * The clock readings for one input. Time is always passed as an argument, because the state machines never read a
+ * clock.
+ */
 export interface Now {
-  /** Never goes back. For timers and deadlines. */
+  /** Monotonic time, for timers and deadlines. */
   monotonicMs: number
   /**
-   * Milliseconds since 1970. May jump. Used only for the hybrid logical clock, for expiry, and for the age of forwarded
-   * writes.
+   * Wall-clock time in milliseconds since 1970, which may jump. Used only for the hybrid logical clock, for expiry, and
+   * for the age of forwarded writes.
    */
   wallMs: number
-  /** The machine's own wall clock, if `wallMs` may be corrected. Only this one shows that the machine was suspended. */
+  /**
+   * The machine's uncorrected wall clock, present if `wallMs` may be corrected. Only the uncorrected clock reveals that
+   * the machine was suspended.
+   */
   machineMs?: number | undefined
 }
 
-/** Stamps are stored as whole milliseconds. With fractions, their order in memory would differ from the stored one. */
+/**
+ * Rounds `wallMs` down. Timestamps are stored as integer milliseconds, so fractions would order them differently in
+ * memory and on disk.
+ */
 export const inWholeMs = (now: Now): Now =>
   Number.isInteger(now.wallMs) ? now : { ...now, wallMs: Math.floor(now.wallMs) }

@@ -1,21 +1,26 @@
 import type { MemberNumber } from './identity.js'
 
 /**
- * Who leads and who owns a strong partition during one term. The topology holds these rows. A row never changes, except
- * that it becomes settled: each change of leader or owners is a new row with the next term.
+ * The leader and replicas of a strong partition during one term, as stored in the topology. A configuration is
+ * immutable, except that it becomes settled. Each change of leader or replicas adds a configuration with the next term
+ * (rule 1 of docs/cluster/strong.md).
  */
 export interface PartitionConfig {
   readonly term: number
   readonly leader: MemberNumber
+  /** The voting replicas. Learners are not listed. */
   readonly owners: readonly MemberNumber[]
-  /** The leader has committed the first entry of this term. */
+  /** Whether the leader has committed the first entry of this term. */
   readonly settled: boolean
 }
 
-/** The rows of a partition from the last settled one on, by term. */
+/** A partition's last settled configuration and all later ones, ordered by term. */
 export type PartitionConfigs = readonly PartitionConfig[]
 
-/** Of one partition. */
+/**
+ * Whether two configuration lists of the same partition are equal. Comparing terms and `settled` is enough, because
+ * nothing else can change.
+ */
 export const sameConfigs = (a: PartitionConfigs, b: PartitionConfigs): boolean =>
   a.length === b.length && a.every(({ term, settled }, i) => term === b[i]!.term && settled === b[i]!.settled)
 
@@ -24,7 +29,7 @@ export const majorityOf = (replicas: readonly MemberNumber[]): number => (replic
 export const keepsMajority = (members: readonly MemberNumber[], lost: readonly MemberNumber[]): boolean =>
   members.filter((member) => !lost.includes(member)).length >= majorityOf(members)
 
-/** Whether any row of any partition names the member. */
+/** Whether the member is a replica in any configuration of any partition. */
 export const isReplicaOfAny = (partitions: readonly PartitionConfigs[], member: MemberNumber): boolean =>
   partitions.some((configs) => isReplicaIn(configs, member))
 
@@ -33,20 +38,25 @@ export function isReplicaIn(configs: PartitionConfigs, member: MemberNumber): bo
   return false
 }
 
-/** The highest number that a majority of the owners has reached. */
+/**
+ * Returns the highest value of `reachedBy` that a majority of the replicas has reached, such as the quorum match index.
+ */
 export function reachedByMajority(
   replicas: readonly MemberNumber[],
   reachedBy: (replica: MemberNumber) => number,
 ): number {
   if (replicas.length === 1) return reachedBy(replicas[0]!)
   if (replicas.length !== 3) return replicas.map(reachedBy).sort((a, b) => (a > b ? -1 : 1))[majorityOf(replicas) - 1]!
-  // Each write needs this, so the usual cases make no list.
+  // This runs for every write, so the cases of one and three replicas avoid allocating an array.
   const a = reachedBy(replicas[0]!)
   const b = reachedBy(replicas[1]!)
   return Math.max(Math.min(a, b), Math.min(Math.max(a, b), reachedBy(replicas[2]!)))
 }
 
-/** The rows whose leaders may have acknowledged a write: the last settled one before `term`, and all since. */
+/**
+ * Returns the configurations whose leaders may have acknowledged a write: from the last settled one before `term`, up
+ * to and including `term`.
+ */
 export function activeConfigs(configs: PartitionConfigs, term: number): PartitionConfigs {
   const upToTerm = configs.filter((each) => each.term <= term)
   return upToTerm.slice(
@@ -62,9 +72,10 @@ export const activeReplicas = (configs: PartitionConfigs, term: number): MemberN
 ]
 
 /**
- * Whether these may be the owners of the next row: they differ by at most one from the owners of every row since the last
- * settled one. Then a majority of them includes an owner of each majority that may have taken a write, and the way back
- * stays open: a new owner that dies at once does not block the partition.
+ * Whether `replicas` is a legal replica set for the next configuration: it must differ by at most one member from the
+ * last settled configuration and from every later one. Its majorities then intersect every majority that may have
+ * accepted a write. The change also stays reversible, so a new replica that dies immediately cannot block the
+ * partition.
  */
 export function isValidNextReplicaSet(configs: PartitionConfigs, replicas: readonly MemberNumber[]): boolean {
   const settled = configs.findLastIndex((config) => config.settled)

@@ -1,4 +1,7 @@
-/** Why a cluster cannot be founded with this replication factor, or changed to it by an operator. `undefined`: it can. */
+/**
+ * Validates a replication factor for a new cluster or an operator's change. Returns the reason for rejecting it, or
+ * `undefined` if it is valid.
+ */
 export function replicationFactorRefusal(replicas: number): string | undefined {
   if (replicas === 1 || replicas === 3 || replicas === 5) return undefined
   const refusal = `the replication factor must be 1, 3 or 5, not ${replicas}`

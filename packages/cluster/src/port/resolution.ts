@@ -1,10 +1,16 @@
 /** How a bucket resolves concurrent writes. */
 export type Resolution =
-  /** The write with the latest stamp stays. The others are lost, and counted in `ResolutionCounters`. */
+  /**
+   * Last writer wins: the write with the latest timestamp is kept. The others are dropped, and counted in
+   * `ResolutionCounters`.
+   */
   | { readonly rule: 'lww' }
-  /** All are kept for the client to merge. A write that would leave more than `siblingsMax` (1 to 255) is refused. */
+  /**
+   * Concurrent values are kept as siblings for the client to merge. A write that would leave more than `siblingsMax` (1
+   * to 255) is rejected.
+   */
   | { readonly rule: 'siblings'; readonly siblingsMax: number }
-  /** As `siblings`, but the merge function with this name combines the values in every answer. */
+  /** Keeps siblings, but the merge function called `name` combines them in every response. */
   | { readonly rule: 'merge'; readonly name: string; readonly siblingsMax: number }
 
 export const lww: Resolution = { rule: 'lww' }
@@ -13,6 +19,6 @@ export const lww: Resolution = { rule: 'lww' }
 export interface ResolutionCounters {
   /** Concurrent values that were dropped by last-writer-wins. */
   lwwLosses: number
-  /** Merges that found two different writes with the same dot, which means that data is corrupt. */
+  /** Merges that found two different writes with the same dot, which indicates corruption. */
   reusedDots: number
 }

@@ -1,20 +1,24 @@
-/** A value of a key. If there are several, they were written concurrently. */
+/** One value of a key. A key has several values (siblings) if they were written concurrently. */
 export interface ResultValue {
   readonly value: Uint8Array
   /** When the value was written, in milliseconds since 1970, by the hybrid logical clock of the node that minted it. */
   readonly timestampMs: number
-  /** Milliseconds since 1970. 0: never. */
+  /** Expiry time in milliseconds since 1970, or 0 for no expiry. */
   readonly expiresAt: number
 }
 
 /**
- * - CASKADE_UNCERTAIN: the write may have happened, or may still happen. Retry it with the same request id, or read.
- * - CASKADE_UNAVAILABLE: too few owners answered. A write did not happen.
- * - CASKADE_CONDITION: the condition does not hold. The write did not happen.
- * - CASKADE_TOO_MANY_SIBLINGS: the write would leave more than `siblingsMax` values. It did not happen.
- * - CASKADE_OVERLOADED: too many requests are open. Nothing happened.
- * - CASKADE_DISK_FULL, CASKADE_READ_ONLY: no owner could store the write. It did not happen.
- * - CASKADE_BAD_REQUEST: unknown bucket, impossible r or w, a malformed context or that of another key. Nothing happened.
+ * Error codes of multi-master requests.
+ *
+ * - CASKADE_UNCERTAIN: the write may have been applied, or may still be. Retry with the same request id, or read the
+ *   key.
+ * - CASKADE_UNAVAILABLE: too few replicas responded. A write was not applied.
+ * - CASKADE_CONDITION: the precondition failed. The write was not applied.
+ * - CASKADE_TOO_MANY_SIBLINGS: the write would leave more than `siblingsMax` values, and was not applied.
+ * - CASKADE_OVERLOADED: too many requests are in flight. The request had no effect.
+ * - CASKADE_DISK_FULL, CASKADE_READ_ONLY: no replica could store the write. It was not applied.
+ * - CASKADE_BAD_REQUEST: unknown bucket, invalid r or w, or a context that is malformed or belongs to another key. The
+ *   request had no effect.
  */
 export type ResultCode =
   | 'CASKADE_UNCERTAIN'
@@ -29,22 +33,22 @@ export type ResultCode =
 export interface ValueResult {
   readonly status: 'ok'
   /**
-   * For a read: the values, the latest first. For a write: empty if the written value is now the only one. Otherwise
-   * all values, because the returned context covers them too, and the client's next write would replace them.
+   * The key's values, newest first. After a write, the list is empty if the written value is the only one. Otherwise it
+   * has all siblings, because the returned context covers them and the client's next write would replace them.
    */
   readonly values: readonly ResultValue[]
-  /** Identifies the values, for `ifVersion`. It is a hash, so versions have no order. 0: there is no value. */
+  /** Hash of the values, for `ifVersion`. Versions have no order. 0 means that the key has no value. */
   readonly version: number
-  /** To be passed with the next write of this key. */
+  /** Causal context to pass with the next write of this key. */
   readonly context: Uint8Array
-  /** When the latest value was written. */
+  /** Write time of the newest value, in milliseconds since 1970. */
   readonly timestampMs: number
 }
 
 export interface NotFoundResult {
   readonly status: 'notFound'
   readonly version: number
-  /** Empty if the key has no record. Otherwise it covers the deletion or expiry. */
+  /** Causal context that covers the deletion or expiry. Empty if the key has no record. */
   readonly context: Uint8Array
 }
 
@@ -56,7 +60,7 @@ export interface ErrorResult {
 
 export interface ManyResult {
   readonly status: 'many'
-  /** In the order of the requested keys. */
+  /** One result per key, in the order of the request. */
   readonly results: readonly KeyResult[]
 }
 

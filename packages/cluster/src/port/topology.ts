@@ -5,71 +5,87 @@ import { isReplicaIn, type PartitionConfigs } from './partition-config.js'
 import type { Resolution } from './resolution.js'
 
 /**
- * Everything that all nodes agree on, as one immutable value. A change makes a new value with the next epoch
- * (topology-change.ts), and there is only one value per epoch (register.ts).
+ * The cluster metadata that all nodes agree on, as one immutable value. Each change produces a new value with the next
+ * epoch (topology-change.ts), and consensus ensures that there is only one value per epoch (register.ts).
  */
 export interface Topology {
-  /** The number of this value, starting with 1. */
+  /** Version number of the topology, starting at 1. */
   readonly epoch: number
-  /** Which bytes the nodes may send and store. Absent in protocol 5: read it with `protocolOf`. */
+  /**
+   * The cluster protocol, which determines the formats that nodes may send and store. Absent in protocol 5, so read it
+   * with `protocolOf`.
+   */
   readonly protocol?: number
-  /** Ascending by number. Includes the last removed members. */
+  /** The members in ascending order of number, including the most recently removed ones. */
   readonly members: readonly Member[]
   /** The number of the next new member. Numbers are never reused. */
   readonly nextMember: MemberNumber
-  /** A power of two, fixed when the cluster is created. */
+  /** Number of partitions: a power of two, fixed when the cluster is created. */
   readonly partitions: number
-  /** Owners of each partition, in ring order. */
+  /** Current placement: the replicas of each partition, in ring order. */
   readonly claim: Claim
-  /** The claim as it should be. Moves bring `claim` there; without pending moves both are equal. */
+  /** Desired placement. Moves bring `claim` towards it, and both are equal when no moves are pending. */
   readonly target: Claim
   /**
-   * The members in the cyclic order from which copysets and preferred leaders follow, without those that leave. Since
-   * protocol 8. Absent in an upgraded cluster until its members change.
+   * The copyset ring: the cyclic order of members that determines copysets and preferred leaders. Departing members are
+   * omitted. Since protocol 8; absent in an upgraded cluster until its membership changes.
    */
   readonly circle?: readonly MemberNumber[]
-  /** The moves under way, ascending by partition. */
+  /** The moves in progress, in ascending order of partition. */
   readonly moves: readonly Move[]
   /**
-   * For each partition, the epoch in which its owners or the phase of its move last changed. Absent: epoch 1 for all.
+   * For each partition, the epoch in which its replicas or its move phase last changed. If absent, the epoch is 1 for
+   * all partitions.
    */
   readonly changedAt?: readonly number[]
   /**
-   * For each partition, who leads and who owns it as a strong partition: the rows from the last settled one on, at most
-   * three. Their owners are in ascending order. Empty: the cluster has no strong partitions.
+   * The configurations of each strong partition: the last settled one and all later ones, at most three in total. Each
+   * lists its replicas in ascending order. Empty if the cluster has no strong partitions.
    */
   readonly rows: readonly PartitionConfigs[]
   readonly buckets: readonly Bucket[]
-  /** The buckets that clients see. Absent: there are none. Only in a cluster with strong partitions. */
+  /**
+   * The buckets that clients see, which are key prefixes. Absent if there are none. Only clusters with strong
+   * partitions have them.
+   */
   readonly prefixes?: readonly BucketPrefix[]
   readonly settings: Settings
-  /** Since protocol 6. Absent: no feature of it has ever been switched on. */
+  /** The database catalog, since protocol 6. Absent if no catalog feature has ever been enabled. */
   readonly catalog?: TopologyCatalog
-  /** The register is in etcd, and the voters do not vote: etcd's cluster id in hex, a colon, and the prefix of the key. */
+  /**
+   * Present if etcd stores the consensus register instead of the voters. Consists of etcd's cluster id in hex, a colon
+   * and the key prefix.
+   */
   readonly etcd?: string
-  /** The members that keep the register. A majority of them has accepted this value, and must accept the next one. */
+  /**
+   * The acceptors of the consensus register. A majority of them has accepted this topology, and must accept the next
+   * one.
+   */
   readonly voters: readonly MemberNumber[]
-  /** The voters of the previous epoch. A majority of them has accepted this value too. */
+  /** The voters of the previous epoch. A majority of them has also accepted this topology. */
   readonly previousVoters: readonly MemberNumber[]
-  /** The ids of the latest changes, the newest last, so that a repeated change is recognized. */
+  /** Ids of the latest changes, newest last, used to detect a retried change. */
   readonly recentChanges: readonly ChangeId[]
 }
 
 export interface TopologyCatalog {
-  /** Counts its changes, from 1. */
+  /** Catalog revision, starting at 1 and incremented by each change. */
   readonly revision: number
   readonly value: Catalog
 }
 
-/** 16 random hex digits, the same for all retries of one change. */
+/** Identifies a topology change across retries: 16 random hex digits. */
 export type ChangeId = string
 
 /**
- * - `joining`: has not yet received all partitions that it should own.
- * - `drained`: its partitions are moving to others, or have moved. It stays a member, and passes requests on.
- * - `out`: it was dead for too long, so others get its partitions, or have them. If it returns, it gets a share again.
- * - `leaving`: its partitions are moving to others. It may be dead already.
- * - `removed`: owns nothing, and its messages are ignored.
+ * Lifecycle state of a member.
+ *
+ * - `joining`: the member has not yet received all its partitions.
+ * - `drained`: its partitions are moving or have moved to other members. It remains a member and forwards requests.
+ * - `out`: it was dead for too long, so its partitions are re-replicated to other members. It gets partitions again if
+ *   it returns.
+ * - `leaving`: its partitions are moving to other members. It may already be dead.
+ * - `removed`: it holds no partitions, and its messages are ignored.
  */
 export type MemberState = 'joining' | 'up' | 'drained' | 'out' | 'leaving' | 'removed'
 
@@ -79,28 +95,28 @@ export interface Member {
   readonly id: NodeId
   readonly incarnation: number
   /**
-   * 16 random hex digits, chosen when the node's data directory was new. A repeated join has the same ones; a join
-   * after a loss of data has others.
+   * Data directory id: 16 random hex digits, generated when the directory was created. A retried join has the same id,
+   * whereas a join after data loss has a new one.
    */
   readonly life: string
   readonly host: string
   readonly zone: string
   readonly address: string
-  /** Absent until the node has told them. */
+  /** Where clients reach the node. Absent until the node has announced its addresses. */
   readonly clientAddresses?: ClientAddresses
   readonly state: MemberState
-  /** Since protocol 7. Absent: it was never out, nor in maintenance. */
+  /** Outage history, since protocol 7. Absent if the member has never been out or in maintenance. */
   readonly outages?: Outages
 }
 
-/** Times are milliseconds since 1970, or 0. */
+/** A member's outage history and maintenance window. Times are in milliseconds since 1970, or 0 if unset. */
 export interface Outages {
-  /** How often it was marked out, each within a week of the time before. */
+  /** Number of consecutive times that the member was marked out, each within a week of the previous one. */
   readonly times: number
   readonly lastAtMs: number
-  /** So many it had then. */
+  /** Number of partitions that the member held when it was last marked out. */
   readonly partitions: number
-  /** Until then it is not marked out. */
+  /** End of the maintenance window, during which the member is not marked out. */
   readonly maintenanceUntilMs: number
 }
 
@@ -111,43 +127,49 @@ export interface ClientPorts {
   readonly clusterClient: string
 }
 
-/** A node without plain ports names those with TLS twice. */
+/**
+ * A node's client addresses. A node without plaintext ports lists its TLS addresses both at the top level and under
+ * `tls`.
+ */
 export interface ClientAddresses extends ClientPorts {
-  /** Absent: it has no TLS ports, or the protocol of its cluster has no room for them. */
+  /** The TLS addresses. Absent if the node has no TLS ports, or if the cluster protocol cannot store them. */
   readonly tls?: ClientPorts | undefined
 }
 
-/** Whether the member has a share in the `target`. */
+/** Whether the target placement assigns partitions to the member. */
 export const isPlaced = ({ state }: Member): boolean => state === 'joining' || state === 'up'
 
-/** Whether the member was told to give its partitions away. Nobody waits for it if it is dead. */
+/** Whether the member is drained, leaving or removed. The cluster does not wait for such a member if it is dead. */
 export const isDeparting = (member: Member): boolean => !isPlaced(member) && member.state !== 'out'
 
-/** Without buckets, the claim of a cluster with strong partitions is always the target, and stands for no records. */
+/**
+ * Whether `claim` describes stored records. In a cluster with strong partitions and no multi-master buckets, it just
+ * equals the target.
+ */
 const usesClaim = ({ rows, buckets }: Topology): boolean => rows.length === 0 || buckets.length > 0
 
-/** The members that own the partition's strong or multi-master records. */
+/** Returns the members that hold the partition's strong or multi-master records. */
 export function holdersOf(topology: Topology, partition: number): readonly MemberNumber[] {
   const strong = topology.rows[partition]?.at(-1)?.owners ?? []
   return usesClaim(topology) ? [...new Set([...strong, ...topology.claim[partition]!])] : strong
 }
 
-/** Whether the member owns both. */
+/** Whether the member is a replica of both the strong and the multi-master records of the partition. */
 export const holdsAllRecords = ({ claim, rows }: Topology, partition: number, member: MemberNumber): boolean =>
   claim[partition]!.includes(member) && (rows[partition]?.at(-1)?.owners.includes(member) ?? true)
 
-/** The partitions that still count on the member. */
+/** Returns the partitions in which the member is still a strong or multi-master replica. */
 export const heldBy = (topology: Topology, member: MemberNumber): number[] =>
   [...topology.claim.keys()].filter(
     (i) => isReplicaIn(topology.rows[i] ?? [], member) || (usesClaim(topology) && topology.claim[i]!.includes(member)),
   )
 
-/** The partitions in which the member has the only copy of the strong or of the multi-master records. */
+/** Returns the partitions in which the member has the only copy of the strong or the multi-master records. */
 export const heldOnlyBy = (topology: Topology, member: MemberNumber): number[] =>
   heldBy(topology, member).filter((partition) => {
     const strong = topology.rows[partition]?.at(-1)?.owners
     const target = topology.target[partition]!
-    // The second of two nodes keeps a copy without being an owner.
+    // In a two-node cluster, the second node keeps a copy as a learner.
     const hasLearner = target.length === 2 && member === Math.min(...target)
     const isSoleStrongReplica = strong?.length === 1 && strong[0] === member && !hasLearner
     const claimed = topology.claim[partition]!
@@ -155,8 +177,8 @@ export const heldOnlyBy = (topology: Topology, member: MemberNumber): number[] =
   })
 
 /**
- * A partition that moves from `claim[partition]` to other owners. Writes go to both sets of owners. Reads go to the old
- * owners in the phase `readOld`, and to the new ones in the phase `readNew`.
+ * A partition that is moving from `claim[partition]` to other replicas. Writes go to both replica sets. Reads go to the
+ * old replicas in phase `readOld`, and to the new ones in phase `readNew`.
  */
 export interface Move {
   readonly partition: number
@@ -164,46 +186,49 @@ export interface Move {
   readonly phase: 'readOld' | 'readNew'
 }
 
-/** A namespace of keys with its own replication settings. */
+/** A multi-master key namespace with its own replication settings. */
 export interface Bucket {
   readonly name: string
-  /** 0 to 65535, never reused. Each stored key begins with it (2 bytes). */
+  /** Bucket number from 0 to 65535, never reused. It forms the first two bytes of each stored key. */
   readonly number: number
   /** Number of replicas. At most `Settings.replicas`, unless the bucket is deleted. */
   readonly n: number
-  /** How many owners must answer a read (`r`) and a write (`w`) at the level `quorum`: r + w > n. */
+  /** Read quorum (`r`) and write quorum (`w`) at the level `quorum`, with r + w > n. */
   readonly r: number
   readonly w: number
-  /** Present while the bucket is being altered. `n`, `r` and `w` then fit both the old and the wanted values. */
+  /** Present while the bucket is being altered. `n`, `r` and `w` then satisfy both the old and the new settings. */
   readonly change?: BucketChange
   readonly resolution: Resolution
 }
 
-/** The keys that begin with `prefix` are a bucket. Keys without any such prefix are strong. */
+/** A bucket as clients see it: all keys that begin with `prefix`. Keys outside all prefixes are strong. */
 export interface BucketPrefix {
   readonly prefix: string
-  /** The name of the `Bucket` that has the keys. Empty: they are in the strong partitions. */
+  /** Name of the multi-master `Bucket` that stores the keys. Empty if the keys are in the strong partitions. */
   readonly multiMaster: string
-  /** The expiry of writes that have none of their own. 0: none. */
+  /** Default time to live for writes without their own expiry, or 0 for none. */
   readonly ttlMs: number
-  /** Only an active bucket takes requests. */
+  /** Only an active bucket accepts requests. */
   readonly state: 'creating' | 'active' | 'deleting'
-  /** The epoch in which its creation, or the latest attempt to delete it, began. */
+  /** The epoch in which the bucket's creation, or the latest attempt to delete it, began. */
   readonly since: number
 }
 
-/** The values that a bucket gets when all moves have ended. */
+/** The settings that a bucket gets once all moves have finished. */
 export interface BucketChange extends Pick<Bucket, 'n' | 'r' | 'w'> {
-  /** So many of the first owners own the bucket before and after the change. Only they mint. */
+  /**
+   * Number of replicas, counted from the start of the replica list, that hold the bucket both before and after the
+   * change. Only these replicas mint writes.
+   */
   readonly ownersMin: number
-  /** Each write of a quorum is on at least so many owners: the `w` before the change. */
+  /** Minimum number of replicas that hold each quorum write: the `w` from before the change. */
   readonly copiesMin: number
 }
 
 export interface Settings {
-  /** Owners of each partition; fewer if the cluster has fewer members. */
+  /** Replication factor. A partition has fewer replicas if the cluster has fewer members. */
   readonly replicas: number
-  /** How many partitions may move their multi-master buckets at the same time. */
+  /** Maximum number of partitions that move their multi-master records concurrently. */
   readonly movesMax: number
 }
 
@@ -213,8 +238,8 @@ export const defaultSettings: Settings = { replicas: 3, movesMax: 256 }
 export const firstSettings = (replicas = defaultSettings.replicas): Settings => ({ ...defaultSettings, replicas })
 
 /**
- * The member that each node is now. A node that has lost its data is in the list more than once. Its earlier members never
- * answer again, also after the newest one was removed.
+ * Maps each node to its current member. A node that lost its data appears in `members` more than once. Its earlier
+ * members never respond again, even after the newest one is removed.
  */
 export function presentMembers({ members }: Topology): Map<NodeId, Member> {
   const present = new Map<NodeId, Member>()

@@ -8,7 +8,7 @@ const entries = [
   { term: 3, time: 75, writes: Buffer.of() },
 ]
 const chunk = { partition: 7, before: { number: 299, term: 2 }, last: { number: 301, term: 3 }, entries }
-// What is on disks must stay readable: these bytes never change.
+// Existing data files must stay readable, so never change this fixture.
 const fixture = '0107ab0202ad02030202460401010061030500'
 
 function read(hex: string) {

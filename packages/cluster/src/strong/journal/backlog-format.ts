@@ -4,18 +4,18 @@ import type { ByteWriter } from '../../wire/byte-writer.js'
 import type { Entry, EntryId } from './entry.js'
 import { readEntries, readId, writeEntries, writeId } from './strong-format.js'
 
-/* docs/cluster/strong-formats.md#backlog-format */
+/* Encodes the records of the backlog. See docs/cluster/strong-formats.md#backlog-format. */
 
 const backlogVersion = 1
 
 export interface BacklogChunkHeader {
   readonly partition: number
-  /** The entry before the first one of the chunk. */
+  /** The entry that precedes the chunk's first entry. */
   readonly before: EntryId
   readonly last: EntryId
 }
 
-/** Consecutive committed entries of one partition: one record of the backlog. */
+/** One backlog record: consecutive committed entries of one partition. */
 export interface BacklogChunk extends BacklogChunkHeader {
   readonly entries: readonly Entry[]
 }
@@ -34,7 +34,7 @@ export function readChunkHeader(reader: ByteReader): BacklogChunkHeader {
   return { partition: reader.varint(), before: readId(reader), last: readId(reader) }
 }
 
-/** The entries keep parts of the reader's bytes. */
+/** Decodes a chunk. Its entries reference the reader's buffer. */
 export const readChunk = (reader: ByteReader): BacklogChunk => ({
   ...readChunkHeader(reader),
   entries: readEntries(reader),

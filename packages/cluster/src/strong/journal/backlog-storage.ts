@@ -4,23 +4,32 @@ export interface StoredChunk extends BacklogChunkHeader {
   readonly offset: number
 }
 
-/** The log in which a node keeps entries for absent replicas. Losing it costs snapshots, but no data. */
+/**
+ * The log in which a node keeps entries for absent replicas. If this log is lost, those replicas need snapshots, but no
+ * data is lost.
+ */
 export interface BacklogStorage {
-  /** The chunks of earlier processes, oldest first, once. `undefined`: they are still being read. */
+  /**
+   * Returns the chunks that earlier processes wrote, oldest first, or `undefined` while they are still loading. The
+   * chunks are returned only once.
+   */
   stored(): readonly StoredChunk[] | undefined
-  /** Whether `append` may be called. If not, the log is being opened. Throws if that has failed. */
+  /**
+   * Returns whether the log is open for `append`. If not, it is being opened in the background. Throws if opening has
+   * failed.
+   */
   open(): boolean
-  /** Returns the place of the chunk. Places rise until `clear`. */
+  /** Appends a chunk and returns its offset. Offsets increase until `clear`. */
   append(chunk: BacklogChunk): number
-  /** Verifies the checksum. The caller may keep the entries. */
+  /** Reads a chunk and verifies its checksum. The caller may retain the entries. */
   read(offset: number): BacklogChunk
-  /** Whether all chunks survive a power cut. If not, a sync is under way. Throws if that has failed. */
+  /** Returns whether all chunks are fsynced. If not, an fsync is in progress. Throws if the fsync has failed. */
   sync(): boolean
   dropBefore(offset: number): void
-  /** Removes the whole log. It never throws. */
+  /** Deletes the entire log. Never throws. */
   clear(): void
   /** Size on disk. */
   readonly bytes: number
-  /** False: the log has reached its limit, or the disk is getting full. */
+  /** Returns false if the log has reached its size limit or the disk is nearly full. */
   hasFreeSpace(): boolean
 }

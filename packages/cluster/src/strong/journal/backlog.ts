@@ -5,44 +5,50 @@ import type { Replica } from './replica.js'
 import { ReplicaPositions } from './replica-positions.js'
 import type { StrongDeps } from './strong-deps.js'
 
-/** A message has about so many chunks. */
+/** Sets the chunk size as a fraction of `messageBytes`. */
 const chunksPerMessage = 32
-/** The copying is spread over this share of the writes between two checkpoints, so it keeps up with any rate of writes. */
+/**
+ * Copying is spread over this fraction of the log writes between two checkpoints, so it keeps up with any write rate.
+ */
 const checkpointShare = 0.6
-/** A turn copies at most the bytes of so many messages. */
+/** Limits the bytes copied per turn, as a multiple of `messageBytes`. */
 const messagesPerTurn = 8
-/** With few writes, a chunk is copied after this time. */
+/** Interval at which chunks are copied when there are too few writes to drive the copying. */
 const chunkEveryMs = 10
 const never = Number.POSITIVE_INFINITY
 
-/** The consecutive chunks of one partition. */
+/** In-memory index of one partition's consecutive chunks. */
 interface ChunkChain {
-  /** For each chunk: the number of the entry before it, and its place. */
+  /** For each chunk, the index of the preceding entry and the chunk's offset in the backlog. */
   readonly prevIndexes: number[]
   readonly offsets: number[]
   last: EntryId
 }
 
 /**
- * Keeps committed entries on disk for replicas that are away or behind (rule 42). Before the journal is trimmed, the
- * entries that such a replica lacks are copied here, sorted by partition. Memory holds two numbers per chunk.
+ * Keeps committed entries on disk for absent or lagging replicas, so that they can catch up without a snapshot (rule
+ * 42).
+ *
+ * Before `ReplicaData` trims the journal, the entries that such a replica is missing are copied here in per-partition
+ * chunks and fsynced. `LeaderRole` reads them back. A partition's chunks are used only if they connect to its journal
+ * without a gap. The in-memory index holds two numbers per chunk.
  */
 export class Backlog {
   readonly positions: ReplicaPositions
-  /** All members can report their positions. */
+  /** Whether the cluster protocol lets all members report their positions. */
   isEnabled = false
   readonly #deps: StrongDeps
   readonly #replicas: readonly (Replica | undefined)[]
   readonly #storage: BacklogStorage | undefined
   readonly #chains = new Map<number, ChunkChain>()
   #isLoading: boolean
-  /** The partitions that `copyBeforeTrim` has yet to copy, with the last entry that the journal will forget. */
+  /** The partitions that `copyBeforeTrim` still has to copy, each with the last entry that the trim will remove. */
   #copying: { readonly replica: Replica; readonly last: number }[] | undefined
   #wakeAtMs = never
-  /** The next chunk is due at this time, or when `JournalStorage.written` has reached this. */
+  /** The next chunk is due at time `#dueAtMs`, or as soon as `JournalStorage.written` reaches `#dueAtWritten`. */
   #dueAtMs = 0
   #dueAtWritten = 0
-  /** What each copied entry adds to `#dueAtWritten`. */
+  /** Bytes by which each copied entry advances `#dueAtWritten`. */
   #writtenPerEntry = 0
   #releasesAtMs = 0
 
@@ -58,7 +64,7 @@ export class Backlog {
     return this.#storage?.bytes ?? 0
   }
 
-  /** It is not yet known which entries an earlier process has kept. */
+  /** Whether the chunks of earlier processes are still being loaded. */
   get isLoading(): boolean {
     if (!this.#isLoading) return false
     const stored = this.#storage!.stored()
@@ -68,7 +74,7 @@ export class Backlog {
     return false
   }
 
-  /** When `copyBeforeTrim` can go on without any input. */
+  /** Monotonic time at which a paused `copyBeforeTrim` can continue without any input. */
   get wakeAtMs(): number {
     return this.#wakeAtMs
   }
@@ -84,7 +90,10 @@ export class Backlog {
     chain.last = last
   }
 
-  /** A chain counts only if it ends with an entry of the journal: then both have the same entries up to there. */
+  /**
+   * Returns the partition's chain if its last entry is also in the journal. By log matching, the chain and the journal
+   * then agree up to that entry.
+   */
   #chainOf({ partition, journal }: Replica): ChunkChain | undefined {
     const chain = this.#chains.get(partition)
     return chain !== undefined && journal.termAt(chain.last.number) === chain.last.term ? chain : undefined
@@ -92,14 +101,14 @@ export class Backlog {
 
   // Reading
 
-  /** The entries after this number are here or in the journal. */
+  /** Returns the index after which all entries are available, from either the backlog or the journal. */
   baseOf(replica: Replica): number {
     return Math.min(replica.journal.base, this.#chainOf(replica)?.prevIndexes[0] ?? Number.POSITIVE_INFINITY)
   }
 
   /**
-   * About `bytesMax` of the entries after `before`, which is from `baseOf` up to the base of the journal.
-   * `undefined`: they cannot be read, and are not offered again.
+   * Reads about `bytesMax` of entries after `prevIndex`, which must lie between `baseOf` and the journal's base. If a
+   * read fails, drops the chunks up to the unreadable one and returns `undefined`.
    */
   entriesAfter(
     replica: Replica,
@@ -130,20 +139,21 @@ export class Backlog {
 
   // Writing
 
-  /** Call it when a checkpoint begins. */
+  /** Requests the positions of the other replicas. Call it when a checkpoint begins. */
   prepare(): void {
     if (this.isEnabled && this.#storage !== undefined) this.positions.request()
   }
 
-  /** Call it instead of `copyBeforeTrim` if the journal will not forget its entries after all. */
+  /** Abandons the current copy. Call it instead of `copyBeforeTrim` if the trim is cancelled. */
   cancelCopy(): void {
     this.#copying = undefined
     this.#wakeAtMs = never
   }
 
   /**
-   * The journal is about to forget its entries before `offset`. Call it in each turn until it returns true: then those
-   * that a replica lacks are synced here. `isUrgent`: each turn copies a chunk.
+   * Copies the entries before journal offset `offset` that some replica is missing. Call it in each turn until it
+   * returns true, which means that the journal may be trimmed: the copies are fsynced, or the backlog has given up on
+   * them. With `isUrgent`, each turn copies at least one chunk.
    */
   copyBeforeTrim(offset: number, isUrgent: boolean): boolean {
     const storage = this.#storage
@@ -163,7 +173,7 @@ export class Backlog {
       isDone = this.#copy(storage, isUrgent ? 0 : chunkEveryMs) && storage.sync()
     } catch (error) {
       const failure = storeErrorCode(error)
-      // Rule 34 deals with an unreadable entry of the journal.
+      // Rethrow corruption: the node handles unreadable journal entries separately (rule 34).
       if (failure === undefined || failure === 'CASKADE_CORRUPTION') throw error
       for (const replica of this.#replicas)
         if (replica !== undefined) this.#dropSlowestReplica(replica, `the disk has failed: ${failure}`)
@@ -173,7 +183,10 @@ export class Backlog {
     return isDone
   }
 
-  /** Copies the chunks that are due. At full speed, the copying would delay clients for a second at each checkpoint. */
+  /**
+   * Copies the chunks that are due, and returns whether all are done. The copying is paced, because at full speed it
+   * would delay clients for a second at each checkpoint.
+   */
   #copy(storage: BacklogStorage, everyMs: number): boolean {
     const { config, now } = this.#deps
     const { written } = this.#deps.storage
@@ -214,7 +227,9 @@ export class Backlog {
     return this.#storage!.hasFreeSpace() && this.#deps.store.fullError() === undefined
   }
 
-  /** Stops keeping entries for the replica that is furthest behind in this partition, if it lacks any. */
+  /**
+   * Stops keeping entries for the replica that is furthest behind in this partition, unless that replica is caught up.
+   */
   #dropSlowestReplica(replica: Replica, reason: string): void {
     const { member, number } = this.positions.lowest(replica)
     if (number >= replica.lastSynced.number) return
@@ -224,7 +239,7 @@ export class Backlog {
 
   // Releasing
 
-  /** Call it now and then. It frees what no replica needs any more. */
+  /** Drops the chunks that no replica needs any more. Call it periodically. */
   release(): void {
     const { now, config } = this.#deps
     if (this.isLoading || this.bytes === 0 || now.monotonicMs < this.#releasesAtMs) return

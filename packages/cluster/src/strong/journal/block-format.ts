@@ -3,16 +3,16 @@ import type { ByteReader } from '../../wire/byte-reader.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 
 /*
- * docs/cluster/strong-formats.md#block-format
+ * Encodes the entries of a replication block. See docs/cluster/strong-formats.md#block-format.
  *
- * The entries of a block have the same bytes in the leader's memory, in the message, and in the logs of all owners: each is a
- * part of a record of the journal.
+ * An entry has the same bytes in the leader's memory, on the wire and in every replica's log, where it is one part of a
+ * journal record:
  *
- * length of the rest, without the zeros u32 | type u8 | has hidden records u8 | lag u16 | partition u16 | term u32 |
- * number u53 | time u53 | writes | zeros up to a multiple of 8
+ * length of the rest, without padding u32 | type u8 | has hidden records u8 | lag u16 | partition u16 | term u32 |
+ * number u53 | time u53 | writes | zero padding to a multiple of 8
  */
 
-/** Among the types of the journal's records. */
+/** Journal record type of a block entry. The other types are in journal-format.ts. */
 export const blockEntryType = 8
 export const partHeaderBytes = 4
 const typeAt = 4
@@ -23,10 +23,10 @@ const termAt = 10
 const numberAt = 14
 const timeAt = 22
 export const entryHeaderBytes = 30
-/** Says nothing about what is committed. */
+/** Lag value from which no commit index can be derived. Other values count the unapplied entries before an entry. */
 const lagUnknown = 0xffff
 
-/** A part of so many bytes takes so many with its zeros. */
+/** Rounds a size up to a multiple of 8, which is the size of a part with its padding. */
 export const paddedBytes = (bytes: number): number => (bytes + 7) & ~7
 
 export interface EntryHeader {
@@ -34,12 +34,15 @@ export interface EntryHeader {
   readonly term: number
   readonly number: number
   readonly time: number
-  /** The writes are from `start` to `end`. */
+  /** Byte range of the entry's writes. */
   readonly start: number
   readonly end: number
 }
 
-/** Writes what is before and after the writes. `commit`: the last entry that the writer of the log has applied. */
+/**
+ * Writes the header and padding around an entry's writes. `commit` is the index of the last entry that this node has
+ * applied.
+ */
 export function sealEntry(view: DataView, entry: EntryHeader, commit: number, hasHidden: boolean): void {
   const { start, end } = entry
   const at = start - entryHeaderBytes
@@ -60,7 +63,10 @@ function setU53(view: DataView, at: number, value: number): void {
   view.setUint32(at + 4, high, true)
 }
 
-/** Reads a record of the journal with this type, after that byte and up to its writes. `commit`: `undefined` if not known. */
+/**
+ * Reads a block entry's header from a journal record, starting after the type byte and stopping at the writes. The
+ * returned `commit` is `undefined` if the lag is unknown.
+ */
 export function readEntryHeader(
   reader: ByteReader,
 ): Omit<EntryHeader, 'start' | 'end'> & { commit: number | undefined } {
@@ -72,11 +78,11 @@ export function readEntryHeader(
   return { partition, term, number, time: reader.u53(), commit: lag === lagUnknown ? undefined : number - 1 - lag }
 }
 
-/** Goes through the entries of a block. It allocates nothing, but a view for other memory than the last time. */
+/** Iterates over the entries of a block. It allocates only a `DataView`, and only when the buffer changes. */
 export class BlockCursor {
   bytes: Uint8Array = new Uint8Array()
   #view = viewOf(this.bytes)
-  /** The present entry, with header and zeros. */
+  /** Byte range of the current entry, including header and padding. */
   from = 0
   to = 0
   #end = 0
@@ -91,7 +97,7 @@ export class BlockCursor {
     return this
   }
 
-  /** Moves to the next entry. False: there is none. */
+  /** Advances to the next entry. Returns false at the end of the block. */
   next(): boolean {
     const from = this.to
     if (from >= this.#end) return false
@@ -100,7 +106,11 @@ export class BlockCursor {
     return true
   }
 
-  /** Call it before `next`, for the bytes of another node. @throws MalformedFrameError */
+  /**
+   * Validates the framing of all entries. Call it before `next` if the block came from another node.
+   *
+   * @throws MalformedFrameError
+   */
   check(): void {
     const view = this.#view
     for (let at = this.to; at < this.#end; ) {
@@ -138,12 +148,12 @@ export class BlockCursor {
     return view.getUint32(this.from + at, true) + view.getUint32(this.from + at + 4, true) * 0x1_0000_0000
   }
 
-  /** Whether it writes records of transactions. */
+  /** Whether the entry writes hidden transaction records. */
   get hasHidden(): boolean {
     return this.#view.getUint8(this.from + hiddenAt) !== 0
   }
 
-  /** Of the writes. */
+  /** Offset at which the entry's writes start. */
   get start(): number {
     return this.from + entryHeaderBytes
   }
@@ -152,7 +162,10 @@ export class BlockCursor {
     return this.from + partHeaderBytes + this.#view.getUint32(this.from, true)
   }
 
-  /** For the log of a follower: so many entries before this one it has not applied. */
+  /**
+   * Overwrites the entry's lag with the number of earlier entries that this follower has not applied, before the
+   * follower logs the entry.
+   */
   setLag(lag: number): void {
     this.#view.setUint16(this.from + lagAt, Math.min(lag, lagUnknown), true)
   }

@@ -10,36 +10,40 @@ import type { Block } from './strong-message.js'
 interface AcceptedBlock {
   readonly number: number
   readonly entries: Uint8Array
-  /** The log has them before this place. */
+  /** End of the log after the entries were appended. */
   readonly lsn: number
 }
 
-/** What one process of a leader has sent. */
+/** The blocks received from one leader since that leader last started. */
 interface SenderState {
   readonly boot: number
-  /** The number of its last block. */
+  /** Number of the last block received. */
   last: number
-  /** Those that it has not yet named as committed, oldest first. */
+  /** Accepted blocks that the leader has not yet announced as committed, oldest first. */
   readonly blocks: AcceptedBlock[]
 }
 
 const none: readonly number[] = []
 
 /**
- * The short way for writes, at a follower (rules 35 to 37). It takes only entries that go on where a sound journal ends, and
- * refuses all others: their leader then sends what `FollowerRole` needs. Usually it looks at nothing but the `PartitionTable`.
+ * Replication fast path at a follower (rules 35 to 37): logs a block with entries of many partitions as one record,
+ * acknowledges it once, and applies it when a later block announces the commit. `StrongNode` passes it every `Block`.
+ *
+ * An entry is accepted only if the replica is intact and caught up, has promised the entry's term, and its journal ends
+ * with the preceding entry. For any rejected partition, the leader falls back to appends, which `FollowerRole` handles.
+ * The common case touches only the `PartitionTable`, not the `Replica` objects.
  */
 export class BlockReceiver {
-  /** So many entries it has taken. */
+  /** Total number of entries accepted from blocks. */
   acceptedEntries = 0
   readonly #deps: StrongDeps
   readonly #data: ReplicaData
   readonly #replicas: readonly (Replica | undefined)[]
   readonly #senders = new Map<MemberNumber, SenderState>()
   readonly #cursor = new BlockCursor()
-  /** For `#rollBack`, which is called while the other one is in use. */
+  /** Separate cursor for `#rollBack`, which can run while `#cursor` is in use. */
   readonly #undoCursor = new BlockCursor()
-  /** Results of `#advance`. */
+  /** Outputs of `#advance`: the rejected partitions, and the highest time of an accepted entry. */
   #refused = none
   #latestTime = 0
 
@@ -49,7 +53,10 @@ export class BlockReceiver {
     this.#replicas = replicas
   }
 
-  /** If the storage throws, the leader gets no answer. */
+  /**
+   * Applies the blocks that `block` announces as committed, then logs and acknowledges its entries. If the storage
+   * throws, no acknowledgement is sent.
+   */
   onBlock(from: MemberNumber, block: Block): void {
     const { boot, number } = block
     const { storage, config } = this.#deps
@@ -63,7 +70,10 @@ export class BlockReceiver {
     this.#deps.sendToNode(from, { kind: 'blockAck', boot, number, refused: this.#refused, applied }, lsn)
   }
 
-  /** Forgetting blocks is always safe: the leader then tells each partition what is committed. */
+  /**
+   * Returns the sender's state, which is reset after a restart or an out-of-order block. Dropping the accepted blocks
+   * is always safe, because the leader then sends each partition its commit index in an append.
+   */
   #senderOf(from: MemberNumber, { boot, number }: Block): SenderState {
     let sender = this.#senders.get(from)
     if (sender === undefined || sender.boot !== boot || sender.last >= number) {
@@ -74,9 +84,12 @@ export class BlockReceiver {
     return sender
   }
 
-  // Taking entries
+  // Accepting entries
 
-  /** Rule 35. Moves the ends of the journals over the entries that they take, and returns these. `#append` must follow. */
+  /**
+   * Selects the entries that directly follow their partition's last entry in the promised term (rule 35), advances the
+   * last indexes, and returns those entries. The caller must then log them with `#append`.
+   */
   #advance(from: MemberNumber, entries: Uint8Array): Uint8Array {
     const { numbers } = this.#deps.table
     const cursor = this.#cursor
@@ -106,8 +119,8 @@ export class BlockReceiver {
   }
 
   /**
-   * Whether the owner may take blocks of this term. If so, the table notes that. One that is catching up takes none: only the
-   * other messages tell it when it has done so.
+   * Checks whether the replica may accept blocks of this term, and caches a positive result in the table. A replica
+   * that is catching up accepts no blocks, because only appends and snapshots tell it when it has caught up.
    */
   #tryFollowTerm(partition: number, leader: MemberNumber, term: number): boolean {
     const replica = this.#replicas[partition]
@@ -121,7 +134,10 @@ export class BlockReceiver {
     return follows
   }
 
-  /** Returns what must be synced before the entries count. */
+  /**
+   * Logs the accepted entries. Returns the LSN that must be fsynced before they are acknowledged, or 0 if there is
+   * none.
+   */
   #append(entries: Uint8Array): number {
     const { storage, table } = this.#deps
     const { numbers } = table
@@ -147,7 +163,10 @@ export class BlockReceiver {
     return lsn
   }
 
-  /** The disk has refused these entries, so the numbers in this column go back before them. */
+  /**
+   * After a failed write, moves column `at` of each affected partition back to just before its entries in this byte
+   * range.
+   */
   #rollBack(at: number, entries: Uint8Array, start: number, end: number): void {
     const { numbers } = this.#deps.table
     for (const cursor = this.#undoCursor.begin(entries, start, end); cursor.next(); ) {
@@ -159,23 +178,29 @@ export class BlockReceiver {
 
   // Applying entries
 
-  /** Rule 37. Returns how many entries of these blocks are applied now. */
+  /**
+   * Applies the blocks that a message announces as committed (rule 37). Returns how many of their entries are now
+   * applied.
+   */
   #applyCommitted({ blocks }: SenderState, { committedAfter, committedUpTo, uncommitted }: Block): number {
     const { storage } = this.#deps
     const exceptions = uncommitted.length === 0 ? undefined : new Set(uncommitted)
     let applied = 0
     while (blocks.length > 0 && blocks[0]!.number <= committedUpTo) {
       const { number, entries, lsn } = blocks.shift()!
-      // The message that named it is lost, and with it the exceptions.
+      // Skip the block: the message that announced it was lost, along with its list of uncommitted partitions.
       if (number <= committedAfter) continue
-      // The store keeps at once what is applied. The journal must not lack it if the process ends now.
+      // Store writes survive a crash immediately, so write out the journal first: the store must never be ahead of it.
       if (lsn > storage.committedLsn) storage.commit()
       applied += this.#apply(entries, exceptions)
     }
     return applied
   }
 
-  /** Entries that are next in their partitions, and follow each other in the block, are one write of the store. */
+  /**
+   * Applies a block's entries, except for the partitions in `exceptions`. Adjacent entries that are each next in their
+   * partition go to the store as one write.
+   */
   #apply(entries: Uint8Array, exceptions: ReadonlySet<number> | undefined): number {
     const { numbers } = this.#deps.table
     const cursor = this.#cursor

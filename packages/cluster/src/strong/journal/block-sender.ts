@@ -12,46 +12,46 @@ import type { ReplicaScheduler } from './replica-scheduler.js'
 import type { StrongDeps } from './strong-deps.js'
 import type { Block, BlockAck } from './strong-message.js'
 
-/** After so many times `retryMs`, an answer to a block is of no use any more. */
+/** An overdue block is forgotten after this further multiple of `retryMs`, and a later acknowledgement is ignored. */
 const ackTimeoutFactor = 20
 
-/** So many lists of lanes are shared. */
+/** Maximum number of queue lists that are cached for sharing between partitions. */
 const groupsMax = 256
 
 interface SentBlock {
   readonly number: number
   readonly sentAtMs: number
-  /** Their serials in the ring. */
+  /** The serials of the block's entries in the `EntryRing`. */
   readonly entries: readonly number[]
 }
 
 interface UnackedBlock extends SentBlock {
   readonly bytes: number
-  /** It says that these are committed, but for the partitions in `uncommitted`. */
+  /** The earlier blocks that this block announces as committed, except for the partitions in `uncommitted`. */
   readonly announced: readonly SentBlock[]
   readonly uncommitted: readonly number[]
-  /** Neither this block nor a later one needs an entry before this one. */
+  /** Serial of the oldest ring entry that this block or a later one needs. */
   readonly oldest: number
   isOverdue: boolean
 }
 
-/** The follower has not been told yet to apply it. */
+/** A sent block that has not yet been announced to the follower as committed. */
 interface UnannouncedBlock extends SentBlock {
-  /** So many of its entries are known to be committed. */
+  /** Number of entries at the start of the block that are known to be committed. */
   committed: number
 }
 
-/** The blocks for one follower. */
+/** The blocks in flight to one follower, and the next block being built. */
 class FollowerQueue {
   readonly member: MemberNumber
   readonly window: PeerWindow
-  /** Of the next block. */
+  /** Ring serials of the entries for the next block. */
   entries: number[] = []
   bytes = 0
-  /** The number of the last block, and of the last one that the follower was told to apply. */
+  /** Numbers of the last block sent, and of the last block announced as committed. */
   last = 0
   lastAnnounced = 0
-  /** Both oldest first. */
+  /** Blocks awaiting an acknowledgement, and blocks awaiting their commit announcement. Both are oldest first. */
   readonly unacked: UnackedBlock[] = []
   readonly unannounced: UnannouncedBlock[] = []
 
@@ -64,14 +64,16 @@ class FollowerQueue {
 const none: readonly never[] = []
 
 /**
- * The short way for writes, at the leader (rules 35 to 37). A follower that is level gets the new entries of all partitions
- * in one block for each turn, and answers once. Nobody looks at these partitions one by one.
+ * Replication fast path at the leader (rules 35 to 37). Each turn, a caught-up follower gets one block with the new
+ * entries of all partitions, and replies once. No partition is processed individually. `StrongNode` calls `add` for
+ * each write, and `commit` and `send` at the end of each turn.
  *
- * Blocks are never repeated. They keep the same `Progress` as `LeaderRole`, so whenever something is refused or late, it is
- * enough to touch the partition: `LeaderRole` goes on from there. So a block has the only deadline of its packed entries.
+ * Blocks are never retransmitted. They update the same `Progress` as `LeaderRole`, so after a rejection or timeout it
+ * is enough to mark the partition dirty: `LeaderRole` resends from there. Packed entries therefore have no timer other
+ * than their block's timeout.
  */
 export class BlockSender {
-  /** All members understand blocks. */
+  /** Whether the cluster protocol allows blocks. */
   isEnabled = false
   readonly #deps: StrongDeps
   readonly #data: ReplicaData
@@ -80,11 +82,14 @@ export class BlockSender {
   readonly #scheduler: Pick<ReplicaScheduler, 'markDirty' | 'quiesce'>
   readonly #ring: EntryRing
   readonly #queues: FollowerQueue[] = []
-  /** By packed partition: the lanes of its other owners. Partitions with the same owners share a list. */
+  /** For each packed partition, the queues of its followers. Partitions with the same followers share one list. */
   readonly #groupOf: (readonly FollowerQueue[])[] = []
   readonly #groups: (readonly FollowerQueue[])[] = []
   readonly #writer = new ByteWriter()
-  /** Entries to commit at the end of this turn: followers have taken them, or their partition has no other owner. */
+  /**
+   * Entries to try to commit at the end of this turn: a follower has acknowledged them, or their partition has no
+   * followers.
+   */
   #ackedSerials: number[] = []
 
   constructor(
@@ -102,7 +107,10 @@ export class BlockSender {
     this.#ring = deps.table.ring
   }
 
-  /** Adds the entry of a command to the journal, and to the blocks of the followers. See `LeaderRole.append`. */
+  /**
+   * Appends a command's entry to the journal and adds it to the followers' next blocks. `id` and `deadlineMs` are as
+   * for `LeaderRole.append`.
+   */
   add(replica: Replica, entry: SealedEntry, id: number, deadlineMs: number): void {
     const wasPacked = this.#deps.table.isPacked(entry.partition)
     const isPacked = !this.#leaderRole.view.wroteHidden && (wasPacked || this.#pack(replica))
@@ -120,7 +128,10 @@ export class BlockSender {
     else if (!wasPacked) this.#scheduler.quiesce(replica)
   }
 
-  /** Packs the partition, if nothing waits in it, and the answers to blocks are all that its next entries need. */
+  /**
+   * Tries to pack the partition (see `Replica.unpack`), and returns whether it did. Packing requires that nothing is
+   * pending and that block acknowledgements alone can commit the next entries.
+   */
   #pack(replica: Replica): boolean {
     const { self, storage, table } = this.#deps
     const { partition, journal, commit } = replica
@@ -129,7 +140,8 @@ export class BlockSender {
     if (this.#needsSync(replica) || replica.waiters.length > 0 || reads.length > 0 || replica.locks!.hasLockedKeys)
       return false
     if (progress.length !== partitionConfig.owners.length - 1 || !partitionConfig.owners.includes(self)) return false
-    // A new learner has no progress before the partition has been looked at, and packing would put that off.
+    // Do not pack if there is a new learner: it gets its `Progress` only when the partition is processed, which packing
+    // would delay.
     if (this.#leaderRole.followersOf(replica, replica.leaderState!).length !== progress.length) return false
     for (const { member, window } of progress)
       if (!partitionConfig.owners.includes(member) || !window.isCaughtUp(partition, commit + 1, termStartIndex))
@@ -151,7 +163,10 @@ export class BlockSender {
     return this.#deps.config.durability === 'machine' || termLsn > this.#deps.storage.syncedLsn
   }
 
-  /** False: the partition must be looked at too. */
+  /**
+   * Adds an unpacked entry to the followers' next blocks. Returns false if the partition also needs individual
+   * processing.
+   */
   #addUnpacked(replica: Replica, entry: SealedEntry): boolean {
     const { progress, termStartIndex, partitionConfig } = replica.leaderState!
     if (!this.isEnabled || replica.commit < termStartIndex || progress.length === 0) return false
@@ -162,7 +177,10 @@ export class BlockSender {
     return added === progress.length && partitionConfig.owners.length > 1 && !this.#needsSync(replica)
   }
 
-  /** False: the follower is not level (see `PeerWindow.isCaughtUp`), or too much is under way to it. */
+  /**
+   * Adds an entry to one follower's next block. Returns false if the follower is not caught up (see
+   * `PeerWindow.isCaughtUp`) or has too many bytes in flight.
+   */
   #addTo(
     queue: FollowerQueue,
     { partition, number, start, end }: SealedEntry,
@@ -198,15 +216,21 @@ export class BlockSender {
     return this.#replicas[this.#ring.partition(serial)]!
   }
 
-  /** `undefined`: the leadership in which the entry was made has ended. */
+  /**
+   * Returns the leader state under which the entry was created, or `undefined` if this node no longer leads in that
+   * term.
+   */
   #leaderStateOf(serial: number): LeaderState | undefined {
     const { leaderState } = this.#replicaOf(serial)
     return leaderState?.term === this.#ring.term(serial) ? leaderState : undefined
   }
 
-  // Answers
+  // Acknowledgements
 
-  /** Rule 36. */
+  /**
+   * Handles a block acknowledgement, which covers all entries of the block except those of rejected partitions (rule
+   * 36).
+   */
   onBlockAck(from: MemberNumber, { boot, number, refused, applied }: BlockAck): void {
     const queue = this.#queueOf(from)
     if (queue === undefined || boot !== this.#deps.boot) return
@@ -233,7 +257,10 @@ export class BlockSender {
     this.#scheduler.markDirty(replica)
   }
 
-  /** Returns whether the answer counts. */
+  /**
+   * Advances the follower's match index to the entry. Returns false if the block is stale, in which case the
+   * acknowledgement is ignored.
+   */
   #recordMatch({ member, window }: FollowerQueue, block: number, serial: number, isApplied: boolean): boolean {
     const partition = this.#ring.partition(serial)
     const number = this.#ring.number(serial)
@@ -245,7 +272,10 @@ export class BlockSender {
     return isCurrent
   }
 
-  /** The follower has applied only entries of which it was told. So if it has applied as many, it has applied them all. */
+  /**
+   * Advances the follower's applied indexes for the announced blocks. A follower applies only announced entries, so
+   * equal counts prove that it applied them all. Otherwise the partitions are processed individually.
+   */
   #recordApplied(queue: FollowerQueue, { announced, uncommitted }: UnackedBlock, applied: number): void {
     let count = 0
     for (const { entries } of announced) count += entries.length
@@ -259,9 +289,9 @@ export class BlockSender {
     for (const { entries } of blocks) for (const serial of entries) this.#scheduler.markDirty(this.#replicaOf(serial))
   }
 
-  // Turns
+  // End of a turn
 
-  /** Applies what the answers of this turn have committed. */
+  /** Commits and applies the entries that reached a majority in this turn. */
   commit(): void {
     const acked = this.#ackedSerials
     if (acked.length === 0) return
@@ -282,13 +312,13 @@ export class BlockSender {
   }
 
   readonly #hasMajority = (serial: number): boolean => {
-    // Two followers may have taken it in the same turn.
+    // The entry may be listed twice, if two followers acknowledged it in the same turn.
     if (this.#ring.isCommitted(serial) || !this.#isOnMajority(serial)) return false
     this.#ring.markCommitted(serial)
     return true
   }
 
-  /** Rule 21. */
+  /** Whether the entry is of the leader's current term and a majority of the replicas has it (rule 21). */
   #isOnMajority(serial: number): boolean {
     const partition = this.#ring.partition(serial)
     const number = this.#ring.number(serial)
@@ -304,12 +334,15 @@ export class BlockSender {
     return 2 * copies > queues.length + 1
   }
 
-  /** Sends the blocks of this turn. Call it after `commit`, and before the touched partitions are looked at: their messages must come later. */
+  /**
+   * Sends this turn's blocks. Call it after `commit` and before the dirty partitions are processed, because their
+   * messages must follow the blocks.
+   */
   send(): void {
     const { now, config } = this.#deps
-    // Blocks that were sent until then have waited too long.
+    // Blocks sent at or before this time are overdue.
     const overdueMs = now.monotonicMs - config.retryMs
-    // A sole owner may have run commands since `commit`, in reaction to its answers.
+    // Keep the entries that a sole replica has added since `commit`, by running commands in reaction to its replies.
     let needed = this.#ackedSerials.length > 0 ? this.#ring.countFrom(this.#ackedSerials[0]!) : 0
     for (const queue of this.#queues) {
       this.#markOverdue(queue, overdueMs)
@@ -332,7 +365,10 @@ export class BlockSender {
     while (unacked.length > 0 && unacked[0]!.sentAtMs <= expiredMs) removeUnacked(queue, unacked[0]!.number)
   }
 
-  /** Rule 37: it also names the earlier blocks that are committed, and those that have waited too long, with exceptions. */
+  /**
+   * Builds the follower's next block. The block also announces earlier blocks that are committed, and overdue ones with
+   * their uncommitted partitions listed as exceptions (rule 37).
+   */
   #nextBlock(queue: FollowerQueue, overdueMs: number): Block {
     const { entries, bytes, unannounced, lastAnnounced: committedAfter } = queue
     const oldest = oldestUnannounced(queue) ?? entries[0]!
@@ -391,7 +427,7 @@ export class BlockSender {
     return commit >= ring.number(serial) && this.#leaderStateOf(serial) !== undefined
   }
 
-  /** The monotonic time at which the turn must end even without any input. */
+  /** Monotonic time at which `commit` and `send` must run even without any input. */
   get wakeAtMs(): number {
     if (this.#ackedSerials.length > 0) return 0
     let oldestMs = Number.POSITIVE_INFINITY
@@ -413,7 +449,10 @@ const matchesProgress = (queues: readonly FollowerQueue[], progress: readonly Pr
 
 const isInTime = ({ isOverdue }: UnackedBlock) => !isOverdue
 
-/** Nobody waits any more for the answer to this block. */
+/**
+ * Stops waiting for a block's acknowledgement, and removes its bytes from the peer window. Returns the block if it was
+ * still awaited.
+ */
 function removeUnacked({ unacked, window }: FollowerQueue, number: number): UnackedBlock | undefined {
   let at = 0
   while (at < unacked.length && unacked[at]!.number !== number) at++

@@ -17,7 +17,7 @@ test('random histories with blocks keep every promise', () => {
   expect(answered).toBeGreaterThan(1000)
 })
 
-/** Works, and returns the kinds of the messages to each member, without heartbeats. */
+/** Runs the members for `ms`, and returns the kinds of the messages sent to each member, except heartbeats. */
 function messagesOf(history: StrongHistory, ms: number, members = [1, 2, 3], isLost = (_: StrongMessage) => false) {
   const kinds: Record<number, string[]> = {}
   history.work(ms, members, (message, to) => {
@@ -27,7 +27,7 @@ function messagesOf(history: StrongHistory, ms: number, members = [1, 2, 3], isL
   return kinds
 }
 
-/** Member 1 also leads the second partition. */
+/** Builds a history with two partitions, both led by member 1. */
 function withTwoPartitions(secondReplicas: number[], rates = [1, 1, 1]): StrongHistory {
   const history = withBlocks({ rates, owners: [1, 2, 3], secondReplicas })
   history.partition = history.partitions[1]!

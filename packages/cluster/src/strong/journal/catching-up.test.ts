@@ -15,7 +15,7 @@ test.each([1, 400])(
     history.work(5 + awayMs, [1, 2])
 
     history.start(third)
-    // These have waited for a connection.
+    // Deliver stale messages that were queued while member 3 was disconnected.
     history.deliver('append', 1, 3, ({ last, entries }) => last === early && entries.length > 0)
     history.deliver('heartbeat', 1, 3)
     expect(third.node.wasCaughtUp(number)).toBe(false)
@@ -36,7 +36,7 @@ test('a leader that has never heard of the node before also tells it at once wha
   history.work(5, [1, 2])
 
   history.start(third)
-  // The first entry of the term has waited for a connection.
+  // Deliver the term's first entry, which was queued while member 3 was disconnected.
   history.deliver('append', 2, 3, ({ entries, last }) => entries.length > 0 && last < appliedAt(2))
   for (let ms = 0; ms < 5000 && !third.node.wasCaughtUp(number); ms++) history.work(1, [1, 2, 3])
   expect([third.node.wasCaughtUp(number), appliedAt(3)]).toEqual([true, appliedAt(2)])

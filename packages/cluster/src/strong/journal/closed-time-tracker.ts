@@ -9,17 +9,21 @@ import { advanceExpiryClock, type StrongDeps } from './strong-deps.js'
 import type { TimeFloor, TimeFloorAck } from './strong-message.js'
 
 /**
- * Closes time for readers of the history: no later entry of a partition has a time up to its closed one, whoever leads.
- * docs/engine/history.md has the rules. Nothing is sent or written while nobody reads.
+ * Computes closed timestamps for change stream readers: no future entry of a partition has a time at or below its
+ * closed time, whichever node leads.
+ *
+ * The leader asks its followers to log a time floor, and closes a partition up to the floor that a majority has logged,
+ * but below any uncommitted entry. This class implements both sides for `StrongNode`. It sends and writes nothing while
+ * there are no readers. See docs/engine/history.md for the rules.
  */
 export class ClosedTimeTracker {
-  /** This process has noted a time for a reader. */
+  /** Whether this process has saved a time floor for a reader. */
   hasSavedTimeFloor = false
   readonly #deps: StrongDeps
   readonly #data: ReplicaData
   #round = 0
   #requestedMs = 0
-  /** By follower of the latest round: the last round that it has answered. */
+  /** For each follower of the latest round, the last round that the follower has acknowledged. */
   #ackedRounds = new Map<MemberNumber, number>()
 
   constructor(deps: StrongDeps, data: ReplicaData) {
@@ -27,7 +31,7 @@ export class ClosedTimeTracker {
     this.#data = data
   }
 
-  /** Asks the followers to note the present time. */
+  /** Starts a round that asks the followers to log the current time as their time floor. */
   requestTimeFloor(followers: Iterable<MemberNumber>): void {
     const { now, boot } = this.#deps
     const previous = this.#ackedRounds
@@ -37,16 +41,23 @@ export class ClosedTimeTracker {
     for (const member of this.#ackedRounds.keys()) this.#deps.sendToNode(member, request)
   }
 
-  /** Whether more answers are not worth waiting for: those that lack have also missed the round before. */
+  /**
+   * Whether to stop waiting for this round: at least one follower has responded, and those still missing also missed
+   * the previous round.
+   */
   get isRoundComplete(): boolean {
     const rounds = [...this.#ackedRounds.values()]
     return rounds.length === 0 || (rounds.includes(this.#round) && !rounds.includes(this.#round - 1))
   }
 
-  /** It notes no more than its own clock shows, so one clock that is far ahead does not reach other partitions. */
+  /**
+   * Logs the requested time floor and acknowledges it. The floor is capped at this node's own clock, so that one clock
+   * that is far ahead cannot affect other partitions.
+   */
   onTimeFloor(from: MemberNumber, { boot, round, timeMs: requestedMs }: TimeFloor): void {
     const { now, leases, catalog } = this.#deps
-    // Without a catalog it would not know after a power cut that it may have noted anything.
+    // Ignore the request without a catalog: after a power loss, only the catalog tells this node that it may have lost
+    // a time floor.
     if (catalog === undefined) return
     const timeMs = Math.min(requestedMs, Math.floor(Math.max(now.wallMs, this.#deps.expiryClockMs)))
     const lsn = this.#data.saveTimeFloor(timeMs)
@@ -61,7 +72,10 @@ export class ClosedTimeTracker {
     if (previous !== undefined) this.#ackedRounds.set(from, Math.max(previous, round))
   }
 
-  /** Rule 2. The time holds for all these partitions, once `lsn` is synced. Throws if the disk is full. */
+  /**
+   * Returns a closed time for all these partitions, which is valid once the log is fsynced up to `lsn` (rule 2 of
+   * docs/engine/history.md). Throws if the disk is full.
+   */
   close(replicas: readonly Replica[]): { readonly time: number; readonly lsn: number } {
     let time = Number.MAX_SAFE_INTEGER
     let latestMs = 0
@@ -79,7 +93,10 @@ export class ClosedTimeTracker {
     return { time, lsn }
   }
 
-  /** This node counts as one that has noted it: `close` does that. */
+  /**
+   * Returns the highest time floor that a majority has logged. This node counts with the time that it requested,
+   * because `close` logs the result locally.
+   */
   quorumTimeFloorMs({ partition }: Replica, { partitionConfig, sinceTerm }: LeaderState): number {
     const { self, leases } = this.#deps
     return reachedByMajority(partitionConfig.owners, (member) =>
@@ -87,7 +104,7 @@ export class ClosedTimeTracker {
     )
   }
 
-  /** Of the first entry that is not committed. */
+  /** Returns the hybrid time of the first uncommitted entry, or `Infinity` if all entries are committed. */
   firstUncommittedTime(replica: Replica): number {
     const { journal, commit } = replica
     if (commit < journal.last) replica.unpack()
@@ -96,8 +113,8 @@ export class ClosedTimeTracker {
 }
 
 /**
- * The committed entries with a time from `from` on, in no order. `undefined`: a journal does not have them all, or they have
- * more than `bytesMax`.
+ * Returns the committed entries with a time of at least `from`, in no particular order. Returns `undefined` if a
+ * journal no longer has them all, or if they exceed about `bytesMax`.
  */
 export function entriesFrom(replicas: readonly Replica[], from: number, bytesMax: number): Entry[] | undefined {
   const entries: Entry[] = []

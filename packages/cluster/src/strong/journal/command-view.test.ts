@@ -65,7 +65,7 @@ test('a command reads what entries have written that are not committed, and depe
     pending.remove(number, replica.journal.entry(number)!)
     replica.commit = number
   }
-  // The store of this test has no records.
+  // Key `b` is not found, because this test never applies entries to the store.
   expect([inspect('a'), inspect('b')]).toEqual([
     ['3', 3],
     [undefined, 0],

@@ -35,35 +35,49 @@ export type CommandStore = Pick<
 > &
   Partial<Pick<Store, 'prefetch'>>
 
-/** The same in a strong partition, whose time never goes back. If its `loader` has to load a key, the command is postponed. */
+/**
+ * The store as a command sees it in a strong partition, where time never goes backwards. If `loader` has to load a key
+ * from disk, the command is postponed.
+ */
 export interface PartitionStore extends CommandStore {
-  /** Records expire by this time. Commands must use it too: the leader's clock may be behind that of the one before. */
+  /**
+   * The time against which records expire. Commands must use it instead of the system clock, which may be behind the
+   * previous leader's clock.
+   */
   readonly nowMs: number
-  /** The command has no effect, and runs again in a later turn. Later commands of its client wait for it. */
+  /** Discards the command's effects and reruns it in a later turn. Later commands of the same client wait for it. */
   postpone(): void
   /**
-   * The leader calls `effect` when the writes of this run of the command are committed, just before it answers. Not if
-   * their outcome is uncertain. A command has at most one effect, which must not submit commands.
+   * Registers a side effect that the leader runs once this execution's writes are committed, just before it replies.
+   * The effect does not run if the outcome is uncertain. A command has at most one effect, which must not submit
+   * commands.
    */
   afterCommit(effect: () => void): void
-  /** It is that of a transaction, so a command may use the keys of all partitions. */
+  /** Whether the store belongs to a cross-partition transaction, so that a command may use keys of any partition. */
   readonly isSpanning?: boolean
 }
 
-/** Such a store throws it for a record that it does not have yet. Then the command has no effect, whatever it does, and runs again. */
+/**
+ * Thrown by a transaction's store for a record that has not been fetched from its partition yet. The command then has
+ * no effect, even if it catches this value, and is run again.
+ */
 export const notLent = Symbol('the record is in another partition')
 
-/** A command that writes more is refused. Entries of indexes count, and the history does not. */
+/**
+ * Maximum size of a command's writes, including index entries but not the history record. A command that writes more is
+ * rejected.
+ */
 const writtenBytesMax = 12 << 20
 
-/** A postponed command waits as if it had met this lock, which is never open. */
+/** Dummy lock on which a postponed command waits. It is never open, so the command is simply retried. */
 const postponeLock: TransactionRecord = { name: '', kind: 0, sinceMs: 0, wasLoaded: false, keys: [], isEarly: false }
 
-/** The same for a command that waits for the disk. It is tried again more often. */
+/** Dummy lock for a command that waits for a disk read. Such a command is retried more often than a postponed one. */
 export const diskLock: TransactionRecord = { ...postponeLock }
 
 /**
- * The version of a record that every owner knows. For records that are older than the cluster, each has another sequence.
+ * Returns a record's version in a form that is equal on all replicas. Records that predate the cluster have a different
+ * sequence number on each replica, so their version is derived from the write time.
  */
 export const sharedVersionOf = ({ stamp }: Pick<BorrowedRecord, 'stamp'>): number =>
   stamp < versionMin ? Math.max(versionMin, hybridTimeOf(stamp)) : stamp
@@ -76,8 +90,8 @@ export function entryOf(key: Uint8Array, record: BorrowedRecord): StoredEntry {
 }
 
 /**
- * Makes a command an entry of the journal without changing a record: no token is empty. It is answered when all entries
- * before it are committed. Not for transactions.
+ * Forces the running command to create a journal entry without changing any record, by deleting the empty token, which
+ * never exists. The command is then answered only after all earlier entries are committed.
  */
 export function writeNothing(store: PartitionStore): void {
   const view = store as CommandView
@@ -85,40 +99,49 @@ export function writeNothing(store: PartitionStore): void {
 }
 
 /**
- * The command has written nothing, and its reply asks its node to run it as a transaction. So that it keeps its place, the commands
- * that this node has sent after it go back too: see `CommandRouter.holdBack`. Not for transactions.
+ * Marks the running command as handed back: it has written nothing, and its reply asks the forwarding node to run it as
+ * a transaction. To preserve pipeline order, the leader also returns the commands that the node sent after it (see
+ * `CommandRouter.holdBack`). Must not be used in transactions.
  */
 export function handBack(store: CommandStore): void {
   const view = store as CommandView
   view.isHandedBack = true
 }
 
-/** The command would hold up its leader for too long. It has no effect, whatever it does, and its node runs it as a large one. */
+/**
+ * Marks the running command as too expensive to run on the leader. Its writes are discarded, and the node that received
+ * it runs it as a large command instead.
+ */
 export function deferAsLarge(store: CommandStore): void {
   const view = store as CommandView
   view.deferAsLarge()
 }
 
-/** Whether the running command has written anything, or called `afterCommit`. Not for transactions. */
+/** Whether the running command has written anything or called `afterCommit`. Must not be used in transactions. */
 export function hasEffect(store: PartitionStore): boolean {
   const view = store as CommandView
   return view.hasWritten || view.effect !== undefined
 }
 
 /**
- * The keys of its partition that the running command, and commands before it, have written and the store does not have yet. They
- * are sorted. The command waits for transactions that may have been committed and have not written their keys.
+ * Returns the sorted keys of the partition that the running command or earlier commands have written, but that are not
+ * in the store yet. Blocks the command while a transaction holds a lock and may have committed without writing its keys
+ * here.
  */
 export const unappliedKeys = (store: PartitionStore): Uint8Array[] => (store as CommandView).unappliedKeys()
 
-/** Follows the hidden prefix, as a `hiddenKind` does. No record is stored under such a key. */
+/**
+ * Kind byte of a mark key. It follows the hidden prefix like a `hiddenKind`, but no record is ever stored under such a
+ * key.
+ */
 const markKind = 0x77
 const markNameBytes = 4
 
 /**
- * The key of the mark of `key`. To commands it has a record without a value, whose version changes when `key` is written or
- * the leader changes. So a transaction can watch a key without a record: it watches this one beside it, which is locked,
- * lent and compared like any other. A leader that knows no marks finds no record under it.
+ * Returns the key of the mark of `key`. A mark is a virtual record with an empty value, whose version changes whenever
+ * `key` is written or the leader changes. It lets a transaction watch a key that has no record: the transaction also
+ * watches the mark, which is locked, fetched and compared like any other key. A leader that does not support marks
+ * finds no record under this key.
  */
 export function markKey(hiddenPrefix: Uint8Array, key: Uint8Array): Uint8Array {
   const name = Buffer.allocUnsafe(markNameBytes)
@@ -126,54 +149,64 @@ export function markKey(hiddenPrefix: Uint8Array, key: Uint8Array): Uint8Array {
   return hiddenKey(hiddenPrefix, markKind, name)
 }
 
-/** The part of it for commands that only read. */
+/** The read-only subset of `CommandStore`. */
 export type RecordView = Pick<CommandStore, 'borrow' | 'getEntry' | 'loader' | 'prefetch'>
 
 /**
- * What a command sees of its partition: also what commands before it have written that is not committed yet. Its writes
- * are collected, and are one entry. One view serves all commands, one after another.
+ * The store that a command runs against in a strong partition. Reads see the command's own writes first, then the
+ * partition's uncommitted entries, then the store. Writes are buffered and become one journal entry, so the view never
+ * modifies the store.
+ *
+ * `LeaderRole` reuses one instance for all commands, one at a time, and `begin` resets it. `StrongNode` has a second
+ * instance for local reads. A command that runs into a lock sets `blockedBy`, and its writes must then be discarded.
  */
 export class CommandView implements PartitionStore {
   readonly partitionOf: (key: Uint8Array, start: number, end: number) => number
   readonly #hiddenPrefix: (partition: number) => Uint8Array
   readonly #records: RecordReader & Partial<Pick<Store, 'clock'>>
-  /** Each run of a command is one. */
+  /** Each execution of a command counts as one batch. */
   readonly batches: Batches = new Batches()
   readonly #marks = new PutMarks()
   readonly #writes = new WriteListBuilder()
-  /** Where the last write of each key is, among the writes before `#ownEnd`. The others are added when a command reads. */
+  /**
+   * Offset of each key's latest write in `#writes`, up to `#ownEnd`. Later writes are indexed lazily, when the command
+   * reads.
+   */
   readonly #ownWrites = new Map<string, number>()
   #ownEnd = 0
   readonly #cursor = new WriteCursor()
   #replica: Replica | undefined
   #pending: PendingFinder | undefined
   nowMs = 0
-  /** Of everything that the command writes. */
+  /** The version of all records that the command writes, which is the hybrid time of its entry. */
   version = 0
-  /** The newest entry that was read and is not committed yet. */
+  /** Index of the newest uncommitted entry that the command has read, or 0. */
   lastReadIndex = 0
-  /** Only if a key of the partition is locked. */
+  /** The partition's locks, or `undefined` if there is no locked key to check. */
   #locks: Locks | undefined
-  /** The command has met this lock: it must not have any effect, and runs again later. */
+  /** The lock that has blocked the command. A blocked command must have no effect, and is run again later. */
   blockedBy: TransactionRecord | undefined
-  /** It has written hidden records. */
+  /** Whether the command has written hidden records. */
   wroteHidden = false
-  /** It has put a record of a user, and may still be refused. */
+  /** Whether the command has put user data, so that a nearly full disk rejects it. */
   addsValues = false
-  /** It has done a part of its work. When that is committed it runs again, and only the last run is answered. */
+  /**
+   * Whether the command has done only part of its work. It runs again once that part is committed, and only its last
+   * run is answered.
+   */
   isUnfinished = false
-  /** See `handBack`. */
+  /** Whether the command has called `handBack`. */
   isHandedBack = false
   #isDeferredAsLarge = false
-  /** See `afterCommit`. */
+  /** The side effect registered with `afterCommit`. */
   effect: (() => void) | undefined
-  /** A checksum of the buckets that this node knows. */
+  /** Checksum of this node's bucket definitions. A transaction's `commit` step must carry the same checksum. */
   bucketsChecksum = 0
-  /** Only if the cluster has a catalog. */
+  /** Derives index and history writes. Set only if the cluster has a catalog. */
   #derived: DerivedWrites | undefined
   #slotsPerPartition = 0
 
-  /** See `StrongStore` for the two functions. Only commands of transactions need them. */
+  /** `hiddenPrefix` and `partitionOf` are those of `StrongStore`. Only transactions need them. */
   constructor(
     records: RecordReader,
     hiddenPrefix: (partition: number) => Uint8Array = () => new Uint8Array(),
@@ -184,7 +217,7 @@ export class CommandView implements PartitionStore {
     this.#hiddenPrefix = hiddenPrefix
   }
 
-  /** From now on commands also write what the catalog derives from their writes. */
+  /** Sets the catalog, so that later commands also write the index entries and history that it defines. */
   adopt(catalog: Catalog | undefined, partitions: number): void {
     if (catalog === undefined) return
     this.#slotsPerPartition = slotCount / partitions
@@ -207,7 +240,7 @@ export class CommandView implements PartitionStore {
     return this.#derived?.catalog?.history !== undefined
   }
 
-  /** About so many bytes the entries of indexes take for a record. Without one: for that which the key has now. */
+  /** Estimates the size of the index entries for `record`, or for the key's current record if `record` is omitted. */
   indexBytes(key: Uint8Array, record?: BorrowedRecord): number {
     const indexes = this.#derived?.indexes
     if (indexes?.covers(key, 0, key.length) !== true) return 0
@@ -218,7 +251,7 @@ export class CommandView implements PartitionStore {
     return this.#derived?.indexes.covers(key, 0, key.length) === true
   }
 
-  /** See `IndexWrites.changes`. */
+  /** Whether writing `next` under the key may add or delete index entries. */
   changesIndexes(key: Uint8Array, next: BorrowedRecord | undefined): boolean {
     return this.#derived?.indexes.changes(key, next) === true
   }
@@ -227,7 +260,7 @@ export class CommandView implements PartitionStore {
     return (this.#derived?.catalog?.indexes?.length ?? 0) > 0
   }
 
-  /** Adds the history record. Call it once, when the command has run. */
+  /** Adds the history record for the command's writes. Call it once, after the command has run. */
   derive(): void {
     this.#derived?.end(this.version, this.#markOf(this.#replica!))
   }
@@ -236,19 +269,24 @@ export class CommandView implements PartitionStore {
     return slotMark(partition * this.#slotsPerPartition)
   }
 
-  /** The command tells readers of the history that they must read all records again. It writes nothing else. */
+  /**
+   * Writes a history reset, which tells change stream readers to reread all records. The command must write nothing
+   * else.
+   */
   resetHistory(): void {
     if (this.hasHistory) this.#derived!.reset(this.version, this.#markOf(this.#replica!))
   }
 
-  /** The same as the writes of an entry that no command makes. */
+  /** Returns the writes of a history reset, for an entry that the leader creates without a command. */
   historyResetWrites(replica: Replica, time: number): Uint8Array {
     this.clear()
     if (this.hasHistory) this.#derived!.reset(time, this.#markOf(replica))
     return this.#writes.take()
   }
 
-  /** `time`: that of the owner. */
+  /**
+   * Resets the view for a new command. `time` is the partition's hybrid time, which the command's version must exceed.
+   */
   begin(
     replica: Replica,
     pending: PendingFinder | undefined,
@@ -265,8 +303,9 @@ export class CommandView implements PartitionStore {
     this.isUnfinished = false
     this.isHandedBack = false
     this.#isDeferredAsLarge = false
-    // The store hides what has expired by its own time. By an earlier one, a new record could be hidden from the start.
-    // Records from before the cluster may have the first version of that millisecond.
+    // The version must also exceed the store's clock. The store hides records that have expired by that clock, so with
+    // an earlier time a new record could be invisible from the start. The + 1 skips the first version of that
+    // millisecond, which records from before the cluster may have.
     const storeMs = this.#records.clock?.latestMs ?? 0
     this.version = Math.max(time + 1, hybridTimeOf(wallMs), hybridTimeOf(storeMs) + 1)
     this.nowMs = wallMsOf(this.version)
@@ -288,7 +327,10 @@ export class CommandView implements PartitionStore {
     return this.#writes.length
   }
 
-  /** From then on nothing is derived: a few short writes can have gigabytes of entries. */
+  /**
+   * Whether the command has exceeded the write limit or was deferred as large. Nothing is derived after that, because a
+   * few short writes can produce gigabytes of index entries.
+   */
   get isTooLong(): boolean {
     return this.#writes.length > writtenBytesMax || this.#isDeferredAsLarge
   }
@@ -297,7 +339,7 @@ export class CommandView implements PartitionStore {
     this.#isDeferredAsLarge = true
   }
 
-  /** The next entry of the journal, with the writes. */
+  /** Encodes the buffered writes as the partition's next journal entry. */
   seal(number: number, term: number, commit: number): SealedEntry {
     const { sealed } = this.#writes
     sealed.partition = this.partition
@@ -307,7 +349,10 @@ export class CommandView implements PartitionStore {
     return this.#writes.seal(commit, this.wroteHidden)
   }
 
-  /** Forgets the writes and the effect. `isSealed`: they are in an entry. */
+  /**
+   * Clears the buffered writes and the effect. Pass `isSealed` if the writes have become an entry, so that the batch is
+   * not rolled back.
+   */
   clear(isSealed = false): void {
     if (!isSealed && this.#writes.count > 0) this.batches.rollBack()
     this.effect = undefined
@@ -328,7 +373,10 @@ export class CommandView implements PartitionStore {
 
   // Reads
 
-  /** Absent while all records are in memory. */
+  /**
+   * Loads records from disk asynchronously, blocking the command meanwhile. `undefined` while all records are in
+   * memory.
+   */
   get loader(): RecordLoader | undefined {
     return this.#records.loader?.isNeeded === true ? this.#loader : undefined
   }
@@ -364,7 +412,7 @@ export class CommandView implements PartitionStore {
     return record
   }
 
-  /** `undefined`: it is no `markKey`. */
+  /** Returns the virtual record for a key made by `markKey`, or `undefined` for any other key. */
   #mark(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
     if (source[start] !== 0) return undefined
     const { partition, promisedTerm: term } = this.#replica!
@@ -401,7 +449,7 @@ export class CommandView implements PartitionStore {
     return record && entryOf(key, record)
   }
 
-  /** Each once. */
+  /** Returns the sorted, distinct keys written by uncommitted entries and by the running command. */
   unappliedKeys(): Uint8Array[] {
     this.blockedBy ??= this.#locks?.findFirst(({ isEarly }) => !isEarly)
     this.#replica!.unpack()
@@ -432,7 +480,7 @@ export class CommandView implements PartitionStore {
     return this.version
   }
 
-  /** The record gets this version instead of the time of the entry, unless it is 0. */
+  /** Puts a record whose version is `stamp`. If `stamp` is 0, the version is the entry's time. */
   putStamped(
     keySource: Uint8Array,
     keyStart: number,
@@ -448,7 +496,7 @@ export class CommandView implements PartitionStore {
     if (expiresAt !== 0) this.#replica!.nextRemovalAtMs = Math.min(this.#replica!.nextRemovalAtMs, expiresAt)
     this.#marks.notePut(keySource, keyStart, keyEnd)
     if (kindOf(tag) !== 'note') this.addsValues = true
-    // An index reads the old record, and the value may be borrowed.
+    // Copy the value: it may be borrowed, and updating an index reads the old record, which would invalidate it.
     if (this.#derived?.indexes.covers(keySource, keyStart, keyEnd) === true) {
       valueSource = ownedCopy(valueSource, valueStart, valueEnd)
       valueStart = 0
@@ -466,7 +514,8 @@ export class CommandView implements PartitionStore {
   deleteFrom(source: Uint8Array, start: number, end: number): number {
     if (this.#locks !== undefined) this.#checkLocks(source, start, end, true)
     this.#replica!.nextRemovalAtMs = 0
-    // Of a transaction that puts a lent key and deletes it again, only the deletion comes here.
+    // Count the deletion as a put for the marks: if a transaction puts a fetched key and deletes it again, only the
+    // deletion reaches this view.
     this.#marks.notePut(source, start, end)
     if (!this.isTooLong) this.#derived?.delete(source, start, end)
     this.#writes.delete(source, start, end)
@@ -487,14 +536,14 @@ export class CommandView implements PartitionStore {
     this.blockedBy ??= this.#locks!.find(source, start, end, isWrite)
   }
 
-  /** The attempt is about to lock keys: see `Locks.findConflict`. */
+  /** Blocks the command if another attempt prevents this attempt from locking keys. See `Locks.findConflict`. */
   checkOtherAttempts(id: Uint8Array, wantsEveryKey: boolean): void {
     this.blockedBy ??= this.#locks?.findConflict(this.#hiddenKey(hiddenKind.lock, id), wantsEveryKey)
   }
 
   /**
-   * Stands for the version of a key without a record. It differs between two calls if any record of the partition may have
-   * been written and removed between them.
+   * Returns a substitute version for a key without a record. The result differs between two calls if any record of the
+   * partition may have been written and removed in between.
    */
   absentVersion(): readonly [term: number, removals: number] {
     const replica = this.#replica!
@@ -505,22 +554,25 @@ export class CommandView implements PartitionStore {
     return [replica.promisedTerm, replica.removals]
   }
 
-  /** What the command writes gets a later time than this. Call it before the command runs. */
+  /** Ensures that the command's writes get a time later than `time`. Call it before the command runs. */
   advanceTimePast(time: number): void {
     this.version = Math.max(this.version, time + 1)
   }
 
-  /** The record that the store of this node has, also for another partition. It may be old, or missing. */
+  /**
+   * Reads a record directly from the local store, ignoring locks and uncommitted entries. The key may belong to another
+   * partition, so the record may be stale or missing.
+   */
   borrowUnlocked(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
     return this.#records.borrow(source, start, end)
   }
 
-  /** How many keys the attempt has locked here. */
+  /** Returns the number of keys that the attempt has locked in this partition. */
   lockedBy(id: Uint8Array): number {
     return this.#locks?.countOf(this.#hiddenKey(hiddenKind.lock, id)) ?? 0
   }
 
-  /** The history has these writes for another partition as a part of this commit. */
+  /** Adds a transaction's writes for another partition to this entry's history record. */
   addToHistory(writes: Uint8Array): void {
     for (const cursor = this.#cursor.begin(writes); cursor.next(); ) {
       const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, isDelete } = cursor
@@ -540,17 +592,19 @@ export class CommandView implements PartitionStore {
     }
   }
 
-  /** The history of another partition has the writes so far. */
+  /** Omits the writes so far from the history record, because another partition has already recorded them. */
   discardHistory(): void {
     this.#derived?.takeBack()
   }
 
-  /** Whether the transaction has not ended yet. */
+  /** Whether the lock or outcome record belongs to a transaction that is still unfinished. */
   isOpen(record: TransactionRecord): boolean {
     return this.#replica!.locks!.isOpen(record)
   }
 
-  /** From here on the step uses only hidden records, and what its transaction has locked. */
+  /**
+   * Disables lock checks. The rest of the step may use only hidden records and keys that its transaction has locked.
+   */
   ignoreLocks(): void {
     this.#locks = undefined
   }
@@ -576,7 +630,7 @@ export class CommandView implements PartitionStore {
     this.#writes.delete(key, 0, key.length)
   }
 
-  /** A command is atomic anyway. If a part of it fails, the writes of this part are taken back. */
+  /** Runs `apply`, and rolls back its writes if it throws. The command as a whole is always atomic. */
   atomic<T>(apply: () => T): T {
     const { length, count } = this.#writes
     const mark = this.#derived?.mark

@@ -1,19 +1,22 @@
 import { entryHeaderBytes, paddedBytes } from './block-format.js'
 import { NumberedEntry, type SealedEntry } from './entry.js'
 
-/** The columns of the two arrays. */
+/** Column offsets within a row of `#ints` and `#floats`. */
 const intColumn = { partition: 0, start: 1, end: 2, previous: 3, isCommitted: 4 } as const
 const floatColumn = { number: 0, term: 1, time: 2, id: 3, deadlineMs: 4 } as const
 const rowLength = 5
-/** Serials begin again at 0 after this one, so they stay small integers. */
+/** Serials wrap around to 0 after this value, so that V8 keeps them as small integers. */
 export const serialMax = 0x3fff_ffff
 const rowsMin = 16
-/** An empty ring keeps the memory for so many entries. */
+/** Maximum capacity, in entries, that an empty ring retains. */
 const retainedRowsMax = 8192
 
 /**
- * The entries that a leader has put into blocks, oldest first, as rows of numbers. Each is known by its serial. The row of a
- * packed entry (see `Replica.unpack`) also says who waits for it.
+ * Ring buffer of the entries that a leader has put into blocks, for all partitions. Entries are stored as rows in typed
+ * arrays to avoid allocations, and are addressed by a serial number. The row of a packed entry (see `Replica.unpack`)
+ * also identifies the command that waits for its commit.
+ *
+ * `BlockSender` and `ReplicaData` add entries. A serial stays valid until `keepNewest` drops its row.
  */
 export class EntryRing {
   #ints = new Int32Array(0)
@@ -27,7 +30,7 @@ export class EntryRing {
     this.#next = firstSerial
   }
 
-  /** Returns its serial. */
+  /** Adds an entry and returns its serial. */
   add(entry: SealedEntry): number {
     if (this.#count > this.#mask) this.#resize(Math.max(2 * this.#count, rowsMin))
     const serial = this.#next
@@ -45,7 +48,10 @@ export class EntryRing {
     return serial
   }
 
-  /** `previous`: the serial of the entry before it in its partition, if that is not committed. */
+  /**
+   * Records the command that waits for a packed entry. `previous` is the serial of the partition's preceding entry, and
+   * is meaningful only while that entry is uncommitted.
+   */
   setWaiter(serial: number, id: number, deadlineMs: number, previous: number): void {
     const row = this.#rowOf(serial)
     this.#ints[row + intColumn.previous] = previous
@@ -53,7 +59,7 @@ export class EntryRing {
     this.#floats[row + floatColumn.deadlineMs] = deadlineMs
   }
 
-  /** How many entries there are from this one on. */
+  /** Returns the number of entries from `serial` through the newest entry. */
   countFrom(serial: number): number {
     return (this.#next - serial) & serialMax
   }
@@ -63,7 +69,10 @@ export class EntryRing {
     if (count === 0 && this.#mask >= retainedRowsMax) this.#resize(retainedRowsMax)
   }
 
-  /** The entry has been sent and applied. A silent follower must not keep its memory in use. */
+  /**
+   * Releases the buffer of an entry that has been sent and applied, so that an unresponsive follower cannot pin that
+   * memory.
+   */
   dropBytes(serial: number): void {
     this.#bytes[serial & this.#mask] = undefined
   }
@@ -118,7 +127,7 @@ export class EntryRing {
     return this.#ints[this.#rowOf(serial) + intColumn.previous]!
   }
 
-  /** A majority has taken its block. Later answers then need not look at the partition. */
+  /** Whether a majority has acknowledged the entry, so that further acknowledgements need not check its partition. */
   isCommitted(serial: number): boolean {
     return this.#ints[this.#rowOf(serial) + intColumn.isCommitted] === 1
   }
@@ -131,7 +140,7 @@ export class EntryRing {
     return this.#bytes[serial & this.#mask]!
   }
 
-  /** Of its writes. */
+  /** Offset at which the entry's writes start in its buffer. */
   start(serial: number): number {
     return this.#ints[this.#rowOf(serial) + intColumn.start]!
   }
@@ -140,7 +149,7 @@ export class EntryRing {
     return this.#ints[this.#rowOf(serial) + intColumn.end]!
   }
 
-  /** Where it begins and ends, with header and zeros. */
+  /** `from` and `to` give the entry's byte range, including header and padding. */
   from(serial: number): number {
     return this.start(serial) - entryHeaderBytes
   }
@@ -149,7 +158,7 @@ export class EntryRing {
     return paddedBytes(this.end(serial))
   }
 
-  /** Whether it lies right after the other one in memory. */
+  /** Whether entry `serial` lies directly after entry `other` in the same buffer. */
   follows(serial: number, other: number): boolean {
     return this.from(serial) === this.to(other) && this.bytes(serial) === this.bytes(other)
   }

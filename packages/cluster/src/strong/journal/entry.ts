@@ -1,18 +1,26 @@
 import { type EntryHeader, entryHeaderBytes, paddedBytes } from './block-format.js'
 
-/** All writes of one command in a partition. A leader numbers its entries; each is applied whole, or never. */
+/**
+ * A journal entry: all writes of one command in one partition. The leader numbers the entries, and each is applied
+ * atomically.
+ */
 export interface Entry {
-  /** The term of the leader that made it. Number and term together identify an entry. */
+  /** Term of the leader that created the entry. Index and term together identify an entry. */
   readonly term: number
-  /** Hybrid time. It rises from entry to entry, also across leaders, and is the version of the records. */
+  /**
+   * The entry's hybrid time, which is the version of its records. It increases with each entry, even across leaders.
+   */
   readonly time: number
-  /** A list of writes: see `WriteCursor`. Empty in the first entry of a term. */
+  /**
+   * The encoded write list (see `WriteCursor`). Empty in the first entry of a term, unless that entry resets the
+   * history.
+   */
   readonly writes: Uint8Array
 }
 
 /**
- * The entry of a command, at its leader. It lies at a multiple of 8 in memory that it shares with others, as an entry of a
- * block (block-format.ts). The bytes stay, but the object is used again for the next command.
+ * A command's entry at the leader, encoded as a block entry (block-format.ts) at an 8-byte aligned offset in a shared
+ * buffer. The bytes remain valid, but this object is reused for the next command.
  */
 export class SealedEntry implements EntryHeader {
   partition = 0
@@ -28,7 +36,10 @@ export class SealedEntry implements EntryHeader {
   }
 }
 
-/** Such an entry as an object of its own. Its writes are from `start` to `end`, after the header with its number. */
+/**
+ * An immutable entry that references bytes in block format. Its writes lie from `start` to `end`, after a header that
+ * contains the entry's index.
+ */
 export class NumberedEntry implements Entry {
   readonly term: number
   readonly time: number
@@ -44,7 +55,7 @@ export class NumberedEntry implements Entry {
     this.end = end
   }
 
-  /** Where it begins and ends, with header and zeros. */
+  /** `from` and `to` give the entry's byte range, including header and padding. */
   get from(): number {
     return this.start - entryHeaderBytes
   }
@@ -53,7 +64,10 @@ export class NumberedEntry implements Entry {
     return this.from + paddedBytes(this.end - this.from)
   }
 
-  /** Makes a view, which costs more than the entry itself. `WriteCursor.beginEntry` and `writesLength` need none. */
+  /**
+   * Allocates a view of the writes, which is more expensive than the entry itself. `WriteCursor.beginEntry` and
+   * `writesLength` avoid that allocation.
+   */
   get writes(): Uint8Array {
     return new Uint8Array(this.bytes.buffer, this.bytes.byteOffset + this.start, this.end - this.start)
   }
@@ -62,7 +76,7 @@ export class NumberedEntry implements Entry {
 export const writesLength = (entry: Entry): number =>
   entry instanceof NumberedEntry ? entry.end - entry.start : entry.writes.length
 
-/** Identifies an entry of a partition. `number` 0: none. */
+/** Identifies an entry of a partition by its index (`number`) and term. Index 0 means no entry. */
 export interface EntryId {
   readonly number: number
   readonly term: number
@@ -72,5 +86,5 @@ export const noEntry: EntryId = { number: 0, term: 0 }
 
 export const entryOverheadBytes = 32
 
-/** Roughly: limits how much one message contains. */
+/** Approximate size of an entry, used to limit the size of messages. */
 export const entryBytes = (entry: Entry): number => entryOverheadBytes + writesLength(entry)

@@ -10,33 +10,44 @@ import type { StorePasses } from './store-passes.js'
 import type { StrongDeps } from './strong-deps.js'
 import type { Append, SnapshotChunk } from './strong-message.js'
 
-/** A snapshot that replaces the records of an owner. */
+/** State of a snapshot that this replica is receiving to replace its records. */
 export interface IncomingSnapshot {
-  /** 0: an earlier process has begun it, or damage has left its records. */
+  /**
+   * The sender, or 0 if there is none yet because the partial records come from an earlier process or survived
+   * corruption.
+   */
   readonly leader: MemberNumber
   readonly snapshot: number
-  /** The index of the next piece. */
+  /** Index of the next expected chunk. */
   nextChunk: number
-  /** All records are here. They are the owner's once the store has them on disk. */
+  /** Set once the last chunk has arrived. The snapshot is installed when the store has fsynced up to `lsn`. */
   complete:
     | (Pick<SnapshotChunk, 'entries' | 'last' | 'time'> & { readonly end: EntryId; readonly lsn: number })
     | undefined
 }
 
-/** What an owner, or a learner, does with the messages of a leader. */
+/**
+ * The follower side of log replication, for voting replicas and learners. It handles appends and snapshot chunks from a
+ * leader, and discards local state that is damaged or has diverged. `StrongNode` passes it the messages, and all its
+ * per-partition state is in `Replica`.
+ *
+ * A follower rejects lower terms, accepts entries only if it has the preceding entry, and applies them only as far as
+ * it has matched the current leader (rules 17 to 22).
+ */
 export class FollowerRole {
   /**
-   * The other nodes have gone on from an older state than this one, without knowing it. Their topology may have gone back
-   * too, and given terms twice. So no journal of this node can be compared with theirs. `Healing` resets it.
+   * Whether the other nodes have unknowingly continued from an older state than this node's. Their topology may also
+   * have been rolled back and reused terms, so no local journal can be compared with theirs. `Healing` then distrusts
+   * all journals and clears the flag.
    */
   isForked = false
   readonly #deps: StrongDeps
   readonly #data: ReplicaData
   readonly #passes: StorePasses
   readonly #lastCopySaver: LastCopySaver
-  /** Ends the leadership of this node, if it has any. */
+  /** Gives up this node's leadership of the partition, if any. */
   readonly #stepDown: (replica: Replica) => void
-  /** The partition is looked at when the turn ends. */
+  /** Schedules the partition for processing at the end of the turn. */
   readonly #markDirty: (replica: Replica) => void
 
   constructor(
@@ -55,17 +66,21 @@ export class FollowerRole {
     this.#stepDown = stepDown
   }
 
-  /** Rules 17 to 22. */
+  /**
+   * Handles an append, like Raft's AppendEntries: checks the term and the preceding entry, appends and applies entries,
+   * and replies (rules 17 to 22).
+   */
   onAppend(replica: Replica, from: MemberNumber, message: Append): void {
     const { term, prevIndex, prevTerm, entries, commit, last, followerBoot, partition } = message
     if (!this.#acceptLeader(replica, term, from)) return
     const { journal } = replica
     if (replica.commit >= replica.leaderCommit) replica.laggingSinceMs = this.#deps.now.monotonicMs
     replica.leaderCommit = commit
-    // The message before this one may have been old.
+    // Until the leader knows of this process, an earlier append may have been stale, and does not prove that the
+    // replica caught up.
     replica.wasCaughtUp &&= this.#deps.leases.isKnownTo(from)
     if (!this.#checkAppliedEntries(replica, prevIndex, prevTerm, entries)) return
-    // An earlier leader has left a snapshot unfinished, and this one sends all entries instead.
+    // Drop an earlier leader's unfinished snapshot if the current leader sends the journal from its start instead.
     const { incomingSnapshot } = replica
     if (
       prevIndex === 0 &&
@@ -74,9 +89,10 @@ export class FollowerRole {
       !incomingSnapshot.complete
     )
       this.deleteRecords(replica)
-    // An answer without the resume point would bring all records.
+    // Do not reply until the deletion has produced a resume point. Otherwise the leader would send a full snapshot.
     if (replica.rangeDeleter?.retainedKeys !== undefined) return
-    // What was applied was committed, so the leader has it too.
+    // Check the preceding entry. Below the commit index no check is needed, because the leader has all committed
+    // entries.
     if (replica.partial || (prevIndex >= replica.commit && journal.termAt(prevIndex) !== prevTerm)) {
       const { commit: applied, resume } = replica
       this.#deps.send(replica, from, { kind: 'appendReject', partition, term, prevIndex, applied, resume })
@@ -91,16 +107,21 @@ export class FollowerRole {
     this.#acknowledge(replica, from, matchIndex)
   }
 
-  /** Rule 26: the owner has all that the leader had, up to the entry `matchIndex`. */
+  /**
+   * Marks the log as intact again, now that the replica has the leader's entire journal up to `matchIndex` (rule 26).
+   */
   #regainIntactLog(replica: Replica, matchIndex: number): void {
     const { acknowledged, journal, appliedTime } = replica
-    // Without a restart, the boot does not show that the message is newer than the loss.
+    // The replica must regain all it has acknowledged: without a restart, the boot number does not prove that the
+    // append is newer than the loss.
     if (matchIndex < acknowledged) return
-    // It may also have lost a time that it had noted. A heartbeat since its start has told a later one.
+    // The replica may also have lost its time floor. Wait for a heartbeat sent since its restart, whose time is later
+    // than that floor.
     const { leases, catalog } = this.#deps
     const mayHaveTimeFloor = catalog !== undefined
     if (mayHaveTimeFloor && !leases.isKnownTo(replica.leader)) return
-    // Its reserved times stood for entries that it may have lost. They lie ahead, and would let records expire early.
+    // Stop using the reserved time, which stood in for lost entries. It lies in the future and would make records
+    // expire early.
     const time = journal.entry(journal.last)?.time ?? (appliedTime || replica.time)
     this.#data.save(replica, {
       hasIntactLog: true,
@@ -109,12 +130,13 @@ export class FollowerRole {
   }
 
   /**
-   * Compares a message of the leader with what was applied here. Returns false if the message cannot be used now: none of
-   * its entries is known any more, it is not known whether this node is an owner, or its records are not saved yet.
+   * Checks a leader's message for conflicts with entries that this node has applied. Returns false if the message must
+   * be ignored for now: all its entries precede the journal's base, this node does not know yet whether it is a voting
+   * replica, or its records are not saved yet.
    *
-   * With a difference this node begins anew. Rule 13 does not ask learners, so they may have what all owners have lost. After
-   * a start, a learner does not know which of its entries the store has: it may be any. At an owner, a difference shows that
-   * acknowledged writes are lost (rule 33).
+   * On a conflict, this node discards its state and starts over. Leader recovery does not consult learners (rule 13),
+   * so a learner may have entries that all voting replicas have lost. A restarted learner must assume that its store
+   * has any of its entries. At a voting replica, a conflict means that acknowledged writes were lost (rule 33).
    */
   #checkAppliedEntries(replica: Replica, prevIndex: number, prevTerm: number, entries: readonly Entry[]): boolean {
     const { journal, commit, maybeAppliedIndex, promisedTerm, partitionConfig } = replica
@@ -125,15 +147,15 @@ export class FollowerRole {
     const end = prevIndex + entries.length
     for (let number = prevIndex; number <= Math.min(Math.max(commit, maybeAppliedIndex), end); number++) {
       const term = number === prevIndex ? prevTerm : entries[number - prevIndex - 1]!.term
-      // Of entries before the base it is only known that their terms are not higher.
+      // For entries before the journal's base, all that is known is that their terms are at most the base term.
       if (number < journal.base ? term <= journal.termAt(journal.base)! : (journal.termAt(number) ?? term) === term)
         continue
       if (number > commit && (partitionConfig === undefined || partitionConfig.term < promisedTerm)) return false
       if (number <= commit || this.#data.wasApplied(replica, number)) {
-        // Rule 43: this node may have the last copy of the write.
+        // Save the records first, because this node may have the last copy of the write (rule 43).
         if (!this.#lastCopySaver.save(replica)) return false
         if (replica.isInConfig || partitionConfig === undefined) this.#reportOverwritten(replica)
-      } else if (replica.isInConfig) break // It only has to cut its journal.
+      } else if (replica.isInConfig) break // Not applied, so truncating the journal is enough.
       this.#data.setLogIntact(replica, false)
       this.discardState(replica)
       return true
@@ -141,14 +163,20 @@ export class FollowerRole {
     return end >= journal.base
   }
 
-  /** Rule 33. */
+  /**
+   * Reports that the leader has overwritten applied entries, which means that acknowledged writes were lost (rule 33).
+   */
   #reportOverwritten({ partition, requestedTerm, promisedTerm }: Replica): void {
     this.#deps.sink.hasLost(partition, 'overwritten')
-    // A leader that goes on after a loss asks all owners. This one did not know of any.
+    // A leader that knows of a loss requests promises from all replicas. This leader did not, so it is unaware of the
+    // loss.
     if (requestedTerm < promisedTerm) this.isForked = true
   }
 
-  /** False: the leader has been replaced. */
+  /**
+   * Follows the sender as leader, promising its term if that is new. Returns false if the term is stale or the sender
+   * is this node.
+   */
   #acceptLeader(replica: Replica, term: number, leader: MemberNumber): boolean {
     if (term < replica.promisedTerm || leader === this.#deps.self) return false
     replica.invalidateFastPaths()
@@ -156,7 +184,7 @@ export class FollowerRole {
       this.#stepDown(replica)
       this.#data.promise(replica, term, leader)
     } else if (replica.leader !== leader) {
-      // After a start, this node does not know it.
+      // The leader of the promised term is not persisted, so a restarted node learns it here.
       replica.leader = leader
       this.#deps.leases.bumpVersion()
     }
@@ -173,9 +201,11 @@ export class FollowerRole {
 
   // Snapshots
 
+  /** Discards the partition's journal and starts deleting its records. The promised term is kept. */
   discardState(replica: Replica): void {
     const isEmpty = replica.journal.last === 0 && !replica.partial && !replica.damaged
-    // Without entries, it has only records that the damage has brought back.
+    // With an empty journal, only the damaged range needs deleting: its only records are those that the corruption
+    // resurrected.
     const retainedKeys = replica.journal.last === 0 ? replica.intactKeys : undefined
     this.#data.discardState(replica)
     if (isEmpty) return
@@ -185,7 +215,10 @@ export class FollowerRole {
     replica.unrepaired = noRanges
   }
 
-  /** Rules 31 and 38: once the other keys are erased, sound records are the same as a part of a snapshot. */
+  /**
+   * Discards a damaged replica's state (rule 31). If the damage is confined to a known range, only that range is
+   * deleted, and the intact records then count as a partly received snapshot (rule 38).
+   */
   #discardDamagedState(replica: Replica): void {
     const { intactKeys, commit, maybeAppliedIndex, journal } = replica
     if (intactKeys === undefined || commit === 0) {
@@ -199,7 +232,10 @@ export class FollowerRole {
     replica.incomingSnapshot = { leader: 0, snapshot: 0, nextChunk: 0, complete: undefined }
   }
 
-  /** Removes what the store has of the partition, but for the `retainedKeys` keys. Then it notes `resume`. */
+  /**
+   * Starts deleting the partition's records in the background, except for `retainedKeys`. When the deletion is done,
+   * `resume` is logged as the resume point.
+   */
   deleteRecords(replica: Replica, retainedKeys?: RetainedKeys, resume?: ResumePoint): void {
     const { store } = this.#deps
     this.#data.setResume(replica, undefined)
@@ -213,19 +249,19 @@ export class FollowerRole {
       this.#data.setResume(replica, resume)
     }
     replica.rangeDeleter = new RangeDeleter(replica.partition, store, onDeleted, retainedKeys)
-    // Only the leader knows whether a quorum waits for this owner.
+    // Treat every voting replica as urgent, because only the leader knows whether a quorum is waiting for it.
     replica.rangeDeleter.isUrgent = () => replica.isInConfig
     this.#passes.join(replica.rangeDeleter)
   }
 
-  /** Rule 27. */
+  /** Handles a snapshot chunk: ignores, starts, resumes or continues the snapshot (rule 27). */
   onSnapshotChunk(replica: Replica, from: MemberNumber, chunk: SnapshotChunk): void {
     if (!this.#acceptLeader(replica, chunk.term, from)) return
     const { number, term } = chunk.from
     if (!replica.partial) {
       if (!this.#checkAppliedEntries(replica, number, term, [])) return
       if (!replica.partial && (number <= replica.commit || replica.journal.termAt(number) === term)) {
-        // It may have acknowledged later entries.
+        // The replica already has the snapshot's entry. Keep its state, because it may have acknowledged later entries.
         this.#acknowledge(replica, from, number)
         return
       }
@@ -238,7 +274,7 @@ export class FollowerRole {
     else if (chunk.index > 0) return
     else if (incomingSnapshot !== undefined && (incomingSnapshot.complete || !resume || !chunk.resume))
       this.deleteRecords(replica)
-    // Otherwise the leader gets no answer, and soon asks what this node has.
+    // Start only if the resume points match. Otherwise send no reply, so that the leader times out and probes again.
     else if (sameResumePoint(resume, chunk.resume)) {
       replica.incomingSnapshot = { leader: from, snapshot: chunk.snapshot, nextChunk: 0, complete: undefined }
       this.#storeChunk(replica, replica.incomingSnapshot, chunk)
@@ -257,14 +293,18 @@ export class FollowerRole {
         store.sync()
       }
     }
-    // The last piece has arrived, but is not taken until `finishSnapshot` says so. If that answer is lost, the piece comes again.
+    // The last chunk is acknowledged only by `finishSnapshot`, once the records are durable. If that acknowledgement is
+    // lost, the leader resends the chunk.
     const nextChunk =
       incomingSnapshot.complete === undefined ? incomingSnapshot.nextChunk : incomingSnapshot.nextChunk - 1
     const { partition } = replica
     this.#deps.send(replica, incomingSnapshot.leader, { kind: 'chunkAck', partition, term, snapshot, nextChunk })
   }
 
-  /** Call it at the end of each turn: notes what the store has on disk now. */
+  /**
+   * Completes a snapshot or a deletion once the store has fsynced it. Call it at the end of each turn while the replica
+   * is partial.
+   */
   finishSnapshot(replica: Replica): void {
     const { incomingSnapshot, storeLsn } = replica
     const { durableTicket: durableLsn } = this.#deps.store
@@ -272,7 +312,8 @@ export class FollowerRole {
       if (!replica.partial || replica.rangeDeleter !== undefined || durableLsn < storeLsn) return
       this.#data.save(replica, { partial: false })
     } else if (incomingSnapshot.complete === undefined) {
-      // This node is to lead, and no earlier row is left: the sender was given up.
+      // Abandon the snapshot if this node is to lead and no settled configuration is left, which means that an operator
+      // has given up the sender.
       if (replica.leaderState !== undefined && !replica.partitionConfigs[0]!.settled) this.deleteRecords(replica)
     } else if (durableLsn >= incomingSnapshot.complete.lsn) {
       const { leader, complete } = incomingSnapshot

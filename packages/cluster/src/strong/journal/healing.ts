@@ -9,30 +9,35 @@ import { keysOutside } from './resume-point.js'
 import { keepsLogIntact, repairsInPlace } from './store-loss.js'
 import type { StrongDeps } from './strong-deps.js'
 
-/** If the store could not remove its damage, for example because the disk is full, it is asked again after so long. */
+/** Delay before asking the store again to remove its corruption, if it failed, for example because the disk is full. */
 const discardAgainMs = 5000
 
-/** The store has damage that is being removed. Until then no command may use the store, and no owner learns. */
+/**
+ * Whether the store has corruption that is about to be removed. Meanwhile no command may use the store, and no snapshot
+ * is received.
+ */
 export const isHealing = (store: StrongStore): boolean => store.damage !== undefined && store.willHeal
 
 export interface HealingNode {
   readonly replicas: () => Iterable<Replica>
-  /** Ends the leadership of this node, if it has any. */
+  /** Gives up this node's leadership of the partition, if any. */
   readonly stepDown: (replica: Replica) => void
-  /** The partition is looked at when the turn ends. */
+  /** Schedules the partition for processing at the end of the turn. */
   readonly markDirty: (replica: Replica) => void
-  /** See `RangeRepair.begin`. */
+  /** Starts repairing the partition's damaged ranges. See `RangeRepair.begin`. */
   readonly repair: (replica: Replica) => void
 }
 
 /**
- * What a node does about damage in its store (rules 29, 38 and 39).
+ * Handles corruption in a node's store or journal (rules 29, 38 and 39). `StrongNode` calls `work` in each turn while
+ * `hasWork` is true.
  *
- * A block of the store has keys of all partitions. So the node first notes in its journal that all keys of all its
- * partitions are damaged. When that is synced, the store removes the damage, and tells which keys it has lost. A crash in
- * between makes the node repair too much, but never too little.
+ * A table block mixes keys of all partitions, so the node first logs all keys of all its partitions as damaged. Only
+ * after that is fsynced does the store remove the corruption and report which keys it lost. A crash in between can make
+ * the node repair too much, but never too little.
  *
- * `RangeRepair` then fetches these keys. Before protocol 8, each partition gives up its journal and gets a snapshot of them.
+ * `RangeRepair` then fetches the lost keys. Before protocol 8, each partition instead discards its journal and gets
+ * those keys in a snapshot.
  */
 export class Healing {
   readonly #deps: StrongDeps
@@ -40,18 +45,23 @@ export class Healing {
   readonly #leaderRole: LeaderRole
   readonly #followerRole: FollowerRole
   readonly #node: HealingNode
-  /** Partitions that have no other owner. While there is one, damage stays: an error is better than a missing record. */
+  /**
+   * Partitions whose only replica is this node. While there are any, corruption is left in place, because a read error
+   * is better than a missing record.
+   */
   readonly #soleReplicaPartitions = new Set<number>()
-  /** Partitions that were damaged, until they are whole again. */
+  /** Partitions that were damaged and have not fully recovered yet. */
   readonly #recovering = new Set<Replica>()
-  /** Partitions with nothing wrong but the damage that the store is removing. */
+  /** Partitions whose only problem is the corruption that the store is currently removing. */
   #otherwiseIntact = new Set<Replica>()
-  /** The partitions are noted as damaged once the journal has synced up to it. `undefined`: they are not noted yet. */
+  /**
+   * LSN that must be fsynced before the damage marks are durable, or `undefined` if the partitions are not marked yet.
+   */
   #lsn: number | undefined
   #discardsAtMs = 0
-  /** The store verifies all its files before it removes the damage. */
+  /** Whether the store must verify all its files before it removes the corruption. */
   #checksAll = false
-  /** The sink has heard of the present damage. */
+  /** Whether the current corruption has been reported to the sink. */
   #isReported = false
 
   constructor(
@@ -68,7 +78,7 @@ export class Healing {
     this.#node = node
   }
 
-  /** Call it when the partitions have been restored from the journal. */
+  /** Resumes recoveries that a restart interrupted. Call it after the replicas have been restored from the journal. */
   begin(): void {
     this.#deps.store.willHeal = true
     for (const replica of this.#node.replicas()) {
@@ -78,12 +88,12 @@ export class Healing {
     }
   }
 
-  /** How many partitions are damaged, or are being learned again. */
+  /** Number of partitions that are damaged or still recovering. */
   get partitions(): number {
     return this.#recovering.size
   }
 
-  /** Call it when the rows of a partition have changed. */
+  /** Tracks whether this node is the partition's only replica. Call it when the partition's configurations change. */
   adopt({ partition, partitionConfigs }: Replica): void {
     const { self, store } = this.#deps
     if (partitionConfigs.some(({ owners }) => owners.length === 1 && owners[0] === self))
@@ -92,7 +102,10 @@ export class Healing {
     store.willHeal = this.#lsn !== undefined || this.#soleReplicaPartitions.size === 0
   }
 
-  /** The records of the partition cannot be trusted. `isJournalIntact`: its entries can. */
+  /**
+   * Marks all records of the partition as damaged, and stops serving it. Pass false for `isJournalIntact` if its
+   * entries are suspect too.
+   */
   distrust(replica: Replica, isJournalIntact = true): void {
     const { partial, hasIntactLog } = replica
     if (isJournalIntact && repairsInPlace(this.#deps.storage)) {
@@ -121,7 +134,8 @@ export class Healing {
   #stopServing(replica: Replica, isJournalIntact: boolean): void {
     const { leaderState } = replica
     this.#recovering.add(replica)
-    // A leader serves no more, but still commits the writes that wait. It must send no snapshot.
+    // A leader stops serving but still commits its pending writes. Dropping its followers' progress cancels its
+    // snapshots.
     if (leaderState?.isLeading === true && isJournalIntact) {
       leaderState.isResigning = true
       this.#leaderRole.removeOtherProgress(leaderState, [])
@@ -129,7 +143,10 @@ export class Healing {
     this.#node.markDirty(replica)
   }
 
-  /** No entry of this node can be trusted. It learns all partitions again that have another owner. */
+  /**
+   * Marks all journal entries of this node as untrustworthy. Every partition that has another replica is fetched again
+   * from scratch.
+   */
   distrustJournal(): void {
     for (const replica of this.#node.replicas())
       if (!this.#soleReplicaPartitions.has(replica.partition)) this.distrust(replica, false)
@@ -139,8 +156,8 @@ export class Healing {
   }
 
   /**
-   * Rule 34. Call it when damage was met. Returns whether it was in an entry of the journal. An owner that needs an applied
-   * entry gets a snapshot instead.
+   * Removes journal entries that could not be read, and returns whether there were any (rule 34). Call it after a
+   * corruption error. A follower that needs a removed applied entry gets a snapshot instead.
    */
   dropUnreadableEntries(): boolean {
     const replicas = [...this.#node.replicas()].filter(({ journal }) => journal.unreadable > 0)
@@ -150,7 +167,7 @@ export class Healing {
       journal.unreadable = 0
       if (number <= commit) journal.trimUpTo(number)
       else {
-        // If the disk refuses this, the entry stays, and is met again.
+        // If this write fails, the entry stays in the journal, and the next read finds the corruption again.
         this.distrust(replica, false)
         this.#data.truncateAfter(replica, number - 1)
         replica.recoveredCommit = Math.min(replica.recoveredCommit, number - 1)
@@ -165,7 +182,10 @@ export class Healing {
     return this.#deps.store.damage !== undefined || this.#followerRole.isForked
   }
 
-  /** Call it in each turn while there is work. If the storage throws, the next call goes on. */
+  /**
+   * Advances the healing by one step. Call it in each turn while `hasWork` is true. If the storage throws, the next
+   * call retries.
+   */
   work(): void {
     const { store, storage, sink, now } = this.#deps
     if (this.#followerRole.isForked) this.distrustJournal()
@@ -191,7 +211,8 @@ export class Healing {
       this.#checksAll = false
       return
     }
-    // Earlier damage has other keys. And a disk that fails twice should have all its files checked.
+    // If earlier damage is still being repaired, it affects other keys, so no partition counts as otherwise intact. A
+    // disk that fails twice also gets all its files verified.
     const intact = this.#recovering.size > 0 ? [] : [...this.#node.replicas()].filter(({ partial }) => !partial)
     for (const replica of this.#node.replicas()) this.distrust(replica)
     this.#otherwiseIntact = new Set(intact)
@@ -210,14 +231,15 @@ export class Healing {
     for (const replica of this.#node.replicas()) this.#node.markDirty(replica)
   }
 
-  /** Call it now and then. */
+  /** Removes recovered partitions from the set, and notifies the sink when none is left. Call it periodically. */
   checkProgress(): void {
     if (this.#recovering.size === 0 || isHealing(this.#deps.store)) return
     for (const replica of this.#recovering) {
       const { hasIntactLog, damaged, needsRepair, partial, isInConfig, partitionConfig, learners } = replica
-      // It only erases such a partition, and fetches nothing.
+      // A partition that has moved away is only deleted, so there is nothing to fetch.
       const isDropped = partitionConfig !== undefined && !isInConfig && !learners.includes(this.#deps.self)
-      // A learner repairs its ranges when its snapshot is complete. Its copy does not count before that anyway.
+      // A learner with an incomplete snapshot counts as recovered: it repairs its ranges after the snapshot, and its
+      // copy is unusable until then anyway.
       if (hasIntactLog && !damaged && (needsRepair ? partial && !isInConfig : !partial || isDropped))
         this.#recovering.delete(replica)
     }

@@ -6,9 +6,15 @@ import type { ReplicaScheduler } from './replica-scheduler.js'
 import type { StrongDeps } from './strong-deps.js'
 import type { Heartbeat, HeartbeatAck, ResyncRequest } from './strong-message.js'
 
-/** The messages between two nodes that renew leases, and that tell of restarts and of full disks. */
+/**
+ * Sends and handles the heartbeats between two nodes, which cover all partitions that they share. Heartbeats renew
+ * leases (see `Leases`), measure round trips, and reveal restarts and full disks. A replica with a lost or damaged log
+ * also sends its leader a `ResyncRequest`.
+ *
+ * `StrongNode` calls `send` four times per lease period.
+ */
 export class Heartbeats {
-  /** See `Activity`. */
+  /** Number of acknowledged heartbeats, and the sum of their round-trip times. See `Activity`. */
   roundTrips = 0
   roundTripsMs = 0
   readonly #deps: StrongDeps
@@ -66,7 +72,7 @@ export class Heartbeats {
 
   #recordRoundTrip(member: MemberNumber, ms: number): void {
     this.roundTrips++
-    // A single long pause says little.
+    // Cap the sample, so that a single long pause does not dominate the mean.
     this.roundTripsMs += Math.min(ms, this.#deps.config.leaseMs)
     if (this.#leaderRole.recordRoundTrip(member, ms)) this.#scheduler.markActiveDirty()
   }

@@ -42,7 +42,7 @@ const state = {
   damaged: false,
 }
 
-// What is on disks must stay readable: these bytes never change.
+// Existing data files must stay readable, so never change these fixtures.
 const records = {
   state: '00070401ab0202ac02808080b4f5f3ce01ac02',
   entry: '0107ab0202a90203858080b4f5f3ce01220300050000000038d360ba0100006b657976616c7565010400676f6e65',

@@ -10,13 +10,13 @@ import { noRanges, readRange, writeRange } from './key-ranges.js'
 import { readResumePoint, writeResumePoint } from './resume-point.js'
 import { writeWrites } from './write-list.js'
 
-/* docs/cluster/strong-formats.md#journal-format */
+/* Encodes the records of a node's journal log. See docs/cluster/strong-formats.md#journal-format. */
 
-/** The first version of the journal with each feature. A log without a record of its version has version 1. */
+/** The journal format version that introduced each feature. A log without a version record is version 1. */
 export const journalVersions = {
-  /** Records are in blocks, and a state may be both whole and damaged. */
+  /** Records are grouped into blocks, and a state may combine an intact log with damaged records. */
   blocks: 2,
-  /** A state may list damaged ranges of keys. */
+  /** A state may list damaged key ranges. */
   ranges: 3,
 } as const
 const journalVersion = journalVersions.ranges
@@ -36,20 +36,28 @@ const flagPartial = 2
 const flagDamaged = 4
 const flagRanges = 8
 
-/** A block is a header, and then parts. A part is a header with a length, a record, and zeros up to a multiple of 8 bytes. */
+/**
+ * A log block is a header followed by parts. Each part is a length, a record, and zero padding to a multiple of 8
+ * bytes.
+ */
 export const blockHeaderBytes = 4
 
 export const isBlock = (bytes: Uint8Array, start: number): boolean => bytes[start] === recordType.block
 
 export const writeBlockHeader = (writer: ByteWriter): void => writer.u32(recordType.block)
 
-/** The writer has room for the header of a part, and then a record. Makes that a part. */
+/**
+ * Completes a part by setting its length and adding the padding. The writer must hold space for the length, followed by
+ * one record.
+ */
 export function sealPart(writer: ByteWriter): void {
   writer.setU32(0, writer.length - partHeaderBytes)
   while (writer.length < paddedBytes(writer.length)) writer.u8(0)
 }
 
-/** The reader is at a part. Afterwards it has only the record of that part. Returns where the next one begins. */
+/**
+ * Narrows the reader, which must be at the start of a part, to that part's record. Returns the offset of the next part.
+ */
 export function partEnd(reader: ByteReader): number {
   const length = reader.u32()
   const start = reader.skip(length)
@@ -85,7 +93,10 @@ export function writeEntry(writer: ByteWriter, partition: number, before: EntryI
   writeWrites(writer, entry)
 }
 
-/** The store has nothing up to this sequence that does not come from entries before this record. */
+/**
+ * Logs the store's current and fsynced sequence numbers. All store writes up to `sequence` come from entries that
+ * precede this record.
+ */
 export function writeStoreSequence(writer: ByteWriter, sequence: number, syncedSequence: number): void {
   writer.u8(recordType.store)
   writer.varint(sequence)
@@ -97,25 +108,25 @@ export function writeVersion(writer: ByteWriter, version: number): void {
   writer.varint(version)
 }
 
-/** Hybrid times up to this one are reserved. Entries after this record have no later ones until the next reservation. */
+/** Logs a reservation of hybrid times. No entry after this record exceeds `time` until the next reservation. */
 export function writeReserved(writer: ByteWriter, time: number): void {
   writer.u8(recordType.reserved)
   writer.varint(time)
 }
 
-/** Each later promise and entry of this node has a later time than this millisecond begins with. */
+/** Logs a time floor: no later promise or entry of this node has a time before the start of millisecond `timeMs`. */
 export function writeTimeFloor(writer: ByteWriter, timeMs: number): void {
   writer.u8(recordType.timeFloor)
   writer.varint(timeMs)
 }
 
-/** Whether the machine went down, and the states of the partitions do not say yet what follows from that. */
+/** Logs whether there was a power loss that the saved partition states do not reflect yet. */
 export function writePowerLoss(writer: ByteWriter, hadPowerLoss: boolean): void {
   writer.u8(recordType.powerLoss)
   writer.u8(hadPowerLoss ? 1 : 0)
 }
 
-/** Passes a record on. */
+/** Decodes one record and applies it to `replay`. */
 export function replayRecord(reader: ByteReader, offset: number, replay: JournalReplay): void {
   const type = reader.u8()
   if (type === recordType.store) {
@@ -155,7 +166,7 @@ function readState(reader: ByteReader): PartitionState {
   return { promisedTerm, hasIntactLog, applied, commit, time, last, partial, resume, damaged, damagedRanges }
 }
 
-/** The entry of a record, with its own copy of the writes. */
+/** Decodes an entry record. The result has its own copy of the writes. */
 export function readEntry(reader: ByteReader): Entry {
   const type = reader.u8()
   if (type !== recordType.entry && type !== blockEntryType)
@@ -166,11 +177,11 @@ export function readEntry(reader: ByteReader): Entry {
   return { term, time, writes: new Uint8Array(buffer, byteOffset, writes.length) }
 }
 
-/** Short entries that are read share this memory: a buffer for each would cost more than the read. */
+/** Shared buffer for the writes of small entries. Allocating a buffer per entry would take longer than the read. */
 const entryMemory = new OwnedMemory(64 << 10)
 
 function readTermAndTime(reader: ByteReader): Omit<Entry, 'writes'> {
-  // Partition, the entry before, commit.
+  // Skip the partition, the preceding entry's index and term, and the commit index.
   for (let i = 0; i < 4; i++) reader.varint()
   return { term: reader.varint(), time: reader.varint() }
 }

@@ -19,16 +19,21 @@ const emptyState: PartitionState = {
   damaged: false,
 }
 
-/** Builds the journals of a node from its log, whose writes are passed in their order. */
+/**
+ * Rebuilds the state and journal of each partition at startup. The journal storage passes it every log record in order,
+ * through `replayRecord`.
+ */
 export class JournalReplay {
   version = 1
-  /** The sequences that the store of the records has reached, and synced. `undefined`: the log does not tell. */
+  /**
+   * The store's last logged sequence number and fsynced sequence number. `undefined` if the log does not record them.
+   */
   storeSequence: number | undefined
   syncedSequence: number | undefined
-  /** Hybrid times up to it were reserved. */
+  /** Hybrid time up to which times were reserved. */
   reservedTime = 0
   timeFloorMs = 0
-  /** The machine went down, and the states do not say yet what follows from that. */
+  /** Whether there was a power loss that the saved partition states do not reflect yet. */
   hadPowerLoss = false
   readonly #storage: Pick<JournalStorage, 'read'>
   readonly #partitions = new Map<number, ReplayedPartition>()
@@ -52,14 +57,17 @@ export class JournalReplay {
     const { applied, last } = state
     replayed.state = state
     replayed.commit = state.commit
-    // The log may begin after `applied`: then a later state replaces this one.
+    // A trimmed log may begin after `applied`. In that case, a later state record replaces this one.
     const isInJournal =
       applied.number < journal.base ? last >= journal.base : journal.termAt(applied.number) === applied.term
     if (isInJournal) journal.truncateAfter(last)
     else journal.reset(applied)
   }
 
-  /** `before`: the entry before it. The log may begin with any entry. Without `commit`, the last one holds. */
+  /**
+   * Replays the entry that follows `before`. A trimmed log may begin with any entry. If `commit` is `undefined`, the
+   * previous commit index stays.
+   */
   entry(partition: number, before: EntryId, term: number, commit: number | undefined, offset: number): void {
     const replayed = this.#replayedPartition(partition)
     const { journal } = replayed

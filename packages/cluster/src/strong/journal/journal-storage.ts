@@ -5,96 +5,110 @@ import type { PartitionJournal } from './partition-journal.js'
 import type { ResumePoint } from './resume-point.js'
 
 /**
- * Where a node keeps the journals of its strong partitions, and what it must not forget of them. It is one log for all
- * partitions. Writes are visible at once, and survive the end of the process after `commit`. Only those before
- * `syncedLsn` survive the end of the machine; of the others, the newest are lost.
+ * The write-ahead log of a node's strong partitions: one shared log with the journal entries and persistent state of
+ * all partitions. `LogJournal` implements it on disk.
+ *
+ * Writes are readable immediately, and survive a crash after `commit`. Only writes before `syncedLsn` are sure to
+ * survive a power loss, which may cut off any suffix of the others.
  */
 export interface JournalStorage {
-  /** The place of the next write. */
+  /** Log sequence number (LSN) of the next write. */
   readonly lsn: number
-  /** Never falls. */
+  /** LSN up to which the log is fsynced. Never decreases. */
   readonly syncedLsn: number
-  /** So many bytes this process has written. Tickets do not tell: they may leap. */
+  /** Total bytes that this process has written. LSNs cannot measure that, because they may jump. */
   readonly written: number
   /**
-   * Whether the machine went down while the node ran, so that the newest writes may be missing, here and in the store.
-   * It stays true for later opens until `markRecovered`.
+   * Whether a power loss ended an earlier process, so that the newest writes may be missing from both the log and the
+   * store. Stays true across restarts until `markRecovered`.
    */
   readonly hadPowerLoss: boolean
-  /** Records in the middle were missing at the start: promises, entries, or all of a partition. Soon forget what was before. */
+  /**
+   * Whether startup found records missing in the middle of the log: promises, entries, or entire partitions. The caller
+   * should soon trim the old part of the log.
+   */
   readonly isDamaged: boolean
-  /** Of the format. */
+  /** The log's format version. See `journalVersions`. */
   readonly version: number
-  /** Call it when no member needs the earlier versions any more. */
+  /** Raises the format version. Call it only once no member needs an earlier version. */
   raiseVersion(version?: number): void
-  /** All partitions have been saved with what follows from `hadPowerLoss` and `isDamaged`. */
+  /** Records that all partition states have been saved with the consequences of `hadPowerLoss` and `isDamaged`. */
   markRecovered(): void
-  /** Earlier processes have reserved hybrid times up to this one: no lost entry has a later one. */
+  /** Hybrid time up to which earlier processes reserved times. No lost entry has a later time. */
   readonly reservedTime: number
-  /** Replaces earlier reservations. */
+  /** Logs a reservation of hybrid times up to `time`, which replaces earlier reservations. */
   reserve(time: number): void
-  /** The latest time that was noted for readers of the history. 0: none. */
+  /** The latest time floor logged for change stream readers, or 0. See `ClosedTimeTracker`. */
   readonly timeFloorMs: number
   saveTimeFloor(timeMs: number): void
-  /** What earlier processes wrote. Call it once. */
+  /** Returns the partitions that earlier processes wrote. Call it only once. */
   stored(): Iterable<StoredPartition>
   save(partition: number, state: PartitionState): void
   /**
-   * Adds the entry that follows `before`, and replaces all others after that, unless it is the same entry once more.
-   * `commit`: the last entry that is known to be committed. Returns the place of the entry in the log.
+   * Appends the entry that follows `before`, and returns its log offset. This supersedes all entries after `before`,
+   * unless it merely rewrites an existing entry. `commit` is the partition's commit index.
    */
   append(partition: number, before: EntryId, entry: Entry, commit: number): number
-  /** The same for the entries of a block, all of them or none. Since version 2. Returns the place of the first one. */
+  /**
+   * Appends entries in block format, atomically, and returns the log offset of the first entry. Requires format version
+   * 2.
+   */
   appendBlock(bytes: Uint8Array, start: number, end: number): number
-  /** The place of the next entry of a block, after one of so many bytes. */
+  /** Returns the log offset of the block entry that follows the entry of size `bytes` at `offset`. */
   offsetAfter(offset: number, bytes: number): number
-  /** An entry that was appended and not forgotten. The caller may keep it. Throws if it is damaged. */
+  /** Reads an entry that has not been trimmed. The caller may retain it. Throws if the entry is corrupt. */
   read(offset: number): Entry
-  /** What was written before survives the end of the process. Call it in each turn. */
+  /** Writes out buffered records without an fsync, so that they survive a crash. Call it in each turn. */
   commit(): void
-  /** The place of the next write when `commit` was called last. */
+  /** The value of `lsn` at the last `commit`. */
   readonly committedLsn: number
-  /** Raises `syncedLsn`, at once or later. */
+  /** Starts an fsync, which advances `syncedLsn` immediately or later. */
   sync(): void
-  /** Later writes go to another file. So `trimBefore` can remove all that was written before. */
+  /** Starts a new log file, so that `trimBefore` can remove everything written so far. */
   rotate(): void
-  /** Writes once more what the log has besides partitions. Call it with the last `save` before `trimBefore`. */
+  /**
+   * Rewrites the records that belong to no partition, so that they survive a trim. Call it with the last `save` before
+   * `trimBefore`.
+   */
   rewriteMetadata(): void
   /**
-   * Entries before `offset` are not needed any more. All partitions have been saved after them. Returns the first place
-   * that can still be read.
+   * Allows the log before `offset` to be deleted, and returns the first offset that is still readable. All partition
+   * states must have been saved after `offset`.
    */
   trimBefore(offset: number): number
 }
 
-/** What an owner must not forget, besides the entries. */
+/** A replica's persistent state apart from its entries, like Raft's hard state. */
 export interface PartitionState {
-  /** The highest term that it has promised. */
+  /** The highest term that the replica has promised. */
   readonly promisedTerm: number
-  /** False after the machine went down and may have forgotten entries that were acknowledged. */
+  /** False if the replica may have lost entries that it acknowledged, for example in a power loss. */
   readonly hasIntactLog: boolean
-  /** The store has everything up to this entry, also after the end of the machine. */
+  /** The last entry whose writes are durable in the store, even after a power loss. */
   readonly applied: EntryId
-  /** The last entry that is known to be committed. The store has it if only the process ended. */
+  /** The commit index. The store has all entries up to it after a crash, but not necessarily after a power loss. */
   readonly commit: number
-  /** The time of `applied`, or a later one. */
+  /** A hybrid time no earlier than that of `applied`. */
   readonly time: number
-  /** The last entry of the journal. Others that were appended earlier do not belong to it any more. */
+  /** Index of the journal's last entry. Previously logged entries with higher indexes have been truncated. */
   readonly last: number
-  /** The store has some records of the partition, but not those of any entry: they must be removed first. */
+  /**
+   * Whether the store has an incomplete set of records that corresponds to no entry. Those records must be deleted,
+   * unless there is a `resume` point.
+   */
   readonly partial: boolean
-  /** With it, these records may stay, unless the machine went down. */
+  /** Resume point of an unfinished snapshot. It allows the partial records to be kept, except after a power loss. */
   readonly resume?: ResumePoint | undefined
-  /** Nobody knows what the records include. Unless it is whole, parts of the journal may be lost too. */
+  /** Whether the records are untrustworthy. If `hasIntactLog` is false, parts of the journal may be lost too. */
   readonly damaged: boolean
-  /** Records with these keys may be missing or old, and deleted ones may be back. Since version 3. */
+  /** Key ranges in which records may be missing, stale or resurrected. Since format version 3. */
   readonly damagedRanges?: KeyRanges | undefined
 }
 
 export interface StoredPartition {
   readonly partition: number
   readonly state: PartitionState
-  /** The last entry that was known to be committed. */
+  /** The last commit index that was logged. */
   readonly commit: number
   readonly journal: PartitionJournal
 }
@@ -107,47 +121,59 @@ export type RecordReader = Pick<Store, 'borrow' | 'getEntry' | 'borrowRange' | '
 export type BorrowingScan = Iterator<BorrowedEntry> & Pick<Scan, 'prepareStep' | 'passedKey'>
 
 /**
- * The records of the strong partitions of a node. They keep their own keys; `partitionOf` tells where they belong.
+ * The state machine of a node's strong partitions: one store with the records of all partitions. Keys are stored
+ * without a partition prefix, and `partitionOf` maps them to partitions. `EngineStrongStore` implements it on the
+ * engine.
  *
- * What the store has on disk never depends on writes of `JournalStorage` that are not there: the journal is synced
- * before records leave the memory of the machine. So after its end the store may lack the newest entries, and they are
- * applied again. But it has nothing of an entry that the journal has lost.
+ * The store is never ahead of the `JournalStorage` on disk, because the journal is fsynced before records are flushed.
+ * After a power loss, the store may be missing the newest entries, which are then applied again, but it has nothing
+ * from an entry that the journal lost.
  */
 export interface StrongStore {
   readonly records: RecordReader
   partitionOf(key: Uint8Array, start: number, end: number): number
-  /** Keys that begin with it belong to the partition. Those of hidden records do. */
+  /** Returns the key prefix of the partition's hidden records. All keys with this prefix belong to the partition. */
   hiddenPrefix(partition: number): Uint8Array
-  /** False: the partition has no hidden records, or only ones that expire. So there is no need to search for its locks. */
+  /**
+   * Returns false if the partition has no hidden records, or only expiring ones, so that the scan for its locks can be
+   * skipped.
+   */
   mayHaveLocks(partition: number): boolean
-  /** Does all writes, or none if it throws. Doing them again, in order, changes nothing. */
+  /**
+   * Applies an entry's writes atomically: if this throws, nothing was written. Reapplying entries in order is
+   * idempotent.
+   */
   apply(partition: number, number: number, entry: Entry): void
-  /** The same for the entries of a block: all of them, or none. */
+  /** Applies entries in block format as one atomic write. */
   applyBlock(bytes: Uint8Array, start: number, end: number): void
-  /** Does writes of a snapshot, which have their own versions. */
+  /** Applies a write list whose records carry their own versions, as in a snapshot. */
   restore(writes: Uint8Array): void
-  /** Rises with each write. */
+  /** The store's log sequence number (LSN), which increases with each write. */
   readonly ticket: number
-  /** Writes up to this ticket survive the end of the machine. */
+  /** LSN up to which the store is fsynced. Those writes survive a power loss. */
   readonly durableTicket: number
-  /** Raises `durableTicket`, at once or later. */
+  /** Starts an fsync, which advances `durableTicket` immediately or later. */
   sync(): void
-  /** Removes a record of a partition that this node gives up. */
+  /** Deletes a record of a partition whose data this node is discarding. */
   remove(key: Uint8Array, start: number, end: number): void
-  /** The error for new values, if the disk is nearly full. The store still takes those of entries that are under way. */
+  /**
+   * Returns the error with which to reject new values if the disk is nearly full. The store still accepts the entries
+   * that are already in flight.
+   */
   fullError(): Error | undefined
   /**
-   * Saves all present records for an operator, and calls `done` when they are durable, at once or later (rule 43).
-   * Absent: records are erased without that.
+   * Saves a checkpoint of all records for an operator, and calls `done` once it is durable or has failed, possibly
+   * synchronously (rule 43). If this method is absent, records are erased without a checkpoint.
    */
   keep?(wallMs: number, done: (result: SaveResult) => void): void
-  /** Where the store has met damage. A read that meets it sets this, and throws. */
+  /** Where the store has found corruption, or `undefined`. A read that hits corruption sets this field and throws. */
   readonly damage: string | undefined
-  /** Whether `discardDamaged` will follow damage. The node sets it. */
+  /** Whether the node will respond to corruption by calling `discardDamaged`. Set by the node. */
   willHeal: boolean
   /**
-   * Removes the damage that it has met, or with `checksAll` all that there is, at once or later. Then it clears `damage` and
-   * calls `done` in one step. Records with the `lost` keys may be missing or old, and deleted ones may be back. `undefined`: any may.
+   * Removes the corruption found so far or, with `checksAll`, verifies all files and removes all corruption. When
+   * finished, possibly synchronously, it clears `damage` and calls `done` in one step. Records with the `lost` keys may
+   * be missing, stale or resurrected. If `lost` is `undefined`, any key may be affected.
    */
   discardDamaged(checksAll: boolean, done: (lost: LostKeys | undefined) => void): void
 }

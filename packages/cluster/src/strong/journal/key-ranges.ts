@@ -9,10 +9,10 @@ export interface KeyRange {
   readonly lt: string
 }
 
-/** Sorted and disjoint. */
+/** A sorted list of disjoint key ranges. */
 export type KeyRanges = readonly KeyRange[]
 
-/** Greater than every key. */
+/** Sentinel that is greater than every key. */
 export const endOfKeys = '\u0100'
 export const noRanges: KeyRanges = []
 export const allKeys: KeyRanges = [{ gte: '', lt: endOfKeys }]
@@ -28,13 +28,12 @@ export const keyAfter = (key: string): string => `${key}\0`
 
 export const lowerKey = (a: string, b: string): string => (a < b ? a : b)
 
-/** Without `lost`, any key may be affected. */
+/** Converts lost keys to ranges. If `lost` is `undefined`, any key may be affected, so the result covers all keys. */
 export function rangesOf(lost: LostKeys | undefined): KeyRanges {
   if (lost === undefined) return allKeys
   return (lost.ranges ?? [lost]).map(({ gte, lte }) => ({ gte: keyOf(gte), lt: keyAfter(keyOf(lte)) }))
 }
 
-/** Contains all keys of both lists. */
 export function unionOf(a: KeyRanges, b: KeyRanges): KeyRanges {
   if (a.length === 0) return b
   const joined: KeyRange[] = []
@@ -46,7 +45,10 @@ export function unionOf(a: KeyRanges, b: KeyRanges): KeyRanges {
   return joined
 }
 
-/** A short list with all keys of the ranges: neighbours are joined if there are too many. */
+/**
+ * Shortens the list to at most `rangesMax` ranges by joining neighbours. The result still covers every key of the
+ * input.
+ */
 export function coarsened(ranges: KeyRanges): KeyRanges {
   if (ranges.length <= rangesMax) return ranges
   const group = Math.ceil(ranges.length / rangesMax)
@@ -56,7 +58,7 @@ export function coarsened(ranges: KeyRanges): KeyRanges {
   }))
 }
 
-/** The part of the ranges from `key` on. */
+/** Returns the parts of the ranges at or after `key`. */
 export function rangesFrom(ranges: KeyRanges, key: string): KeyRanges {
   const first = ranges.findIndex(({ lt }) => lt > key)
   if (first < 0) return noRanges

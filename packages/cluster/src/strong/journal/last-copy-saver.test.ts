@@ -6,11 +6,14 @@ import { StrongHistory } from '../../testing/strong-history.js'
 const hasKey = (history: StrongHistory, member: MemberNumber, key: string): boolean =>
   key in history.member(member).store.contents(1)
 
-/** For each checkpoint of the member: whether it has this key. */
+/** Returns, for each of the member's checkpoints, whether it contains the key. */
 const checkpointsWith = (history: StrongHistory, member: MemberNumber, key: string): boolean[] =>
   history.member(member).store.checkpoints.map((values) => values.has(`\x01${key}`))
 
-/** Only the `damaged` members have the acknowledged writes `first` and `last`. They restart with corrupt journals. */
+/**
+ * Builds a history in which only the `damaged` members have the acknowledged writes `first` and `last`, and restart
+ * with corrupt journals.
+ */
 function withDamagedJournals(count: number, damaged: readonly MemberNumber[]): RepairHistory {
   const owners = Array.from({ length: count }, (_, i) => i + 1)
   const history = new RepairHistory({ rates: owners.map(() => 1), owners, keptBytes: 1000, checkpointBytes: 1000 })

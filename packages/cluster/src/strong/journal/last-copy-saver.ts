@@ -6,13 +6,15 @@ import type { StrongDeps } from './strong-deps.js'
 const retryDelayFactor = 5
 
 /**
- * Saves a checkpoint of the store before an owner erases records that may be the last copy of acknowledged writes
- * (rule 43). One checkpoint serves every partition that has applied no entry since.
+ * Saves a checkpoint of the store before a replica erases records that may be the last copy of acknowledged writes
+ * (rule 43). `FollowerRole` and `LeaderRecovery` call it. One checkpoint serves every partition that has applied no
+ * entry since.
  *
- * What is saved is only known in memory. After a crash the records are still there, and the node saves them again.
+ * Which partitions are saved is tracked only in memory. After a crash, the records are still there, and the node saves
+ * them again.
  */
 export class LastCopySaver {
-  /** All members understand the message `SaveRecords`. */
+  /** Whether the cluster protocol allows the `SaveRecords` message. */
   isEnabled = false
   readonly #deps: StrongDeps
   readonly #data: ReplicaData
@@ -26,7 +28,10 @@ export class LastCopySaver {
     this.#replicas = replicas
   }
 
-  /** Why partitions wait. It expires when none of them asks for another attempt. */
+  /**
+   * Explains why partitions are blocked by a failed checkpoint. The reason expires if no partition requests another
+   * attempt.
+   */
   get blockedReason(): string | undefined {
     const failure = this.#failure
     if (failure === undefined || this.#deps.now.monotonicMs > failure.retriesAtMs + this.#pauseMs) return undefined
@@ -37,12 +42,12 @@ export class LastCopySaver {
     return retryDelayFactor * this.#deps.config.chunkRetryMs
   }
 
-  /** Whether the owner may erase its records. */
+  /** Whether the replica may erase its records: a durable checkpoint has them, or the store takes no checkpoints. */
   isSaved({ checkpoint, commit }: Replica): boolean {
     return this.#deps.store.keep === undefined || (checkpoint?.commit === commit && checkpoint.progress.isDurable)
   }
 
-  /** As `isSaved`, but it also starts a checkpoint if one is needed. Call it again until it returns true. */
+  /** Starts a checkpoint if the replica needs one, and returns `isSaved`. Call it repeatedly until it returns true. */
   save(replica: Replica): boolean {
     const mayStart = !this.#isRunning && this.#deps.now.monotonicMs >= (this.#failure?.retriesAtMs ?? 0)
     if (mayStart && !this.isSaved(replica)) this.#start()
@@ -54,7 +59,8 @@ export class LastCopySaver {
     const progress = { isDurable: false }
     for (const replica of this.#replicas()) {
       if (replica.partial || this.isSaved(replica)) continue
-      // Acknowledged writes may be only in the journal, which is given up with the records.
+      // Acknowledged writes may exist only in the journal, which is discarded with the records, so write them to the
+      // store first.
       const { journal, commit, recoveredCommit, maybeAppliedIndex } = replica
       this.#data.restoreEntries(
         replica,

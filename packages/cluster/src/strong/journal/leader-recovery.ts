@@ -9,18 +9,26 @@ import type { StrongDeps } from './strong-deps.js'
 import type { FetchEntries, FetchEntriesResponse, Prepare, PrepareAck, SaveRecords } from './strong-message.js'
 
 /**
- * The pause between two requests for promises grows to so many times `retryMs`. Otherwise a node without a majority would
- * send twenty messages a second to each owner of each partition.
+ * Maximum backoff between two rounds of `Prepare` messages, as a multiple of `retryMs`. Without backoff, a node that
+ * has no majority would send twenty messages a second to each replica of each partition.
  */
 const prepareBackoffFactorMax = 10
 
-/** Leader recovery: the leader of a new row collects promises and takes over the best journal. The other owners answer it. */
+/**
+ * Leader recovery, which takes the place of Raft's election and corresponds to the prepare phase of Paxos (rules 9 to
+ * 15). The leader that the topology appoints collects promises, fetches the best journal, and then hands over to
+ * `LeaderRole`. This class implements both the leader's and the other replicas' side. `StrongNode` passes it the
+ * messages, and `ReplicaScheduler` starts and retries it.
+ *
+ * A replica promises a term only after its leases to other leaders have expired. The leader proceeds only if some
+ * promised journal must have every acknowledged write, or if all remaining replicas have responded.
+ */
 export class LeaderRecovery {
   readonly #deps: StrongDeps
   readonly #data: ReplicaData
   readonly #lastCopySaver: LastCopySaver
   readonly #stepDown: (replica: Replica) => void
-  /** The new leader may serve once its first entry is committed. */
+  /** Appends the term's first entry. The new leader may serve once that entry is committed. */
   readonly #becomeLeader: (replica: Replica, leaderState: LeaderState) => void
 
   constructor(
@@ -37,9 +45,12 @@ export class LeaderRecovery {
     this.#becomeLeader = becomeLeader
   }
 
-  // Other owners
+  // Responding replicas
 
-  /** Rules 11 and 12. */
+  /**
+   * Handles a request for a promise. The replica stops granting leases for lower terms, and promises once its leases
+   * have expired (rules 11 and 12).
+   */
   onPrepare(replica: Replica, from: MemberNumber, { term }: Prepare): void {
     if (term < replica.promisedTerm) return
     if (!this.#mayPromise(replica, term, from, false)) return
@@ -56,7 +67,10 @@ export class LeaderRecovery {
     return { kind: 'prepareAck', partition, term, last, hasIntactLog, damaged, hasSavedRecords, time }
   }
 
-  /** Rule 43. While the checkpoint is not durable there is no answer, and the leader asks again. */
+  /**
+   * Saves this replica's records at the leader's request, then repeats its promise (rule 43). There is no reply until
+   * the checkpoint is durable, so the leader retries.
+   */
   onSaveRecords(replica: Replica, from: MemberNumber, { term }: SaveRecords): void {
     if (
       this.#lastCopySaver.isEnabled &&
@@ -67,7 +81,10 @@ export class LeaderRecovery {
       this.#deps.send(replica, from, this.#prepareAck(replica, term))
   }
 
-  /** Whether the term may be promised now. If not, at least no new lease delays it. */
+  /**
+   * Returns whether the term may be promised now. Also stops granting leases for lower terms, so that no new lease can
+   * delay the promise.
+   */
   #mayPromise(replica: Replica, term: number, requester: MemberNumber, isSoleReplica: boolean): boolean {
     const { leases, now } = this.#deps
     if (term > Math.max(replica.requestedTerm, replica.promisedTerm)) {
@@ -75,7 +92,7 @@ export class LeaderRecovery {
       replica.requestedTerm = term
       leases.bumpVersion()
     }
-    // Nobody has led before the first term.
+    // Term 1 has no earlier leader, so there is no lease to wait for.
     return (
       term === 1 ||
       term === replica.promisedTerm ||
@@ -84,8 +101,9 @@ export class LeaderRecovery {
   }
 
   /**
-   * The journal does not change: it was synced with the promise, and only this leader may add to it. If it has been
-   * damaged since, the leader asks again when it gets no answer.
+   * Sends the new leader the entries after `prevIndex`. The journal cannot have changed since the promise: it was
+   * fsynced then, and only this leader may append to it. If the journal has been damaged since, there is no reply, and
+   * the leader times out and requests promises again.
    */
   onFetchEntries(replica: Replica, from: MemberNumber, { term, prevIndex, prevTerm }: FetchEntries): void {
     const { partition, journal, promisedTerm } = replica
@@ -100,7 +118,10 @@ export class LeaderRecovery {
 
   // The new leader
 
-  /** Rules 9 to 11: begins to lead the newest row if it names this node, and this node has not promised its term yet. */
+  /**
+   * Starts leading if the newest configuration names this node and its term is not yet promised. The serving leader of
+   * the preceding term continues directly, and any other node starts leader recovery (rules 9 to 11).
+   */
   maybeStart(replica: Replica): void {
     const { self, config } = this.#deps
     const partitionConfig = replica.partitionConfig
@@ -117,7 +138,7 @@ export class LeaderRecovery {
       try {
         this.#becomeLeader(replica, next)
       } catch (error) {
-        // It needs another term, in which it begins like any other leader.
+        // The term is already promised, so this node needs another term, in which it runs a full leader recovery.
         this.#stepDown(replica)
         throw error
       }
@@ -129,7 +150,7 @@ export class LeaderRecovery {
     )
     const isFirst = partitionConfig.term > replica.requestedTerm
     if (!this.#mayPromise(replica, partitionConfig.term, self, isSoleReplica)) {
-      // The leases of the others run out at the same time.
+      // Send the prepares without waiting, so that the other replicas wait out their leases in parallel.
       if (isFirst) this.#sendPrepares(replica, partitionConfig.term)
       return
     }
@@ -140,7 +161,7 @@ export class LeaderRecovery {
     this.#chooseJournal(replica, replica.leaderState)
   }
 
-  /** Call it now and then: asks again. */
+  /** Requests promises again if the recovery has timed out. Call it periodically until the node leads. */
   retry(replica: Replica, leaderState: LeaderState): void {
     const { term, source, requestedAtMs, fetchTimeoutMs } = leaderState
     const { now, config } = this.#deps
@@ -150,7 +171,7 @@ export class LeaderRecovery {
     leaderState.requestedAtMs = now.monotonicMs
     if (source !== undefined) {
       leaderState.fetchTimeoutMs *= 2
-      // It does not answer: a majority of others may do.
+      // The source is not responding. Drop its promise, because a majority of the other replicas may be enough.
       leaderState.promises.delete(source.from)
       leaderState.source = undefined
     }
@@ -171,7 +192,10 @@ export class LeaderRecovery {
     if (!leaderState.isLeading && leaderState.source === undefined) this.#chooseJournal(replica, leaderState)
   }
 
-  /** Rules 13, 14 and 30: of the journals that count, takes the one with the highest last term, then the longest. */
+  /**
+   * Once there are enough promises, adopts the eligible journal with the highest last term, then the longest (rules 13,
+   * 14 and 30).
+   */
   #chooseJournal(replica: Replica, leaderState: LeaderState): void {
     const { promises, term } = leaderState
     const { self, sink } = this.#deps
@@ -194,8 +218,8 @@ export class LeaderRecovery {
   }
 
   /**
-   * Rule 43: the chosen journal may lack writes that the records of an owner with a damaged journal have. This leader's
-   * first append makes such an owner erase them, so it must save them before.
+   * Asks each replica with a damaged journal to save its records, and returns whether any has yet to do so (rule 43).
+   * Those records may have writes that the chosen journal is missing, and this leader's first append would erase them.
    */
   #awaitsSavedRecords(replica: Replica, { promises, term }: LeaderState): boolean {
     if (!this.#lastCopySaver.isEnabled) return false
@@ -208,7 +232,10 @@ export class LeaderRecovery {
     return awaited.length > 0
   }
 
-  /** Rule 29: this node has the best journal, and damaged records. Returns whether it goes on with them now. */
+  /**
+   * Decides whether this node, which has the best journal but damaged records, leads with those records now. It defers
+   * to an intact replica if it can (rule 29).
+   */
   #leadsWithDamage(replica: Replica, leaderState: LeaderState, isCertain: boolean): boolean {
     const { partition, hasIntactLog, laggingReplicas, storeLsn } = replica
     const { sink } = this.#deps
@@ -220,14 +247,14 @@ export class LeaderRecovery {
       return false
     }
     if (!this.#haveAllPromised(replica, leaderState)) return false
-    // Later leaders would not know of the loss, so it cannot wait for the first entry.
+    // Report the loss now rather than when the first entry commits, because a later leader would not know about it.
     if (isCertain && storeLsn === 0 && !isHealing(this.#deps.store)) sink.hasLost(partition, 'damaged')
     return this.#data.adoptDamagedRecords(replica, leaderState.term)
   }
 
   /**
-   * Whether all owners that may have an acknowledged write have answered, but those that have lost everything. No earlier
-   * leader can go on: a majority of each row has promised the new term.
+   * Whether every replica that may have an acknowledged write has promised, except those whose data is permanently
+   * lost. A majority of each active configuration must also have promised, so that no earlier leader can continue.
    */
   #haveAllPromised({ partitionConfigs }: Replica, { promises, term }: LeaderState): boolean {
     const { isGone } = this.#deps
@@ -278,7 +305,8 @@ export class LeaderRecovery {
     const { journal } = replica
     const { isCertain } = leaderState.source!
     if (!isCertain) leaderState.lostAfter = journal.last
-    // An owner that is not whole promises its reserved times. They lie ahead, and only matter if entries may be lost.
+    // A replica without an intact log promises its reserved time, which lies in the future. Use such times only if
+    // entries may have been lost.
     const times = [...leaderState.promises.values()]
       .filter(({ hasIntactLog }) => hasIntactLog || !isCertain)
       .map(({ time }) => time)
@@ -290,7 +318,10 @@ export class LeaderRecovery {
   }
 }
 
-/** A new leader serves once its first entry is committed. One that goes on from the row before has no pause. */
+/**
+ * Whether the leader may run commands. A new leader serves once its first entry is committed, and a leader that
+ * continues from the previous term serves without a pause.
+ */
 export function isServing({ commit, needsRepair }: Replica, leaderState: LeaderState): boolean {
   return (
     leaderState.isLeading &&
@@ -301,8 +332,9 @@ export function isServing({ commit, needsRepair }: Replica, leaderState: LeaderS
 }
 
 /**
- * Whether no earlier leader can go on, and some journal has every acknowledged write: in no row since the last settled one
- * do the owners that have not answered, or may have forgotten entries, make a majority.
+ * Whether the promises prove that no earlier leader can continue and that some promised journal has every acknowledged
+ * write. In each active configuration, the replicas that have not promised or may have lost entries must be fewer than
+ * a majority.
  */
 function hasIntactQuorum({ partitionConfigs }: Replica, { promises, term, partitionConfig }: LeaderState): boolean {
   const promisedMembers = partitionConfig.owners.filter((member) => promises.has(member))
@@ -312,13 +344,16 @@ function hasIntactQuorum({ partitionConfigs }: Replica, { promises, term, partit
   )
 }
 
-/** Of equal ones the first: it is this node's own. */
+/** Returns the promise with the best journal. A tie goes to the first promise, which is this node's own. */
 const bestOf = (promises: readonly (readonly [MemberNumber, PrepareAck])[]) =>
   promises.reduce((a, b) => (isBetter(b[1], a[1]) ? b : a))
 
-/** Whether the journal of `a` has everything committed that the one of `b` has, and more; or the same, with sound records. */
+/**
+ * Whether journal `a` is better than `b`: by rank, then last term, then length. Between equal journals, intact records
+ * win.
+ */
 const isBetter = (a: PrepareAck, b: PrepareAck) =>
   (rankOf(a) - rankOf(b) || a.last.term - b.last.term || a.last.number - b.last.number || +b.damaged - +a.damaged) > 0
 
-/** A damaged journal is better than none. */
+/** Ranks an empty journal lowest, then a damaged one, then any other. */
 const rankOf = (ack: PrepareAck) => (hasDamagedJournal(ack) ? 1 : ack.last.number === 0 ? 0 : 2)

@@ -18,47 +18,69 @@ import { advanceExpiryClock, type StrongDeps } from './strong-deps.js'
 import type { AppendReject, ChunkAck } from './strong-message.js'
 import { noWrites } from './write-list.js'
 
-/** A receiver that has not taken a piece for so many times `retryMs` gets no more of a snapshot. */
+/** A snapshot is aborted if its receiver acknowledges no chunk for this multiple of `retryMs`. */
 const snapshotTimeoutFactor = 100
 
-/** After so many times `retryMs`, followers hear that an entry is committed, if no other entry follows it. */
+/**
+ * If no further entry carries the commit index to a follower, it is sent separately after this multiple of `retryMs`.
+ */
 const commitDelayFactor = 4
 
-/** After so many messages without an answer, a follower is probably down, or its disk is full. */
+/** After more consecutive timeouts than this, a follower is presumed to be down or to have a full disk. */
 const timeoutsMax = 10
 
-/** Such a follower is only asked what it has, after so many times `retryMs`, unless an entry waits for a majority. */
+/**
+ * Interval for probing an unresponsive or full follower, as a multiple of `retryMs`. Does not apply while an entry is
+ * waiting for a majority.
+ */
 const probeIntervalFactor = 20
 
-/** More bytes of entries than these are repeated only when the follower says that it lacks them: it may just be slow. */
+/**
+ * If more bytes than this are in flight at a timeout, the leader probes before it resends, because the follower may
+ * just be slow.
+ */
 const resendBytesMax = 1024
 
-/** A node gets the pieces of at most so many snapshots at the same time. */
+/**
+ * Maximum number of snapshots with a chunk in flight to one node. Also divides `messageBytes` into per-partition
+ * shares.
+ */
 const sharesMax = 16
 
-/** A learner without records gets a snapshot rather than more entries than these: many of them may be overwritten. */
+/**
+ * An empty learner gets a snapshot instead of the journal if there are more entries than this, because many of them may
+ * be overwritten.
+ */
 const newLearnerEntriesMax = 16
 
-/** What a leader does: runs commands, has the other owners follow, and answers. */
+/**
+ * The leader side of log replication, for all partitions that this node leads. It runs commands against a
+ * `CommandView`, appends their entries, replicates them with appends or snapshots, advances the commit index, and
+ * answers reads under leases. Its per-partition state is in `LeaderState` and `Progress`.
+ *
+ * `StrongNode` calls it for commands and messages, and `ReplicaScheduler` at the end of a turn. `BlockSender` is its
+ * fast path. Only entries of the current term commit by counting replicas (rule 21), and a read needs leases from a
+ * majority (rule 24).
+ */
 export class LeaderRole {
   readonly #deps: StrongDeps
   readonly #data: ReplicaData
   readonly #passes: StorePasses
   readonly #backlog: Backlog
-  /** The partition is looked at when the turn ends. */
+  /** Schedules the partition for processing at the end of the turn. */
   readonly #markDirty: (replica: Replica) => void
   readonly #view: CommandView
   readonly #pending: PendingKeys
-  /** Whose command runs. */
+  /** The replica whose command is running. */
   #running: Replica | undefined
-  /** The latest boot of other nodes whose machines went down. */
+  /** For each node, the latest boot number from its resync requests. */
   readonly #boots = new Map<MemberNumber, number>()
-  /** For `#matchIndexOf`: a new closure for each write would cost more. */
+  /** Arguments for `#matchIndexOf`, kept in fields to avoid allocating a closure per write. */
   #countedState: LeaderState | undefined
   #ownMatchIndex = 0
   #snapshots: number
   readonly #windows = new Map<MemberNumber, PeerWindow>()
-  /** So much may always be under way to a node for one partition. A piece of a snapshot has an eighth of it. */
+  /** Bytes that each partition may always have in flight to a follower. A snapshot chunk is an eighth of this size. */
   readonly #shareBytes: number
 
   constructor(
@@ -83,14 +105,17 @@ export class LeaderRole {
     this.#snapshots = deps.boot * 2 ** 30
   }
 
-  /** See `CommandView.adopt`. */
+  /** Sets the catalog from which commands derive index and history writes. */
   adopt(catalog: Catalog | undefined, partitions: number): void {
     this.#view.adopt(catalog, partitions)
   }
 
   // Commands
 
-  /** The store for a command in this partition; `undefined` if this node cannot run it now. `end` must follow. */
+  /**
+   * Starts a command and returns its view of the store, or `undefined` if this node cannot run it now. See
+   * `StrongNode.begin` for the calls that must follow.
+   */
   begin(replica: Replica): CommandView | undefined {
     const { table, config, now } = this.#deps
     const { partition } = replica
@@ -117,7 +142,10 @@ export class LeaderRole {
     return this.#view
   }
 
-  /** See `StrongNode.readNow`. */
+  /**
+   * Fast path for a single-key read. Returns a view only if the leader holds a lease, the partition has no locks, and
+   * the key is in memory and has no uncommitted write. See `StrongNode.readNow`.
+   */
   readNow(
     replica: Replica,
     partition: number,
@@ -152,7 +180,10 @@ export class LeaderRole {
     return true
   }
 
-  /** See `StrongNode.endNow`. */
+  /**
+   * Returns whether the running command can be answered immediately: it wrote nothing, read only committed data, and
+   * the leader holds a lease.
+   */
   endNow(): boolean {
     const replica = this.running
     if (this.#view.hasWritten) return false
@@ -165,29 +196,35 @@ export class LeaderRole {
     return this.#view.lastReadIndex <= replica.commit && isFree
   }
 
-  /** Rule 24. An earlier command that waits for a lease may run again, and write: later reads must not overtake it. */
+  /**
+   * Whether a read may be answered immediately (rule 24). It must not overtake an earlier command that is waiting for a
+   * lease, because that command may run again and write.
+   */
   #canAnswerNow(replica: Replica, leaderState: LeaderState): boolean {
     return leaderState.reads.length === 0 && this.hasLease(replica, leaderState)
   }
 
-  /** Of the command that runs. */
+  /** The view of the running command. */
   get view(): CommandView {
     return this.#view
   }
 
-  /** Whose command runs, or has run. */
+  /** The replica of the running or most recent command. */
   get running(): Replica {
     return this.#running!
   }
 
-  /** The command has run, and wrote nothing. The sink gets the answer. */
+  /**
+   * Finishes a command that wrote nothing. Its answer goes to the sink once the lease is confirmed and the entries that
+   * it read are committed.
+   */
   endRead(id: number, deadlineMs: number): void {
     const replica = this.running
     replica.invalidateFastPaths()
     replica.leaderState!.reads.push(id, this.#view.lastReadIndex, replica.journal.last, deadlineMs)
   }
 
-  /** The command has run. Returns its entry, which is not in the journal yet. */
+  /** Finishes a command that wrote, and returns its entry, which is not in the journal yet. */
   seal(): SealedEntry {
     const replica = this.running
     const view = this.#view
@@ -205,7 +242,10 @@ export class LeaderRole {
     return entry
   }
 
-  /** Adds that entry as an object. The sink gets the answer. If the storage throws, the command wrote nothing, and gets none. */
+  /**
+   * Appends a sealed entry to the journal in unpacked form. The sink gets the answer for `id` later. If the storage
+   * throws, the command has written nothing and gets no answer.
+   */
   append(sealed: SealedEntry, id: number, deadlineMs: number): void {
     const replica = this.running
     const { number, term } = sealed
@@ -219,12 +259,15 @@ export class LeaderRole {
     replica.waiters.push({ id, number, term, wrote: true, deadlineMs })
   }
 
-  /** The command has failed, and wrote nothing. */
+  /** Discards the writes of a failed command. */
   abort(): void {
     this.#view.clear()
   }
 
-  /** Rule 15. */
+  /**
+   * Starts leading by appending the term's first entry (rule 15). The entry is empty, or resets the history if writes
+   * may have been lost.
+   */
   becomeLeader(
     replica: Replica,
     leaderState: LeaderState,
@@ -233,24 +276,26 @@ export class LeaderRole {
     const time = Math.max(replica.time + 1, hybridTimeOf(this.#deps.now.wallMs))
     const writes = hasLost ? this.#view.historyResetWrites(replica, time) : noWrites
     this.#data.append(replica, { term: leaderState.term, time, writes })
-    // Since it has last led, its entries may have been replaced, and its records learned again.
+    // Invalidate cached data: since this node last led, its entries may have been replaced and its records refetched.
     this.#view.batches.invalidateAll()
     leaderState.isLeading = true
     leaderState.termStartIndex = replica.journal.last
   }
 
-  /** Rule 41: before it serves, the leader tells readers of the history that records may be lost. */
+  /**
+   * Appends a history reset before the leader serves, to tell change stream readers that records may be lost (rule 41).
+   */
   appendLossMarker(replica: Replica, leaderState: LeaderState): void {
     if (replica.commit >= leaderState.termStartIndex) leaderState.lostAfter = undefined
     this.becomeLeader(replica, leaderState, true)
     leaderState.hasMerged = true
-    // No other owner may take the merged records without that entry.
+    // Ensure that no other replica can receive the merged records without the loss marker.
     replica.maybeAppliedIndex = leaderState.termStartIndex
   }
 
   // Followers
 
-  /** The other owners and learners. */
+  /** Returns the other voting replicas and the learners. */
   followersOf({ learners }: Replica, leaderState: LeaderState): readonly MemberNumber[] {
     if (leaderState.followers?.learners !== learners) {
       const members = new Set([...leaderState.partitionConfig.owners, ...learners])
@@ -260,7 +305,10 @@ export class LeaderRole {
     return leaderState.followers.members
   }
 
-  /** Otherwise the snapshots of members that are not followed any more would hold up those of others. */
+  /**
+   * Drops the progress of all members that are not in `followers`, and cancels their snapshots, which would otherwise
+   * block other snapshots.
+   */
   removeOtherProgress(leaderState: LeaderState, followers: readonly MemberNumber[]): void {
     for (const each of leaderState.progress) {
       if (followers.includes(each.member)) continue
@@ -277,8 +325,8 @@ export class LeaderRole {
   }
 
   /**
-   * The answer to a heartbeat has taken so long. Repeating entries sooner would make a slow node slower. Returns whether
-   * the node was silent before.
+   * Records a heartbeat round trip, which sets the peer's resend timeout. Resending any sooner would make a slow node
+   * slower. Returns whether the peer had been unresponsive.
    */
   recordRoundTrip(member: MemberNumber, ms: number): boolean {
     const { now, config } = this.#deps
@@ -299,7 +347,10 @@ export class LeaderRole {
     return progress
   }
 
-  /** Returns whether the member is level: there is nothing to send, and nothing to wait for. `refuses`: its disk is full. */
+  /**
+   * Sends a follower whatever is due: entries, the commit index, a probe or a snapshot chunk. Returns whether the
+   * follower is caught up, with nothing left to send or await. `refuses` means that its disk is rejecting writes.
+   */
   replicate(replica: Replica, leaderState: LeaderState, member: MemberNumber, refuses: boolean): boolean {
     const { partition, journal, commit } = replica
     const { term } = leaderState
@@ -311,7 +362,8 @@ export class LeaderRole {
     }
     progress.needsSnapshot = false
     if (replica.needsRepair && this.#withholdsAppends(replica, leaderState, progress)) return false
-    // Nobody becomes whole through this leader before it has reported what may be lost.
+    // Withhold the follower's boot number until the first entry commits. No follower may regain an intact log before
+    // this leader has reported possible losses.
     const boot = commit < leaderState.termStartIndex ? 0 : (this.#boots.get(member) ?? 0)
     const isCaughtUp = progress.matchIndex === journal.last && progress.applied === commit && progress.boot >= boot
     const isSilent = (refuses || progress.timeouts > timeoutsMax) && commit === journal.last
@@ -324,25 +376,28 @@ export class LeaderRole {
       hasTimedOut && !isSilent && progress.timeouts <= timeoutsMax && hasMuchInFlight(replica, progress)
     if (hasTimedOut && !probesFirst) {
       progress.inFlightBytes = 0
-      // It probably lacks only the newest entry. If not, it says what it has. It does not answer entries that it has
-      // forgotten.
+      // A probe resends only the newest entry, which is probably all that is missing. Otherwise the follower's
+      // rejection reveals its position. Older entries would not work, because a follower ignores entries that it has
+      // trimmed.
       const probes = progress.timeouts > timeoutsMax || progress.matchIndex === -1
       if (isSilent) progress.nextIndex = journal.last + 1
       else progress.nextIndex = probes ? Math.max(journal.last, journal.base + 1) : progress.matchIndex + 1
     }
     const isNewLearner =
       progress.nextIndex === 1 && commit > newLearnerEntriesMax && !leaderState.partitionConfig.owners.includes(member)
-    // It would have to erase its records before it takes the first entry.
+    // Resume the snapshot, because the follower would have to erase its partial records before it could accept entry 1.
     const resumes = progress.nextIndex === 1 && commit > 0 && progress.resume !== undefined
     if (progress.nextIndex <= journal.base && this.#backlog.isLoading) return false
     if ((progress.nextIndex <= journal.base && !this.#canUseBacklog(replica, progress)) || isNewLearner || resumes) {
       this.#beginSnapshot(replica, leaderState, progress)
       return false
     }
-    // A slow owner is not sent more than it can take. Each partition has its share, so that none waits for another one.
+    // Flow control: limit the bytes in flight to a slow follower. Each partition has its own share, so that none waits
+    // for another.
     const share = this.#shareBytes - progress.inFlightBytes
     const budgetBytes = hasTimedOut ? share : Math.max(share, config.messageBytes - progress.window.inFlightBytes)
-    // The leader before this one answers its last writes when it hears that the first entry is committed.
+    // Announce the commit of the term's first entry immediately, because the previous leader needs it to answer its
+    // last writes.
     const isAwaited =
       progress.commit < leaderState.termStartIndex &&
       commit >= leaderState.termStartIndex &&
@@ -375,8 +430,9 @@ export class LeaderRole {
   }
 
   /**
-   * An append makes an owner with a damaged journal erase its records (rule 31), which the repair of this leader may need.
-   * Returns whether the member must get none. Its promise tells that, so it is asked for one.
+   * Returns whether a leader under repair must send no appends to the follower. An append makes a replica with a
+   * damaged journal erase its records (rule 31), which the repair may still need. The follower's promise shows whether
+   * it is damaged, so this requests one if necessary.
    */
   #withholdsAppends(
     replica: Replica,
@@ -395,11 +451,12 @@ export class LeaderRole {
     return true
   }
 
-  /** Rule 42: whether a follower that lacks entries from before the journal can do without a snapshot. */
+  /** Whether the backlog has the trimmed entries that a follower needs, so that no snapshot is required (rule 42). */
   #canUseBacklog(replica: Replica, progress: Progress): boolean {
     if (!this.#backlog.isEnabled || progress.resume !== undefined) return false
     const base = this.#backlog.baseOf(replica)
-    // After a power cut, its journal has many more entries than it has applied. It may have the oldest one that is kept.
+    // After a power loss, the follower's journal extends far beyond its applied index, and may reach the backlog. Try
+    // from the oldest retained entry.
     if (base < progress.rejectedIndex) progress.nextIndex = Math.max(progress.nextIndex, base + 1)
     return progress.nextIndex > base
   }
@@ -424,7 +481,8 @@ export class LeaderRole {
     const { now, config } = this.#deps
     progress.needsSnapshot = replica.needsRepair
     if (replica.damaged || replica.needsRepair) return
-    // Resume points need the first entry to be committed. An owner may be needed for that, so it waits only a moment.
+    // Wait until the term's first entry commits, which resume points require. A voting replica may be needed for that
+    // commit, so it waits only briefly.
     const mayWait =
       !leaderState.partitionConfig.owners.includes(member) ||
       (resume !== undefined && now.monotonicMs < leaderState.requestedAtMs + config.chunkRetryMs)
@@ -436,18 +494,19 @@ export class LeaderRole {
     wake()
   }
 
-  /** From then on, what was sent last counts as lost. */
+  /** Returns the time at which the last message to the follower counts as lost. */
   #timeoutAtMs({ journal }: Replica, { matchIndex, sentAtMs, window }: Progress): number {
     if (sentAtMs === Number.NEGATIVE_INFINITY) return sentAtMs
     const { retryMs, leaseMs } = this.#deps.config
-    // While it answers no heartbeats, each pause is twice as long as the one before.
+    // While the follower acknowledges no heartbeats, each timeout is twice as long as the previous one.
     const silentMs = sentAtMs - window.heartbeatAckedAtMs - leaseMs / 4
     const slowMs = Math.min(Math.max(window.responseTimeMs, silentMs), probeIntervalFactor * retryMs)
-    // If it has all entries, it only has to hear that they are committed. The next entry will probably say so.
+    // A follower with all entries only needs the commit index, which the next entry will probably carry, so wait
+    // longer.
     return sentAtMs + Math.max((matchIndex === journal.last ? commitDelayFactor : 1) * retryMs, slowMs)
   }
 
-  /** When `replicate` should be called again if no message comes. */
+  /** Returns when `replicate` must be called again if no message arrives. */
   resendAtMs(replica: Replica, { progress }: LeaderState): number {
     const { now, config } = this.#deps
     let atMs = now.monotonicMs + config.chunkRetryMs
@@ -483,7 +542,7 @@ export class LeaderRole {
     this.#deps.send(replica, to, { kind: 'snapshotChunk', partition, term, time, last: journal.last, ...chunk })
   }
 
-  /** The follower is asked again what it has. */
+  /** Cancels the snapshot and forgets the follower's position, so that the follower is probed again. */
   #abortSnapshot(progress: Progress): void {
     this.#endSnapshot(progress)
     progress.matchIndex = -1
@@ -496,7 +555,10 @@ export class LeaderRole {
     progress.snapshot = undefined
   }
 
-  /** See `AppendAck`. Returns whether the leader may have to do something about it. */
+  /**
+   * Handles an `AppendAck`. Returns whether the partition needs processing, because there may be entries to commit or
+   * to send.
+   */
   onAppendAck(replica: Replica, from: MemberNumber, term: number, matchIndex: number, applied: number): boolean {
     const { leaderState } = replica
     if (leaderState === undefined || !leaderState.isLeading || leaderState.term !== term) return false
@@ -513,7 +575,10 @@ export class LeaderRole {
     progress.window.recordMatch(progress.partition, matchIndex, applied)
   }
 
-  /** The follower has refused the entry `number` of a block. It gets no more in blocks until it has answered another message. */
+  /**
+   * Handles a follower's rejection of entry `number` in a block. The partition falls back to appends until the follower
+   * responds to one.
+   */
   onRefused(progress: Progress, number: number): void {
     if (progress.timeouts > 0 || progress.matchIndex < 0 || progress.matchIndex >= number) return
     progress.timeouts = 1
@@ -526,7 +591,8 @@ export class LeaderRole {
     if (leaderState === undefined || !leaderState.isLeading || leaderState.term !== term) return
     const progress = this.#progressOf(replica, leaderState, from)
     if (progress.snapshot !== undefined || progress.nextIndex <= prevIndex) return
-    // After a loss it probably has what it acknowledged. If not, it says so again.
+    // After a lost message, the follower probably still has what it acknowledged, so keep `matchIndex`. If it does not,
+    // it rejects again. In all other cases, restart from its applied index.
     const { matchIndex, timeouts } = progress
     if (timeouts === 0 || timeouts > timeoutsMax || matchIndex < applied || matchIndex >= prevIndex) {
       progress.matchIndex = applied
@@ -549,19 +615,23 @@ export class LeaderRole {
   }
 
   /**
-   * The node has been started again. It may have to apply entries again, and hears at once how many there are.
-   * `wasKnown`: an earlier process of it has answered.
+   * Handles a follower's restart by resending the commit index immediately, because the follower may have to reapply
+   * entries. `wasKnown` means that an earlier process of the follower had acknowledged a heartbeat.
    */
   onRestart(replica: Replica, from: MemberNumber, wasKnown: boolean): void {
     const progress = replica.leaderState?.progressOf(from)
     if (progress === undefined) return
-    // The new process ignores the rest of the snapshot, which would hold up those of other partitions.
+    // Abort the snapshot: the new process would ignore its remaining chunks, which would block the snapshots of other
+    // partitions.
     if (wasKnown && progress.snapshot !== undefined) this.#abortSnapshot(progress)
     progress.applied = 0
     progress.sentAtMs = Number.NEGATIVE_INFINITY
   }
 
-  /** The machine of this node went down, and it may have forgotten entries. It is asked again what it has. */
+  /**
+   * Handles a follower that may have lost entries or has damaged records, by probing its position again. `isNew` marks
+   * its first request since a restart.
+   */
   onResyncRequest(replica: Replica, from: MemberNumber, isNew: boolean): void {
     const progress = replica.leaderState?.progressOf(from)
     if (progress === undefined) return
@@ -569,16 +639,19 @@ export class LeaderRole {
     if (isNew) progress.matchIndex = -1
   }
 
-  /** Returns whether this boot was not known. */
+  /** Records the boot number of a resync request. Returns whether the number is new. */
   recordBoot(from: MemberNumber, boot: number): boolean {
     if (boot <= (this.#boots.get(from) ?? 0)) return false
     this.#boots.set(from, boot)
     return true
   }
 
-  // Answers
+  // Commits and replies
 
-  /** Rule 21. */
+  /**
+   * Commits and applies the entries that a majority has, provided that the last of them is of the current term (rule
+   * 21).
+   */
   maybeCommit(replica: Replica, leaderState: LeaderState): void {
     const { journal, commit } = replica
     if (journal.last === commit) return
@@ -593,7 +666,7 @@ export class LeaderRole {
     this.#data.apply(replica, end)
   }
 
-  /** A majority of the owners has the entries up to this one. */
+  /** Returns the highest index that a majority of the voting replicas has. */
   quorumMatchIndex(replica: Replica, leaderState: LeaderState): number {
     this.#countedState = leaderState
     this.#ownMatchIndex = this.#durableIndex(replica, leaderState)
@@ -603,7 +676,7 @@ export class LeaderRole {
   readonly #matchIndexOf = (member: MemberNumber): number =>
     member === this.#deps.self ? this.#ownMatchIndex : (this.#countedState!.progressOf(member)?.matchIndex ?? 0)
 
-  /** The leader may count its own entries up to this one. */
+  /** Returns the leader's own match index: its last entry that is as durable as `durability` requires. */
   #durableIndex({ journal, termLsn }: Replica, leaderState: LeaderState): number {
     const { storage, config } = this.#deps
     const { lsn, syncedLsn } = storage
@@ -615,7 +688,7 @@ export class LeaderRole {
     return syncedLsn >= lsn ? journal.last : leaderState.syncedIndex
   }
 
-  /** Whether leases of a majority run now. */
+  /** Whether the leader currently holds leases from a majority. */
   hasLease(replica: Replica, leaderState: LeaderState): boolean {
     const { leases, now } = this.#deps
     const clockMs = leases.leaseClockMs(now)
@@ -624,7 +697,10 @@ export class LeaderRole {
     return clockMs < leaderState.leasedUntilMs
   }
 
-  /** Rule 24: the clock is looked at after the reads. */
+  /**
+   * Answers the pending reads that have a lease and depend only on committed entries. The lease is checked after the
+   * reads have run (rule 24). Other reads keep waiting until their deadline.
+   */
   answerReads(replica: Replica, leaderState: LeaderState): void {
     const { reads } = leaderState
     if (reads.length === 0) return
@@ -647,13 +723,13 @@ export class LeaderRole {
         reads[kept++] = deadlineMs
       }
     }
-    // Unlike a new length, this keeps the memory for the next reads.
+    // Popping keeps the array's capacity for the next reads, unlike assigning `length`.
     while (reads.length > kept) reads.pop()
   }
 
   /**
-   * Rule 24: this node leads no more, and its reads run again at the next leader. But if a write came after a read, the
-   * read waits for it, and keeps its reply if the write is committed.
+   * Resolves the pending reads of a leader that is stepping down (rule 24). A read is normally retried at the next
+   * leader. If a write followed it, the read instead waits for that write, and keeps its reply if the write commits.
    */
   drainReads({ journal, commit, waiters }: Replica, { reads }: LeaderState): void {
     const { sink } = this.#deps
@@ -668,7 +744,7 @@ export class LeaderRole {
   }
 }
 
-/** No piece of this snapshot is under way any more, so another snapshot may send one. */
+/** Frees the snapshot's slot for a chunk in flight, and wakes the next queued snapshot. */
 function releaseChunkSlot({ sending, queued }: PeerWindow, snapshot: SnapshotSender): void {
   queued.delete(snapshot)
   const [next] = queued

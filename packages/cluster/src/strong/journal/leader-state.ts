@@ -4,52 +4,59 @@ import { PendingWrites } from './pending-writes.js'
 import type { Progress } from './progress.js'
 import type { PrepareAck } from './strong-message.js'
 
-/** The leadership of a partition in one term. It is only in memory. */
+/**
+ * Volatile state of this node's leadership of one partition in one term, from leader recovery until it steps down.
+ * `LeaderRecovery` creates it, and `LeaderRole` maintains it.
+ */
 export class LeaderState {
   readonly partitionConfig: PartitionConfig
   readonly term: number
-  /** The first of the terms in which this node has led without interruption. */
+  /** First term of this node's uninterrupted leadership. */
   readonly sinceTerm: number
-  /** False while it asks for promises. */
+  /** False during leader recovery. */
   isLeading = false
-  /** The number of the first entry of this term. */
+  /** Index of the first entry of this term. */
   termStartIndex = 0
-  /** Too few owners remembered everything: writes after this entry may be lost. */
+  /** Set if too few replicas had intact logs during recovery. Writes after this index may be lost. */
   lostAfter: number | undefined
-  /** No owner had sound records, and this one goes on with its own. */
+  /** Whether the leader continues with its own damaged records, because no replica had intact ones. */
   hasAdoptedDamage = false
-  /** It has reported that it goes on with merged records (rule 41). */
+  /** Whether the leader has reported a possible loss for continuing with merged records (rule 41). */
   hasMerged = false
-  /** Its records were damaged during this term. It commits the writes that wait, and then leaves. */
+  /**
+   * Whether the leader's records were damaged during this term. Such a leader commits its pending writes and then steps
+   * down.
+   */
   isResigning = false
-  /** The leader's own entries up to this one are synced. */
+  /** Index up to which the leader's own entries are fsynced. */
   syncedIndex = 0
-  /** Those up to `end` are, once the storage has synced up to `lsn`. */
+  /** The fsync in progress: entries up to index `end` are durable once the log is fsynced up to `lsn`. */
   syncing = { lsn: 0, end: 0 }
+  /** When leader recovery last requested promises or received fetched entries. */
   requestedAtMs = Number.NEGATIVE_INFINITY
-  /** How often in succession it has asked, and got too few promises. */
+  /** Number of consecutive prepare rounds that got too few promises. */
   prepareAttempts = 0
-  /** How long it waits for the journal of another owner. Doubled after each vain attempt. */
+  /** Timeout for fetching another replica's journal. Doubles after each failed attempt. */
   fetchTimeoutMs: number
   readonly promises = new Map<MemberNumber, PrepareAck>()
-  /** The journal that this leader takes over. */
+  /** The journal that the leader is adopting during recovery. */
   source: RecoverySource | undefined
-  /** Of each follower. A list, because a map would take two more cache misses. */
+  /** Replication progress of each follower. An array, because a map would cause two more cache misses. */
   progress: readonly Progress[]
-  /** See `LeaderRole.followersOf`. */
+  /** Cached result of `LeaderRole.followersOf`, with the learner list from which it was computed. */
   followers: { readonly learners: readonly MemberNumber[]; readonly members: readonly MemberNumber[] } | undefined
   readonly pending: PendingWrites
   /** Bytes of the entries that are neither committed nor packed. */
   pendingBytes = 0
   /**
-   * Answers that wrote nothing, and need a lease: for each its id, the last entry that it depends on, the last entry of
-   * the journal when it ran, its deadline.
+   * Commands that wrote nothing and are waiting for a lease check. Each takes four numbers: its id, the last entry that
+   * it read, the journal's last index when it ran, and its deadline.
    */
   readonly reads: number[]
-  /** Leases of a majority run until then. */
+  /** Cached time until which the leader holds leases from a majority, on `Leases.leaseClockMs`. */
   leasedUntilMs = Number.NEGATIVE_INFINITY
 
-  /** `previous`: the same node's leadership in the term before, which goes on. */
+  /** `previous` is this node's state from the preceding term, if it continues to lead without recovery. */
   constructor(partitionConfig: PartitionConfig, fetchTimeoutMs: number, previous?: LeaderState) {
     this.partitionConfig = partitionConfig
     this.term = partitionConfig.term
@@ -74,8 +81,11 @@ export class LeaderState {
 
 export interface RecoverySource {
   readonly from: MemberNumber
-  /** False: too few owners remember everything. Writes after the end of this journal may be lost. */
+  /**
+   * Whether this journal must have every acknowledged write. False if too few replicas have intact logs, in which case
+   * later writes may be lost.
+   */
   readonly isCertain: boolean
-  /** The entries after this number are to be fetched. */
+  /** Index after which entries remain to be fetched. */
   after: number
 }

@@ -7,9 +7,9 @@ import type { Replica } from './replica.js'
 import type { Heartbeat, HeartbeatAck } from './strong-message.js'
 
 export interface LeaseConfig {
-  /** By the clock of the node that grants it. */
+  /** Lease duration, measured on the clock of the granting node. */
   readonly leaseMs: number
-  /** Two clocks differ by at most this part in their speed. */
+  /** Maximum difference between the rates of two clocks, as a fraction. */
   readonly clockDrift: number
 }
 
@@ -18,26 +18,28 @@ const versionsPerBoot = 2 ** 30
 interface ReceivedLease {
   version: number
   followedTerms: ReadonlyMap<number, number>
-  /** When the last question was sent that was answered. */
+  /** Send time of the latest heartbeat that the follower acknowledged. The lease is timed from then. */
   sentAtMs: number
-  /** See `TimeFloorAck`. */
+  /** The latest time floor that the follower has acknowledged. See `TimeFloorAck`. */
   timeFloorMs: number
 }
 
 export interface GrantedLease {
   readonly atMs: number
-  /** The latest time that the leader has named. */
+  /** The highest hybrid time in the leader's heartbeats. */
   readonly time: number
 }
 
 const noLease: GrantedLease = { atMs: Number.NEGATIVE_INFINITY, time: 0 }
 
 /**
- * A node that grants a lease promises no higher term until it ends. So a leader with leases of a majority knows that no
- * other node leads, and answers reads without a message.
+ * The leader leases that this node grants and holds. A node that grants a lease promises no higher term to another node
+ * until the lease ends. A leader with leases from a majority therefore knows that no other node leads, and serves reads
+ * without any messages.
  *
- * Leases are granted between pairs of nodes, for all partitions at once. The answer to a heartbeat names the partitions
- * where the node follows the leader, but only if that list has changed.
+ * Leases are granted per node pair, for all partitions together, in the heartbeats of `Heartbeats`. A heartbeat
+ * acknowledgement lists the partitions in which the node follows the leader, but only if that list has changed. A lease
+ * always expires at the leader first (rule 23), and is not persisted.
  */
 export class Leases {
   readonly #self: MemberNumber
@@ -46,14 +48,14 @@ export class Leases {
   readonly #leaderLeaseMs: number
   readonly #startedAtMs: number
   readonly #granted = new Map<MemberNumber, GrantedLease>()
-  /** Leaders that have had an answer of this process. */
+  /** Leaders that have received a heartbeat acknowledgement from this process. */
   readonly #knownTo = new Set<MemberNumber>()
   readonly #received = new Map<MemberNumber, ReceivedLease>()
-  /** The version of what this node follows. Versions of a later start are higher. */
+  /** Version of the list of partitions and terms that this node follows. It increases across restarts too. */
   #version: number
-  /** By how much the wall clock is ahead of the monotonic clock. */
+  /** Last observed offset of the wall clock from the monotonic clock. */
   #aheadMs = Number.POSITIVE_INFINITY
-  /** For how long the monotonic clock has stood still. */
+  /** Total time for which the monotonic clock has stood still, judging by the wall clock. */
   #suspendedMs = 0
 
   constructor(self: MemberNumber, boot: number, nowMs: number, { leaseMs, clockDrift }: LeaseConfig) {
@@ -65,9 +67,12 @@ export class Leases {
     this.#leaderLeaseMs = (leaseMs * (1 - clockDrift)) / (1 + clockDrift)
   }
 
-  // Granting
+  // Granting leases
 
-  /** Call after `promisedTerm`, `leader`, `requestedTerm` or `releasedTerm` of an owner has changed. */
+  /**
+   * Call it after changing a replica's `promisedTerm`, `leader`, `requestedTerm` or `releasedTerm`, so that leaders get
+   * a new list.
+   */
   bumpVersion(): void {
     this.#version++
   }
@@ -76,12 +81,15 @@ export class Leases {
     return this.#version
   }
 
-  /** Grants no more leases on the partition for the promised term. Those that were granted still run. */
+  /** Stops renewing the partition's lease for the promised term. The lease already granted runs until it expires. */
   stop(replica: Replica): void {
     replica.lastLease = this.#lastLeaseOf(replica)
   }
 
-  /** The leader has stopped for good. A heartbeat before this message has named its last time. */
+  /**
+   * Ends the partition's lease early, because its leader has stepped down permanently. A preceding heartbeat has
+   * delivered the leader's final time.
+   */
   release(replica: Replica, term: number): void {
     replica.releasedTerm = term
     replica.lastLease = noLease
@@ -92,9 +100,12 @@ export class Leases {
     return lastLease ?? this.#granted.get(leader) ?? noLease
   }
 
-  /** Whether this node may promise a term to `requester`. `isSoleReplica`: there is nobody else whose lease could run. */
+  /**
+   * Whether this node's leases allow it to promise a term to `requester`. `isSoleReplica` means that no other node can
+   * hold a lease.
+   */
   mayPromise(replica: Replica, requester: MemberNumber, isSoleReplica: boolean, nowMs: number): boolean {
-    // It does not remember what it granted before it started.
+    // Leases are not persisted, so wait one lease period after a restart.
     if (!isSoleReplica && nowMs - this.#startedAtMs < this.#leaseMs) return false
     if (replica.leader === requester || replica.leader === this.#self) return true
     const grantedAtMs = this.#lastLeaseOf(replica).atMs
@@ -102,8 +113,8 @@ export class Leases {
   }
 
   /**
-   * The latest hybrid time by which the leader may have judged what has expired, under a lease of this node. It is no later
-   * than the leader's clock is now, so the next leader lets nothing expire early.
+   * Returns the latest hybrid time against which the leader may have expired records while it held this node's lease.
+   * The result is no later than the leader's current clock, so the next leader expires nothing early.
    */
   expiryTimeUnderLease(replica: Replica, nowMs: number): number {
     const { atMs, time } = this.#lastLeaseOf(replica)
@@ -111,21 +122,25 @@ export class Leases {
     return Math.max(time + usedMs * 4096, this.timeOf(replica.leader))
   }
 
-  /** The highest `timeOf`. */
+  /** The highest hybrid time received in any leader's heartbeat. */
   get latestTime(): number {
     return Math.max(0, ...Array.from(this.#granted.values(), ({ time }) => time))
   }
 
-  /** The hybrid time that the leader had when it last asked for leases. */
+  /** Returns the highest hybrid time received in the leader's heartbeats, or 0. */
   timeOf(leader: MemberNumber): number {
     return this.#granted.get(leader)?.time ?? 0
   }
 
-  /** Until then, what arrives from the leader may have waited for a connection since before this process began. */
+  /**
+   * Whether the leader has received a heartbeat acknowledgement from this process. Until then, the leader's messages
+   * may have been queued since before this process started.
+   */
   isKnownTo(leader: MemberNumber): boolean {
     return this.#knownTo.has(leader)
   }
 
+  /** Grants a lease to the sender of a heartbeat, and returns the acknowledgement. */
   grant(
     from: MemberNumber,
     { boot, sentMs, knownVersion, time }: Heartbeat,
@@ -145,15 +160,15 @@ export class Leases {
     return { kind: 'heartbeatAck', boot, sentMs, version, followedTerms }
   }
 
-  // Holding
+  // Holding leases
 
   /**
-   * The clock for leases that this node holds. The monotonic clock may stand still while the machine is suspended, so
-   * this one follows the wall clock when that has jumped forwards.
+   * The clock for the leases that this node holds. The monotonic clock may stop while the machine is suspended, so
+   * forward jumps of the wall clock are added to it.
    */
   leaseClockMs({ monotonicMs, wallMs, machineMs = wallMs }: Now): number {
     const aheadMs = machineMs - monotonicMs
-    // The wall clock has whole milliseconds only.
+    // Ignore small differences, because the wall clock has only millisecond resolution.
     if (Math.abs(aheadMs - this.#aheadMs) > 2) {
       this.#suspendedMs += Math.max(0, aheadMs - this.#aheadMs)
       this.#aheadMs = aheadMs
@@ -161,7 +176,7 @@ export class Leases {
     return monotonicMs + this.#suspendedMs
   }
 
-  /** `expiryClockMs`: see `StrongDeps`. */
+  /** Builds a heartbeat, which requests a lease. For `expiryClockMs`, see `advanceExpiryClock`. */
   heartbeat(to: MemberNumber, now: Now, expiryClockMs: number): Heartbeat {
     const knownVersion = this.#received.get(to)?.version ?? 0
     return {
@@ -177,7 +192,10 @@ export class Leases {
     return this.#received.has(member)
   }
 
-  /** Returns whether it is the first answer since the other node was started. */
+  /**
+   * Records the lease in a heartbeat acknowledgement. Returns whether this is the first acknowledgement from the
+   * follower's current process.
+   */
   receive(from: MemberNumber, { boot, sentMs, version, followedTerms }: HeartbeatAck): boolean {
     if (boot !== this.#boot) return false
     const received = this.#received.get(from)
@@ -192,19 +210,28 @@ export class Leases {
     return false
   }
 
-  /** The note counts only if it is known in which terms the node followed when it made it. */
+  /**
+   * Records a follower's time floor, but only if `version` shows in which terms the follower was following when it
+   * logged the floor.
+   */
   recordTimeFloor(from: MemberNumber, version: number, timeMs: number): void {
     const received = this.#received.get(from)
     if (received?.version === version) received.timeFloorMs = Math.max(received.timeFloorMs, timeMs)
   }
 
-  /** The latest time that the member has noted while it followed in the term `sinceTerm`, or a later one of this leader. */
+  /**
+   * Returns the latest time floor that the member logged while following this leader in term `sinceTerm` or later, or
+   * 0.
+   */
   timeFloorOf(member: MemberNumber, partition: number, sinceTerm: number): number {
     const received = this.#received.get(member)
     return received === undefined || (received.followedTerms.get(partition) ?? 0) < sinceTerm ? 0 : received.timeFloorMs
   }
 
-  /** Until then, by `leaseClockMs`, a majority of the owners promises no term to another node. The leader is included. */
+  /**
+   * Returns the time, on `leaseClockMs`, until which a majority of the replicas, counting the leader, promises no term
+   * to another node.
+   */
   quorumLeaseUntilMs({ partition }: Replica, { sinceTerm, partitionConfig }: LeaderState): number {
     return reachedByMajority(partitionConfig.owners, (member) => {
       if (member === this.#self) return Number.POSITIVE_INFINITY

@@ -7,19 +7,22 @@ import { type AttemptId, lockedKeys, readLock } from './transaction-format.js'
 import { WriteCursor } from './write-list.js'
 
 /**
- * Records of transactions (docs/cluster/transactions.md). They have the tag `hidden`. Their keys are the partition's
- * hidden prefix, one of these, and a name.
+ * Kinds of hidden transaction records (docs/cluster/transactions.md). Such a record has the tag `hidden`, and its key
+ * consists of the partition's hidden prefix, the kind byte and a name.
  */
 export const hiddenKind = {
-  /** Keys that are locked for an attempt: `writeLock`. */
+  /** The keys that an attempt has locked, encoded by `writeLock`. */
   lock: 1,
-  /** What a committed attempt has written for other partitions: `writePartitionWrites`. Empty: the attempt was given up. */
+  /**
+   * A committed attempt's writes for other partitions, encoded by `writePartitionWrites`. Empty if the attempt was
+   * aborted.
+   */
   outcome: 2,
-  /** The reply to a transaction with a token. */
+  /** The stored reply for an idempotency token. */
   token: 3,
 } as const
 
-/** So long the reply to a transaction with a token is kept. */
+/** How long the reply for an idempotency token is kept, in milliseconds. */
 export const tokenMs = 600_000
 
 export function hiddenKey(prefix: Uint8Array, kind: number, name: Uint8Array): Uint8Array {
@@ -30,42 +33,55 @@ export function hiddenKey(prefix: Uint8Array, kind: number, name: Uint8Array): U
   return key
 }
 
-/** No record has the empty key. A lock on it covers all keys of the partition: rule 21. */
+/**
+ * The empty key, which no record has. Locking it locks all keys of the partition (rule 21 of
+ * docs/cluster/transactions.md).
+ */
 export const everyKey: Uint8Array = new Uint8Array()
 
-/** A record that shows that a transaction has not ended: a lock, or an outcome with writes. */
+/** In-memory form of a hidden record of an unfinished transaction: a lock, or an outcome with writes. */
 export interface TransactionRecord {
-  /** Its key. */
+  /** The record's key, as a Latin-1 string. */
   readonly name: string
   readonly kind: number
-  /** Since when this node knows it, by the monotonic clock. */
+  /** Monotonic time at which this node first saw the record. */
   readonly sinceMs: number
-  /** It was found in the store, and may be older. */
+  /** Whether the record was loaded from the store, and so may be older than `sinceMs`. */
   readonly wasLoaded: boolean
-  /** Those that are locked. An attempt may add more. */
+  /** The locked keys. An attempt may add more. */
   keys: readonly string[]
-  /** See `Lock`. */
+  /** Whether the lock is an early one, under which nothing commits. See `Lock.isEarly`. */
   isEarly: boolean
 }
 
-/** The transactions in a partition that have not ended, and what they have locked. */
+/**
+ * Lock table of one partition: an in-memory index of the lock and outcome records of its unfinished transactions.
+ * `CommandView` checks each key access against it.
+ *
+ * The hidden records in the store and the journal are the source of truth. `locksOf` builds the table lazily, and
+ * `trackEntry` keeps it current. At a leader it includes uncommitted entries, so it is dropped when the leader steps
+ * down.
+ */
 export class Locks {
-  /** Whether any key is locked. Each command asks, and the size of a map would be two more cache misses. */
+  /**
+   * Whether any key is locked. Cached because every command checks it, and reading a map's size would cause two more
+   * cache misses.
+   */
   hasLockedKeys = false
   readonly #prefix: Uint8Array
   readonly #byKey = new Map<string, TransactionRecord>()
   readonly #open = new Map<string, TransactionRecord>()
   readonly #cursor = new WriteCursor()
-  /** Those that have ended, each with the number of the entry, until this is applied. */
+  /** Released locks, each with the index of the releasing entry. They are kept until that entry is applied. */
   readonly #ended: { readonly record: TransactionRecord; readonly number: number }[] = []
-  /** The latest lock that an attempt has met when it wanted `everyKey`. */
+  /** The lock that most recently blocked an attempt to lock `everyKey`. */
   #everyKeyBlocker: TransactionRecord | undefined
 
   constructor(prefix: Uint8Array) {
     this.#prefix = prefix
   }
 
-  /** Those that somebody must end. */
+  /** Lock and outcome records of unfinished transactions. */
   get open(): Iterable<TransactionRecord> {
     return this.#open.values()
   }
@@ -78,7 +94,7 @@ export class Locks {
     return this.#open.get(record.name) === record
   }
 
-  /** How many keys the lock with this key has. */
+  /** Returns the number of keys held by the lock record that is stored under `key`. */
   countOf(key: Uint8Array): number {
     return this.#open.get(keyText(key, 0, key.length))?.keys.length ?? 0
   }
@@ -87,7 +103,7 @@ export class Locks {
     return Buffer.from(name.slice(this.#prefix.length + 1), 'latin1')
   }
 
-  /** The lock that keeps a command from reading or writing this key. */
+  /** Returns the lock, if any, that prevents a command from reading or writing the key. */
   find(source: Uint8Array, start: number, end: number, isWrite: boolean): TransactionRecord | undefined {
     const everyKeyLock = this.#byKey.get('')
     if (everyKeyLock !== undefined && (isWrite || !everyKeyLock.isEarly)) return everyKeyLock
@@ -95,8 +111,9 @@ export class Locks {
   }
 
   /**
-   * The lock that keeps an attempt from locking more, whichever keys they have. A lock on `everyKey` excludes those of all other attempts.
-   * So that it gets its turn, attempts without a lock wait behind it. `own`: the key of the attempt's lock.
+   * Returns the lock that prevents an attempt from locking any more keys. A lock on `everyKey` excludes the locks of
+   * all other attempts. To keep a request for it from starving, attempts that hold no lock queue behind the request.
+   * `own` is the key of the attempt's own lock record.
    */
   findConflict(own: Uint8Array, wantsEveryKey: boolean): TransactionRecord | undefined {
     const name = keyText(own, 0, own.length)
@@ -109,12 +126,15 @@ export class Locks {
     return this.#everyKeyBlocker
   }
 
-  /** The first lock with any key that passes the test. */
+  /** Returns the first lock that holds any key and passes `test`. */
   findFirst(test: (lock: TransactionRecord) => boolean): TransactionRecord | undefined {
     return [...this.#open.values()].find((each) => each.keys.length > 0 && test(each))
   }
 
-  /** It is the entry `number`. Those up to `applied` have been applied. */
+  /**
+   * Updates the table with the hidden records that the entry at index `number` writes or deletes. `applied` is the
+   * applied index.
+   */
   trackEntry(entry: Entry, number: number, applied: number, nowMs: number): void {
     while (this.#ended.length > 0 && this.#ended[0]!.number <= applied) this.#ended.shift()
     const cursor = this.#cursor.beginEntry(entry)
@@ -142,14 +162,14 @@ export class Locks {
     sinceMs: number,
     wasLoaded: boolean,
   ): void {
-    // Nobody must end what expires.
+    // Records that expire need no cleanup, so they are not tracked.
     if (expiresAt !== 0) return
     const kind = name.charCodeAt(this.#prefix.length)
     const keys = kind === hiddenKind.lock ? lockedKeys(bytes, start, end) : []
     const isEarly = kind === hiddenKind.lock && readLock(bytes.subarray(start, end)).isEarly === true
     const record = this.#open.get(name) ?? { name, kind, sinceMs, wasLoaded, keys, isEarly }
     record.isEarly &&= isEarly
-    // An owner may apply an entry that it has noted before, and later ones too.
+    // Never shrink the key list: a replica may apply an entry after it has already tracked that entry and later ones.
     if (keys.length > record.keys.length) record.keys = keys
     this.#open.set(name, record)
     for (const key of keys) this.#byKey.set(key, record)
@@ -166,8 +186,8 @@ export class Locks {
   }
 
   /**
-   * Whether a transaction that had locked keys before this time may not have reached the records after the entry
-   * `applied`.
+   * Whether the store, as of index `applied`, may be missing the writes of a transaction that locked keys before
+   * `beforeMs`.
    */
   mayMissTransaction(beforeMs: number, applied: number): boolean {
     const isEarlier = ({ sinceMs, wasLoaded, isEarly }: TransactionRecord) =>
@@ -178,8 +198,8 @@ export class Locks {
 }
 
 /**
- * Reads the locks of a partition in the store, the first time. From then on, a leader notes them when it appends an entry,
- * and `ReplicaData` when it applies one of another leader.
+ * Returns the partition's lock table, loading it from the store on first use. After that, a leader updates the table
+ * when it appends an entry, and `ReplicaData` does when it applies another leader's entry.
  */
 export function locksOf(replica: Replica, { store, now }: Pick<StrongDeps, 'store' | 'now'>): Locks {
   if (replica.locks !== undefined) return replica.locks

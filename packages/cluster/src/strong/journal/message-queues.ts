@@ -3,23 +3,29 @@ import type { JournalStorage } from './journal-storage.js'
 import type { StrongSink } from './strong-deps.js'
 import type { StrongMessage } from './strong-message.js'
 
-/** Further messages that wait for a sync are dropped, as if the network had lost them. A stalled disk must not fill the memory. */
+/**
+ * Maximum number of messages per peer that wait for an fsync, so that a stalled disk cannot exhaust memory. Further
+ * messages are dropped, as if the network had lost them.
+ */
 const waitingMax = 1 << 16
 
-/** Messages to another node. */
+/** Outgoing messages for one peer. */
 interface Queue {
-  /** They leave at the end of the turn. */
+  /** Messages to send at the end of the turn. */
   ready: StrongMessage[]
-  /** They leave once the storage has synced up to their ticket. */
+  /** Messages to send once the log is fsynced up to their LSN. */
   waiting: { readonly lsn: number; readonly message: StrongMessage }[]
 }
 
-/** What a turn has to say to other nodes. Each gets it in one piece. */
+/**
+ * Buffers the outgoing messages of a turn, and sends them as one batch per peer. A message with an LSN is held back
+ * until the log is fsynced up to that LSN, so it never reveals state that is not durable.
+ */
 export class MessageQueues {
   readonly #storage: JournalStorage
   readonly #sink: StrongSink
   readonly #queues = new Map<MemberNumber, Queue>()
-  /** At the last `flush`. */
+  /** The log's fsynced LSN at the last `flush`. */
   #syncedLsn = 0
 
   constructor(storage: JournalStorage, sink: StrongSink) {
@@ -37,7 +43,7 @@ export class MessageQueues {
     else if (queue.waiting.length < waitingMax) queue.waiting.push({ lsn, message })
   }
 
-  /** Returns whether messages still wait for a sync. */
+  /** Sends the messages that are ready. Returns whether any are still waiting for an fsync. */
   flush(): boolean {
     const { syncedLsn } = this.#storage
     const hasSynced = syncedLsn !== this.#syncedLsn

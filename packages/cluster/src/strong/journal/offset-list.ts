@@ -1,11 +1,11 @@
 const none = new Float64Array(0)
 
 /**
- * Places in the log, added at the end and dropped at the front. A busy node has over a million. As arrays on the heap, they would
- * be allocated again at each checkpoint, and the garbage collector would pause for 20 ms to copy them.
+ * A queue of log offsets in a typed array. A busy node has over a million offsets. Ordinary arrays would be reallocated
+ * at each checkpoint, and the garbage collector would pause for 20 ms to copy them.
  */
 export class OffsetList {
-  /** It may be lowered. */
+  /** Number of offsets. Callers may reduce it to truncate the list. */
   length = 0
   #offsets = none
 

@@ -10,7 +10,10 @@ afterEach(() => vi.restoreAllMocks())
 const all = [1, 2, 3]
 const thrice = (answer: string): string[] => [answer, answer, answer]
 
-/** Member 1 has three packed entries, which it has not sent yet. The history checks each answer against what is committed. */
+/**
+ * Builds a history in which member 1 has three unsent packed entries. The history checks each answer against the
+ * committed entries.
+ */
 function withPacked(options?: StrongHistoryOptions) {
   const history = withBlocks(options)
   const made = [vi.spyOn(SealedEntry.prototype, 'toEntry'), vi.spyOn(EntryRing.prototype, 'entry')]
@@ -179,7 +182,8 @@ test('a learner gets its copy, although the turn in which it was added has faile
   })
   history.turn(1)
   history.write(1, 'b')
-  // Its first answer to a heartbeat would also make the leader look, but in a cluster that has come long before.
+  // Drop the heartbeats to the learner. Its first acknowledgement would also mark the partition dirty, but in a real
+  // cluster that happens long before.
   history.work(300, [...all, 4], (message, to) => to === 4 && !('partition' in message))
   expect(Object.keys(history.member(4).store.contents(1)).sort()).toEqual(['a', 'b'])
 })

@@ -4,26 +4,32 @@ import { OffsetList } from './offset-list.js'
 import { column, PartitionTable } from './partition-table.js'
 
 /**
- * Which entries of one partition an owner has, numbered from 1, and where they are in its log. Entries up to `base` can
- * no longer be read; the store has them.
+ * In-memory index of one partition's Raft-style log. It maps entry indexes, which start at 1, to terms and to offsets
+ * in the node's shared `JournalStorage`, and caches recent entries.
+ *
+ * The entries from `base + 1` through `last` are readable. Those up to `base` have been trimmed, and their writes are
+ * in the store. This class writes nothing to disk: its callers, mainly `ReplicaData`, log each entry first.
  */
 export class PartitionJournal {
-  /** Has the number of the last entry, and the places of the entries after `base`. */
+  /** Stores the last index and the offsets of the entries after `base`. */
   #table = new PartitionTable()
   #partition = 0
   #line = this.#table.add(0)
   #base = 0
   #lastTerm = 0
-  /** The entries from this one on have the last term. */
+  /** First index that has the last term. */
   #lastTermFrom = 0
   #baseTerm = 0
   readonly #storage: Pick<JournalStorage, 'read'>
-  /** Where another term begins, ascending. */
+  /** The first entry of each term after `base`, in ascending order. */
   #terms: EntryId[] = []
-  /** The entries up to `#recentEnd`, until they are applied: no need to read them. Not those that came in blocks, or are packed. */
+  /**
+   * Cache of the unapplied entries up to index `#recentEnd`, which saves log reads. Packed entries and entries received
+   * in blocks are not cached.
+   */
   readonly #recent: Entry[] = []
   #recentEnd = 0
-  /** The entry whose read has thrown last. 0: none. Whoever deals with it sets it back. */
+  /** Index of the entry whose read last failed, or 0. `Healing` resets it when it handles the failure. */
   unreadable = 0
 
   constructor(storage: Pick<JournalStorage, 'read'>) {
@@ -34,7 +40,10 @@ export class PartitionJournal {
     return this.#base
   }
 
-  /** From now on the journal is that of this partition in the table of its node. Returns where its line begins. */
+  /**
+   * Moves this journal's data from its private table into the node's shared table. Returns the offset of the
+   * partition's line.
+   */
   moveTo(table: PartitionTable, partition: number): number {
     const { last } = this
     const offsets = this.#offsets
@@ -62,7 +71,7 @@ export class PartitionJournal {
     return this.#lastTerm
   }
 
-  /** `undefined`: there is no such entry here. */
+  /** Returns the entry at an index, or `undefined` if the journal does not have it. */
   entry(number: number): Entry | undefined {
     const recent = number - this.#recentEnd + this.#recent.length - 1
     if (recent >= 0 && number <= this.#recentEnd) return this.#recent[recent]
@@ -76,7 +85,7 @@ export class PartitionJournal {
     }
   }
 
-  /** `undefined`: not known. */
+  /** Returns the term at an index, or `undefined` if the index is before `base` or after `last`. */
   termAt(number: number): number | undefined {
     if (number < this.#base || number > this.last) return undefined
     if (number >= this.#lastTermFrom) return this.#lastTerm
@@ -87,12 +96,12 @@ export class PartitionJournal {
     return this.#baseTerm
   }
 
-  /** Where the entry is in the log. */
+  /** Returns the entry's log offset. */
   offsetOf(number: number): number {
     return this.#offsets.at(number - this.#base - 1)!
   }
 
-  /** The first place in the log that is needed to read the entries after `number`. `undefined`: there are none. */
+  /** Returns the lowest log offset of the entries after `number`, or `undefined` if there are none. */
   offsetAfter(number: number): number | undefined {
     const offsets = this.#offsets
     let first: number | undefined
@@ -101,14 +110,17 @@ export class PartitionJournal {
     return first
   }
 
-  /** The entry has been written to the log once more. */
+  /** Updates the offset of an entry that has been rewritten to the log. */
   relocate(number: number, offset: number): void {
     this.#offsets.set(number - this.#base - 1, offset)
   }
 
-  /** Entries that follow `number`, up to `end`: at least one, if there is any, and about `bytesMax`. */
+  /**
+   * Returns about `bytesMax` of the entries after `number`, up to index `end`. If `bytesMax` is positive, the first
+   * entry is included whatever its size.
+   */
   entriesAfter(number: number, bytesMax: number, end = this.last): Entry[] {
-    // An empty array would get room for 17 with its first entry.
+    // Use an array literal for a single entry, because V8 would grow an empty array to 17 slots on the first push.
     if (number + 1 === this.last && bytesMax > 0) return [this.entry(number + 1)!]
     const entries: Entry[] = []
     for (let next = number + 1, bytes = 0; next <= end && bytes < bytesMax; next++) {
@@ -126,24 +138,24 @@ export class PartitionJournal {
     this.#recentEnd = this.last
   }
 
-  /** These are the last entries, and all before them are applied. */
+  /** Caches the journal's last entries. All entries before them must have been applied. */
   cacheEntries(entries: readonly Entry[]): void {
     this.evictApplied(this.#recentEnd)
     for (const entry of entries) this.#recent.push(entry)
     this.#recentEnd = this.last
   }
 
-  /** The entries up to `number` are applied, and will hardly be needed. */
+  /** Evicts the entries up to `number` from the cache. They are applied, and will rarely be read again. */
   evictApplied(number: number): void {
     const left = Math.max(this.#recentEnd - number, 0)
     const recent = this.#recent
     const gone = recent.length - left
     for (let i = 0; gone > 0 && i < left; i++) recent[i] = recent[i + gone]!
-    // Unlike a new array, or a new length, this keeps the memory for the next entries.
+    // Popping keeps the array's capacity for the next entries, unlike a new array or assigning `length`.
     while (recent.length > left) recent.pop()
   }
 
-  /** As `append`, without keeping the entry in memory. */
+  /** Appends an entry by its term and log offset, without caching it. */
   appendOffset(term: number, offset: number): void {
     this.#table.addOffset(this.#partition, offset)
     this.#last = this.last + 1
@@ -168,12 +180,12 @@ export class PartitionJournal {
     this.#findLastTerm()
   }
 
-  /** Forgets entries whose places in the log are before `offset`. */
+  /** Trims the leading entries whose log offsets are below `offset`. */
   trimBefore(offset: number): void {
     this.trimUpTo(this.lastBefore(offset))
   }
 
-  /** The last entry that `trimBefore` would forget, or the base. */
+  /** Returns the index of the last entry that `trimBefore` would remove, or `base` if there is none. */
   lastBefore(offset: number): number {
     const offsets = this.#offsets
     let count = 0
@@ -189,7 +201,7 @@ export class PartitionJournal {
     this.#terms = this.#terms.filter((begin) => begin.number > number)
   }
 
-  /** Begins again after an entry that the store has. */
+  /** Empties the journal and restarts it after entry `base`, whose writes the store has. */
   reset(base: EntryId): void {
     this.#base = base.number
     this.#baseTerm = base.term

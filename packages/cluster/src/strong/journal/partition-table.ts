@@ -1,7 +1,10 @@
 import { EntryRing } from './entry-ring.js'
 import { OffsetList } from './offset-list.js'
 
-/** The numbers in a line of a `PartitionTable`. `Replica` and `PartitionJournal` say what they mean. */
+/**
+ * Column offsets within a partition's line of the `PartitionTable`. `Replica` and `PartitionJournal` document the
+ * columns through their accessors.
+ */
 export const column = {
   last: 0,
   commit: 1,
@@ -10,42 +13,49 @@ export const column = {
   acknowledged: 4,
   blockTerm: 5,
   readsUntilMs: 6,
-  /** See `PendingKeys`. */
+  /** Bloom filter of the keys with uncommitted writes. See `PendingKeys`. */
   keyFilter: 7,
-  /** The term in which the partition is packed: see `Replica.unpack`. 0: it is not. */
+  /** The term in which the partition is packed, or 0 if it is not packed. See `Replica.unpack`. */
   packedTerm: 8,
-  /** The serial of the last packed entry, and the bytes of all their writes. */
+  /** Ring serial of the last packed entry, and total write bytes of all packed entries. */
   packedLast: 9,
   packedBytes: 10,
-  /** Only during `ReplicaData.applyEntries`: the last of its entries that is being applied. */
+  /**
+   * Index of the partition's last entry in the store write that `ReplicaData.applyEntries` is assembling. Otherwise 0.
+   */
   applying: 11,
 } as const
 
 export const lineLength = 12
 
-/** So many places wait to be added to the lists of their partitions. */
+/** Maximum number of offsets buffered before they are added to their partitions' lists. */
 const bufferedOffsetsMax = 16_384
 
 /**
- * What each read or write needs of its partition, for all partitions of a node in one array. A node has about a thousand
- * partitions, each with some twenty objects, so few of those are in the cache of the processor. `Replica` and `PartitionJournal`
- * keep these numbers here and nowhere else. The loops over blocks use them directly.
+ * The hot-path counters of all partitions of a node, in one array with a line of columns per partition. A node has
+ * about a thousand partitions with some twenty objects each, so most of those objects are not in the CPU cache.
+ *
+ * `Replica` and `PartitionJournal` store these values only here, behind accessors. The replication fast path reads and
+ * writes them directly.
  */
 export class PartitionTable {
-  /** It is replaced when a line is added. */
+  /** The lines of all partitions. `add` may replace the array, so do not cache it across such a call. */
   numbers = new Float64Array(0)
   readonly ring: EntryRing = new EntryRing()
-  /** By partition: where its entries are in the log. */
+  /** For each partition, the log offsets of its entries. */
   readonly #offsets: OffsetList[] = []
-  /** Pairs of a partition and a place. Adding many at once misses the cache once for each partition, not for each entry. */
+  /**
+   * Buffered pairs of partition and offset. Adding them in bulk causes one cache miss per partition instead of one per
+   * entry.
+   */
   #buffer = new Float64Array(2)
   #bufferLength = 0
 
-  /** Adds an empty line, and returns where it begins. */
+  /** Adds an empty line for the partition, and returns its offset in `numbers`. */
   add(partition: number): number {
     const line = partition * lineLength
     if (line >= this.numbers.length) {
-      // No finding holds for a line that is not in use.
+      // Fill unused lines with NaN, so that every fast-path comparison fails for them.
       const larger = new Float64Array(2 * line + lineLength).fill(Number.NaN)
       larger.set(this.numbers)
       this.numbers = larger
@@ -65,14 +75,17 @@ export class PartitionTable {
     this.#buffer[this.#bufferLength++] = offset
   }
 
-  /** Each journal begins with a table of its own, which should stay small. */
+  /**
+   * Flushes the buffer and grows it in proportion to the number of partitions, because each journal starts with a
+   * private table that should stay small.
+   */
   #growBuffer(): void {
     this.#flushBuffer()
     const length = Math.min(2 * this.#buffer.length, 2 * Math.min(bufferedOffsetsMax, 64 * this.#offsets.length))
     if (length > this.#buffer.length) this.#buffer = new Float64Array(length)
   }
 
-  /** The caller may change the list. */
+  /** Returns the partition's offset list itself, which the caller may modify. */
   offsetsOf(partition: number): OffsetList {
     if (this.#bufferLength > 0) this.#flushBuffer()
     return this.#offsets[partition]!

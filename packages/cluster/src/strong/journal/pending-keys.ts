@@ -5,17 +5,20 @@ import type { PendingFinder, PendingWrite } from './pending-writes.js'
 import type { Replica } from './replica.js'
 import { WriteCursor } from './write-list.js'
 
-/** A read compares its key with so many packed writes. With more of them, `PendingWrites` is faster. */
+/** Maximum number of packed writes with which a read compares its key. Beyond that, `PendingWrites` is faster. */
 const comparedMax = 32
 
-/** One of 30 bits, chosen by the key. Most reads see from it that no pending entry has their key. */
+/** Hashes a key to one of the 30 bits of the key filter, which lets most reads rule out an uncommitted write. */
 function filterBitOf(source: Uint8Array, start: number, end: number): number {
   let sum = 0
   for (let at = start; at < end; at++) sum = (sum * 37 + source[at]!) & 0xf_ffff
   return 1 << (sum % 30)
 }
 
-/** Tells most reads at a leader that their key has no write that waits for its commit. Only the others ask `PendingWrites`. */
+/**
+ * Finds a key's uncommitted write at a leader. A per-partition Bloom filter and a short scan of the packed entries rule
+ * out most keys. Only the remaining reads unpack the partition and consult `PendingWrites`.
+ */
 export class PendingKeys implements PendingFinder {
   readonly #table: PartitionTable
   readonly #cursor = new WriteCursor()
@@ -24,7 +27,10 @@ export class PendingKeys implements PendingFinder {
     this.#table = table
   }
 
-  /** Call it before an entry is added to the journal. The table has the marks of all keys since all entries were last committed. */
+  /**
+   * Adds an entry's keys to the filter. Call it before the entry is appended. The filter is reset whenever all earlier
+   * entries are committed.
+   */
   addEntry({ partition, bytes, start, end }: SealedEntry): void {
     const { numbers } = this.#table
     const line = partition * lineLength

@@ -3,11 +3,11 @@ import type { Entry } from './entry.js'
 import type { Replica } from './replica.js'
 import { WriteCursor } from './write-list.js'
 
-/** A key that an entry has written which is not committed yet. */
+/** A key's latest write in an uncommitted entry. */
 export interface PendingWrite {
   readonly number: number
   readonly version: number
-  /** The list of writes, and where the one of this key is. */
+  /** The entry's write list, and the offset of this key's write in it. */
   readonly writes: Uint8Array
   readonly at: number
 }
@@ -25,14 +25,17 @@ const isPage = (source: Uint8Array, start: number, end: number): boolean =>
   hiddenSpaceOf(source, start, end) === hiddenSpace.page
 
 /**
- * What the entries of a leader have written that are not committed yet, by key. Most entries are committed before a
- * command reads one of their keys. So they are only added here when one may do so: see `PendingKeys`.
+ * Index of a leader's uncommitted writes by key. Most entries commit before any command reads their keys, so entries
+ * are indexed lazily, when `PendingKeys` cannot rule out a match.
  */
 export class PendingWrites {
   readonly #byKey = new Map<string, PendingWrite>()
-  /** Later entries have not been added. */
+  /** Index of the last entry whose ordinary keys have been added. */
   #added = 0
-  /** The same for pages of collections, which most commands find in their cache. */
+  /**
+   * Index of the last entry whose collection pages have been added. Pages are indexed separately, because most commands
+   * find them in the page cache.
+   */
   #addedPages = 0
 
   find({ journal, commit }: Replica, source: Uint8Array, start: number, end: number): PendingWrite | undefined {
@@ -54,7 +57,7 @@ export class PendingWrites {
     return this.#byKey.get(keyText(source, start, end))
   }
 
-  /** The entry is committed, and the store has its writes. */
+  /** Removes the writes of an entry that has been committed and applied. */
   remove(number: number, entry: Entry): void {
     if (number > this.#added && number > this.#addedPages) return
     for (cursor.beginEntry(entry); cursor.next(); ) {

@@ -2,7 +2,10 @@ import type { MemberNumber } from '../../port/identity.js'
 import type { ResumePoint } from './resume-point.js'
 import type { SnapshotSender } from './snapshot-sender.js'
 
-/** The numbers in a line of a `PeerWindow`. `blockBefore`: its `newestBlock` when the `Progress` began. */
+/**
+ * Column offsets within a partition's line of a `PeerWindow`. `blockBefore` is the window's `newestBlock` when the
+ * `Progress` was created.
+ */
 const column = {
   matchIndex: 0,
   applied: 1,
@@ -15,26 +18,29 @@ const column = {
 } as const
 const lineLength = 8
 
-/** What is under way to another node, for all partitions that this node leads. */
+/** A leader's flow control state for one peer, shared by all partitions that this node leads. */
 export class PeerWindow {
-  /** When the node last took a piece of any snapshot, or had none to take. */
+  /** When the peer last acknowledged a chunk of any snapshot, or had no chunk outstanding. */
   chunkAckedAtMs = 0
-  /** An answer of the node may take so long at present. */
+  /** Current allowance for the peer's response time: twice the last heartbeat round trip. */
   responseTimeMs = 0
-  /** When the node last answered a heartbeat. */
+  /** When the peer last acknowledged a heartbeat. */
   heartbeatAckedAtMs: number = Number.NEGATIVE_INFINITY
-  /** Of entries. */
+  /** Bytes of unacknowledged entries, across all partitions. */
   inFlightBytes = 0
-  /** The number of the last block that has got an entry, sent or not. */
+  /** Number of the last block to which an entry was added, whether or not the block has been sent. */
   newestBlock = 0
-  /** Snapshots of which a piece is under way. */
+  /** Snapshots with a chunk in flight. */
   readonly sending: Set<SnapshotSender> = new Set()
-  /** Snapshots whose next piece waits for one of those, oldest first. */
+  /** Snapshots whose next chunk is waiting for a slot in `sending`, oldest first. */
   readonly queued: Set<SnapshotSender> = new Set()
-  /** A line for each partition, for the same reason as in `PartitionTable`. `Progress` keeps its numbers here and nowhere else. */
+  /**
+   * The counters of each `Progress`, which are stored only here, with one line per partition. As in `PartitionTable`,
+   * this avoids cache misses.
+   */
   numbers: Float64Array = new Float64Array(0)
 
-  /** Returns where the empty line begins. */
+  /** Resets the partition's line, and returns its offset in `numbers`. */
   beginLine(partition: number): number {
     const line = partition * lineLength
     if (line >= this.numbers.length) {
@@ -47,7 +53,10 @@ export class PeerWindow {
     return line
   }
 
-  /** Whether the entry may go into a block: the node has the entry `termStartIndex`, and was sent all others before this one. */
+  /**
+   * Whether entry `number` may go into a block: the peer is responsive, has the entry at `termStartIndex`, and has been
+   * sent all entries before `number`.
+   */
   isCaughtUp(partition: number, number: number, termStartIndex: number): boolean {
     const { numbers } = this
     const line = partition * lineLength
@@ -62,7 +71,10 @@ export class PeerWindow {
     this.numbers[partition * lineLength + column.sentAtMs] = nowMs
   }
 
-  /** False: the block is from an earlier leadership, or from before the node began to learn again. Its answer says nothing. */
+  /**
+   * Whether the block was built after the partition's current `Progress` was created. The acknowledgement of an older
+   * block, from an earlier leadership or before the peer started over, must be ignored.
+   */
   isCurrentBlock(partition: number, block: number): boolean {
     return block > this.numbers[partition * lineLength + column.blockBefore]!
   }
@@ -88,20 +100,25 @@ export class PeerWindow {
   }
 }
 
-/** How far the leader is with another owner, or a learner. A later term has the same one only if this node has led without a pause. */
+/**
+ * The leader's view of one follower or learner in one partition, like etcd's `Progress`. It carries over into the next
+ * term only if this node leads without interruption.
+ */
 export class Progress {
   readonly member: MemberNumber
   readonly partition: number
   readonly window: PeerWindow
-  /** The commit number that was sent last. */
+  /** The commit index last sent to the follower. */
   commit = 0
-  /** The boot of the owner that was named last. */
+  /** The follower's boot number in the last append. */
   boot = 0
-  /** What it has of an earlier snapshot, for the next one. */
+  /** The follower's resume point from an unfinished snapshot, to be used by the next snapshot. */
   resume: ResumePoint | undefined
-  /** The entry that it has last reported as missing. */
+  /** The `prevIndex` of the follower's last `AppendReject`. */
   rejectedIndex = 0
-  /** It can only catch up by a snapshot, which the leader cannot send before its own repair. */
+  /**
+   * Whether the follower can catch up only by a snapshot, which the leader cannot send until its own repair is done.
+   */
   needsSnapshot = false
   #snapshot: SnapshotSender | undefined
   readonly #line: number
@@ -116,7 +133,7 @@ export class Progress {
     this.sentAtMs = Number.NEGATIVE_INFINITY
   }
 
-  /** The owner has the leader's entries up to this one. -1: not known. */
+  /** Last entry known to be in the follower's log, or -1 if unknown. */
   get matchIndex(): number {
     return Math.trunc(this.window.numbers[this.#line + column.matchIndex]!)
   }
@@ -125,7 +142,7 @@ export class Progress {
     this.window.numbers[this.#line + column.matchIndex] = value
   }
 
-  /** The owner has applied the entries up to this one. */
+  /** Last entry that the follower is known to have applied. */
   get applied(): number {
     return Math.trunc(this.window.numbers[this.#line + column.applied]!)
   }
@@ -134,7 +151,7 @@ export class Progress {
     this.window.numbers[this.#line + column.applied] = value
   }
 
-  /** The next entry to send. */
+  /** Index of the next entry to send. */
   get nextIndex(): number {
     return Math.trunc(this.window.numbers[this.#line + column.nextIndex]!)
   }
@@ -143,7 +160,7 @@ export class Progress {
     this.window.numbers[this.#line + column.nextIndex] = value
   }
 
-  /** How often in succession no answer came. */
+  /** Number of consecutive timeouts without a response. */
   get timeouts(): number {
     return Math.trunc(this.window.numbers[this.#line + column.timeouts]!)
   }
@@ -160,7 +177,10 @@ export class Progress {
     this.window.numbers[this.#line + column.sentAtMs] = value
   }
 
-  /** Bytes of entries that were sent since the owner had all before. They count in `PeerWindow.inFlightBytes`. */
+  /**
+   * Bytes of entries sent since the follower last acknowledged everything. They are included in
+   * `PeerWindow.inFlightBytes`.
+   */
   get inFlightBytes(): number {
     return Math.trunc(this.window.numbers[this.#line + column.inFlightBytes]!)
   }
@@ -170,7 +190,7 @@ export class Progress {
     this.window.numbers[this.#line + column.inFlightBytes] = value
   }
 
-  /** The owner gets all records, because it lacks entries that the journal no longer has. */
+  /** The snapshot being sent, if the follower cannot catch up from the journal. */
   get snapshot(): SnapshotSender | undefined {
     return this.#snapshot
   }

@@ -7,9 +7,15 @@ import type { StrongDeps } from './strong-deps.js'
 import type { RangeCopy, RangeRequest, RangeResponse } from './strong-message.js'
 import { noWrites, WriteCursor, WriteListBuilder } from './write-list.js'
 
-/* One bounded step of a repair (rules 40 and 41): reading a range of keys at the source, and storing it at the receiver. */
+/*
+ * One bounded step of a range repair (rules 40 and 41): reading a key range at the source, and storing it at the
+ * receiver.
+ */
 
-/** Visits the first records of the range, with `share` of the work that a turn may do. Returns how far it has come. */
+/**
+ * Visits the first records of the range, using the fraction `share` of a turn's scan budget. Returns the exclusive end
+ * of the scanned part, and the bytes read.
+ */
 function scanRange(
   { store, config }: StrongDeps,
   { gte, lt }: KeyRange,
@@ -35,7 +41,7 @@ function scanRange(
   return { lt, bytes }
 }
 
-/** The copy of a node that has nothing of the partition. */
+/** The range copy of a node that has no data of the partition. */
 export const emptyCopy = (partition: number): RangeCopy => ({
   partition,
   promisedTerm: 0,
@@ -45,7 +51,10 @@ export const emptyCopy = (partition: number): RangeCopy => ({
   writes: noWrites,
 })
 
-/** The answer ends where a damaged range of this node begins or ends, so that each copy is intact or not as a whole. */
+/**
+ * Reads the first part of a requested range. The response ends wherever one of this node's damaged ranges begins or
+ * ends, so that each copy is either entirely intact or not.
+ */
 export function respondToRangeRequest(
   deps: StrongDeps,
   replicas: readonly (Replica | undefined)[],
@@ -64,7 +73,8 @@ export function respondToRangeRequest(
   })
   const requested = new Set(partitions)
   const lists = new Map<number, WriteListBuilder>()
-  // Half a turn, so that the receiver can compare the answer in one turn even if its store has more keys.
+  // Use half a turn's budget, so that the receiver can compare the response in one turn even if its store has more
+  // keys.
   const read = scanRange(deps, { gte, lt }, 0.5, (partition, record) => {
     if (!requested.has(partition)) return
     if (!lists.has(partition)) lists.set(partition, new WriteListBuilder())
@@ -80,14 +90,16 @@ export function respondToRangeRequest(
   }
 }
 
-/** Whether the journal has the newest entry that the copy may include, and all entries that the copy lacks. */
+/**
+ * Whether the local journal has the newest entry that the copy may reflect, and all entries that the copy is missing.
+ */
 export const canRollForward = ({ journal }: Replica, { applied, newest }: RangeCopy): boolean =>
   applied >= journal.base && journal.termAt(newest.number) === newest.term
 
 export interface RangePatch {
   readonly replica: Replica
   readonly copy: RangeCopy
-  /** True: the copy replaces the range. False: it only adds keys and newer versions. */
+  /** Whether the copy replaces the range. Otherwise it is merged, which only adds keys and newer versions. */
   readonly replaces: boolean
 }
 
@@ -98,13 +110,16 @@ interface CopiedRecord {
   readonly stamp: number
 }
 
-/** Writes what differs, in one atomic write. Returns the key up to which the range is done, and the bytes that were read. */
+/**
+ * Rolls the fetched copies forward and writes their differences from the local store in one atomic write. Returns the
+ * exclusive end of the patched range, and the bytes read.
+ */
 export function patchRange(
   deps: StrongDeps,
   range: KeyRange,
   patches: readonly RangePatch[],
 ): ReturnType<typeof scanRange> {
-  /** `undefined`: the key is deleted. */
+  /** The new record for each key, or `undefined` to delete the key. */
   const changes = new Map<string, CopiedRecord | undefined>()
   const cursor = new WriteCursor()
   const collect = (time: number): void => {
@@ -125,7 +140,7 @@ export function patchRange(
       cursor.beginEntry(entry)
       collect(entry.time)
     }
-    // The range may be ahead of the other keys until this node has applied that entry too.
+    // The range may be ahead of the other keys until this node has also applied the copy's newest entry.
     replica.maybeAppliedIndex = Math.max(replica.maybeAppliedIndex, copy.newest.number)
   }
   const replaced = new Map(patches.map(({ replica, replaces }) => [replica.partition, replaces]))
@@ -147,7 +162,7 @@ export function patchRange(
       list.put(bytesOf(key), 0, key.length, value, 0, value.length, expiresAt, tag, stamp)
     }
   }
-  // If the process ends now, the store must have nothing of an entry that the journal lacks.
+  // Write out the journal first, so that a crash cannot leave the store ahead of it.
   deps.storage.commit()
   deps.store.restore(list.take())
   return read

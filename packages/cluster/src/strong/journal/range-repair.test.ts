@@ -4,7 +4,7 @@ import { healedKeys } from '../../testing/healing-bugs.js'
 import { RepairHistory } from '../../testing/repair-bugs.js'
 import { coarsened, unionOf } from './key-ranges.js'
 
-/** Milliseconds until a write is acknowledged. */
+/** Returns the milliseconds until a write is acknowledged. */
 function msUntilWritable(history: RepairHistory, msMax = 2000) {
   const { answered } = history
   for (let ms = 0; ms < msMax; ms += 5) {

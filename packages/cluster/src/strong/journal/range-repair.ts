@@ -9,34 +9,46 @@ import type { ReplicaData } from './replica-data.js'
 import type { StrongDeps } from './strong-deps.js'
 import type { RangeCopy, RangeRequest, RangeResponse, RepairNotice } from './strong-message.js'
 
-/** Maximum number of entries by which the copies of one answer are rolled forward, if their node can catch up instead. */
+/**
+ * Maximum number of entries replayed to roll the copies of one response forward. Applies only if the source can catch
+ * up instead.
+ */
 const replayedEntriesMax = 16_384
 /** Interval at which the progress of a long repair is saved. */
 const saveEveryMs = 5000
 
 /** The repair of one partition. */
 interface PartitionRepair {
-  /** Selects the source. It advances when a source cannot help. */
+  /** Index into the candidate sources. It advances when a source cannot help. */
   sourceIndex: number
-  /** Number of answers and timeouts since the last progress. */
+  /** Number of useless responses and timeouts since the last progress. */
   failures: number
   retriesAtMs: number
-  /** At a leader, by source: the key up to which it has no intact copy, and its readable records are merged. */
+  /**
+   * Used by a leader. For each source without an intact copy, the key up to which its readable records have been
+   * merged.
+   */
   readonly merged: Map<MemberNumber, string>
 }
 
-/** A node that is asked for records. One request at a time is under way to it, for many partitions. */
+/** A node from which records are fetched. It has at most one request in flight, which covers many partitions. */
 interface RepairSource {
   request: RangeRequest | undefined
   timesOutAtMs: number
   timeouts: number
-  /** Keeps repairs for which no client waits within `passBytesPerSecond`. */
+  /**
+   * Earliest time for the next request. Limits follower repairs, for which no client waits, to `passBytesPerSecond`.
+   */
   pausesUntilMs: number
 }
 
 /**
- * Repairs damaged ranges of keys in place, from any owner whose copy of them is intact (rules 39 to 41). The node keeps
- * its journal and goes on acknowledging entries, so no quorum waits for a follower's repair.
+ * Repairs damaged key ranges in place, from any replica whose copy of them is intact (rules 39 to 41). It also serves
+ * the range requests of other nodes. `Healing` starts repairs, and `StrongNode` calls `work` for one bounded step per
+ * turn.
+ *
+ * The node keeps its journal and continues to acknowledge entries, so no quorum waits for a follower's repair. A range
+ * stays marked as damaged in the journal until the store has fsynced its repair.
  */
 export class RangeRepair {
   /** Why a partition that this node leads cannot be repaired now. */
@@ -48,14 +60,14 @@ export class RangeRepair {
   readonly #markDirty: (replica: Replica) => void
   readonly #repairs = new Map<Replica, PartitionRepair>()
   readonly #sources = new Map<MemberNumber, RepairSource>()
-  /** Messages that need a scan of the store, by kind and sender. A turn handles one. */
+  /** Messages that need a store scan, keyed by kind and sender. One is handled per turn. */
   readonly #inbox = new Map<string, { from: MemberNumber; message: RangeRequest | RangeResponse }>()
   /** The partitions that other nodes are repairing. */
   readonly #peerRepairs = new Map<
     MemberNumber,
     { readonly partitions: ReadonlySet<number>; readonly untilMs: number }
   >()
-  /** What is left to repair once the store has synced up to the ticket. */
+  /** The progress to save once the store is fsynced up to `lsn`: the ranges that each replica has left to repair. */
   #saving: { readonly lsn: number; readonly left: ReadonlyMap<Replica, KeyRanges> } | undefined
   #savedAtMs = 0
   #nextCheckAtMs = 0
@@ -76,7 +88,9 @@ export class RangeRepair {
     this.#requests = deps.boot * 2 ** 30
   }
 
-  /** Call it whenever the damaged ranges of a partition have grown, or this node begins to lead it. */
+  /**
+   * Starts or restarts a partition's repair. Call it whenever its damaged ranges grow, or this node starts leading it.
+   */
   begin(replica: Replica): void {
     this.#repairs.set(replica, { sourceIndex: 0, failures: 0, retriesAtMs: 0, merged: new Map() })
     this.#saving = undefined
@@ -90,7 +104,10 @@ export class RangeRepair {
     return known !== undefined && this.#deps.now.monotonicMs < known.untilMs && known.partitions.has(partition)
   }
 
-  /** Call it with each heartbeat. It tells the other owners which partitions this node should not lead. */
+  /**
+   * Tells the other replicas which partitions this node is repairing, and so should not lead. Call it with each
+   * heartbeat.
+   */
   announce(): void {
     if (this.#repairs.size === 0) return
     const replicas = [...this.#repairs.keys()]
@@ -114,7 +131,10 @@ export class RangeRepair {
     return this.#inbox.size > 0 ? 0 : this.#repairs.size > 0 ? this.#nextCheckAtMs : Number.POSITIVE_INFINITY
   }
 
-  /** Call it from `wakeAtMs` on, unless the store is removing damage. Returns whether it has used the turn's scan. */
+  /**
+   * Handles one queued message, sends requests and saves progress. Call it once `wakeAtMs` is reached, unless the store
+   * is removing corruption. Returns whether it has used the turn's scan budget.
+   */
   work(): boolean {
     const { now, config, store } = this.#deps
     const [next] = this.#inbox
@@ -132,9 +152,12 @@ export class RangeRepair {
     return next !== undefined
   }
 
-  // Asking
+  // Requests
 
-  /** The other owners and learners that may still answer. The leader comes first, because its copy needs no replay. */
+  /**
+   * Returns the other replicas and learners that may still respond. The leader comes first, because its copy needs no
+   * replay.
+   */
   #othersOf({ partitionConfigs, partitionConfig, learners }: Replica): MemberNumber[] {
     const { self, isGone, membership } = this.#deps
     const members = new Set(
@@ -145,7 +168,10 @@ export class RangeRepair {
     return [...members].filter((member) => member !== self && !isGone(member) && !membership.isGivenUp(member))
   }
 
-  /** This node is its own source if its journal still has all entries, and they are none or no other copy is intact. */
+  /**
+   * Chooses the node to fetch from. This node is its own source if its journal is empty, or if it leads, has an
+   * untrimmed journal, and no live replica has an intact copy.
+   */
   #sourceOf(replica: Replica, { sourceIndex, merged }: PartitionRepair): MemberNumber | undefined {
     const { self, membership } = this.#deps
     const { journal, unrepaired } = replica
@@ -179,7 +205,10 @@ export class RangeRepair {
     for (const [member, replicas] of bySource) this.#requestFrom(member, replicas)
   }
 
-  /** Asks for the lowest keys first, and only up to where other partitions go on: from there they share the scans. */
+  /**
+   * Requests the lowest damaged keys first. The request ends where another partition's next range starts, so that the
+   * partitions share scans from there on.
+   */
   #requestFrom(member: MemberNumber, waiting: readonly Replica[]): void {
     const { now, config, self } = this.#deps
     const source = this.#sources.get(member) ?? { request: undefined, timesOutAtMs: 0, timeouts: 0, pausesUntilMs: 0 }
@@ -203,7 +232,7 @@ export class RangeRepair {
     else this.receive(self, { kind: 'rangeResponse', id, range, readBytes: 0, copies: partitions.map(emptyCopy) })
   }
 
-  /** Pauses when all sources have been tried in vain. */
+  /** Moves on to the next source, and backs off once all sources have been tried without success. */
   #tryNextSource(replica: Replica): void {
     const { now, config } = this.#deps
     const repair = this.#repairs.get(replica)
@@ -213,7 +242,7 @@ export class RangeRepair {
     repair.retriesAtMs = now.monotonicMs + Math.min(repeats * config.retryMs, config.chunkRetryMs)
   }
 
-  // Answers
+  // Responses
 
   #onResponse(from: MemberNumber, { id, range, copies, readBytes }: RangeResponse): void {
     const source = this.#sources.get(from)!
@@ -248,7 +277,10 @@ export class RangeRepair {
     Object.assign(this.#repairs.get(replica)!, { failures: 0, retriesAtMs: 0 })
   }
 
-  /** Clients do not wait for a long repair of the leader if the source can serve them. */
+  /**
+   * Proposes the source as leader if this leader's repair outlasts a lease and the source can serve, so that clients
+   * need not wait.
+   */
   #maybeTransferLeadership({ leaderState, partition, unrepaired }: Replica, source: MemberNumber): void {
     const { now, config, sink } = this.#deps
     if (
@@ -263,7 +295,10 @@ export class RangeRepair {
     if (canLead && !this.isRepairing(partition, source)) sink.unfit(partition, leaderState.term, source)
   }
 
-  /** Rule 41: where no owner has an intact copy, the merged records count, and the leader reports a possible loss. */
+  /**
+   * Accepts the merged records where no replica has an intact copy, and reports a possible loss (rule 41). All other
+   * replicas must have responded first.
+   */
   #acceptLoss(replica: Replica, leaderState: LeaderState, { merged }: PartitionRepair): void {
     const { sink, membership } = this.#deps
     const { gte, lt } = replica.unrepaired[0]!
@@ -284,7 +319,9 @@ export class RangeRepair {
 
   // Saving
 
-  /** A range stays damaged in the journal until the store has synced its repair. */
+  /**
+   * Saves the repair progress. A range stays marked as damaged in the journal until the store has fsynced its repair.
+   */
   #save(): void {
     const { store, now } = this.#deps
     if (this.#saving === undefined) {
@@ -307,11 +344,14 @@ export class RangeRepair {
   }
 }
 
-/** An owner that gets a snapshot repairs its ranges afterwards. */
+/** Whether the replica has ranges to repair now. A replica that is receiving a snapshot repairs them afterwards. */
 const isRepairable = ({ unrepaired, partial, damaged }: Replica): boolean =>
   unrepaired.length > 0 && !partial && !damaged
 
-/** What an owner may do with the copy of a source. Only a leader merges, and only copies that will not get better. */
+/**
+ * Decides whether a source's copy replaces the range, is merged into it, or is ignored. Only a leader merges, and only
+ * if retrying cannot produce a better copy.
+ */
 function decideCopyUse(
   replica: Replica,
   source: MemberNumber,

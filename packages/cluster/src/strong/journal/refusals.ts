@@ -3,19 +3,23 @@ import { storeErrorCode } from '../../store/store-error.js'
 import { type Healing, isHealing } from './healing.js'
 import type { StrongDeps } from './strong-deps.js'
 
-/** For so long after a refusal, a disk is taken for full. */
+/** How long a disk counts as full after it has refused a write. */
 const refusalMs = 5000
 
-/** Which nodes take no writes now, and what follows when the disk of this one refuses. */
+/**
+ * Tracks which nodes cannot accept writes, so that they are not chosen as leaders, and handles this node's storage
+ * errors. `StrongNode` runs its storage operations through `attempt` or `onError`. A failed write briefly pauses
+ * retryable work, and corruption is left to `Healing`.
+ */
 export class Refusals {
-  /** The process is about to end, so this node should not lead. */
+  /** Whether the process is shutting down, so that this node should not lead. */
   isStopping = false
-  /** Passes over the store pause until then, because one has met damage that stays. */
+  /** Time until which store passes are paused, after a read hit corruption that will not be repaired. */
   passesResumeAtMs = 0
   readonly #deps: StrongDeps
   readonly #healing: Healing
   #isFull = false
-  /** When the disk of this node, or that of a follower, has refused a write, as far as is known. */
+  /** When the disk of this node or of a follower was last known to refuse a write. */
   readonly #refusedAtMs = new Map<MemberNumber, number>()
 
   constructor(deps: StrongDeps, healing: Healing) {
@@ -23,20 +27,25 @@ export class Refusals {
     this.#healing = healing
   }
 
-  /** Whether the disk of the member refuses writes or is damaged, or it is about to stop, as far as this node knows. */
+  /**
+   * Whether the member's disk refuses writes or is corrupt, or the member is shutting down, as far as this node knows.
+   */
   refuses(member: MemberNumber): boolean {
     if (member === this.#deps.self && (this.isStopping || isHealing(this.#deps.store) || this.#isFull)) return true
     if (this.#refusedAtMs.size === 0) return false
     return this.#deps.now.monotonicMs - (this.#refusedAtMs.get(member) ?? Number.NEGATIVE_INFINITY) < refusalMs
   }
 
-  /** What a follower says of itself. */
+  /** Records the status that a follower has reported in a heartbeat acknowledgement. */
   setRefuses(member: MemberNumber, refuses: boolean): void {
     if (refuses) this.#refusedAtMs.set(member, this.#deps.now.monotonicMs)
     else this.#refusedAtMs.delete(member)
   }
 
-  /** Values are refused before they are in a journal: one that no store can take would hold up the deletions behind it. */
+  /**
+   * Returns the error for new values if the disk is nearly full. Values must be rejected before they enter a journal,
+   * because an entry that fits in no store would block the deletions behind it.
+   */
   fullError(): Error | undefined {
     const error = this.#deps.store.fullError()
     if (error !== undefined && !this.#isFull) this.#deps.sink.storageFailed(error)
@@ -44,14 +53,20 @@ export class Refusals {
     return error
   }
 
-  /** A write that the disk refuses costs much more than one that works. So after a refusal, work that is repeated anyway pauses. */
+  /**
+   * Whether work that will be retried anyway should pause, because the disk has just refused a write. A refused write
+   * is much more expensive than a successful one.
+   */
   get isPausing(): boolean {
     if (this.#refusedAtMs.size === 0) return false
     const { self, now, config } = this.#deps
     return now.monotonicMs - (this.#refusedAtMs.get(self) ?? Number.NEGATIVE_INFINITY) < config.retryMs
   }
 
-  /** What the storage refuses has changed nothing. Returns whether it has worked. */
+  /**
+   * Runs `action`, handles any storage error, and returns whether the action succeeded. A write that the storage
+   * refused has changed nothing.
+   */
   attempt(action: () => void): boolean {
     try {
       action()
@@ -68,7 +83,7 @@ export class Refusals {
       return
     const { self, now, sink, store, config } = this.#deps
     if (storeErrorCode(error) === 'CASKADE_CORRUPTION' && store.damage !== undefined) {
-      // A sole owner keeps its damage. Its disk still takes writes.
+      // A sole replica leaves its corruption in place. Its disk still accepts writes, so only pause the passes.
       this.passesResumeAtMs = now.monotonicMs + config.chunkRetryMs
       return
     }

@@ -27,22 +27,35 @@ type SavedFields = Pick<
   | 'damagedRanges'
 >
 
-/** Changes what an owner keeps: promises, journals and records. */
+/**
+ * Performs the changes to the durable state of all replicas on this node: promises, journal entries, and applying
+ * entries to the store. It also takes checkpoints and trims the shared log. Both roles, leader recovery and repair call
+ * it. Only `BlockReceiver` logs and applies entries without it.
+ *
+ * The journal is written out before the store changes, so a crash never leaves the store ahead of the journal. Applied
+ * entries are never truncated, and the log is trimmed only after the store has fsynced the trimmed entries.
+ */
 export class ReplicaData {
   readonly #deps: StrongDeps
   readonly #replicas: readonly (Replica | undefined)[]
-  /** Applied entries that will be noted as `lastSynced` once the store has them on disk. */
+  /** The checkpoint in progress: the applied entries that become `lastSynced` once the store is fsynced up to `lsn`. */
   #saving: { readonly lsn: number; readonly applied: Map<Replica, EntryId> } | undefined
-  /** Once this is synced, the log before the newest mark may be given back. */
+  /**
+   * LSN of the last checkpoint's state records. The log may be trimmed once they are fsynced. 0 if no checkpoint is
+   * waiting.
+   */
   #savedLsn = 0
   readonly #backlog: Backlog
-  /** The log before this place is given back when the backlog has what replicas need of it. */
+  /** Offset to trim the log to, once the backlog has copied the entries that other replicas need. */
   #trimOffset: number | undefined
-  /** See `dropLog`. It begins when nothing is being saved. */
+  /** Whether `dropLog` was called. The drop starts when no checkpoint is in progress. */
   #isDropDue = false
   #isDropping = false
   readonly #times: ReservedTimes
-  /** Places in the log, and how much was written before them: the newest that is old enough, and later ones. */
+  /**
+   * The log offset and total bytes written at each checkpoint, starting with the newest checkpoint that is old enough
+   * to trim to.
+   */
   #checkpointMarks: { readonly offset: number; readonly written: number }[]
 
   constructor(deps: StrongDeps, replicas: readonly (Replica | undefined)[], backlog: Backlog) {
@@ -54,7 +67,9 @@ export class ReplicaData {
     this.#checkpointMarks = [{ offset: lsn, written }]
   }
 
-  /** Notes the owner's state on disk, with these changes. If the storage throws, nothing has changed. */
+  /**
+   * Logs the replica's state with `changes`, then applies them in memory. If the storage throws, nothing has changed.
+   */
   save(replica: Replica, changes: Partial<SavedFields> = {}, last = replica.journal.last): void {
     const {
       promisedTerm = replica.promisedTerm,
@@ -87,22 +102,27 @@ export class ReplicaData {
 
   // Promises
 
+  /**
+   * Promises to reject terms below `term`. Messages about the partition are held back until the promise is fsynced
+   * (rule 3).
+   */
   promise(replica: Replica, term: number, leader: MemberNumber): void {
     if (term <= replica.promisedTerm) return
     const { leases, storage, self, now } = this.#deps
-    // The leader before may have judged by its clock what has expired. After a start, only the rows tell that it was here.
+    // The promised time must cover the clock by which the previous leader expired records. After a restart, only the
+    // configurations show whether that leader was this node.
     const wasLeader = replica.partitionConfigs.some(
       (partitionConfig) => partitionConfig.term === replica.promisedTerm && partitionConfig.leader === self,
     )
     const expiryTime = wasLeader
       ? hybridTimeOf(advanceExpiryClock(this.#deps, now.wallMs))
       : leases.expiryTimeUnderLease(replica, now.monotonicMs)
-    // Readers of the history may have been told that the noted time is closed.
+    // Include the time floor, because change stream readers may have been told that it is closed.
     const time = Math.max(replica.time, expiryTime, hybridTimeOf(storage.timeFloorMs))
     this.save(replica, { promisedTerm: term, time })
     replica.leader = leader
     replica.acknowledged = 0
-    // If it was asked for a later term, it grants no leases for this one: `Leases.stop`.
+    // If a later term has been requested, keep granting no leases for this term (see `Leases.stop`).
     if (replica.requestedTerm <= term) replica.lastLease = undefined
     replica.promiseLsn = storage.lsn
     leases.bumpVersion()
@@ -115,7 +135,10 @@ export class ReplicaData {
 
   // The journal
 
-  /** Adds the entries after `prevIndex` that are not here yet, and cuts the journal where one of another term is. */
+  /**
+   * Appends those entries after `prevIndex` that the journal does not have yet, truncating it at the first entry with a
+   * conflicting term.
+   */
   appendEntries(replica: Replica, prevIndex: number, entries: readonly Entry[]): void {
     const { journal } = replica
     let number = prevIndex
@@ -142,7 +165,10 @@ export class ReplicaData {
     replica.termLsn = isNewTerm ? storage.lsn : Math.max(replica.termLsn, reservedLsn)
   }
 
-  /** The same in a packed partition, for an entry whose time is reserved. The sink gets the answer. Returns its serial. */
+  /**
+   * Appends an entry to a packed partition, and returns its ring serial. The entry's time must already be reserved. The
+   * sink gets the answer for `id` later.
+   */
   appendPacked(entry: SealedEntry, id: number, deadlineMs: number): number {
     const { storage, table } = this.#deps
     const { numbers, ring } = table
@@ -158,32 +184,38 @@ export class ReplicaData {
     return serial
   }
 
-  /** Returns what must be synced before an entry with this time counts. */
+  /** Reserves `time`, and returns the LSN that must be fsynced before an entry with that time counts, or 0. */
   reserveTime(time: number): number {
     return this.#times.reserve(time)
   }
 
-  /** Call it now and then, so that entries need not wait until their times are reserved. */
+  /** Extends the time reservation. Call it periodically, so that entries need not wait for a reservation. */
   reserveTimes(): void {
     this.#times.reserve(hybridTimeOf(this.#deps.now.wallMs))
   }
 
-  /** Later promises and entries of this node have at least this time. Returns what must be synced before that is told. */
+  /**
+   * Logs a time floor: later promises and entries of this node have at least this time. Returns the LSN that must be
+   * fsynced before the floor is acknowledged.
+   */
   saveTimeFloor(timeMs: number): number {
     const { storage, config } = this.#deps
-    // After a power cut the reservation stands for it.
+    // Reserve the time too: if a power loss drops the floor record, the reservation takes its place.
     const reservedLsn = this.#times.reserve(hybridTimeOf(timeMs))
     if (timeMs > storage.timeFloorMs) storage.saveTimeFloor(timeMs)
     advanceExpiryClock(this.#deps, timeMs)
     return config.durability === 'machine' ? storage.lsn : reservedLsn
   }
 
-  /** Times were reserved, and this must be synced. */
+  /** Whether a time reservation is waiting for an fsync. */
   get isReserving(): boolean {
     return this.#times.isWaiting
   }
 
-  /** Whether the journal or a record shows that an earlier process has applied this entry, which is after `commit`. */
+  /**
+   * Whether an earlier process applied entry `number`, which is beyond the commit index. The evidence is the logged
+   * commit index or a record's version.
+   */
   wasApplied({ journal, recoveredCommit, maybeAppliedIndex }: Replica, number: number): boolean {
     if (number <= recoveredCommit) return true
     const cursor = new WriteCursor()
@@ -197,7 +229,10 @@ export class ReplicaData {
     return false
   }
 
-  /** Who waits for an entry after `number` goes on waiting: another owner may still have it, and lead next. */
+  /**
+   * Removes the entries after `number`. Their commands keep waiting, because another replica may still have the entries
+   * and become leader.
+   */
   truncateAfter(replica: Replica, number: number): void {
     const { partition, commit, journal } = replica
     if (number < commit) throw new Error(`partition ${partition}: entry ${commit} was applied and cannot be cut`)
@@ -206,13 +241,13 @@ export class ReplicaData {
     journal.truncateAfter(number)
   }
 
-  /** The entries up to `end` are committed. */
+  /** Advances the commit index to `end`, applies the newly committed entries, and answers their commands. */
   apply(replica: Replica, end: number): void {
     if (end <= replica.commit) return
     replica.unpack()
     const { partition, journal } = replica
     const { store, storage } = this.#deps
-    // The store keeps at once what is applied. The journal must not lack it if the process ends now.
+    // Store writes survive a crash immediately, so write out the journal first: the store must never be ahead of it.
     if (journal.offsetOf(end) >= storage.committedLsn) storage.commit()
     while (replica.commit < end) {
       const number = replica.commit + 1
@@ -224,8 +259,8 @@ export class ReplicaData {
   }
 
   /**
-   * These entries of the ring are committed. Those that are next in their partitions, and follow each other in memory, are one
-   * write of the store.
+   * Applies committed entries from the `EntryRing`. Entries that are each next in their partition and adjacent in
+   * memory go to the store as one write.
    */
   applyEntries(serials: readonly number[]): void {
     const { numbers, ring } = this.#deps.table
@@ -287,7 +322,7 @@ export class ReplicaData {
       replica.locks?.trackEntry(entry, number, number, this.#deps.now.monotonicMs)
     if (leaderState === undefined) return
     leaderState.pending.remove(number, entry)
-    // Entries of earlier leaders were not counted.
+    // Clamp at 0, because the entries of earlier leaders were never counted.
     leaderState.pendingBytes = Math.max(leaderState.pendingBytes - writesLength(entry), 0)
   }
 
@@ -297,8 +332,9 @@ export class ReplicaData {
   }
 
   /**
-   * The entries up to `end` are committed. No entry of an earlier term can be committed after them. So who waits for one
-   * gets an answer now: the next entry may only come after this answer.
+   * Answers the commands whose outcome is decided by commit index `end`. That includes commands waiting for a later
+   * entry of an older term, which can never commit. They cannot wait for their index to be filled, because the next
+   * write may come only after their replies.
    */
   #resolveWaiters(replica: Replica, end: number): void {
     const { waiters, journal } = replica
@@ -316,35 +352,42 @@ export class ReplicaData {
   // The records
 
   /**
-   * Gives up journal and records. Until the records have been removed, and those of a snapshot are complete, the owner
-   * answers as if its journal were empty. Its promise stays.
+   * Discards the journal and marks the records as partial. Until the records are deleted and any snapshot is complete,
+   * the replica responds as if its journal were empty. The promised term is kept.
    */
   discardState(replica: Replica): void {
-    // Rule 31.
+    // A damaged replica that discards its state no longer has an intact log (rule 31).
     if (replica.damaged) this.setLogIntact(replica, false)
     this.#resetTo(replica, noEntry, true)
   }
 
-  /** Call it before the records change. If the process ends then, the next one finds this point. */
+  /**
+   * Logs the resume point of a snapshot. Call it before the records change, so that the next process finds the point
+   * after a crash.
+   */
   setResume(replica: Replica, resume: ResumePoint | undefined): void {
     if (resume === replica.resume) return
     this.save(replica, { resume })
     this.#deps.storage.commit()
   }
 
-  /** The store has all records after the entry `end` on disk. It may also have something of the next `entries`. */
+  /**
+   * Restarts the journal from a snapshot that is durable in the store. The records are as of entry `end`, but may also
+   * reflect the following `entries`.
+   */
   installSnapshot(replica: Replica, end: EntryId, entries: readonly Entry[] = []): void {
     this.#resetTo(replica, end, entries.length > 0)
     for (const entry of entries) this.append(replica, entry)
-    // The records are of no use before the log has all these entries.
+    // Clear `partial` only now, because the records are unusable until the log has all these entries.
     if (replica.partial) this.save(replica, { partial: false })
     replica.maybeAppliedIndex = replica.journal.last
     replica.termLsn = this.#deps.storage.lsn
   }
 
   /**
-   * Nobody has better records than these damaged ones. From now on they are those after a new entry, which only a snapshot
-   * brings to the others. Returns false until the store has them on disk: call it again later.
+   * Adopts this replica's damaged records, because no replica has better ones. They become the state as of a new entry,
+   * which the other replicas can get only by a snapshot. Returns false until the store has fsynced them, in which case
+   * the caller must retry.
    */
   adoptDamagedRecords(replica: Replica, term: number): boolean {
     const { store } = this.#deps
@@ -357,7 +400,8 @@ export class ReplicaData {
       store.sync()
     }
     if (store.durableTicket < replica.storeLsn) return false
-    // Its snapshots will replace the records of the others, so it first takes what they can read (rule 41).
+    // This node's snapshots will replace the other replicas' records, so first merge whatever those replicas can read
+    // (rule 41).
     if (repairsInPlace(this.#deps.storage)) {
       this.save(replica, { damagedRanges: allKeys })
       replica.unrepaired = allKeys
@@ -366,21 +410,24 @@ export class ReplicaData {
     return true
   }
 
-  /** Writes the entries after `commit`, up to `end`, to the store. They do not count as applied. */
+  /** Writes the entries after the commit index, up to `end`, to the store without counting them as applied. */
   restoreEntries({ commit, journal }: Replica, end: number): void {
-    // If the process ends now, the store must have nothing of an entry that the journal lacks.
+    // Write out the journal first, so that a crash cannot leave the store ahead of it.
     this.#deps.storage.commit()
     for (let number = commit + 1; number <= Math.min(end, journal.last); number++) this.#restore(journal.entry(number)!)
   }
 
-  /** Applies an entry, unless the records are newer: they may come from later entries, which the journal has lost. */
+  /**
+   * Writes an entry to the store, skipping keys with newer records. Those may come from later entries that the journal
+   * has lost.
+   */
   #restore({ writes, time }: Entry): void {
     const list = new WriteListBuilder()
     list.addEntry(writes, time, ({ bytes, keyStart, keyEnd }) => this.#readableVersion(bytes, keyStart, keyEnd) < time)
     if (list.count > 0) this.#deps.store.restore(list.take())
   }
 
-  /** 0: there is no record, or it is damaged and no repair will follow. */
+  /** Returns the record's version, or 0 if the record is missing, or is corrupt and will not be repaired. */
   #readableVersion(key: Uint8Array, start: number, end: number): number {
     const { store } = this.#deps
     try {
@@ -393,7 +440,7 @@ export class ReplicaData {
 
   #resetTo(replica: Replica, end: EntryId, partial: boolean): void {
     this.save(replica, { partial, resume: undefined, damaged: false, commit: end.number, lastSynced: end }, end.number)
-    // Before the records change.
+    // Write out the new state before the records change.
     this.#deps.storage.commit()
     replica.journal.reset(end)
     replica.locks = undefined
@@ -403,18 +450,18 @@ export class ReplicaData {
     replica.maybeAppliedIndex = 0
     replica.recoveredCommit = 0
     replica.appliedTime = 0
-    // It is not known what the records contain of them.
+    // Fail the waiting commands, because it is unknown whether the new records include their writes.
     for (const { id, wrote } of replica.waiters.splice(0)) this.#deps.sink.answer(id, wrote ? 'uncertain' : 'elsewhere')
   }
 
   // The log
 
-  /** The log before this moment is damaged. It is given back soon. */
+  /** Schedules a checkpoint that trims all of the log written so far, because that part is corrupt. */
   dropLog(): void {
     this.#isDropDue = true
   }
 
-  /** Damage of the log is still on disk. */
+  /** Whether the corrupt part of the log is still on disk. */
   get isDroppingLog(): boolean {
     return this.#isDropDue || this.#isDropping
   }
@@ -428,12 +475,13 @@ export class ReplicaData {
   }
 
   /**
-   * Call it in each turn. From time to time the store syncs its records. When that is noted in the log, entries from
-   * before are only needed by other owners, and the oldest part of the log is given back.
+   * Advances checkpointing by one step. Call it in each turn. A checkpoint fsyncs the store and logs each partition's
+   * applied entry. Earlier entries are then needed only by other replicas, and the oldest part of the log is trimmed.
    */
   trimLog(): void {
     const { self, storage, store, config } = this.#deps
-    // The owners of a partition get the same writes, and should not all pause for this at the same time.
+    // Stagger the threshold by member number. Replicas get the same writes, and should not all pause for a checkpoint
+    // at the same time.
     const bytesMax = config.checkpointBytes * (1 - (self % 4) / 16)
     if (this.#trimOffset !== undefined) this.#trim(this.#trimOffset)
     else if (this.#savedLsn > 0) this.#beginTrim()
@@ -467,14 +515,17 @@ export class ReplicaData {
       this.save(replica)
       this.#relocateEntries(replica)
     }
-    // What was just written is not counted. Otherwise it could be enough for the next time.
+    // Exclude the checkpoint's own records from the count, because they could be enough to trigger the next checkpoint.
     this.#checkpointMarks.push({ offset, written: storage.written })
     storage.rewriteMetadata()
     this.#savedLsn = storage.lsn
     storage.sync()
   }
 
-  /** While a partition has no majority, its newest entries are not committed. They must not hold back the whole log. */
+  /**
+   * Rewrites a partition's old unsynced entries at the end of the log. Without a majority they stay uncommitted, and
+   * would prevent the entire log from being trimmed.
+   */
   #relocateEntries({ partition, journal, lastSynced, commit }: Replica): void {
     if (this.#isDropDue) return
     const offset = journal.offsetAfter(lastSynced.number)
@@ -504,7 +555,8 @@ export class ReplicaData {
     if (this.#isDropDue) this.#backlog.cancelCopy()
     else if (!this.#backlog.copyBeforeTrim(offset, this.#isDropping)) return
     this.#trimOffset = undefined
-    // The store may not have synced an entry that was dropped as unreadable. Until it has, a start must find the damage.
+    // Do not trim while a drop is due. The store may not have fsynced an entry that was dropped as unreadable, and
+    // until it has, a restart must find the corruption.
     if (this.#isDropDue) return
     const begin = this.#deps.storage.trimBefore(offset)
     for (const replica of this.#replicas) replica?.journal.trimBefore(begin)

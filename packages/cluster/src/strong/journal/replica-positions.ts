@@ -4,15 +4,17 @@ import type { StrongDeps } from './strong-deps.js'
 import type { PositionsRequest, PositionsResponse } from './strong-message.js'
 
 /**
- * Up to which entry the other replicas have each partition on disk. Followers need this too, because any of them may be
- * the leader when an absent replica returns.
+ * Tracks up to which entry the other replicas have each partition on disk, so that the `Backlog` knows what to keep.
+ * Followers track this too, because any of them may be the leader when an absent replica returns.
  */
 export class ReplicaPositions {
   readonly #deps: StrongDeps
   readonly #replicas: readonly (Replica | undefined)[]
-  /** By member and partition, from the member's latest answer. A member that has never answered may lack all entries. */
+  /**
+   * Each member's last reported index, by partition. A member that has never responded counts as missing all entries.
+   */
   readonly #numbers = new Map<MemberNumber, readonly number[]>()
-  /** Members for which nothing is kept until they answer again. */
+  /** Members for which no entries are kept until they respond again. */
   readonly #ignored = new Set<MemberNumber>()
   #awaited = new Set<MemberNumber>()
   #waitsUntilMs = 0
@@ -22,7 +24,7 @@ export class ReplicaPositions {
     this.#replicas = replicas
   }
 
-  /** Asks all living replicas, and returns them. */
+  /** Requests the positions of all live replicas, and returns those members. */
   refresh(): Set<MemberNumber> {
     const { membership } = this.#deps
     const awaited = this.#replicas.flatMap((replica) =>
@@ -33,7 +35,10 @@ export class ReplicaPositions {
     return members
   }
 
-  /** As `refresh`. `isWaiting` then holds until all have answered, or for one lease. */
+  /**
+   * Requests the positions of all live replicas. `isWaiting` is then true until all have responded, for at most one
+   * lease period.
+   */
   request(): void {
     this.#awaited = this.refresh()
     this.#waitsUntilMs = this.#deps.now.monotonicMs + this.#deps.config.leaseMs
@@ -46,11 +51,11 @@ export class ReplicaPositions {
   receive(from: MemberNumber, message: PositionsRequest | PositionsResponse): void {
     if (message.kind === 'positionsRequest') {
       const applied = Array.from(this.#replicas, (replica) => replica?.commit ?? 0)
-      // The answer waits for a sync of the journal, so it still holds after a power cut.
+      // The response waits for a journal fsync, so that it remains true after a power loss.
       this.#deps.sendToNode(from, { kind: 'positionsResponse', applied }, this.#deps.storage.lsn)
       return
     }
-    // A replica without entries gets a snapshot, which includes all that is committed now.
+    // A replica without entries will get a snapshot, so count it as having everything that is committed now.
     const numbers = Array.from(
       this.#replicas,
       (replica, partition) => message.applied[partition] || (replica?.commit ?? 0),
@@ -60,7 +65,10 @@ export class ReplicaPositions {
     this.#ignored.delete(from)
   }
 
-  /** The awaited replica that is furthest behind. Without any, the number is infinite. */
+  /**
+   * Returns the awaited replica that is furthest behind, and its index. The index is `Infinity` if no replica is
+   * awaited.
+   */
   lowest({ partition }: Replica): { readonly member: MemberNumber; readonly number: number } {
     let lowest = { member: 0, number: Number.POSITIVE_INFINITY }
     for (const member of this.#deps.membership.awaitedIn(partition)) {

@@ -10,7 +10,13 @@ import type { ReplicaData } from './replica-data.js'
 import { advanceExpiryClock, type StrongDeps } from './strong-deps.js'
 import type { LeaseRelease } from './strong-message.js'
 
-/** Which partitions need work at the end of a turn, and that work. */
+/**
+ * Decides which partitions need work at the end of a turn, and does that work: starting or ending leadership,
+ * committing, replicating, answering reads and dropping removed replicas. `StrongNode.tick` calls `endTurn`.
+ *
+ * An input marks a partition as dirty, which processes it once. A partition with unfinished work stays active, and is
+ * polled until that work is done. Idle and packed partitions are not processed.
+ */
 export class ReplicaScheduler {
   readonly #deps: StrongDeps
   readonly #data: ReplicaData
@@ -18,16 +24,16 @@ export class ReplicaScheduler {
   readonly #followerRole: FollowerRole
   readonly #leaderRecovery: LeaderRecovery
   readonly #refusals: Refusals
-  /** Partitions with an input in this turn, but not those that were only read. */
+  /** Partitions that had an input in this turn, other than a read. */
   #dirty: Replica[] = []
   /** Partitions that were read in this turn. */
   #read: Replica[] = []
-  /** Partitions where something is under way. They are looked at now and then, also without an input. */
+  /** Partitions with unfinished work. They are polled periodically, even without an input. */
   readonly #active = new Set<Replica>()
   #polledAtMs = Number.NEGATIVE_INFINITY
-  /** At the last look. Answers may wait for it. */
+  /** The log's fsynced LSN at the last poll. A higher LSN triggers a poll, because replies may be waiting for it. */
   #syncedLsn = 0
-  /** By follower: the time in the last heartbeat before a release. */
+  /** For each follower, the expiry clock in the last heartbeat sent ahead of a lease release. */
   readonly #sentExpiryClockMs = new Map<MemberNumber, number>()
 
   constructor(
@@ -53,7 +59,10 @@ export class ReplicaScheduler {
     this.#dirty.push(replica)
   }
 
-  /** All that is under way in the partition is in blocks, which touch it if anything goes wrong. */
+  /**
+   * Stops polling a packed partition whose configuration is settled. All its pending work is in blocks, and
+   * `BlockSender` marks it dirty if anything goes wrong.
+   */
   quiesce(replica: Replica): void {
     if (replica.partitionConfig?.settled === true && replica.partitionConfig.term === replica.leaderState!.term)
       this.#setActive(replica, false)
@@ -86,7 +95,10 @@ export class ReplicaScheduler {
     }
   }
 
-  /** `isLogWritten`: the log has the writes of this turn. Returns whether a leader waits until its own entries are on disk. */
+  /**
+   * Processes the dirty partitions and answers reads. `isLogWritten` says whether this turn's log writes succeeded.
+   * Returns whether a leader is waiting for an fsync of its own entries.
+   */
   endTurn(isLogWritten: boolean, syncedLsn: number): boolean {
     const dirty = this.#dirty
     this.#dirty = []
@@ -136,11 +148,11 @@ export class ReplicaScheduler {
     }
   }
 
-  /** Returns whether something is under way in the partition. */
+  /** Does a partition's end-of-turn work. Returns whether the partition must stay active. */
   #process(replica: Replica): boolean {
     this.#dropIfRemoved(replica)
     if (replica.partial) this.#followerRole.finishSnapshot(replica)
-    // The topology then names another leader.
+    // A damaged leader steps down once its pending writes are answered. The topology then appoints another leader.
     if (replica.leaderState?.isResigning === true && replica.waiters.length === 0) this.stepDown(replica)
     this.#leaderRecovery.maybeStart(replica)
     replica.idleUntilMs = 0
@@ -148,7 +160,8 @@ export class ReplicaScheduler {
     const partitionConfig = replica.partitionConfig
     if (leaderState === undefined) {
       if (replica.waiters.length > 0 || partitionConfig?.leader === this.#deps.self) return true
-      // The next piece of a snapshot, or the end of the eraser, has it looked at again.
+      // No polling is needed while waiting for a snapshot chunk or for the range deleter, because both mark the
+      // partition dirty.
       return (
         replica.partial &&
         replica.rangeDeleter === undefined &&
@@ -162,7 +175,7 @@ export class ReplicaScheduler {
     try {
       this.#leaderRole.maybeCommit(replica, leaderState)
     } finally {
-      // Also if the disk refuses what is committed.
+      // Answer reads even if the disk refuses the committed entries.
       this.#leaderRole.answerReads(replica, leaderState)
     }
     let isCaughtUp = true
@@ -170,9 +183,9 @@ export class ReplicaScheduler {
     if (leaderState.progress.length > followers.length) this.#leaderRole.removeOtherProgress(leaderState, followers)
     for (const member of followers)
       if (!this.#leaderRole.replicate(replica, leaderState, member, this.#refusals.refuses(member))) isCaughtUp = false
-    // If the row is later than the leader state, this node has yet to take the row up.
+    // The configuration may be newer than the leader state, if this node has yet to start its term.
     const isUnsettled = partitionConfig !== undefined && !partitionConfig.settled
-    // Owners of earlier rows keep their records while the leader may need them for a repair.
+    // Do not settle during a repair: settling lets former replicas drop records that the repair may need.
     if (
       isUnsettled &&
       partitionConfig.term === leaderState.term &&
@@ -190,13 +203,16 @@ export class ReplicaScheduler {
 
   // Stepping down
 
-  /** Rule 25: ends the leadership of this node, if it has any. */
+  /**
+   * Gives up this node's leadership of the partition, if any. The leader stops serving before it releases its leases
+   * (rule 25).
+   */
   stepDown(replica: Replica): void {
     const { leaderState } = replica
     replica.leaderState = undefined
     replica.invalidateFastPaths()
     if (leaderState === undefined) return
-    // They have those of entries that may never be committed.
+    // Drop the lock table, because it includes entries that may never commit.
     replica.locks = undefined
     this.#leaderRole.drainReads(replica, leaderState)
     this.#leaderRole.removeOtherProgress(leaderState, [])
@@ -208,7 +224,7 @@ export class ReplicaScheduler {
     const { leases, now } = this.#deps
     const expiryClockMs = advanceExpiryClock(this.#deps, now.wallMs)
     for (const member of this.#leaderRole.followersOf(replica, leaderState)) {
-      // The next leader must know up to which time records have expired here.
+      // Send a heartbeat first, because the next leader must know the time up to which this node has expired records.
       if (this.#sentExpiryClockMs.get(member) !== expiryClockMs)
         this.#deps.sendToNode(member, leases.heartbeat(member, now, expiryClockMs))
       this.#sentExpiryClockMs.set(member, expiryClockMs)
@@ -216,9 +232,12 @@ export class ReplicaScheduler {
     }
   }
 
-  /** Rule 8: gives up what this node neither owns nor learns any more. The promise stays. */
+  /**
+   * Discards a partition of which this node is neither a replica nor a learner any more, but keeps the promised term
+   * (rule 8).
+   */
   #dropIfRemoved(replica: Replica): void {
-    // A store that heals may soon tell that few keys need erasing.
+    // Wait while the store is healing, because it may soon report that only a few keys need deleting.
     if (replica.isInConfig || isHealing(this.#deps.store)) return
     const { partitionConfig, learners, promisedTerm, journal } = replica
     const isDropped = journal.last === 0 && !replica.damaged && replica.hasIntactLog

@@ -12,85 +12,116 @@ import { column, PartitionTable } from './partition-table.js'
 import type { ResumePoint, RetainedKeys } from './resume-point.js'
 import type { RangeDeleter } from './store-pass.js'
 
-/** What a node knows of one strong partition that it owns, owned or learns. */
+/**
+ * This node's state for one strong partition of which it is, or was, a voting replica or a learner: promise, journal,
+ * commit index, configuration, and any leadership, snapshot or repair in progress.
+ *
+ * `StrongNode` owns one instance per partition. The persistent fields are changed through `ReplicaData`, and the hot
+ * counters live in the `PartitionTable`. Committed entries are applied immediately, so `commit` is also the applied
+ * index.
+ */
 export class Replica {
   readonly partition: number
   readonly #table: PartitionTable
   readonly #line: number
   readonly journal: PartitionJournal
-  /** The highest promised term: entries and questions of lower terms are refused. It outlives the partition's data. */
+  /**
+   * The highest promised term. Entries and requests of lower terms are rejected. It is kept even after the partition's
+   * data is dropped.
+   */
   promisedTerm = 0
-  /** The leader of the promised term. 0: not known after a start. */
+  /** The leader of the promised term, or 0 if unknown, as after a restart. */
   leader: MemberNumber = 0
-  /** The highest term for which a promise was asked. While it is higher than `promisedTerm`, no leases are granted. */
+  /** The highest term for which a promise was requested. While it exceeds `promisedTerm`, no leases are granted. */
   requestedTerm = 0
-  /** The leader of this term needs no lease any more. */
+  /** The last term whose leader has released its lease. */
   releasedTerm = 0
-  /** An earlier process may have applied entries up to this one. Before they are applied again, the records are mixed. */
+  /**
+   * Highest index whose writes may be in the store, for example from an earlier process. Until `commit` reaches it, the
+   * records may mix several states.
+   */
   maybeAppliedIndex = 0
-  /** The journal says that an earlier process has applied entries up to this one. */
+  /** The commit index found in the log at startup, up to which an earlier process applied entries. */
   recoveredCommit = 0
-  /** The last entry that the store has on disk. */
+  /** The last entry whose writes the store has fsynced. */
   lastSynced: EntryId = noEntry
-  /** False after the machine went down and may have forgotten entries that were acknowledged. */
+  /** False if the replica may have lost entries that it acknowledged, for example in a power loss. */
   hasIntactLog = true
-  /** Since the start of the node, it has once had all entries of a leader. */
+  /** Whether the replica has had all of a leader's entries at some point since the node started. */
   wasCaughtUp = false
-  /** True from the start of the node until it has led the partition, or has caught up with its leader. */
+  /** True from startup until this node has led the partition or caught up with its leader. */
   isRejoining = false
-  /** The commit number in the leader's latest append, and since when this node has been behind that number. */
+  /**
+   * The commit index in the leader's latest append, and the time since which this replica has lagged behind the
+   * leader's commit index.
+   */
   leaderCommit = 0
   laggingSinceMs = 0
-  /** The store has some records of the partition, but not those of any entry: they must be removed first. */
+  /**
+   * Whether the store has an incomplete set of records that corresponds to no entry. Those records must be deleted,
+   * unless there is a `resume` point.
+   */
   partial = false
-  /** With it, these records may stay: a later snapshot brings the rest. */
+  /** Resume point of an unfinished snapshot. The partial records are kept, and a later snapshot supplies the rest. */
   resume: ResumePoint | undefined
-  /** The records cannot be trusted, and unless it is whole, nor can the journal. Both go as soon as another node leads. */
+  /**
+   * Whether the records are untrustworthy. If `hasIntactLog` is false, so is the journal. Both are discarded as soon as
+   * another node leads.
+   */
   damaged = false
-  /** Keys whose records cannot be trusted, as the journal has them (rule 39). */
+  /** Key ranges with untrustworthy records, as saved in the journal (rule 39). */
   damagedRanges: KeyRanges = noRanges
-  /** The part of them that is still to be fetched. The rest waits for a sync of the store. */
+  /** The part of `damagedRanges` that still has to be fetched. The rest is repaired, and waits for a store fsync. */
   unrepaired: KeyRanges = noRanges
-  /** While it is damaged: the keys whose records are as its entries have left them, if this process knows any. */
+  /** While the replica is `damaged`: the keys that this process knows to be unaffected, if any. */
   intactKeys: RetainedKeys | undefined
-  /** While it is damaged: owners that are too far behind to take over its entries. */
+  /** While the replica is `damaged`: the replicas that are too far behind to fetch its entries as the new leader. */
   laggingReplicas: readonly MemberNumber[] = []
-  /** The checkpoint that has its records as of the entry `commit`: see `LastCopySaver`. */
+  /** The `LastCopySaver` checkpoint that holds this replica's records as of index `commit`. */
   checkpoint: { readonly commit: number; readonly progress: { readonly isDurable: boolean } } | undefined
   partitionConfigs: PartitionConfigs = []
-  /** The last of the rows, and whether this node is one of its owners. */
+  /** The newest configuration, and whether this node is a voting replica in it. */
   partitionConfig: PartitionConfig | undefined
   isInConfig = false
-  /** Nodes that get the entries but do not count. */
+  /** Non-voting replicas, which receive entries but count in no quorum. */
   learners: readonly MemberNumber[] = []
   leaderState: LeaderState | undefined
-  /** See `locksOf`. */
+  /** The lock table, loaded lazily by `locksOf`. */
   locks: Locks | undefined
-  /** Removes the records that were given up. */
+  /** The background deletion of discarded records, while one is running. */
   rangeDeleter: RangeDeleter | undefined
-  /** The records that an eraser leaves, or that damage has left, are on disk once this write of the store is. */
+  /** Store LSN that must be fsynced before a finished deletion, or the adoption of damaged records, is durable. */
   storeLsn = 0
-  /** A snapshot is arriving. */
+  /** The snapshot being received, if any. */
   incomingSnapshot: IncomingSnapshot | undefined
-  /** Answers that wait for an entry to be committed. None while the partition is packed. */
+  /** Commands that are waiting for an entry to commit. Empty while the partition is packed. */
   readonly waiters: CommitWaiter[] = []
-  /** Messages about the partition may leave once this is synced: the promise. */
+  /** LSN of the promise. Messages about the partition are held back until the log is fsynced up to it. */
   promiseLsn = 0
-  /** The last term of the journal, and a reservation of its times, are on disk once this is synced. */
+  /**
+   * LSN that must be fsynced before entries count as stored. It covers the first entry of the journal's last term (rule
+   * 19) and the reservation of the entries' times.
+   */
   termLsn = 0
-  /** Something has happened in this turn that `StrongNode` must look at when it ends. */
+  /** Whether `ReplicaScheduler` must process the partition at the end of this turn. */
   isDirty = false
-  /** Something is under way, so `StrongNode` looks at it now and then. */
+  /** Whether the partition has unfinished work, so that `ReplicaScheduler` polls it. */
   isActive = false
-  /** A command has read in this turn, and wrote nothing. */
+  /** Whether a read-only command has run in this turn. */
   hasReads = false
-  /** Without an input, there is nothing to do before this time. */
+  /** Time before which polling can skip the partition. */
   idleUntilMs = 0
-  /** The last lease on the partition, if no more are granted. Otherwise: see `Leases`. */
+  /**
+   * The last lease granted on the partition, once renewal has stopped. If `undefined`, the per-leader lease in `Leases`
+   * applies.
+   */
   lastLease: GrantedLease | undefined
-  /** See `CommandView.absentVersion`. */
+  /** Counter that increases when a record may have been deleted or expired. See `CommandView.absentVersion`. */
   removals = 0
-  /** When a record that was written since `removals` has risen is gone, at the earliest. */
+  /**
+   * Earliest time at which a record may disappear, among the writes since `removals` last increased. A deletion sets it
+   * to 0.
+   */
   nextRemovalAtMs = Number.POSITIVE_INFINITY
 
   constructor(partition: number, journal: PartitionJournal, table = new PartitionTable()) {
@@ -105,9 +136,9 @@ export class Replica {
     return this.damagedRanges.length > 0
   }
 
-  /** The last entry that is known to be committed. It has been applied. */
+  /** The commit index: the last entry known to be committed. All entries up to it have been applied. */
   get commit(): number {
-    // `trunc` gives a small integer. Otherwise each field that keeps the number would need memory of its own.
+    // `trunc` yields a V8 small integer. Otherwise every field that stores the value would allocate a heap number.
     return Math.trunc(this.#table.numbers[this.#line + column.commit]!)
   }
 
@@ -115,7 +146,7 @@ export class Replica {
     this.#table.numbers[this.#line + column.commit] = number
   }
 
-  /** The time of that entry. 0: not known, as after a start. */
+  /** Hybrid time of the last applied entry, or 0 if unknown, as it may be after a restart. */
   get appliedTime(): number {
     return this.#table.numbers[this.#line + column.appliedTime]!
   }
@@ -124,7 +155,7 @@ export class Replica {
     this.#table.numbers[this.#line + column.appliedTime] = time
   }
 
-  /** The highest hybrid time of an entry. */
+  /** The partition's hybrid clock: at least the time of every entry. New entries get later times. */
   get time(): number {
     return this.#table.numbers[this.#line + column.time]!
   }
@@ -133,7 +164,7 @@ export class Replica {
     this.#table.numbers[this.#line + column.time] = time
   }
 
-  /** The most that this process has acknowledged in the promised term. */
+  /** Highest index that this process has acknowledged in the promised term. */
   get acknowledged(): number {
     return this.#table.numbers[this.#line + column.acknowledged]!
   }
@@ -142,17 +173,20 @@ export class Replica {
     this.#table.numbers[this.#line + column.acknowledged] = number
   }
 
-  /** The owner was found fit to take blocks of this term: see `BlockReceiver`. */
+  /** Caches that the replica may accept blocks of this term. See `BlockReceiver`. */
   set blockTerm(term: number) {
     this.#table.numbers[this.#line + column.blockTerm] = term
   }
 
-  /** The leader was found free to answer reads at once until then: see `LeaderRole.readNow`. */
+  /** Caches that the leader may answer reads immediately until this lease clock time. See `LeaderRole.readNow`. */
   set readsUntilMs(clockMs: number) {
     this.#table.numbers[this.#line + column.readsUntilMs] = clockMs
   }
 
-  /** Call it when anything changes that these two findings or packing rest on. They are made again when they are needed. */
+  /**
+   * Clears `blockTerm` and `readsUntilMs`, and unpacks the partition. Call it when any of their preconditions changes.
+   * The fast paths are re-established on demand.
+   */
   invalidateFastPaths(): void {
     this.blockTerm = -1
     this.readsUntilMs = Number.NEGATIVE_INFINITY
@@ -160,8 +194,10 @@ export class Replica {
   }
 
   /**
-   * While all goes well at its leader, a partition is packed: the entries that are not committed, and the answers that wait
-   * for them, are only rows of the `EntryRing`. This makes objects of them, for all code besides that of blocks.
+   * Converts a packed partition back to objects, which all code outside the fast path needs.
+   *
+   * While all followers are caught up, a leader keeps a partition packed: its uncommitted entries and the commands
+   * waiting for them exist only as rows of the `EntryRing`.
    */
   unpack(): void {
     if (this.#table.isPacked(this.partition)) this.#unpack()
@@ -193,15 +229,15 @@ export class Replica {
 
 export interface CommitWaiter {
   readonly id: number
-  /** Number and term of the entry. If another one is committed under this number, it never will be. */
+  /** Index and term of the awaited entry. If another entry commits at this index, the awaited entry never will. */
   readonly number: number
   readonly term: number
-  /** Whether the command made the entry, or only read it. */
+  /** Whether the command wrote the entry, as opposed to only reading it. */
   readonly wrote: boolean
   readonly deadlineMs: number
 }
 
-/** Damage may have taken entries from the middle of its journal. */
+/** Whether corruption may have removed entries from the middle of the replica's journal. */
 export const hasDamagedJournal = ({ damaged, hasIntactLog }: Pick<Replica, 'damaged' | 'hasIntactLog'>): boolean =>
   damaged && !hasIntactLog
 
@@ -210,7 +246,7 @@ export function partitionCopyOf(member: MemberNumber, replica: Replica): Partiti
   const damaged = replica.damaged || replica.needsRepair
   const term = Math.max(promisedTerm, requestedTerm)
   const last = { number: journal.last, term: journal.lastTerm }
-  // After the end of the machine, the journal has committed entries that are still to be applied again.
+  // After a power loss, the journal has committed entries that are still to be reapplied. Count them too.
   const time =
     replica.commit < replica.recoveredCommit ? (journal.entry(replica.recoveredCommit)?.time ?? 0) : appliedTime
   return { member, partition, term, last, time, leads: leaderState?.isLeading === true, whole: hasIntactLog, damaged }

@@ -1,20 +1,21 @@
 import type { JournalStorage } from './journal-storage.js'
 
-/** Times are reserved so far ahead: 10 seconds, as a hybrid time. */
+/** How far ahead times are reserved: 10 seconds, in hybrid time units. */
 export const reservedAhead = 10_000 * 4096
 
 /**
- * Hybrid times that are reserved on disk before an entry with such a time counts anywhere. After a power cut the owners
- * go on above them, so no new entry gets the time of a lost one, even if the clocks were put back.
+ * Reserves hybrid times on disk before any entry with such a time counts. After a power loss, replicas continue above
+ * their reservation, so no new entry gets the time of a lost entry, even if the clocks were set back.
  *
- * They are reserved far ahead, and again when half of them are left. So entries seldom wait for a sync.
+ * Times are reserved far ahead, and the reservation is renewed when half of it is left, so entries rarely wait for an
+ * fsync.
  */
 export class ReservedTimes {
   readonly #storage: JournalStorage
-  /** Synced. */
+  /** End of the fsynced reservation. */
   #end = 0
   #next = 0
-  /** `next` is synced when this is. */
+  /** LSN of the newest reservation, which ends at `#next`. */
   #lsn = 0
 
   constructor(storage: JournalStorage) {
@@ -25,7 +26,10 @@ export class ReservedTimes {
     return this.#storage.syncedLsn < this.#lsn
   }
 
-  /** Returns what must be synced before an entry with this time counts. */
+  /**
+   * Extends the reservation if needed. Returns the LSN that must be fsynced before an entry with this time counts, or
+   * 0.
+   */
   reserve(time: number): number {
     if (!this.isWaiting) this.#end = this.#next
     if (time > this.#next || (time > this.#next - reservedAhead / 2 && !this.isWaiting)) {

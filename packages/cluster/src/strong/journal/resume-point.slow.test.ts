@@ -6,9 +6,12 @@ import type { StrongMessage } from './strong-message.js'
 
 const keys = Array.from({ length: 200 }, (_, i) => `key${100 + i}`)
 
-/** Members 1 to 3 own 200 records, and member 4 learns them in pieces of a few records. */
+/**
+ * A history in which members 1 to 3 replicate 200 records, and learner 4 receives them in snapshot chunks of a few
+ * records.
+ */
 class Copy extends StrongHistory {
-  /** Of all pieces for member 4. */
+  /** Total size of the snapshot chunks sent to member 4. */
   sentBytes = 0
   leader = 1
 
@@ -45,7 +48,7 @@ class Copy extends StrongHistory {
     this.learn(...this.partition.learners)
   }
 
-  /** Returns after how many milliseconds member 4 has so many records. */
+  /** Runs until member 4 has `records` records, and returns the elapsed milliseconds. */
   until(records: number): number {
     const began = this.nowMs
     while (Object.keys(this.member(4).store.contents(1)).length < records && this.nowMs < began + 5000) this.run(1)
@@ -59,7 +62,7 @@ class Copy extends StrongHistory {
   }
 }
 
-/** Interrupts a copy at three quarters. Returns its bytes, divided by those of one without an interruption. */
+/** Interrupts a snapshot at three quarters. Returns the bytes sent, relative to an uninterrupted snapshot. */
 function costOf(interrupt: (copy: Copy) => void, options?: StrongHistoryOptions): number {
   const [complete, copy] = [new Copy(), new Copy(options)]
   complete.finish()
@@ -69,7 +72,7 @@ function costOf(interrupt: (copy: Copy) => void, options?: StrongHistoryOptions)
   return copy.sentBytes / complete.sentBytes
 }
 
-/** As in a cluster, where a dead member is no learner. */
+/** Runs `work` while member 4 is not a learner, as happens to a dead member in a real cluster. */
 function whileAway(copy: Copy, work: () => void = () => {}): void {
   copy.partition.learners = []
   copy.syncTopology(copy.member(copy.leader))
@@ -165,7 +168,7 @@ describe('an interrupted snapshot begins again', () => {
 test('a point counts no entry that its own piece brings', () => {
   const copy = new Copy()
   const points: number[] = []
-  // The answer to the first piece is late.
+  // Delay the acknowledgement of the first chunk.
   const work = (isLate: boolean) =>
     copy.work(10, [1, 2, 3, 4], (message) => {
       if (message.kind === 'snapshotChunk' && message.resume !== undefined) points.push(message.resume.added)
@@ -197,7 +200,7 @@ test('snapshots that are interrupted again and again during writes end with the 
         if (random.chance(0.3)) copy.operate(copy.member(copy.leader), random.pick(keys), true)
         copy.run(1)
       }
-      // The snapshot for member 5 moves the pass on while member 4 is away.
+      // The snapshot for member 5 advances the shared pass while member 4 is away.
       if (random.chance(0.5)) copy.learn(4, 5)
       else if (random.chance(0.3)) copy.learn(4)
       if (random.chance(0.5)) copy.run(random.below(300), [1, 2, 3, 5])

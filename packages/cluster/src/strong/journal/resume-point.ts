@@ -3,33 +3,39 @@ import type { ByteReader } from '../../wire/byte-reader.js'
 import type { ByteWriter } from '../../wire/byte-writer.js'
 import type { EntryId } from './entry.js'
 
-/** The keys after `after`, up to `upTo`, whose records an owner has: see `isWithin`. */
+/**
+ * A key range whose records a replica already has, from `after` (exclusive) to `upTo` (inclusive). The range may wrap
+ * around: see `isWithin`.
+ */
 export interface RetainedKeys {
   readonly after: Uint8Array
   readonly upTo: Uint8Array
 }
 
 /**
- * How much of an unfinished snapshot its receiver has. Any leader that has the entries from `added` to `newest` can go on
- * from there: it sends the records of all other keys, and all entries after `added`.
+ * How much of an unfinished snapshot the receiver has. Any leader that has the entries from `added` to `newest` can
+ * resume from there, by sending the records of all other keys and all entries after `added`.
  */
 export interface ResumePoint extends RetainedKeys {
-  /** It has the writes of all entries up to this one. */
+  /** Index up to which the receiver has the writes of all entries. */
   readonly added: number
-  /** It has nothing of later entries than this one, which is committed. */
+  /** The newest entry that the receiver's records may reflect. It is committed. */
   readonly newest: EntryId
 }
 
 /**
- * Whether a pass that goes on after the key `after` meets `key` no later than `upTo`. It may have to begin again at the
- * first key for that. Equal bounds contain nothing.
+ * Whether `key` lies between `after` (exclusive) and `upTo` (inclusive). If `upTo` is less than `after`, the range
+ * wraps around the end of the key space. Equal bounds contain no keys.
  */
 export function isWithin(key: Uint8Array, after: Uint8Array, upTo: Uint8Array): boolean {
   const [isAfter, isUpTo] = [compareBytes(key, after) > 0, compareBytes(key, upTo) <= 0]
   return compareBytes(after, upTo) <= 0 ? isAfter && isUpTo : isAfter || isUpTo
 }
 
-/** All other keys, but for a few just before the lost ones: most keys have no greatest key before them. */
+/**
+ * Returns the complement of the lost keys. It omits a few keys just below the lost range, because most keys have no
+ * immediate predecessor to serve as an inclusive bound.
+ */
 export function keysOutside({ gte, lte }: LostKeys): RetainedKeys {
   const last = gte.at(-1) ?? 0
   const end = last === 0 ? [] : [last - 1, 0xff, 0xff, 0xff, 0xff]
@@ -52,7 +58,7 @@ export function writeResumePoint(writer: ByteWriter, { after, upTo, added, newes
   }
 }
 
-/** The keys are copies. */
+/** Decodes a resume point, copying its keys out of the reader's buffer. */
 export function readResumePoint(reader: ByteReader): ResumePoint {
   const readKey = () => new Uint8Array(reader.bytes(reader.varint()))
   const added = reader.varint()

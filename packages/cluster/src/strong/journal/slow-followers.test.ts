@@ -3,7 +3,7 @@ import { StrongHistory } from '../../testing/strong-history.js'
 
 test('an entry is not sent again and again to followers that answer slowly', () => {
   const history = new StrongHistory()
-  // The answer to a heartbeat takes ten times `retryMs`.
+  // Make a heartbeat round trip take ten times `retryMs`.
   history.nowMs += 200
   history.deliver('heartbeatAck', 2, 1)
   history.write(1)
@@ -32,7 +32,7 @@ test('an entry is sent less and less often to a follower that answers nothing', 
     return sent
   }
   expect(sentIn(400)).toBeGreaterThan(3)
-  // Once in twenty times `retryMs`.
+  // The resend interval has grown to twenty times `retryMs`.
   expect(sentIn(800)).toBe(2)
 })
 
@@ -40,7 +40,7 @@ test('a long entry is sent again only to a follower that says it lacks it', () =
   const history = new StrongHistory()
   history.write(1, 'a'.repeat(2000))
   const sentTo: number[] = []
-  // Member 2 has the entry, but its answers are late. Member 3 has not got it.
+  // Member 2 receives the entry, but its acknowledgements are late. The first append to member 3 is lost.
   history.work(100, [1, 2, 3], (message, to) => {
     if (message.kind !== 'append' || message.entries.length === 0) return message.kind === 'appendAck'
     sentTo.push(to)

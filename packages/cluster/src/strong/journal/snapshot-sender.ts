@@ -6,7 +6,7 @@ import type { PassReader } from './store-pass.js'
 import type { StorePasses } from './store-passes.js'
 import { WriteListBuilder } from './write-list.js'
 
-/** So many pieces wait until the receiver has taken the one before them. */
+/** Maximum number of chunks queued per snapshot, including the one in flight. */
 const queuedChunksMax = 4
 
 interface QueuedChunk {
@@ -15,54 +15,56 @@ interface QueuedChunk {
 }
 
 /**
- * Sends all records of a partition to an owner that lacks entries which the journal no longer has.
+ * Sends all records of a partition to a follower that cannot catch up from the journal. `LeaderRole` creates it and
+ * transmits its chunks, one at a time, and a `StorePass` supplies the records.
  *
- * The records are read during many turns, so what is read is no state of any moment. But all entries since the reading
- * began are added soon after they were applied, so that the journal need not keep them until the reading ends. Each
- * contains whole records, so after the last of them the records are those after this entry.
+ * The scan takes many turns, so it is fuzzy. To make the result consistent, every entry applied since the scan began is
+ * added to the chunks as well, early enough that the journal need not retain it. Entries contain complete records, so
+ * the final state is that of the last added entry.
  *
- * The first piece is empty. The reading begins when it is taken: the receiver may have to remove its records before, and
- * must not hold up the pass meanwhile.
- *
- * After a start of this node, the store may have something of entries that are not known to be committed. The last piece
- * brings them too, for the journal of the receiver.
- *
- * Each piece tells what the receiver has before it. If the snapshot is interrupted, the next one leaves that out.
+ * - The first chunk is empty, and the scan starts once it is acknowledged. The receiver may have to delete its records
+ *   first, and must not stall the shared pass meanwhile.
+ * - After a restart, the store may reflect entries that are not known to be committed. The last chunk carries those
+ *   entries for the receiver's journal.
+ * - Each chunk carries a resume point for the data before it, so that the next snapshot can skip that data after an
+ *   interruption.
  */
 export class SnapshotSender implements PassReader {
   readonly partition: number
   readonly id: number
-  /** The last entry that was applied when the reading began. */
+  /** The last applied entry when the snapshot began. */
   readonly from: EntryId
-  /** Since when the receiver has not taken the piece that is on its way. */
+  /** When the unacknowledged chunk was first sent, or `Infinity` if no chunk is in flight. */
   waitsSinceMs = Number.POSITIVE_INFINITY
-  /** Has the leader look at the partition in this turn. */
+  /** Marks the partition dirty, so that the leader processes it in this turn. */
   readonly wake: () => void
   isUrgent?: () => boolean
   readonly #passes: StorePasses
-  /** `StorePass.visited` when the reading began. */
+  /** `StorePasses.visited` when the scan began. */
   #visitedBefore = Number.POSITIVE_INFINITY
   #sentAtMs = Number.NEGATIVE_INFINITY
   readonly #chunkBytes: number
-  /** The length of the piece that is being built. */
+  /** Target size of the chunk being built. */
   #nextBytes: number
   readonly #builder = new WriteListBuilder()
-  /** The first one is on its way. */
+  /** Finished chunks awaiting acknowledgement. Only the first is in flight. */
   readonly #chunks: QueuedChunk[]
   #index = 0
   #isRead = false
-  /** The last entry in the pieces. */
+  /** Index of the last entry added to the chunks. */
   #added: number
   readonly #replica: Replica
-  /** What the receiver has from earlier snapshots. */
+  /** The resume point from which this snapshot continues, if any. */
   readonly #resumed: ResumePoint | undefined
-  /** What it has after all pieces that were built. */
+  /** The resume point that the receiver will reach with all chunks built so far. */
   #reached: Omit<ResumePoint, 'newest'> | undefined
-  /** The key after which the reading began. */
+  /** The key after which the scan began. */
   #beganAfter: Uint8Array = new Uint8Array()
   #last: { readonly end: EntryId; readonly entries: readonly Entry[] } | undefined
 
-  /** `resume`: what the receiver says that it has. */
+  /**
+   * `resume` is the resume point that the receiver has reported. It is ignored if this leader cannot continue from it.
+   */
   constructor(
     replica: Replica,
     id: number,
@@ -82,17 +84,18 @@ export class SnapshotSender implements PassReader {
     this.from = { number: commit, term: journal.termAt(commit)! }
     this.#added = this.#resumed?.added ?? commit
     this.#chunkBytes = chunkBytes
-    // Partitions fill their pieces equally fast. With different first lengths they do not all send at the same moment.
+    // Vary the size of the first chunk. Partitions fill their chunks equally fast, and would otherwise all send at the
+    // same moment.
     this.#nextBytes = Math.ceil((chunkBytes * (1 + (id % 61))) / 61)
     this.#passes = passes
   }
 
-  /** How many records of the store, of any partition, have been looked at for this snapshot. */
+  /** Number of records, of any partition, that have been scanned since this snapshot joined the pass. */
   get visited(): number {
     return Math.max(0, this.#passes.visited - this.#visitedBefore)
   }
 
-  /** The receiver has taken the first piece. */
+  /** Whether the receiver has acknowledged the first chunk. */
   get hasBegun(): boolean {
     return this.#index > 0
   }
@@ -118,7 +121,7 @@ export class SnapshotSender implements PassReader {
     return this.#resumed
   }
 
-  /** `key`: of its last record, if it ends with one that was read. */
+  /** Queues the chunk being built. `key` is the key of its last record, if that record came from the scan. */
   #endChunk(key?: Uint8Array): void {
     const { commit, journal } = this.#replica
     const reached = this.#reached
@@ -127,7 +130,7 @@ export class SnapshotSender implements PassReader {
     this.#nextBytes = this.#chunkBytes
     if (reached === undefined) return
     const { after, upTo } = reached
-    // The keys of a point have no gap: the pass must have come by `upTo`.
+    // A resume point's range must have no gap, so extend it only if the scan has passed `upTo`.
     const began = this.#beganAfter
     const isNext =
       key !== undefined &&
@@ -141,7 +144,10 @@ export class SnapshotSender implements PassReader {
     this.wake()
   }
 
-  /** Adds entries that followed. False: the journal does not have them any more. */
+  /**
+   * Adds newly committed entries to the chunks, and builds the last chunk once the scan is done. Returns false if the
+   * journal has trimmed a required entry.
+   */
   addNewEntries(): boolean {
     const { journal, commit } = this.#replica
     if (journal.base > this.#added) return false
@@ -163,7 +169,7 @@ export class SnapshotSender implements PassReader {
     return true
   }
 
-  /** The piece to send now, if any: a new one, or the last one again after `retryMs`. */
+  /** Returns the chunk to send now, if any: a new chunk, or the unacknowledged one again after `retryMs`. */
   chunkToSend(nowMs: number, retryMs: number) {
     const [chunk] = this.#chunks
     if (chunk === undefined || nowMs - this.#sentAtMs < retryMs) return undefined
@@ -174,7 +180,7 @@ export class SnapshotSender implements PassReader {
     return { snapshot: this.id, index: this.#index, from: this.from, ...chunk, end, entries }
   }
 
-  /** The receiver has taken the pieces before `nextChunk`. */
+  /** Handles the acknowledgement of all chunks before `nextChunk`. The first acknowledgement starts the scan. */
   onChunkAck(nextChunk: number): void {
     if (nextChunk !== this.#index + 1) return
     this.#index = nextChunk
@@ -189,7 +195,7 @@ export class SnapshotSender implements PassReader {
   }
 }
 
-/** The records may have something of entries that are not known to be committed. */
+/** Whether the records may reflect entries that are not known to be committed. */
 const mayHaveUncommittedWrites = ({ commit, maybeAppliedIndex }: Replica) => commit < maybeAppliedIndex
 
 function canResume(replica: Replica, { added, newest }: ResumePoint): boolean {

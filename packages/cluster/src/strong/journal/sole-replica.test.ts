@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest'
 import { StrongHistory } from '../../testing/strong-history.js'
 
-/** Member 1 is the only owner of the keys `a` to `c`, and cannot read `b`. Member 2 owns the second partition. */
+/**
+ * Builds a history in which member 1 is the only replica of the keys `a` to `c`, and `b` is corrupt. Member 2 holds the
+ * second partition.
+ */
 function withDamagedRecord() {
   const history = new StrongHistory({ rates: [1, 1], owners: [1], secondReplicas: [2] })
   history.beginRepairs()

@@ -3,22 +3,25 @@ import type { JournalStorage, StoredPartition } from './journal-storage.js'
 import { allKeys } from './key-ranges.js'
 
 /**
- * What the store lacks at a start, compared with what the journal has noted of it.
+ * What the store has lost at startup, compared with the sequence numbers in the journal.
  *
- * - `tail`: its newest writes, which were not synced. The journal still has their entries.
- * - `records`: anything. Synced writes are gone, or a repair has changed the store.
+ * - `tail`: only the newest writes, which were not fsynced. The journal still has their entries.
+ * - `records`: possibly any record. Fsynced writes are missing, or a repair has modified the store.
  */
 export type StoreLoss = 'tail' | 'records'
 
-/** Sequences of the store. */
+/** The store's sequence numbers, as logged in the journal. */
 export interface RecordedSequences {
-  /** The store had reached it when the journal was last written. */
+  /** The store's sequence number when the journal was last written. */
   readonly reached: number
-  /** The store had synced up to it. */
+  /** The sequence number up to which the store had fsynced. */
   readonly synced: number
 }
 
-/** Rule 32. `sequence`: of the newest write that the store has now. */
+/**
+ * Checks the store against the journal at startup (rule 32). `sequence` is that of the store's newest write. Returns
+ * `undefined` if nothing is lost.
+ */
 export function storeLossOf(
   recorded: RecordedSequences,
   sequence: number,
@@ -28,21 +31,30 @@ export function storeLossOf(
   return sequence < recorded.reached ? 'tail' : undefined
 }
 
-/** Rule 30: earlier releases take a damaged owner that says it is whole for one without the entries. */
+/**
+ * Whether a replica with damaged records may still report an intact log (rule 30). Releases before journal version 2
+ * would take such a replica for one without the entries.
+ */
 export const keepsLogIntact = ({ version }: Pick<JournalStorage, 'version'>): boolean => version >= 2
 
-/** Whether rule 39 applies to damaged records, in place of rules 30, 31 and 38. */
+/**
+ * Whether damaged records are repaired in place (rule 39), instead of being discarded and refetched (rules 30, 31 and
+ * 38).
+ */
 export const repairsInPlace = ({ version }: Pick<JournalStorage, 'version'>): boolean =>
   version >= journalVersions.ranges
 
-/** Saves each partition with what follows from the loss, and returns them so. Sync the journal before the store changes. */
+/**
+ * Saves each partition's state with the consequences of the loss, and returns the updated partitions. Fsync the journal
+ * before modifying the store.
+ */
 export function recordStoreLoss(
   storage: Pick<JournalStorage, 'save' | 'version'>,
   stored: Iterable<StoredPartition>,
   loss: StoreLoss,
 ): StoredPartition[] {
   return Array.from(stored, ({ partition, state: before, journal }) => {
-    // Incomplete records are removed anyway.
+    // Partial records need no damage mark, because they are deleted anyway.
     const hasLostRecords = loss === 'records' && !before.partial
     const isDamaged = hasLostRecords && !repairsInPlace(storage)
     const commit = before.applied.number

@@ -63,7 +63,7 @@ test('many deleted keys take several turns, and no record between them is left o
   expect(turns).toBeGreaterThan(5)
 })
 
-/** 100 records of partition 0, each of which counts as 100 bytes. */
+/** Returns a pass over 100 records of partition 0, each of which is charged as 100 bytes. */
 function passOverHundred(bytesPerSecond: number): StorePass {
   const records = new MemoryStore()
   for (let i = 0; i < 100; i++) records.putSync(Buffer.from(`${100 + i}`), Buffer.alloc(65))
@@ -144,7 +144,7 @@ test('a later pass waits for the sorting again', () => {
 })
 
 test('a slow pass takes longer steps while it has to keep ahead of writes', () => {
-  // The limit allows 20 records in a step, and a sixteenth of it 5.
+  // The rate limit allows 20 records per step, and a sixteenth of that rate allows 5.
   const pass = passOverHundred(1_000_000)
   pass.share = 1 / 16
   pass.join(new Reader(0))

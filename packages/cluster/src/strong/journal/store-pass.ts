@@ -3,24 +3,26 @@ import type { BorrowingScan, StrongStore } from './journal-storage.js'
 import { isWithin, type RetainedKeys } from './resume-point.js'
 import { WriteCursor, WriteListBuilder } from './write-list.js'
 
-/** Somebody who needs all records of a partition. */
+/** A consumer of a `StorePass` that needs all records of one partition, such as a snapshot or a deletion. */
 export interface PassReader {
   readonly partition: number
-  /** False: it can take no more now, and the pass waits. */
+  /** Backpressure: while this is false, the reader can accept no more records, and the pass waits. */
   readonly isReady: boolean
-  /** The record is borrowed: copy what is needed. The store must not be changed now, but in `flush`. */
+  /**
+   * Receives one record. The record is borrowed, so copy what is needed. Modify the store only in `flush`, not here.
+   */
   visit(record: BorrowedEntry): void
-  /** It needs no records with these keys. They may still be visited. */
+  /** Keys whose records the reader does not need. They may still be visited. */
   readonly retainedKeys?: RetainedKeys | undefined
-  /** Whether a quorum may be waiting for it. */
+  /** Whether a quorum may be waiting for this reader. */
   isUrgent?(): boolean
-  /** The pass stops for this turn. */
+  /** Called at the end of a step, when the scan is closed and the store may be modified. */
   flush?(): void
-  /** All records have been visited. */
+  /** Called once all records have been visited. */
   end(): void
 }
 
-/** A place on the way round the store: in this round, after this key. */
+/** A position in the circular scan: the round, and the key after which the scan continues. */
 interface ScanPosition {
   readonly round: number
   readonly after: Uint8Array
@@ -28,13 +30,19 @@ interface ScanPosition {
 
 const cursor = new WriteCursor()
 const beginning = new Uint8Array()
-/** A record counts as so many bytes more than it has, for the work that does not depend on its length. */
+/** Bytes charged per record in addition to its size, for the work that does not depend on the size. */
 export const recordOverheadBytes = 32
-/** At the base rate, a step does the work of this time. */
+/** At the base rate, one step scans this many milliseconds' worth of bytes. */
 const stepMs = 4
-/** After every so many turns of sorting, a turn sorts one step more. So sorting overtakes any rate of writes. */
+/**
+ * Each time this many turns have been spent sorting memtables, a turn does one more sort step, so that sorting
+ * overtakes any write rate.
+ */
 const turnsPerSortStep = 100
-/** Writes during a snapshot are sent with it. So that they stay a small part, the pass sends so many times as much. */
+/**
+ * Concurrent writes are sent along with a snapshot. To keep them a small fraction, the pass sends this multiple of
+ * their size in scanned records.
+ */
 const sentPerWritten = 15
 
 /** Adapts the result of `borrowRange` for `scanSteps`: only its iterator has `passedKey`. */
@@ -50,31 +58,42 @@ export function asScan(
 }
 
 /**
- * Goes round the records of the store, some of them in each turn, for all who need a partition. A reader begins wherever
- * the pass is, and ends when the pass is there again. So readers that come at different times share what is read. Records
- * that are written meanwhile may be visited or not, and those of a reader's first turn may be visited again in its last.
+ * A circular, rate-limited scan of the store that does one bounded step per turn, and is shared by all partitions being
+ * copied or deleted. `StorePasses` owns the passes.
+ *
+ * A reader joins at the current position and ends when the scan returns there, so readers that join at different times
+ * share the reads. Records written meanwhile may or may not be visited, and the records of a reader's first step may be
+ * visited again in its last.
  */
 export class StorePass {
-  /** Records, since the start. */
+  /** Total number of records visited. */
   visited = 0
-  /** Since the start, as they count for the rate. */
+  /** Total bytes charged against the rate limit. */
   countedBytes = 0
-  /** Multiplies the rate. Both the length and the frequency of the steps follow its square root. */
+  /** Multiplier for the rate. The size and the frequency of the steps each scale with its square root. */
   share = 1
-  /** More erasers are expected. The pass does not run for erasers alone, so that one round will serve them all. */
+  /**
+   * Whether more range deleters are expected. If so, the pass does not run for deleters alone, so that one round can
+   * serve them all.
+   */
   batchesRangeDeleters = false
   readonly #store: StrongStore
   readonly #bytesPerMs: number
-  /** Oldest first, with the place at which each has seen everything. */
+  /** The readers, oldest first, each with the position at which it completes its round. */
   readonly #readers = new Map<PassReader, ScanPosition>()
   readonly #byPartition: PassReader[][] = []
   #position: ScanPosition = { round: 0, after: beginning }
   #rangeDeleters = 0
   #unsortedTurns = 0
   #pausesUntilMs = 0
-  /** Until it has sent so many bytes, the pass runs at least at its base rate. */
+  /**
+   * Bytes that the pass must send to keep ahead of concurrent writes. Until then, it runs at no less than its base
+   * rate.
+   */
   #owedBytes = 0
-  /** Readers that were not ready after a visit. Asking all readers in each step would cost more than the step. */
+  /**
+   * Readers that were not ready after a visit. Polling all readers in each step would take longer than the step itself.
+   */
   readonly #awaited = new Set<PassReader>()
   /** Readers that were visited since their last `flush`. */
   readonly #unflushed = new Set<PassReader>()
@@ -84,7 +103,7 @@ export class StorePass {
     this.#bytesPerMs = bytesPerSecond / 1000
   }
 
-  /** Returns the key after which the reader begins. */
+  /** Adds a reader, and returns the key after which its scan begins. */
   join(reader: PassReader): Uint8Array {
     if (this.#readers.size === 0) {
       this.#position = { round: 0, after: beginning }
@@ -97,13 +116,16 @@ export class StorePass {
 
   #add(reader: PassReader, end: ScanPosition): void {
     if (reader instanceof RangeDeleter) this.#rangeDeleters++
-    // It may bring work from another pass, in which the disk has refused its `flush`.
+    // Schedule a flush, because the reader may come from another pass in which its `flush` failed.
     if (reader.flush !== undefined) this.#unflushed.add(reader)
     this.#readers.set(reader, end)
     this.#byPartition[reader.partition] = [...(this.#byPartition[reader.partition] ?? []), reader]
   }
 
-  /** Moves these readers, if there are any, to a new pass that goes on from the same place without a rate limit. */
+  /**
+   * Moves the readers that pass `test` to a new, unthrottled pass that continues from the same position. Returns
+   * `undefined` if no reader matches.
+   */
   split(test: (reader: PassReader) => boolean): StorePass | undefined {
     let pass: StorePass | undefined
     for (const [reader, end] of this.#readers) {
@@ -116,7 +138,7 @@ export class StorePass {
     return pass
   }
 
-  /** The reader needs no more records. */
+  /** Removes a reader that needs no more records. */
   leave(reader: PassReader): void {
     if (!this.#readers.delete(reader)) return
     this.#awaited.delete(reader)
@@ -125,7 +147,7 @@ export class StorePass {
     this.#byPartition[reader.partition] = this.#byPartition[reader.partition]!.filter((each) => each !== reader)
   }
 
-  /** A snapshot has had to take writes of so many bytes along. */
+  /** Records that a snapshot has had to include `bytes` of concurrent writes, which speeds up the pass. */
   recordWritten(bytes: number): void {
     this.#owedBytes += sentPerWritten * bytes
   }
@@ -135,14 +157,14 @@ export class StorePass {
     return undefined
   }
 
-  /** When `work` has something to do. */
+  /** Monotonic time at which `work` next has something to do. */
   get wakeAtMs(): number {
     if (this.#readers.size === (this.batchesRangeDeleters ? this.#rangeDeleters : 0)) return Number.POSITIVE_INFINITY
     for (const { isReady } of this.#awaited) if (!isReady) return Number.POSITIVE_INFINITY
     return this.#pausesUntilMs
   }
 
-  /** Visits up to `limit` records, and about so many bytes. */
+  /** Runs one step, which visits at most `limit` records and about `bytesMax` bytes. */
   work(limit: number, bytesMax: number, nowMs: number): void {
     if (nowMs < this.wakeAtMs) return
     this.#awaited.clear()
@@ -152,7 +174,8 @@ export class StorePass {
     }
     const share = this.#owedBytes > 0 ? Math.max(1, this.share) : this.share
     const stepBytes = stepMs * this.#bytesPerMs * Math.sqrt(this.share)
-    // Each step opens a scan, which costs more than reading a few records. So steps are longer while bytes are owed.
+    // Opening the scan for a step is more expensive than reading a few records, so use larger steps while bytes are
+    // owed.
     const owingStepBytes = stepMs * this.#bytesPerMs * Math.sqrt(share)
     const { round } = this.#position
     const after = this.#skip(this.#position.after)
@@ -186,7 +209,7 @@ export class StorePass {
     this.visited += visited
     this.countedBytes += counted
     const spentMs = counted / this.#bytesPerMs
-    // A timer that is a little late does not slow the pass down.
+    // Give credit for a slightly late timer, so that it does not slow the pass down.
     this.#pausesUntilMs = Math.max(this.#pausesUntilMs, nowMs - spentMs / 2) + spentMs / share
     for (const reader of this.#unflushed) reader.flush!()
     this.#unflushed.clear()
@@ -197,7 +220,10 @@ export class StorePass {
     }
   }
 
-  /** Returns whether the memtables are sorted. Otherwise a scan would sort all their records in one turn. */
+  /**
+   * Sorts part of the memtables, and returns whether they are fully sorted. Otherwise a scan would sort all their
+   * records in one turn.
+   */
   #sortSome(): boolean {
     for (let i = 0; i <= this.#unsortedTurns / turnsPerSortStep; i++) {
       if (!this.#store.records.prepareScan()) continue
@@ -214,7 +240,10 @@ export class StorePass {
     if (reader.flush !== undefined) this.#unflushed.add(reader)
   }
 
-  /** Leaves out records that no reader needs. `undefined`: that is the rest of the round. */
+  /**
+   * Advances `position` past the records that no reader needs. Returns `undefined` if the rest of the round can be
+   * skipped.
+   */
   #skip(position: Uint8Array): Uint8Array | undefined {
     let first: Uint8Array | undefined
     for (const { retainedKeys } of this.#readers.keys()) {
@@ -228,7 +257,10 @@ export class StorePass {
   }
 }
 
-/** Removes the records of a partition that this node gives up. */
+/**
+ * Deletes the records of a partition whose data this node is discarding, except for `retainedKeys`, as a `StorePass`
+ * visits them.
+ */
 export class RangeDeleter implements PassReader {
   readonly partition: number
   readonly isReady = true
@@ -236,7 +268,7 @@ export class RangeDeleter implements PassReader {
   readonly retainedKeys: RetainedKeys | undefined
   readonly #store: StrongStore
   readonly #onDone: () => void
-  /** The deletions of this step. */
+  /** The deletions collected in the current step. */
   readonly #deletions = new WriteListBuilder()
 
   constructor(partition: number, store: StrongStore, onDone: () => void, retainedKeys?: RetainedKeys) {

@@ -2,8 +2,9 @@ import type { StrongStore } from './journal-storage.js'
 import { type PassReader, StorePass } from './store-pass.js'
 
 /**
- * The passes over the store of a node. Urgent readers are served first and without a rate limit, in passes of their
- * own, so they never wait for bulk copying or its receivers.
+ * A node's store scans for snapshots and deletions: one rate-limited bulk pass, and any number of urgent passes.
+ * Readers for which a quorum may be waiting go into the urgent passes, which run first and unthrottled, so they never
+ * wait for bulk copying or its receivers. `StrongNode` calls `work` for at most one step per turn.
  */
 export class StorePasses {
   readonly bulk: StorePass
@@ -21,10 +22,11 @@ export class StorePasses {
     return this.bulk.visited + this.#visitedUrgently
   }
 
-  /** Returns the key after which the reader begins. */
+  /** Adds a reader to a suitable pass, and returns the key after which its scan begins. */
   join(reader: PassReader): Uint8Array {
     if (reader.isUrgent?.() !== true) return this.bulk.join(reader)
-    // A reader that needs only some keys would have to wait for the whole round of one that needs all.
+    // Keep readers that need only some keys apart from readers that need all keys, or they would have to wait for a
+    // full round.
     const isUnlike = (other: PassReader): boolean =>
       (other.retainedKeys === undefined) !== (reader.retainedKeys === undefined)
     let pass = this.#urgent.find((each) => each.findReader(isUnlike) === undefined)
@@ -39,7 +41,7 @@ export class StorePasses {
     for (const pass of [this.bulk, ...this.#urgent]) pass.leave(reader)
   }
 
-  /** Call it now and then. Readers that have become urgent leave the bulk pass, and keep their progress. */
+  /** Moves readers that have become urgent out of the bulk pass, keeping their progress. Call it periodically. */
   promote(): void {
     for (const needsAll of [false, true]) {
       const pass = this.bulk.split(
@@ -56,7 +58,7 @@ export class StorePasses {
     return atMs
   }
 
-  /** One step of one pass. Urgent passes take turns. */
+  /** Runs one step of one pass. Urgent passes have priority, and run round-robin. */
   work(limit: number, bytesMax: number, nowMs: number): void {
     const pass = this.#urgent.find(({ wakeAtMs }) => wakeAtMs <= nowMs)
     if (pass === undefined) {

@@ -10,65 +10,86 @@ import type { PartitionMessage, StrongMessage } from './strong-message.js'
 
 export interface StrongConfig extends LeaseConfig, PaceConfig {
   /**
-   * `process`: an acknowledged write survives the end of a process at every owner. `machine`: also that of the machine.
+   * What an acknowledged write survives: with `process`, a crash of every replica; with `machine`, also a power loss at
+   * every replica.
    */
   readonly durability: 'process' | 'machine'
-  /** After this time without an answer, a message is sent again. Longer than an answer usually takes. */
+  /** Timeout after which an unanswered message is resent. Must exceed the usual response time. */
   readonly retryMs: number
-  /** The same for a piece of a snapshot, which is long and may wait behind others. */
+  /** Resend timeout for a snapshot chunk, which is large and may be queued behind other chunks. */
   readonly chunkRetryMs: number
-  /** Entries in one message: about so many bytes. Not much more is under way to a node that is behind. */
+  /** Approximate maximum size of the entries in one message, and of the entries in flight to a lagging node. */
   readonly messageBytes: number
-  /** So much of the log is kept for owners that are behind. Older entries go to the `Backlog`. */
+  /** Bytes of log retained for lagging replicas. Older entries go to the `Backlog`. */
   readonly keptBytes: number
-  /** After so much new log, the oldest part is given back. */
+  /** Bytes of log writes between two checkpoints, each of which trims the oldest part of the log. */
   readonly checkpointBytes: number
-  /** A leader takes no more writes for a partition while entries of so many bytes are not committed. */
+  /** Maximum bytes of uncommitted entries per partition. Beyond that, `StrongNode.begin` refuses further commands. */
   readonly pendingBytesMax: number
-  /** So many records are read for snapshots in one turn: about a millisecond. */
+  /** Maximum number of records scanned per turn for snapshots and repairs. The default takes about a millisecond. */
   readonly scannedPerTurn: number
 }
 
 /**
- * - `ok`: the command has run, and its reply will never be undone.
- * - `elsewhere`: it has not run, and never will: it may be passed on to the leader.
- * - `uncertain`: it may have run, or may still run.
+ * The outcome of a command at its leader.
+ *
+ * - `ok`: the command has run, and its result will never be undone.
+ * - `elsewhere`: the command has had no effect and never will, so it may be forwarded to the current leader.
+ * - `uncertain`: the command may have taken effect, or may still do so.
  */
 export type CommitOutcome = 'ok' | 'elsewhere' | 'uncertain'
 
+/**
+ * Receives the outputs of a `StrongNode`: messages, command outcomes, proposals for the topology, and reports of
+ * failures.
+ */
 export interface StrongSink {
   send(to: MemberNumber, messages: readonly StrongMessage[]): void
-  /** The reply to the command with this id may go out, or not. */
+  /** Reports the outcome of the command with this id. Its reply may be sent only if the outcome is `ok`. */
   answer(id: number, answer: CommitOutcome): void
-  /** The topology should note that the row of this term is settled. Repeated until it has. */
+  /** Asks the topology to mark the configuration of this term as settled. Called repeatedly until it has done so. */
   settled(partition: number, term: number): void
-  /** The leader of this term lacks records that `better` has: the topology should name that one. Repeated. */
+  /**
+   * Asks the topology to appoint `better`, which has records that the leader of this term is missing. Called
+   * repeatedly.
+   */
   unfit(partition: number, term: number, better: MemberNumber): void
-  /** The disk has refused a write, for example because it is full. What was under way is tried again. */
+  /** Reports that the disk refused a write, for example because it is full. Replication work in flight is retried. */
   storageFailed(error: unknown): void
-  /** Too few owners remember everything: writes after entry `number` may be lost. After damage, also earlier ones. */
+  /**
+   * Reports that too few replicas had intact logs, so writes after entry `number` may be lost. After corruption,
+   * earlier writes may be lost too.
+   */
   mayHaveLost(partition: number, number: number): void
   /**
-   * Acknowledged writes are lost. `overwritten`: the leader lacks entries that this owner has applied, so some owner has gone
-   * back to an old copy of its disk. `damaged`: no owner has sound records.
+   * Reports that acknowledged writes are lost.
+   *
+   * - `overwritten`: the leader is missing entries that this replica has applied, so some replica's disk was rolled
+   *   back to an old copy.
+   * - `damaged`: no replica has intact records.
    */
   hasLost(partition: number, why: 'overwritten' | 'damaged'): void
-  /** The store has met damage. `willHeal`: other nodes own all of its partitions too. */
+  /**
+   * Reports corruption in the store. `willHeal` is true if all of this node's partitions have other replicas to repair
+   * from.
+   */
   damaged(where: string, willHeal: boolean): void
-  /** The node has saved records that may be the last copy of acknowledged writes, or has failed to. */
+  /** Reports the result of saving records that may be the last copy of acknowledged writes. */
   recordsSaved?(result: SaveResult): void
-  /** All partitions that were damaged are whole again. */
+  /** Reports that all damaged partitions have recovered. */
   healed(): void
-  /** Entries that a replica lacks are no longer kept, so it will need snapshots. */
+  /** Reports that the backlog has dropped entries that a replica is missing, so the replica will need snapshots. */
   backlogDropped?(reason: string): void
 }
 
-/** What topology and membership say of the other replicas. */
+/** The status of the other replicas, according to the topology and the failure detector. */
 export interface ReplicaMembership {
   readonly isDead: (member: MemberNumber) => boolean
-  /** See `isGivenUp`. */
+  /** Whether the member is dead and an operator has removed it, so that no repair waits for it. */
   readonly isGivenUp: (member: MemberNumber) => boolean
-  /** See `awaitedReplicas`. This node is left out. */
+  /**
+   * Returns the other replicas and learners for which the backlog keeps the partition's entries. See `awaitedReplicas`.
+   */
   readonly awaitedIn: (partition: number) => readonly MemberNumber[]
 }
 
@@ -86,7 +107,7 @@ export const defaultStrongConfig: StrongConfig = {
   passBytesPerSecond: 16 << 20,
 }
 
-/** On a disk of less than 4 GiB the journal is kept shorter, which leaves the space to the records. */
+/** Returns the journal sizes for a disk. Below 4 GiB the journal is kept shorter, to leave more space for records. */
 export function journalSizesFor(diskBytes: number): Pick<StrongConfig, 'keptBytes' | 'checkpointBytes'> {
   const fitted = (bytes: number): number => Math.min(bytes, Math.max(Math.floor(diskBytes / 64), bytes / 4))
   return {
@@ -95,10 +116,10 @@ export function journalSizesFor(diskBytes: number): Pick<StrongConfig, 'keptByte
   }
 }
 
-/** What the parts of a `StrongNode` share. */
+/** The dependencies and state that the components of a `StrongNode` share. */
 export interface StrongDeps {
   readonly self: MemberNumber
-  /** Higher at each start of the node. */
+  /** Boot number, which increases with each start of the node. */
   readonly boot: number
   readonly config: StrongConfig
   readonly storage: JournalStorage
@@ -106,24 +127,30 @@ export interface StrongDeps {
   readonly sink: StrongSink
   readonly leases: Leases
   readonly table: PartitionTable
-  /** The member has lost its data for good, and never answers again. */
+  /** Whether the member has permanently lost its data, and will never respond again. */
   readonly isGone: (member: MemberNumber) => boolean
   readonly membership: ReplicaMembership
-  /** The time of the present input. */
+  /** The time of the input being handled. */
   now: Now
-  /** Of the topology. */
+  /** The catalog from the topology, if it has one. */
   catalog?: Catalog | undefined
-  /** See `advanceExpiryClock`. */
+  /** The latest wall-clock time against which this node has expired records. See `advanceExpiryClock`. */
   expiryClockMs: number
-  /** `lsn`: what the message says must be on disk before it leaves, besides the promise. */
+  /**
+   * Queues a message about one partition. It is sent once the replica's promise and the log up to `lsn` are fsynced.
+   */
   send(replica: Replica, to: MemberNumber, message: PartitionMessage, lsn?: number): void
-  /** For a message about many partitions. Its `lsn` must cover their promises. */
+  /**
+   * Queues a message about many partitions. It is sent once the log is fsynced up to `lsn`, which must cover their
+   * promises.
+   */
   sendToNode(to: MemberNumber, message: StrongMessage, lsn?: number): void
 }
 
 /**
- * The time by which a command judges what has expired, if the clock says `wallMs`. The clock may be put back, but what has
- * expired stays so. The next leader hears of this time from heartbeats, and from promises.
+ * Advances the expiry clock to `wallMs`, and returns the time against which commands expire records. This clock never
+ * goes backwards, so expired records stay expired if the wall clock is set back. Heartbeats and promises pass it on to
+ * the next leader.
  */
 export function advanceExpiryClock(deps: StrongDeps, wallMs: number): number {
   deps.expiryClockMs = Math.max(deps.expiryClockMs, wallMs)

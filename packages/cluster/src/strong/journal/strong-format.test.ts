@@ -100,7 +100,7 @@ function read(bytes: Uint8Array): StrongMessage {
   return message
 }
 
-/** Parts of a frame are buffers. */
+/** Normalizes a message for comparison, because decoded byte arrays are `Buffer` views of the frame. */
 const plain = (message: StrongMessage) =>
   JSON.parse(
     JSON.stringify(message, (_, value) =>

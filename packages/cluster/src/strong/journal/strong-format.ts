@@ -18,7 +18,7 @@ import type {
 } from './strong-message.js'
 import { writeWrites } from './write-list.js'
 
-/* docs/cluster/strong-formats.md#strong-format */
+/* Encodes the messages between replicas. See docs/cluster/strong-formats.md#strong-format. */
 
 const kinds = [
   'append',
@@ -49,7 +49,7 @@ const kinds = [
 export function writeStrong(writer: ByteWriter, message: StrongMessage): void {
   const { kind } = message
   writer.u8(kinds.indexOf(kind))
-  // Writes cause the first four. A function that sees only one kind of object finds its fields faster.
+  // The first four kinds are the write hot path. Each has its own function, which keeps property access monomorphic.
   if (kind === 'block') writeBlock(writer, message)
   else if (kind === 'blockAck') writeBlockAck(writer, message)
   else if (kind === 'append') writeAppend(writer, message)
@@ -94,7 +94,7 @@ function writeRepair(writer: ByteWriter, message: RepairMessage): void {
   }
 }
 
-/** A time of sending must not become later. */
+/** Converts a send time to microseconds. It rounds down, because a later send time would extend a lease. */
 const microseconds = (ms: number) => Math.floor(ms * 1000)
 
 function writeHeartbeatAck(writer: ByteWriter, { boot, sentMs, version, followedTerms, refuses }: HeartbeatAck): void {
@@ -215,7 +215,7 @@ export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): voi
   let previousTime = 0
   for (const entry of entries) {
     writer.varint(entry.term)
-    // Times rise.
+    // Entry times increase, so store deltas.
     writer.varint(entry.time - previousTime)
     previousTime = entry.time
     writer.varint(writesLength(entry))
@@ -223,7 +223,7 @@ export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): voi
   }
 }
 
-/** The entries keep parts of the frame. */
+/** Decodes a message. Its entries reference the frame's buffer. */
 export function readStrong(reader: ByteReader): StrongMessage {
   const kind = kinds[reader.u8()]
   if (kind === undefined) throw new MalformedFrameError(reader.position, 'an unknown message of strong partitions')

@@ -2,37 +2,47 @@ import type { Entry, EntryId } from './entry.js'
 import type { KeyRange } from './key-ranges.js'
 import type { ResumePoint } from './resume-point.js'
 
-/** A message about one partition, in a term that names the leader. */
+/** Common fields of the messages about one partition. The term identifies the leader. */
 interface PartitionHeader {
   readonly partition: number
   readonly term: number
 }
 
-/** An appointed leader asks for a promise: to follow no leader of a lower term. */
+/** A newly appointed leader asks a replica to promise that it will follow no leader of a lower term. */
 export interface Prepare extends PartitionHeader {
   readonly kind: 'prepare'
 }
 
+/** A replica's promise, with the state of its journal. */
 export interface PrepareAck extends PartitionHeader {
   readonly kind: 'prepareAck'
-  /** The last entry of its journal. */
+  /** The last entry of the replica's journal. */
   readonly last: EntryId
-  /** False: the machine went down, and may have lost entries that it had acknowledged. */
+  /** False if the replica may have lost entries that it acknowledged, for example in a power loss. */
   readonly hasIntactLog: boolean
-  /** Its records cannot be used. Unless it is whole, parts of its journal may be lost too: any other one is better. */
+  /**
+   * Whether the replica's records are unusable. If `hasIntactLog` is false, its journal may have gaps too, and any
+   * undamaged journal with entries is preferred.
+   */
   readonly damaged: boolean
-  /** Its journal is damaged, and it has saved its records, so they may be replaced. Since protocol 9. */
+  /**
+   * Whether the replica has a damaged journal and has saved its records, so that they may be replaced. Since protocol
+   * 9.
+   */
   readonly hasSavedRecords: boolean
-  /** No leader before has used a later one in an answer, as far as this owner's leases allowed. */
+  /** Upper bound on the hybrid times that earlier leaders used in replies while they held this replica's lease. */
   readonly time: number
 }
 
-/** The new leader asks an owner with a damaged journal to save its records. `PrepareAck` answers it. Since protocol 9. */
+/**
+ * The new leader asks a replica with a damaged journal to save its records. The response is a `PrepareAck`. Since
+ * protocol 9.
+ */
 export interface SaveRecords extends PartitionHeader {
   readonly kind: 'saveRecords'
 }
 
-/** The new leader asks the owner with the best journal for the entries after `prevIndex`. */
+/** The new leader requests the entries after `prevIndex` from the replica with the best journal. */
 export interface FetchEntries extends PartitionHeader {
   readonly kind: 'fetchEntries'
   readonly prevIndex: number
@@ -43,126 +53,155 @@ export interface FetchEntriesResponse extends PartitionHeader {
   readonly kind: 'fetchEntriesResponse'
   readonly prevIndex: number
   readonly entries: readonly Entry[]
-  /** The end of the journal. 0: it does not have the entries after `prevIndex` any more. */
+  /** Last index of the sender's journal, or 0 if that journal no longer has the entries after `prevIndex`. */
   readonly last: number
 }
 
-/** Entries for an owner. Without any, it tells the commit number. */
+/**
+ * Replicates entries to a follower, like Raft's AppendEntries. Without entries, it is a probe or carries only the
+ * commit index.
+ */
 export interface Append extends PartitionHeader {
   readonly kind: 'append'
-  /** The entry before the first one here: an owner that does not have it cannot take them. */
+  /** Index and term of the entry that precedes `entries`. A follower without that entry rejects the append. */
   readonly prevIndex: number
   readonly prevTerm: number
   readonly entries: readonly Entry[]
   readonly commit: number
-  /** The leader's last entry, and the boot of the owner that the leader knew then. */
+  /**
+   * The leader's last index, and the follower's boot number as the leader knew it at that time. A follower needs both
+   * to regain an intact log (rule 26).
+   */
   readonly last: number
   readonly followerBoot: number
 }
 
-/** The owner has the leader's entries up to `matchIndex`, and has applied those up to `applied`. */
+/**
+ * The follower's log matches the leader's up to `matchIndex`, and the follower has applied the entries up to `applied`.
+ */
 export interface AppendAck extends PartitionHeader {
   readonly kind: 'appendAck'
   readonly matchIndex: number
   readonly applied: number
 }
 
-/** The owner lacks the entry `prevIndex`. It has everything up to `applied`. */
+/**
+ * The follower's log does not contain the append's preceding entry, `prevIndex`. The follower has all entries up to
+ * `applied`.
+ */
 export interface AppendReject extends PartitionHeader {
   readonly kind: 'appendReject'
   readonly prevIndex: number
   readonly applied: number
-  /** What it has of an unfinished snapshot. */
+  /** The follower's resume point, if it has an unfinished snapshot. */
   readonly resume?: ResumePoint | undefined
 }
 
-/** A part of a snapshot: some records of the partition. */
+/** One chunk of a snapshot, with some of the partition's records. */
 export interface SnapshotChunk extends PartitionHeader {
   readonly kind: 'snapshotChunk'
   /** Identifies the snapshot. */
   readonly snapshot: number
-  /** Counts its pieces. */
+  /** Position of this chunk in the snapshot, starting at 0. */
   readonly index: number
-  /** An entry that the snapshot contains. An owner that has it needs no snapshot. */
+  /** An entry whose writes the snapshot includes. A follower that has this entry needs no snapshot. */
   readonly from: EntryId
-  /** What the owner has before this piece. In the first piece: it goes on from an earlier snapshot. */
+  /**
+   * The follower's resume point before this chunk. In the first chunk, it means that an earlier snapshot is being
+   * resumed.
+   */
   readonly resume?: ResumePoint | undefined
   readonly writes: Uint8Array
-  /** In the last piece: the records are those after this entry. */
+  /** Set only in the last chunk: the entry as of which the records are complete. */
   readonly end: EntryId | undefined
-  /** In the last piece: entries after `end`, if the records may have something of them. */
+  /** In the last chunk, the entries after `end` that the records may already reflect. */
   readonly entries: readonly Entry[]
-  /** The leader's last entry, and its time. */
+  /** Index and time of the leader's last entry. */
   readonly last: number
   readonly time: number
 }
 
-/** The owner has taken the pieces before `nextChunk`. */
+/** The follower has stored all chunks before `nextChunk`. */
 export interface ChunkAck extends PartitionHeader {
   readonly kind: 'chunkAck'
   readonly snapshot: number
   readonly nextChunk: number
 }
 
-/** The leader has stopped for good in this term, and needs no lease any more. */
+/** The leader has permanently stopped serving in this term, and releases its lease. */
 export interface LeaseRelease extends PartitionHeader {
   readonly kind: 'leaseRelease'
 }
 
-/** Sent for all partitions that two nodes share. `knownVersion`: the last version of the list of promises. */
+/**
+ * A leader's lease request, for all partitions that the two nodes share. `knownVersion` is the latest
+ * `HeartbeatAck.version` whose list the leader has.
+ */
 export interface Heartbeat {
   readonly kind: 'heartbeat'
-  /** The process that asks. Another one has another clock. */
+  /** The leader's boot number. It identifies the process whose clock `sentMs` refers to. */
   readonly boot: number
   readonly sentMs: number
   readonly knownVersion: number
-  /** The hybrid time at the leader. */
+  /** The leader's hybrid time. */
   readonly time: number
 }
 
-/** Grants leases on the partitions where this node follows the leader. */
+/** Grants leases on the partitions in which the sender follows the leader. `boot` and `sentMs` echo the heartbeat. */
 export interface HeartbeatAck {
   readonly kind: 'heartbeatAck'
   readonly boot: number
   readonly sentMs: number
   readonly version: number
-  /** The partitions and their terms. Absent if the leader knows this version. */
+  /** The followed term of each such partition, or `undefined` if the leader already has this `version` of the list. */
   readonly followedTerms: ReadonlyMap<number, number> | undefined
-  /** The disk of this node refuses writes, so it should not lead. */
+  /** Whether the sender's disk refuses writes, so that the sender should not lead. */
   readonly refuses: boolean
 }
 
-/** "I may have forgotten entries, or my records are damaged: ask me again what I have." */
+/** A follower that may have lost entries, or has damaged records, asks its leader to probe its position again. */
 export interface ResyncRequest {
   readonly kind: 'resyncRequest'
   readonly boot: number
 }
 
-/** The new entries of a turn for one follower, of all partitions in which it is level. Since protocol 6. */
+/**
+ * The new entries of one turn for one follower, across all partitions in which the follower is caught up. Since
+ * protocol 6.
+ */
 export interface Block {
   readonly kind: 'block'
-  /** Of the leader, which numbers its blocks for this follower from 1 after each start. */
+  /** The leader's boot number. After each start, the leader numbers its blocks for each follower from 1. */
   readonly boot: number
   readonly number: number
-  /** The entries of the blocks after `committedAfter`, up to `committedUpTo`, are committed, but for those of the partitions `uncommitted`. */
+  /**
+   * The blocks from `committedAfter` (exclusive) to `committedUpTo` (inclusive) are committed, except for their entries
+   * in the `uncommitted` partitions.
+   */
   readonly committedAfter: number
   readonly committedUpTo: number
   readonly uncommitted: readonly number[]
-  /** See block-format.ts. Each follows an entry of its own term. The receiver may change them. */
+  /**
+   * The entries, encoded as in block-format.ts. Each has the same term as its predecessor. The receiver may modify
+   * these bytes.
+   */
   readonly entries: Uint8Array
 }
 
-/** The follower has the entries of a block, but for those of the partitions `refused`. */
+/** The follower has logged all entries of a block, except those of the `refused` partitions. */
 export interface BlockAck {
   readonly kind: 'blockAck'
   readonly boot: number
   readonly number: number
   readonly refused: readonly number[]
-  /** How many it has applied of the entries that the block named as committed. */
+  /** How many of the entries that the block announced as committed the follower has applied. */
   readonly applied: number
 }
 
-/** Asks a follower to note a time, so that the leader can close it for readers of the history. Since protocol 6. */
+/**
+ * Asks a follower to log a time floor, so that the leader can close that time for change stream readers. Since protocol
+ * 6.
+ */
 export interface TimeFloor {
   readonly kind: 'timeFloor'
   readonly boot: number
@@ -170,13 +209,15 @@ export interface TimeFloor {
   readonly timeMs: number
 }
 
-/** Each later promise of the follower has this time, or a later one. `version`: see `HeartbeatAck`. */
+/**
+ * Confirms that every later promise of the follower has a time of at least `timeMs`. `version` is as in `HeartbeatAck`.
+ */
 export interface TimeFloorAck extends Omit<TimeFloor, 'kind'> {
   readonly kind: 'timeFloorAck'
   readonly version: number
 }
 
-/** Asks for the records of these partitions in a range of keys. This and the following messages need protocol 8. */
+/** Requests the records of these partitions in a key range. Like every `RepairMessage`, it requires protocol 8. */
 export interface RangeRequest {
   readonly kind: 'rangeRequest'
   readonly id: number
@@ -189,7 +230,7 @@ export interface RangeResponse {
   readonly id: number
   /** The first part of the requested range. */
   readonly range: KeyRange
-  /** Bytes that the source has read for it, in all partitions. */
+  /** Bytes that the source read for this response, across all partitions. */
   readonly readBytes: number
   readonly copies: readonly RangeCopy[]
 }
@@ -198,9 +239,12 @@ export interface RangeResponse {
 export interface RangeCopy {
   readonly partition: number
   readonly promisedTerm: number
-  /** False: these are only the readable records. Some may be missing or old. */
+  /**
+   * Whether the source's copy of the range is intact. If not, `writes` has only the readable records, and some may be
+   * missing or stale.
+   */
   readonly isIntact: boolean
-  /** The records include all entries up to `applied`, and none after `newest`. */
+  /** The records reflect all entries up to `applied`, and none after `newest`. */
   readonly applied: number
   readonly newest: EntryId
   readonly writes: Uint8Array
@@ -216,7 +260,7 @@ export interface PositionsRequest {
   readonly kind: 'positionsRequest'
 }
 
-/** By partition: the last entry that the sender has applied, and synced in its journal. */
+/** For each partition, the last entry that the sender has applied and has fsynced in its journal. */
 export interface PositionsResponse {
   readonly kind: 'positionsResponse'
   readonly applied: readonly number[]

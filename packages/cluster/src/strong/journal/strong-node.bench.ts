@@ -3,16 +3,19 @@ import { StrongLoad } from '../../testing/strong-load.js'
 
 let load: StrongLoad | undefined
 
-/** What this owner needs for an operation. Member 1 leads. The owners have journals and stores on disk, and no network. */
+/**
+ * Measures one replica's cost per operation. Member 1 is the leader. The replicas have journals and stores on disk, but
+ * no network.
+ */
 const costOf = (member: number, writes: boolean) => async () => {
   load ??= await StrongLoad.start()
   const results: number[] = []
   for (let i = 0; i < 300; i++) {
     results.push(load.measure(writes, 20)[member - 1]!)
-    // As in a server, the stores hear between turns that their background jobs have ended.
+    // Yield to the event loop, as a server does, so that the stores see their background jobs finish.
     await nextTurn()
   }
-  // The first ones include the compiler's work.
+  // Drop the first samples, which include JIT warm-up.
   return results.slice(50)
 }
 

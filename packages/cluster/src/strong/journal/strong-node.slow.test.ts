@@ -85,7 +85,7 @@ test('an answer to a heartbeat of an earlier process grants no lease', () => {
   history.start(history.member(1))
   history.appoint(1)
   history.work(250, [1, 2, 3])
-  // The time in it is that of a clock that has begun again since.
+  // Deliver a heartbeat of the earlier process, whose send time is from the clock before the restart.
   history.deliver('heartbeat', 1, 2, ({ sentMs }) => sentMs > 2000)
   history.turn(2)
   history.deliver('heartbeatAck', 2, 1)
@@ -128,7 +128,7 @@ test('a leader whose machine was suspended answers nothing by its old leases', (
   history.work(250, [2, 3])
   history.write(2)
   history.work(5, [2, 3])
-  // Its monotonic clock has stood still.
+  // Simulate a suspension, during which the monotonic clock of member 1 stood still.
   history.member(1).startedAtMs += history.nowMs - since
   history.read(1)
   history.turn(1)
@@ -174,7 +174,7 @@ test('a node that reads two new rows soon after its start takes up the last one,
 test('a read that gets no lease is answered at its deadline, although nothing else happens', () => {
   const history = new StrongHistory()
   const { node } = history.member(1)
-  // It hears that its row is settled.
+  // Let the leader learn that its configuration is settled.
   history.syncTopology(history.member(1))
   history.work(200, [1, 2, 3])
   history.work(200, [1])
@@ -237,7 +237,7 @@ test('a leader that hears nothing of its successor delays it by one lease', () =
 test('the next leader does not wait for ever if it hears late that the one before goes on in another term', () => {
   const history = new StrongHistory({ secondReplicas: [1, 2] })
   const [first, second] = history.partitions
-  // Member 1 leads it, and always asks for leases.
+  // Member 1 leads the second partition, so it keeps requesting leases.
   history.partition = second!
   for (const member of history.members) history.syncTopology(member)
   history.work(200, [1, 2, 3])
@@ -292,7 +292,7 @@ test('an owner that refuses the entries of one partition takes those of the next
   expect(history.partitions.map(({ answered }) => answered)).toEqual([0, 1])
 })
 
-/** Member 1 leads alone, and syncs nothing. Member 2 learns. */
+/** Builds a history in which member 1 is the only voting replica and never fsyncs, and member 2 is a learner. */
 function withLearner(options: ConstructorParameters<typeof StrongHistory>[0] = {}) {
   const history = new StrongHistory({ rates: [1, 1], owners: [1], ...options })
   history.partition.learners = [2]
@@ -339,7 +339,7 @@ test('an owner acknowledges nothing that it cannot compare', () => {
   leader.storage.syncsImmediately = true
   history.appoint(1)
   history.work(10, [1])
-  // The learner has other entries of these numbers, but only knows the term of the last one.
+  // The learner has different entries at these indexes, but knows only the term of the last one.
   history.appoint(1, [1, 2])
   history.syncTopology(learner)
   history.work(1, [1, 2])
@@ -365,7 +365,7 @@ test('an owner that follows reads what it has applied, if that is new enough', (
   history.write(1)
   history.work(100, [1, 2, 3])
   expect(here(appliedTime + 1)).toBeDefined()
-  // The store may have more than the journal knows to be committed.
+  // After a restart, the store may reflect entries that the journal does not show as committed.
   history.start(history.member(3))
   history.syncTopology(history.member(3))
   expect(here()).toBeUndefined()
@@ -389,7 +389,7 @@ test('a learner that is given up during its snapshot holds up no other one', () 
   }
   learn(2)
   history.work(5, [1, 2])
-  // It does not answer any more.
+  // Learner 2 stops responding.
   history.work(50, [1])
   learn(3)
   history.work(300, [1, 3])
@@ -567,7 +567,7 @@ test('a leader whose disk refuses what is committed goes on with reads, and says
   }
   history.write(1)
   history.work(5, [1, 2, 3])
-  // The read has to wait for new leases.
+  // Let the leases expire, so that the read has to wait for new ones.
   history.nowMs += 200
   history.operate(first!, 'b', false)
   history.work(50, [1, 2, 3])
@@ -614,7 +614,7 @@ test('what has expired stays so if the clock of the leader is put back', () => {
 })
 
 describe('what has expired at a leader stays so at the next one', () => {
-  /** Member 1 has written a record that expires after 300 ms. */
+  /** Builds a history in which member 1 has written a record that expires after 300 ms. */
   function withRecord() {
     const history = new StrongHistory()
     const [first, second] = history.members as [Member, Member]
@@ -744,7 +744,7 @@ test.each(['none', 'process', 'machine'])(
     const [first, , third] = history.members as [Member, Member, Member]
     const losses: string[] = []
     history.partition.onKnownLoss = (_, why) => void losses.push(why)
-    // Member 2 acknowledges a write that it does not keep, as if it went back to an old copy of its disk.
+    // Member 2 acknowledges a write without storing it, as if its disk had been rolled back to an old copy.
     history.write(1)
     history.turn(1)
     const matchIndex = first.node.status(1)!.applied + 1
@@ -792,7 +792,7 @@ test('a loss is reported although the leader that has found it is replaced befor
   history.appoint(1)
   history.work(300, [1, 2], ({ kind }) => kind === 'appendAck')
   history.appoint(2, [2])
-  // Without the report, the new leader would have another entry in the place of the lost one.
+  // Unless the loss is reported, the new leader would silently replace the lost entry with another one.
   history.work(300, [1, 2])
   history.write(2)
   history.work(20, [2])
@@ -871,7 +871,7 @@ test('after a hand-over, the old leader answers its last write without waiting f
 })
 
 test('a leader that is asked by its successor releases its leases, also before it has read the new row', () => {
-  // Of four owners, the old and the new leader are no majority.
+  // With four replicas, the old and the new leader do not form a majority.
   const history = new StrongHistory({ rates: [1, 1, 1, 1], retryMs: 1000 })
   history.appoint(2)
   history.work(15, [1, 2, 3, 4])

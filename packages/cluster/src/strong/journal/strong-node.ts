@@ -46,40 +46,44 @@ import type { AttemptId } from './transaction-format.js'
 
 export interface StrongNodeOptions {
   readonly self: MemberNumber
-  /** Higher at each start of the node. */
+  /** Boot number, which must increase with each start of the node. */
   readonly boot: number
   readonly config: StrongConfig
   readonly storage: JournalStorage
   readonly store: StrongStore
   readonly sink: StrongSink
   /**
-   * By partition: the latest term in the topology. If the storage is damaged, it must have been read from the register
-   * since this process began.
+   * The latest term of each partition in the topology. If the journal storage is damaged, the topology must have been
+   * read from the consensus register since this process started.
    */
   readonly terms: ReadonlyMap<number, number>
-  /** The member has lost its data for good, and never answers again. */
+  /** Whether the member has permanently lost its data, and will never respond again. */
   readonly isGone: (member: MemberNumber) => boolean
   readonly membership?: ReplicaMembership
-  /** Without it, a replica that lacks entries from before the journal gets a snapshot. */
+  /** Storage for the `Backlog`. Without it, a replica that needs trimmed entries gets a snapshot. */
   readonly backlog?: BacklogStorage | undefined
   readonly now: Now
 }
 
 export interface PartitionStatus {
   readonly term: number
-  /** 0: not known. */
+  /** The leader of `term`, or 0 if unknown. */
   readonly leader: MemberNumber
-  /** This node runs commands now. */
+  /** Whether this node is the leader and is serving commands. */
   readonly leads: boolean
-  /** The number and the time of the last entry that this node has applied. If the time is not known, a later one. */
+  /**
+   * Index and hybrid time of the last entry that this node has applied. If the time is unknown, `appliedTime` is an
+   * upper bound.
+   */
   readonly applied: number
   readonly appliedTime: number
+  /** Whether the replica has an intact log, with every entry that it acknowledged. */
   readonly whole: boolean
-  /** The node does not have all records. */
+  /** Whether this node's records are incomplete, as during a snapshot. */
   readonly partial: boolean
 }
 
-/** A record of a transaction: see `hiddenKind`. */
+/** A lock or outcome record of an unfinished transaction. `kind` is a `hiddenKind`. */
 export interface OpenTransaction {
   readonly partition: number
   readonly kind: number
@@ -91,14 +95,17 @@ const noMembership: ReplicaMembership = { isDead: () => false, isGivenUp: () => 
 const noTransactions: readonly OpenTransaction[] = []
 
 /**
- * The strong partitions of one node. docs/cluster/strong.md explains the protocol; the numbers of rules in comments are
- * those of that page.
+ * The replication state machine for all strong partitions of one node, comparable to etcd's `RawNode` for many Raft
+ * groups. It owns a `Replica` per partition, and dispatches commands and messages to `LeaderRole`, `FollowerRole`,
+ * `LeaderRecovery` and the block fast path. `StrongPartitions` drives it.
  *
- * As in `MultiMasterNode`, each input is a call with the current time, and `tick` ends a turn: it sends what the turn has
- * gathered, in one piece to each node.
+ * It reads no clock and does no networking: each input is a call with the current time, and outputs go to a
+ * `StrongSink`. `tick` ends an event loop turn, and sends the turn's messages as one batch per peer.
+ *
+ * docs/cluster/strong.md explains the protocol. Rule numbers in the comments of this folder refer to that page.
  */
 export class StrongNode {
-  /** See `Activity`. */
+  /** Total number of commands that have run here or whose writes have arrived here. See `Activity`. */
   commands = 0
   readonly closedTime: ClosedTimeTracker
   readonly refusals: Refusals
@@ -119,9 +126,9 @@ export class StrongNode {
   readonly #leaderRecovery: LeaderRecovery
   readonly #healing: Healing
   readonly #localView: CommandView
-  /** By partition. */
+  /** The replicas, indexed by partition. */
   readonly #replicas: (Replica | undefined)[] = []
-  /** The version of the journal that all members understand. */
+  /** The highest journal format version that all members support. */
   #version = 1
   #heartbeatAtMs = Number.NEGATIVE_INFINITY
 
@@ -221,7 +228,8 @@ export class StrongNode {
       const replica = restoreReplica(this.#deps, this.#data, stored)
       this.#replicas[replica.partition] = replica
       this.#scheduler.markDirty(replica)
-      // The log has only a part of what ends a snapshot. Without the records, these entries must not count.
+      // A crash interrupted the installation of a snapshot. Discard its entries, which must not count without the
+      // records.
       if (replica.partial && replica.journal.last > 0) this.#data.discardState(replica)
       if (replica.resume !== undefined)
         replica.incomingSnapshot = { leader: 0, snapshot: 0, nextChunk: 0, complete: undefined }
@@ -229,12 +237,15 @@ export class StrongNode {
     }
   }
 
-  /** The rows that the topology has for a partition, from the last settled one on. Older ones are ignored. */
+  /**
+   * Applies a partition's configurations and learners from the topology. `partitionConfigs` starts at the last settled
+   * configuration. An outdated list is ignored.
+   */
   adopt(partition: number, partitionConfigs: PartitionConfigs, learners: readonly MemberNumber[], now: Now): void {
     this.#deps.now = now
     const { self } = this.#deps
     const replica = this.#replicaOf(partition)
-    // Most topologies change few partitions.
+    // Return early for an unchanged partition, because most topology changes affect only a few partitions.
     if (sameConfigs(replica.partitionConfigs, partitionConfigs) && sameMembers(replica.learners, learners)) return
     this.#scheduler.markDirty(replica)
     const partitionConfig = partitionConfigs.at(-1)!
@@ -246,7 +257,7 @@ export class StrongNode {
     const { incomingSnapshot } = replica
     const wasLearner = replica.learners.includes(self) || incomingSnapshot?.leader === 0
     const isDropped = wasLearner && !learners.includes(self) && !replica.isInConfig
-    // The rest of its snapshot will not come.
+    // A dropped learner will not get the rest of its snapshot, so delete the partial records.
     if (isDropped && incomingSnapshot !== undefined && !incomingSnapshot.complete)
       this.refusals.attempt(() => this.#followerRole.deleteRecords(replica))
     replica.learners = learners
@@ -260,8 +271,9 @@ export class StrongNode {
   }
 
   /**
-   * The store as a command in this partition sees it. Call `end` when the command has run, or `abort`, before anything
-   * else. `undefined`: this node does not lead the partition now, and the command must not run.
+   * Starts a command and returns its view of the store. After running the command, call `end`, `endNow` or `abort`
+   * before anything else. Returns `undefined` if this node cannot serve the partition now, in which case the command
+   * must not run.
    */
   begin(partition: number, now: Now): CommandView | undefined {
     this.#deps.now = now
@@ -274,19 +286,22 @@ export class StrongNode {
     }
   }
 
-  /** What `begin` has returned. */
+  /** The view that `begin` returns. */
   get view(): CommandView {
     return this.#leaderRole.view
   }
 
-  /** No member needs an earlier version of the journal any more. */
+  /** Raises the journal format version. Call it only once no member needs an earlier version. */
   raiseVersion(version: number = journalVersions.blocks): void {
     const { storage } = this.#deps
     this.#version = Math.max(this.#version, version)
     if (storage.version < version) this.refusals.attempt(() => storage.raiseVersion(version))
   }
 
-  /** All members understand blocks. They need version 2 of the journal too. */
+  /**
+   * Enables the block fast path, and journal version 2, which blocks need. Call it once the cluster protocol allows
+   * blocks.
+   */
   enableBlocks(): void {
     this.raiseVersion()
     this.#blockSender.isEnabled = true
@@ -294,13 +309,16 @@ export class StrongNode {
 
   // History
 
-  /** Entries from now on have what this catalog derives. */
+  /** Sets the catalog, so that later entries include the index and history writes that it defines. */
   adoptCatalog(catalog: Catalog | undefined, partitions: number): void {
     this.#deps.catalog = catalog
     this.#leaderRole.adopt(catalog, partitions)
   }
 
-  /** See `ClosedTimeTracker.requestTimeFloor`. */
+  /**
+   * Asks the other replicas of all partitions that this node leads to log the current time as a floor. See
+   * `ClosedTimeTracker`.
+   */
   requestTimeFloor(now: Now): void {
     this.#deps.now = now
     const followers = new Set<MemberNumber>()
@@ -310,12 +328,15 @@ export class StrongNode {
     this.closedTime.requestTimeFloor(followers)
   }
 
-  /** See `ClosedTimeTracker.close`. This node must lead the partitions. */
+  /** Returns a closed time for the partitions, all of which this node must lead. See `ClosedTimeTracker.close`. */
   closeTime(partitions: readonly number[]): ReturnType<ClosedTimeTracker['close']> {
     return this.closedTime.close(partitions.map((partition) => this.#replicas[partition]!))
   }
 
-  /** See `entriesFrom`. */
+  /**
+   * Returns the partitions' committed entries with a time of at least `from`, or `undefined` if they are unavailable or
+   * exceed about `bytesMax`.
+   */
   entriesFrom(partitions: readonly number[], from: number, bytesMax: number): Entry[] | undefined {
     const replicas = partitions.map((partition) => this.#replicas[partition]!)
     try {
@@ -326,7 +347,7 @@ export class StrongNode {
     }
   }
 
-  /** If the log is not synced up to the ticket, that begins now. */
+  /** Returns whether the log is fsynced up to `lsn`, and starts an fsync if it is not. */
   isSynced(lsn: number): boolean {
     const { storage } = this.#deps
     if (storage.syncedLsn < lsn) this.refusals.attempt(() => storage.sync())
@@ -335,24 +356,30 @@ export class StrongNode {
 
   // Damage
 
-  /** The store has met damage, and other owners will take over. What a command has just read must not be used. */
+  /**
+   * Whether the store has found corruption that it is about to remove. If so, other replicas take over, and whatever a
+   * command has just read must not be used.
+   */
   get isHealing(): boolean {
     return isHealing(this.#deps.store)
   }
 
-  /** See `Healing.partitions`. At least 1 while the journal has damage. */
+  /** Number of partitions that are damaged or still recovering. At least 1 while the log has a corrupt part. */
   get damagedPartitions(): number {
     return Math.max(this.#healing.partitions, Number(this.#data.isDroppingLog))
   }
 
-  /** How many of its partitions cannot go on without their leader, because this node may lack entries or records. */
+  /** Number of partitions in which this node may be missing entries or records, and so could not replace the leader. */
   get partitionsBehind(): number {
     let count = 0
     for (const { partition } of this.#allReplicas()) if (this.isBehind(partition)) count++
     return count
   }
 
-  /** Whether this node owns the partition and may lack entries or records. A lag of less than two leases does not count. */
+  /**
+   * Whether this node is a voting replica of the partition and may be missing entries or records. A lag of less than
+   * two lease periods does not count.
+   */
   isBehind(partition: number): boolean {
     const replica = this.#replicas[partition]
     if (replica?.isInConfig !== true) return false
@@ -362,7 +389,10 @@ export class StrongNode {
     return !replica.hasIntactLog || replica.partial || replica.needsRepair || replica.isRejoining || lags
   }
 
-  /** The records of these partitions differ from those of the other owners. This node learns them again. */
+  /**
+   * Marks these partitions as damaged because their records differ from those of the other replicas, so that this node
+   * refetches them. Returns false if the disk refuses the write.
+   */
   distrust(partitions: readonly number[]): boolean {
     return this.refusals.attempt(() => {
       for (const partition of partitions) this.#healing.distrust(this.#replicaOf(partition))
@@ -370,20 +400,23 @@ export class StrongNode {
     })
   }
 
-  /** A check has found damage in the log. Its state is still in memory, so rule 34 is enough. */
+  /**
+   * Handles log corruption that a check has found. The log's state is still in memory, so since protocol 8 it is enough
+   * to checkpoint and drop the log (rule 34). Returns false if the disk refuses the write.
+   */
   distrustJournal(): boolean {
     const isEnough = repairsInPlace(this.#deps.storage)
     return this.refusals.attempt(() => (isEnough ? this.#data.dropLog() : this.#healing.distrustJournal()))
   }
 
-  /** Finding the locks of a partition reads the store. */
+  /** Swallows a store error and rethrows any other. Loading a partition's locks reads the store, and so can fail. */
   #swallowStoreError(error: unknown): undefined {
     if (storeErrorCode(error) === undefined) throw error
   }
 
   /**
-   * The sink gets an answer with this id, at the earliest in the next `tick`. If the disk is full, this throws: the command
-   * wrote nothing, and gets no answer.
+   * Finishes the running command. The sink gets its outcome under `id`, at the earliest in the next `tick`. Throws if
+   * the disk is full, in which case the command has written nothing and gets no outcome.
    */
   end(id: number, deadlineMs: number): void {
     const { running, view } = this.#leaderRole
@@ -408,8 +441,9 @@ export class StrongNode {
   }
 
   /**
-   * In place of `end`, if the time given to `begin` was read after the command had arrived. True: it wrote nothing, its
-   * reply may go out at once, and the sink gets no answer. False: call `end`.
+   * Tries to finish the running command without waiting for `tick`. The time passed to `begin` must have been read
+   * after the command arrived. Returns true if the command wrote nothing and may be answered immediately, without a
+   * call to the sink. Otherwise the caller must call `end`.
    */
   endNow(): boolean {
     const isAnswered = this.#leaderRole.endNow()
@@ -418,8 +452,8 @@ export class StrongNode {
   }
 
   /**
-   * The store for a read of one key, if its reply may go out at once. Neither `end` nor `abort` follows. `now` must be read
-   * after the command has arrived.
+   * Fast path for reading one key: returns a view if the reply may be sent immediately, and otherwise `undefined`. Do
+   * not call `end` or `abort` afterwards. `now` must have been read after the command arrived.
    */
   readNow(partition: number, source: Uint8Array, start: number, end: number, now: Now): CommandView | undefined {
     this.#deps.now = now
@@ -434,34 +468,37 @@ export class StrongNode {
     }
   }
 
-  /** The command has thrown: it wrote nothing, and gets no answer. */
+  /** Discards the running command, for example because it threw. It writes nothing and gets no outcome. */
   abort(): void {
     this.#leaderRole.abort()
   }
 
-  /** See `StrongPartitions.readHere`. */
+  /**
+   * Follower read: returns a view of the local records if this replica has applied everything up to version `since`.
+   * See `StrongPartitions.readHere`.
+   */
   readHere(partition: number, since: number, { wallMs }: Now): RecordView | undefined {
     const replica = this.#replicas[partition]
     if (replica === undefined || !this.#hasRecords(replica) || replica.appliedTime < since) return undefined
-    // A transaction that the client has seen may not have reached its keys here.
+    // Refuse a session read if a transaction that the client has seen may not have written its keys here yet.
     if (since > 0 && this.mayMissTransaction(partition, Number.POSITIVE_INFINITY)) return undefined
     this.#localView.begin(replica, undefined, advanceExpiryClock(this.#deps, wallMs))
     return this.#localView
   }
 
-  /** Whether the store has exactly the records after the last entry that was applied. */
+  /** Whether the store reflects exactly the applied entries of the partition. */
   #hasRecords({ commit, partial, damaged, needsRepair, maybeAppliedIndex, isInConfig, learners }: Replica): boolean {
     if (partial || damaged || needsRepair || commit === 0 || commit < maybeAppliedIndex || this.isHealing) return false
     return isInConfig || learners.includes(this.#deps.self)
   }
 
-  /** The last entry that was applied, if the store has exactly the records after it. Its `time` may be 0: not known. */
+  /** Returns the last applied entry if the store reflects exactly the entries up to it. Its `time` is 0 if unknown. */
   appliedEntry(partition: number): { readonly number: number; readonly time: number } | undefined {
     const replica = this.#replicas[partition]
     return replica && this.#hasRecords(replica) ? { number: replica.commit, time: replica.appliedTime } : undefined
   }
 
-  /** What this node knows of a partition. */
+  /** Returns the local replica's status, or `undefined` if this node does not know the partition. */
   status(partition: number): PartitionStatus | undefined {
     const replica = this.#replicas[partition]
     if (replica === undefined) return undefined
@@ -478,7 +515,7 @@ export class StrongNode {
     }
   }
 
-  /** The last entry that this node has applied, and whether the node is the leader and has later ones. */
+  /** Returns the commit index, and whether this node leads the partition and has uncommitted entries. */
   progress(partition: number): { readonly commit: number; readonly isPending: boolean } {
     const replica = this.#replicas[partition]
     return {
@@ -487,18 +524,27 @@ export class StrongNode {
     }
   }
 
-  /** See `Replica.wasCaughtUp`. It counts only when the leader has noticed the start of this node, and told it what there is. */
+  /**
+   * Whether the replica has caught up since this node started. This counts only after the leader has noticed the
+   * restart, because earlier appends may be stale.
+   */
   wasCaughtUp(partition: number): boolean {
     const replica = this.#replicas[partition]
     return replica?.wasCaughtUp === true && this.#deps.leases.isKnownTo(replica.leader)
   }
 
-  /** A leader has sent something of this partition, but `adopt` was never called for it. */
+  /**
+   * Whether this node has state for the partition, for example from a leader's message, but `adopt` was never called
+   * for it.
+   */
   isMissingConfigs(partition: number): boolean {
     return this.#replicas[partition]?.partitionConfigs.length === 0
   }
 
-  /** Whether the pass works for an owner that lacks its records: for this node, or for a follower. */
+  /**
+   * Whether the bulk pass is working for a voting replica with incomplete records, which may be this node or a
+   * follower.
+   */
   get isRepairing(): boolean {
     const reader = this.#passes.bulk.findReader(({ partition }) => {
       const { isInConfig, partial, leaderState } = this.#replicas[partition]!
@@ -509,22 +555,25 @@ export class StrongNode {
     return reader !== undefined
   }
 
-  /** See `StorePass.visited`. */
+  /** Total number of records that the store passes have visited. */
   get visited(): number {
     return this.#passes.visited
   }
 
-  /** See `StorePass.countedBytes`. Urgent passes have no pace, and are left out. */
+  /** Total bytes charged against the rate limit of the bulk pass. Urgent passes are not paced, and are excluded. */
   get scannedBytes(): number {
     return this.#passes.bulk.countedBytes
   }
 
-  /** See `StorePass.share`. */
+  /** Sets the rate multiplier of the bulk pass. See `StorePass.share`. */
   set passShare(share: number) {
     this.#passes.bulk.share = share
   }
 
-  /** See `StorePass.batchesRangeDeleters`. Not while a snapshot for this node has to wait for one of them. */
+  /**
+   * Sets whether the bulk pass defers deletions so that they share one round. It never defers them while a snapshot for
+   * this node is waiting for a deletion.
+   */
   batchRangeDeleters(isWanted: boolean): void {
     const isLearner = ({ partition }: PassReader) => this.#replicas[partition]!.learners.includes(this.#deps.self)
     this.#passes.bulk.batchesRangeDeleters = isWanted && this.#passes.bulk.findReader(isLearner) === undefined
@@ -534,25 +583,37 @@ export class StrongNode {
     return Array.from(this.#allReplicas(), (replica) => partitionCopyOf(this.#deps.self, replica))
   }
 
-  /** Of a partition that this node knows: see `PartitionStatus`. */
+  /**
+   * Returns the hybrid time of the last applied entry, or an upper bound if that is unknown. This node must know the
+   * partition.
+   */
   appliedTime(partition: number): number {
     const { appliedTime, time } = this.#replicas[partition]!
     return appliedTime || time
   }
 
-  /** `found`: see `TimeReport`. `latest`: the hybrid time of an applied entry or a leader. */
+  /**
+   * Times for the history's timeline and clock checks.
+   *
+   * - `found`: each partition's time on disk at startup (see `TimeReport`).
+   * - `latest`: the highest hybrid time of any applied entry or leader heartbeat.
+   * - `hasNoted`: whether this process has saved a time floor.
+   */
   get times(): { readonly found: readonly number[]; readonly latest: number; readonly hasNoted: boolean } {
     const applied = Array.from(this.#allReplicas(), ({ appliedTime }) => appliedTime)
     const latest = Math.max(this.#deps.leases.latestTime, ...applied)
     return { found: this.#startupTimes, latest, hasNoted: this.closedTime.hasSavedTimeFloor }
   }
 
-  /** The hybrid time that a partition has reached here. It may be ahead of the clock. */
+  /** Returns the hybrid time that the partition has reached on this node, which may be ahead of the clock. */
   timeOf(partition: number): number {
     return this.#replicas[partition]?.time ?? 0
   }
 
-  /** The first of the terms in which this node has led the partition without interruption. 0: it does not lead now. */
+  /**
+   * Returns the first term of this node's uninterrupted leadership of the partition, or 0 if the node is not serving as
+   * leader.
+   */
   leadsSince(partition: number): number {
     const replica = this.#replicas[partition]
     const leaderState = replica?.leaderState
@@ -560,8 +621,8 @@ export class StrongNode {
   }
 
   /**
-   * Whether nobody else has led the partition up to the latest `tick`. Then what was read in the store before has everything
-   * that was acknowledged before, if `leadsSince` has not changed.
+   * Whether this node holds the partition's lease as of the latest `tick`, so that no other node has led it. If
+   * `leadsSince` is also unchanged, an earlier store read reflects every write acknowledged before that read.
    */
   hasLease(partition: number): boolean {
     const replica = this.#replicas[partition]
@@ -569,8 +630,8 @@ export class StrongNode {
   }
 
   /**
-   * Whether the records of a partition that this node leads may lack something of a transaction that was answered before
-   * this time.
+   * Whether the local records of the partition may be missing writes of a transaction that was answered before
+   * `beforeMs`.
    */
   mayMissTransaction(partition: number, beforeMs: number): boolean {
     const replica = this.#replicas[partition]!
@@ -582,8 +643,8 @@ export class StrongNode {
   }
 
   /**
-   * Records of transactions in a partition that this node leads, if it has known them for so long. They are committed, and
-   * not ended as far as this node knows.
+   * Returns the committed lock and outcome records of unfinished transactions, in a partition that this node leads.
+   * Includes only locks known for at least `lockMs`, and outcomes known for at least `outcomeMs`.
    */
   openTransactions(partition: number, lockMs: number, outcomeMs: number): readonly OpenTransaction[] {
     return this.leadsSince(partition) === 0 || this.#replicas[partition]!.locks?.hasOpenRecords === false
@@ -605,15 +666,18 @@ export class StrongNode {
     return found
   }
 
-  /** Whether this node was to lead in this term, and cannot any more: its process has ended since it promised the term. */
+  /**
+   * Whether this node has promised the term but is not leading in it, as after a restart. It can then lead only in a
+   * new term.
+   */
   hasAbandonedTerm(partition: number, term: number): boolean {
     const replica = this.#replicas[partition]
     return replica !== undefined && replica.promisedTerm >= term && replica.leaderState?.term !== term
   }
 
   /**
-   * The followers that have the entries up to `number`, or with 0 all that are committed. `undefined`: this node does
-   * not lead the partition.
+   * Returns the followers that have all entries up to `number`, or up to the commit index if `number` is 0. Returns
+   * `undefined` unless this node leads the partition and holds its lease.
    */
   copies(partition: number, number: number): { number: number; followers: MemberNumber[] } | undefined {
     if (this.leadsSince(partition) === 0 || !this.hasLease(partition)) return undefined
@@ -625,18 +689,22 @@ export class StrongNode {
     }
   }
 
-  /** Whether this node leads the partition, and the other one has nearly everything and can lead. */
+  /** Whether this node leads the partition, and `member` is nearly caught up and able to lead. */
   isCaughtUp(partition: number, member: MemberNumber): boolean {
     const replica = this.#replicas[partition]
     const progress = replica?.leaderState?.progressOf(member)
     if (this.refusals.refuses(member) || this.repair.isRepairing(partition, member)) return false
     if (progress === undefined || progress.snapshot !== undefined) return false
     const { commit, journal } = replica!
-    // `nextIndex` is also at the end while the leader only asks a silent follower what it has.
+    // Check `matchIndex` too, because `nextIndex` is also at the end of the journal while the leader probes an
+    // unresponsive follower.
     return progress.nextIndex > commit && progress.matchIndex >= Math.min(commit, Math.max(1, journal.base))
   }
 
-  /** From 0 to 1: how much of a partition this node has given to a learner, if its store has about so many records. */
+  /**
+   * Estimates the fraction of the partition, from 0 to 1, that has been sent to a learner. `records` is the approximate
+   * number of records in this node's store.
+   */
   copiedFraction(partition: number, learner: MemberNumber, records: number): number {
     const progress = this.#replicas[partition]?.leaderState?.progressOf(learner)
     if (progress?.snapshot !== undefined) return Math.min(0.99, progress.snapshot.visited / (records + 1))
@@ -662,7 +730,10 @@ export class StrongNode {
     )
   }
 
-  /** `now` must be read after the messages have arrived: a lease is granted from then on. */
+  /**
+   * Handles a batch of messages from a peer. `now` must have been read after they arrived, because leases are granted
+   * from that time.
+   */
   receive(from: MemberNumber, messages: readonly StrongMessage[], now: Now): void {
     this.#deps.now = now
     for (const message of messages) {
@@ -686,7 +757,10 @@ export class StrongNode {
     }
   }
 
-  /** Applying an entry reads no record, so damage that is repaired in place need not hold up a quorum. */
+  /**
+   * Whether this node accepts entries now. Applying an entry reads no records, so corruption that is repaired in place
+   * need not stall a quorum.
+   */
   get #acceptsEntries(): boolean {
     return !this.refusals.isPausing && (!this.isHealing || repairsInPlace(this.#deps.storage))
   }
@@ -701,11 +775,12 @@ export class StrongNode {
   #onAppend(from: MemberNumber, message: Append): void {
     if (!this.#acceptsEntries) return
     const replica = this.#replicaOf(message.partition)
-    // It would erase all its records, although the store may soon tell that few keys need that.
+    // Ignore the append: it would make the replica delete all its records, although the store may soon report that few
+    // keys are affected.
     if (replica.damaged && this.isHealing) return
     if (message.entries.length > 0 && message.entries[0]!.writes.length > 0) this.commands++
     this.#followerRole.onAppend(replica, from, message)
-    // Entries usually change nothing here but journal and records.
+    // An append usually changes only the journal and the records, and needs no end-of-turn processing.
     if (replica.partial || !replica.isInConfig) this.#scheduler.markDirty(replica)
   }
 
@@ -716,7 +791,7 @@ export class StrongNode {
 
   #receivePartitionMessage(from: MemberNumber, message: Exclude<PartitionMessage, Append | AppendAck>): void {
     if (this.refusals.isPausing && (message.kind === 'snapshotChunk' || message.kind === 'prepare')) return
-    // A promise must say that the records are damaged.
+    // Log the damage before handling the message, so that a promise reports the records as damaged.
     if (this.isHealing && (message.kind === 'snapshotChunk' || !this.refusals.attempt(() => this.#healing.work())))
       return
     const replica = this.#replicaOf(message.partition)
@@ -733,7 +808,10 @@ export class StrongNode {
     else if (message.term === replica.promisedTerm) this.#deps.leases.release(replica, message.term)
   }
 
-  /** Ends a turn. `now` must be read after its commands have run: reads are answered if leases still run then. */
+  /**
+   * Ends an event loop turn: writes the log, commits entries, answers commands and sends messages. `now` must have been
+   * read after the turn's commands ran, because reads are answered if the leases are still valid at that time.
+   */
   tick(now: Now): void {
     this.#deps.now = now
     const { config, storage } = this.#deps
@@ -741,7 +819,7 @@ export class StrongNode {
     if (this.#healing.hasWork) this.refusals.attempt(() => this.#healing.work())
     const { syncedLsn } = storage
     this.#scheduler.pollActive(syncedLsn)
-    // Before any answer.
+    // Write out the log before any command is answered.
     const isLogWritten = this.refusals.attempt(() => storage.commit())
     this.refusals.attempt(() => this.#blockSender.commit())
     this.#blockSender.send()
@@ -753,7 +831,7 @@ export class StrongNode {
     if (this.#queues.flush() || isUnsynced || needsSync) storage.sync()
   }
 
-  /** A turn has one step of a scan. Repairs go before copying. */
+  /** Runs at most one scan step per turn. Range repairs have priority over snapshots and deletions. */
   #scan(): void {
     const { config, now } = this.#deps
     if (this.repair.wakeAtMs <= now.monotonicMs && this.repair.work()) return
@@ -780,7 +858,7 @@ export class StrongNode {
     this.#heartbeatAtMs = now.monotonicMs
     this.refusals.fullError()
     if (this.#replicas.length > 0) this.refusals.attempt(() => this.#data.reserveTimes())
-    // The disk may have refused it so far.
+    // Retry raising the journal version, in case the disk refused it earlier.
     this.raiseVersion(this.#version)
     this.#passes.promote()
     this.backlog.release()

@@ -26,7 +26,8 @@ test('a damaged owner also heals if its leader sends all entries in place of a s
 
 const others = Object.entries(bugs).filter(([name]) => !(name in histories))
 
-// These test the checks. strong-node.slow.test.ts and blocks.slow.test.ts run the histories without a bug.
+// These tests verify the checkers by injecting bugs. strong-node.slow.test.ts and blocks.slow.test.ts run the same
+// histories without bugs.
 test.each(ciCases(others, 0))('random histories find that %s', async (name, bug) => {
   const modules = await withStrongBug(bug)
   const runAll = () => {

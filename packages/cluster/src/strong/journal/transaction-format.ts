@@ -3,58 +3,63 @@ import { type ByteWriter, written } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import { keyText } from './pending-writes.js'
 
-/* docs/cluster/strong-formats.md#transaction-format */
+/*
+ * Encodes transaction steps, their results and hidden records. See docs/cluster/strong-formats.md#transaction-format.
+ */
 
 /** Identifies one attempt to run a transaction. */
 export type AttemptId = Uint8Array
 
-/** What an attempt needs of a partition besides its home. */
+/** A key that an attempt uses in a participant, meaning a partition other than its home. */
 export interface LockedKey {
   readonly key: Uint8Array
-  /** False: the commands only overwrite it, and its record is not sent. */
+  /** Whether the commands read the key. If they only overwrite it, its record is not sent. */
   readonly isRead: boolean
 }
 
-/** A partition has locked keys for an attempt. */
+/** A lock record: the keys that a partition has locked for an attempt. */
 export interface Lock {
   readonly home: number
-  /** See `Attempt.limitMs`. */
+  /** Deadline of the attempt, on the home partition's clock. The attempt cannot run after it. */
   readonly limitMs: number
   readonly keys: readonly Uint8Array[]
-  /** The attempt commits no write for this partition before it has locked it again without this. */
+  /**
+   * Whether the lock is early: the attempt commits no write to this partition until it has locked it again without this
+   * flag.
+   */
   readonly isEarly?: boolean | undefined
 }
 
-/** An attempt that takes long, and the partitions where it has locks. */
+/** Keepalive of a long-running attempt, with the partitions in which it holds locks. */
 export interface AttemptKeepalive {
   readonly id: AttemptId
   readonly partitions: readonly number[]
 }
 
-/** Keys of another partition, for the commands at the home. */
+/** Keys and records fetched from a participant, for the commands that run at the home partition. */
 export interface FetchedKeys {
   readonly partition: number
   readonly keys: readonly LockedKey[]
-  /** The records of those that are read, as a list of writes. Others do not exist. */
+  /** Write list with the records of the keys that are read. A read key that is not in the list does not exist. */
   readonly records: Uint8Array
 }
 
-/** The writes that an attempt has made for another partition: a list of writes. */
+/** An attempt's writes for another partition, as a write list. */
 export interface PartitionWrites {
   readonly partition: number
   readonly writes: Uint8Array
 }
 
-/** What a leader does for a transaction, as one command. */
+/** One leader's part of a transaction, which runs as a single command. */
 export type TransactionStep =
   | {
       readonly kind: 'lock'
       readonly id: AttemptId
       readonly home: number
       readonly limitMs: number
-      /** If a key is locked, the step waits at the leader. Otherwise it is refused. */
+      /** Whether the step waits at the leader if a key is locked. Otherwise it is rejected as `busy`. */
       readonly waits: boolean
-      /** See `Lock`. */
+      /** Whether to take an early lock, under which nothing commits. See `Lock.isEarly`. */
       readonly isEarly?: boolean
       readonly keys: readonly LockedKey[]
     }
@@ -63,17 +68,20 @@ export type TransactionStep =
       readonly id: AttemptId
       readonly limitMs: number
       readonly waits: boolean
-      /** The result may be `wants many`. */
+      /** Whether the coordinator accepts the result `missing many`. */
       readonly allowsManyMissing?: boolean
-      /** Empty: none. */
+      /** Idempotency token, or empty for none. */
       readonly token: Uint8Array
       readonly fetched: readonly FetchedKeys[]
-      /** As the server encodes it. */
+      /** The command, in the server's encoding. */
       readonly command: Uint8Array
-      /** With history: the latest time of the locks. */
+      /**
+       * Set if the history is enabled: the latest hybrid time of the attempt's locks, which the entry's time must
+       * exceed.
+       */
       readonly after?: number | undefined
     }
-  /** `after`, with history: the time of the home. */
+  /** Applies the writes and releases the lock. If the history is enabled, `after` is the time of the home's entry. */
   | {
       readonly kind: 'unlock'
       readonly id: AttemptId
@@ -82,21 +90,26 @@ export type TransactionStep =
     }
   | { readonly kind: 'resolve'; readonly id: AttemptId; readonly limitMs: number; readonly partition: number }
   | { readonly kind: 'forget' }
-  /** No step of a transaction: the history gets a reset. */
+  /** Writes a reset to the partition's history. This step is not part of a transaction. */
   | { readonly kind: 'reset' }
   | { readonly kind: 'read'; readonly keys: readonly LockedKey[] }
-  /** A page of a collection that the attempt has locked, and all its others if it has at most `pagesMax`. */
+  /** Reads a page of a collection that the attempt has locked, or all its pages if there are at most `pagesMax`. */
   | { readonly kind: 'pages'; readonly key: Uint8Array; readonly pagesMax: number }
-  /** These two are `over` if the attempt has fewer than `locked` keys in the partition. */
+  /**
+   * `fetch` reads locked keys, and `stage` writes ahead of the commit. Both return `aborted` if the attempt holds fewer
+   * than `locked` keys in the partition.
+   */
   | { readonly kind: 'fetch'; readonly id: AttemptId; readonly locked: number; readonly keys: readonly Uint8Array[] }
   | { readonly kind: 'stage'; readonly id: AttemptId; readonly locked: number; readonly writes: Uint8Array }
-  /** As `run`, for a command that has run elsewhere. `reply` is for the token. */
+  /**
+   * Commits like `run`, but for a command that has already been executed elsewhere. `reply` is stored for the token.
+   */
   | {
       readonly kind: 'commit'
       readonly id: AttemptId
       readonly limitMs: number
       readonly token: Uint8Array
-      /** See `CommandView.bucketsChecksum`. With others at the home, the result is `busy`. */
+      /** Checksum of the coordinator's bucket definitions. If the home's checksum differs, the result is `busy`. */
       readonly bucketsChecksum: number
       readonly partitionWrites: readonly PartitionWrites[]
       readonly reply: Uint8Array
@@ -116,18 +129,20 @@ const kinds = [
   'stage',
   'commit',
 ] as const
-/** Added to the kind if the time `after` follows it. */
+/** Added to the kind byte if the time `after` follows it. */
 const withTime = 128
-/** Added to the home in an early lock. */
+/** Added to the home partition number in the record of an early lock. */
 const earlyMark = 1 << 16
 
 /**
- * - `done`: the step has done its work.
- * - `busy`: nothing was done, because another transaction has locked a key.
- * - `over`: the attempt has been given up. Nothing was done, and never will be. The rest is the time of the partition.
- * - `too long`: nothing was done, because what is read or written fits into no message.
- * - `wants`: nothing was done, because the command needs a record of another partition. The rest is its key.
- * - `wants many`: the same with `writeMissingRecords`.
+ * The results of a step, in the order of their codes.
+ *
+ * - `done`: the step has run.
+ * - `busy`: the step had no effect, because another transaction has locked a key.
+ * - `aborted`: the attempt was aborted, so the step had no effect and never will. The payload is the partition's time.
+ * - `too long`: the step had no effect, because its reads or writes do not fit in a message.
+ * - `missing`: the step had no effect, because the command needs a record of another partition. The payload is the key.
+ * - `missing many`: like `missing`, with a payload from `writeMissingRecords`.
  */
 const results = ['done', 'busy', 'aborted', 'too long', 'missing', 'missing many'] as const
 export type StepResult = (typeof results)[number]
@@ -165,7 +180,10 @@ export const attemptId = (member: number, number: number): AttemptId =>
     writer.varint(number)
   })
 
-/** `forgotten`: outcomes that the partition removes in the same entry. The step `forget` does nothing else. */
+/**
+ * Encodes a step. `forgotten` lists outcome records that the partition removes in the same entry, which is all that a
+ * `forget` step does.
+ */
 export const writeStep = (step: TransactionStep, forgotten: readonly AttemptId[] = []): Uint8Array =>
   written((writer) => {
     writer.varint(forgotten.length)
@@ -209,7 +227,7 @@ function writeFields(writer: ByteWriter, step: TransactionStep): void {
   }
 }
 
-/** Its bytes may be parts of `bytes`. */
+/** Decodes a step. Its byte arrays may reference `bytes`. */
 export function readStep(bytes: Uint8Array): {
   readonly step: TransactionStep
   readonly forgotten: readonly AttemptId[]
@@ -279,7 +297,7 @@ export const readResult = (bytes: Uint8Array): { readonly result: StepResult; re
   payload: bytes.subarray(1),
 })
 
-/** The result of `run`: writes for other partitions, and the reply of the command. */
+/** Encodes the result of `run`: the writes for other partitions, and the command's reply. */
 export const writeRunResult = (partitionWrites: Uint8Array, reply: Uint8Array): Uint8Array =>
   written((writer) => {
     writer.longBytes(partitionWrites)
@@ -291,7 +309,7 @@ export function readRunResult(bytes: Uint8Array): { readonly partitionWrites: Ui
   return { partitionWrites: reader.longBytes(), reply: reader.bytes(reader.remaining) }
 }
 
-/** The result of `read`. If two have the same `versions`, the keys have not changed between them. */
+/** Encodes the result of `read`. If two results have the same `versions`, the keys did not change in between. */
 export const writeVersionedRecords = (versions: readonly number[], records: Uint8Array): Uint8Array =>
   written((writer) => {
     writer.u32(8 * versions.length)
@@ -307,7 +325,7 @@ export function readVersionedRecords(bytes: Uint8Array): {
   return { versions: reader.longBytes(), records: reader.bytes(reader.remaining) }
 }
 
-/** What a command has missed, and the partition of its largest collection. */
+/** The keys whose records a command was missing, and the partition of its largest collection. */
 export interface MissingRecords {
   readonly bestHome: number
   readonly keys: readonly Uint8Array[]
@@ -324,7 +342,7 @@ export function readMissingRecords(bytes: Uint8Array): MissingRecords {
   return { bestHome: reader.varint(), keys: readRemainingKeys(reader) }
 }
 
-/** The result of `fetch`: the records of the first `count` keys. */
+/** Encodes the result of `fetch`: the records of the first `count` keys. */
 export const writeFetchResult = (count: number, records: Uint8Array): Uint8Array =>
   written((writer) => {
     writer.varint(count)
@@ -360,14 +378,14 @@ export const writeLock = ({ home, limitMs, keys, isEarly }: Lock): Uint8Array =>
     for (const key of keys) writer.shortBytes(key)
   })
 
-/** Without the keys. */
+/** Decodes a lock record, except for its keys. */
 export function readLock(bytes: Uint8Array): Omit<Lock, 'keys'> {
   const reader = readerOf(bytes)
   const marked = reader.varint()
   return { home: marked % earlyMark, limitMs: reader.varint(), isEarly: marked >= earlyMark }
 }
 
-/** The keys of a lock, as `keyText` gives them. */
+/** Decodes the keys of a lock record as Latin-1 strings, like `keyText`. */
 export function lockedKeys(bytes: Uint8Array, start: number, end: number): string[] {
   const reader = new ByteReader()
   reader.reset(bytes, start, end)

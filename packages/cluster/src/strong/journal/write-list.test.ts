@@ -28,7 +28,7 @@ test('the writes of an entry keep their expiry and type in a snapshot, and get t
   ])
 })
 
-// Entries that follow each other are applied together. A simulated run must not depend on the runs before it.
+// Adjacent entries are applied together, so shared buffers would make a simulated run depend on earlier runs.
 test('where an entry lies does not depend on the entries of other nodes in the process', () => {
   const replica = { partition: 0, journal: { last: 0 }, commit: 0 } as Replica
   const [one, other] = [new WriteListBuilder(), new WriteListBuilder()]

@@ -5,46 +5,55 @@ import { entryHeaderBytes, paddedBytes, sealEntry } from './block-format.js'
 import { type Entry, NumberedEntry, SealedEntry } from './entry.js'
 import type { Replica } from './replica.js'
 
-/** What `WriteListBuilder.entry` returns to other programs. A leader keeps these fields in its `EntryRing`. */
+/**
+ * The result of `WriteListBuilder.entry`, which exists for external callers. A leader keeps these fields in its
+ * `EntryRing` instead.
+ */
 interface PlacedEntry extends NumberedEntry {
   readonly partition: number
   readonly number: number
   isCommitted: boolean
-  /** Whether it lies right after the other one in memory. */
+  /** Whether this entry lies directly after `other` in the same buffer. */
   follows(other: NumberedEntry): boolean
 }
 
 /*
- * The writes of a command, one after another (docs/cluster/strong-formats.md#strong-format):
+ * A write list is a command's writes, concatenated (docs/cluster/strong-formats.md#strong-format). Each write is:
  *
  * flags u8 | key length u16 | value length u32, unless deleted | [expires at u53] | [stamp u53] | key | value
  */
 const flagDelete = 1
 const flagExpires = 2
-/** The stamp is not the time of the entry. Only snapshots have such writes. */
+/** Flag for a write that carries its own stamp instead of using the entry's time, as in snapshots. */
 const flagStamp = 4
 
 const sharedEntryBytesMax = 32 << 10
 
 export const noWrites = new Uint8Array()
 
-/** Collects the writes of a command. */
+/**
+ * Encodes puts and deletions into a write list, the payload of journal entries and snapshot chunks. It is similar to a
+ * RocksDB `WriteBatch`. `WriteCursor` reads the result.
+ */
 export class WriteListBuilder {
   readonly #writer = new ByteWriter()
-  /** Short entries share it. They are kept only until the followers have applied them, or for about a second. */
+  /**
+   * Buffer shared by small sealed entries, which are kept only until the followers have applied them, or for about a
+   * second.
+   */
   readonly #entryMemory = new OwnedMemory(64 << 10)
-  /** The same for longer ones, such as those with several pages of collections. */
+  /** Buffer shared by larger sealed entries, such as those with several collection pages. */
   readonly #longEntryMemory = new OwnedMemory(8 * sharedEntryBytesMax)
   readonly sealed: SealedEntry = new SealedEntry()
   /** Number of writes. */
   count = 0
 
-  /** In bytes. */
+  /** Size of the encoded writes, in bytes. */
   get length(): number {
     return this.#writer.length
   }
 
-  /** Valid until the next write. */
+  /** The internal buffer, whose first `length` bytes are the writes. Valid until the next write. */
   get bytes(): Uint8Array {
     return this.#writer.buffer
   }
@@ -79,7 +88,7 @@ export class WriteListBuilder {
     this.count++
   }
 
-  /** Adds the writes of an entry, or some of them, each with the time of the entry as its stamp. */
+  /** Adds those writes of an entry that pass `isWanted`. A put without its own stamp gets `time`, the entry's time. */
   addEntry(writes: Uint8Array, time: number, isWanted: (write: WriteCursor) => boolean = () => true): void {
     const from = new WriteCursor().begin(writes)
     while (from.next()) {
@@ -90,7 +99,7 @@ export class WriteListBuilder {
     }
   }
 
-  /** Takes back the writes from the byte `length` on: `count` are before it. */
+  /** Rolls the list back to its first `length` bytes, which must contain `count` writes. */
   cut(length: number, count: number): void {
     this.#writer.length = length
     this.count = count
@@ -100,7 +109,7 @@ export class WriteListBuilder {
     return this.#writer.copy()
   }
 
-  /** The next entry of the owner's journal, as an object of its own. */
+  /** Encodes the writes as the replica's next journal entry, and returns it as a new object. */
   entry({ partition, journal, commit }: Replica, term: number, time: number, hasHidden: boolean): PlacedEntry {
     Object.assign(this.sealed, { partition, number: journal.last + 1, term, time })
     const entry = this.seal(commit, hasHidden).toEntry()
@@ -108,7 +117,10 @@ export class WriteListBuilder {
     return Object.assign(entry, { partition, number: journal.last + 1, isCommitted: false, follows })
   }
 
-  /** Copies the writes into `sealed`, whose header the caller has filled in. See `sealEntry`. */
+  /**
+   * Encodes the writes as a block entry, and returns `sealed`, whose header fields the caller must have set. See
+   * `sealEntry` for the arguments.
+   */
   seal(commit: number, hasHidden: boolean): SealedEntry {
     const { length } = this.#writer
     const size = paddedBytes(entryHeaderBytes + length)
@@ -126,7 +138,7 @@ export class WriteListBuilder {
     return entry
   }
 
-  /** Returns the writes, and begins again. */
+  /** Returns a copy of the writes, and clears the builder. */
   take(): Uint8Array {
     const writes = this.copy()
     this.clear()
@@ -139,7 +151,7 @@ export class WriteListBuilder {
   }
 }
 
-/** Goes through writes without allocating anything. */
+/** Iterates over a write list without allocating. Its fields describe the current write. */
 export class WriteCursor {
   bytes: Uint8Array = noWrites
   isDelete = false
@@ -147,10 +159,10 @@ export class WriteCursor {
   keyEnd = 0
   valueStart = 0
   valueEnd = 0
-  /** 0: never. */
+  /** Expiry time in milliseconds since 1970, or 0 for no expiry. */
   expiresAt = 0
   tag = 0
-  /** The version of the record, or when it was written. 0: the time of the entry. */
+  /** The record's version or write time, or 0 if the entry's time applies. */
   stamp = 0
   #next = 0
   #end = 0
@@ -166,12 +178,12 @@ export class WriteCursor {
     return entry instanceof NumberedEntry ? this.begin(entry.bytes, entry.start, entry.end) : this.begin(entry.writes)
   }
 
-  /** No write follows the present one. */
+  /** Whether the current write is the last one. */
   get isLast(): boolean {
     return this.#next >= this.#end
   }
 
-  /** Moves to the next write. False: there is none. */
+  /** Advances to the next write. Returns false at the end of the list. */
   next(): boolean {
     const { bytes } = this
     let at = this.#next
@@ -206,7 +218,7 @@ export class WriteCursor {
   }
 }
 
-/** Appends the writes of an entry. */
+/** Appends an entry's write list to `writer`. */
 export function writeWrites(writer: ByteWriter, entry: Entry): void {
   if (entry instanceof NumberedEntry) writer.slice(entry.bytes, entry.start, entry.end)
   else writer.bytes(entry.writes)
