@@ -5,7 +5,7 @@ import type { Replica } from './replica.js'
 import { ReplicaPositions } from './replica-positions.js'
 import type { StrongDeps } from './strong-deps.js'
 
-/** Sets the chunk size as a fraction of `messageBytes`. */
+/** Number of backlog chunks that fit in `messageBytes`, which determines the chunk size. */
 const chunksPerMessage = 32
 /**
  * Copying is spread over this fraction of the log writes between two checkpoints, so it keeps up with any write rate.

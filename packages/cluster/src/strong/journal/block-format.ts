@@ -23,7 +23,10 @@ const termAt = 10
 const numberAt = 14
 const timeAt = 22
 export const entryHeaderBytes = 30
-/** Lag value from which no commit index can be derived. Other values count the unapplied entries before an entry. */
+/**
+ * Sentinel for an unknown lag. An entry's lag is the number of earlier entries that were unapplied when it was logged,
+ * from which replay derives the commit index.
+ */
 const lagUnknown = 0xffff
 
 /** Rounds a size up to a multiple of 8, which is the size of a part with its padding. */

@@ -12,7 +12,10 @@ import type { ReplicaScheduler } from './replica-scheduler.js'
 import type { StrongDeps } from './strong-deps.js'
 import type { Block, BlockAck } from './strong-message.js'
 
-/** An overdue block is forgotten after this further multiple of `retryMs`, and a later acknowledgement is ignored. */
+/**
+ * How long an overdue block is remembered, as a multiple of `retryMs`. An acknowledgement that arrives later is
+ * ignored.
+ */
 const ackTimeoutFactor = 20
 
 /** Maximum number of queue lists that are cached for sharing between partitions. */
@@ -342,7 +345,7 @@ export class BlockSender {
     const { now, config } = this.#deps
     // Blocks sent at or before this time are overdue.
     const overdueMs = now.monotonicMs - config.retryMs
-    // Keep the entries that a sole replica has added since `commit`, by running commands in reaction to its replies.
+    // Keep the entries added since `commit`: a sole replica's replies may have triggered further commands.
     let needed = this.#ackedSerials.length > 0 ? this.#ring.countFrom(this.#ackedSerials[0]!) : 0
     for (const queue of this.#queues) {
       this.#markOverdue(queue, overdueMs)

@@ -8,8 +8,8 @@ import type { ResumePoint } from './resume-point.js'
  * The write-ahead log of a node's strong partitions: one shared log with the journal entries and persistent state of
  * all partitions. `LogJournal` implements it on disk.
  *
- * Writes are readable immediately, and survive a crash after `commit`. Only writes before `syncedLsn` are sure to
- * survive a power loss, which may cut off any suffix of the others.
+ * Writes are readable immediately, and survive a crash after `commit`. Writes before `syncedLsn` also survive a power
+ * loss. Beyond that LSN, a power loss may cut off the log's tail.
  */
 export interface JournalStorage {
   /** Log sequence number (LSN) of the next write. */

@@ -29,8 +29,8 @@ type SavedFields = Pick<
 
 /**
  * Performs the changes to the durable state of all replicas on this node: promises, journal entries, and applying
- * entries to the store. It also takes checkpoints and trims the shared log. Both roles, leader recovery and repair call
- * it. Only `BlockReceiver` logs and applies entries without it.
+ * entries to the store. It also takes checkpoints and trims the shared log. `LeaderRole`, `FollowerRole`, leader
+ * recovery and repair all call it. Only `BlockReceiver` logs and applies entries without it.
  *
  * The journal is written out before the store changes, so a crash never leaves the store ahead of the journal. Applied
  * entries are never truncated, and the log is trimmed only after the store has fsynced the trimmed entries.

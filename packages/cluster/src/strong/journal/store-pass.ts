@@ -35,7 +35,7 @@ export const recordOverheadBytes = 32
 /** At the base rate, one step scans this many milliseconds' worth of bytes. */
 const stepMs = 4
 /**
- * Each time this many turns have been spent sorting memtables, a turn does one more sort step, so that sorting
+ * Number of turns spent sorting memtables after which the sort steps per turn increase by one, so that sorting
  * overtakes any write rate.
  */
 const turnsPerSortStep = 100

@@ -369,7 +369,10 @@ export class StrongNode {
     return Math.max(this.#healing.partitions, Number(this.#data.isDroppingLog))
   }
 
-  /** Number of partitions in which this node may be missing entries or records, and so could not replace the leader. */
+  /**
+   * Number of partitions in which this node is behind (see `isBehind`), and which therefore depend on their current
+   * leader.
+   */
   get partitionsBehind(): number {
     let count = 0
     for (const { partition } of this.#allReplicas()) if (this.isBehind(partition)) count++
