@@ -1,28 +1,33 @@
 import type { Database } from './database.js'
 import { isRetried, RetryableOpen } from './retryable-open.js'
 
-/** For each `open`, whether its last warning announced retries. */
+/** For each `open` call that has caused a warning, whether its latest warning announced retries. */
 const warned = new WeakMap<object, boolean>()
 
-/** The database of one adapter. After a failed `open`, the adapter's calls repeat it: no timer runs in the background. */
+/**
+ * The database handle of one Keyv store or unstorage driver, which may still be opening.
+ *
+ * After a failed `open`, the adapter's next call retries it: no timer runs in the background. Adapters that were given
+ * the same `open` promise share its retries through `RetryableOpen`.
+ */
 export class AdapterDatabase {
   readonly #given: object
   readonly #warns: boolean
   readonly #listeners: ((database: Database) => void)[] = []
   #retryableOpen: RetryableOpen | undefined
   #database: Database | undefined
-  /** All calls await this one promise, which keeps them in order. */
+  /** The latest attempt to open the database. All calls await this one promise, which keeps them in order. */
   #current: Promise<Database>
   #hasFailed = false
   #isReleased = false
 
-  /** `warns`: Keyv and cache-manager swallow the errors of calls, so a failure also becomes a warning of the process. */
+  /** With `warns`, a failed `open` also emits a process warning, because Keyv and cache-manager swallow errors. */
   constructor(given: Database | Promise<Database>, { warns = true } = {}) {
     this.#given = given
     this.#warns = warns
     this.#subscribe(given)
     const first = Promise.resolve(given)
-    // It may have failed already. Calls report that, so it is no unhandled rejection.
+    // The `open` may have failed already. Later calls report that error, so prevent an unhandled rejection.
     first.catch(() => {})
     this.#current = this.#track(this.#retryableOpen?.retry() ?? first)
   }
@@ -35,13 +40,15 @@ export class AdapterDatabase {
     return this.#current
   }
 
-  /** The listener runs before any call gets the database, also if another adapter has repeated the `open`. */
+  /**
+   * Runs `listener` once the database is open and before any call gets it, even if another adapter retried the `open`.
+   */
   whenOpen(listener: (database: Database) => void): void {
     if (this.#database === undefined) this.#listeners.push(listener)
     else listener(this.#database)
   }
 
-  /** Ends waiting and retrying. Returns the database if it was opened: the caller closes it. */
+  /** Stops waiting and retrying. Returns the database if it was opened, and the caller must close it. */
   async release(): Promise<Database | undefined> {
     this.#isReleased = true
     return this.#retryableOpen?.unsubscribe(this.#onOpen) ?? this.#current.catch(() => undefined)

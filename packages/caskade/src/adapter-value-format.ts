@@ -2,8 +2,9 @@ import { isUint8Array } from 'node:util/types'
 import { deserialize, serialize } from 'node:v8'
 import { isStorable } from './record-codec.js'
 
-// The default stores of Keyv and unstorage keep any value. What a database refuses, such as a Date or a Map, the adapters store
-// as bytes: this header, then the result of `v8.serialize`. See docs/engine/adapter-value-format.md.
+// The default stores of Keyv and unstorage accept any value. The adapters therefore store a value that the database
+// rejects, such as a Date or a Map, as bytes: this header, then the output of `v8.serialize`. See
+// docs/engine/adapter-value-format.md.
 
 const header = Buffer.from('\xffcaskade-v8\x01', 'latin1')
 

@@ -83,7 +83,7 @@ describe.each(['lsm', 'bitcask', ':memory:'] as const)('a cache in %s', (store) 
 
   test('spares the keys that are written again during the walk', async () => {
     const { db, runtime, put, keysLater } = await cache({ maxmemoryPolicy: 'volatile-lru' })
-    // Each look at the clock ends a step.
+    // Make every clock read advance the simulated time, so that each one ends an eviction step.
     const { nowMs } = runtime
     Object.assign(runtime, { nowMs: () => (runtime.work(3) as undefined) ?? nowMs() })
     put(names(0, 2000), 1e9)

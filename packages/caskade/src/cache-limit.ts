@@ -11,21 +11,25 @@ import {
   storeEvictionTarget,
 } from '@caskade/engine/internal'
 
-/** They make a directory a cache, for as long as it is open. */
+/**
+ * Options that turn an embedded database into a size-limited cache. They are not persisted: pass them to every `open`.
+ */
 export interface CacheOptions {
   /**
-   * Above so many bytes of keys and values, keys are deleted in the background. Also a text such as
-   * `'100mb'`. 0 or absent: nothing is evicted.
+   * Size limit for live keys and values, in bytes or as a string with a Redis unit, such as `'100mb'`. Above the limit,
+   * keys are evicted in the background. It bounds neither memory nor disk usage. 0 disables eviction.
+   * @default 0
    */
   maxmemory?: number | string | undefined
   /**
-   * As in Redis. Default `allkeys-lru`. The `volatile-` policies spare keys without an expiry, and `volatile-ttl` evicts the
-   * nearest expiry first. The LFU policies run as LRU, with a warning.
+   * Which keys to evict above `maxmemory`, as in Redis. The `volatile-` policies evict only keys with an expiry, and
+   * `volatile-ttl` evicts the nearest expiry first. The LFU policies run as LRU, and emit a process warning.
+   * @default 'allkeys-lru'
    */
   maxmemoryPolicy?: EvictionPolicy | undefined
 }
 
-/** `undefined`: eviction is off. */
+/** Validates the cache options and returns the eviction settings, or `undefined` if eviction is off. */
 export function evictionFrom({
   maxmemory: size = 0,
   maxmemoryPolicy: policy = 'allkeys-lru',
@@ -41,7 +45,7 @@ export function evictionFrom({
 /** The databases that were opened with eviction. */
 export const caches: WeakSet<object> = new WeakSet()
 
-/** Returns what to await before the store is closed. It does not reject. */
+/** Starts background eviction. Returns a function to await before closing the store; its promise never rejects. */
 export function startEviction(
   store: Store,
   settings: EvictionSettings,

@@ -9,7 +9,7 @@ import {
 } from '@caskade/engine'
 import type { KeyRange } from './database.js'
 
-// The checks that a directory and a server share. They come before anything is read or written.
+// Argument checks shared by embedded and remote databases. They run before anything is read or written.
 
 const range = ['prefix', 'gt', 'gte', 'lt', 'lte']
 const scan = [...range, 'reverse', 'limit']
@@ -43,7 +43,10 @@ export function checkOptions(call: keyof typeof optionNames, options: object | u
   for (const name in options) checkOption(call, optionNames[call], name, options[name as never])
 }
 
-/** Only a call without an argument deletes everything: `clear(ranges[name])` must not, if there is no such range. */
+/**
+ * Returns the range that `clear` deletes. Only a call without an argument defaults to all keys: `clear(ranges[name])`
+ * with a missing range must throw instead of deleting everything.
+ */
 export function clearedRange(given: readonly [KeyRange?]): KeyRange {
   if (given.length === 0) return {}
   checkDeletedBounds(given[0]!)
@@ -86,7 +89,8 @@ function checkArray(what: string, value: unknown): void {
 function checkOption(call: string, names: readonly string[], name: string, value: unknown): void {
   if (!names.includes(name))
     throw new TypeError(`${call} has no option ${name}: it takes ${names.join(', ') || 'none'}`)
-  // A condition that is `undefined`, as `entry?.version` of a missing record, must not make the write unconditional.
+  // Reject an `undefined` condition, such as `entry?.version` of a missing record: it would make the write
+  // unconditional.
   if (name === 'ifVersion' && !(Number.isSafeInteger(value) && (value as number) >= 0))
     throw new TypeError(`ifVersion is the version of a record, or 0 for no record, not ${String(value)}`)
   if (name === 'ifNotExists' && typeof value !== 'boolean')

@@ -11,14 +11,14 @@ import { checkOptions } from './call-options.js'
 import type { HistoryOptions, HistoryState, Key, StreamChange, StreamOptions } from './database.js'
 import { encodeKey, type RecordDecoder } from './record-codec.js'
 
-// What a directory and a server share of the history.
+// The history and change stream calls that embedded and remote databases share.
 
 export async function changeHistory(history: StoreHistory, given?: HistoryOptions | boolean): Promise<HistoryState> {
   if (given !== undefined) await history.set(given === true ? {} : given)
   return history.status()
 }
 
-/** `records` lists those under a prefix. */
+/** Implements `watch` with `since`. `records` lists the existing records under a prefix, for `since: 'snapshot'`. */
 export function changeStream<K extends Key>(
   history: StoreHistory,
   records: (prefix: Uint8Array) => AsyncIterable<readonly ListedRecord[]>,

@@ -52,7 +52,7 @@ import { runTransaction, type TransactionKey } from './transaction.js'
 
 const conflictPauseMaxMs = 100
 
-/** Waits a random time, so that the same writers do not meet again. */
+/** Randomized exponential backoff after a write conflict, so that the same writers do not collide again. */
 const backOff = (conflicts: number): Promise<void> =>
   sleep(Math.random() * Math.min(2 ** conflicts, conflictPauseMaxMs))
 
@@ -70,7 +70,13 @@ function checkedOptions<V>(options: RequestOptions<V>): RequestOptions<V> {
   return merge === undefined ? call : { ...call, merge }
 }
 
-/** The API over a client of a server or cluster. */
+/**
+ * Implements `RemoteDatabase` on a `Client`, for `open` with a server URL.
+ *
+ * It encodes keys and values, and builds `update`, `expire` and `transaction` from reads and conditional writes, which
+ * it retries after a conflict. Its options never change: `with` and `session` return new instances that share the
+ * client, so closing one instance closes all.
+ */
 class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   readonly #client: Client
   readonly #decoder: RecordDecoder<K>
@@ -129,7 +135,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     return this.#decoder.entry(this.#merged(record), options)
   }
 
-  /** The record as if its merged siblings had been written. */
+  /** Returns the record with its siblings merged into one value, encoded as if that value had been written. */
   #merged(record: StoredRecord): StoredRecord {
     const { merge } = this.#call
     if (record.siblings === undefined || merge === undefined) return record
@@ -142,7 +148,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
 
   async put(key: Key, value: V, options?: PutOptions & Condition): Promise<number> {
     checkOptions('put', options)
-    // The type is right for calls without a condition.
+    // The result is `undefined` only if a condition fails, and the overload with conditions declares that.
     return (await this.#client.write([putOf(key, value, options)], this.#call)) as number
   }
 
@@ -151,7 +157,10 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     return Boolean(await this.#client.write([deleteOf(key, options)], this.#call))
   }
 
-  /** Writes what it has read, if that is unchanged. So it needs no command that nodes of earlier releases lack. */
+  /**
+   * Reads the record, and rewrites it with the new expiry if it is unchanged. This needs no dedicated command, so it
+   * also works with nodes of earlier releases.
+   */
   async expire(key: Key, ttl: number | null, options?: Pick<Condition, 'ifVersion'>): Promise<number | undefined> {
     checkExpire(ttl, options)
     const ttlMs = ttlOf(ttl ?? undefined)
@@ -199,7 +208,8 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
         if (await this.#commit([{ ...putOf(key, value), ttlMs, replaces: record ?? null }], conflicts)) return value
         conflicts++
       } catch (error) {
-        // Too many others have written since the read. This write was not applied, so a retry is safe.
+        // Concurrent writes since the read have filled the sibling limit. This write was not applied, so a retry is
+        // safe.
         if ((error as CaskadeError).code !== 'CASKADE_TOO_MANY_SIBLINGS' || performance.now() >= deadlineMs) throw error
         await backOff(++refusals)
       }
@@ -292,7 +302,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     return changeHistory(this.rawHistory, options)
   }
 
-  /** With the bytes of all databases, for backups. */
+  /** The underlying client, through which `@caskade/backup` reaches the raw records of all Redis databases. */
   get rawClient(): Client {
     return this.#client
   }
@@ -332,7 +342,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   }
 }
 
-/** The changes of multi-master buckets are not in the history, so a snapshot has none of their records. */
+/** Drops multi-master records from a snapshot, because the history does not contain their later changes. */
 async function* strongOnly(pages: AsyncIterable<StoredRecord[]>): AsyncGenerator<StoredRecord[], undefined> {
   for await (const records of pages) yield records.filter(({ context }) => context === undefined)
 }
@@ -349,12 +359,12 @@ function refuseExpire(error: unknown): never {
   throw new CaskadeError(error.code, message, { cause: error })
 }
 
-/** Checked, and in whole milliseconds. */
+/** Validates a time to live, and rounds it up to whole milliseconds. */
 const ttlOf = (ttl: number | undefined) => (ttl === undefined ? undefined : expiryAfter(ttl, 0))
 
 function putOf(key: Key, value: unknown, { ttl, ifVersion, ifNotExists }: PutOptions & Condition = {}): Operation {
   const { data, tag } = encodeValue(value)
-  // Both conditions cannot hold, and no record has the highest version.
+  // `ifNotExists` contradicts a nonzero `ifVersion`. Make such a write fail by requiring a version that no record has.
   const version = ifNotExists !== true ? ifVersion : ifVersion ? Number.MAX_SAFE_INTEGER : 0
   return onlyIf(version, { type: 'put', key: checkedKey(key), value: data, tag, ttlMs: ttlOf(ttl) })
 }
@@ -374,6 +384,6 @@ const checkOf = ({ key, record }: TransactionKey): Operation => ({
 function writeOf({ key, record }: TransactionKey): Operation {
   if (record === undefined) return { type: 'delete', key }
   const { value, tag, expiresAt } = record
-  // The clock of the node may differ.
+  // Send a relative TTL instead of the expiry time, because the node's clock may differ from this one.
   return { type: 'put', key, value, tag, ttlMs: expiresAt && Math.max(1, expiresAt - Date.now()) }
 }

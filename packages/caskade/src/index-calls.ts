@@ -12,10 +12,11 @@ import type { Entry, IndexOptions, Key, QueryOptions, QueryResults } from './dat
 import { QuerySink } from './query-sink.js'
 import type { Encodings, RecordDecoder } from './record-codec.js'
 
-// The calls on indexes that a directory and a server share.
+// The index calls that embedded and remote databases share.
 
 const pollMsMax = 250
 
+/** Stores the index definition, then polls until the background build is complete. */
 export async function createIndex(indexes: StoreIndexes, name: string, options: IndexOptions<unknown>): Promise<void> {
   await indexes.create(name, options)
   for (let pollMs = 1; ; pollMs = Math.min(2 * pollMs, pollMsMax)) {
@@ -33,6 +34,7 @@ interface ResultPage<R> {
   cursor(): string | undefined
 }
 
+/** The results of `Database.query`, which are read from the index one page at a time. */
 export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>> {
   readonly #indexes: StoreIndexes
   readonly #name: string
@@ -41,7 +43,7 @@ export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>>
   readonly #encodings: Encodings
   readonly #env: DatabaseEnv | undefined
 
-  /** `env`: of a directory. */
+  /** Only an embedded database passes `env`, which enables the synchronous fast path in `#readDirectly`. */
   constructor(
     indexes: StoreIndexes,
     name: string,
@@ -75,7 +77,7 @@ export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>>
     return { entries, cursor: () => page.cursor }
   }
 
-  /** The query for what follows a page. `undefined`: nothing does. */
+  /** Returns the query for the next page, or `undefined` if the results or the limit are exhausted. */
   #nextQuery(query: IndexQuery, page: ResultPage<unknown>): IndexQuery | undefined {
     const limit = (query.limit ?? Number.POSITIVE_INFINITY) - page.entries.length
     const cursor = limit > 0 ? page.cursor() : undefined

@@ -6,26 +6,37 @@ import { prefixOf, SharedKeyvState } from './shared-keyv-state.js'
 
 type Listener = (...values: unknown[]) => void
 
-/** Some 100,000 years. A longer time to live is none. */
+/** Longest time to live, over 100,000 years. A longer one is treated as no expiry. */
 const ttlMaxMs = 2 ** 52
-/** A note outlives its record by so much. */
+/** How much longer a namespace marker lives than its record. See `#markerOf`. */
 const markerMarginMs = 60_000
-/** What Keyv 6 puts between namespace and key. */
+/** The separator that Keyv 6 puts between namespace and key. */
 const keyv6Separator = '::'
 
 /**
- * A store for [Keyv](https://keyv.org) 5 and 6, and for what stands on Keyv, such as cache-manager:
+ * A storage adapter for [Keyv](https://keyv.org) 5 and 6, and for libraries built on Keyv, such as cache-manager. It
+ * works with an embedded or a remote database.
  *
- *     new Keyv({ store: new KeyvCaskade(open('./cache')) })
+ * Create one `KeyvCaskade` for each namespace. Several of them can share one database.
+ * @example
+ * ```ts
+ * import { open } from 'caskade'
+ * import { KeyvCaskade } from 'caskade/keyv'
+ * import Keyv from 'keyv'
  *
- * Give each namespace a store of its own. They can share one database.
+ * const cache = new Keyv({ store: new KeyvCaskade(open('./cache', { maxmemory: '100mb' })) })
+ * await cache.set('greeting', 'hello', 60_000)
+ * console.log(await cache.get('greeting')) // hello
+ * await cache.disconnect()
+ * ```
  */
-// It must not have `setMany`. Keyv 6 would then leave namespaces to the store, and two Keyvs on one store would mix their keys.
+// Do not add `setMany`: Keyv 6 would then leave namespacing to the store, and two Keyvs on one store would mix their
+// keys.
 export class KeyvCaskade {
-  /** Keyv 5 iterates only over stores of a dialect that it knows. */
+  /** Read by Keyv 5, which supports iteration only for stores with a known dialect. This store does not use SQLite. */
   readonly opts = { dialect: 'sqlite' }
   readonly #database: AdapterDatabase
-  /** Of all instances of Keyv 5 that use this store. */
+  /** The namespaces of all Keyv 5 instances that use this store. */
   readonly #namespaces = new Set<string | undefined>()
   #namespace: string | undefined
   #keyvCount = 0
@@ -34,8 +45,19 @@ export class KeyvCaskade {
   #hasWarned = false
 
   /**
-   * Also takes the promise of `open`, so that a module can create the store without `await`. If the directory is locked or the
-   * server is down, the store warns once, and its calls fail until one of them can open the database.
+   * Creates a store on an open database, or on the promise that `open` returns, so that no `await` is needed.
+   *
+   * If `open` fails, the store emits a `CASKADE_OPEN_FAILED` process warning, and its calls reject with the error.
+   * After a transient failure, such as a locked directory or an unreachable server, later calls retry the `open`.
+   * @throws `TypeError` if `database` is not an object, such as a path.
+   * @example
+   * ```ts
+   * import { KeyvCaskade } from 'caskade/keyv'
+   * import Keyv from 'keyv'
+   *
+   * const pages = new Keyv({ store: new KeyvCaskade(db), namespace: 'pages' })
+   * await pages.set('/', '<h1>Hello</h1>')
+   * ```
    */
   constructor(database: Database | Promise<Database>) {
     if (typeof database !== 'object' || database === null)
@@ -48,30 +70,35 @@ export class KeyvCaskade {
     this.#database.whenOpen((database) => update(SharedKeyvState.of(database)))
   }
 
-  /** Set by Keyv 5, which also puts it before the keys, with a colon. */
+  /** The namespace that Keyv 5 assigns to this store. Keyv prefixes each key with the namespace and a colon. */
   get namespace(): string | undefined {
     return this.#namespace
   }
 
   set namespace(namespace: string | undefined) {
-    // The only Keyv of this store has changed its namespace.
+    // With at most one Keyv on this store, the new namespace replaces the old one.
     if (this.#keyvCount <= 1) this.#namespaces.clear()
     this.#namespaces.add(namespace || undefined)
     this.#namespace = namespace
     if (namespace) this.#updateShared(({ namespaces }) => namespaces.add(namespace))
   }
 
-  /** Only Keyv 6 asks. Without capabilities, it adds its namespace to the keys itself, and gives a `ttl` as Keyv 5 does. */
+  /**
+   * Read only by Keyv 6, which is how this store detects that version. Because the store declares no capabilities, Keyv
+   * 6 prefixes keys with its namespace itself, and passes a relative `ttl` as Keyv 5 does.
+   */
   get capabilities(): undefined {
     this.#isKeyv6 = true
     return undefined
   }
 
+  /** Reads the value of a key. Resolves to `undefined` if the key does not exist or has expired. */
   async get<T>(key: string): Promise<T | undefined> {
     const database = await this.#database.get()
     return fromStored(await this.#withMarker(database, key, database.get(key))) as T | undefined
   }
 
+  /** Reads several values, in the order of `keys`. A missing key gives `undefined`. */
   async getMany<T>(keys: string[]): Promise<(T | undefined)[]> {
     const database = await this.#database.get()
     const values = keys.some((key) => this.#markerOf(key))
@@ -80,8 +107,12 @@ export class KeyvCaskade {
     return (await values).map(fromStored) as (T | undefined)[]
   }
 
+  /**
+   * Stores any value that `structuredClone` can copy, and resolves to `true`. `ttl` is the time to live in
+   * milliseconds: without it or with 0 the value never expires, and a negative `ttl` deletes the key.
+   */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    // As Keyv reads it: a negative time is over at once, and 0, NaN or Infinity is none.
+    // Follow Keyv's semantics: a negative `ttl` expires immediately, and 0, NaN or Infinity means no expiry.
     if (typeof ttl === 'number' && ttl < 0) return this.delete(key).then(() => true)
     const ttlMs = ttl && !(ttl > ttlMaxMs - markerMarginMs) ? ttl : undefined
     const stored = toStored(value)
@@ -94,6 +125,7 @@ export class KeyvCaskade {
     return true
   }
 
+  /** Deletes a key, and resolves to whether it existed. */
   async delete(key: string): Promise<boolean> {
     const marker = this.#markerOf(key)
     const database = await this.#database.get()
@@ -101,17 +133,24 @@ export class KeyvCaskade {
     return existed
   }
 
-  /** With `useKeyPrefix: false` a key does not show its namespace. Then an empty record in the namespace names the key. */
+  /**
+   * Returns the key of the marker record for `key`, or `undefined` if none is needed. With `useKeyPrefix: false`, a key
+   * does not contain its namespace, so an empty marker record under the namespace's prefix lets `clear` and `iterator`
+   * find it.
+   */
   #markerOf(key: string): string | undefined {
     if (!this.#namespace) return undefined
     for (const namespace of this.#namespaces) if (key.startsWith(prefixOf(namespace))) return undefined
     return markerPrefixOf(this.#namespace) + key
   }
 
-  /** `clear` finds a key by its note. So the note is used whenever the key is, and in a cache a key without it counts as evicted. */
+  /**
+   * Reads a key's marker along with the key, so that LRU eviction counts both as used. In an embedded cache, a key
+   * whose marker was evicted is reported as missing, because `clear` could not find it.
+   */
   #withMarker<T>(database: Database, key: string, reading: Promise<T>): Promise<T | undefined> {
     const isCache = caches.has(database)
-    // A server may evict too.
+    // A server may evict keys too, so remote databases also read the marker.
     const marker = isCache || !('getSync' in database) ? this.#markerOf(key) : undefined
     if (marker === undefined) return reading
     return Promise.all([reading, database.has(marker)]).then(([found, hasMarker]) =>
@@ -119,22 +158,29 @@ export class KeyvCaskade {
     )
   }
 
-  /** Whether all keys had a value. For Keyv 6: whether each had. */
+  /** Deletes several keys. Resolves to whether all of them existed or, under Keyv 6, to one boolean for each key. */
   async deleteMany(keys: string[]): Promise<boolean> {
     const deleted = await Promise.all(keys.map((key) => this.delete(key)))
     return this.#isKeyv6 ? (deleted as never) : deleted.every(Boolean)
   }
 
+  /** Resolves to whether the key exists and has not expired. */
   async has(key: string): Promise<boolean> {
     const database = await this.#database.get()
     return (await this.#withMarker(database, key, database.has(key))) === true
   }
 
+  /** Resolves to whether each key exists, in the order of `keys`. */
   async hasMany(keys: string[]): Promise<boolean[]> {
     return Promise.all(keys.map((key) => this.has(key)))
   }
 
-  /** Keyv 6 calls it only if it has no namespace. Otherwise it deletes what `iterator` yields. */
+  /**
+   * Deletes all keys of this store's namespace. Without a namespace, it deletes all records except the namespaces of
+   * other Keyv instances in this process. A Keyv 6 with a namespace does not call this method, but deletes the keys
+   * that `iterator` yields.
+   * @throws `Error` if several Keyv 5 namespaces share this store, which makes the call ambiguous.
+   */
   async clear(): Promise<void> {
     const ambiguity = this.#warnIfShared('clear')
     if (ambiguity !== undefined) throw new Error(ambiguity)
@@ -151,8 +197,12 @@ export class KeyvCaskade {
     }
   }
 
+  /**
+   * Yields the `[key, value]` pairs of a namespace. Without a namespace, it yields all records except the namespaces of
+   * other Keyv instances in this process.
+   */
   async *iterator(namespace?: string): AsyncGenerator<[string, unknown], void> {
-    // Keyv's own test suite demands the keys of the last namespace.
+    // Warn, but do not throw: Keyv's own test suite expects a shared store to list the last namespace.
     this.#warnIfShared('iterator')
     const database = await this.#database.get()
     const shared = SharedKeyvState.of(database)
@@ -168,8 +218,9 @@ export class KeyvCaskade {
   }
 
   /**
-   * Keyv 5 keeps the namespace in the store, and does not say which Keyv calls. It also drops an error of `clear` if nobody
-   * listens, so this warns too. `undefined`: the store has one namespace.
+   * Returns an error message if several namespaces share this store, and otherwise `undefined`. Keyv 5 keeps the
+   * namespace in the store and does not identify the calling Keyv, so the call is ambiguous. The first time, this also
+   * emits a process warning, because Keyv 5 drops an error of `clear` if it has no listener.
    */
   #warnIfShared(call: string): string | undefined {
     if (this.#namespaces.size <= 1) return undefined
@@ -182,7 +233,10 @@ export class KeyvCaskade {
     return message
   }
 
-  /** Closes the database when its last store is disconnected. */
+  /**
+   * Disconnects this store, and closes the database once all its stores are disconnected. If no other store is waiting
+   * for a pending `open`, the wait for the directory lock is cancelled.
+   */
   async disconnect(): Promise<void> {
     if (this.#isConnected) this.#updateShared((shared) => shared.storeCount--)
     this.#isConnected = false
@@ -190,7 +244,10 @@ export class KeyvCaskade {
     if (database !== undefined && SharedKeyvState.of(database).storeCount === 0) await database.close()
   }
 
-  /** Each Keyv listens for errors of connections, once, when it gets the store. Here, each call throws its own. */
+  /**
+   * Accepts the `error` listener that each Keyv registers once, and uses that call to count Keyv instances. The store
+   * never emits events: each call rejects with its own error.
+   */
   on(event: string, _listener: Listener): this {
     if (event !== 'error') return this
     this.#keyvCount++

@@ -4,22 +4,25 @@ import type { Entry, Key } from './database.js'
 import type { Encodings, RecordDecoder } from './record-codec.js'
 
 const [comma, arrayOpen, arrayClose] = [0x2c, 0x5b, 0x5d]
-/** A step ends before the next one begins, so all share this memory. */
+/** Buffer for pending JSON values. All sinks share it, because each query step finishes before the next one begins. */
 const json = new Uint8Array(32 << 10)
-/** Short, because each key that is cut from this text keeps all of it alive. */
+/**
+ * Buffer for pending keys. It is small because each key sliced from the decoded string keeps that entire string alive.
+ */
 const keyBuffer = new Uint8Array(512)
 const keyEnds = new Uint16Array(keyBuffer.length)
 
 /**
- * Makes results of the records that a step of a query lends. Small JSON values are parsed together as one array, and their keys
- * decoded as one text. No value can reach into the next: only valid JSON has entries in an index.
+ * Converts the borrowed records of one query step into entries. For speed, small JSON values are buffered and parsed
+ * together as one array, and their keys are decoded as one string. Joining values is safe because only valid JSON is
+ * indexed.
  */
 export class QuerySink<K extends Key> implements QueryStepSink {
   readonly #decoder: RecordDecoder<K>
   readonly #options: Encodings
   readonly #isText: boolean
   readonly #results: Entry<unknown, K>[] = []
-  /** So many of the last results lack their key and value. */
+  /** Number of trailing results whose key and value are still buffered. */
   #pendingCount = 0
   #jsonEnd = 0
   #keysEnd = 0
@@ -45,7 +48,7 @@ export class QuerySink<K extends Key> implements QueryStepSink {
     this.#results.push(result)
   }
 
-  /** False: there is no room, or the key is not ASCII. */
+  /** Buffers a record's key and JSON value. Returns `false` if a buffer is full or the key is not ASCII. */
   #tryBuffer(keys: Uint8Array, start: number, end: number, { bytes, valueStart, valueEnd }: BorrowedRecord): boolean {
     let at = this.#keysEnd
     if (at + end - start > keyBuffer.length || this.#jsonEnd + valueEnd - valueStart + 2 > json.length) return false
@@ -60,7 +63,7 @@ export class QuerySink<K extends Key> implements QueryStepSink {
     return true
   }
 
-  /** Completes the results so far, and returns them. */
+  /** Decodes the buffered keys and values, and returns all results so far. */
   finish(): Entry<unknown, K>[] {
     const results = this.#results
     const count = this.#pendingCount

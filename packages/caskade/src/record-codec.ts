@@ -15,7 +15,7 @@ import {
 } from '@caskade/engine'
 import type { Change, Entry, Key, KeyRange } from './database.js'
 
-/** A deeper value, or one that contains itself, is refused. */
+/** Maximum nesting depth of a value. This limit also rejects circular values. */
 const depthMax = 1000
 const replacementCharacter = '\ufffd'
 
@@ -25,10 +25,10 @@ export interface EncodedValue {
   tag: number
 }
 
-/** Throws a `TypeError` for values that would not be read as they were written. */
+/** Encodes a value with its type tag. Throws a `TypeError` for a value that would not round-trip. */
 export function encodeValue(value: unknown): EncodedValue {
   if (isUint8Array(value)) return { data: value, tag: valueTag.binary }
-  // Half of a surrogate pair has no UTF-8, but JSON has an escape for it.
+  // A string with a lone surrogate has no UTF-8 encoding, so it is stored as JSON, which escapes the surrogate.
   if (typeof value === 'string' && value.isWellFormed()) return { data: value, tag: valueTag.text }
   const violation = findJsonViolation(value, 0)
   if (violation !== undefined)
@@ -46,7 +46,7 @@ interface JsonViolation {
   description: string
 }
 
-/** The first thing in a value that JSON would drop or change. Properties that are `undefined` count as absent. */
+/** Finds the first part of a value that JSON would drop or change. Properties that are `undefined` count as absent. */
 function findJsonViolation(value: unknown, depth: number): JsonViolation | undefined {
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return undefined
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : { path: '', description: String(value) }
@@ -62,7 +62,8 @@ function findJsonViolation(value: unknown, depth: number): JsonViolation | undef
   }
   if (isDate(value)) return { path: '', description: 'a Date (store its toISOString() or getTime())' }
   const prototype = Object.getPrototypeOf(value)
-  // Plain objects of another realm (a `vm` context) have another `Object.prototype`.
+  // Check the length of the prototype chain, because plain objects from a `vm` context have their own
+  // `Object.prototype`.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null)
     return { path: '', description: `an instance of ${prototype.constructor?.name}` }
   for (const name in value) {
@@ -73,17 +74,20 @@ function findJsonViolation(value: unknown, depth: number): JsonViolation | undef
   return undefined
 }
 
-/** The value in `bytes[start, end)`. Bytes have memory of their own: Node's pool would show other data in `buffer`. */
+/**
+ * Decodes the value in `bytes[start, end)`. Binary values are copied to their own ArrayBuffer, because a Buffer from
+ * Node's pool would expose other data through `buffer`.
+ */
 function decodeValue(bytes: Uint8Array, start: number, end: number, tag: number): unknown {
   if (tag === valueTag.binary) return keptBuffer(bytes, start, end)
   const text = textOf(bytes, start, end)
-  // Callers have put a description in the place of a collection's head.
+  // For a collection, the caller has already replaced the head record with a JSON description.
   if (tag === valueTag.json || collectionTypeOf(tag) !== undefined) return JSON.parse(text)
-  // Redis clients store bytes of any kind.
+  // Redis clients can store arbitrary bytes, so return a string only if the value is valid UTF-8.
   return isLossless(text, bytes, start, end) ? text : keptBuffer(bytes, start, end)
 }
 
-/** A key as it is stored, or a bound of a range. */
+/** Converts a key or a range bound to its stored bytes. */
 export function encodeKey(key: Key): Uint8Array {
   if (isUint8Array(key)) return key
   checkText(key)
@@ -111,22 +115,29 @@ function decodeKey(bytes: Uint8Array, start: number, end: number): string {
 const isLossless = (text: string, bytes: Uint8Array, start: number, end: number) =>
   !text.includes(replacementCharacter) || isUtf8(bytes.subarray(start, end))
 
-/** For calls that would write the description of a collection over it. */
+/** Throws if the record is a Redis collection, which `call` would overwrite with the collection's JSON description. */
 export function refuseCollection(call: string, record: { readonly tag: number } | undefined): void {
   const type = record && collectionTypeOf(record.tag)
   if (type !== undefined) throw new TypeError(`this key has a ${type}, which ${call} cannot change: use Redis commands`)
 }
 
+/** Options that make a database return keys or values as bytes instead of decoding them. */
 export interface Encodings {
-  /** `bytes`: return values as the bytes that are stored, whatever their type. */
+  /**
+   * With `'bytes'`, reads return every value as its raw stored bytes, whatever its type.
+   * @default values are decoded
+   */
   encoding?: 'bytes' | undefined
-  /** `bytes`: return keys as bytes. Needed for keys that are not UTF-8. */
+  /**
+   * With `'bytes'`, keys are returned as bytes, which is required for keys that are not valid UTF-8.
+   * @default keys are returned as strings
+   */
   keyEncoding?: 'bytes' | undefined
 }
 
 type ValueSlice = Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd' | 'tag'>
 
-/** Gives what is stored the form in which a database returns it. */
+/** Decodes stored keys, values and changes into the form that a database returns, according to its `Encodings`. */
 export class RecordDecoder<K extends Key> {
   readonly #encodings: Encodings
 
@@ -134,7 +145,7 @@ export class RecordDecoder<K extends Key> {
     this.#encodings = encodings
   }
 
-  /** Whether keys or values are returned as they are stored. */
+  /** Whether keys or values are returned as raw bytes. */
   returnsBytes(options: Encodings): boolean {
     return this.#encodings.keyEncoding === 'bytes' || (options.encoding ?? this.#encodings.encoding) === 'bytes'
   }
@@ -147,7 +158,7 @@ export class RecordDecoder<K extends Key> {
     return this.key(keyBytes, keyStart, keyEnd)
   }
 
-  /** The value as a scan shows it: of a collection, only a description. */
+  /** Decodes a value for a scan, which returns only the type and size of a collection instead of its members. */
   listedValue(record: ValueSlice, options?: Encodings): unknown {
     if (!isOfCollection(record.tag)) return this.value(record, options)
     const { bytes, valueStart, valueEnd, tag } = record
@@ -161,7 +172,7 @@ export class RecordDecoder<K extends Key> {
       : decodeValue(bytes, valueStart, valueEnd, tag)
   }
 
-  /** A value that has its own bytes. */
+  /** Decodes the value of a record that holds it as a separate array, rather than as a borrowed slice. */
   recordValue({ value, tag }: Pick<StoredRecord, 'value' | 'tag'>, options?: Encodings): unknown {
     return this.value({ bytes: value, valueStart: 0, valueEnd: value.length, tag }, options)
   }

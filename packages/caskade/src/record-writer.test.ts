@@ -8,7 +8,9 @@ import { notWritten, putDirectly } from './record-writer.js'
 
 const store = new MemoryStore()
 
-/** `false`: it was left to the general way. */
+/**
+ * Puts a value through the fast path and compares it with `encodeValue`. Returns `false` if the fast path declined it.
+ */
 function isWritten(key: string, value: unknown): boolean {
   if (putDirectly(store, key, value, 0) === notWritten) return false
   const { data, tag } = encodeValue(value)
@@ -20,7 +22,7 @@ function isWritten(key: string, value: unknown): boolean {
 test('writes the bytes that the general way writes', () => {
   const text = fc.oneof(fc.string({ minLength: 1, maxLength: 60 }), fc.string({ unit: 'binary', minLength: 1 }))
   const value = fc.oneof(text, fc.jsonValue({ stringUnit: 'binary' }), fc.jsonValue())
-  // Twice: the second time, names come from the cache.
+  // Write each value twice: the second time, property names come from the cache.
   fc.assert(
     fc.property(text, value, (key, value) => assert.equal(isWritten(key, value), isWritten(key, value))),
     { numRuns: 300 },

@@ -2,32 +2,40 @@ import { Buffer } from 'node:buffer'
 import { type Store, valueTag } from '@caskade/engine'
 import type { Key } from './database.js'
 
-// Writes keys and the usual values straight into bytes. For a small object that takes less than half the time of checking it,
-// `JSON.stringify` and encoding the text. The bytes are the same.
+// Fast path for `put`: encodes string keys and common values directly into a scratch buffer. For a small object, this
+// takes less than half the time of validation, `JSON.stringify` and UTF-8 encoding, and produces the same bytes.
 //
-// Each function returns the end of what it has written, or `notWritten`: the value is too long, unusual or invalid. Then the
-// caller takes the general way, `encodeValue`, which also knows what to say about invalid values.
+// Each `write…` function returns the end offset of its output, or `notWritten` if the value is too long, unusual or
+// invalid. The caller then falls back to `encodeValue`, which also produces the error message for an invalid value.
 
 export const notWritten = -1
 
 const bytesMax = 192 << 10
-/** Deeper values are left to the general way, which also finds those that contain themselves. */
+/** Maximum nesting depth on the fast path. Deeper values fall back to `encodeValue`, which also detects cycles. */
 const depthMax = 32
-/** Up to this length a loop is faster than a call into Node. */
+/** Up to this string length, copying in a loop is faster than calling Node's native encoder. */
 const loopUnitsMax = 40
-/** What is written without a check: a number, a word or punctuation. */
+/**
+ * Extra space after `bytesMax` for output that is written without a bounds check: a number, a literal or punctuation.
+ */
 const slackBytes = 64 + depthMax
 
-/** Of all databases of this thread. Not a Buffer, whose `subarray` is slow. */
+/** The output buffer, shared by all databases of this thread. It is not a Buffer, whose `subarray` is slow. */
 const scratch = new Uint8Array(bytesMax + slackBytes)
 const asBuffer = Buffer.from(scratch.buffer)
-/** The beginning of `scratch` in each length. The store copies a whole array without making a view of it first. */
+/**
+ * Preallocated views of the start of `scratch`, by length. The store can copy a complete array without allocating a
+ * view.
+ */
 const views = Array.from({ length: 512 }, (_, length) => scratch.subarray(0, length))
 
 const view = new DataView(scratch.buffer)
 
 const nameSlots = 64
-/** By their place in a value: the latest short names, their encoded bytes, and the number of those. */
+/**
+ * Cache of short property names, indexed by their position within a value. `nameWords` holds each name's encoded bytes,
+ * and `nameBytes` their length.
+ */
 const names = new Array<string | undefined>(nameSlots).fill(undefined)
 const nameWords = new Int32Array(4 * nameSlots)
 const nameBytes = new Uint8Array(nameSlots)
@@ -37,10 +45,10 @@ const { hasOwnProperty: isOwn } = Object.prototype
 const [quote, backslash, comma, colon, zero] = [0x22, 0x5c, 0x2c, 0x3a, 0x30]
 const [arrayStart, arrayEnd, objectStart, objectEnd] = [0x5b, 0x5d, 0x7b, 0x7d]
 
-/** A getter of a value, or a listener of the store, may put another record. */
+/** Guards `scratch` against reentry: a getter in the value, or a store listener, may put another record. */
 let isInUse = false
 
-/** Returns the version of the record. */
+/** Writes a record through the fast path. Returns its version, or `notWritten` if the caller must use `encodeValue`. */
 export function putDirectly(store: Store, key: Key, value: unknown, expiresAt: number): number {
   if (isInUse || typeof key !== 'string') return notWritten
   isInUse = true
@@ -67,7 +75,7 @@ export function putDirectly(store: Store, key: Key, value: unknown, expiresAt: n
   }
 }
 
-/** As UTF-8. */
+/** Writes `text` as UTF-8, without quotes or escapes. */
 function writeText(text: string, at: number): number {
   const { length } = text
   if (at + 3 * length > bytesMax) return notWritten
@@ -91,7 +99,7 @@ function writeJson(value: unknown, at: number, depth: number): number {
   if (value === null) return writeAscii('null', at)
   if (typeof value !== 'object' || depth === depthMax || 'toJSON' in value) return notWritten
   if (Array.isArray(value)) return writeArray(value, at, depth + 1)
-  // Much cheaper than `Object.getPrototypeOf`. `writeObject` finds what is inherited from another plain object.
+  // Checking `constructor` is much cheaper than `Object.getPrototypeOf`. `writeObject` catches inherited properties.
   return value.constructor === Object ? writeObject(value, at, depth + 1) : notWritten
 }
 
@@ -119,7 +127,10 @@ function writeObject(object: object, start: number, depth: number): number {
   return enclose(start, at, objectStart, objectEnd)
 }
 
-/** Writes `,"name":`. Most values have the names of the one before, in the same order: those are copied as four words. */
+/**
+ * Writes `,"name":`. Most values have the same property names in the same order as the previous value, so a cached name
+ * is copied as four 32-bit words.
+ */
 function writeName(name: string, at: number): number {
   if (at > bytesMax) return notWritten
   const slot = nameCount++ & (nameSlots - 1)
@@ -143,7 +154,10 @@ function writeName(name: string, at: number): number {
   return end + 1
 }
 
-/** Each element has a comma before it. The opening bracket replaces the first. */
+/**
+ * Adds the brackets of an array or object. Every element starts with a comma, and the opening bracket overwrites the
+ * first.
+ */
 function enclose(start: number, end: number, opening: number, closing: number): number {
   const last = end === start ? end + 1 : end
   scratch[start] = opening

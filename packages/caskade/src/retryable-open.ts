@@ -2,18 +2,18 @@ import { CaskadeError, type ErrorCode } from '@caskade/engine'
 import { realRuntime } from '@caskade/engine/internal'
 import type { Database } from './database.js'
 
-/** A call waits for the next attempt if that is due within this time. Otherwise it gets the last error. */
+/** A call waits for the next attempt if that is due within this time. Otherwise the call fails with the last error. */
 const shortPauseMs = 20
 
-/** The failures that can pass, and the minimum time between two attempts. */
+/** The transient errors after which `open` is retried, each with the minimum time between two attempts. */
 const pauseMsByCode: Partial<Record<ErrorCode, number>> = {
   CASKADE_LOCKED: shortPauseMs,
   CASKADE_UNAVAILABLE: shortPauseMs,
-  // Such an attempt may replay the log before it fails.
+  // Retry storage errors less often, because each attempt may replay the log before it fails.
   CASKADE_DISK_FULL: 1000,
   CASKADE_EXHAUSTED: 1000,
   CASKADE_IO: 1000,
-  // A new server may get its users after its start.
+  // A rejected login can be transient: the users of a new server may be created after it starts.
   CASKADE_UNAUTHORIZED: 5000,
 }
 
@@ -22,24 +22,35 @@ const pauseMsAfter = (error: unknown): number =>
 
 export const isRetried = (error: unknown): boolean => pauseMsAfter(error) < Infinity
 
-/** `lockWait` ends the wait for the lock. Without it, the attempt must not wait. */
+/**
+ * One attempt to open the database. Aborting `lockWait` cancels the wait for the lock; without it, the attempt must not
+ * wait.
+ */
 type Attempt = (lockWait?: AbortSignal) => Promise<Database>
 type Subscriber = (database: Database) => void
 
-/** One call of `open`, which adapters can repeat or cancel. All adapters that were given its promise get the same database. */
+/**
+ * One call of `open`, which the Keyv and unstorage adapters can retry or cancel through `AdapterDatabase`.
+ *
+ * All adapters that were given the call's promise get the same database. Only one attempt runs at a time, and only the
+ * first attempt waits for the directory lock.
+ */
 export class RetryableOpen {
   static readonly #byOutcome = new WeakMap<object, RetryableOpen>()
-  /** What `open` returns. */
+  /** The promise that `open` returns: the result of the first attempt. */
   readonly promise: Promise<Database>
   readonly #attempt: Attempt
   readonly #lockWait = new AbortController()
   readonly #subscribers = new Set<Subscriber>()
   #latest: Promise<Database>
   #database: Database | undefined
-  /** `Infinity` while an attempt runs, and after its result is final. */
+  /** Earliest time of the next attempt. `Infinity` while an attempt runs, and after success or a permanent failure. */
   #retryAtMs = Infinity
 
-  /** By the promise of `open`, or by its error, which also passes through the async functions of a program. */
+  /**
+   * Finds the `open` call behind a promise or an error. The error still identifies the call when a program has wrapped
+   * the promise in its own async function.
+   */
   static of(outcome: unknown): RetryableOpen | undefined {
     return RetryableOpen.#byOutcome.get(outcome as object)
   }
@@ -50,7 +61,7 @@ export class RetryableOpen {
     RetryableOpen.#byOutcome.set(this.promise, this)
   }
 
-  /** The result of a new attempt if one is due, and otherwise that of the latest. */
+  /** Starts a new attempt if one is due, and otherwise returns the result of the latest attempt. */
   retry(): Promise<Database> {
     const leftMs = this.#retryAtMs - realRuntime.nowMs()
     if (Math.floor(leftMs) > shortPauseMs) return this.#latest
@@ -64,7 +75,10 @@ export class RetryableOpen {
     if (this.#database !== undefined) subscriber(this.#database)
   }
 
-  /** The last subscriber ends the wait for the lock, and awaits the running attempt so that it can close the database. */
+  /**
+   * Removes a subscriber, and returns the database if it is open. The last subscriber also cancels the wait for the
+   * lock, and awaits the running attempt so that its caller can close the database.
+   */
   async unsubscribe(subscriber: Subscriber): Promise<Database | undefined> {
     this.#subscribers.delete(subscriber)
     if (this.#subscribers.size > 0) return this.#database

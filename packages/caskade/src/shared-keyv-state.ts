@@ -1,14 +1,14 @@
 import { prefixSuccessor } from '@caskade/engine'
 import type { Database, KeyRange } from './database.js'
 
-/** What this process knows of the Keyv stores on one database. */
+/** State shared by all `KeyvCaskade` stores of this process that use the same database. */
 export class SharedKeyvState {
   static readonly #byDatabase = new WeakMap<Database, SharedKeyvState>()
-  /** Those of Keyv 5. Keyv 6 does not tell its namespace to the store. */
+  /** The namespaces of Keyv 5 instances. Keyv 6 does not pass its namespace to the store. */
   readonly namespaces = new Set<string>()
-  /** Stores that are not disconnected. */
+  /** Number of stores that are still connected. */
   storeCount = 0
-  /** Instances of Keyv. */
+  /** Number of Keyv instances that have been given one of the stores. */
   keyvCount = 0
 
   static of(database: Database): SharedKeyvState {
@@ -17,7 +17,7 @@ export class SharedKeyvState {
     return shared
   }
 
-  /** The keys of a namespace, without those of others that begin like it: `app:pages` is no part of `app`. */
+  /** Returns the key ranges of a namespace, excluding known nested namespaces: `app:pages` is not part of `app`. */
   rangesOf(namespace: string | undefined): KeyRange[] {
     const prefix = prefixOf(namespace)
     const inner = [...this.namespaces]

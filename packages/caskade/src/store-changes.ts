@@ -13,14 +13,14 @@ import {
 
 export type VersionedChange = Change & { readonly version: number }
 
-/** How far a slow reader may be behind, even if the log no longer has what comes next. */
+/** Maximum size of the changes buffered for a slow reader. Buffered changes outlive their removal from the log. */
 const readAheadBytes = 16 << 20
-/** Roughly what a change takes besides key and value. */
+/** Estimated memory of a buffered change, in addition to its key and value. */
 const changeBytes = 200
 
 /**
- * The changes from now on of keys that begin with `prefix`, until the store closes. They are read ahead, because the log
- * keeps them only until they have been flushed to a table.
+ * Streams all future changes to keys under `prefix`, until the store closes. Changes are read ahead into a buffer,
+ * because the log keeps them only until they are flushed to a table.
  */
 export function changesUnder(
   store: Store,
@@ -29,7 +29,7 @@ export function changesUnder(
 ): AsyncIterable<VersionedChange> {
   const withVersion = versionAssigner(store)
   const cancellation = new AbortController()
-  // Not `AbortSignal.any`, which refuses a signal of another realm.
+  // Forward the abort manually, because `AbortSignal.any` rejects a signal from another realm.
   const onAbort = () => cancellation.abort(signal!.reason)
   const removeListener = () => signal?.removeEventListener('abort', onAbort)
   const changes = store
@@ -62,7 +62,10 @@ export function changesUnder(
   )
 }
 
-/** Leaves out derived records and pages. The log has no hybrid time of a deletion: it gets one between those of its neighbours. */
+/**
+ * Returns a function that assigns each change its version, and drops changes to derived records and collection pages.
+ * The log stores no hybrid time for a deletion, so a deletion gets a version between those of its neighbours.
+ */
 function versionAssigner(store: Store): (change: Change) => VersionedChange | undefined {
   let latest = store.catalog?.latest ?? 0
   let beginsBatch = true

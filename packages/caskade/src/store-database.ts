@@ -61,14 +61,20 @@ import { changesUnder, type VersionedChange } from './store-changes.js'
 import { pagesUnder, StoreResults } from './store-results.js'
 import { runTransaction, type TransactionKey } from './transaction.js'
 
-/** The API over a store of the engine. */
+/**
+ * Implements `EmbeddedDatabase` on an engine `Store`, for `open` with a directory or `:memory:`.
+ *
+ * It owns the store, its evictor and its page collector, and stops them in `close`. A condition is checked and its
+ * write applied in one synchronous step, so no locks are needed. Asynchronous writes then wait for durability and
+ * backpressure, and asynchronous reads and writes periodically yield to the event loop.
+ */
 export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   readonly #store: Store
   readonly #clock: () => number
   readonly #decoder: RecordDecoder<K>
   readonly #turn = new EventTurn()
   readonly #scratch = new Utf8Scratch()
-  /** Only a server makes collections, so most directories need none. */
+  /** Deletes orphaned collection pages. Only a server creates collections, so most directories need no collector. */
   readonly #collector: Collector | undefined
   readonly #finishEviction: (() => Promise<void>) | undefined
 
@@ -132,7 +138,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return head && { ...entry, value: withMembers(this.#store, key, head).bytes }
   }
 
-  /** The result is valid until the next call on the store. */
+  /** Reads a record without copying it. The result is valid until the next call on the store. */
   #borrow(key: Key, isPlain = false): BorrowedRecord | undefined {
     const scratch = this.#scratch
     if (typeof key === 'string' && scratch.reserve(key.length)) {
@@ -144,7 +150,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return borrowPlain(this.#store, bytes, 0, bytes.length, isPlain)
   }
 
-  /** From time to time, the result waits until timers and sockets have been served. */
+  /** Returns `result`, but periodically yields to the event loop first, so that timers and sockets are not starved. */
   #yieldIfDue<T>(result: T, operations: number): T | Promise<T> {
     const turn = this.#turn.spend(operations)
     return turn === undefined ? result : resolveAfter([turn], result)
@@ -159,7 +165,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   }
 
   async put(key: Key, value: V, options?: PutOptions & Condition): Promise<number> {
-    // The type is right for calls without a condition.
+    // The result is `undefined` only if a condition fails, and the overload with conditions declares that.
     return this.#acknowledge(this.putSync(key, value, options) as number, 1)
   }
 
@@ -257,7 +263,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return this.#acknowledge(this.#store.atomic(apply), 1)
   }
 
-  /** 0: there is no record. */
+  /** Returns the record's version, or 0 if the key does not exist. */
   #version(key: Key): number {
     return versionOf(this.#borrow(key))
   }
@@ -279,7 +285,10 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return this.#store.putSync(encodeKey(key), bytes, { expiresAt, tag, writtenAt: this.#clock() })
   }
 
-  /** Waits for durability, for the store's backpressure, and from time to time for a turn of the event loop. */
+  /**
+   * Returns `result` after waiting for durability, for the store's backpressure, and periodically for an event loop
+   * turn.
+   */
   #acknowledge<T>(result: T, operations: number): T | Promise<T> {
     const durable = this.#store.durable()
     const pause = this.#store.backpressure()
@@ -317,7 +326,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     keysOnly: boolean,
     toResult: (record: BorrowedEntry) => T,
   ): EmbeddedResults<T> {
-    // Records that are left out do not count.
+    // `StoreResults` applies the limit instead of the scan, because hidden records that it skips must not count.
     const options = { ...encodeRange(range), reverse, limit: limit > 0 ? Number.POSITIVE_INFINITY : limit, keysOnly }
     return new StoreResults(() => this.#store.borrowRange(options), limit, toResult, this.#turn)
   }
@@ -358,13 +367,13 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return indexesOf(this.#store)
   }
 
-  // The whole database
+  // History, backup and closing
 
   history(options?: HistoryOptions | boolean): Promise<HistoryState> {
     return changeHistory(this.rawHistory, options)
   }
 
-  /** With the bytes of all databases, for backups. */
+  /** The underlying store, through which `@caskade/backup` reaches the raw records of all Redis databases. */
   get rawStore(): Store {
     return this.#store
   }
@@ -387,6 +396,9 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   }
 }
 
-/** Not in its callers, which would then allocate a context for the closure in every call. */
+/**
+ * Resolves to `result` after all `waits`. Inlining this closure would make the callers allocate a context on every
+ * call.
+ */
 const resolveAfter = <T>(waits: readonly (Promise<void> | undefined)[], result: T): Promise<T> =>
   Promise.all(waits).then(() => result)

@@ -15,11 +15,11 @@ const skippedPerTurn = 1000
 
 const pageBytes = 256 << 10
 
-/** The directory of a server has other records too. */
+/** Whether a scan returns the record. A server's directory also holds hidden records and other Redis databases. */
 const isListed = (entry: Pick<Entry, 'key' | 'tag'>): boolean =>
   recordIs('listed', entry) && databaseOfKey(entry.key) === 0
 
-/** As `isListed`. An ordinary record needs no view of its key. */
+/** `isListed` for a borrowed record. For an ordinary record, it avoids allocating a view of the key. */
 function isBorrowedListed({ keyBytes, keyStart, keyEnd, tag }: BorrowedEntry): boolean {
   if (tagIs.listed(tag) && hiddenSpaceOf(keyBytes, keyStart, keyEnd) === 0)
     return databaseOfKey(keyBytes, keyStart, keyEnd) === 0
@@ -28,7 +28,7 @@ function isBorrowedListed({ keyBytes, keyStart, keyEnd, tag }: BorrowedEntry): b
 
 type BorrowedScan = ReturnType<Store['borrowRange']>
 
-/** Each page is a scan of its own, so a reader that stalls keeps no file. */
+/** Lists the records under `prefix` in pages. Each page uses a new scan, so a stalled reader pins no files. */
 export async function* pagesUnder(store: Store, prefix: Uint8Array): AsyncGenerator<Entry[], undefined> {
   let after: Uint8Array | undefined
   do {
@@ -42,7 +42,10 @@ export async function* pagesUnder(store: Store, prefix: Uint8Array): AsyncGenera
   } while (after !== undefined)
 }
 
-/** Reads borrowed records, so that in a forward scan of a store on disk `toResult` makes the only copy of a value. */
+/**
+ * The results of `keys`, `entries` and `scan` on an embedded database. Records are borrowed, so in a forward scan of an
+ * on-disk store, `toResult` makes the only copy of a value.
+ */
 export class StoreResults<T> implements EmbeddedResults<T> {
   readonly #scan: () => BorrowedScan
   readonly #limit: number
@@ -78,7 +81,10 @@ export class StoreResults<T> implements EmbeddedResults<T> {
     return results
   }
 
-  /** With `pauses`, it yields `pause` where the next result takes long. */
+  /**
+   * Yields the results. With `pauses`, it also yields `pause` during slow steps, so that the caller can yield to the
+   * event loop.
+   */
   *#results(pauses: boolean): Generator<T | typeof pause, undefined> {
     const scan = this.#scan()
     let left = this.#limit

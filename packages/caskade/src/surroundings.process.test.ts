@@ -9,7 +9,7 @@ import { Worker } from 'node:worker_threads'
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
 import { open } from './open.js'
 
-// The database in test runners and in worker threads.
+// Tests the database under fake timers and in worker threads.
 
 const directory = mkdtempSync(join(tmpdir(), 'caskade-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))

@@ -3,24 +3,29 @@ import { checkFunction, checkGetMany, checkOptions } from './call-options.js'
 import type { AsBytes, Entry, Key, PutOptions, Transaction } from './database.js'
 import { encodeKey, encodeValue } from './record-codec.js'
 
-/** A record that was read, or is to be written. `record`: `undefined` if there is none, or will be none. */
+/** An element of a transaction's read set or write set. `record` is `undefined` for a missing key or a deletion. */
 export interface TransactionKey {
   readonly key: Uint8Array
   readonly record: StoredRecord | undefined
 }
 
-/** What a transaction needs of a database, wherever its records are. */
+/** The operations that an embedded or remote database provides to `runTransaction`. */
 export interface TransactionBackend<K extends Key> {
   read(key: Uint8Array): Promise<StoredRecord | undefined>
-  /** The record as callers get it. */
+  /** Decodes a stored record into the entry that the caller receives. */
   entry(record: StoredRecord, options: AsBytes | undefined): Entry<unknown, K>
-  /** Milliseconds since the epoch; 0: never. */
+  /** Converts a time to live into an expiry time in milliseconds since the epoch, or 0 for no expiry. */
   expiryAfter(ttl: number | undefined): number
-  /** Makes all writes, if all records that were read still have the same versions. Else it writes nothing: `false`. */
+  /**
+   * Applies all writes atomically if every record in `reads` is unchanged. Otherwise writes nothing and resolves to
+   * `false`.
+   */
   commit(reads: readonly TransactionKey[], writes: readonly TransactionKey[]): Promise<boolean>
 }
 
-/** See `Database.transaction`. */
+/**
+ * Implements `Database.transaction`: runs `run` with buffered writes, and retries until its reads validate at commit.
+ */
 export async function runTransaction<V, K extends Key, T>(
   backend: TransactionBackend<K>,
   run: (tx: Transaction<V, K>) => T | Promise<T>,
@@ -33,7 +38,8 @@ export async function runTransaction<V, K extends Key, T>(
       result = await run(tx)
     } catch (error) {
       const { reads } = tx.end()
-      // Between two of its reads, others may have written. Then the error may come from records that do not fit together.
+      // Concurrent writes between two reads may have shown `run` an inconsistent state. Rethrow its error only if the
+      // reads are still valid, and otherwise retry.
       if (await backend.commit(reads, [])) throw error
       continue
     }
@@ -42,6 +48,7 @@ export async function runTransaction<V, K extends Key, T>(
   }
 }
 
+/** One attempt of a transaction: records its read set, and buffers its writes until the commit. */
 class BufferedTransaction<V, K extends Key> implements Transaction<V, K> {
   readonly #backend: TransactionBackend<K>
   readonly #reads = new Map<string, TransactionKey>()
@@ -76,7 +83,7 @@ class BufferedTransaction<V, K extends Key> implements Transaction<V, K> {
     const cached = this.#writes.get(name) ?? this.#reads.get(name)
     if (cached !== undefined) return cached.record
     const record = await this.#backend.read(bytes)
-    // Another read of the same key may have come first.
+    // A concurrent read of the same key may have finished first. Keep that result, so that reads are repeatable.
     if (!this.#reads.has(name)) this.#reads.set(name, { key: bytes, record })
     return this.#reads.get(name)!.record
   }
@@ -95,7 +102,9 @@ class BufferedTransaction<V, K extends Key> implements Transaction<V, K> {
     this.#writes.set(name, { key: bytes, record: undefined })
   }
 
-  /** Copies the key: callers may change its bytes. */
+  /**
+   * Returns a copy of the key, because the caller may modify its bytes, and the key's name in the read and write sets.
+   */
   #prepareKey(key: Key): { name: string; bytes: Uint8Array } {
     if (this.#hasEnded) throw new Error('the transaction has ended: its function must await all that it does with it')
     const bytes = Buffer.from(encodeKey(key))

@@ -18,7 +18,7 @@ const rawValues = [
   Buffer.from('\xffcaskade-v8\x01 as if it were serialized', 'latin1'),
 ]
 
-/** What the functions of a storage answer, one after the other. */
+/** Runs a fixed sequence of storage calls, and returns their results. */
 async function resultsOf(storage: Storage): Promise<unknown[]> {
   const users = prefixStorage(storage, 'users')
   const steps = [
@@ -64,7 +64,7 @@ test('answers as the memory driver of unstorage', async () => {
 test('opens a directory, and keeps items for `ttl` seconds', async () => {
   const base = mkdtempSync(join(tmpdir(), 'caskade-'))
   try {
-    // As Nitro calls it: with the whole entry of its configuration.
+    // Nitro passes the entire configuration entry, including `driver`.
     const storage = createStorage({ driver: caskadeDriver({ driver: 'caskade/unstorage', base }) })
     const earliest = Date.now() + 60_000
     await storage.setItem('session', { user: 1 }, { ttl: 60 })

@@ -37,14 +37,31 @@ import { WriteLanes } from './write-lanes.js'
 type Key = Operation['key']
 type MaybeRecord = StoredRecord | undefined
 
-/** So many keys are read at one moment. */
+/** Maximum number of keys that `getMany` reads atomically, in one command. */
 const atomicReadKeysMax = 100
-/** Records in a page of a scan, and reads of a `getMany` that are under way. */
+/** Maximum number of records in a scan page, and of in-flight reads of a non-atomic `getMany`. */
 const batchRecordsMax = 1000
-/** A node takes a million arguments. */
+/** Maximum number of operations in a write. Each takes five arguments, and a node accepts about a million. */
 const operationsMax = 200_000
 
-/** Resolves when one of the nodes in `caskade://[[user]:password@]host[:port][,host[:port]…]` has answered. `caskades://` uses TLS. */
+/**
+ * Connects to a server or cluster, and resolves to a client once a seed node has responded.
+ *
+ * The URL is `caskade://[[user]:password@]host[:port][,host[:port]…]`, and lists the Redis ports of one or more nodes,
+ * by default port 7379. `caskades://` uses TLS, by default on port 9379. The `timeoutMs` and `signal` in `call` apply
+ * only to connecting.
+ * @throws `TypeError` or `RangeError` if the URL or an option is invalid.
+ * @throws `CASKADE_UNAVAILABLE` if no seed node responds within `timeoutMs`.
+ * @throws `CASKADE_UNAUTHORIZED` if the user or password is wrong or missing.
+ * @example
+ * ```ts
+ * import { connect } from '@caskade/client'
+ *
+ * const cluster = await connect('caskade://127.0.0.1:7379', { poolSize: 2 })
+ * await cluster.write([{ type: 'put', key: 'greeting', value: 'hello' }])
+ * await cluster.close()
+ * ```
+ */
 export async function connect(url: string, options: ClientOptions = {}, call: CallOptions = {}): Promise<Client> {
   checkClientOptions(options)
   checkCall(call)
@@ -58,7 +75,14 @@ export async function connect(url: string, options: ClientOptions = {}, call: Ca
   return new Client(map, options)
 }
 
-/** The records of a server or cluster, as bytes. */
+/**
+ * The low-level, byte-oriented client for a Caskade server or cluster. Create it with `connect`. The `caskade` package
+ * builds JSON values, `update` and transactions on top of it.
+ *
+ * The client owns the connections to all nodes. It routes each request to its key's leader, pipelines requests, and
+ * retries them until `timeoutMs`. A retry never applies a write twice, and a failed `write` has no effect unless the
+ * error has the code `CASKADE_UNCERTAIN`. An idle client does not keep the process alive.
+ */
 export class Client implements AsyncDisposable {
   readonly #map: ClusterMap
   readonly #requests: PendingRequests
@@ -68,7 +92,7 @@ export class Client implements AsyncDisposable {
   readonly #history: HistoryRequests
   #closing: Promise<void> | undefined
 
-  /** Use `connect`. */
+  /** Not for direct use: call `connect` to create a client. */
   constructor(map: ClusterMap, { retryWrites = true, pendingBytesMax = 256 << 20 }: ClientOptions) {
     this.#map = map
     this.#history = new HistoryRequests(map)
@@ -76,12 +100,37 @@ export class Client implements AsyncDisposable {
     this.#lanes = retryWrites ? new WriteLanes() : undefined
   }
 
+  /**
+   * Reads a record with its value, tag, version and expiry. Resolves to `undefined` if the key does not exist.
+   * @throws `TypeError` or `RangeError` if the key or an option is invalid.
+   * @throws `CASKADE_UNAVAILABLE` if no node can serve the request within `timeoutMs`.
+   * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
+   * @throws `CASKADE_OVERLOADED` or `CASKADE_CLOSED` if the client has exceeded `pendingBytesMax` or is closed.
+   * @example
+   * ```ts
+   * const record = await client.get('greeting', { timeoutMs: 5000 })
+   * if (record !== undefined) console.log(new TextDecoder().decode(record.value), record.version)
+   * ```
+   */
   async get(key: Key, call: CallOptions = {}): Promise<MaybeRecord> {
     checkCall(call)
     return (await this.#read([key], call))[0]
   }
 
-  /** A strong read of up to 100 keys sees them at one moment, if their records fit into one reply. */
+  /**
+   * Reads several records, in the order of `keys`. A missing key gives `undefined`. A linearizable read of up to 100
+   * keys in strong buckets is atomic, provided that the records fit into one response. Otherwise each key is read
+   * separately.
+   * @throws `TypeError` or `RangeError` if a key or an option is invalid.
+   * @throws `CASKADE_UNAVAILABLE` if no node can serve the request within `timeoutMs`.
+   * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
+   * @throws `CASKADE_OVERLOADED` or `CASKADE_CLOSED` if the client has exceeded `pendingBytesMax` or is closed.
+   * @example
+   * ```ts
+   * const [ada, grace] = await client.getMany(['user:1', 'user:2'])
+   * console.log(ada?.version, grace?.version)
+   * ```
+   */
   async getMany(keys: readonly Key[], call: CallOptions = {}): Promise<MaybeRecord[]> {
     if (!Array.isArray(keys)) throw new TypeError(`the keys of getMany are an array, not ${kindOf(keys)}`)
     checkCall(call)
@@ -111,8 +160,26 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Does all operations or none. Resolves to `undefined` if a condition does not hold. For one operation it otherwise resolves
-   * to the version of the write, or to 0 if there was nothing to delete.
+   * Applies the operations atomically: all or none take effect. Resolves to `undefined` if a condition fails, and
+   * otherwise to a number. For a single operation, that number is the write's version, or 0 if there was nothing to
+   * delete.
+   * @throws `TypeError` or `RangeError` if an operation or an option is invalid.
+   * @throws `CASKADE_TOO_LARGE` if a value or the entire write exceeds the server's size limit, or there are more than
+   * 200,000 operations.
+   * @throws `CASKADE_WRONG_BUCKET_KIND` if the write uses a multi-master bucket, and has several operations, a `check`
+   * or `ifVersion`.
+   * @throws `CASKADE_DISK_FULL` or `CASKADE_READ_ONLY` if the node cannot store the write.
+   * @throws `CASKADE_UNAVAILABLE` if no node can serve the request within `timeoutMs`.
+   * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
+   * @throws `CASKADE_OVERLOADED` or `CASKADE_CLOSED` if the client has exceeded `pendingBytesMax` or is closed.
+   * @throws `CASKADE_UNCERTAIN` if the write may have been applied, or may be applied later, as after a timeout.
+   * @example
+   * ```ts
+   * const version = await client.write([
+   *   { type: 'put', key: 'lock:report', value: 'worker-1', ttlMs: 60_000, ifVersion: 0 },
+   * ])
+   * console.log(version === undefined ? 'already locked' : 'acquired')
+   * ```
    */
   async write(operations: readonly Operation[], call: CallOptions = {}): Promise<number | undefined> {
     checkOperations(operations)
@@ -121,7 +188,7 @@ export class Client implements AsyncDisposable {
     try {
       return await this.#write(operations, call, this.#lanes)
     } catch (error) {
-      // A full disk still takes deletions, but not the record of a token.
+      // A node with a full disk still accepts deletions, but cannot store an idempotency token. Retry without one.
       if (!hasCode(error, 'CASKADE_DISK_FULL') || operations.some(({ type }) => type === 'put')) throw error
       return this.#write(operations, call, undefined)
     }
@@ -155,7 +222,10 @@ export class Client implements AsyncDisposable {
     return this.#requests.run({ command, slot, route: this.#routeOf(slots), kind, decode, onEnd: token?.release }, call)
   }
 
-  /** A command over several partitions is a transaction, which takes longer. */
+  /**
+   * Chooses the connection. A cross-partition command is a slower transaction, so it avoids the leader's main
+   * connection.
+   */
   #routeOf(slots: readonly number[]): 'leader' | 'spare' {
     const map = this.#map
     return slots.length === 1 || slots.every((slot) => map.partitionOf(slot) === map.partitionOf(slots[0]!))
@@ -163,7 +233,21 @@ export class Client implements AsyncDisposable {
       : 'spare'
   }
 
-  /** The records of a range, page by page. Writes between two pages are visible. */
+  /**
+   * Scans a key range, and yields its records in pages of up to 1,000 records or about 1 MiB. The bounds are bytes. The
+   * scan is not a snapshot: it can see writes that are made between two pages. `timeoutMs` applies to each page.
+   * @throws `TypeError` or `RangeError` if a bound or an option is invalid.
+   * @throws `CASKADE_UNAVAILABLE` if no node can serve the request within `timeoutMs`.
+   * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
+   * @throws `CASKADE_OVERLOADED` or `CASKADE_CLOSED` if the client has exceeded `pendingBytesMax` or is closed.
+   * @example
+   * ```ts
+   * const prefix = new TextEncoder().encode('user:')
+   * for await (const records of client.pages({ prefix, keysOnly: true })) {
+   *   for (const { key } of records) console.log(new TextDecoder().decode(key))
+   * }
+   * ```
+   */
   async *pages(
     options: Omit<ScanOptions, 'after' | 'onDamage'> = {},
     call: CallOptions = {},
@@ -189,8 +273,19 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Without a range, or with `{}`, it deletes all records; `undefined` as range or bound is a `TypeError`. In a cluster it is
-   * not atomic: some records may be deleted although it fails.
+   * Deletes all records in a range, whose bounds are bytes. Without an argument, or with `{}`, it deletes all records.
+   * In a cluster this is not atomic, and may fail partway.
+   * @throws `TypeError` if the range or one of its bounds is passed as `undefined`, which would delete more than
+   * intended.
+   * @throws `CASKADE_UNAVAILABLE` if no node can serve the request within `timeoutMs`.
+   * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
+   * @throws `CASKADE_OVERLOADED` or `CASKADE_CLOSED` if the client has exceeded `pendingBytesMax` or is closed.
+   * @throws `CASKADE_UNCERTAIN` if records may have been deleted, or may still be, as after a timeout.
+   * @example
+   * ```ts
+   * const prefix = new TextEncoder().encode('session:')
+   * await client.clear({ prefix })
+   * ```
    */
   async clear(...given: [range?: KeyRange, call?: CallOptions]): Promise<void> {
     const range = given.length === 0 ? {} : given[0]!
@@ -202,9 +297,10 @@ export class Client implements AsyncDisposable {
     const isStandalone = this.#map.hello.epoch === 0
     const slot = anySlot()
     const poll = (handle: string) => this.#request(['CASKADE.CLEAR', ...bounds, handle], 'read', call, slot)
-    // A session needs the version of each deletion.
+    // A session must see the version of each deletion, so it skips the cluster's range job and deletes key by key.
     let reply = isStandalone || call.session !== undefined ? undefined : await this.#clears.run(poll)
-    // Without a handle a cluster deletes nothing. It checks the right to delete all keys, and logs who does.
+    // In a cluster, CASKADE.CLEAR without a handle deletes nothing. It only checks the permission to delete all keys,
+    // and logs who does so.
     if (isStandalone || bounds[1] === '')
       reply ??= await this.#request(['CASKADE.CLEAR', ...bounds], isStandalone ? 'write' : 'read', call)
     if (reply === 1) return
@@ -213,8 +309,9 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * For `@caskade/backup`: a command at any node, or at the leader of `slot` if that is reachable. It may be encoded as RESP
-   * already. After a failure it is sent again, so that must do no harm.
+   * Sends a raw command, for `@caskade/backup`. `args` is a list of arguments, or a command already encoded as RESP.
+   * The command goes to the leader of `slot` if that is given and reachable, and otherwise to any node. It is resent
+   * after a failure, so it must be idempotent.
    */
   rawCommand(
     args: readonly (string | number | Uint8Array)[] | Uint8Array,
@@ -225,7 +322,10 @@ export class Client implements AsyncDisposable {
     return this.#request(args, 'read', call, slot)
   }
 
-  /** For `@caskade/backup`: by partition, the number of its leader as last heard. Empty for a node alone. */
+  /**
+   * Returns the member number of each partition's last known leader, for `@caskade/backup`. Empty for a standalone
+   * node.
+   */
   rawLeaders(): number[] {
     return this.#map.hello.owners?.map(([leader]) => leader!) ?? []
   }
@@ -243,8 +343,22 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * The changes of keys with a prefix. Later calls of this client wait until the nodes collect them. It throws
-   * `CASKADE_TOO_OLD` instead of leaving one out: when a leader changes, a connection ends, or the reader is 16 MiB behind.
+   * Streams all future changes to keys that start with `prefix`, until the client is closed. In a cluster, changes are
+   * ordered only per key. Later reads and writes of this client wait until all leaders are collecting changes, for up
+   * to half of `timeoutMs`.
+   * @throws `CASKADE_TOO_OLD` from the iteration if changes may be missing: a leader has changed, a connection was
+   * lost, or the reader is 16 MiB behind. Watch again, then reread the records.
+   * @throws `CASKADE_UNAVAILABLE` from the iteration if a leader cannot be reached at the start.
+   * @throws `CASKADE_CLOSED` if the client is already closed.
+   * @example
+   * ```ts
+   * const changes = client.watch('user:')
+   * await client.write([{ type: 'put', key: 'user:1', value: 'Ada' }])
+   * for await (const change of changes) {
+   *   console.log(change.type, change.version)
+   *   break
+   * }
+   * ```
    */
   watch(prefix: Key = '', call: CallOptions = {}): AsyncIterable<Change> {
     if (!isData(prefix)) throw new TypeError(`a prefix is a string or a Uint8Array, not ${kindOf(prefix)}`)
@@ -256,19 +370,44 @@ export class Client implements AsyncDisposable {
     return watch
   }
 
-  /** Every write to the strong buckets, in one order: its settings, and its pages. */
+  /**
+   * Returns the calls that configure and read the history: the totally ordered log of recent writes to strong buckets.
+   * `call` applies to each of these calls.
+   * @example
+   * ```ts
+   * await client.history().set({ keepMs: 3_600_000 })
+   * console.log(await client.history().status())
+   * ```
+   */
   history(call: CallOptions = {}): StoreHistory {
     checkCall(call)
     return this.#history.with(call)
   }
 
-  /** Indexes on the values of JSON records. Their queries go to the leaders. */
+  /**
+   * Returns the calls that create, drop, list, query and check secondary indexes on JSON records. `call` applies to
+   * each of these calls. Queries are served by the partition leaders.
+   * @example
+   * ```ts
+   * const indexes = client.indexes()
+   * await indexes.create('by-city', { prefix: 'user:', paths: ['city'] }) // builds in the background
+   * console.log(await indexes.list())
+   * ```
+   */
   indexes(call: CallOptions = {}): StoreIndexes {
     checkCall(call)
     return indexRequests((args) => this.#request(args, 'read', call))
   }
 
-  /** Waits for the requests that are under way. */
+  /**
+   * Ends all change streams, waits for in-flight requests, and closes the connections. Later requests fail with
+   * `CASKADE_CLOSED`. Closing again does nothing.
+   * @example
+   * ```ts
+   * await client.write([{ type: 'delete', key: 'greeting' }])
+   * await client.close()
+   * ```
+   */
   close(): Promise<void> {
     for (const watch of this.#watches) watch.end()
     this.#history.close()
@@ -276,6 +415,7 @@ export class Client implements AsyncDisposable {
     return this.#closing
   }
 
+  /** Closes the client at the end of an `await using` scope. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
@@ -290,26 +430,32 @@ function bytesOf(key: Key): Uint8Array {
 
 const anySlot = (): number => Math.floor(Math.random() * slotCount)
 const slotOf = (key: Uint8Array) => slotOfKey(key, 0, key.length)
-/** A transaction runs in the highest of its partitions. */
+/** Returns the slot by which a multi-key command is routed: a transaction runs in the highest of its partitions. */
 const highestSlot = (slots: readonly number[]) => slots.reduce((a, b) => Math.max(a, b))
 const levelOf = ({ consistency, session }: CallOptions) => consistency ?? (session ? 'session' : '')
 const isReplicaRead = (level: string | number) => level === 'session' || level === 'eventual' || level === 'one'
 
-/** In a cluster, a reply to a session comes with a version. Returns the reply without it. */
+/**
+ * In a cluster, the reply to a session request is a pair of version and reply. Records the version, and returns the
+ * reply.
+ */
 function unwrapSessionReply(reply: Reply, slots: readonly number[], { session }: CallOptions): Reply {
   if (session === undefined || !Array.isArray(reply) || typeof reply[0] !== 'number') return reply
   for (const slot of slots) session.saw(slot, reply[0])
   return reply[1]!
 }
 
-/** `undefined`: no key is in the range. */
+/** Converts a range to the `gte` and `lt` arguments of a command. Returns `undefined` if the range is empty. */
 function boundsOf(range: KeyRange): Argument[] | undefined {
   checkScan(range)
   const interval = keysWithin(scanRange(range))
   return interval && [interval.lower, interval.upper ?? '']
 }
 
-/** The node would close the connection, which other requests share. */
+/**
+ * Rejects oversized data before sending it. The node would respond by closing the connection, which other requests
+ * share.
+ */
 function checkLength(what: string, data: string | Uint8Array, bytesMax: number): void {
   if (3 * data.length > bytesMax && Buffer.byteLength(data) > bytesMax)
     throw new CaskadeError(

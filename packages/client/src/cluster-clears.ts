@@ -2,20 +2,31 @@ import { CaskadeError } from '@caskade/engine'
 import { hasCode, unavailable } from './errors.js'
 import type { Reply } from './resp.js'
 
-/** Polls share a few connections. With many more, they would wait until their leases have expired. */
+/**
+ * Maximum number of concurrent clears. Their polls share a few connections, so with many more, leases would expire in
+ * the queue.
+ */
 const clearsMax = 8
-/** Maximum number of jobs for one clear. Another one begins when its node has failed, or its lease has expired. */
+/**
+ * Maximum number of range jobs for one clear. A new job starts when the previous job's node fails or its lease expires.
+ */
 const jobsMax = 20
 
-/** Sends CASKADE.CLEAR with this handle, to the same node if possible. */
+/** Sends CASKADE.CLEAR with a job handle, to the same node each time if possible. The empty handle starts a job. */
 type Poll = (handle: string) => Promise<Reply>
 
-/** Clears that run at the leaders of a cluster: docs/cluster/range-jobs.md#the-clients-clear. */
+/**
+ * Runs a client's clears as range jobs on the cluster's leaders, and polls each to its end. See
+ * docs/cluster/range-jobs.md#the-clients-clear.
+ */
 export class ClusterClears {
   #running = 0
   readonly #waiting: (() => void)[] = []
 
-  /** Resolves to the last reply. `undefined`: the node is of version 0.2, or the user lacks the right. */
+  /**
+   * Runs one clear, and resolves to its final reply. Resolves to `undefined` if the node runs version 0.2 or the user
+   * lacks permission, so that the caller deletes key by key.
+   */
   async run(poll: Poll): Promise<Reply | undefined> {
     if (this.#running < clearsMax) this.#running++
     else await new Promise<void>((resolve) => this.#waiting.push(resolve))
@@ -44,7 +55,10 @@ async function pollToEnd(poll: Poll, first: Reply): Promise<Reply> {
   return reply
 }
 
-/** After a timeout, an abort or `close`, the leaders go on until their leases expire. */
+/**
+ * Rethrows a timeout, abort or `close` as `CASKADE_UNCERTAIN`, because the leaders keep deleting until their leases
+ * expire.
+ */
 function asUncertain(cause: unknown): never {
   if (cause instanceof CaskadeError && !['CASKADE_UNAVAILABLE', 'CASKADE_CLOSED'].includes(cause.code)) throw cause
   const message = `keys of the range may have been deleted, or may still be within 5 seconds: ${(cause as Error)?.message ?? cause}`

@@ -10,28 +10,34 @@ import type { Reply } from './resp.js'
 interface Hello {
   readonly valueBytesMax: number
   readonly commandBytesMax: number
-  /** 0: the node is alone. Then there are no `nodes` and no `owners`. */
+  /** The topology's epoch, or 0 for a standalone node, which lists no `nodes` and no `owners`. */
   readonly epoch: number
   readonly nodes: readonly { number: number; id: string; zone: string; address?: string }[]
-  /** By partition, the leader first. Absent: the client knows this epoch. */
+  /** Each partition's replicas as member numbers, the leader first. Absent if the client already has this epoch. */
   readonly owners?: readonly (readonly number[])[]
 }
 
-/** While there are requests, the map is checked so often. */
+/** Interval between topology refreshes while requests are pending. */
 const refreshMs = 1000
 
 const isUsable = (pool: Pool | undefined): pool is Pool => pool !== undefined && pool.state !== 'down'
 
-/** Which node to ask. Every node passes requests on, so an old map only costs time. */
+/**
+ * The client's view of the topology: one connection pool per node, and each partition's leader and replicas.
+ *
+ * `PendingRequests`, `Watch` and `HistoryRequests` use it to choose a node. Every node forwards requests, so a stale
+ * map only adds latency. Within a cluster the map only moves to higher epochs, and only a seed can switch it to another
+ * cluster.
+ */
 export class ClusterMap {
   hello!: Hello
   readonly #options: ClientOptions
   readonly #seeds: readonly Pool[]
-  /** By address. */
+  /** The connection pools, by node address. */
   readonly #pools = new Map<string, Pool>()
-  /** By partition. `undefined`: its address is not known. */
+  /** Each partition's leader, or `undefined` if the leader's address is unknown. */
   #leaders: readonly (Pool | undefined)[] = []
-  /** By partition: the owners in the client's zone, or else all. */
+  /** Each partition's replicas in the client's zone, or all its replicas if that zone has none. */
   #nearReplicas: readonly (readonly (Pool | undefined)[])[] = []
   readonly #refreshing = new Set<Pool>()
   #refreshAtMs = performance.now() + refreshMs
@@ -43,7 +49,7 @@ export class ClusterMap {
     for (const seed of this.#seeds) seed.isConfirmed = true
   }
 
-  /** Resolves when a seed has answered. */
+  /** Connects to all seeds, and resolves once one of them has sent the topology. */
   async open({ timeoutMs = defaultTimeoutMs, signal }: CallOptions): Promise<void> {
     signal?.throwIfAborted()
     const connections = this.#seeds.map((seed) => seed.open(timeoutMs))
@@ -66,7 +72,10 @@ export class ClusterMap {
     }
   }
 
-  /** If the first to answer is alone, the others get some time to tell of a cluster. */
+  /**
+   * Waits for the first seed to respond. If that seed is standalone, the others get `replyTimeoutMs` to report a
+   * cluster.
+   */
   async #handshake(connections: readonly Connection[]): Promise<void> {
     const replies = connections.map((connection) => connection.request('CASKADE.HELLO', ''))
     await Promise.any(replies)
@@ -78,7 +87,7 @@ export class ClusterMap {
     return Math.floor((slot * this.#leaders.length) / slotCount)
   }
 
-  /** Each once. */
+  /** The pools of all leaders, without duplicates. */
   get leaders(): (Pool | undefined)[] {
     return [...new Set(this.#leaders)]
   }
@@ -88,20 +97,23 @@ export class ClusterMap {
     return isUsable(leader) ? leader : this.#fallbackFor(slot)
   }
 
-  /** They take turns. */
+  /** Chooses a usable replica of the slot's partition, round-robin, or else the leader. */
   replicaOf(slot: number): Pool {
     const replicas = this.#nearReplicas[this.partitionOf(slot)]?.filter(isUsable) ?? []
     return replicas[this.#roundRobin++ % replicas.length] ?? this.leaderOf(slot)
   }
 
-  /** The same node for the same slot, so that its requests stay in order. If none is up, all take turns. */
+  /**
+   * Chooses a node when the leader is unusable. A slot always gets the same node, so that its requests stay in order.
+   * If all nodes are down, they are tried round-robin.
+   */
   #fallbackFor(slot: number): Pool {
     const all = [...this.#pools.values()]
     const up = all.filter(({ state }) => state === 'up')
     return up[slot % up.length] ?? all.find(isUsable) ?? all[this.#roundRobin++ % all.length]!
   }
 
-  /** From time to time, asks one node for news, and tries those again that are not up. */
+  /** Once per `refreshMs`, fetches the topology from one node, and probes all nodes that are not up. */
   refreshIfDue(nowMs: number): void {
     if (nowMs < this.#refreshAtMs) return
     this.#refreshAtMs = nowMs + refreshMs
@@ -129,7 +141,7 @@ export class ClusterMap {
       pool.close(error)
       throw error
     }
-    // The nodes that were used so far have to show that they belong to the new cluster.
+    // After a switch to another cluster, the known nodes count as down until they prove that they belong to it.
     if (!isSameCluster) for (const other of this.#pools.values()) if (other.state === 'up') other.state = 'down'
     pool.state = 'up'
     pool.isConfirmed = true
@@ -138,9 +150,10 @@ export class ClusterMap {
   }
 
   /**
-   * A node that was alone may have begun a cluster, and one may have been set up again. But an advertised address may also
-   * lead to the wrong machine, and a member that has lost its data may run alone. So among several seeds, a cluster
-   * counts before a node that is alone.
+   * Whether to adopt the topology of a node that is not in the known cluster. A switch can be legitimate: a standalone
+   * node may have formed a cluster, or a node may have been reinstalled. But an advertised address may lead to the
+   * wrong machine, so only seeds count. A member that has lost its data may run standalone, so among several seeds a
+   * cluster takes precedence over a standalone node.
    */
   #maySwitchCluster(pool: Pool, { epoch }: Hello): boolean {
     if (!this.#seeds.includes(pool)) return false

@@ -5,36 +5,47 @@ import { type ClientOptions, currentCredentials } from './options.js'
 import { type Argument, type Encoded, ErrorReply, encodeCommand, type Reply, ReplyReader } from './resp.js'
 import { connectTo, type Target } from './target-socket.js'
 
-/** A command and who waits for its reply. Unless it is left out, it gets one call of `onReply` or `onFailure`. */
+/**
+ * A command queued on a connection, with its callbacks. Unless it is skipped, it gets one call of `onReply` or
+ * `onFailure`.
+ */
 export interface Exchange {
-  /** While it is the next to be answered, the node may be silent for so long. */
+  /** How long the node may send nothing while this command is next in line for a reply. */
   readonly replyTimeoutMs: number
-  /** The command is sent now. `undefined`: leave it out. */
+  /** Called when the command is about to be sent. Returns the command, or `undefined` to skip it. */
   takeCommand(): Encoded | undefined
   onReply(reply: Reply): void
-  /** The connection has ended, before or after `takeCommand`. */
+  /** Called when the connection ends without a reply, before or after `takeCommand`. */
   onFailure(error: CaskadeError): void
 }
 
 export interface ConnectionOptions {
-  /** For the greeting, and for `request`. */
+  /** Reply timeout for the handshake and for `Connection.request`. */
   readonly replyTimeoutMs: number
-  /** Without its `tls`: no TLS. */
+  /** The client's options. The connection uses TLS only if they include `tls`. */
   readonly client: ClientOptions
-  /** Gets the reply to CASKADE.HELLO. If it throws, nothing is sent. */
+  /** Receives the reply to CASKADE.HELLO. If it throws, the connection fails without sending any queued command. */
   onHello(hello: Reply): void
   onFailure(): void
-  /** The address may lead to another cluster, so a refused login says nothing about the credentials. */
+  /**
+   * The address may belong to another cluster, so a rejected login is reported as unavailability, not as wrong
+   * credentials.
+   */
   readonly isUnconfirmed?: boolean
 }
 
-/** After so long without an answer, another node is tried. */
+/** How long a node may be unresponsive before the connection fails and another node is tried. */
 export const replyTimeoutMs = 2000
 const checkEveryMs = 250
-/** So many commands are sent without waiting for the end of the turn: the node works on them while others are made. */
+/**
+ * Number of queued commands that triggers a flush before the end of the turn, so that the node can start on them early.
+ */
 const flushCommandsMax = 64
 
-/** Renewed credentials that are of no use fail the socket, because nobody could catch an error of a later attempt. */
+/**
+ * Opens a socket with the current credentials. If the `credentials` callback fails or returns unusable ones, this
+ * returns a failed socket instead of throwing, because a reconnect has no caller that could catch the error.
+ */
 function openSocket(host: string, port: number, client: ClientOptions): { socket: Socket; password: string } {
   try {
     const { password = '', tls } = currentCredentials(client)
@@ -45,22 +56,34 @@ function openSocket(host: string, port: number, client: ClientOptions): { socket
   }
 }
 
-/** One socket. Commands of one turn of the event loop are sent together. It does not keep the process alive. */
+/**
+ * One pipelined socket to a node, created by a `Pool`. It does not keep the process alive.
+ *
+ * Commands from one event loop turn are sent together, and replies are matched to them in order. No queued command is
+ * sent before the handshake (AUTH and CASKADE.HELLO) has succeeded. A connection never reconnects: an error or a
+ * timeout fails all its commands.
+ */
 export class Connection {
-  /** Why it has ended. */
+  /** The error that ended the connection, or `undefined` while it is usable. */
   error: CaskadeError | undefined
   readonly #address: string
   readonly #options: ConnectionOptions
   readonly #socket: Socket
   readonly #timer: NodeJS.Timeout
-  /** Those before `#replied` have their replies, those before `#sent` were sent. `undefined`: done, or left out. */
+  /**
+   * The command queue. Entries before `#sent` were sent, and entries before `#replied` are finished. A finished or
+   * skipped entry is `undefined`.
+   */
   #exchanges: (Exchange | undefined)[] = []
   #replied = 0
   #sent = 0
-  /** So many may be sent: only the greeting at first. */
+  /** Number of queue entries that may be sent: only the handshake at first, then unlimited. */
   #allowed: number
   #isFlushDue = false
-  /** Counted by `#checkTimeout`, so that a pause of this process is not taken for one of the node. */
+  /**
+   * Time since the node last sent data. It is counted in timer ticks, so that a stall of this process is not blamed on
+   * the node.
+   */
   #waitedMs = 0
 
   constructor(address: string, options: ConnectionOptions) {
@@ -99,12 +122,12 @@ export class Connection {
     this.#flush()
   }
 
-  /** Commands without a reply. */
+  /** Number of commands that await a reply. */
   get pendingCount(): number {
     return this.#exchanges.length - this.#replied
   }
 
-  /** One attempt. An error reply rejects. */
+  /** Sends a command once, without retries. An error reply rejects the promise. */
   request(...args: Argument[]): Promise<Reply> {
     return new Promise((resolve, onFailure) => {
       const onReply = (reply: Reply) => (reply instanceof ErrorReply ? onFailure(errorOf(reply)) : resolve(reply))
@@ -178,7 +201,7 @@ export class Connection {
   #fail(error: Error): void {
     if (this.error !== undefined) return
     this.#options.onFailure()
-    // With several addresses of a host, there is only a code.
+    // When all addresses of a host fail, Node's error has only a code and no message.
     const { code, reason } = error as NodeJS.ErrnoException & { reason?: unknown }
     const text = code?.startsWith('ERR_SSL_') ? `TLS has failed: ${reason}` : error.message || code
     const isUntrusted = code?.startsWith('UNABLE_TO_GET_ISSUER_CERT')
@@ -196,7 +219,7 @@ export class Connection {
   }
 }
 
-/** Connections do not keep the process alive. This does, until the promise is settled. */
+/** Keeps the process alive until `promise` settles, because connections alone do not. */
 export function keepProcessAlive<T>(promise: Promise<T>): Promise<T> {
   const timer = setInterval(() => {}, 60_000)
   return promise.finally(() => clearInterval(timer))

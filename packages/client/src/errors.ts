@@ -1,7 +1,7 @@
 import { CaskadeError, type ErrorCode } from '@caskade/engine'
 import type { ErrorReply } from './resp.js'
 
-/** For errors that the commands of the client share with those of Redis. The first match counts. */
+/** Maps Redis error replies that name no `CASKADE_…` code to error codes. The first match wins. */
 const codes: readonly (readonly [RegExp, ErrorCode])[] = [
   [/^TRYAGAIN|^ERR max number of clients/, 'CASKADE_UNAVAILABLE'],
   [/^UNCERTAIN/, 'CASKADE_UNCERTAIN'],

@@ -14,11 +14,11 @@ import { type CallOptions, defaultTimeoutMs } from './options.js'
 import type { Argument, Reply } from './resp.js'
 
 const retryMs = 100
-/** A request waits at most so long at a node, so that one that hangs is noticed. */
+/** Maximum duration of a long poll, so that the client detects a hung node. */
 const waitMsMax = 5000
 const idleMax = 4
 
-/** Asks any node for the history. A request may wait there, so each has a connection to itself. */
+/** Sends history commands to any node. A read may long-poll, so each in-flight request has its own connection. */
 export class HistoryRequests {
   readonly #map: ClusterMap
   readonly #idle: Connection[] = []
@@ -37,14 +37,18 @@ export class HistoryRequests {
       },
       status: async () => JSON.parse(String(await this.#request(['STATUS'], call))),
       read: async ({ since, prefix = '', database = '', limit = '', waitMs = 0, signal = call.signal }) => {
-        // A blank is no cursor either, and the empty argument means none.
+        // An empty argument means "no cursor". Send an empty `since` as a space, so that the node rejects it as a bad
+        // cursor.
         const args = ['READ', since === '' ? ' ' : (since ?? ''), prefix, database, limit, Math.min(waitMs, waitMsMax)]
         return decodeHistoryPage((await this.#request(args, { ...call, signal }).catch(withOldest)) as Buffer)
       },
     }
   }
 
-  /** Each of these requests may be repeated. */
+  /**
+   * Sends CASKADE.HISTORY, and retries until the deadline while nodes are unavailable. All its subcommands are
+   * idempotent.
+   */
   async #request(args: readonly Argument[], { timeoutMs = defaultTimeoutMs, signal }: CallOptions): Promise<Reply> {
     for (const deadlineMs = performance.now() + timeoutMs; ; await sleep(retryMs)) {
       signal?.throwIfAborted()
@@ -59,7 +63,7 @@ export class HistoryRequests {
       } catch (error) {
         signal?.throwIfAborted()
         if (!hasCode(error, 'CASKADE_UNAVAILABLE')) throw error
-        // Another node may do better.
+        // Close the connection, so that the retry can go to another node.
         abort()
         if (performance.now() >= deadlineMs) throw error
       } finally {

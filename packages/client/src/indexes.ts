@@ -9,7 +9,7 @@ import {
 import { recordOf } from './records.js'
 import type { Argument, Reply } from './resp.js'
 
-/** Asks any node. Each of these requests may be repeated. */
+/** Sends a command to any node. The command may be retried, so it must be idempotent. */
 type SendCommand = (args: readonly Argument[]) => Promise<Reply>
 
 const pageRecordsMax = 1000

@@ -1,4 +1,5 @@
-// A plain connection to any Redis port, for Caskade's tools. This entry promises nothing: any release may change it.
+// A plain connection to any Redis port, for Caskade's own tools. This entry point is unstable: any release may change
+// it.
 
 export { defaultTimeoutMs } from './options.js'
 export * from './resp-client.js'

@@ -2,72 +2,144 @@ import { checkBoolean, checkOptionsObject, checkSignal, kindOf } from '@caskade/
 import type { Session } from './session.js'
 
 /**
- * In strong buckets:
- * - `strong` (default), `quorum`, `all`, a number: a read sees every write that was answered before.
- * - `eventual`, `one`: any owner answers a read, and may lack the latest writes.
+ * The consistency level of a request.
  *
- * In multi-master buckets it tells how many owners must answer a read or a write, by default a `quorum`.
+ * In strong buckets, the level affects only reads:
+ * - `'strong'` (default), `'quorum'`, `'all'` or a number: linearizable. A read sees every write acknowledged before
+ *   it.
+ * - `'eventual'` or `'one'`: any replica may serve the read, which may be stale.
+ *
+ * In multi-master buckets, the level sets how many replicas must respond to a read or a write: `'one'`, `'quorum'`
+ * (default), `'all'`, or a number. `'eventual'` reads one replica and writes to a sloppy quorum. `'strong'` is
+ * rejected.
  */
 export type Consistency = (typeof levels)[number] | number
 
 const levels = ['strong', 'eventual', 'one', 'quorum', 'all'] as const
 
+/** Options for a single call to a server or cluster. */
 export interface CallOptions {
-  /** So long a request may take, with all its attempts. Default 10,000. */
+  /**
+   * Timeout for each request, including its retries, in milliseconds. From 1 to 300,000.
+   * @default 10_000
+   */
   timeoutMs?: number | undefined
-  /** Ends the call with the signal's reason, or with `CASKADE_UNCERTAIN` if a write is under way. */
+  /**
+   * Cancels the call, which then rejects with the signal's reason, or with `CASKADE_UNCERTAIN` if a write was already
+   * sent.
+   * @default none
+   */
   signal?: AbortSignal | undefined
+  /**
+   * The consistency level. In strong buckets, `'eventual'` and `'one'` allow stale reads from any replica. In
+   * multi-master buckets, the level sets how many replicas must respond.
+   * @default 'strong' in strong buckets and 'quorum' in multi-master buckets, or session consistency in a session
+   */
   consistency?: Consistency | undefined
-  /** Without a `consistency`, any owner may answer a read if it has all that this session has seen. */
+  /**
+   * The session that tracks this call, for read-your-writes and monotonic reads. Unless `consistency` is set, any
+   * replica that has caught up with the session may serve a read.
+   * @default no session
+   */
   session?: Session | undefined
 }
 
-/** The texts of PEM files, as `node:tls` takes them. */
+/** TLS settings for `caskades://`. Certificates and keys are the contents of PEM files, not paths, as in `node:tls`. */
 export interface TlsOptions {
-  /** The authorities that are trusted. Default: those of Node. */
+  /**
+   * The trusted certificate authorities, as PEM.
+   * @default Node's own certificate authorities
+   */
   ca?: string | Uint8Array | readonly (string | Uint8Array)[] | undefined
-  /** For nodes that want a certificate from their clients. */
+  /**
+   * The client certificate as PEM, for nodes that require mutual TLS. It must be given together with `key`.
+   * @default no client certificate
+   */
   cert?: string | Uint8Array | undefined
+  /**
+   * The private key of the client certificate, as PEM. It must be given together with `cert`.
+   * @default none
+   */
   key?: string | Uint8Array | undefined
-  /** Of `key`. */
+  /**
+   * The passphrase that decrypts the private key in `key`.
+   * @default none
+   */
   passphrase?: string | undefined
-  /** The name that the certificates of all nodes have. Default: the host that each is reached at. */
+  /**
+   * The host name that every node's certificate must match.
+   * @default the host through which each node is reached
+   */
   servername?: string | undefined
 }
 
+/** Options for the connections to a server or cluster. */
 export interface ClientOptions {
-  /** Only with `caskades://`. */
+  /**
+   * TLS settings. They are allowed only with a `caskades://` URL.
+   * @default Node's own certificate authorities, and no client certificate
+   */
   tls?: TlsOptions | undefined
-  /** These two instead of those in the URL. Without a name, the user is `default`. */
+  /**
+   * The user name to authenticate as.
+   * @default the user in the URL, or else 'default'
+   */
   user?: string | undefined
+  /**
+   * The password to authenticate with.
+   * @default the password in the URL, if any
+   */
   password?: string | undefined
   /**
-   * For a password or certificates that are renewed. It is called for each new connection, and what it returns counts in
-   * place of these options. If it throws, that connection fails.
+   * Supplies a rotating password or rotating certificates. The function must be synchronous, and is called for each new
+   * connection. Its result overrides the options `password` and `tls`. If it throws, that connection fails.
+   * @default the fixed `password` and `tls`
    */
   credentials?: (() => Pick<ClientOptions, 'password' | 'tls'>) | undefined
-  /** `false`: writes have no token, which is less work for the nodes. Then a lost answer is `CASKADE_UNCERTAIN`. */
+  /**
+   * Whether writes carry an idempotency token, which lets the client retry them safely. `false` reduces the load on the
+   * nodes, but a lost response then causes `CASKADE_UNCERTAIN`.
+   * @default true
+   */
   retryWrites?: boolean | undefined
-  /** Connections to each node, at most. Default 4. */
+  /**
+   * Maximum number of pooled connections to each node, from 1 to 64. One serves short requests, and the others serve
+   * ranges and transactions. Change streams use additional connections.
+   * @default 4
+   */
   poolSize?: number | undefined
-  /** Memory for requests without an answer. Further ones are refused with `CASKADE_OVERLOADED`. Default 256 MiB. */
+  /**
+   * Maximum memory for pending requests, in bytes. Each request counts as its size plus 1,000 bytes. Above this limit,
+   * new requests fail with `CASKADE_OVERLOADED`.
+   * @default 256 MiB
+   */
   pendingBytesMax?: number | undefined
-  /** Reads that any owner may answer go to nodes of this zone. */
+  /**
+   * The client's zone. Reads that any replica may serve prefer nodes in this zone.
+   * @default no preference
+   */
   zone?: string | undefined
 }
 
 export const defaultTimeoutMs = 10_000
-/** Half of the time for which nodes remember a token. */
+/**
+ * Maximum `timeoutMs`: half the time for which nodes keep an idempotency token, so that no retry outlives its token.
+ */
 const timeoutMaxMs = 300_000
 const [plainPort, tlsPort] = [7379, 9379]
 
+/**
+ * Validates call options without sending a request. Unlike the client's calls, it also rejects unknown options.
+ * @throws `TypeError` if an option is unknown or has the wrong type.
+ * @throws `RangeError` if `timeoutMs` or a numeric `consistency` is out of range.
+ */
 export function checkCallOptions(options: CallOptions): void {
   checkCall(options)
   const { timeoutMs: _timeoutMs, signal: _signal, consistency: _consistency, session: _session, ...unknown } = options
   refuseUnknown(unknown)
 }
 
-/** For each call: only the types of the options that there are. */
+/** Validates the known options of a call. Unlike `checkCallOptions`, it ignores unknown ones. */
 export function checkCall(options: CallOptions): void {
   checkOptionsObject('a call', options)
   const { timeoutMs, signal, consistency, session } = options
@@ -100,7 +172,7 @@ function checkTlsOptions(options: TlsOptions): void {
   const { ca, cert, key, passphrase: _passphrase, servername: _servername, ...unknown } = options
   refuseUnknown(unknown)
   if ((cert === undefined) !== (key === undefined)) throw new TypeError('tls has both cert and key, or none of them')
-  // Node would take a path for a list without authorities, and an empty text for its own list.
+  // Require PEM content. Node would treat a path as an empty CA list, and an empty string as its default CA list.
   for (const [name, given] of Object.entries({ ca, cert, key }))
     if (given !== undefined && !isPem(given))
       throw new TypeError(`tls.${name} is the content of a PEM file, as readFileSync returns it`)
@@ -112,14 +184,14 @@ function isPem(given: unknown): boolean {
   return typeof text === 'string' && text.includes('-----BEGIN ')
 }
 
-/** `options` for the connections to the nodes of `url`: with `tls` exactly if it begins with `caskades://`. */
+/** Returns the options for connecting to `url`. They include `tls` if and only if the URL starts with `caskades://`. */
 export function withTlsOf(url: string, options: ClientOptions): ClientOptions {
   if (isTlsUrl(url)) return { ...options, tls: options.tls ?? {} }
   if (options.tls !== undefined) throw needsTlsUrl()
   return options
 }
 
-/** What a new connection uses. */
+/** Returns the password and TLS settings for a new connection, including the overrides from `credentials`. */
 export function currentCredentials(options: ClientOptions): Pick<ClientOptions, 'password' | 'tls'> {
   if (options.credentials === undefined) return options
   const given = options.credentials()
@@ -144,7 +216,9 @@ function checkNumber(name: string, number: number | undefined, max: number): voi
     throw new RangeError(`${name} is a whole number from 1 to ${max}, not ${number}`)
 }
 
-/** `seeds`: as `host:port`. Errors do not repeat the URL, which may have a password. */
+/**
+ * Parses a server URL into credentials and `host:port` seeds. Errors omit the URL, because it may contain a password.
+ */
 export function parseUrl(url: string): { seeds: string[]; user: string | undefined; password: string | undefined } {
   const [, user, password, hosts = ''] = /^caskades?:\/\/(?:([^:@/]*):(.*)@)?([^@/]+)\/?$/i.exec(url) ?? []
   const defaultPort = isTlsUrl(url) ? tlsPort : plainPort

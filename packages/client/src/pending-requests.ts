@@ -7,21 +7,28 @@ import { Request, type RequestPlan } from './request.js'
 const tickMs = 10
 const pauseMaxMs = 250
 
-/** The requests without a result: sends them, sends them again, and ends them at their deadlines and signals. */
+/**
+ * Tracks a `Client`'s unfinished requests, except those for watches and the history.
+ *
+ * It routes each request through the `ClusterMap`, resends it with backoff after a failure, and aborts it at its
+ * deadline or signal. It also enforces `pendingBytesMax`, but always admits a request when no other is pending. One
+ * timer drives all deadlines, retries and topology refreshes.
+ */
 export class PendingRequests {
   readonly #map: ClusterMap
   readonly #bytesMax: number
   readonly #all = new Set<Request>()
-  /** Those that are not at a connection. */
+  /** Requests that are not queued on a connection, because they await a retry or the end of a hold. */
   readonly #waiting = new Set<Request>()
-  /** One listener serves all requests of a signal. */
+  /** Requests by abort signal, so that each signal needs only one listener. */
   readonly #bySignal = new Map<AbortSignal, Set<Request>>()
   #bytes = 0
+  /** Number of unsettled `holdUntil` promises. Nothing is sent while it is above 0. */
   #holds = 0
   #retryAtMs = Number.POSITIVE_INFINITY
-  /** No deadline is earlier. */
+  /** A lower bound on the deadlines of all requests. Before this time, `#tick` skips the deadline scan. */
   #expireAtMs = Number.POSITIVE_INFINITY
-  /** Runs while there are requests, and keeps the process alive. */
+  /** Runs while requests are pending, and keeps the process alive. */
   #timer: NodeJS.Timeout | undefined
   #onIdle: (() => void) | undefined
 
@@ -83,13 +90,13 @@ export class PendingRequests {
   }
 
   retry(request: Request): void {
-    // At random, so that not all clients come back at the same time.
+    // Add jitter to the backoff, so that clients do not all retry at the same time.
     const pauseMs = Math.min(pauseMaxMs, 5 * 2 ** request.failures) * (0.5 + Math.random() / 2)
     if (this.#waiting.size === 0) this.#retryAtMs = performance.now() + pauseMs
     this.#waiting.add(request)
   }
 
-  /** Sends nothing until the promise is settled. */
+  /** Holds back new requests and retries until `promise` settles. */
   holdUntil(promise: Promise<unknown>): void {
     this.#holds++
     const release = () => {
@@ -123,7 +130,7 @@ export class PendingRequests {
     this.#timer = undefined
   }
 
-  /** Refuses new requests, and resolves when the others have ended. Call it once. */
+  /** Rejects new requests, and resolves when the pending ones have finished. Call it only once. */
   close(): Promise<void> {
     return new Promise((resolve) => {
       this.#onIdle = resolve

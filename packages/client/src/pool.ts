@@ -3,12 +3,12 @@ import { Connection, replyTimeoutMs } from './connection.js'
 import type { ClientOptions } from './options.js'
 import type { Reply } from './resp.js'
 
-/** The connections to one address. They are opened when they are needed. */
+/** The connections to one node address. Each is opened on first use, and replaced after it has failed. */
 export class Pool {
   readonly address: string
-  /** By what has happened last to a connection. */
+  /** The node's reachability, according to the latest handshake or connection failure. */
   state: 'untried' | 'up' | 'down' = 'untried'
-  /** The user has named the address, or a node of the cluster has answered there. */
+  /** Whether the address is known to be right: it is a seed, or a node of this cluster has responded there. */
   isConfirmed = false
   readonly #options: ClientOptions
   readonly #onHello: (pool: Pool, hello: Reply) => void
@@ -20,12 +20,12 @@ export class Pool {
     this.#onHello = onHello
   }
 
-  /** For short commands. They run in the order in which they are sent. */
+  /** The connection for short commands, which run in the order in which they are sent. */
   get main(): Connection {
     return this.#at(0)
   }
 
-  /** For a command that would hold up those after it. */
+  /** The least busy of the other connections, for slow commands that would delay the commands behind them on `main`. */
   get secondary(): Connection {
     const { poolSize = 4 } = this.#options
     let best = this.#at(Math.min(1, poolSize - 1))
@@ -41,7 +41,7 @@ export class Pool {
     return connections[index]
   }
 
-  /** A connection beside the pool. The caller closes it. */
+  /** Opens a dedicated connection outside the pool. The caller must close it. */
   open(replyTimeoutMs: number): Connection {
     return new Connection(this.address, {
       replyTimeoutMs,

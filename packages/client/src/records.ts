@@ -2,42 +2,79 @@ import { isUint8Array } from 'node:util/types'
 import { isOptionsObject, type KeyRange, kindOf, valueTag } from '@caskade/engine'
 import type { Argument, Reply } from './resp.js'
 
+/**
+ * A stored value with its type tag. In a multi-master bucket, concurrent writes can leave several such values per key.
+ */
 export interface Sibling {
-  /** A view of received bytes. Copy it if you keep it. */
+  /**
+   * The value's bytes, as a view into the receive buffer. Copy them to keep them, or the entire buffer stays in memory.
+   */
   readonly value: Uint8Array
-  /** See `valueTag`. */
+  /** The value's type tag, such as text, JSON or binary. See `valueTag`. */
   readonly tag: number
 }
 
+/** A record as the client reads it: its key, raw value and metadata. */
 export interface StoredRecord extends Sibling {
+  /** The record's key, as bytes. */
   readonly key: Uint8Array
+  /**
+   * The record's version, for `ifVersion`. It increases with every write. In a multi-master bucket, versions are
+   * unordered and can only be compared for equality.
+   */
   readonly version: number
-  /** Milliseconds since the epoch; 0: never. */
+  /** Expiry time in milliseconds since the Unix epoch, or 0 if the record never expires. */
   readonly expiresAt: number
-  /** In a multi-master bucket: a write with it replaces the values of this read. */
+  /**
+   * The causal context (version vector) of this read, present only in a multi-master bucket. Pass the record as
+   * `Operation.replaces` to overwrite exactly the values that were read.
+   */
   readonly context?: Uint8Array | undefined
-  /** In a multi-master bucket, after concurrent writes: all values, the latest first. */
+  /** All concurrent values, the latest first. Present only in a multi-master bucket, after concurrent writes. */
   readonly siblings?: readonly Sibling[] | undefined
 }
 
+/** One operation of `Client.write`. */
 export interface Operation {
-  /** `check` has only a condition. */
+  /** `put` writes a record, and `delete` removes one. `check` writes nothing, and only tests its condition. */
   readonly type: 'put' | 'delete' | 'check'
-  /** Text is stored as UTF-8, here and in `value`. */
+  /** The key, of 1 to 65,535 bytes. A string is stored as UTF-8. */
   readonly key: string | Uint8Array
+  /**
+   * The value of a `put`. A string is stored as UTF-8.
+   * @default ''
+   */
   readonly value?: string | Uint8Array
+  /**
+   * The value's type tag for a `put`: `raw`, `text`, `json` or `binary` of `valueTag`. With `json`, the value must be
+   * valid JSON.
+   * @default valueTag.raw
+   */
   readonly tag?: number
-  /** From the time of the write, by the node's clock. `keep`: the record keeps its expiry. */
+  /**
+   * Time to live in whole milliseconds, counted from the write by the node's clock. 0 means no expiry, and `'keep'`
+   * keeps the record's current expiry.
+   * @default 0
+   */
   readonly ttlMs?: number | 'keep' | undefined
-  /** 0: there is no record. `undefined` is a `TypeError`, here and in `replaces`: it would drop the condition. */
+  /**
+   * Applies the write only if the record has this version. 0 means that the key must not exist. Passing `undefined`
+   * throws a `TypeError`, because it would silently drop the condition.
+   * @default no condition
+   */
   readonly ifVersion?: number
   /**
-   * What the write is based on; `null`: a read has found nothing. In a strong bucket the record must be unchanged. In a
-   * multi-master bucket, values that were written since stay as siblings.
+   * The record on which this write is based, or `null` if the read found no record. In a strong bucket, the write
+   * applies only if the record is unchanged. In a multi-master bucket with the `siblings` rule, values written since
+   * that read remain as siblings.
+   *
+   * This option takes precedence over `ifVersion`. Passing `undefined` throws a `TypeError`.
+   * @default no condition
    */
   readonly replaces?: StoredRecord | null
 }
 
+/** A write that `Client.watch` reports: a `put` with its record, a `delete` of one key, or a `deleteRange`. */
 export type Change =
   | ({ readonly type: 'put' } & StoredRecord)
   | { readonly type: 'delete'; readonly key: Uint8Array; readonly version: number }
@@ -53,7 +90,10 @@ export function checkOperations(operations: readonly Operation[]): void {
   for (const operation of operations) checkOperation(operation)
 }
 
-/** Other names are allowed, since a record that was read may be spread into an operation. The node checks the ranges. */
+/**
+ * Checks an operation's types, and leaves numeric ranges to the node. Unknown properties are allowed, because callers
+ * may spread a record that they have read into an operation.
+ */
 function checkOperation(operation: Operation): void {
   if (!isOptionsObject(operation)) throw new TypeError(`an operation is an object, not ${kindOf(operation)}`)
   const { type, value, tag, ttlMs, ifVersion, replaces } = operation

@@ -4,16 +4,19 @@ import { errorOf, hasCode, unavailable } from './errors.js'
 import { type CallOptions, defaultTimeoutMs } from './options.js'
 import { type Encoded, ErrorReply, type Reply } from './resp.js'
 
-/** What to send, and where. */
+/** An encoded command, with its routing, retry rule and reply decoder. */
 export interface RequestPlan<T> {
   readonly command: Encoded
   readonly slot: number
-  /** `spare`: to the leader, on a connection for long commands. */
+  /**
+   * `leader`: the leader's main connection. `owner`: any replica. `spare`: a secondary connection to the leader, for
+   * slow commands.
+   */
   readonly route: 'leader' | 'owner' | 'spare'
-  /** A `write` without a token is sent again only if it surely has not run. */
+  /** Determines the retry rule: a `write` without an idempotency token is resent only if it has certainly not run. */
   readonly kind: 'read' | 'write' | 'write with token'
   readonly decode: (reply: Reply) => T
-  /** Called when it has ended in any way. */
+  /** Called when the request finishes, whether it succeeds or fails. */
   readonly onEnd?: (() => void) | undefined
 }
 
@@ -22,17 +25,22 @@ interface RequestTracker {
   onEnd(request: Request): void
 }
 
-/** Estimated memory of a request besides its command. */
+/** Estimated memory of a request, in addition to its command. */
 const requestBytes = 1000
-/** A long command has time to travel at this speed. */
+/** The lowest assumed bandwidth. A large command's reply timeout grows by its transfer time at this rate. */
 const slowBytesPerMs = 1000
 
-/** One command with all its attempts. It decides what a failure means. */
+/**
+ * One command across all its attempts, created by `PendingRequests` and sent by a `Connection`.
+ *
+ * After a failure, it decides whether a retry is safe. It tracks whether an attempt may have run, so that a write with
+ * an unknown outcome always fails with `CASKADE_UNCERTAIN`.
+ */
 export class Request<T = unknown> implements Exchange {
   readonly deadlineMs: number
   readonly signal: AbortSignal | undefined
   readonly bytes: number
-  /** `undefined`: it has ended. */
+  /** The command and its routing, or `undefined` once the request has finished. */
   plan: RequestPlan<T> | undefined
   replyTimeoutMs: number
   failures = 0
@@ -41,7 +49,7 @@ export class Request<T = unknown> implements Exchange {
   readonly #resolve: (result: never) => void
   readonly #reject: (error: unknown) => void
   #isInFlight = false
-  /** An earlier attempt may have run, or may still run. */
+  /** Whether an earlier attempt may have run, or may still run. */
   #mayHaveRun = false
   #lastError: CaskadeError | undefined
 
@@ -91,7 +99,7 @@ export class Request<T = unknown> implements Exchange {
 
   onFailure(error: CaskadeError): void {
     if (this.plan === undefined) return
-    // The command may just need more time.
+    // Double the reply timeout for the next attempt, because the command may just be slow.
     if (this.#isInFlight)
       this.replyTimeoutMs = Math.max(replyTimeoutMs, Math.min(2 * this.replyTimeoutMs, this.#timeoutMs))
     this.#mayHaveRun ||= this.#isInFlight
@@ -107,7 +115,10 @@ export class Request<T = unknown> implements Exchange {
     this.abort(unavailable(`no result within ${this.#timeoutMs} ms${last ? `: ${last.message}` : ''}`, last))
   }
 
-  /** Any other error than `CASKADE_UNCERTAIN` promises that nothing was written. */
+  /**
+   * Fails the request. A write that may have run fails with `CASKADE_UNCERTAIN`, because any other error guarantees
+   * that nothing was written.
+   */
   abort(error: unknown): void {
     const isUncertain = this.plan!.kind !== 'read' && (this.#isInFlight || this.#mayHaveRun)
     if (isUncertain && !hasCode(error, 'CASKADE_UNCERTAIN')) {
@@ -124,7 +135,7 @@ export class Request<T = unknown> implements Exchange {
   }
 }
 
-/** The last argument of CASKADE.WRITE becomes 1. */
+/** Sets the last argument of an encoded CASKADE.WRITE to 1, which means that an earlier attempt may have run. */
 function markAsRetry(command: Encoded): Encoded {
   const end = '1\r\n'
   return typeof command === 'string'

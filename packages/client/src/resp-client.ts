@@ -6,10 +6,10 @@ import { connectEventOf, connectTo, type Target } from './target-socket.js'
 
 type Args = readonly (string | Uint8Array)[]
 
-/** A reply of RESP2. Its buffers are views of the received bytes. */
+/** A parsed RESP2 reply. Its buffers are views of the received bytes. */
 export type RespValue<Failure> = Buffer | number | null | Failure | RespValue<Failure>[]
 
-/** A mark, a count of up to ten digits, and two ends of lines. */
+/** Maximum RESP framing for one element: a type byte, a length of up to ten digits, and two CRLFs. */
 const frameBytesMax = 15
 
 export function encodeCommands(commands: readonly Args[]): Buffer {
@@ -43,7 +43,7 @@ export function encodeCommands(commands: readonly Args[]): Buffer {
   return bytes.subarray(0, at)
 }
 
-/** A command as client libraries send it. */
+/** Encodes a command as a RESP array of bulk strings, as Redis clients do. */
 export const encodeCommand = (args: Args): Buffer => encodeCommands([args])
 
 /** The bulk strings of a reply, nested ones included, as latin1 text; null for a missing value. */
@@ -60,12 +60,15 @@ export function stringsIn(reply: string): (string | null)[] {
   return strings
 }
 
-/** A connection to a Redis port without a greeting, retries or routing. One call at a time may wait for replies. */
+/**
+ * A bare connection to a Redis port, without handshake, retries or routing. Only one call at a time may wait for
+ * replies.
+ */
 export class RespClient {
   readonly socket: Socket
   readonly #reader = new RespReader()
   #bytes: Buffer = Buffer.alloc(0)
-  /** Free bytes behind `#bytes` in its buffer. */
+  /** Unused capacity after `#bytes` in its ArrayBuffer. */
   #freeBytes = 0
   #wake: (() => void) | undefined
   closed = false
@@ -95,7 +98,7 @@ export class RespClient {
     this.socket.write(bytes)
   }
 
-  /** The next `count` replies as the bytes they are, in latin1 text; fewer when the server closes. */
+  /** Reads the next `count` replies as raw RESP, in latin1 text. Returns fewer if the server closes the connection. */
   async replies(count: number): Promise<string[]> {
     const replies: string[] = []
     let at = 0
@@ -114,11 +117,14 @@ export class RespClient {
     return replies
   }
 
-  /** The same as values. `errorOf` makes that of an error reply. */
+  /**
+   * Reads the next `count` replies as parsed values, or fewer if the connection closes. `errorOf` converts error
+   * replies.
+   */
   async values<Failure>(count: number, errorOf: (message: string) => Failure): Promise<RespValue<Failure>[]> {
     const reader = this.#reader
     const values: RespValue<Failure>[] = []
-    /** Arrays that lack elements, the innermost last. */
+    /** Stack of incomplete arrays, the innermost last. */
     const open: { readonly elements: RespValue<Failure>[]; readonly count: number }[] = []
     let at = 0
     while (values.length < count) {
@@ -142,19 +148,19 @@ export class RespClient {
     return values
   }
 
-  /** The reply to one command; empty when the server closes. */
+  /** Sends one command, and returns its raw reply, or an empty string if the server closes the connection. */
   async call(...args: (string | Uint8Array)[]): Promise<string> {
     this.send(encodeCommand(args))
     return (await this.replies(1))[0] ?? ''
   }
 
-  /** Everything until the server closes. */
+  /** Waits until the server closes the connection, and returns all unread bytes as latin1 text. */
   async untilClosed(): Promise<string> {
     while (!this.closed) await this.#waitForData()
     return this.#bytes.toString('latin1')
   }
 
-  /** The buffer doubles, so that a long reply is not copied again for each of its chunks. */
+  /** Appends received bytes. The buffer grows by doubling, so that a long reply is not copied again for each chunk. */
   #append(chunk: Buffer): void {
     const before = this.#bytes
     const length = before.length + chunk.length
@@ -186,7 +192,7 @@ export class RespClient {
   }
 }
 
-/** For a value without elements. */
+/** Converts the value that the reader has just parsed, which must not be an array with elements. */
 function valueAt<Failure>(
   { type, start, end, integer }: RespReader,
   bytes: Buffer,

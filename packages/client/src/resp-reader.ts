@@ -1,9 +1,9 @@
 import { Buffer } from 'node:buffer'
 
-/** The bytes from a server are no reply. */
+/** The server has sent bytes that are not valid RESP. */
 export class ProtocolError extends Error {}
 
-/** A server that announces a longer reply does not speak this protocol. */
+/** Maximum length of a bulk string. A longer announced length is treated as a protocol error. */
 export const replyBytesMax = 256 * 1024 * 1024
 
 export const respSimple = 43 // +
@@ -14,7 +14,10 @@ export const respNull = 95 // _
 export const respInteger = 58 // :
 const respMap = 37 // %
 
-/** What follows the type byte: a line, a length and as many bytes, an integer, or a count and as many values. */
+/**
+ * The four forms that can follow a type byte: a line, length-prefixed bytes, an integer, or a count followed by its
+ * elements.
+ */
 const line = 1
 const bytesWithLength = 2
 const integer = 3
@@ -25,18 +28,18 @@ for (const type of Buffer.from('$=!')) forms[type] = bytesWithLength
 for (const type of Buffer.from('*~>%')) forms[type] = aggregate
 forms[respInteger] = integer
 
-/** Reads RESP2 and RESP3 values where they were received. After `next`, the fields describe the value. */
+/** A zero-copy parser for RESP2 and RESP3. After `next`, the fields describe the value that was parsed. */
 export class RespReader {
   type = 0
-  /** A string, an error, or the text of another value is `bytes[start, end)`; -1 for null. */
+  /** The value's text or bytes are `bytes[start, end)`. For null, `start` is -1. */
   start = 0
   end = 0
-  /** Value of an integer; length of an array, set or map, -1 for null. */
+  /** The value of an integer, or the length of an array, set or map. For a null array, it is -1. */
   integer = 0
-  /** Values that follow and belong to this one: read each with `next`. */
+  /** Number of nested values that follow this one. Read each with `next`. */
   elements = 0
 
-  /** Returns the position after the value, its elements not included, or -1 when `bytes[at, end)` ends before it. */
+  /** Parses one value without its elements. Returns the offset after it, or -1 if `bytes[at, end)` is incomplete. */
   next(bytes: Buffer, at: number, end: number): number {
     if (at >= end) return -1
     const type = bytes[at]!
@@ -79,7 +82,7 @@ export class RespReader {
     return this.end + 2 <= end ? this.end + 2 : -1
   }
 
-  /** As `next`, but returns the position after the value and all its elements. */
+  /** Skips one value with all its elements. Returns the offset after them, or -1 if `bytes[at, end)` is incomplete. */
   skip(bytes: Buffer, at: number, end: number): number {
     let position = at
     for (let left = 1; left > 0; left--) {

@@ -2,10 +2,10 @@ import { Buffer } from 'node:buffer'
 import { valueBytesMax } from '@caskade/engine'
 import { pushChunk } from '@caskade/engine/internal'
 
-/* The part of RESP2 that the commands of docs/server/client-commands.md need. */
+/* The subset of RESP2 that the commands in docs/server/client-commands.md need. */
 
 export type Argument = string | number | Uint8Array
-/** Text is sent as UTF-8. */
+/** An encoded command. A string is sent as UTF-8. */
 export type Encoded = string | Buffer
 export type Reply = number | string | Buffer | ErrorReply | Reply[]
 
@@ -17,7 +17,7 @@ export class ErrorReply {
   }
 }
 
-/** The result shares no bytes with the arguments. */
+/** Encodes a command as RESP. Binary arguments are copied, so the caller may modify them afterwards. */
 export function encodeCommand(args: readonly Argument[]): Encoded {
   let text = `*${args.length}\r\n`
   let chunks: Uint8Array[] | undefined
@@ -39,21 +39,21 @@ const lineBytesMax = 64 * 1024
 const depthMax = 8
 const notResp = 'the answer is not in the Redis protocol: is this the Redis port of a node?'
 
-/** Makes replies of received bytes. Their buffers are views of those bytes. */
+/** Incrementally parses received chunks into replies. Buffers in a reply are views of the received bytes. */
 export class ReplyReader {
   readonly #onReply: (reply: Reply) => void
-  /** Arrays that lack elements, the innermost last. */
+  /** Stack of incomplete arrays, the innermost last. */
   readonly #open: { readonly elements: Reply[]; readonly count: number }[] = []
-  /** The beginning of a line or a value. */
+  /** The received chunks of an incomplete line or bulk string. */
   #partial: Buffer[] = []
-  /** At least so many bytes of it have not come. */
+  /** Minimum number of further bytes that are needed to complete `#partial`. */
   #missingBytes = 0
 
   constructor(onReply: (reply: Reply) => void) {
     this.#onReply = onReply
   }
 
-  /** Throws if the bytes are not RESP. */
+  /** Parses a chunk, and calls `onReply` for each complete reply. Throws if the bytes are not RESP. */
   add(chunk: Buffer): void {
     pushChunk(this.#partial, chunk)
     this.#missingBytes -= chunk.length
@@ -69,7 +69,10 @@ export class ReplyReader {
     this.#partial = at < bytes.length ? [bytes.subarray(at)] : []
   }
 
-  /** Reads one element, and returns its end. If that is beyond the bytes, nothing was read. */
+  /**
+   * Parses one element, and returns its end offset. An offset beyond `bytes` means that the element is incomplete and
+   * was not consumed.
+   */
   #read(bytes: Buffer, start: number): number {
     const type = bytes[start]
     let lineEnd = start + 1

@@ -9,14 +9,19 @@ import type { Reply } from './resp.js'
 
 const retryMs = 100
 
-/** The changes of all leaders, each over a connection of its own. The nodes keep what is not asked for yet. */
+/**
+ * The stream that `Client.watch` returns. It merges the changes of all leaders, with a dedicated connection to each.
+ *
+ * A leader buffers changes until they are polled, and is polled again only when the reader reaches its previous reply.
+ * Once the stream has started, any failure ends it with `CASKADE_TOO_OLD`, so a change is never silently skipped.
+ */
 export class Watch implements AsyncIterable<Change> {
-  /** Resolves when all leaders collect changes. */
+  /** Resolves once all leaders are collecting changes. */
   readonly ready: Promise<void>
   readonly #signal: AbortSignal | undefined
   readonly #onEnd: () => void
   #connections: Connection[] = []
-  /** At most one of each connection. */
+  /** Poll replies that the reader has not reached yet, at most one per connection. */
   readonly #replies: [from: Connection, changes: Reply[] | CaskadeError][] = []
   #wake = () => {}
   #hasEnded = false
@@ -30,7 +35,7 @@ export class Watch implements AsyncIterable<Change> {
     this.#signal = signal
     this.#onEnd = onEnd
     signal?.addEventListener('abort', this.end)
-    // Requests wait for it, and need the other half of their time.
+    // Setup gets only half of the timeout. The client holds other requests until `ready`, and they need the other half.
     this.ready = keepProcessAlive(this.#begin(map, prefix, timeoutMs / 2))
   }
 

@@ -1,22 +1,25 @@
 import { randomBytes } from 'node:crypto'
 
-/** As many slots as a partition has by default. */
+/** Number of slots that share a free list of lanes: the size of a partition with the default of 1,024 partitions. */
 const slotsPerGroup = 16
-/** Free lanes of a group. */
+/** Maximum number of free lanes kept for one group of slots. */
 const freeLanesMax = 1024
 
 /**
- * The token of a write is a lane and a serial number. A partition remembers the latest write of each lane. Lanes are used
- * again, for the same partition, so that it has few to remember.
+ * Issues the idempotency tokens for a `Client`'s writes.
+ *
+ * A token consists of a lane, which is a reusable id that carries one write at a time, and an increasing serial number.
+ * A partition stores the latest serial and result of each lane. Lanes are reused within the same partition, so that it
+ * has few to store.
  */
 export class WriteLanes {
   readonly #clientId = randomBytes(12).toString('base64url')
-  /** By group of slots. */
+  /** The free lanes of each group of slots. */
   readonly #free: string[][] = []
   #lanes = 0
   #serial = 0
 
-  /** Call `release` when the write is not sent any more. */
+  /** Returns a token for a write to `slot`. Call its `release` once the write will not be retried again. */
   acquire(slot: number): { lane: string; serial: number; release: () => void } {
     const group = Math.floor(slot / slotsPerGroup)
     this.#free[group] ??= []

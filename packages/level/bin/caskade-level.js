@@ -1,3 +1,4 @@
 #!/usr/bin/env node
-// The command in a workspace, where pnpm links it before `dist` exists. The published package uses `publishConfig.bin`.
+// The command's entry point in the workspace, which pnpm links before `dist` exists. The published package uses
+// `publishConfig.bin`.
 import '../dist/bin/caskade-level.js'

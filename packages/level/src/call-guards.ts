@@ -1,6 +1,6 @@
 import { checkOptionsObject } from '@caskade/engine'
 
-/** The part of a database or sublevel that is guarded. */
+/** The members of a database or sublevel that `guardCalls` wraps or uses. */
 interface GuardedLevel {
   put(key: unknown, value: unknown, options?: unknown): Promise<void>
   clear(options?: ClearOptions | null): Promise<void>
@@ -10,12 +10,15 @@ interface GuardedLevel {
 
 type ClearOptions = Readonly<Record<string, unknown>>
 
-/** Other encodings, such as charwise, may sort `undefined` as a value. */
+/**
+ * Key encodings in which an `undefined` bound is a mistake. Others, such as charwise, may sort `undefined` as a value.
+ */
 const encodingsWithoutUndefined = ['utf8', 'json', 'buffer', 'view', 'hex', 'base64']
 
 /**
- * abstract-level takes options of a wrong type as absent, and hides them from its private methods. So `clear('user:')` would
- * delete everything, and `put(key, value, 60000)` never expire. This makes them errors, also in all sublevels.
+ * Wraps `put` and `clear` so that they reject invalid options, also in all sublevels. abstract-level ignores options of
+ * the wrong type before its private methods see them, so `clear('user:')` would delete everything, and
+ * `put(key, value, 60000)` would never expire.
  */
 export function guardCalls(database: object): void {
   const level = database as GuardedLevel

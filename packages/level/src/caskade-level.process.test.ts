@@ -248,7 +248,7 @@ describe('keys and values', () => {
   })
 
   test('a key from a resizable buffer', async () => {
-    // ES2024, missing in the types.
+    // Resizable buffers are ES2024, which the configured types do not include.
     const ResizableBuffer = ArrayBuffer as new (length: number, options: { maxByteLength: number }) => ArrayBuffer
     const key = new Uint8Array(new ResizableBuffer(2, { maxByteLength: 16 }))
     await db.put<Uint8Array, string>(key, 'foo', { keyEncoding: 'view' })

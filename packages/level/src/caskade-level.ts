@@ -71,7 +71,7 @@ interface EncodedOperation {
   ttl?: number | undefined
 }
 
-/** A `clear` with a limit or a snapshot deletes so many keys in one batch. */
+/** Number of keys that a `clear` with a limit or a snapshot deletes in one batch. */
 const keysPerClear = 1000
 
 const manifest = {
@@ -85,47 +85,167 @@ const manifest = {
   signals: { iterators: true },
 }
 
+/**
+ * A batch that is built by chaining `put` and `del` calls, and committed atomically by `write`. `db.batch()` returns
+ * it.
+ */
 export interface ChainedBatch<TDatabase, KDefault, VDefault>
   extends AbstractChainedBatch<TDatabase, KDefault, VDefault> {
+  /** Adds a put to the batch. */
   put(key: KDefault, value: VDefault): this
+  /** Adds a put to the batch, with options such as a `ttl` in milliseconds, encodings or a sublevel. */
   put<K = KDefault, V = VDefault>(key: K, value: V, options: ChainedBatchPutOptions<TDatabase, K, V>): this
+  /** Commits the batch atomically, and closes it. */
   write(): Promise<void>
+  /** Commits the batch atomically, and closes it. With `sync: true`, the promise resolves after an fsync. */
   write(options: ChainedBatchWriteOptions): Promise<void>
 }
 
-/** Inherited methods of abstract-level, with the option types of this package. */
+/** The methods that `CaskadeLevel` inherits from abstract-level, redeclared with this package's option types. */
 export interface CaskadeLevel<KDefault, VDefault> {
+  /**
+   * Reads the value of a key. Resolves to `undefined` if the key does not exist or has expired.
+   * @throws `LEVEL_INVALID_KEY` if the key is `null`, `undefined` or longer than 65,535 bytes.
+   * @throws `LEVEL_CORRUPTION` if the stored data is corrupt.
+   * @throws `LEVEL_DATABASE_NOT_OPEN` if the database is closed or has failed to open.
+   * @example
+   * ```ts
+   * import { CaskadeLevel } from '@caskade/level'
+   *
+   * const level = new CaskadeLevel('./db')
+   * console.log(await level.get('greeting'))
+   * await level.close()
+   * ```
+   */
   get(key: KDefault): Promise<VDefault | undefined>
+  /**
+   * Reads the value of a key, with other encodings or from a snapshot. Resolves to `undefined` if the key does not
+   * exist.
+   * @throws `LEVEL_INVALID_KEY` if the key is `null`, `undefined` or longer than 65,535 bytes.
+   * @throws `LEVEL_CORRUPTION` if the stored data is corrupt.
+   * @throws `LEVEL_DATABASE_NOT_OPEN` if the database is closed or has failed to open.
+   */
   get<K = KDefault, V = VDefault>(key: K, options: GetOptions<K, V>): Promise<V | undefined>
+  /** Synchronously reads the value of a key, or `undefined` if it does not exist. The database must already be open. */
   getSync(key: KDefault): VDefault | undefined
+  /**
+   * Synchronously reads the value of a key, with other encodings or from a snapshot. The database must already be open.
+   */
   getSync<K = KDefault, V = VDefault>(key: K, options: GetOptions<K, V>): V | undefined
+  /** Reads several values, in the order of `keys`. A missing key gives `undefined`. */
   getMany(keys: KDefault[]): Promise<(VDefault | undefined)[]>
+  /**
+   * Reads several values in the order of `keys`, with other encodings or from a snapshot. A missing key gives
+   * `undefined`.
+   */
   getMany<K = KDefault, V = VDefault>(keys: K[], options: GetManyOptions<K, V>): Promise<(V | undefined)[]>
+  /** Resolves to whether the key exists and has not expired. */
   has(key: KDefault): Promise<boolean>
+  /** Resolves to whether the key exists, with another key encoding or in a snapshot. */
   has<K = KDefault>(key: K, options: HasOptions<K>): Promise<boolean>
+  /** Resolves to whether each key exists, in the order of `keys`. */
   hasMany(keys: KDefault[]): Promise<boolean[]>
+  /** Resolves to whether each key exists, with another key encoding or in a snapshot. */
   hasMany<K = KDefault>(keys: K[], options: HasManyOptions<K>): Promise<boolean[]>
+  /**
+   * Writes an entry, replacing any previous value and expiry.
+   * @throws `LEVEL_INVALID_KEY` if a key is `null`, `undefined` or longer than 65,535 bytes.
+   * @throws `LEVEL_INVALID_VALUE` if a value is `null`, `undefined` or larger than 256 MiB.
+   * @throws `LEVEL_READONLY` if the database is read-only.
+   * @throws `LEVEL_IO_ERROR` if the disk is full, or an fsync fails.
+   */
   put(key: KDefault, value: VDefault): Promise<void>
+  /**
+   * Writes an entry, with options such as a `ttl` in milliseconds, `sync` or encodings.
+   * @throws `TypeError` or `RangeError` if `options` is not an object, or `ttl` is invalid.
+   * @throws `LEVEL_INVALID_KEY` if a key is `null`, `undefined` or longer than 65,535 bytes.
+   * @throws `LEVEL_INVALID_VALUE` if a value is `null`, `undefined` or larger than 256 MiB.
+   * @throws `LEVEL_READONLY` if the database is read-only.
+   * @throws `LEVEL_IO_ERROR` if the disk is full, or an fsync fails.
+   * @example
+   * ```ts
+   * import { CaskadeLevel } from '@caskade/level'
+   *
+   * const level = new CaskadeLevel('./db')
+   * await level.put('session:1', 'ada', { ttl: 60_000, sync: true })
+   * await level.close()
+   * ```
+   */
   put<K = KDefault, V = VDefault>(key: K, value: V, options: PutOptions<K, V>): Promise<void>
+  /**
+   * Deletes an entry. A missing key is not an error.
+   * @throws `LEVEL_INVALID_KEY` if the key is `null`, `undefined` or longer than 65,535 bytes.
+   * @throws `LEVEL_READONLY` if the database is read-only.
+   */
   del(key: KDefault): Promise<void>
+  /** Deletes an entry, with options such as `sync` or a key encoding. A missing key is not an error. */
   del<K = KDefault>(key: K, options: DelOptions<K>): Promise<void>
+  /**
+   * Applies several puts and deletions atomically: all or none take effect, even after a crash.
+   * @throws `LEVEL_INVALID_KEY` if a key is `null`, `undefined` or longer than 65,535 bytes.
+   * @throws `LEVEL_INVALID_VALUE` if a value is `null`, `undefined` or larger than 256 MiB.
+   * @throws `LEVEL_READONLY` if the database is read-only.
+   * @throws `LEVEL_IO_ERROR` if the disk is full, or an fsync fails.
+   * @example
+   * ```ts
+   * import { CaskadeLevel } from '@caskade/level'
+   *
+   * const level = new CaskadeLevel('./db')
+   * await level.batch([
+   *   { type: 'put', key: 'user:2', value: 'Grace' },
+   *   { type: 'del', key: 'invitation:2' },
+   * ])
+   * await level.close()
+   * ```
+   */
   batch(operations: BatchOperation<this, KDefault, VDefault>[]): Promise<void>
+  /**
+   * Applies several puts and deletions atomically, with options such as `sync`, encodings or a default `ttl`.
+   * @throws `LEVEL_INVALID_KEY` if a key is `null`, `undefined` or longer than 65,535 bytes.
+   * @throws `LEVEL_INVALID_VALUE` if a value is `null`, `undefined` or larger than 256 MiB.
+   * @throws `LEVEL_READONLY` if the database is read-only.
+   * @throws `LEVEL_IO_ERROR` if the disk is full, or an fsync fails.
+   */
   batch<K = KDefault, V = VDefault>(
     operations: BatchOperation<this, K, V>[],
     options: BatchOptions<K, V>,
   ): Promise<void>
+  /** Starts a chained batch. Nothing is written until its `write` is called. */
   batch(): ChainedBatch<this, KDefault, VDefault>
+  /** Iterates over all `[key, value]` entries in key order, as of this call. */
   iterator(): AbstractIterator<this, KDefault, VDefault>
+  /**
+   * Iterates over the `[key, value]` entries in a range, in key order, as of this call or a given snapshot.
+   * @throws `LEVEL_CORRUPTION` from the iteration if the stored data is corrupt.
+   * @throws `LEVEL_ABORTED` from the iteration if `signal` is aborted.
+   * @example
+   * ```ts
+   * import { CaskadeLevel } from '@caskade/level'
+   *
+   * const level = new CaskadeLevel('./db')
+   * for await (const [key, value] of level.iterator({ gte: 'user:', limit: 10 })) {
+   *   console.log(key, value)
+   * }
+   * await level.close()
+   * ```
+   */
   iterator<K = KDefault, V = VDefault>(options: IteratorOptions<K, V>): AbstractIterator<this, K, V>
+  /** Iterates over all keys in order, as of this call. */
   keys(): AbstractKeyIterator<this, KDefault>
+  /** Iterates over the keys in a range, as of this call or a given snapshot. */
   keys<K = KDefault>(options: KeyIteratorOptions<K>): AbstractKeyIterator<this, K>
+  /** Iterates over all values in key order, as of this call. */
   values(): AbstractValueIterator<this, KDefault, VDefault>
+  /** Iterates over the values in a range, in key order, as of this call or a given snapshot. */
   values<K = KDefault, V = VDefault>(options: ValueIteratorOptions<K, V>): AbstractValueIterator<this, K, V>
 }
 
 /**
- * An abstract-level database that replaces `ClassicLevel` of classic-level 3. Only one thread of one process may have
- * it open for writing; others get `LEVEL_LOCKED`.
+ * An abstract-level database on Caskade's LSM engine, which replaces `ClassicLevel` of classic-level 3. It cannot open
+ * LevelDB directories: copy them with `npx caskade-level convert`.
+ *
+ * Each instance owns one database directory while it is open. Only one thread of one process may have a directory open
+ * for writing. Reads and writes run in the calling thread, and yield to the event loop every 1,000 operations.
  */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the interface only adds option types to inherited methods
 export class CaskadeLevel<KDefault = string, VDefault = string> extends AbstractLevel<
@@ -136,12 +256,26 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   readonly #location: string
   readonly #turn = new EventTurn()
   readonly #scratch = new Utf8Scratch()
-  /** `close()` waits for these. */
+  /** In-flight writes, clears and compactions, which `close()` waits for. */
   readonly #pending = new Set<Promise<unknown>>()
   #closing = new AbortController()
   #opened: Store | undefined
 
-  /** `location`: a directory. It and its parents are created if needed, unless `createIfMissing` is `false` or `readOnly` is set. */
+  /**
+   * Creates a database for the directory `location`, and starts opening it. Asynchronous calls made meanwhile are
+   * queued. The directory and its parents are created if needed, unless `createIfMissing` is `false` or `readOnly` is
+   * set. Await `open()` to see why opening fails, such as `LEVEL_LOCKED`.
+   * @throws `TypeError` if `location` is not a non-empty string.
+   * @example
+   * ```ts
+   * import { CaskadeLevel } from '@caskade/level'
+   *
+   * const users = new CaskadeLevel<string, { name: string }>('./users', { valueEncoding: 'json' })
+   * await users.put('user:1', { name: 'Ada' })
+   * console.log(await users.get('user:1')) // { name: 'Ada' }
+   * await users.close()
+   * ```
+   */
   constructor(location: string, options?: DatabaseOptions<KDefault, VDefault>) {
     checkLocation(location)
     super(manifest, options)
@@ -149,7 +283,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     guardCalls(this)
   }
 
-  /** As passed to the constructor. */
+  /** The database directory, as passed to the constructor. */
   get location(): string {
     return this.#location
   }
@@ -159,7 +293,25 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     return this.#opened
   }
 
-  /** abstract-level ignores the options if the database is already open. For `readOnly` that is an error. */
+  /**
+   * Opens the database, or waits for the open that the constructor has started. If the database is already open,
+   * `options` are ignored, except that `readOnly` on a writable database is an error.
+   * @throws `LEVEL_DATABASE_NOT_OPEN` if opening fails. Its `cause` has the reason, with a code such as:
+   * - `LEVEL_LOCKED`: the database is open elsewhere.
+   * - `LEVEL_CORRUPTION`: a file is corrupt.
+   * - `LEVEL_NOT_SUPPORTED`: the directory holds a LevelDB database, or `multithreading` is set.
+   * - `LEVEL_IO_ERROR`: `createIfMissing` or `errorIfExists` forbids the open, an encryption key is wrong, or I/O has
+   *   failed.
+   * @throws `LEVEL_NOT_SUPPORTED` if `readOnly` is set and this instance is already open for writing.
+   * @example
+   * ```ts
+   * import { CaskadeLevel } from '@caskade/level'
+   *
+   * const level = new CaskadeLevel('./db')
+   * await level.open({ lockWaitMs: 30_000 })
+   * await level.close()
+   * ```
+   */
   override open(options?: OpenOptions): Promise<void> {
     const opened = super.open(options as OpenOptions)
     if (!options?.readOnly) return opened
@@ -191,14 +343,18 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     )
   }
 
-  /** Also ends a wait for the lock: abstract-level calls `_close` only after `_open` has ended. */
+  /**
+   * Waits for pending writes, closes the database and releases its lock. If the database is still waiting for the lock,
+   * that wait is cancelled.
+   */
   override close(): Promise<void> {
+    // Cancel the lock wait here, because abstract-level calls `_close` only after `_open` has finished.
     this.#closing.abort(new LevelError('LEVEL_LOCKED', `${this.#location}: closed while waiting for its lock`))
     const closed = super.close()
     const reset = (): void => {
       this.#closing = new AbortController()
     }
-    // The caller gets this very promise: a derived one would settle after a queued `open()` has changed the status.
+    // Return the original promise: a derived one would settle only after a queued `open()` had changed the status.
     closed.then(reset, reset)
     return closed
   }
@@ -232,7 +388,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   protected _getMany(keys: Encoded[], options: ReadContext): MaybePromise<(Encoded | undefined)[]> {
-    // For strings this is faster than `getMany` of the engine, because it copies neither keys nor values.
+    // For strings, reading each key is faster than the engine's `getMany`, because it copies neither keys nor values.
     return this.#readMany(keys, (key) => this._getSync(key, options))
   }
 
@@ -337,7 +493,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     this.#store.putSync(encodedKey(key), typeof value === 'string' ? Buffer.from(value) : value, { expiresAt })
   }
 
-  /** Waits for durability, for the store's backpressure, and now and then for a turn of the event loop. */
+  /** Waits for durability, for the store's backpressure, and periodically for an event loop turn. */
   #acknowledge({ sync }: WriteOptions, operations = 1): MaybePromise<void> {
     const store = this.#store
     const waits = [sync ? store.sync() : store.durable(), store.backpressure(), this.#turn.spend(operations)].filter(
@@ -347,7 +503,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     return this.#track(Promise.all(waits).then(() => {}, rethrow))
   }
 
-  /** `close()` waits for `promise`. */
+  /** Makes `close()` wait for `promise`. */
   #track<T>(promise: Promise<T>): Promise<T> {
     this.#pending.add(promise)
     const forget = () => this.#pending.delete(promise)
@@ -366,7 +522,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     ...bounds
   }: LevelRange & { limit: number; reverse: boolean; snapshot?: LevelSnapshot }): Promise<void> {
     const store = this.#store
-    // Also if the range has nothing to delete.
+    // Reject a clear on a read-only database even if the range has nothing to delete.
     const { readOnlyReason } = store.stats()
     if (readOnlyReason !== undefined) throw new LevelError('LEVEL_READONLY', readOnlyReason)
     const range = storedRange(bounds)
@@ -391,8 +547,9 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     if (keys.length > 0) await remove()
   }
 
-  /** Approximate size on disk of `[start, end)`, in bytes. */
+  /** Resolves to the approximate size on disk of the keys in `[start, end)`, in bytes. */
   async approximateSize(start: KDefault, end: KDefault): Promise<number>
+  /** Resolves to the approximate size on disk of the keys in `[start, end)`, in bytes, with another key encoding. */
   async approximateSize<K = KDefault>(start: K, end: K, options: StartEndOptions<K>): Promise<number>
   async approximateSize(
     ...args: [start?: unknown, end?: unknown, options?: StartEndOptions<unknown>]
@@ -403,8 +560,15 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     return this.#store.approximateSize({ gte: start, lt: end })
   }
 
-  /** Compacts `[start, end]`: removes overwritten and deleted records from the disk. */
+  /**
+   * Compacts the keys in `[start, end]`, which frees the disk space of overwritten, deleted and expired entries.
+   * @throws `LEVEL_READONLY` if the database is read-only.
+   */
   async compactRange(start: KDefault, end: KDefault): Promise<void>
+  /**
+   * Compacts the keys in `[start, end]`, with another key encoding.
+   * @throws `LEVEL_READONLY` if the database is read-only.
+   */
   async compactRange<K = KDefault>(start: K, end: K, options: StartEndOptions<K>): Promise<void>
   async compactRange(...args: [start?: unknown, end?: unknown, options?: StartEndOptions<unknown>]): Promise<void> {
     if (args.length < 2) throw new TypeError("The arguments 'start' and 'end' are required")
@@ -423,14 +587,23 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     return { start: encode(start), end: encode(end) }
   }
 
-  /** Figures of the store by LevelDB's names, see README. Returns an empty string for unknown names. */
+  /**
+   * Returns a statistic by its LevelDB name: `leveldb.num-files-at-levelN`, `leveldb.stats`, `leveldb.sstables` or
+   * `leveldb.approximate-memory-usage`. Returns an empty string for other names.
+   * @throws `LEVEL_DATABASE_NOT_OPEN` if the database is not open.
+   */
   getProperty(property: string): string {
     if (typeof property !== 'string') throw new TypeError("The first argument 'property' must be a string")
     if (this.status !== 'open') throw new LevelError('LEVEL_DATABASE_NOT_OPEN', 'Database is not open')
     return levelProperty(property, () => this.#store.stats())
   }
 
-  /** Deletes the files of a database, and its directory if that is empty then. Does nothing if there is no database. */
+  /**
+   * Deletes the files of a closed database, and its directory if nothing else remains. Does nothing if there is no
+   * database.
+   * @throws `LEVEL_LOCKED` if the database is open.
+   * @throws `LEVEL_NOT_SUPPORTED` if the directory holds a LevelDB database.
+   */
   static async destroy(location: string): Promise<void> {
     checkLocation(location)
     refuseLevelDb(location)
@@ -438,7 +611,11 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   /**
-   * Makes a damaged database usable again. Keeps every record with a correct checksum; damaged files move to `lost/`.
+   * Repairs a closed, corrupt database so that it can be opened again. It keeps every record with a valid checksum, and
+   * moves corrupt files to `lost/`. For an encrypted database, pass its keys as `encryption`.
+   * @throws `LEVEL_LOCKED` if the database is open.
+   * @throws `LEVEL_NOT_SUPPORTED` if the directory holds a LevelDB database.
+   * @throws `LEVEL_IO_ERROR` if the directory does not exist, or an encryption key is wrong or missing.
    */
   static async repair(location: string, { encryption }: Pick<OpenOptions, 'encryption'> = {}): Promise<void> {
     checkLocation(location)
@@ -447,7 +624,12 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     await repairStore(location, { encryption }).catch(rethrow)
   }
 
-  /** Encrypts a closed database in place, or all its files with a new first key. If it is interrupted, call it again. */
+  /**
+   * Encrypts a closed database in place, or rotates its key: every file is rewritten unless it already uses the first
+   * of `keys`. If the call is interrupted, run it again.
+   * @throws `LEVEL_LOCKED` if the database is open.
+   * @throws `LEVEL_NOT_SUPPORTED` if the directory holds a LevelDB database.
+   */
   static async encrypt(location: string, encryption: EncryptionOptions): Promise<void> {
     checkLocation(location)
     refuseLevelDb(location)

@@ -1,6 +1,6 @@
 import { CaskadeError, type ErrorCode } from '@caskade/engine'
 
-/** Has a code of abstract-level. */
+/** An error with one of abstract-level's `LEVEL_…` codes. */
 export class LevelError extends Error {
   override readonly name = 'LevelError'
   readonly code: string
@@ -19,13 +19,13 @@ const levelCodes: Partial<Record<ErrorCode, string>> = {
   CASKADE_ABORTED: 'LEVEL_ABORTED',
 }
 
-/** Converts errors of the engine; they become the `cause`. Returns other errors unchanged. */
+/** Converts an engine error to a `LevelError`, with the original as its `cause`. Returns other errors unchanged. */
 export function toLevelError(error: unknown): unknown {
   if (!(error instanceof CaskadeError)) return error
   return new LevelError(levelCodes[error.code] ?? 'LEVEL_IO_ERROR', error.message, { cause: error })
 }
 
-/** As `toLevelError`, also for keys and values that are too long. */
+/** Extends `toLevelError`: also maps an oversized key or value to `LEVEL_INVALID_KEY` or `LEVEL_INVALID_VALUE`. */
 export function toWriteError(error: unknown): unknown {
   if (!(error instanceof RangeError)) return toLevelError(error)
   const code = /^a (key|value) has/.exec(error.message)?.[1]

@@ -19,103 +19,182 @@ import type {
   Transcoder,
 } from 'abstract-level'
 
-/** Options of `db.open()`: those of classic-level, and some of the engine. */
+/** Options of `CaskadeLevel.open`: the options of classic-level, and some of Caskade's engine. */
 export interface OpenOptions extends AbstractOpenOptions {
-  /** Compress values in tables with LZ4 if they get smaller; default `true`. */
+  /**
+   * Whether to compress values in tables with LZ4. A value is stored compressed only if that makes it smaller.
+   * @default true
+   */
   compression?: boolean | undefined
-  /** Cache for blocks of tables that are not mapped; default 64 MiB. */
+  /**
+   * Size of the block cache for tables that are not memory-mapped, in bytes.
+   * @default 64 MiB, or 256 MiB with `encryption`; less under a memory limit below 2 GiB
+   */
   cacheSize?: number | undefined
-  /** Size of a log segment, which is also the memtable; default 16 MiB. */
+  /**
+   * Size of a write-ahead log segment, which is also the memtable, in bytes. At least 8 KiB.
+   * @default 16 MiB
+   */
   writeBufferSize?: number | undefined
-  /** Size of a block in a table; default 4096. */
+  /**
+   * Target size of a block in a table, in bytes. From 64 bytes to 1 MiB.
+   * @default 4096
+   */
   blockSize?: number | undefined
-  /** Size of a table that compaction writes; default 32 MiB. */
+  /**
+   * Target size of the tables that compaction writes, in bytes.
+   * @default 32 MiB
+   */
   maxFileSize?: number | undefined
-  /** Has no effect. */
+  /** Accepted for compatibility with classic-level, but ignored. */
   maxOpenFiles?: number | undefined
-  /** Has no effect: blocks have no restart points. */
+  /** Accepted for compatibility with classic-level, but ignored: Caskade's blocks have no restart points. */
   blockRestartInterval?: number | undefined
-  /** `true` is refused (`LEVEL_NOT_SUPPORTED`): only one thread may use a database. */
+  /**
+   * Not supported: only one thread may use a database. With `true`, opening fails with `LEVEL_NOT_SUPPORTED`.
+   * @default false
+   */
   multithreading?: boolean | undefined
   /**
-   * When a write resolves, it survives
-   * - `os` (default): a crash of the process, as in classic-level
-   * - `sync`: a crash of the machine, as if every write had `sync: true`
-   * - `interval`: a crash of the machine, except for writes of the last second
+   * Which failures an acknowledged write survives:
+   * - `'os'`: a process crash, as in classic-level.
+   * - `'interval'`: also a power loss, except for writes made in the last `syncIntervalMs`.
+   * - `'sync'`: also a power loss, as if every write had `sync: true`.
+   * @default 'os'
    */
   durability?: Durability | undefined
-  /** With `durability: 'interval'`: milliseconds between syncs; default 1000. */
+  /**
+   * Time between fsyncs with `durability: 'interval'`, in milliseconds.
+   * @default 1000
+   */
   syncIntervalMs?: number | undefined
   /**
-   * Changes no file, and creates no database. Writes fail with `LEVEL_READONLY`. Many readers can have a database open
-   * together, but not beside a writer (`LEVEL_LOCKED`).
+   * Opens an existing database without changing any file. Writes fail with `LEVEL_READONLY`. Several readers can share
+   * a database with each other, but not with a writer (`LEVEL_LOCKED`).
+   * @default false
    */
   readOnly?: boolean | undefined
-  /** How long to wait for a database that is open elsewhere, before `LEVEL_LOCKED`; default 0. `close()` ends the wait. */
+  /**
+   * How long to wait for a database that is open elsewhere before failing with `LEVEL_LOCKED`, in milliseconds.
+   * `Infinity` is allowed, and `close()` cancels the wait.
+   * @default 0
+   */
   lockWaitMs?: number | undefined
-  /** Size of Bloom filters in bits per key; default 10. */
+  /**
+   * Size of the Bloom filters, in bits per key. From 0 to 64.
+   * @default 10
+   */
   bloomBitsPerKey?: number | undefined
-  /** `on`: map files into memory if the platform supports it; `auto` (default): the same, but not in a worker; `off`: never. */
+  /**
+   * Whether to memory-map files. `'on'` maps them if the platform supports it, `'auto'` does so except in a worker
+   * thread, and `'off'` never does.
+   * @default 'auto'
+   */
   mmap?: 'auto' | 'on' | 'off' | undefined
-  /** Encrypts the files with AES-256-GCM. A database with plain files is refused: `CaskadeLevel.encrypt` encrypts it. */
+  /**
+   * Keys for encrypting the files at rest with AES-256-GCM. An existing unencrypted database fails to open with this
+   * option: encrypt it first with `CaskadeLevel.encrypt`.
+   * @default no encryption
+   */
   encryption?: EncryptionOptions | undefined
-  /** Called after recovery, compactions and failures, for logging. */
+  /**
+   * Receives the engine's events, such as recovery, compactions and failures, for logging.
+   * @default none
+   */
   onEvent?: ((event: StoreEvent) => void) | undefined
 }
 
+/** Options of the `CaskadeLevel` constructor: the default encodings, and the options for opening the database. */
 export interface DatabaseOptions<K, V> extends AbstractDatabaseOptions<K, V>, Omit<OpenOptions, 'passive'> {}
 
+/** The options that all reads accept. */
 export interface ReadOptions {
-  /** Has no effect: scans do not displace the cache anyway. */
+  /**
+   * Accepted for compatibility with classic-level, but ignored: scans do not displace the cache's hot blocks anyway.
+   */
   fillCache?: boolean | undefined
 }
 
+/** The options that all writes accept. */
 export interface WriteOptions {
-  /** Resolve only when the write is on the disk. Writes at the same time share one sync (group commit). */
+  /**
+   * Resolves only after an fsync, so that the write survives a power loss. Concurrent writes share one fsync (group
+   * commit).
+   * @default false
+   */
   sync?: boolean | undefined
 }
 
+/** The expiry option of a put, which classic-level does not have. */
 export interface ExpiryOptions {
-  /** Milliseconds until the entry expires; by default, it never does. */
+  /**
+   * Time to live in milliseconds, above 0. The entry expires after this time.
+   * @default no expiry
+   */
   ttl?: number | undefined
 }
 
+/** One operation of `CaskadeLevel.batch`: a `put`, optionally with a `ttl` in milliseconds, or a `del`. */
 export type BatchOperation<TDatabase, K, V> =
   | (AbstractBatchPutOperation<TDatabase, K, V> & ExpiryOptions)
   | AbstractBatchDelOperation<TDatabase, K>
 
+/** Options of `CaskadeLevel.get` and `CaskadeLevel.getSync`. */
 export interface GetOptions<K, V> extends AbstractGetOptions<K, V>, ReadOptions {}
+/** Options of `CaskadeLevel.getMany`. */
 export interface GetManyOptions<K, V> extends AbstractGetManyOptions<K, V>, ReadOptions {}
+/** Options of `CaskadeLevel.has`. */
 export interface HasOptions<K> extends AbstractHasOptions<K>, ReadOptions {}
+/** Options of `CaskadeLevel.hasMany`. */
 export interface HasManyOptions<K> extends AbstractHasManyOptions<K>, ReadOptions {}
+/** Options of `CaskadeLevel.put`. */
 export interface PutOptions<K, V> extends AbstractPutOptions<K, V>, WriteOptions, ExpiryOptions {}
+/** Options of `CaskadeLevel.del`. */
 export interface DelOptions<K> extends AbstractDelOptions<K>, WriteOptions {}
-/** `ttl` is for all puts of the batch that have none of their own. */
+/** Options of `CaskadeLevel.batch`. `ttl` applies to every put in the batch that has no `ttl` of its own. */
 export interface BatchOptions<K, V> extends AbstractBatchOptions<K, V>, WriteOptions, ExpiryOptions {}
+/** Options of `ChainedBatch.put`. */
 export interface ChainedBatchPutOptions<TDatabase, K, V>
   extends AbstractChainedBatchPutOptions<TDatabase, K, V>,
     ExpiryOptions {}
+/** Options of `ChainedBatch.write`. */
 export interface ChainedBatchWriteOptions extends AbstractChainedBatchWriteOptions, WriteOptions {}
 
+/** The iterator options that classic-level adds to those of abstract-level. */
 export interface AdditionalIteratorOptions extends ReadOptions {
-  /** `nextv()` returns fewer entries if they have more bytes than this; default 16 KiB. */
+  /**
+   * Soft size limit for the result of `nextv()`, in bytes. The call stops after the entry that exceeds this limit, and
+   * so may return fewer entries than requested.
+   * @default 16 KiB
+   */
   highWaterMarkBytes?: number | undefined
 }
 
+/** Options of `CaskadeLevel.iterator`. */
 export type IteratorOptions<K, V> = AbstractIteratorOptions<K, V> & AdditionalIteratorOptions
+/** Options of `CaskadeLevel.keys`. */
 export type KeyIteratorOptions<K> = AbstractKeyIteratorOptions<K> & AdditionalIteratorOptions
+/** Options of `CaskadeLevel.values`. */
 export type ValueIteratorOptions<K, V> = AbstractValueIteratorOptions<K, V> & AdditionalIteratorOptions
 
-/** For `approximateSize` and `compactRange`. */
+/** Options of `CaskadeLevel.approximateSize` and `CaskadeLevel.compactRange`. */
 export interface StartEndOptions<K> {
-  /** Encodes `start` and `end`. */
+  /**
+   * The encoding of the keys `start` and `end`.
+   * @default the database's key encoding
+   */
   keyEncoding?: string | Transcoder.PartialEncoder<K> | undefined
 }
 
-/** Less than the engine's default: programs often have many databases open, and each one allocates a log segment. */
+/**
+ * Smaller than the engine's default, because programs often have many databases open, and each allocates a log segment.
+ */
 const writeBufferSizeDefault = 16 << 20
 
-/** The engine's names for these options. Missing ones keep the engine's default. */
+/**
+ * Translates `OpenOptions` into the engine's options. Omitted options keep the engine's defaults, except
+ * `writeBufferSize`. The package exports only this function's type, so it cannot be called from outside.
+ */
 export function engineOptions(options: OpenOptions): EngineOptions {
   const { compression, cacheSize, writeBufferSize, blockSize, maxFileSize } = options
   const { durability, syncIntervalMs, readOnly, lockWaitMs, bloomBitsPerKey, mmap, encryption, onEvent } = options

@@ -16,7 +16,7 @@ function levelsOf({ details }: StoreStats): LevelStats[] {
   return levels
 }
 
-/** The result of `db.getProperty(name)`; empty for an unknown name. */
+/** Implements `db.getProperty(name)`. Returns an empty string for an unknown name. */
 export function levelProperty(name: string, stats: () => StoreStats): string {
   const files = /^leveldb\.num-files-at-level(\d+)$/.exec(name)
   if (files !== null) return levelsOf(stats())[Number(files[1])]?.tables.toString() ?? ''

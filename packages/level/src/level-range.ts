@@ -15,7 +15,7 @@ export function encodedKey(key: Encoded): Uint8Array {
   return storedKey(typeof key === 'string' ? Buffer.from(key) : key)
 }
 
-/** As in abstract-level, `gte` takes precedence over `gt`, and `lte` over `lt`. */
+/** Encodes a range's bounds. As in abstract-level, `gte` takes precedence over `gt`, and `lte` over `lt`. */
 export function storedRange({ gt, gte, lt, lte }: LevelRange): KeyRange {
   const range: KeyRange = {}
   if (gte !== undefined) range.gte = encodedKey(gte)
@@ -25,7 +25,10 @@ export function storedRange({ gt, gte, lt, lte }: LevelRange): KeyRange {
   return range
 }
 
-/** The part of a range from `target` on, in the direction of reading. `undefined`: `target` is outside the range. */
+/**
+ * Returns the rest of `range` after a seek to `target`, in reading direction, or `undefined` if `target` is outside the
+ * range.
+ */
 export function rangeFrom(range: KeyRange, target: Uint8Array, reverse: boolean): KeyRange | undefined {
   const { gt, gte, lt, lte } = range
   if (gt !== undefined && compareBytes(target, gt) <= 0) return undefined

@@ -1,10 +1,12 @@
 import type { Snapshot } from '@caskade/engine'
 import { AbstractSnapshot } from 'abstract-level'
 
-// The type has no constructor.
+// The cast is needed because abstract-level's type declares no constructor.
 const SnapshotBase = AbstractSnapshot as new (options: object) => AbstractSnapshot
 
-/** The result of `db.snapshot()`. abstract-level closes it after its last use. */
+/**
+ * The engine snapshot behind `db.snapshot()`. abstract-level calls `_close` once no read uses the snapshot any more.
+ */
 export class LevelSnapshot extends SnapshotBase {
   readonly snapshot: Snapshot
 

@@ -16,7 +16,7 @@ import { levelKey } from './stored-key.js'
 
 type Format = 'utf8' | 'buffer' | 'view'
 
-/** The options of an iterator as abstract-level passes them on, with encoded bounds. */
+/** An iterator's options as abstract-level passes them to the implementation, with encoded bounds. */
 export interface ReaderOptions extends LevelRange {
   reverse: boolean
   keys?: boolean
@@ -28,7 +28,7 @@ export interface ReaderOptions extends LevelRange {
   highWaterMarkBytes?: number
 }
 
-/** `all()` lets timers and sockets be served after so many entries. */
+/** Number of entries after which `all()` yields to the event loop. */
 const entriesPerPage = 1000
 const highWaterMarkBytesDefault = 16 << 10
 interface ScanCursor extends Pick<Scan, 'prepareStep'> {
@@ -43,8 +43,11 @@ function inFormat(bytes: Uint8Array, format: Format): Encoded {
 }
 
 /**
- * Reads a range of a snapshot for an iterator: single entries, pages, seeks. `toItem` converts an entry to a result of
- * the iterator. Methods return a promise only when timers and sockets are to be served before.
+ * Reads a key range from a snapshot, for the iterators in `level-iterators.ts`. `toItem` converts an entry to the
+ * iterator's result.
+ *
+ * It owns the current scan, and also the snapshot unless the caller has supplied one. `next` and `nextv` return a
+ * promise only if they must yield to the event loop first, or have an abort signal.
  */
 export class RangeReader<Item> {
   readonly #store: Store
@@ -72,7 +75,7 @@ export class RangeReader<Item> {
     this.#values = options.values !== false
     this.#highWaterMarkBytes = options.highWaterMarkBytes ?? highWaterMarkBytesDefault
     this.#range = storedRange(options)
-    // After a seek, the iterator must still show the same state.
+    // Always read from a snapshot, so that the new scan after a seek sees the same state.
     this.#snapshot = options.snapshot?.snapshot ?? store.snapshot()
   }
 
@@ -87,7 +90,7 @@ export class RangeReader<Item> {
     return this.#isImmediate(turn) ? page() : this.#readAsync(turn, page)
   }
 
-  /** Returns at most `limit` entries. */
+  /** Reads all remaining entries, up to `limit`. */
   async all(limit: number): Promise<Item[]> {
     const items: Item[] = []
     for (;;) {
@@ -102,7 +105,10 @@ export class RangeReader<Item> {
     return turn === undefined && this.#options.signal === undefined && this.#prepareStep()
   }
 
-  /** With a signal, every read is asynchronous, so that the caller can abort it. */
+  /**
+   * Yields to the event loop as needed, then reads. With a signal, every read takes this path, so that it can be
+   * aborted.
+   */
   async #readAsync<T>(turn: Promise<void> | undefined, read: () => T): Promise<T> {
     await turn
     while (!this.#options.signal?.aborted && !this.#prepareStep()) await this.#turn.spend(Number.POSITIVE_INFINITY)
@@ -134,7 +140,7 @@ export class RangeReader<Item> {
     return step.done ? undefined : this.#item(step.value)
   }
 
-  /** Returns fewer than `size` entries when they have more than `bytesMax` bytes. */
+  /** Reads up to `size` entries, but stops after the entry that takes their total size above `bytesMax`. */
   #readPage(size: number, bytesMax: number): Item[] {
     const items: Item[] = []
     let bytes = 0
@@ -181,7 +187,7 @@ export class RangeReader<Item> {
 
 function abortError(cause: unknown): LevelError {
   const error = new LevelError('LEVEL_ABORTED', 'Operation has been aborted', { cause })
-  // Like the errors of web APIs.
+  // Use the name that web APIs give to abort errors.
   Object.defineProperty(error, 'name', { value: 'AbortError' })
   return error
 }

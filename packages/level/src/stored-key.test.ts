@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { levelKey, storedKey } from './stored-key.js'
 
-/** Many zeros, and much that is alike. */
+/** Short keys with only three byte values, so that zeros and near-equal keys are common. */
 const keys = fc.uint8Array({ maxLength: 5, max: 2 })
 
 test('is never empty, has an inverse, and keeps the order of all keys', () => {

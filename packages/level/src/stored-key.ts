@@ -1,14 +1,14 @@
 /**
- * Level allows the empty key, the engine does not. So a key that consists only of zero bytes, or of nothing, is stored
- * with one more zero byte. All other keys are stored unchanged. This keeps the order of keys; bounds of ranges are
- * converted in the same way.
+ * Converts a Level key to its stored form. Level allows the empty key, but the engine does not, so an empty or all-zero
+ * key is stored with one extra zero byte. All other keys are stored unchanged. This preserves key order, and range
+ * bounds are converted in the same way.
  */
 export function storedKey(key: Uint8Array): Uint8Array {
   if (!isZeros(key, key.length)) return key
   return new Uint8Array(key.length + 1)
 }
 
-/** The key of level for a stored key. Not a copy. */
+/** The inverse of `storedKey`. The result shares memory with `stored`. */
 export function levelKey(stored: Uint8Array): Uint8Array {
   return isZeros(stored, stored.length) ? stored.subarray(1) : stored
 }

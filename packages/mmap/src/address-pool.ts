@@ -1,22 +1,29 @@
-// V8 counts each ArrayBuffer as memory, and begins a full collection for every 64 MiB of new ones. So pooled mappings share one
-// buffer over a large range of addresses, which V8 counts once.
+// The address pool for pooled mappings. V8 counts each ArrayBuffer as allocated memory, and starts a full garbage
+// collection for every 64 MiB of new buffers. Pooled mappings therefore share one buffer over a large address range,
+// which V8 counts only once.
 //
-// No address of a range is given out twice: nobody can tell whether an array over a closed mapping is left, and it would show
-// the next file. A range goes back to the system when its buffer has been collected, which proves that no array is left.
+// Addresses within a range are never reused: an array over a closed mapping may still exist, and would expose the next
+// file. A range is unmapped when its buffer has been garbage-collected, which proves that no array remains.
 import { isMainThread } from 'node:worker_threads'
 import { mapPrivate, type Native, protectionReadWrite } from './native.js'
 import { keepMapped, unmapWhenCollected } from './unmap-later.js'
 
-/** A file can have huge pages only if it begins at a multiple of their size. */
+/**
+ * Alignment of large mappings: the kernel can use huge pages only for a mapping that starts at a multiple of their
+ * size.
+ */
 const hugePageBytes = 2 << 20
-/** Below this, V8 keeps an offset as a small integer. */
+/** Upper bound on a range's size. Below it, V8 represents an offset as a small integer (Smi). */
 const offsetLimit = 2 ** 31
-/** Left for other buffers below the limit of `rangeBytes`. */
+/** Headroom that `rangeBytes` leaves for the program's other buffers. */
 const otherBuffersBytes = 192 << 20
-/** A range is reserved only while so much is free. Where addresses are scarce (`ulimit -v`), the heap and threads need them. */
+/**
+ * Free address space required to reserve a range. Where addresses are scarce (`ulimit -v`), the heap and threads need
+ * them.
+ */
 const freeBytesMin = 2 ** 38
 
-/** Zeros, except where files are mapped. */
+/** A reserved address range with one buffer over it. It reads as zeros, except where files are mapped. */
 export interface AddressRange {
   readonly base: number
   readonly buffer: ArrayBuffer
@@ -28,15 +35,16 @@ let nextAddress = 0
 const roundUp = (address: number, step: number): number => Math.ceil(address / step) * step
 
 /**
- * Calls `mapAt` with an address that has room for `extent` bytes and was never given out. `undefined`: there is none, or
- * `mapAt` returned false.
+ * Allocates `extent` bytes of never-used pool addresses, and calls `mapAt` to map a file there. Returns `undefined` if
+ * the pool cannot be used, or `mapAt` returns `false`.
  */
 export function mapInPool(
   calls: Native,
   extent: number,
   mapAt: (address: number) => boolean,
 ): { range: AddressRange; address: number } | undefined {
-  // A worker may end before its garbage is collected. The sizes here are made for Node's collector.
+  // Pool only in Node's main thread. A worker may exit before its ranges are collected, and the sizes here are tuned
+  // for Node's collector.
   if (!isMainThread || 'bun' in process.versions || 'deno' in process.versions) return undefined
   const step = extent < hugePageBytes ? calls.pageSize : hugePageBytes
   if (current === undefined || roundUp(nextAddress, step) + extent > current.base + current.buffer.byteLength) {
@@ -49,18 +57,24 @@ export function mapInPool(
   const address = roundUp(nextAddress, step)
   nextAddress = address + extent
   if (mapAt(address)) return { range: current, address }
-  // The failed call may have left a gap, which the system can give to other code.
+  // The failed mmap may have left a hole in the range, which the kernel can give to other code. Never unmap this range.
   keepMapped(current.buffer)
   return undefined
 }
 
-/** If buffers grow by half the limit of the old generation, V8 collects in one long pause instead of in steps. */
+/**
+ * Returns the size of a new range. It stays below half the heap limit, because if buffers grow by that much, V8
+ * collects in one long pause instead of incrementally.
+ */
 function rangeBytes(): number {
   const heapBytes = process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit
   return roundUp(Math.min(heapBytes / 2, offsetLimit) - otherBuffersBytes, 2 * hugePageBytes)
 }
 
-/** Takes no memory. The flags are those of a closed mapping, so the system joins closed neighbours into one entry. */
+/**
+ * Reserves an address range without using memory. Its flags match those of a closed mapping, so that the kernel merges
+ * adjacent closed mappings into one entry.
+ */
 function reserve(calls: Native, bytes: number): AddressRange | undefined {
   const flags = mapPrivate | calls.constants.anonymous | calls.constants.noReserve
   const free = calls.mmap(0, freeBytesMin, protectionReadWrite, flags, -1, 0)

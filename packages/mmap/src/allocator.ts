@@ -1,23 +1,28 @@
 import { loadKoffi, unavailableReason } from './native.js'
 
-/** Controls glibc's malloc. Both calls affect the whole process, so they are for its owner and not for a library. */
+/**
+ * Controls glibc's malloc. Both calls affect the entire process, so they are meant for applications, not for libraries.
+ */
 export interface Allocator {
   /**
-   * Blocks of `mmapBytes` (at most 32 MiB) or more get their own mapping, and an arena shrinks when `trimBytes` are free at its
-   * end. By default glibc raises both thresholds whenever a larger block is freed, up to 32 and 64 MiB.
+   * Fixes two malloc thresholds through mallopt, both in bytes. Allocations of at least `mmapBytes` (at most 32 MiB)
+   * get their own mapping, and an arena shrinks when `trimBytes` are free at its end. By default, glibc raises both
+   * thresholds whenever a larger block is freed, up to 32 and 64 MiB.
    */
   setThresholds(mmapBytes: number, trimBytes: number): void
-  /** malloc_trim: returns the free pages between used blocks to the system. */
+  /** Returns the free pages between used blocks to the operating system, through malloc_trim. */
   trim(): void
 }
 
 /** `M_TRIM_THRESHOLD` and `M_MMAP_THRESHOLD` of malloc.h. */
 const [trimThreshold, mmapThreshold] = [-1, -3]
 
-/** Bun 1.3 crashes when it collects the handle of a library. */
+/** Keeps the library handle alive, because Bun 1.3 crashes when it garbage-collects one. */
 let libc: import('koffi').LibraryHandle | undefined
 
-/** `undefined`: koffi cannot be loaded, or the C library is not glibc. */
+/**
+ * Returns the controls of glibc's malloc, or `undefined` if this package is unavailable or the C library is not glibc.
+ */
 export function allocator(): Allocator | undefined {
   if (unavailableReason() !== undefined) return undefined
   try {

@@ -6,7 +6,7 @@ export function checkDescriptor(syscall: string, fd: number): void {
   throw new MmapError(syscall, 'EBADF', `${fd} is not a file descriptor`)
 }
 
-/** Size of the file. Throws an `MmapError` if the descriptor is closed or is no regular file. */
+/** Returns the file's size. Throws an `MmapError` if the descriptor is closed or is not a regular file. */
 export function regularFileSize(syscall: string, fd: number): number {
   checkDescriptor(syscall, fd)
   let stat: Stats

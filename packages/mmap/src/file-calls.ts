@@ -2,15 +2,27 @@ import { checkDescriptor, checkRange, regularFileSize } from './call-arguments.j
 import { errnoName, MmapError } from './mmap-error.js'
 import { native } from './native.js'
 
+/** The operation of `flock`: take an exclusive lock, take a shared lock, or release the lock. */
 export type LockOperation = 'exclusive' | 'shared' | 'unlock'
 
-/** LOCK_EX and LOCK_SH with LOCK_NB, and LOCK_UN. */
+/** The flock(2) flags: LOCK_EX or LOCK_SH combined with LOCK_NB, and LOCK_UN. */
 const operations: Record<LockOperation, number> = { exclusive: 2 | 4, shared: 1 | 4, unlock: 8 }
 
 /**
- * Takes, converts or releases the advisory lock of an open file. It does not wait: if another open file has the lock,
- * also one of this process, it throws `EWOULDBLOCK`. The kernel releases the lock when the last copy of the descriptor
- * is closed, so also when the process ends.
+ * Takes, converts or releases the advisory lock of an open file, without waiting (flock). The kernel releases the lock
+ * when the last copy of the descriptor is closed, and therefore also when the process exits.
+ * @throws `EWOULDBLOCK` if another open file holds a conflicting lock, even one in this process.
+ * @throws `EBADF` if the descriptor is not open.
+ * @throws `ENOSYS` if this package is unavailable.
+ * @example
+ * ```ts
+ * import { closeSync, openSync } from 'node:fs'
+ * import { flock } from '@caskade/mmap'
+ *
+ * const fd = openSync('app.lock', 'a')
+ * flock(fd, 'exclusive')
+ * closeSync(fd) // releases the lock
+ * ```
  */
 export function flock(fd: number, operation: LockOperation): void {
   const calls = native('flock')
@@ -29,11 +41,26 @@ export function flock(fd: number, operation: LockOperation): void {
 }
 
 /**
- * Allocates disk space for `[offset, offset + length)` of a file, and extends the file if needed. New bytes are zeros,
- * existing bytes stay. Later writes to this range cannot fail because the disk is full, also through a mapping: the
- * first write to a memory page needs all disk blocks of the page, so those outside of the range are allocated too.
- * Throws `ENOSPC` if the disk is full, and `EOPNOTSUPP` if the file system has no such operation; then write zeros
- * instead.
+ * Allocates disk space for the bytes `[offset, offset + length)` of a file, and extends the file if needed. New bytes
+ * are zeros, and existing bytes are unchanged.
+ *
+ * Later writes to the range cannot fail for lack of space, except on copy-on-write file systems. This includes writes
+ * through a mapping: the first write to a memory page needs all of that page's disk blocks, so the allocation is
+ * rounded out to page boundaries within the file.
+ * @throws `ENOSPC` if the disk is full.
+ * @throws `EOPNOTSUPP` if the file system does not support preallocation. Write zeros instead.
+ * @throws `EINVAL` if the range is empty or invalid.
+ * @throws `EBADF` if the descriptor is not open for writing.
+ * @throws `ENOSYS` if this package is unavailable.
+ * @example
+ * ```ts
+ * import { closeSync, openSync } from 'node:fs'
+ * import { fallocate } from '@caskade/mmap'
+ *
+ * const fd = openSync('counters.bin', 'a+')
+ * fallocate(fd, 0, 1024 * 1024)
+ * closeSync(fd)
+ * ```
  */
 export function fallocate(fd: number, offset: number, length: number): void {
   const calls = native('fallocate')
@@ -54,7 +81,12 @@ export function fallocate(fd: number, offset: number, length: number): void {
 /** POSIX_FADV_DONTNEED */
 const dontNeed = 4
 
-/** Asks Linux to drop the clean, unmapped pages of a range from the page cache. Does nothing on other systems. */
+/**
+ * Asks Linux to drop the clean, unmapped pages in a file's bytes `[offset, offset + length)` from the page cache
+ * (posix_fadvise). Does nothing on macOS.
+ * @throws `EINVAL` if the range is outside the file.
+ * @throws `ENOSYS` if this package is unavailable.
+ */
 export function dropCached(fd: number, offset: number, length: number): void {
   const calls = native('posix_fadvise')
   checkRange('posix_fadvise', offset, length, regularFileSize('posix_fadvise', fd), 'file')

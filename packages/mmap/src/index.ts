@@ -10,7 +10,10 @@ export { type PageRange, populatePages, releasePages } from './page-range.js'
 export { readCached } from './read-cached.js'
 export { openSharedMemory, removeSharedMemory, type SharedMemory } from './shared-memory.js'
 
-/** Whether this platform is supported. If not, all calls throw `ENOSYS`, and `unavailableReason()` says why. */
+/**
+ * Returns whether this package works on this platform. If not, `unavailableReason()` returns the reason, `allocator()`
+ * and `openSsl()` return `undefined`, and the other functions throw `ENOSYS`.
+ */
 export function available(): boolean {
   return unavailableReason() === undefined
 }

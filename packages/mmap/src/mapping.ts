@@ -18,9 +18,12 @@ import { type PageRange, populatePages } from './page-range.js'
 import { unmapWhenCollected } from './unmap-later.js'
 
 /**
- * How the memory will be used. `will-need` starts reading it in the background, `dont-need` drops its pages.
- * `huge-pages` asks for pages of 2 MiB, also for data written through the mapping. It needs Linux and a file system
- * with large folios (ext4 from Linux 6.16 on, XFS), and has no effect elsewhere.
+ * An access hint for `Mapping.advise` (madvise):
+ * - `'normal'`, `'random'`, `'sequential'`: the expected access pattern, which controls read-ahead.
+ * - `'will-need'`: starts reading the range in the background.
+ * - `'dont-need'`: drops the range's pages from this process's memory.
+ * - `'huge-pages'`: requests 2 MiB pages, also for data written through the mapping. This needs Linux and a file system
+ *   with large folios (ext4 since Linux 6.16, XFS), and has no effect elsewhere.
  */
 export type Advice = 'normal' | 'random' | 'sequential' | 'will-need' | 'dont-need' | 'huge-pages'
 
@@ -33,39 +36,64 @@ const adviceNumbers: Record<Advice, number> = {
   'huge-pages': 14,
 }
 
+/** Options of `map`. */
 export interface MapOptions {
   /**
-   * `read` (default): writes to `bytes` change a private copy, never the file. `write`: writes to `bytes` change the
-   * file at once, for every process. Needs a descriptor that is open for reading and writing.
+   * How writes to `bytes` behave:
+   * - `'read'`: they change a private copy of the page, never the file.
+   * - `'write'`: they change the file immediately, for every process. The descriptor must be open for reading and
+   *   writing.
+   * @default 'read'
    */
   access?: 'read' | 'write'
-  /** Position in the file; default 0. It may be any number. */
+  /**
+   * Start of the mapped range in the file, in bytes. It need not be page-aligned.
+   * @default 0
+   */
   offset?: number
-  /** Number of bytes, at least 1; default: to the end of the file. */
+  /**
+   * Length of the mapped range, in bytes. At least 1.
+   * @default the rest of the file
+   */
   length?: number
   /**
-   * `true`: `bytes` may be a part of a buffer that many mappings share, which spares V8 most full collections. Mind
-   * `bytes.byteOffset`, and never clone or transfer that buffer. After `close`, arrays over such a part read zeros.
+   * Allows `bytes` to be a slice of an ArrayBuffer that many mappings share, which avoids most of the full garbage
+   * collections that V8 runs for new mappings. Use `bytes.buffer` only together with `bytes.byteOffset`, and never
+   * clone or transfer that buffer. After `close`, arrays over such a slice read zeros.
+   * @default false
    */
   pooled?: boolean
 }
 
+/** Options of `Mapping.close`. */
 export interface CloseOptions {
   /**
-   * `true` (default): arrays over `bytes` get length 0. But once a buffer was detached, V8 checks for that at every access
-   * to any typed array of the thread. `false` avoids this: the arrays read zeros instead, and must not be transferred.
-   * Workers always detach, because they may end before their garbage is collected.
+   * Whether to detach the buffer, which sets the length of all arrays over `bytes` to 0. Once a thread has detached any
+   * buffer, V8 adds a check to all its typed array accesses. `false` avoids that cost: the arrays read zeros instead,
+   * and must not be transferred.
+   *
+   * Workers always detach, because they may exit before their garbage is collected. Pooled mappings never detach.
+   * @default true
    */
   detach?: boolean
 }
 
-/** For `resident`: a new array would cost more than the call. */
+/** Reusable output array for `resident`: allocating a new one would cost more than the system call. */
 const residencyScratch = new Uint8Array(256)
 
-/** A mapped range of a file. It exists until `close`, also after its descriptor is closed. */
+/**
+ * A memory-mapped range of a file, as `map` returns it.
+ *
+ * The mapping stays valid until `close`, even after its file descriptor is closed. Garbage collection does not unmap
+ * it, so close every mapping, or declare it with `using`. If the file is truncated below the mapped range, the next
+ * access there kills the process with SIGBUS.
+ */
 export class Mapping implements Disposable {
+  /** `'write'` if writes to `bytes` change the file, and `'read'` if they change only a private copy. */
   readonly access: 'read' | 'write'
+  /** Length of the mapped range, in bytes. */
   readonly length: number
+  /** The mapping's address range as plain data, for `populatePages` and `releasePages` in another thread. */
   readonly pageRange: PageRange
   readonly #calls: Native
   /** Page-aligned start of the mapped memory, and its length. */
@@ -74,7 +102,7 @@ export class Mapping implements Disposable {
   readonly #isPooled: boolean
   #bytes: Uint8Array | undefined
 
-  /** @internal Use `map`. */
+  /** @internal Call `map` to create a mapping. */
   constructor(
     calls: Native,
     base: number,
@@ -95,17 +123,26 @@ export class Mapping implements Disposable {
       : new Uint8Array(calls.view(base + pageOffset, length))
   }
 
-  /** The mapped memory. After `close` this throws; see `CloseOptions` for arrays over it. */
+  /**
+   * The mapped memory. See `CloseOptions` for what happens to this array when the mapping is closed.
+   * @throws `EBADF` if the mapping is closed.
+   */
   get bytes(): Uint8Array {
     if (!this.#bytes) throw closedError('bytes')
     return this.#bytes
   }
 
+  /** Whether `close` has been called. */
   get closed(): boolean {
     return this.#bytes === undefined
   }
 
-  /** Gives advice for `[start, start + length)` and the rest of its pages. Does not wait for I/O. */
+  /**
+   * Gives the kernel an access hint (madvise) for the pages that overlap the bytes `[start, start + length)`, by
+   * default the entire mapping. Does not wait for I/O.
+   * @throws `EINVAL` if the advice is unknown, or the range is outside the mapping.
+   * @throws `EBADF` if the mapping is closed.
+   */
   advise(advice: Advice, start = 0, length = this.length - start): void {
     const number = adviceNumbers[advice]
     if (number === undefined) throw new MmapError('madvise', 'EINVAL', `unknown advice ${JSON.stringify(advice)}`)
@@ -116,8 +153,10 @@ export class Mapping implements Disposable {
   }
 
   /**
-   * Writes the changed pages of `[start, start + length)` to the disk and waits until that is done. With `background`
-   * it does not wait. Does nothing for `read` access.
+   * Writes the dirty pages in the bytes `[start, start + length)` to disk (msync), by default for the entire mapping.
+   * The call blocks until they are written, unless `background` is `true`. It has no effect on a `'read'` mapping.
+   * @throws `EINVAL` if the range is outside the mapping.
+   * @throws `EBADF` if the mapping is closed.
    */
   sync(start = 0, length = this.length - start, options?: { background?: boolean }): void {
     const [address, extent] = this.#pages('msync', start, length)
@@ -126,15 +165,23 @@ export class Mapping implements Disposable {
   }
 
   /**
-   * Loads the pages of `[start, start + length)` and waits for them. `false`: one cannot be read, and an access would end
-   * the process with SIGBUS. `undefined`: the system cannot tell; this needs Linux 5.14.
+   * Loads the pages in the bytes `[start, start + length)`, by default the entire mapping, and blocks until they are in
+   * memory. Returns `true` on success, and `false` if a page cannot be read, so that accessing it would kill the
+   * process with SIGBUS. Returns `undefined` if the result is unknown, as on systems other than Linux 5.14 or later.
+   * @throws `EINVAL` if the range is outside the mapping.
+   * @throws `EBADF` if the mapping is closed.
    */
   populate(start = 0, length = this.length - start): boolean | undefined {
     if (!this.#bytes) throw closedError('madvise')
     return populatePages(this.pageRange, start, length)
   }
 
-  /** How many pages `[start, start + length)` touches, and how many of them are in memory. */
+  /**
+   * Counts the pages that overlap the bytes `[start, start + length)`, by default the entire mapping, and how many of
+   * them are in memory (mincore).
+   * @throws `EINVAL` if the range is outside the mapping.
+   * @throws `EBADF` if the mapping is closed.
+   */
   resident(start = 0, length = this.length - start): { residentPages: number; pages: number } {
     const [address, extent] = this.#pages('mincore', start, length)
     const pages = Math.ceil(extent / this.#calls.pageSize)
@@ -146,14 +193,15 @@ export class Mapping implements Disposable {
   }
 
   /**
-   * Unmaps the file. Calling it again does nothing. Do not call it while an asynchronous operation of Node (`fs.write`,
-   * `zlib.deflate`) uses `bytes` in another thread.
+   * Unmaps the file. Closing again does nothing. Do not close a mapping while an asynchronous Node operation, such as
+   * `fs.write` or `zlib.deflate`, uses `bytes` in another thread.
    */
   close(options?: CloseOptions): void {
     if (!this.#bytes) return
     const buffer = this.#bytes.buffer as ArrayBuffer
     this.#bytes = undefined
-    // Length 0 means that the buffer was transferred. Then another buffer still reaches the memory.
+    // Length 0 means that the buffer was transferred. Another buffer then still points to the memory, so it must not be
+    // unmapped.
     if (this.#isPooled || buffer.byteLength === 0) this.#replaceByZeros()
     else if (options?.detach === false && isMainThread && this.#replaceByZeros())
       unmapWhenCollected(this.#calls, buffer, this.#base, this.#extent)
@@ -161,11 +209,12 @@ export class Mapping implements Disposable {
     else this.#replaceByZeros()
   }
 
+  /** Closes the mapping at the end of a `using` scope. */
   [Symbol.dispose](): void {
     this.close()
   }
 
-  /** Maps zeros in place of the file, so that the arrays that remain do not crash the process. False: it failed. */
+  /** Maps zeros in place of the file, so that remaining arrays cannot crash the process. Returns `false` on failure. */
   #replaceByZeros(): boolean {
     const { anonymous, noReserve } = this.#calls.constants
     const flags = mapPrivate | mapFixed | anonymous | noReserve
@@ -187,12 +236,26 @@ export class Mapping implements Disposable {
 }
 
 /**
- * Maps a range of a regular file. Throws an `MmapError` with one of these codes:
- * - `EINVAL`: the range is empty or past the end of the file, where an access would end the process with SIGBUS
- * - `EBADF`: the descriptor is not open
- * - `EACCES`: the descriptor is not open for this `access`
- * - `ENODEV`: it is no regular file
- * - `ENOMEM`: the process has too many mappings, or no address space is left
+ * Maps a range of a regular file into memory (mmap), by default the entire file. The descriptor may be closed
+ * afterwards. Errors are `MmapError`s.
+ * @throws `EINVAL` if the range is empty or extends past the end of the file, where an access would cause SIGBUS.
+ * @throws `EBADF` if the descriptor is not open.
+ * @throws `EACCES` if the descriptor is not open for the requested `access`.
+ * @throws `ENODEV` if the descriptor is not a regular file.
+ * @throws `EOVERFLOW` if the range is longer than the largest typed array (4 GiB on Node 20).
+ * @throws `ENOMEM` if the process has too many mappings, or no address space is left.
+ * @throws `ENOSYS` if this package is unavailable.
+ * @example
+ * ```ts
+ * import { closeSync, openSync } from 'node:fs'
+ * import { map } from '@caskade/mmap'
+ *
+ * const fd = openSync(process.execPath, 'r')
+ * const mapping = map(fd, { length: 4096 })
+ * closeSync(fd)
+ * console.log(mapping.bytes.subarray(0, 4))
+ * mapping.close()
+ * ```
  */
 export function map(fd: number, options: MapOptions = {}): Mapping {
   const calls = native('mmap')
@@ -214,7 +277,8 @@ export function map(fd: number, options: MapOptions = {}): Mapping {
   }
   const pageOffset = offset % calls.pageSize
   const extent = pageOffset + length
-  // Also for a pooled mapping: a file that cannot be mapped must fail here, where it leaves no gap in the pool.
+  // Map outside the pool first, even for a pooled mapping: an unmappable file must fail here, where it leaves no hole
+  // in the pool.
   const base = mapPages(calls, fd, offset - pageOffset, extent, access)
   const mapAt = (address: number): boolean =>
     calls.mmap(address, extent, protectionReadWrite, flagsFor(calls, access) | mapFixed, fd, offset - pageOffset) !== -1
@@ -233,9 +297,9 @@ const flagsFor = (calls: Native, access: 'read' | 'write'): number =>
   access === 'write' ? mapShared : mapPrivate | calls.constants.noReserve
 
 function mapPages(calls: Native, fd: number, offset: number, length: number, access: 'read' | 'write'): number {
-  // Writable also for `read`, because a write to read-only memory would end the process.
+  // Make the pages writable even for `read` access, because a write to read-only memory would crash the process.
   let base = calls.mmap(0, length, protectionReadWrite, flagsFor(calls, access), fd, offset)
-  // The system may limit writable memory (vm.overcommit_memory=2, ulimit -d), but not read-only memory.
+  // Fall back to read-only pages, which are exempt from limits on writable memory (vm.overcommit_memory=2, ulimit -d).
   if (base === -1 && access === 'read' && errnoName(calls.errno()) === 'ENOMEM') {
     base = calls.mmap(0, length, protectionRead, mapShared, fd, offset)
   }

@@ -1,12 +1,16 @@
 import os from 'node:os'
 
-/** Has the fields of Node's system errors: `code` is the name of the error, `errno` its negative number. */
+/** The error that this package throws. Like Node's system errors, it has `code`, `errno` and `syscall`. */
 export class MmapError extends Error {
   override readonly name = 'MmapError'
+  /** The error's symbolic name, such as `'ENOSPC'`. */
   readonly code: string
+  /** The negated error number, as in Node's system errors. */
   readonly errno: number
+  /** The system call that failed or whose arguments were invalid, such as `'mmap'`. */
   readonly syscall: string
 
+  /** Creates an error with the message `syscall: code: what`. */
   constructor(syscall: string, code: string, what: string) {
     super(`${syscall}: ${code}: ${what}`)
     this.code = code
@@ -19,8 +23,8 @@ const errnoByName: Record<string, number> = os.constants.errno
 const nameByErrno = new Map(Object.entries(errnoByName).map(([name, errno]) => [errno, name]))
 
 /**
- * Gives the first name of the synonyms `EWOULDBLOCK` and `EAGAIN`, and `EOPNOTSUPP` and `ENOTSUP`. The latter two are one
- * number on Linux, but two on macOS.
+ * Returns the name of an error number. Among synonyms, it prefers `EWOULDBLOCK` to `EAGAIN`, and `EOPNOTSUPP` to
+ * `ENOTSUP`. The latter pair is one number on Linux, but two on macOS.
  */
 export function errnoName(errno: number, names: ReadonlyMap<number, string> = nameByErrno): string {
   if (errno === errnoByName.EWOULDBLOCK) return 'EWOULDBLOCK'

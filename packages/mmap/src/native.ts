@@ -4,8 +4,9 @@ import { join } from 'node:path'
 import { MmapError } from './mmap-error.js'
 
 /**
- * The libc calls of this package. They return -1 on failure; then `errno()` says why. Addresses are numbers, which
- * koffi passes faster than pointer objects: on all supported platforms they are less than 2^48.
+ * The libc calls that this package uses. They return -1 on failure, and `errno()` then returns the error number.
+ * Addresses are plain numbers, which koffi passes faster than pointer objects. On all supported platforms they are
+ * below 2^48.
  */
 export interface Native {
   mmap(address: number, length: number, protection: number, flags: number, fd: number, offset: number): number
@@ -15,12 +16,12 @@ export interface Native {
   mincore(address: number, length: number, residency: Uint8Array): number
   flock(fd: number, operation: number): number
   fallocate(fd: number, offset: number, length: number, fileSize: number): number
-  /** Absent: the system has no such call. */
+  /** preadv2(2), or `undefined` if the C library does not have it. */
   readonly preadv2: ((fd: number, vectors: number, count: number, offset: number, flags: number) => number) | undefined
-  /** Only on Linux. It returns the error number instead of -1. */
+  /** posix_fadvise(2), available only on Linux. On failure, it returns the error number instead of -1. */
   readonly fadvise: ((fd: number, offset: number, length: number, advice: number) => number) | undefined
   errno(): number
-  /** An ArrayBuffer over this memory. It does not free the memory. */
+  /** Creates an ArrayBuffer over existing memory. Collecting the buffer does not free that memory. */
   view(address: number, length: number): ArrayBuffer
   readonly pageSize: number
   readonly constants: PlatformConstants
@@ -34,7 +35,7 @@ interface PlatformConstants {
   readonly pageSizeName: number
 }
 
-/** The same on all supported platforms. */
+/** These flag values are the same on all supported platforms. */
 export const protectionReadWrite = 1 | 2
 export const protectionRead = 1
 export const mapShared = 0x1
@@ -46,13 +47,13 @@ const platforms: Record<string, PlatformConstants> = {
   linux: { anonymous: 0x20, noReserve: 0x4000, syncBlocking: 0x4, pageSizeName: 30 },
   darwin: { anonymous: 0x1000, noReserve: 0x40, syncBlocking: 0x10, pageSizeName: 29 },
 }
-/** Only 64-bit ones, where `off_t` and `size_t` have 8 bytes. */
+/** Only 64-bit architectures are supported, where `off_t` and `size_t` have 8 bytes. */
 const architectures = ['x64', 'arm64', 'riscv64', 'loong64', 'ppc64']
 
-/** A string says why they cannot be called here. */
+/** The bound libc calls, or a string with the reason why they are unavailable. `undefined` before the first use. */
 let loaded: Native | string | undefined
 
-/** Why this package does not work here, or `undefined` if it works. */
+/** Returns the reason why this package does not work on this platform, or `undefined` if it works. */
 export function unavailableReason(): string | undefined {
   loaded ??= load()
   return typeof loaded === 'string' ? loaded : undefined
@@ -78,8 +79,8 @@ function load(): Native | string {
 }
 
 /**
- * Loads the compiled file of koffi, which takes 3 ms. Its JavaScript would take 8 ms more, to search for that file. It
- * does so if the file is elsewhere or does not load, for example with another libc.
+ * Loads koffi's native addon directly, which takes 3 ms. koffi's JavaScript loader would spend another 8 ms searching
+ * for the addon. That loader is the fallback if the addon is elsewhere or fails to load, for example with another libc.
  */
 export function loadKoffi(): typeof import('koffi') {
   // A program bundled as CommonJS has no `import.meta.url`.
@@ -98,7 +99,7 @@ export function loadKoffi(): typeof import('koffi') {
   }
 }
 
-/** Bun 1.3 crashes when it collects the handle of a library. */
+/** Keeps library handles alive, because Bun 1.3 crashes when it garbage-collects one. */
 const keptLibraries: unknown[] = []
 
 function bind(koffi: typeof import('koffi'), constants: PlatformConstants): Native {
@@ -125,7 +126,7 @@ function bind(koffi: typeof import('koffi'), constants: PlatformConstants): Nati
   }
 }
 
-/** Linux has it, with glibc from 2.26 on and musl from 1.2.5 on. */
+/** Binds preadv2, which exists only on Linux, since glibc 2.26 and musl 1.2.5. */
 function bindPreadv2(libc: import('koffi').LibraryHandle): Native['preadv2'] {
   try {
     return libc.func('preadv2', 'long', ['int', 'intptr_t', 'int', 'int64_t', 'int'])
@@ -139,7 +140,9 @@ function bindFallocate(libc: import('koffi').LibraryHandle): Native['fallocate']
   return (fd, offset, length) => fallocate(fd, 0, offset, length)
 }
 
-/** macOS can only allocate space at the end of the file, and does not change the file's size. */
+/**
+ * Emulates fallocate on macOS, whose F_PREALLOCATE allocates only at the end of the file and does not change its size.
+ */
 function bindPreallocate(libc: import('koffi').LibraryHandle): Native['fallocate'] {
   const fcntl = libc.func('int fcntl(int fd, int command, ...)')
   const ftruncate = libc.func('ftruncate', 'int', ['int', 'int64_t'])
@@ -156,7 +159,7 @@ function bindPreallocate(libc: import('koffi').LibraryHandle): Native['fallocate
   }
 }
 
-/** Tries it with one page: some runtimes, such as Electron, allow no ArrayBuffer over mapped memory. */
+/** Maps one page as a test, because some runtimes, such as Electron, forbid an ArrayBuffer over mapped memory. */
 function probe(calls: Native): Native | string {
   const { pageSize, constants } = calls
   const address = calls.mmap(0, pageSize, protectionReadWrite, mapPrivate | constants.anonymous, -1, 0)

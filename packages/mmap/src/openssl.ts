@@ -1,32 +1,47 @@
 import { loadKoffi, unavailableReason } from './native.js'
 
 /**
- * AES-256-GCM of the OpenSSL that is part of Node. Pointers are numbers. The calls return 1 on success. A context that is used
- * again takes a tenth of the time of `createCipheriv` for a short message.
+ * Raw bindings to AES-256-GCM in Node's built-in OpenSSL. For a short message, reusing a context takes a tenth of the
+ * time of `createCipheriv`.
+ *
+ * Pointers are plain numbers, and nothing is checked: a wrong address can crash the process. `init`, `update`, `final`
+ * and `control` return 1 on success.
  */
 export interface OpenSsl {
-  /** `EVP_aes_256_gcm()` */
+  /** The pointer that `EVP_aes_256_gcm()` returns, to pass as the `cipher` of `init`. */
   readonly aes256Gcm: number
+  /** Allocates a cipher context (`EVP_CIPHER_CTX_new`). Release it with `freeContext`. */
   newContext(): number
+  /** Frees a cipher context (`EVP_CIPHER_CTX_free`). */
   freeContext(context: number): void
+  /** Sets a context's cipher, key and nonce (`EVP_CipherInit_ex`). `encrypts` is 1 to encrypt, and 0 to decrypt. */
   init(context: number, cipher: number, engine: number, key: number, nonce: number, encrypts: number): number
+  /**
+   * Processes `length` bytes from `source` into `target` (`EVP_CipherUpdate`). `written` points to an int for the
+   * output length.
+   */
   update(context: number, target: number, written: number, source: number, length: number): number
+  /** Finishes a message (`EVP_CipherFinal_ex`). When decrypting, it fails if the authentication tag does not match. */
   final(context: number, target: number, written: number): number
+  /** Runs a control command (`EVP_CIPHER_CTX_ctrl`), such as getting or setting the authentication tag. */
   control(context: number, command: number, length: number, bytes: number): number
-  /** Of the first byte. It stays the same as long as the array is alive. */
+  /** Returns the address of the array's first byte. The address stays valid while the array is alive. */
   addressOf(bytes: Uint8Array): number
 }
 
 let bindings: OpenSsl | null | undefined
 
-/** `undefined`: koffi cannot be loaded, or this program does not export OpenSSL. */
+/**
+ * Returns the OpenSSL bindings, or `undefined` if this package is unavailable or the runtime does not export Node's
+ * OpenSSL.
+ */
 export function openSsl(): OpenSsl | undefined {
   if (bindings === undefined) bindings = bind()
   return bindings ?? undefined
 }
 
 function bind(): OpenSsl | null {
-  // In other runtimes these names would be those of another library.
+  // In Bun and Deno, these symbol names would resolve to another library.
   if (unavailableReason() !== undefined || 'bun' in process.versions || 'deno' in process.versions) return null
   try {
     const koffi = loadKoffi()

@@ -4,12 +4,12 @@ import { mapPrivate, type Native, native, protectionReadWrite } from './native.j
 
 /** `RWF_NOWAIT` */
 const noWait = 8
-/** One call reads at most so many bytes. */
+/** Maximum number of bytes that one preadv2 call reads. */
 const chunkBytes = 64 << 10
-/** Of a `struct iovec`: an address and a length. */
+/** Size of a `struct iovec`, which holds an address and a length. */
 const vectorBytes = 16
 
-/** Memory whose address is known: one `struct iovec`, then the bytes that it points at. */
+/** A read buffer at a known address: one `struct iovec`, followed by the bytes that it points to. */
 interface Scratch {
   readonly address: number
   readonly vector: BigUint64Array
@@ -29,9 +29,14 @@ function newScratch(calls: Native): Scratch {
 }
 
 /**
- * Reads from `position` of a file into `target`, as far as the bytes are in the page cache, and returns how many that were.
- * It never waits for the disk: the kernel begins to read the missing bytes. Fewer bytes than `target.length` may also
- * mean the end of the file. Throws `ENOSYS` or `EOPNOTSUPP` if the system or the file system cannot do this.
+ * Reads from the byte offset `position` of a file into `target`, but only as far as the data is in the page cache
+ * (preadv2 with `RWF_NOWAIT`). Returns the number of bytes read.
+ *
+ * It never waits for the disk: the kernel starts reading the missing data in the background. A short read can also mean
+ * the end of the file.
+ * @throws `ENOSYS` or `EOPNOTSUPP` if the system or the file system does not support non-blocking reads.
+ * @throws `EBADF` if the descriptor is not open for reading.
+ * @throws `EINVAL` if `target` or `position` is invalid.
  */
 export function readCached(fd: number, target: Uint8Array, position: number): number {
   const calls = native('preadv2')

@@ -3,19 +3,26 @@ import { checkRange } from './call-arguments.js'
 import { errnoName, MmapError } from './mmap-error.js'
 import { loadKoffi, mapShared, native, protectionReadWrite } from './native.js'
 
-/** A POSIX shared memory object. It lies on no disk, and lasts until it is removed or the machine stops. */
+/**
+ * A mapped POSIX shared memory object, as `openSharedMemory` returns it. The object is not stored on disk. It outlives
+ * the process, and lasts until it is removed or the machine restarts.
+ */
 export interface SharedMemory {
-  /** A copy of all bytes. */
+  /** Returns a copy of all mapped bytes. */
   read(): Uint8Array
+  /** Copies `bytes` into the memory, at the byte offset `at`. */
   write(bytes: Uint8Array, at: number): void
-  /** Little-endian. At a multiple of 8 it is one store, so a killed process leaves the old or the new value. */
+  /**
+   * Writes a little-endian double at the byte offset `at`. At a multiple of 8, this is a single store, so a killed
+   * process leaves either the old or the new value.
+   */
   setFloat64(at: number, value: number): void
-  /** Unmaps the object, which stays. */
+  /** Unmaps the object without removing it. The other methods then throw `EBADF`. Closing again does nothing. */
   close(): void
 }
 
 interface SharedMemoryCalls {
-  /** Bun 1.3 crashes when it collects the handle of a library. */
+  /** Keeps the library handle alive, because Bun 1.3 crashes when it garbage-collects one. */
   readonly libc: unknown
   open(name: string, flags: number, modeType: 'int', mode: number): number
   unlink(name: string): number
@@ -25,13 +32,13 @@ interface SharedMemoryCalls {
 
 let bindings: SharedMemoryCalls | undefined
 
-/** Bound on first use, because glibc has these calls only from 2.34 on. */
+/** Binds the calls on first use rather than with the others, because glibc's libc has them only since 2.34. */
 function bind(): SharedMemoryCalls {
   try {
     const libc = loadKoffi().load(null)
     return {
       libc,
-      // Variadic on macOS, where arm64 passes such arguments on the stack.
+      // shm_open is variadic on macOS, where arm64 passes variadic arguments on the stack.
       open: libc.func('int shm_open(const char *name, int flags, ...)'),
       unlink: libc.func('int shm_unlink(const char *name)'),
       truncate: libc.func('int ftruncate(int fd, int64_t length)'),
@@ -43,8 +50,24 @@ function bind(): SharedMemoryCalls {
 }
 
 /**
- * Maps the first `length` bytes of an object. With `create` it must not exist, starts as zeros, and is open only to this user.
- * The name begins with a slash, and has at most 31 characters on macOS.
+ * Opens a POSIX shared memory object (shm_open), and maps its first `length` bytes. The name starts with a slash, and
+ * has at most 31 characters on macOS.
+ *
+ * With `create: true`, a new object is created, filled with zeros and accessible only to this user. By default, the
+ * object must already exist.
+ * @throws `EEXIST` if `create` is set and the object exists.
+ * @throws `ENOENT` if `create` is not set and the object does not exist.
+ * @throws `EINVAL` if `length` is 0 or exceeds the size of an existing object.
+ * @throws `ENOSYS` if this package is unavailable, or glibc is older than 2.34.
+ * @example
+ * ```ts
+ * import { openSharedMemory, removeSharedMemory } from '@caskade/mmap'
+ *
+ * const memory = openSharedMemory('/my-counter', 8, { create: true })
+ * memory.setFloat64(0, 42)
+ * memory.close()
+ * removeSharedMemory('/my-counter')
+ * ```
  */
 export function openSharedMemory(name: string, length: number, options: { create?: boolean } = {}): SharedMemory {
   const calls = native('shm_open')
@@ -68,7 +91,7 @@ export function openSharedMemory(name: string, length: number, options: { create
   }
 }
 
-/** No array over the memory leaves this function, so none has to be detached before it is unmapped. */
+/** Wraps mapped memory without exposing any array over it, so that nothing has to be detached before unmapping. */
 function wrapMemory(memory: ArrayBuffer, unmap: () => void): SharedMemory {
   let view: DataView | undefined = new DataView(memory)
   const openView = (): DataView => {
@@ -86,7 +109,11 @@ function wrapMemory(memory: ArrayBuffer, unmap: () => void): SharedMemory {
   }
 }
 
-/** Processes that have the object open can go on using it. */
+/**
+ * Removes a POSIX shared memory object (shm_unlink). Processes that have it open can continue to use it.
+ * @throws `ENOENT` if the object does not exist.
+ * @throws `ENOSYS` if this package is unavailable, or glibc is older than 2.34.
+ */
 export function removeSharedMemory(name: string): void {
   const calls = native('shm_unlink')
   bindings ??= bind()

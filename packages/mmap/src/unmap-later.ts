@@ -4,12 +4,14 @@ const unreachable = new FinalizationRegistry<[calls: Native, base: number, exten
   calls.munmap(base, extent),
 )
 
-/** Unmaps the memory of `buffer` when no array reaches it any more. */
+/**
+ * Unmaps the memory behind `buffer` once the buffer is garbage-collected, which proves that no array over it remains.
+ */
 export function unmapWhenCollected(calls: Native, buffer: ArrayBuffer, base: number, extent: number): void {
   unreachable.register(buffer, [calls, base, extent], buffer)
 }
 
-/** Takes back `unmapWhenCollected`. */
+/** Cancels `unmapWhenCollected` for `buffer`. */
 export function keepMapped(buffer: ArrayBuffer): void {
   unreachable.unregister(buffer)
 }

@@ -10,8 +10,8 @@ const bytes = (...values: number[]) => Buffer.from(values)
 const textBytes = (text: string) => Buffer.from(text)
 
 /**
- * What every database must do, wherever its records are. `isCluster`: only the changes of each key have an order, and `clear`
- * deletes key by key.
+ * The conformance suite for every `Database`, embedded or remote. With `isCluster`, changes are expected in order only
+ * per key, and `clear` may delete key by key.
  */
 export function databaseSuite(name: string, open: () => Promise<Database>, { isCluster = false } = {}): void {
   describe(`database suite: ${name}`, () => {
@@ -392,7 +392,8 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
     })
 
     describe('ranges', () => {
-      // By their UTF-8, in which \uffff comes before the emoji; JavaScript compares strings the other way round.
+      // Sorted by UTF-8 bytes, where \uffff comes before the emoji. JavaScript's string order is the reverse for these
+      // two.
       const all = ['a', 'a:', 'a:1', 'a:2', 'b', 'é', '\uffff', '😀']
       beforeEach(() => db.batch(all.toReversed().map((key) => put(key, `value of ${key}`))))
 
@@ -431,7 +432,7 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
       })
 
       test('of many records, in both directions', async () => {
-        // A server keeps its own records between the first keys.
+        // A server's hidden records sort between the first of these keys.
         const many = ['\0a', '\0caskade\0e', '\0z', ...Array.from({ length: 1100 }, (_, i) => `${1000 + i}`)]
         await Promise.all(many.map((key) => db.put(key, 1)))
         expect(await db.keys().toArray()).toEqual([...many, ...all])

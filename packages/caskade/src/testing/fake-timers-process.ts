@@ -1,4 +1,4 @@
-// A program that replaces all timers, as test runners do, and then uses a database. It prints "done" if every call has ended.
+// A program that fakes all timers, as test runners do, and then uses a database. It prints "done" if no call hangs.
 import assert from 'node:assert/strict'
 import { createRequire, syncBuiltinESMExports } from 'node:module'
 
@@ -37,7 +37,7 @@ assert.equal(await db.get('session'), undefined)
 const changes = db.watch({ prefix: 'seen:' })
 await db.batch(Array.from({ length: 600 }, (_, i) => ({ type: 'put', key: `seen:${i}`, value: i })))
 for await (const change of changes) if (change.type === 'put' && change.value === 599) break
-// Enough for flushes, compactions and pauses of the writer.
+// Write enough to cause flushes, compactions and write throttling.
 for (let i = 0; i < 5000; i++) await db.put(`key:${i}`, 'x'.repeat(500))
 assert.equal((await db.keys({ prefix: 'key:' }).toArray()).length, 5000)
 if (location !== ':memory:') await db.backup(`${location}-backup`)

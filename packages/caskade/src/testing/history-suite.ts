@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { Database, StreamChange, StreamOptions } from '../database.js'
 
-/** The events up to the first for which `isEnd` holds, without `progress` unless that is the one. */
+/** Collects events up to and including the first that matches `isEnd`. Other `progress` events are dropped. */
 async function eventsUntil(
   db: Database,
   options: StreamOptions,
@@ -18,7 +18,9 @@ async function eventsUntil(
 
 const isOf = (key: string) => (event: StreamChange) => 'key' in event && event.key === key
 
-/** In a cluster, commits on different keys within one millisecond can come in any order. */
+/**
+ * Waits for the clock to advance: in a cluster, commits on different keys within one millisecond have no fixed order.
+ */
 async function nextMillisecond(): Promise<void> {
   for (const nowMs = Date.now(); Date.now() <= nowMs + 1; ) await new Promise((resolve) => setTimeout(resolve, 1))
 }
@@ -35,7 +37,7 @@ function apply(copy: Map<string, unknown>, event: StreamChange): void {
     }
 }
 
-/** What the history of every database must do, wherever its records are. */
+/** The conformance suite for the history and change streams of every `Database`, embedded or remote. */
 export function historySuite(name: string, open: () => Promise<Database>): void {
   describe(`history suite: ${name}`, () => {
     let db: Database

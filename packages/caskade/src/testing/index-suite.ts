@@ -4,7 +4,7 @@ import type { Database, QueryOptions } from '../database.js'
 
 const withCode = (code: string) => ({ code: `CASKADE_${code}` })
 
-/** What the indexes of every database must do, wherever its records are. */
+/** The conformance suite for the secondary indexes of every `Database`, embedded or remote. */
 export function indexSuite(name: string, open: () => Promise<Database>): void {
   describe(`index suite: ${name}`, () => {
     let db: Database

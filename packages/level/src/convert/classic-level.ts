@@ -2,7 +2,7 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
-/** The message tells the user what to do. */
+/** An expected conversion failure. Its message is meant for the user, and is printed without a stack trace. */
 export class ConvertError extends Error {
   override readonly name = 'ConvertError'
 }
@@ -22,8 +22,8 @@ interface ClassicIterator {
 type ClassicLevelClass = new (location: string, options: object) => ClassicLevelLike
 
 /**
- * The classic-level of the project in `directory`, or of its dependency `level`, or else the one installed with this
- * package.
+ * Loads `ClassicLevel` from the project in `directory`, or else from that project's dependency `level`, or else from
+ * this package's own installation.
  */
 export async function resolveClassicLevel(directory: string): Promise<ClassicLevelClass> {
   const project = createRequire(join(directory, 'package.json'))
@@ -56,7 +56,7 @@ export interface LevelRecord {
 const recordsPerRead = 1000
 const bytesPerRead = 1 << 20
 
-/** All records of a database in key order, without writes that happen meanwhile. */
+/** Reads all records of a database in key order, in batches, from a consistent snapshot. */
 export async function* classicRecords(db: ClassicLevelLike): AsyncGenerator<LevelRecord[], undefined> {
   const iterator = db.iterator({
     keyEncoding: 'buffer',

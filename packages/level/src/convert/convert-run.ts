@@ -31,9 +31,9 @@ export interface ConvertOptions {
 }
 
 /**
- * Copies a LevelDB directory into a new store, completely or not at all. It writes to `.NAME.converting` beside the
- * target, and renames that when the copy is complete, compared with the source and synced. A run that was killed leaves
- * this directory; the next run deletes it.
+ * Copies a LevelDB directory into a new store, atomically. It writes to `.NAME.converting` beside the target, and
+ * renames that directory once the copy is complete, verified and fsynced. If a run is killed, the next run deletes the
+ * leftover directory.
  */
 export async function convert(options: ConvertOptions): Promise<ConvertProgress> {
   const { project, verify = true } = options
@@ -69,7 +69,8 @@ export async function convert(options: ConvertOptions): Promise<ConvertProgress>
 }
 
 async function moveStore(from: string, to: string): Promise<void> {
-  // The root of a volume cannot be replaced.
+  // Remove an empty target, so that the store can be renamed to it. A volume's root cannot be removed, so it gets a
+  // checkpoint instead.
   await rmdir(to).catch(() => {})
   if (!existsSync(to)) {
     await rename(from, to)
@@ -119,7 +120,7 @@ function checkLimits({ key, value }: LevelRecord): void {
     throw new ConvertError(`the value under ${shown} has ${value.length} bytes; at most ${valueBytesMax} are allowed`)
 }
 
-/** Reads source and copy again, and compares each record. */
+/** Reads the source and the copy again, and compares every record. */
 async function compare(
   db: ClassicLevelLike,
   store: Store,
@@ -143,7 +144,7 @@ async function compare(
   return progress.end()
 }
 
-/** Makes the renaming survive a power failure. */
+/** Fsyncs a directory, so that a rename in it survives a power loss. */
 async function syncDirectory(path: string): Promise<void> {
   if (process.platform === 'win32') return
   const directory = await open(path)

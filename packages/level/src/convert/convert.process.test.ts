@@ -23,7 +23,7 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }))
 const bin = fileURLToPath(new URL('../bin/caskade-level.js', import.meta.url))
 const bytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
 
-// As text, because vitest compares buffers slowly.
+// Converts records to text, because vitest compares buffers slowly.
 const asText = (records: [Buffer, Buffer][]) =>
   records.map(([key, value]) => `${key.toString('hex')} ${createHash('sha256').update(value).digest('hex')}`)
 

@@ -15,7 +15,7 @@ type LevelClass = new (location: string, options: object) => { _open(options: ob
 const [name = '', className = '', directory = ''] = process.argv.slice(2)
 const { [className]: Level } = (await import(name)) as Record<string, LevelClass>
 
-/** Has small log segments, because the suite leaves hundreds of databases open. */
+/** The class under test with small log segments, because the suite leaves hundreds of databases open. */
 class SmallLevel extends (Level!) {
   override _open(options: object) {
     return super._open({ writeBufferSize: 64 << 10, ...options })

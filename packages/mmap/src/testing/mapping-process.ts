@@ -32,7 +32,7 @@ const scenarios: Record<string, () => unknown> = {
       const part = Buffer.from(bytes.buffer, 4096, 100)
       const data = new DataView(bytes.buffer)
       const read = (array: Uint8Array, at: number) => array[at]
-      // So many calls that V8 compiles `read` for a buffer that is not detached.
+      // Call `read` often enough that V8 optimizes it for a buffer that is not detached.
       for (let i = 0; i < 200_000; i++) read(bytes, i & 4095)
       mapping.close()
       mapping.close()
@@ -75,7 +75,10 @@ const scenarios: Record<string, () => unknown> = {
     return moved[0]
   },
 
-  /** Arrays of a mapping that was closed without detaching outlive a garbage collection; then they are dropped. */
+  /**
+   * After a close without detaching, arrays stay readable across a garbage collection. Dropping them frees the
+   * addresses.
+   */
   async 'not-detached'() {
     const addressSpace = () => Number(/VmSize:\s+(\d+)/.exec(readFileSync('/proc/self/status', 'latin1'))![1]) * 1024
     const collectAll = async () => {
@@ -141,7 +144,7 @@ const scenarios: Record<string, () => unknown> = {
     return { grownBytes: after - before, mappings, descriptors }
   },
 
-  /** Workers with a mapping: one closes it, one does not, and one is terminated. */
+  /** Three workers map the file: one closes its mapping, one leaves it open, and one is terminated. */
   async workers() {
     const body = `
       const { parentPort, workerData } = require('node:worker_threads')

@@ -12,7 +12,7 @@ const maps = (): string[] => readFileSync('/proc/self/maps', 'latin1').split('\n
 const addressBytes = (): number =>
   Number(/VmSize:\s+(\d+)/.exec(readFileSync('/proc/self/status', 'latin1'))![1]) * 1024
 
-/** Its first byte is `mark`. */
+/** Creates and maps a sparse file whose first mapped byte is `mark`. */
 function mapNew(mark: number, length: number): Mapping {
   const path = join(directory, 'file')
   const fd = openSync(path, 'w+')
@@ -54,7 +54,7 @@ for (let number = 0; number < 960; number++) {
 const newEntries = maps().length - before.entries
 const files = maps().filter((line) => line.includes(directory)).length
 stale.length = 0
-// The range that is being filled stays.
+// Allow for the pool's current range, which is never released.
 const isReleased = (): boolean => addressBytes() - before.bytes < 3 * 2 ** 30
 for (let tries = 0; tries < 200 && !isReleased(); tries++) await collect()
 console.log(JSON.stringify({ ...found, newEntries, files, isGivenBack: isReleased() }))
