@@ -86,7 +86,7 @@ export interface Entry<V = unknown, K extends Key = string> {
   /** The record's value. */
   value: V
   /**
-   * The record's version, for `ifVersion`. It increases with every write, but not consecutively. In a multi-master
+   * The record's version, for `ifVersion`. It increases with every write, not necessarily by one. In a multi-master
    * bucket, versions are unordered and can only be compared for equality.
    */
   version: number

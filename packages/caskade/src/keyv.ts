@@ -75,6 +75,7 @@ export class KeyvCaskade {
     return this.#namespace
   }
 
+  /** Keyv 5 sets the namespace when it is given this store, and whenever its own namespace changes. */
   set namespace(namespace: string | undefined) {
     // With at most one Keyv on this store, the new namespace replaces the old one.
     if (this.#keyvCount <= 1) this.#namespaces.clear()

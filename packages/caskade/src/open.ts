@@ -29,7 +29,8 @@ export type ServerUrl = `caskade://${string}` | `caskades://${string}`
 
 /**
  * Grows the log from its first 1 MiB segment straight to a large one, because flushing small segments costs more than
- * the puts that fill them. The result stays below 64 MiB, where a new mapping makes V8 run a full garbage collection.
+ * the puts that fill them. The second segment stays below 64 MiB, the size at which a new mapping makes V8 run a full
+ * garbage collection.
  */
 const segmentGrowthDefault = 48
 

@@ -372,7 +372,7 @@ export class Client implements AsyncDisposable {
 
   /**
    * Returns the calls that configure and read the history: the totally ordered log of recent writes to strong buckets.
-   * `call` applies to each of these calls.
+   * The options in `call` apply to each of these calls.
    * @example
    * ```ts
    * await client.history().set({ keepMs: 3_600_000 })
@@ -385,12 +385,12 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Returns the calls that create, drop, list, query and check secondary indexes on JSON records. `call` applies to
-   * each of these calls. Queries are served by the partition leaders.
+   * Returns the calls that create, drop, list, query and check secondary indexes on JSON records. The options in `call`
+   * apply to each of these calls. Queries are served by the partition leaders.
    * @example
    * ```ts
    * const indexes = client.indexes()
-   * await indexes.create('by-city', { prefix: 'user:', paths: ['city'] }) // builds in the background
+   * await indexes.create('by-day', { prefix: 'order:', paths: ['day'] }) // builds in the background
    * console.log(await indexes.list())
    * ```
    */
