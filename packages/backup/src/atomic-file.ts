@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 
-/** The name of a file that `writeAtomically` has not completed. */
+/** Matches the name of a temporary file that `writeAtomically` has not yet renamed. */
 export const temporaryNamePattern = /\.[0-9a-f]{16}\.tmp$/
 
 export async function syncDirectory(path: string): Promise<void> {
@@ -13,7 +13,7 @@ export async function syncDirectory(path: string): Promise<void> {
 
 type ContentWriter = (append: (bytes: Uint8Array) => Promise<void>) => Promise<void>
 
-/** Atomically and durably. */
+/** Writes a file atomically and durably: writes and fsyncs a temporary file, renames it, and fsyncs the directory. */
 export async function writeAtomically(path: string, content: Uint8Array | string | ContentWriter): Promise<void> {
   const temporary = `${path}.${randomBytes(8).toString('hex')}.tmp`
   try {

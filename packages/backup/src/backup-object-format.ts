@@ -15,18 +15,21 @@ const version = 1
 const mode = { plain: 0, forRestoreKey: 1, forWriteKey: 2 } as const
 const headerBytes = 38
 const tagBytes = 16
-/** Each object has its own key. */
+/** An all-zero nonce is safe, because each object is encrypted with its own key. */
 const nonce = Buffer.alloc(12)
 const contentBytesMax = 2 ** 30
 const chunkSize = 1 << 20
 
-/** What an object is bound to: under another name, or in the target of another database, it is refused. */
+/**
+ * The context that an object's authentication tag covers. An object that is renamed, or copied into the target of
+ * another database, fails verification.
+ */
 export interface ObjectBinding {
   readonly databaseId: string
   readonly name: string
-  /** Absent: the target is not encrypted. */
+  /** Encryption key, or `undefined` if the target is not encrypted. */
   readonly key: BackupKey | undefined
-  /** The write key can read it too. */
+  /** Whether the object is encrypted so that the write key, and not only the restore key, can decrypt it. */
   readonly isForWriter?: boolean
 }
 
@@ -48,7 +51,10 @@ export function checkSha256(object: Uint8Array, name: string, sha256: string | u
   if (sha256 !== undefined && sha256Of(object) !== sha256) throw damaged(name, 'is cut or changed, or is another one')
 }
 
-/** Jobs use `sync`: all threads of a process share the four that run the asynchronous calls. */
+/**
+ * Compression functions. Jobs use `sync`, because the asynchronous calls of all threads in a process share libuv's
+ * four-thread pool.
+ */
 const zlib = {
   async: { deflate: promisify(deflateRaw), inflate: promisify(inflateRaw) },
   sync: {
@@ -58,6 +64,7 @@ const zlib = {
 }
 type ZlibMode = 'async' | 'sync'
 
+/** Compresses `content`, then encrypts it, or appends a checksum if the target has no key. */
 export async function sealObject(
   content: Uint8Array,
   binding: ObjectBinding,
@@ -78,7 +85,9 @@ export async function sealObject(
   return Buffer.concat([header, cipher.update(body), cipher.final(), cipher.getAuthTag()])
 }
 
-/** Throws `CASKADE_CORRUPTION` with the name of the object. */
+/**
+ * Verifies, decrypts and decompresses an object. Throws `CASKADE_CORRUPTION` with the object's name if any step fails.
+ */
 export async function openObject(
   object: Buffer,
   binding: ObjectBinding,
@@ -95,7 +104,7 @@ export async function openObject(
   if (object[5] === modeOf(binding))
     verified = key ? decrypt(key, header, aad, body, tag) : checksum(aad, body).equals(tag) ? body : undefined
   if (verified === undefined) throw damaged(name, 'is cut or changed, or was made for another name')
-  // A short content is a view of its chunk, and keeps all of that in memory.
+  // Size the output chunk to fit: zlib returns a short result as a view, which keeps the entire chunk in memory.
   const options = { maxOutputLength: contentBytesMax, chunkSize: Math.min(chunkSize, 64 + 2 * verified.length) }
   return zlib[zlibMode].inflate(verified, options).catch(() => {
     throw damaged(name, 'cannot be decompressed')

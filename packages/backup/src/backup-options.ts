@@ -1,44 +1,79 @@
 import { availableParallelism } from 'node:os'
 import type { TargetOptions } from './repository.js'
 
+/** An event that `backup` passes to `onEvent`. Switch on `type`. */
 export type BackupEvent =
-  /** Where it writes: a URL or an absolute path. */
+  /** The backup has started. `place` is the target's URL or absolute path. */
   | { readonly type: 'begun'; readonly place: string }
   /**
-   * So many records of a base are in the target. `fraction` estimates their share, from 0 to 1: of the strong buckets, or of
-   * the multi-master `bucket` that is being listed.
+   * A base backup is in progress, and `records` of its records are in the target. `fraction` estimates the progress
+   * from 0 to 1, either through all strong buckets or through the multi-master `bucket` that is being scanned.
    */
   | { readonly type: 'progress'; readonly records: number; readonly fraction?: number; readonly bucket?: string }
+  /** A base backup with `records` records is complete. `at` is its earliest recovery point. */
   | { readonly type: 'base'; readonly records: number; readonly at: Date }
-  /** The newest moment that can be restored. */
+  /** Reports `at`, the newest recovery point that can be restored. */
   | { readonly type: 'restorable'; readonly at: Date }
-  /** The moments until the next base cannot be restored. */
+  /** Changes are missing from the backup, so there are no further recovery points until the next base backup. */
   | { readonly type: 'gap'; readonly reason: string }
-  /** Changes are still written, but clocks do not allow an exact restore of the present moments. */
+  /** Changes are still archived, but a wrong clock prevents an exact restore to the current time. */
   | { readonly type: 'unsure'; readonly reason: string }
+  /** Pruning has deleted `objects` objects from the target. */
   | { readonly type: 'pruned'; readonly objects: number }
-  /** It tries again. */
+  /** An operation has failed, and the backup will retry it. */
   | { readonly type: 'failure'; readonly error: Error }
 
+/** Options of `backup`. */
 export interface BackupOptions extends TargetOptions {
-  /** Without `key` it must be false. */
+  /**
+   * Whether to encrypt the backup. Set it to `false` if and only if you pass no `key`. Anyone with access to the target
+   * can then read the data.
+   * @default true
+   */
   encryption?: boolean | undefined
-  /** Makes one base and resolves, or rejects at the first failure. Otherwise it runs until `signal` aborts. */
+  /**
+   * Takes one base (full) backup and resolves, or rejects at the first failure. Otherwise `backup` runs until `signal`
+   * aborts.
+   * @default false
+   */
   once?: boolean | undefined
-  /** After each base, removes what older moments need. Default: nothing is removed. */
+  /**
+   * Retention period in milliseconds. After each base backup, objects that only older recovery points need are deleted.
+   * @default undefined (nothing is deleted)
+   */
   keepMs?: number | undefined
-  /** Default a day. */
+  /**
+   * Interval between base (full) backups, in milliseconds.
+   * @default 86_400_000 (one day)
+   */
   baseEveryMs?: number | undefined
-  /** Default 5 s. */
+  /**
+   * Interval between uploads of new changes (incremental "pieces"), in milliseconds. It is also the delay before a
+   * retry after a failure.
+   * @default 5000
+   */
   pieceEveryMs?: number | undefined
-  /** So fast a base is read. Default 32 MiB for each leader. 0: no limit. */
+  /**
+   * Maximum rate at which a base backup reads the database, in bytes per second. 0 means no limit.
+   * @default 32 MiB per second for each leader node, or for an embedded database
+   */
   bytesPerSecond?: number | undefined
-  /** Of the records in one object of a base. Default 8 MiB. */
+  /**
+   * Approximate size of the records in each object of a base backup, in bytes before compression.
+   * @default 8 MiB
+   */
   partBytes?: number | undefined
-  /** So often a base notes how far it is, for the next run. Default: a second at first, and a minute in a large base. */
+  /**
+   * Minimum interval, in milliseconds, at which a base backup saves its progress so that a later run can resume it.
+   * @default 1000, rising to 60_000 as the base backup grows
+   */
   progressEveryMs?: number | undefined
-  /** Threads that merge, compress and encrypt a base. Default: the number of cores, at most 8. */
+  /**
+   * Number of worker threads that merge, compress and encrypt a base backup, from 1 to 64.
+   * @default the number of CPU cores, at most 8
+   */
   jobs?: number | undefined
+  /** Called with progress, new recovery points, gaps, and failures that will be retried. */
   onEvent?: ((event: BackupEvent) => void) | undefined
 }
 
@@ -50,7 +85,10 @@ export function checkNonNegative(name: string, value: unknown): void {
     throw new RangeError(`${name} is a number from 0, not ${value}`)
 }
 
-/** Checks the option `jobs`. The default is capped because each job holds a batch in memory. */
+/**
+ * Validates the `jobs` option and applies its default: one job per CPU core, capped at 8 because each job holds a batch
+ * in memory.
+ */
 export function jobsOf(jobs: number = Math.min(availableParallelism(), 8)): number {
   if (Number.isInteger(jobs) && jobs >= 1 && jobs <= 64) return jobs
   throw new RangeError(`jobs is a whole number from 1 to 64, not ${jobs}`)

@@ -9,8 +9,9 @@ import { compareSlices, recordIs, tagIs } from '@caskade/engine/internal'
  */
 
 /**
- * `sibling`: one value of a key in a multi-master bucket. The values of a key follow each other, the latest first.
- * `settings`: JSON with the catalog and the buckets, at the start of a piece.
+ * Record kinds, indexed by the lowest 3 bits of the flags byte.
+ * - `sibling`: one value of a key in a multi-master bucket. A key's siblings are adjacent, newest first.
+ * - `settings`: the catalog and bucket settings as JSON, at the start of a piece.
  */
 const kinds = ['put', 'delete', 'deleteRange', 'sibling', 'settings'] as const
 const hasTime = 8
@@ -18,15 +19,15 @@ const headerBytes = 25
 
 export interface BackupRecord {
   readonly kind: (typeof kinds)[number]
-  /** As stored, with the prefix of its database. Of a range: its first key. */
+  /** The key as stored, including its database prefix. In a `deleteRange` record, the inclusive start of the range. */
   readonly key: Uint8Array
-  /** Of a range: the key after it, or empty if it has no end. */
+  /** The value. In a `deleteRange` record, the exclusive end of the range, or empty if the range is unbounded. */
   readonly value: Uint8Array
   readonly tag: number
   readonly expiresAt: number
-  /** Its version if that is a hybrid time, else when it was written. */
+  /** The record's version if that is a hybrid timestamp, otherwise its write time in milliseconds. */
   readonly stamp: number
-  /** Of a change: the hybrid time of its commit. Otherwise 0. */
+  /** Hybrid timestamp of the commit, if the record is a change from the history. Otherwise 0. */
   readonly time: number
 }
 
@@ -43,7 +44,7 @@ export const recordOf = (entry: Entry, kind: 'put' | 'sibling' = 'put'): BackupR
 export const bytesOfRecord = ({ key, value, time }: BackupRecord): number =>
   headerBytes + (time === 0 ? 0 : 8) + key.length + value.length
 
-/** Lists of records can be joined. */
+/** Encodes records as a list in the backup record format. Concatenating two lists gives a valid list. */
 export function encodeRecords(records: readonly BackupRecord[]): Uint8Array {
   const bytes = Buffer.allocUnsafe(records.reduce((sum, record) => sum + bytesOfRecord(record), 0))
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
@@ -62,7 +63,7 @@ export function encodeRecords(records: readonly BackupRecord[]): Uint8Array {
   return bytes
 }
 
-/** A record whose value follows its key in `bytes`. */
+/** A record given by offsets into `bytes`, with its value directly after its key. */
 interface PlacedRecord extends Pick<BackupRecord, 'tag' | 'expiresAt'> {
   readonly bytes: Uint8Array
   readonly keyStart: number
@@ -70,9 +71,13 @@ interface PlacedRecord extends Pick<BackupRecord, 'tag' | 'expiresAt'> {
   readonly valueEnd: number
 }
 
+/** Returns the number of bytes that `writePut` writes for a record. */
 export const bytesOfPut = ({ keyStart, valueEnd }: PlacedRecord): number => headerBytes + valueEnd - keyStart
 
-/** Writes a put without an object for it, and returns its end. `view` is of `list`. */
+/**
+ * Encodes a put into `list` at offset `at` without allocating, and returns its end offset. `view` must be a view of
+ * `list`.
+ */
 export function writePut(record: PlacedRecord, stamp: number, list: Uint8Array, view: DataView, at: number): number {
   const { bytes, keyStart, keyEnd, valueEnd } = record
   list[at] = record.tag << 4
@@ -83,7 +88,7 @@ export function writePut(record: PlacedRecord, stamp: number, list: Uint8Array, 
   return copyBytes(bytes, keyStart, valueEnd, list, at + headerBytes)
 }
 
-/** Goes through a list of records without allocating. The value is between `keyEnd` and `end`. */
+/** Iterates over an encoded list of records without allocating. The current value lies between `keyEnd` and `end`. */
 export class RecordCursor {
   readonly bytes: Uint8Array
   kind: BackupRecord['kind'] = 'put'
@@ -94,7 +99,7 @@ export class RecordCursor {
   readonly #view: DataView
 
   constructor(list: Uint8Array) {
-    // Views of a Buffer take longer to make.
+    // Use a plain `Uint8Array`, because creating subarrays of a `Buffer` is slower.
     this.bytes = new Uint8Array(list.buffer, list.byteOffset, list.length)
     this.#view = viewOf(list)
   }
@@ -105,7 +110,7 @@ export class RecordCursor {
     return true
   }
 
-  /** Throws a `RangeError` if no record begins there. */
+  /** Moves to the record at offset `at`. Throws a `RangeError` if no record begins there. */
   moveTo(at: number): void {
     const flags = this.bytes[at]!
     const kind = kinds[flags & 7]
@@ -137,7 +142,7 @@ export class RecordCursor {
     return this.bytes[this.start]! & hasTime ? this.#view.getFloat64(this.start + headerBytes, true) : 0
   }
 
-  /** For a put or sibling. */
+  /** Whether the current put or sibling counts in record totals. Collection pages, for example, do not. */
   get isCounted(): boolean {
     return tagIs.counted(this.tag) || recordIs('counted', this)
   }
@@ -152,7 +157,7 @@ export class RecordCursor {
   }
 }
 
-/** Keys and values are parts of `list`. Throws a `RangeError` if it is no list of records. */
+/** Decodes a list of records. Keys and values are views of `list`. Throws a `RangeError` if the list is malformed. */
 export function* decodeRecords(list: Uint8Array): Generator<BackupRecord, undefined> {
   for (const cursor = new RecordCursor(list); cursor.next(); ) {
     const { kind, key, bytes, keyEnd, end, tag, expiresAt, stamp, time } = cursor
@@ -160,7 +165,7 @@ export function* decodeRecords(list: Uint8Array): Generator<BackupRecord, undefi
   }
 }
 
-/** The number of records without pages, and a copy of the key of the last put. */
+/** Returns the number of records in a list, excluding collection pages, and a copy of the last put's key. */
 export function tallyRecords(list: Uint8Array): { records: number; lastKey: Uint8Array | undefined } {
   const cursor = new RecordCursor(list)
   let [records, lastPut] = [0, -1]

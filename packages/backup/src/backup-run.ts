@@ -19,17 +19,20 @@ import { TargetMonitor } from './target-monitor.js'
 import { UnsureSpanWriter } from './unsure-span-writer.js'
 
 const proofsEveryMs = 60_000
-/** A base that is listed waits for its last piece. The first look for it comes after this time, and later ones more slowly. */
+/** Initial polling interval while a fully scanned base backup waits for its last piece. The interval then grows. */
 const lastPiecePollMs = 20
-/** With `once`, it waits so long for times that are ahead of the clock. After a power cut they are by 10 s. */
+/**
+ * Maximum time that a base backup waits for the clock to catch up with the database's timestamps, after which a `once`
+ * backup fails. After a power loss, timestamps are up to 10 s ahead.
+ */
 const clockAheadWaitMs = 12_000
-/** A prune that has failed is tried again after so many times `pieceEveryMs`. */
+/** Delay before a failed prune is retried, as a multiple of `pieceEveryMs`. */
 const pruneRetryPieces = 120
 
-/** A base that is being listed. */
+/** A base backup that is in progress. */
 interface RunningBase {
   readonly stop: AbortController
-  /** Never rejects. */
+  /** Resolves once the scan has succeeded or failed, and `result` is set. Never rejects. */
   ended: Promise<void>
   result?: ({ listed: ListedBase } | { error: unknown }) & { readonly atMs: number }
 }
@@ -37,8 +40,13 @@ interface RunningBase {
 const endOf = ({ to, timeline }: Chain): TimelinePoint => ({ time: to, timeline })
 
 /**
- * Writes pieces all the time, and a base beside them when one is due. It lasts for one timeline of the database. After that,
- * or after a failure, a new one goes on from what the target holds.
+ * The backup loop for one timeline of the database, that is, until the database restarts. It continuously archives the
+ * history as pieces (incremental backups), takes a base (full) backup concurrently when one is due, prunes, and reports
+ * status.
+ *
+ * `backup` calls `begin`, then `run`. After a timeline change or a failure it creates a new `BackupRun`, which resumes
+ * from the contents of the target. A base's summary is written only once the target holds all of its parts and the
+ * pieces up to its end time.
  */
 export class BackupRun {
   readonly #source: Source
@@ -51,9 +59,11 @@ export class BackupRun {
   #lineage!: SourceLineage
   #unsure!: UnsureSpanWriter
   #pieces!: PieceWriter
-  /** The newest one that the pieces go on from. */
+  /** The newest complete base backup in the current chain of pieces. */
   #base: Base | undefined
-  /** The latest `from` of a base with a summary. Such a base is never continued, even if it has lost a part. */
+  /**
+   * The latest start time (`from`) of a base with a summary. Such a base is never resumed, even if it has lost a part.
+   */
   #finishedFrom = 0
   #runningBase: RunningBase | undefined
   #pruning: Promise<unknown> | undefined
@@ -87,7 +97,8 @@ export class BackupRun {
     const status = await history.status()
     const isTemporary = async () => hasTemporaryHistory((await this.#source.settings()).catalog)
     if (status.isOn && status.keepMs === temporaryKeepMs) await history.set({ keepMs: temporaryKeepMs - 1 })
-    // The first time in any case, which refuses a read-only store: its time stands still.
+    // On the first run, call `set` even if history is on. The call rejects a read-only store, whose timestamps never
+    // advance.
     else if (!status.isOn || repository.databaseId === '' || (await isTemporary())) await history.set({})
     await repository.claim((await history.read({ signal: this.#signal })).id)
     const contents = await repository.contents()
@@ -96,7 +107,7 @@ export class BackupRun {
     const { catalog } = await this.#source.settings()
     if (catalog?.id !== repository.databaseId) throw new RestartRun()
     this.#lineage = new SourceLineage(this.#source, catalog)
-    // After the listing, so that no piece of this past is later.
+    // Read the current time after listing the target, so that no piece of this lineage can be later than it.
     const now = await history.read({ signal: this.#signal })
     const settings = await this.#lineage.revalidate()
     this.#hasMultiMaster = multiMasterPrefixes(settings).length > 0
@@ -114,7 +125,7 @@ export class BackupRun {
     this.#pieces = new PieceWriter(deps, chain?.from ?? end.time, end, (reason) => this.#reportGap(reason))
   }
 
-  /** Makes this past the present one of the target. */
+  /** Writes a takeover marker, which makes this database's lineage the current one in the target. */
   async #takeOver(contents: RepositoryContents): Promise<void> {
     const { id, began } = this.#lineage.newestTimeline
     const last = contents.takeovers.at(-1)
@@ -132,7 +143,7 @@ export class BackupRun {
   #chainToContinue(contents: RepositoryContents, { latest }: HistoryPage): Chain | undefined {
     const lineage = this.#lineage
     const chains = chainsOf(contents)
-    // The runner of a clone may have written a later one.
+    // Prefer the chain of the current timeline, because a clone's runner may have written a later chain.
     const chain =
       chains.findLast(({ timeline }) => timeline !== '' && timeline === lineage.newestTimeline.id) ?? chains.at(-1)
     if (chain === undefined) return undefined
@@ -142,7 +153,10 @@ export class BackupRun {
     return undefined
   }
 
-  /** The first base may have been stopped before the first piece was written. Then the pieces begin where it began. */
+  /**
+   * Returns the start time of an unfinished first base backup that was interrupted before any piece was written. The
+   * chain of pieces must then begin at that time.
+   */
   async #firstBaseStart(
     { bases, pieces }: RepositoryContents,
     settings: DatabaseSettings,
@@ -159,7 +173,7 @@ export class BackupRun {
 
   async run(): Promise<void> {
     try {
-      // No piece is of use before the first base.
+      // Start the base backup first in a new chain, because pieces from before the first base are useless.
       if (this.#pieces.written.time === this.#pieces.chainStart) await this.#beginBaseIfDue()
       for (;;) {
         await this.#pieces.catchUp(this.#signal)
@@ -167,7 +181,8 @@ export class BackupRun {
         await this.#checkTarget()
         if (listed !== undefined) this.#reportBase(listed)
         if (this.#runningBase === undefined && !(listed && this.#options.once)) await this.#beginBaseIfDue()
-        // A base that has failed is a problem until the next one is complete.
+        // Clear the reported failure only once no base is running, so a failed base stays reported until the next one
+        // completes.
         if (this.#runningBase === undefined) this.#report.succeed('backup')
         await this.#reportStatus()
         if (listed !== undefined && this.#options.once) return await this.#prune()
@@ -180,7 +195,7 @@ export class BackupRun {
     }
   }
 
-  /** Until the next piece is due, or a base has been listed. */
+  /** Waits until the next piece is due or the running base backup finishes its scan. */
   async #wait(): Promise<void> {
     const result = this.#runningBase?.result
     const pollMs = result && lastPiecePollMs + (performance.now() - result.atMs) / 4
@@ -230,7 +245,10 @@ export class BackupRun {
     })
   }
 
-  /** Writes the summary of a base that is listed and has its pieces, and resolves to that base. */
+  /**
+   * Writes the summary of the running base backup once its scan is done and its pieces are uploaded. Resolves to that
+   * base, or to `undefined` if no base was completed.
+   */
   async #finishBase(): Promise<ListedBase | undefined> {
     const running = this.#runningBase
     if (running?.stop.signal.aborted) {
@@ -248,7 +266,7 @@ export class BackupRun {
       if (this.#options.once && hasWaited && problem) throw new BackupError('CASKADE_UNAVAILABLE', problem)
       return undefined
     }
-    // If the clocks have caught up, a moment that is sure follows soon.
+    // If the clock has caught up, delay the summary, because an exact recovery point will follow soon.
     if (!hasWaited && !this.#unsure.isAheadOfClock && this.#restorableFrom(listed.base) === undefined) return undefined
     await this.#repository.write(listed.base.name, Buffer.from(JSON.stringify(listed.summary)))
     this.#base = listed.base
@@ -263,7 +281,7 @@ export class BackupRun {
     this.#prunesAtMs = 0
   }
 
-  /** The newest hybrid time that this base gives exactly. */
+  /** Returns the newest hybrid timestamp that can be restored exactly from this base, if any. */
   #restorableFrom(base: Base): number | undefined {
     return exactSpans({ from: base.to, to: this.#pieces.written.time }, this.#unsure.spans).at(-1)?.to
   }
@@ -295,7 +313,7 @@ export class BackupRun {
   async #prune(): Promise<void> {
     const { keepMs, onEvent } = this.#options
     if (keepMs === undefined || this.#base === undefined) return
-    // By the earlier of two clocks, so that one that is far ahead does not remove all.
+    // Use the earlier of the database's time and the clock, so that a clock far ahead cannot prune everything.
     const nowMs = Math.min(lastCompleteMs(this.#base.to), this.#source.clockMs())
     const objects = await pruneRepository(this.#repository, nowMs - keepMs)
     if (objects > 0) onEvent?.({ type: 'pruned', objects })
@@ -309,7 +327,7 @@ export class BackupRun {
         (await report.runNonFatal('proofs', this.#signal, () => this.#repository.lastProof())) ?? report.provenAt
     }
     report.recordClockProblem(this.#unsure.problemAt(this.#pieces.written.time))
-    // A target that cannot be listed may have lost anything.
+    // Report no new recovery point if listing the target failed, because any object may be missing.
     const time = this.#base && !report.hasFailed('target') ? this.#restorableFrom(this.#base) : undefined
     if (time !== undefined) report.restorableAt = lastCompleteMs(time)
     else if (report.restorableAt !== 0)

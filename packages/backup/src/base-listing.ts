@@ -8,34 +8,39 @@ import type { BucketSettings } from './repository.js'
 import { SortedStreams } from './sorted-streams.js'
 import type { DumpPage, Source } from './source.js'
 
-/** How far the listing of a multi-master bucket is. All buckets before it are complete. */
+/** Scan progress within a multi-master bucket. All earlier buckets are complete. */
 export interface BucketProgress {
   readonly prefix: string
-  /** By partition: its last listed key in base64. Empty: it has not begun. `null`: it is complete. */
+  /** Each partition's last scanned key in base64. An empty string means not started, and `null` means complete. */
   readonly cursors: readonly (string | null)[]
 }
 
-/** Consecutive records of a base. */
+/** Consecutive records of a base backup, with the position at which the scan can resume. */
 interface ListedWindow {
   readonly window: MergeWindow
-  /** A listing of any kind can go on after it. `undefined`: nothing follows. */
+  /** Key after which any kind of scan can resume, or `undefined` at the end. */
   readonly after: Uint8Array | undefined
-  /** `after` stays before a multi-master bucket while its partitions are listed. This has the rest of the position. */
+  /**
+   * Position within a multi-master bucket. While the bucket's partitions are scanned, `after` stays before the bucket.
+   */
   readonly bucket?: BucketProgress | undefined
 }
 
 export interface ListingOptions {
-  /** Of the segment after which the listing goes on. */
+  /** Saved position within a multi-master bucket, from which the scan resumes. */
   readonly bucket?: BucketProgress | undefined
   readonly buckets: readonly BucketSettings[]
   readonly windowBytes: number
-  /** Called after each page. `leaders`: so many share the work. */
+  /** Rate limiter, called after each page. `leaders` is the number of leaders that are being read in parallel. */
   readonly pace: (bytes: number, leaders: number) => Promise<void>
 }
 
 type ListedSource = Pick<Source, 'dump' | 'cluster'>
 
-/** Negative if the key is before all keys with the prefix, 0 if it has it. */
+/**
+ * Returns 0 if the key has the prefix, a negative number if it sorts before all such keys, and a positive one
+ * otherwise.
+ */
 export const compareToPrefix = (key: Uint8Array, prefix: Uint8Array): number =>
   compareBytes(key.subarray(0, prefix.length), prefix)
 
@@ -44,10 +49,16 @@ const listedWindowOf = ({ records, last }: DumpPage): ListedWindow => ({
   after: last,
 })
 
-/** While a leader waits for other owners to compare one page, it scans the next. */
+/**
+ * Reads in flight per leader. With two, a leader scans the next page while it waits for other replicas to compare the
+ * previous one.
+ */
 const readsPerLeader = 2
 
-/** Version 0.3 lists a bucket partition by partition, and its position is a key of the bucket. */
+/**
+ * Converts a scan position saved by release 0.3 into per-partition cursors. That release scans a bucket one partition
+ * at a time, and saves a single key of the bucket.
+ */
 function cursorsAt(after: Uint8Array, prefix: Uint8Array, count: number): (string | null)[] {
   const cursors = Array<string | null>(count).fill('')
   if (compareToPrefix(after, prefix) !== 0) return cursors
@@ -56,10 +67,13 @@ function cursorsAt(after: Uint8Array, prefix: Uint8Array, count: number): (strin
   return cursors.fill(null, 0, partition)
 }
 
-/** A node of an earlier release knows only the plain CASKADE.DUMP. */
+/** Whether a node rejected the arguments of `CASKADE.DUMP`. Earlier releases support only the plain command. */
 const isUnsupportedCommand = (error: unknown): boolean => codeOf(error) === 'CASKADE_BAD_REQUEST'
 
-/** The records after `start`, those of strong buckets in key order, from all leaders at once if the nodes can do that. */
+/**
+ * Scans all records after `start`, reading from all leaders in parallel if the nodes support it. Records of strong
+ * buckets come in key order.
+ */
 export async function* listWindows(
   source: ListedSource,
   start: Uint8Array,
@@ -83,10 +97,11 @@ export async function* listWindows(
   }
 }
 
+/** Scans a cluster in parallel, alternating between key ranges of strong buckets and multi-master buckets. */
 class ClusterListing {
   readonly #cluster: NonNullable<Source['cluster']>
   readonly #options: ListingOptions
-  /** Of the multi-master buckets, ascending. */
+  /** Prefixes of the multi-master buckets, in ascending order. */
   readonly #prefixes: readonly Uint8Array[]
   #progress: BucketProgress | undefined
 
@@ -114,7 +129,10 @@ class ClusterListing {
     yield* this.#listStrong(after, undefined)
   }
 
-  /** One stream for each leader, up to the next multi-master bucket. The streams begin anew when leaders change. */
+  /**
+   * Scans strong keys up to `limit`, the prefix of the next multi-master bucket, with one stream per leader. The
+   * streams restart when leaders change. Returns the position reached.
+   */
   async *#listStrong(start: Uint8Array, limit: Uint8Array | undefined): AsyncGenerator<ListedWindow, Uint8Array> {
     for (let after = start; ; ) {
       const leaders = this.#cluster.leaders()
@@ -128,12 +146,14 @@ class ClusterListing {
         const window = await streams.take(this.#options.windowBytes, limit)
         const { last } = window
         if (last === limit) {
-          // The prefix itself would name a place inside the bucket, whose keys are in the order of their hashes.
+          // Resume after the last real key. The bucket's prefix would be read as a position inside the bucket, whose
+          // keys are in hash order.
           after = (limit && tallyRecords(mergeWindow(window)).lastKey) ?? after
           yield { window, after: limit && after, bucket: this.#progress }
           return after
         }
-        // For the same reason, a window that ends among the deleted strong keys of the bucket before is left out.
+        // Skip a window that ends among deleted strong keys under the previous bucket's prefix. Its last key would be
+        // read as a position inside that bucket.
         if (this.#prefixes.some((prefix) => compareToPrefix(last!, prefix) === 0)) continue
         after = last!
         yield { window, after, bucket: this.#progress }
@@ -141,7 +161,7 @@ class ClusterListing {
     }
   }
 
-  /** Each leader reads its partitions of a multi-master bucket one after another, and all do so at once. */
+  /** Scans a multi-master bucket. All leaders are read in parallel, each `readsPerLeader` partitions at a time. */
   async *#listBucket(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<ListedWindow, undefined> {
     const name = Buffer.from(prefix).toString()
     const count = this.#cluster.leaders().length
@@ -171,7 +191,7 @@ class ClusterListing {
     }
   }
 
-  /** Before protocol 9, one node lists the bucket. Returns the position after it. */
+  /** Scans a multi-master bucket through a single node, as protocols before 9 require. Returns the position reached. */
   async *#listBucketAtOneNode(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<ListedWindow, Uint8Array> {
     for (let after = start; ; ) {
       const page = await this.#dump(0, 1, after)
@@ -181,7 +201,10 @@ class ClusterListing {
     }
   }
 
-  /** At the leader of `slot`. If that is of an earlier release, another node fetches the page from it. */
+  /**
+   * Fetches a page from the leader of `slot`. If that node's release does not support the arguments, retries at the
+   * other leaders, which fetch the page from it.
+   */
   async #dump(slot: number, leaders: number, ...args: (string | Uint8Array)[]): Promise<DumpPage> {
     let others: number[] | undefined
     for (let at = slot; ; at = others.pop()!)

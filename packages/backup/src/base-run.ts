@@ -19,30 +19,32 @@ export interface BaseOptions extends BackupTuning, Pick<BackupOptions, 'onEvent'
   readonly signal: AbortSignal
 }
 
-/** How far a base is. The write key can read it, so that another run can go on. */
+/** Saved progress of a base backup. The write key can decrypt it, so that a later run can resume the base. */
 export interface BaseProgress {
   readonly from: number
   readonly settingsHash: string
   readonly parts: readonly BasePart[]
-  /** In base64: the listing goes on after it. */
+  /** Key after which the scan resumes, in base64. */
   readonly after: string
   readonly bucket?: BucketProgress | undefined
-  /** No part has a later version. Absent: the release before has written it. */
+  /** Upper bound on the versions in the uploaded parts. Absent in progress files from older releases. */
   readonly latest?: TimelinePoint
 }
 
-/** All parts are in the target. The summary may follow when the pieces up to `to` are. */
+/**
+ * A base backup whose parts are all in the target. Its summary may be written once the pieces up to `base.to` are too.
+ */
 export interface ListedBase {
   readonly base: Base
   readonly summary: BaseSummary
 }
 
 const leaderBytesPerSecond = 32 << 20
-/** Parts that are on their way to the target while all jobs are busy. */
+/** Maximum number of parts in flight to the target, in addition to those that jobs are processing. */
 const uploadsMax = 2
 const estimateEveryMs = 500
 
-/** A note of progress lists all parts, so notes get rarer as a base grows. */
+/** Default interval between progress saves. Each save lists all parts, so the interval grows with their number. */
 const defaultProgressEveryMs = (parts: number): number => Math.min(60_000, 1000 + 20 * parts)
 
 export function settingsHashOf({ catalog, buckets }: DatabaseSettings): string {
@@ -52,7 +54,10 @@ export function settingsHashOf({ catalog, buckets }: DatabaseSettings): string {
     .slice(0, 8)
 }
 
-/** The furthest progress of the newest base that began at `fromMin` or later, if it is of this past and these settings. */
+/**
+ * Returns the last saved progress of the newest base backup, if it can be resumed: it began at or after `fromMin`, it
+ * matches this lineage and these settings, and all its parts exist.
+ */
 export async function unfinishedBase(
   repository: Repository,
   lineage: SourceLineage,
@@ -80,7 +85,7 @@ export async function unfinishedBase(
 
 const base64Of = (key: Uint8Array): string => Buffer.from(key).toString('base64')
 
-/** Where a listing goes on. */
+/** Position at which a scan resumes. */
 interface ListingPosition {
   readonly after: Uint8Array | undefined
   readonly bucket?: BucketProgress | undefined
@@ -88,7 +93,7 @@ interface ListingPosition {
 
 type Estimate = Pick<Extract<BackupEvent, { type: 'progress' }>, 'fraction' | 'bucket'>
 
-/** Tells how far a listing is. */
+/** Returns a function that estimates, from a scan position, how much of the scan is done. */
 function estimator(source: Source, { buckets }: DatabaseSettings): (position: ListingPosition) => Promise<Estimate> {
   let fraction: number | undefined
   let dueMs = 0
@@ -101,7 +106,8 @@ function estimator(source: Source, { buckets }: DatabaseSettings): (position: Li
     const bucket = buckets.find(
       ({ kind, prefix }) => kind === 'multi-master' && compareToPrefix(after, Buffer.from(prefix)) === 0,
     )
-    // Before protocol 9, such a bucket is listed partition by partition.
+    // Before protocol 9, a multi-master bucket is scanned one partition at a time, so the key's slot shows the
+    // progress.
     if (bucket !== undefined) return { bucket: bucket.prefix, fraction: slotOfKey(after, 0, after.length) / slotCount }
     if (performance.now() >= dueMs) {
       const reported = await source.fractionAt(after)
@@ -112,7 +118,10 @@ function estimator(source: Source, { buckets }: DatabaseSettings): (position: Li
   }
 }
 
-/** Lists the records into parts. The history must have been closed up to `begun.from` before the first one was listed. */
+/**
+ * Scans the database and uploads its records as the parts of a base backup. The history must have been closed up to
+ * `resumeFrom.from` (no earlier commit can still appear) before the first record was read.
+ */
 export async function listBase(
   source: Source,
   lineage: SourceLineage,
@@ -123,7 +132,7 @@ export async function listBase(
 ): Promise<ListedBase> {
   const { from, settingsHash } = resumeFrom
   const parts = [...resumeFrom.parts]
-  // Another run may be at the same base.
+  // Part names include a random run id, because another runner may be writing the same base.
   const runId = randomBytes(6).toString('hex')
   const nameOf = (number: number) => partName(from, number, runId)
   const latestTime = async () => {
@@ -173,13 +182,14 @@ export async function listBase(
     const added = bytesOfWindow(window)
     if (added > 0) windows.push(window)
     bytes += added
-    // Windows have `partBytes` only on average.
+    // Upload once half of `partBytes` has accumulated, because windows reach that size only on average.
     if (bytes < partBytes / 2 && position.after !== undefined) continue
     await upload(nameOf(number++), windows.splice(0), bytes, position)
     bytes = 0
   }
   await uploads.finish()
-  // Partitions can be ahead of the clock. Moments are whole milliseconds.
+  // End the base at the database's latest timestamp, which can be ahead of the clock. Round up, because recovery points
+  // have millisecond resolution.
   const to = endOfMs(wallMsOf(Math.max(from + 1, await latestTime())))
   const { timeline } = lineage.pointAt(to)
   const name = baseName(from, to, settingsHash, timeline, parts.length)

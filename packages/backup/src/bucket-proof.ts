@@ -15,13 +15,16 @@ import { clientSource, type RawClient } from './source.js'
 interface BucketProofOptions {
   readonly repository: Repository
   readonly summary: BaseSummary
-  /** At the restored moment. */
+  /** Database settings at the recovery point. */
   readonly settings: DatabaseSettings
   readonly signal: AbortSignal | undefined
   readonly onProgress: ((progress: RestoreProgress) => void) | undefined
 }
 
-/** Restores the multi-master keys of a base to an empty node, lists them again, and compares. */
+/**
+ * Test-restores the multi-master keys of a base backup to an empty node, scans them back, and compares the result with
+ * the base.
+ */
 export async function proveBuckets(
   client: RawClient,
   { repository, summary, settings, signal, onProgress }: BucketProofOptions,
@@ -51,17 +54,17 @@ export async function proveBuckets(
   return { records, isEqual: actual.equals(expected, Date.now()) }
 }
 
-/** Allows for a node whose clock is ahead of this one. */
+/** Safety margin on expiry times, for a node whose clock is ahead of this process's clock. */
 const expiryMarginMs = 60_000
 
 /**
- * A digest that depends on the order of each key's siblings, but not on the order of the keys. Values expire during the
- * test, so it has one sum for each power of two of their remaining lifetime.
+ * A digest that depends on the order of each key's siblings, but not on the order of the keys. Values can expire during
+ * the test, so it keeps a separate sum for each power of two of remaining lifetime.
  */
 class SiblingDigest {
   readonly #startMs: number
   readonly #sums = new Map<number, bigint>()
-  /** For each sum, the last key and the number of its values. */
+  /** For each sum, the last key added and how many of its siblings have been added. */
   readonly #last = new Map<number, { key: Uint8Array; count: number }>()
 
   constructor(startMs: number) {

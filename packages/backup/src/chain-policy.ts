@@ -2,17 +2,25 @@ import type { TimeSpan } from '@caskade/engine'
 import { mergeSpans } from '@caskade/engine/internal'
 import type { Piece, RepositoryContents } from './object-name-format.js'
 
-/* Which pieces belong together. Those of a database that went back or was cloned form a tree, and a chain is one branch. */
+/*
+ * Groups pieces (incremental backups) into chains. If a database was rolled back or cloned, its pieces form a tree, and
+ * each chain is one branch.
+ */
 
-/** The history of one past without a gap. */
+/** A gapless series of pieces along one lineage of the database. */
 export interface Chain extends TimeSpan {
-  /** They ascend by `from`. Of a piece that `isTruncated`, the commits after `to` are of another past. */
+  /**
+   * The pieces, ordered by `from`. In a piece marked `isTruncated`, the commits after `to` belong to another lineage.
+   */
   readonly pieces: readonly (Piece & { readonly isTruncated?: true })[]
-  /** That of `to`. */
+  /** Timeline that contains the chain's end time, `to`. */
   readonly timeline: string
-  /** The number of the last takeover for the newest of its timelines that has one. */
+  /** Number of the last takeover marker of the chain's newest timeline that has one, or 0 if none does. */
   readonly takeover: number
-  /** They ascend. Those from before the chain began may be of an abandoned past, and its runner has written its own. */
+  /**
+   * Time spans that cannot be restored exactly, in ascending order. Spans recorded before the chain began are excluded:
+   * they may belong to an abandoned lineage, and the chain's runner has recorded its own.
+   */
   readonly unsure: readonly TimeSpan[]
 }
 
@@ -24,7 +32,7 @@ interface ChainSegment {
   readonly parent: ChainSegment | undefined
 }
 
-/** The present past is last: they ascend by `takeover`, then by time. */
+/** Returns all chains in the target, ordered by `takeover` and then by end time, so the current lineage is last. */
 export function chainsOf({ pieces, takeovers, unsure }: RepositoryContents): Chain[] {
   const segments: ChainSegment[] = []
   const newest = new Map<string, ChainSegment>()
@@ -74,11 +82,11 @@ function chainUpTo(
   }
 }
 
-/** `undefined`: the chain does not have this time. */
+/** Returns the chain's timeline at `time`, or `undefined` if the chain does not cover that time. */
 export const timelineIn = ({ pieces }: Chain, time: number): string | undefined =>
   pieces.find(({ from, to }) => from < time && time <= to)?.timeline
 
-/** Few pieces that have all commits after `from`, up to `to`. The chain must have these times. */
+/** Greedily selects few pieces that together hold all commits in (`from`, `to`]. The chain must cover that span. */
 export function piecesBetween({ pieces }: Chain, from: number, to: number): Chain['pieces'] {
   const chosen: Piece[] = []
   for (let at = from, i = 0; at < to; at = chosen.at(-1)!.to) {
@@ -89,7 +97,10 @@ export function piecesBetween({ pieces }: Chain, from: number, to: number): Chai
   return chosen
 }
 
-/** Whether another copy of the database was there first, has run beside this timeline, and has taken the target back from it. */
+/**
+ * Whether another copy of the database holds the target: that copy used the target first, kept running after `timeline`
+ * began, and has since taken the target back.
+ */
 export function isHeldByOtherCopy({ takeovers, pieces }: RepositoryContents, timeline: string, began: number): boolean {
   const order = takeovers.map((takeover) => takeover.timeline)
   const index = order.indexOf(timeline)

@@ -11,7 +11,7 @@ import type { DumpPage } from './source.js'
  *   block  length of the rest u32 | nonce, 12 bytes | encrypted: length of the last key u32, that key, records | tag, 16 bytes
  */
 
-/** It is a part of the file name, so that a restore ignores the runs of another version. */
+/** Version of the run format. It is part of the file name, so that a restore ignores runs of another version. */
 export const runVersion = 1
 export const lengthBytes = 4
 const nonceBytes = 12
@@ -52,7 +52,7 @@ export function encodeRunBlocks(records: Uint8Array, key: Uint8Array): Uint8Arra
 
 export const encodeRunEnd = (key: Uint8Array): Uint8Array => sealBlock(noBytes, noBytes, key)
 
-/** `block` is without its length. `undefined`: it is damaged. */
+/** Decrypts a block, given without its length prefix. Returns `undefined` if the block is corrupt. */
 export function openRunBlock(block: Uint8Array, key: Uint8Array): DumpPage | undefined {
   try {
     const decipher = createDecipheriv('aes-256-gcm', key, block.subarray(0, nonceBytes), { authTagLength: tagBytes })

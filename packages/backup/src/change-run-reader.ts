@@ -6,16 +6,16 @@ import { type DeletedRange, type MergeWindow, rangesWithin } from './record-merg
 import { SortedStreams } from './sorted-streams.js'
 import type { DumpPage } from './source.js'
 
-/** Reads sorted runs of changes side by side, as the layers of merges. */
+/** Reads several sorted runs of changes in parallel, and cuts them into merge windows with one layer per run. */
 export class ChangeRunReader implements AsyncDisposable {
-  /** By run. */
+  /** The deleted key ranges of each run. */
   readonly ranges: DeletedRange[][] = []
   bytes = 0
   bytesRead = 0
   readonly #files: FileHandle[] = []
   #streams: SortedStreams | undefined
 
-  /** Call it once. The oldest run is first. */
+  /** Opens the run files, given oldest first, and skips keys up to `after`. Call it only once. */
   async open(paths: readonly string[], key: Uint8Array, after: Uint8Array): Promise<void> {
     const reads: (() => Promise<DumpPage>)[] = []
     for (const path of paths) {
@@ -38,7 +38,7 @@ export class ChangeRunReader implements AsyncDisposable {
       this.bytesRead += bytesRead
       return buffer
     }
-    // Each read includes the length of the next block.
+    // Each read also fetches the next block's length prefix, so that a block takes a single read.
     let bytes = await next(lengthBytes)
     return async () => {
       bytes = await next(Math.min(bytes.readUInt32LE(bytes.length - lengthBytes), size - position) + lengthBytes)
@@ -49,7 +49,7 @@ export class ChangeRunReader implements AsyncDisposable {
     }
   }
 
-  /** See `SortedStreams.take`. */
+  /** Returns the next merge window, as `SortedStreams.take` does, with each run's deleted ranges added to its layer. */
   async take(bytesMax: number, limit?: Uint8Array): Promise<MergeWindow> {
     const window = await this.#streams!.take(bytesMax, limit)
     const layers = window.layers.map(({ lists }, run) => ({ lists, ranges: rangesWithin(this.ranges[run]!, window) }))

@@ -28,7 +28,7 @@ function newDirectory(): string {
   return directory
 }
 
-/** The base with all changes, in the smallest windows. */
+/** Merges the base with all changes, using the smallest possible windows. Returns the resulting key-value pairs. */
 async function merged(reader: ChangeRunReader, base: readonly BackupRecord[]): Promise<string[][]> {
   const found: string[][] = []
   for (let isDone = false; !isDone; ) {

@@ -11,23 +11,27 @@ import { OrderedTasks } from './ordered-tasks.js'
 import { bytesOfWindow, mergeRanges } from './record-merge.js'
 
 export interface RunOptions {
-  /** It has only the runs of this restore. */
+  /** Directory for the run files. It must hold no runs of another restore. */
   readonly directory: string
-  /** 32 bytes. */
+  /** AES-256 key for the run files, 32 bytes. */
   readonly key: Uint8Array
   readonly pool: JobPool
-  /** So many bytes are sorted or merged in one job. */
+  /** Approximate number of bytes that one job sorts or merges. */
   readonly jobBytes: number
-  /** So many runs are read side by side. */
+  /** Maximum number of runs that are read in parallel. */
   readonly fanIn: number
   readonly signal: AbortSignal | undefined
 }
 
-/** An external merge sort of the changes since a base. Each run is a file with the commits of a span of time, in key order. */
+/**
+ * An external merge sort of the changes since a base backup, used by restores. Each run is an encrypted file that holds
+ * the last change of each key within a time span, in key order. Runs cover consecutive spans and are written
+ * atomically, so an interrupted restore can reuse them.
+ */
 export class ChangeRuns {
   readonly #options: RunOptions
   readonly #suffix: string
-  /** Consecutive spans. */
+  /** Time spans of the runs, consecutive and oldest first. */
   #runs: TimeSpan[] = []
 
   constructor(options: RunOptions) {
@@ -37,7 +41,10 @@ export class ChangeRuns {
 
   readonly #pathOf = ({ from, to }: TimeSpan): string => join(this.#options.directory, `${from}-${to}-${this.#suffix}`)
 
-  /** Takes over the runs of an interrupted restore, and resolves to the time up to which they have all commits after `from`. */
+  /**
+   * Adopts the runs of an interrupted restore, and deletes the other run files. Resolves to the time up to which the
+   * runs hold all commits after `from`.
+   */
   async resume(from: number): Promise<number> {
     const { directory } = this.#options
     await mkdir(directory, { recursive: true, mode: 0o700 })
@@ -53,7 +60,7 @@ export class ChangeRuns {
     return time
   }
 
-  /** Sorts the remaining pieces, and merges runs until they can be read side by side. */
+  /** Sorts the remaining pieces into runs, then merges runs until at most `fanIn` remain. */
   async add(pieces: AsyncIterable<PieceChanges>): Promise<void> {
     const { fanIn } = this.#options
     await this.#sort(pieces)

@@ -4,14 +4,17 @@ import { compareSlices } from '@caskade/engine/internal'
 import { RecordCursor } from './backup-record-format.js'
 import { concatLists, type DeletedRange, mergeRanges } from './record-merge.js'
 
-/** The records of a piece. Only the commits after `from`, up to `to`, count. */
+/** The records of a piece. Only commits in (`from`, `to`] apply. */
 export interface PieceChanges extends TimeSpan {
   readonly records: Uint8Array
 }
 
 type Change = Pick<RecordCursor, 'start' | 'keyStart' | 'keyEnd' | 'end'>
 
-/** The last change of each key in key order, and the ranges that are deleted from all that came before the pieces. */
+/**
+ * Returns the last change of each key, in key order, and the deleted ranges, which apply to all data older than the
+ * pieces.
+ */
 export function sortChanges(pieces: readonly PieceChanges[]): { records: Uint8Array; ranges: DeletedRange[] } {
   const bytes = concatLists(pieces.map(({ records }) => records))
   const cursor = new RecordCursor(bytes)
@@ -31,7 +34,8 @@ export function sortChanges(pieces: readonly PieceChanges[]): { records: Uint8Ar
     end: lt.length === 0 ? latest.length : lowerBound(bytes, latest, lt),
     start,
   }))
-  // For each change, where in `bytes` the last range begins that covers it.
+  // For each change, the offset in `bytes` of the last range deletion that covers its key. A higher offset means a
+  // later write.
   const deletedAt = new Uint32Array(latest.length)
   for (const { first, end, start } of spans) deletedAt.fill(start, first, end)
   const sorted = Buffer.allocUnsafe(bytes.length)

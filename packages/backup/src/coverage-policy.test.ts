@@ -23,7 +23,10 @@ const spans = (maxLength: number, longest: number) =>
   )
 const anyContents = fc.tuple(spans(4, 3), spans(20, 8)).map(([bases, pieces]) => contentsWith(bases, pieces))
 
-/** By the definition: a base that has ended, and a piece for each millisecond since it began. */
+/**
+ * Reference definition of a restorable time: a base has ended by then, and pieces cover every millisecond since that
+ * base began.
+ */
 const isCovered = ({ bases, pieces }: RepositoryContents, ms: number) =>
   bases.some(
     (base) =>

@@ -4,9 +4,12 @@ import { type Chain, chainsOf, timelineIn } from './chain-policy.js'
 import { BackupError } from './errors.js'
 import { type Base, pieceName, type RepositoryContents } from './object-name-format.js'
 
-/* What the names of the objects tell: which moments can be restored, and what may go. All times are hybrid times. */
+/*
+ * Determines from object names alone which recovery points can be restored and which objects can be pruned. Times are
+ * hybrid timestamps.
+ */
 
-/** The base and the chain give every time from `from` to `to`, both included. */
+/** A base backup and a chain that together can restore every time from `from` to `to`, inclusive. */
 export interface UsableBase extends TimeSpan {
   readonly base: Base
   readonly chain: Chain
@@ -18,34 +21,37 @@ export interface RecoveryPoint {
   readonly time: number
 }
 
-/** A runner that is alive writes more often. */
+/** One minute in hybrid time units. A live runner writes pieces more often than that. */
 const liveRunnerSpan = 60_000 * 4096
 
-/** The last hybrid time of a millisecond. */
+/** Returns the last hybrid timestamp within a millisecond. */
 export const endOfMs = (wallMs: number): number => hybridTimeOf(wallMs + 1) - 1
-/** The last millisecond that ends at this time or before. */
+/** Returns the last millisecond that ends at or before this hybrid timestamp. */
 export const lastCompleteMs = (time: number): number => wallMsOf(time + 1) - 1
 export const isoTimeOf = (time: number): string => new Date(lastCompleteMs(time)).toISOString()
 
-/** The bases that have their pieces in the chain. The newest is last. */
+/** Returns the base backups whose start and end times the chain covers, newest last. */
 export const basesInChain = ({ bases }: RepositoryContents, chain: Chain): UsableBase[] =>
   bases
     .filter(({ from, to, timeline }) => chain.from <= from && timelineIn(chain, to) === timeline)
     .map((base) => ({ base, chain, from: base.to, to: chain.to }))
     .sort((a, b) => a.from - b.from)
 
-/** Those of all chains. The newest of the present past is last. */
+/** Returns the usable base backups of all chains. The last one is the newest base of the current lineage. */
 export const usableBases = (contents: RepositoryContents): UsableBase[] =>
   chainsOf(contents).flatMap((chain) => basesInChain(contents, chain))
 
 export const completeBases = (contents: RepositoryContents): UsableBase[] =>
   usableBases(contents).filter(({ base }) => base.isComplete)
 
-/** A restore to `time` has all writes that were acknowledged up to the result. */
+/**
+ * Returns the time up to which a restore to `time` contains every acknowledged write: `time` itself, or the start of
+ * the `unsure` span that contains it.
+ */
 export const exactUpTo = (unsure: readonly TimeSpan[], time: number): number =>
   mergeSpans(unsure).find(({ from, to }) => from < time && time <= to)?.from ?? time
 
-/** The whole milliseconds of the span that are not unsure. */
+/** Returns the parts of `span` that can be restored exactly, by removing the `unsure` spans in full milliseconds. */
 export function exactSpans(span: TimeSpan, unsure: readonly TimeSpan[]): TimeSpan[] {
   let parts = [span]
   for (const hole of mergeSpans(unsure))
@@ -64,8 +70,9 @@ export const restorableSpans = (contents: RepositoryContents): TimeSpan[] =>
 const refusal = (message: string) => new BackupError('CASKADE_NO_SUCH_MOMENT', message)
 
 /**
- * Without `atMs`, all that the target has of the present past. `isInexact`: `atMs` may be unsure. Of a moment that two pasts
- * have, the one that has taken the target over later counts. Throws `CASKADE_NO_SUCH_MOMENT`.
+ * Chooses the base backup and chain from which to restore the time `atMs`, by default the end of the current lineage.
+ * If two lineages cover that time, the one that took over the target later wins. `isInexact` allows a time that cannot
+ * be restored exactly. Throws `CASKADE_NO_SUCH_MOMENT`.
  */
 export function chooseRecoveryPoint(
   contents: RepositoryContents,
@@ -82,7 +89,7 @@ export function chooseRecoveryPoint(
         : `the base ${base.name} is of no use: ${gapAfter(contents, base.from)} are missing`,
     )
   }
-  // An older moment than the newest must be asked for.
+  // Never fall back silently to an older recovery point if the target has later changes. The user must request it.
   if (atMs === undefined && hasLaterThan(contents, newest.chain, usable))
     throw refusal(
       `the target has later changes than ${isoTimeOf(newest.to)}, but ${gapAfter(contents, newest.to)} are missing, and no base ` +
@@ -97,14 +104,14 @@ export function chooseRecoveryPoint(
       `${isoTimeOf(time)} cannot be restored exactly: a clock was wrong or writes were lost, so it may lack earlier writes. ` +
         `--inexact restores it all the same${nearestText(contents, time)}`,
     )
-  // If no base has all its parts, the restore names the missing one.
+  // Prefer a complete base. If there is none, use an incomplete one, so that the restore reports the missing part.
   const { base, chain } = covering.findLast((each) => each.chain === last.chain && each.base.isComplete) ?? last
   return { base, chain, time }
 }
 
 function hasLaterThan(contents: RepositoryContents, newest: Chain, usable: readonly UsableBase[]): boolean {
   const isLater = ({ takeover, to, timeline }: Chain) =>
-    // Runners of the release before write no takeovers.
+    // Chains without a timeline are compared by time, because runners of older releases write no takeover markers.
     (takeover - newest.takeover || to - newest.to) > 0 || (timeline === '' && to > newest.to + liveRunnerSpan)
   const isStranded = (base: Base) => base.to > newest.to && !usable.some((each) => each.base === base)
   return chainsOf(contents).some(isLater) || contents.bases.some(isStranded)
@@ -117,7 +124,7 @@ function nearestText(contents: RepositoryContents, time: number): string {
   return texts.length === 0 ? '' : `. The nearest moments that can: ${texts.join(' and ')}`
 }
 
-/** The first changes after this time that no piece has. */
+/** Describes, for an error message, the first changes after `time` that no piece contains. */
 export function gapAfter({ pieces }: RepositoryContents, time: number): string {
   const from = mergeSpans(pieces).find((span) => span.from <= time && time <= span.to)?.to ?? time
   const next = pieces.find((piece) => piece.from > from)
@@ -127,12 +134,13 @@ export function gapAfter({ pieces }: RepositoryContents, time: number): string {
 }
 
 /**
- * Objects of earlier times than the result may go: every moment from `oldest` on that can be restored now still can, and so
- * can the newest base. 0: nothing may go.
+ * Returns the time before which objects can be pruned, or 0 if none can. Pruning preserves every recovery point from
+ * `oldest` on, and the newest base backup.
  */
 export function pruneBefore(contents: RepositoryContents, oldest: number): number {
   const usable = completeBases(contents)
-  // An abandoned past whose clock was far ahead must not keep everything.
+  // Ignore the inexact tail of an abandoned lineage. Otherwise, a clock that was far ahead there would block all
+  // pruning.
   const endOf = (chain: Chain) => (chain === usable.at(-1)!.chain ? chain.to : exactUpTo(chain.unsure, chain.to))
   const isNeeded = ({ chain }: UsableBase, next: UsableBase | undefined) =>
     next === undefined || (endOf(chain) >= oldest && (next.chain !== chain || next.from > oldest))

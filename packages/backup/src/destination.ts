@@ -6,44 +6,50 @@ import { pause } from './pace.js'
 import type { RestorePosition } from './recovery-point-reader.js'
 import type { DatabaseSettings } from './repository.js'
 
-/** What a restore is to do, and how far it is. Its destination keeps it until the end. */
+/**
+ * The parameters and progress of a restore. The destination stores the plan until the restore completes, so that it can
+ * be resumed.
+ */
 export interface RestorePlan extends RestorePosition {
-  /** Random. It names the folder of the sorted changes. */
+  /** Random id, which names the work directory for the sorted changes. */
   readonly id: string
   readonly databaseId: string
-  /** The name of its summary. */
+  /** Object name of the base backup's summary. */
   readonly base: string
-  /** A hybrid time. */
+  /** The recovery point, as a hybrid timestamp. */
   readonly time: number
-  /** That of `time`. */
+  /** Timeline that contains `time`. */
   readonly timeline?: string | undefined
-  /** So many are written. */
+  /** Number of records written so far. */
   readonly records: number
 }
 
-/** A directory or a running database, which was empty. */
+/** Where a restore writes: a directory or a running database, empty when the restore began. */
 export interface Destination extends AsyncDisposable {
   readonly copyMethod: CopyMethod
-  /** For the changes that a restore sorts. */
+  /** Returns the directory in which the restore sorts the changes since the base backup. */
   workDirectoryOf(plan: RestorePlan): string
-  /** Only of a server: by partition, its leader. */
+  /** Returns the leader of each partition. Only server destinations have this method. */
   leaders?(): number[]
-  /** So many calls of `write` may run at once. */
+  /** Maximum number of concurrent `write` calls. */
   readonly writesMax: number
-  /** So many bytes of batches it wants at a time. */
+  /** Number of bytes of batches to accumulate for each `write` call. */
   readonly batchBytes: number
-  /** The plan of a restore that was interrupted. Throws `CASKADE_BAD_DESTINATION` if it has anything else. */
+  /**
+   * Returns the plan of an interrupted restore, or `undefined` if the destination is empty. Throws
+   * `CASKADE_BAD_DESTINATION` if it holds other data.
+   */
   unfinishedPlan(): Promise<RestorePlan | undefined>
   begin(plan: RestorePlan, settings: DatabaseSettings): Promise<void>
-  /** Writing the same records again changes nothing. */
+  /** Writes the batches. It is idempotent, so a resumed restore may repeat records. */
   write(batches: readonly RestoreBatch[]): Promise<void>
   savePlan(plan: RestorePlan): Promise<void>
   finish(settings: DatabaseSettings): Promise<void>
-  /** Only of a server: the buckets that it has now. */
+  /** Returns the destination's current buckets. Only server destinations have this method. */
   buckets?(): Promise<DatabaseSettings['buckets']>
 }
 
-/** Resolves when the indexes are ready. */
+/** Copies the backup's catalog to the destination, and resolves once the indexes are built. */
 export async function restoreCatalog(
   { copyMethod }: Destination,
   indexes: StoreIndexes,

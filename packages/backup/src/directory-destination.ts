@@ -17,11 +17,13 @@ import type { RestoreBatch } from './load-commands.js'
 import type { DatabaseSettings } from './repository.js'
 import { ifMissing } from './target.js'
 
-/** No store opens a directory with this file. */
+/** Marker file that prevents any store from opening the directory. */
 const unfinishedName = 'UNFINISHED'
 const workName = 'restoring'
 
-/** Builds a store in a folder of the directory, and then moves its files up. */
+/**
+ * Restores to a directory. It builds the store in a subdirectory, and moves the files up when the store is complete.
+ */
 export class DirectoryDestination implements Destination {
   readonly copyMethod = 'targetToDirectory'
   readonly writesMax = 1
@@ -61,7 +63,7 @@ export class DirectoryDestination implements Destination {
     await mkdir(this.#workPath(), { recursive: true, mode: 0o700 })
     await syncDirectory(dirname(this.#directory))
     if (existsSync(this.#workPath('built'))) return
-    // Its lock keeps a second restore out.
+    // Open the store before saving the plan, because the store's lock excludes a concurrent restore.
     this.#store = await openStore(this.#workPath('store'), { uniqueVersions: true, encryption: this.#encryption })
     await this.savePlan(plan)
     await writeAtomically(join(this.#directory, unfinishedName), 'A restore has not ended. Run the same one again.\n')
@@ -85,7 +87,7 @@ export class DirectoryDestination implements Destination {
 
   async finish({ catalog }: DatabaseSettings): Promise<void> {
     if (this.#store !== undefined) {
-      // With a catalog, new versions are hybrid times as the restored ones are.
+      // Create a catalog, so that new writes get hybrid timestamps as versions, like the restored records.
       await this.#store.catalog!.change((own) => own)
       await restoreCatalog(this, this.#store.catalog!.indexes, catalog, this.#signal)
       await this[Symbol.asyncDispose]()

@@ -36,25 +36,45 @@ import { multiMasterPrefixes, Repository, type TargetOptions } from './repositor
 import { restoreTo } from './restore-run.js'
 import { clientOf, type Database } from './source.js'
 
-/* What can be done with a target alone: list, prune and verify. */
+/* Operations that need only the backup target and no database: list, prune and verify. */
 
+/** The recovery points in a backup target, as returned by `listBackup`. */
 export interface BackupList {
-  /** Every moment in these can be restored. */
+  /** Time ranges within which any millisecond can be restored exactly, oldest first. */
   readonly spans: readonly { readonly from: Date; readonly to: Date }[]
-  /** In the present past, the moments in these may lack earlier writes, because a clock was wrong or writes were lost. */
+  /**
+   * Time ranges of the current lineage in which a restore may miss earlier writes, because a clock was wrong or writes
+   * were lost. Restoring to such a time needs the `inexact` option.
+   */
   readonly unsure: readonly { readonly from: Date; readonly to: Date }[]
-  /** The first moment of each base. */
+  /** The earliest recovery point of each complete base (full) backup. */
   readonly bases: readonly Date[]
-  /** When the newest base began. Multi-master keys, if there are any, have the writes up to this time. */
+  /**
+   * Start time of the newest base backup, or `undefined` if there is none. Keys of multi-master buckets, if any,
+   * include the writes up to this time.
+   */
   readonly multiMasterAt: Date | undefined
-  /** When `verifyBackup` has last restored it. */
+  /** When `verifyBackup` last completed a test restore of this target, or `undefined` if it never has. */
   readonly provenAt: Date | undefined
 }
 
 const dateOf = (time: number) => new Date(lastCompleteMs(time))
 const datesOf = (spans: readonly TimeSpan[]) => spans.map(({ from, to }) => ({ from: dateOf(from), to: dateOf(to) }))
 
-/** Needs no key. */
+/**
+ * Lists the recovery points and base backups in `target`, which is `s3://BUCKET/PATH` or a directory. It reads no
+ * encrypted object, so it needs no key.
+ *
+ * @throws `CASKADE_BAD_TARGET` if the target is invalid, has no backup, or rejects the credentials.
+ * @throws `CASKADE_UNAVAILABLE` if the object store is unreachable.
+ * @example
+ * ```ts
+ * import { listBackup } from '@caskade/backup'
+ *
+ * const { spans } = await listBackup('./backups')
+ * for (const { from, to } of spans) console.log('restorable from', from, 'to', to)
+ * ```
+ */
 export async function listBackup(target: string, options: TargetOptions = {}): Promise<BackupList> {
   using repository = await Repository.open(target, options)
   await repository.attach('names')
@@ -70,7 +90,21 @@ export async function listBackup(target: string, options: TargetOptions = {}): P
   }
 }
 
-/** Removes what only moments need that are more than `keepMs` older than the newest one. Needs no key. */
+/**
+ * Applies a retention period of `keepMs` milliseconds, counted back from the newest recovery point: deletes the objects
+ * that only older recovery points need. Resolves to the number of deleted objects. It needs no key.
+ *
+ * @throws `CASKADE_BAD_TARGET` if the target is invalid, has no backup, or rejects the credentials.
+ * @throws `CASKADE_UNAVAILABLE` if the object store is unreachable.
+ * @throws `RangeError` if `keepMs` is missing or negative.
+ * @example
+ * ```ts
+ * import { pruneBackup } from '@caskade/backup'
+ *
+ * const { objects } = await pruneBackup('./backups', { keepMs: 7 * 86_400_000 })
+ * console.log(`deleted ${objects} objects`)
+ * ```
+ */
 export async function pruneBackup(
   target: string,
   options: TargetOptions & { keepMs: number },
@@ -84,14 +118,22 @@ export async function pruneBackup(
   }
 }
 
+/** Options of `verifyBackup`. */
 export interface VerifyOptions extends TargetOptions {
-  /** Also restores the newest moment, and notes in the target that this has worked. */
+  /**
+   * Whether to also test-restore the newest recovery point, check the result, and record the success in the target.
+   * @default false
+   */
   restore?: boolean | undefined
-  /** Where that happens. Default: the directory for temporary files. */
+  /**
+   * Directory for the test restore. It needs enough free space for all records.
+   * @default os.tmpdir()
+   */
   workDirectory?: string | undefined
   /**
-   * Starts an empty node in this directory, with these keys for its files, and connects to it. Only a node can hold
-   * multi-master buckets. Without this option they are not restored, and a target that has some is not noted as proven.
+   * Starts an empty node in `directory`, with `encryption` as its file keys, and resolves to a connection from
+   * `open('caskade://…')` and a function that stops the node. The test restore needs a node for multi-master buckets.
+   * Without this option it skips such buckets, and a target that has any is not recorded as proven.
    */
   startNode?:
     | ((
@@ -99,26 +141,51 @@ export interface VerifyOptions extends TargetOptions {
         encryption: EncryptionOptions | undefined,
       ) => Promise<{ database: Database; close(): Promise<void> }>)
     | undefined
+  /** Called repeatedly while objects are read, and again during the test restore. */
   onProgress?: ((progress: RestoreProgress) => void) | undefined
 }
 
+/** The result of `verifyBackup`. */
 export interface Verified {
+  /** Number of objects that were checked. */
   readonly objects: number
-  /** Each names an object. */
+  /** One message for each problem found, naming the affected object. Empty if the backup is intact. */
   readonly problems: readonly string[]
+  /** Result of the test restore. Present only if the `restore` option was set and no problem was found. */
   readonly restored?: {
+    /** The recovery point that was restored. */
     readonly at: Date
+    /** Number of records restored. */
     readonly records: number
-    /** From how many the moment was made, with the same result. */
+    /** Number of base backups, 1 or 2, from which the recovery point was reconstructed with identical results. */
     readonly bases: number
-    /** As in the result of `restore`. */
+    /**
+     * Time up to which the restored multi-master keys include all writes. Present only if such buckets were restored.
+     */
     readonly multiMasterAt?: Date
-    /** Prefixes of the multi-master buckets that were not restored, for lack of `startNode`. */
+    /** Prefixes of the multi-master buckets that were skipped because `startNode` was not given. */
     readonly uncheckedBuckets?: readonly string[]
   }
 }
 
-/** Reads every object that a restore may need. */
+/**
+ * Reads and verifies every object that a restore may need, and optionally performs a test restore. Missing or corrupt
+ * objects are reported in `problems` rather than thrown. An encrypted target needs the restore key.
+ *
+ * @throws `CASKADE_BAD_TARGET` if the target is invalid, has no backup, or rejects the credentials.
+ * @throws `CASKADE_WRONG_KEY` if `key` is missing, is not the target's, or is a write key.
+ * @throws `CASKADE_CORRUPTION` if the target's `repository.json` is corrupt.
+ * @throws `CASKADE_UNAVAILABLE` if the object store is unreachable.
+ * @example
+ * ```ts
+ * import { readFile } from 'node:fs/promises'
+ * import { verifyBackup } from '@caskade/backup'
+ *
+ * const key = await readFile('restore.key', 'utf8')
+ * const { problems } = await verifyBackup('./backups', { key, restore: true })
+ * for (const problem of problems) console.error(problem)
+ * ```
+ */
 export async function verifyBackup(target: string, options: VerifyOptions = {}): Promise<Verified> {
   using repository = await Repository.open(target, options)
   await repository.attach('contents')
@@ -134,7 +201,8 @@ export async function verifyBackup(target: string, options: VerifyOptions = {}):
     const earlier = await repository.target.list('proofs')
     const name = `proofs/${Date.now()}`
     await repository.write(name, Buffer.from(JSON.stringify(restored)))
-    // Credentials may lack the right to delete, and only the newest proof counts.
+    // Delete older proofs on a best-effort basis: the credentials may not allow deletes, and only the newest proof
+    // matters.
     await repository.remove(earlier.filter((each) => each !== name)).catch(() => {})
     return { ...result, restored }
   } finally {
@@ -142,7 +210,10 @@ export async function verifyBackup(target: string, options: VerifyOptions = {}):
   }
 }
 
-/** Whether a runner has removed a base since these contents were listed. Its objects were then rightly missing. */
+/**
+ * Whether a runner has pruned a base backup since `contents` was listed. If so, missing objects do not indicate
+ * corruption.
+ */
 async function wasPruned({ target }: Repository, { bases }: RepositoryContents): Promise<boolean> {
   const present = await target.list('bases')
   return bases.some(({ name }) => !present.includes(name))
@@ -186,7 +257,7 @@ async function readAll(
   return { objects: objects.size + contents.bases.length, problems }
 }
 
-/** Of the records that have not expired at `nowMs`, in their order. */
+/** An order-dependent hash of the records that have not expired at `nowMs`. */
 class Digest {
   readonly #hash = createHash('sha256')
   readonly #nowMs: number
@@ -205,7 +276,7 @@ class Digest {
   }
 }
 
-/** What `caskade check` finds. */
+/** Returns the corruption that `caskade check` would report: bad checksums, unusable files and damaged collections. */
 async function damageIn(store: Store): Promise<string[]> {
   const { errors, unusable } = await store.verify()
   if (errors.length + unusable.length > 0) return [...errors, ...unusable].map(({ message }) => message)
@@ -220,11 +291,11 @@ interface Proof {
   readonly restored: NonNullable<Verified['restored']>
 }
 
-/** What is restored from an encrypted target gets a key that only this process has. */
+/** Returns a random file key if the target is encrypted, so that only this process can read the test restore. */
 const throwawayKeys = ({ key }: VerifyOptions): EncryptionOptions | undefined =>
   key === undefined ? undefined : { keys: [newEncryptionKey()] }
 
-/** Restores the strong keys to a directory, and the multi-master keys to a node. */
+/** Performs a test restore: strong keys go to a directory, and multi-master keys to a temporary node. */
 async function prove(
   repository: Repository,
   contents: RepositoryContents,
@@ -253,7 +324,10 @@ async function prove(
   }
 }
 
-/** Restores the newest moment, checks the store, and compares it with what the base before gives, or the same base if it is the only one. */
+/**
+ * Restores the newest recovery point to a directory and verifies the store. Then compares its records with those
+ * reconstructed from the previous base backup, or from the same base if there is only one.
+ */
 async function proveStrong(
   repository: Repository,
   contents: RepositoryContents,
@@ -274,7 +348,7 @@ async function proveStrong(
   await using store = await openStore(directory, { readOnly: true, encryption })
   const damage = await damageIn(store)
   const entries = store.scan()
-  // A minute ahead, since a scan hides the records that have expired when it begins.
+  // Ignore records that expire within the next minute, because the scan hides those that had expired when it began.
   const nowMs = Math.max(at.getTime(), store.clock.now()) + 60_000
   const [actual, expected] = [new Digest(nowMs), new Digest(nowMs)]
   for await (const entry of entries) actual.add(entry)

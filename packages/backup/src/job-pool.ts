@@ -3,12 +3,15 @@ import { Worker } from 'node:worker_threads'
 import { BackupError, codeOf } from './errors.js'
 import { type JobName, type JobResponse, jobs } from './jobs.js'
 
-/** A bundle has the text of the worker in place of this URL. */
+/** The worker's script. Bundled builds replace this URL with the worker's source text. */
 const script: URL | string = new URL('./job-worker.js', import.meta.url)
-/** A smaller job takes less time than the start of a thread. */
+/** Jobs with less input run on the calling thread, because they take less time than starting a thread. */
 const threadBytesMin = 128 << 10
 
-/** Runs jobs in up to `size` threads, which start when they are needed. Callers bound how many jobs wait. */
+/**
+ * Runs jobs on up to `size` worker threads, which are started on demand. The queue is unbounded, so callers must limit
+ * how many jobs they submit.
+ */
 export class JobPool implements AsyncDisposable {
   readonly size: number
   readonly #idle: Worker[] = []
@@ -33,7 +36,7 @@ export class JobPool implements AsyncDisposable {
       const worker = this.#idle.pop() ?? startWorker()
       if (worker === undefined) return await jobs[name](input)
       worker.postMessage({ name, input })
-      // It rejects if the thread ends with an error.
+      // `once` rejects if the worker thread dies with an error.
       const [response] = (await once(worker, 'message')) as [JobResponse]
       this.#idle.push(worker)
       if ('result' in response) return response.result
@@ -44,13 +47,13 @@ export class JobPool implements AsyncDisposable {
     }
   }
 
-  /** Call it when no job runs. */
+  /** Terminates the idle threads. Call it only when no job is running. */
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#idle.splice(0).map((worker) => worker.terminate()))
   }
 }
 
-/** `undefined`: the permissions or limits of the process allow no thread. */
+/** Starts a worker thread. Returns `undefined` if the process's permissions or resource limits do not allow one. */
 function startWorker(): Worker | undefined {
   try {
     return new Worker(script, { eval: typeof script === 'string', workerData: {}, execArgv: [] })

@@ -6,7 +6,7 @@ import { type JobName, type JobResponse, jobs } from './jobs.js'
 parentPort!.on('message', async ({ name, input }: { name: JobName; input: never }) => {
   try {
     const result = await jobs[name](input)
-    // Short results share the memory of Buffer's pool.
+    // Transfer only large results. Small ones share the memory of `Buffer`'s pool, and must be copied.
     const transferList = result.bytes.length > Buffer.poolSize ? [result.bytes.buffer as ArrayBuffer] : []
     parentPort!.postMessage({ result } satisfies JobResponse, transferList)
   } catch (error) {

@@ -7,7 +7,7 @@ import { parseKey } from './keys.js'
 import { loadCommands, type RestoreBatch } from './load-commands.js'
 import { concatLists, type MergeWindow, mergeWindow } from './record-merge.js'
 
-/** An `ObjectBinding` with the text of the key, which can be sent to a thread. */
+/** An `ObjectBinding` with the key as text, so that it can be sent to a worker thread. */
 export type SerializedBinding = Omit<ObjectBinding, 'key'> & { readonly key: string | undefined }
 
 const bindingOf = ({ key, ...binding }: SerializedBinding): ObjectBinding => ({
@@ -19,7 +19,10 @@ interface Bytes {
   readonly bytes: Uint8Array
 }
 
-/** The work that backups and restores do for each record. Inputs and results are plain data. */
+/**
+ * The CPU-heavy, per-record work of backups and restores, which `JobPool` runs on worker threads. Inputs and results
+ * are plain data.
+ */
 export const jobs = {
   async sealPart(input: {
     windows: readonly MergeWindow[]
@@ -50,7 +53,7 @@ export const jobs = {
     return { bytes: encodeRunBlocks(mergeWindow({ ...window, keepsDeletions: true }), key) }
   },
 
-  /** With `leaders` it is for a server. */
+  /** Merges a window into a restore batch: commands for a server if `leaders` is given, otherwise a list of records. */
   async batch({
     window,
     leaders,

@@ -1,13 +1,16 @@
 import { createHash, createPrivateKey, createPublicKey, type KeyObject, randomBytes } from 'node:crypto'
 import { BackupError } from './errors.js'
 
-/** Both files have the secret, without which nobody can make an object that a restore accepts. */
+/**
+ * A parsed write key or restore key. Both kinds contain `secret`, without which an object that a restore accepts cannot
+ * be forged.
+ */
 export interface BackupKey {
   readonly publicKey: KeyObject
-  /** Only the restore key has it. */
+  /** The X25519 private key, or `undefined` in a write key. */
   readonly privateKey: KeyObject | undefined
   readonly secret: Buffer
-  /** The same for both files. */
+  /** Identifies the key pair. A write key and its restore key have the same fingerprint. */
   readonly fingerprint: string
 }
 
@@ -16,19 +19,22 @@ export const rawPublicKey = (key: KeyObject): Buffer => Buffer.from(key.export({
 export const publicKeyOf = (raw: Buffer): KeyObject =>
   createPublicKey({ format: 'jwk', key: { kty: 'OKP', crv: 'X25519', x: raw.toString('base64url') } })
 
-/** What comes before the 32 bytes of an X25519 key in PKCS #8 (RFC 8410). */
+/** The PKCS #8 header that precedes the 32 bytes of an X25519 private key (RFC 8410). */
 const privateKeyStart = Buffer.from('302e020100300506032b656e04220420', 'hex')
 
 const privateKeyOf = (raw: Buffer): KeyObject =>
   createPrivateKey({ format: 'der', type: 'pkcs8', key: Buffer.concat([privateKeyStart, raw]) })
 
 /**
- * Any 32 random bytes are a key. One from `generateKeyPairSync` shares a lock with the job that has made it: Node 20 freezes
- * if it collects that job while the key is exported.
+ * Creates an X25519 private key from 32 random bytes. It avoids `generateKeyPairSync`, whose key shares a lock with the
+ * job that generated it: Node 20 deadlocks if that job is garbage-collected while the key is exported.
  */
 export const newPrivateKey = (): KeyObject => privateKeyOf(randomBytes(32))
 
-/** The texts of two new key files. `writeKey` makes backups, and cannot read them. `restoreKey` can do both. */
+/**
+ * Generates a pair of backup keys, each as the text of a key file. `writeKey` can write backups but not read them, and
+ * `restoreKey` can do both. Keep `restoreKey` on another machine: without it, nothing can be restored.
+ */
 export function newKeys(): { writeKey: string; restoreKey: string } {
   const { x, d } = newPrivateKey().export({ format: 'jwk' })
   const secret = randomBytes(32).toString('base64url')

@@ -3,11 +3,11 @@ import { slotCount } from '@caskade/engine'
 /** The partitions of one leader. */
 export interface LeaderGroup {
   readonly partitions: readonly number[]
-  /** One of their slots, by which the client finds the leader. */
+  /** A hash slot in one of the partitions, which the client uses to route commands to the leader. */
   readonly slot: number
 }
 
-/** `leaders`: by partition. */
+/** Groups partitions by their leader. `leaders` holds the leader of each partition. */
 export const groupsOf = (leaders: readonly number[]): LeaderGroup[] =>
   Array.from(new Set(leaders), (leader) => ({
     partitions: leaders.flatMap((each, partition) => (each === leader ? [partition] : [])),

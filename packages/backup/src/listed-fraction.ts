@@ -1,7 +1,10 @@
 import { compareBytes, derivedKeys, type Store } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
 
-/** About which part of a store's records, from 0 to 1, has keys up to `last`. It reads only the indexes of tables. */
+/**
+ * Estimates the fraction of a store's records, from 0 to 1, whose keys are at most `last`. It reads no data blocks,
+ * only the tables' indexes.
+ */
 export async function listedFraction(store: Store, runtime: Runtime, last: Uint8Array): Promise<number> {
   if (last.length === 0) return 0
   while (!store.prepareScan()) await runtime.nextTurn()

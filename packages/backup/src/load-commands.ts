@@ -4,29 +4,33 @@ import { restoreKey } from '@caskade/engine/internal'
 import { RecordCursor } from './backup-record-format.js'
 import { groupsOf } from './leader-groups.js'
 
-/** Records that are ready for their destination. */
+/** Records encoded for the destination of a restore. */
 export interface RestoreBatch {
-  /** A list of records for a directory, or commands for a server. */
+  /** A list of records for a directory, or RESP commands for a server. */
   readonly bytes: Uint8Array
-  /** Keys, without the pages of collections. */
+  /** Number of keys in the batch, excluding collection pages. */
   readonly records: number
-  /** For each leader, where its commands are in `bytes`, and a slot of each. */
+  /** For each leader, the byte range of each of its commands in `bytes`, with a hash slot for routing the command. */
   readonly commands: readonly (readonly { readonly slot: number; readonly start: number; readonly end: number }[])[]
 }
 
-/** A node runs a command in one turn of its event loop. A record counts at least `recordBytesMin`. */
+/**
+ * Target size of a command, which a node executes in a single event loop turn. Each record counts as at least
+ * `recordBytesMin`.
+ */
 const commandBytes = 256 << 10
 const recordBytesMin = 256
-/** Each key of a multi-master bucket takes a quorum write. */
+/** Minimum weight of a sibling in a command. It is higher because each multi-master key needs a quorum write. */
 const siblingBytesMin = 512
-/** In RESP, a record or the start of a command takes at most so many bytes more than in a list. */
+/** Maximum number of bytes that RESP framing adds for each record and for each command header. */
 const framingBytesMax = 40
 
 const restoreKeyBytes = Buffer.from(restoreKey)
 
 /**
- * Encodes a list of records as commands CASKADE.LOAD. Each has the records of few partitions of one leader, so that each
- * partition gets them in one entry of its journal. `leaders`: by partition.
+ * Encodes a list of records as `CASKADE.LOAD` commands. Each command holds records of only a few partitions of one
+ * leader, so that each partition receives many records in one journal entry. `leaders` holds the leader of each
+ * partition.
  */
 export function loadCommands(list: Uint8Array, leaders: readonly number[]): RestoreBatch {
   const cursor = new RecordCursor(list)
@@ -46,7 +50,7 @@ export function loadCommands(list: Uint8Array, leaders: readonly number[]): Rest
     for (const partition of partitions)
       for (const start of startsByPartition[partition]!) {
         cursor.moveTo(start)
-        // The values of a key in one command replace all that it has.
+        // Keep a key's siblings in one command, because each command replaces all existing values of the key.
         const isSameKey = siblingKey !== undefined && cursor.compareKey(siblingKey) === 0
         siblingKey = cursor.kind === 'sibling' ? cursor.key : undefined
         const weight = Math.max(cursor.end - start, siblingKey ? siblingBytesMin : recordBytesMin)
@@ -63,7 +67,7 @@ export function loadCommands(list: Uint8Array, leaders: readonly number[]): Rest
   return { bytes: writer.bytes, records, commands }
 }
 
-/** The arguments of one of these commands. */
+/** Decodes a command from `loadCommands` into its arguments. */
 export function argumentsOf(command: Uint8Array): Uint8Array[] {
   const bytes = Buffer.from(command.buffer, command.byteOffset, command.length)
   const args: Uint8Array[] = []
@@ -76,6 +80,7 @@ export function argumentsOf(command: Uint8Array): Uint8Array[] {
   return args
 }
 
+/** Encodes `CASKADE.LOAD` commands in RESP into one preallocated buffer. */
 class CommandWriter {
   readonly #cursor: RecordCursor
   readonly #buffer: Buffer
@@ -90,7 +95,7 @@ class CommandWriter {
     return this.#buffer.subarray(0, this.#length)
   }
 
-  /** Appends a command with the records at these places of the list. */
+  /** Appends a command that holds the records at these offsets in the list. */
   add(starts: readonly number[]): RestoreBatch['commands'][number][number] {
     const [cursor, start] = [this.#cursor, this.#length]
     this.#line(`*${1 + 4 * starts.length}`)

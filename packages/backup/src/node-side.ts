@@ -1,4 +1,4 @@
-/* `@caskade/backup/node-side`: what a node of Caskade shares with backups. Programs do not need it. */
+/* `@caskade/backup/node-side`: the backup code that a Caskade server also uses. Applications do not need it. */
 export { restoreKey, temporaryKeepMs } from '@caskade/engine/internal'
 export { syncDirectory } from './atomic-file.js'
 export { jobsOf } from './backup-options.js'

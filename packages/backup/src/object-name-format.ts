@@ -3,10 +3,10 @@ import type { TimeSpan } from '@caskade/engine'
 /*
  * docs/operations/backup-formats.md#object-name-format
  *
- * All times are hybrid times. A timeline is its id, or '' for a database that has none.
+ * All times are hybrid timestamps. A timeline is given by its id, or '' for a database without timelines.
  */
 
-/** A time in one past of a database. */
+/** A hybrid timestamp with its timeline, which together identify a point in one lineage of a database. */
 export interface TimelinePoint {
   readonly time: number
   readonly timeline: string
@@ -17,33 +17,41 @@ export interface NamedSpan extends TimeSpan {
   readonly timeline: string
 }
 
-/** Has all commits after `from`, up to `to`. They are of one timeline. */
+/** An incremental backup object. It holds all commits in (`from`, `to`], which belong to one timeline. */
 export interface Piece extends NamedSpan {
-  /** The timeline of `from`. */
+  /** Timeline that contains `from`. */
   readonly parent: string
 }
 
-/** Was listed after `from`, and has no version later than `to`. Its timeline is that of `to`. */
+/**
+ * A base (full) backup. Its scan began after `from`, and it holds no version later than `to`. `timeline` is the
+ * timeline that contains `to`.
+ */
 export interface Base extends NamedSpan {
-  /** Changes with the settings of buckets and the catalog. */
+  /** Hash of the bucket settings and index definitions. A change of the hash triggers a new base backup. */
   readonly settingsHash: string
-  /** The target has all its parts. */
+  /** Whether the target holds all parts of the base. */
   readonly isComplete: boolean
 }
 
-/** A runner has begun to write this timeline. */
+/**
+ * A marker object recording that a runner began writing `timeline`. The highest number identifies the current lineage.
+ */
 export interface Takeover {
   readonly name: string
   readonly number: number
   readonly timeline: string
 }
 
-/** Each list ascends by its names. */
+/** The objects in a target, parsed from their names. Each list is sorted by name. */
 export interface RepositoryContents {
   readonly bases: readonly Base[]
   readonly pieces: readonly Piece[]
   readonly takeovers: readonly Takeover[]
-  /** A moment after `from`, up to `to`, may lack writes that were acknowledged before it. `timeline`: that of its runner. */
+  /**
+   * Spans (`from`, `to`] in which a recovery point may miss writes acknowledged before it. `timeline` is the timeline
+   * of the runner that recorded the span.
+   */
   readonly unsure: readonly NamedSpan[]
 }
 
@@ -70,12 +78,13 @@ export const takeoverName = (number: number, timeline: string): string =>
 export const unsureName = ({ from, to }: TimeSpan, timeline: string): string =>
   `unsure/${spanText(from, to)}-${idText(timeline)}`
 
-/** Other names are ignored. */
+/** Parses object names into the contents of a target. Unrecognised names are ignored. */
 export function contentsOf(names: readonly string[]): RepositoryContents {
   const sorted = names.toSorted()
   const matches = (pattern: RegExp) => sorted.map((name) => pattern.exec(name)).filter((match) => match !== null)
   const spanOf = ([name, from, to]: RegExpExecArray) => ({ name, from: Number(from), to: Number(to) })
-  // By base, how many parts there are from the first on, and how many there must be at least.
+  // For each base: the number of consecutive parts present from part 0, and the minimum count implied by the highest
+  // part number.
   const parts = new Map<string, { present: number; minimum: number }>()
   for (const [, from, digits] of matches(/^parts\/(\d{16})\/(\d{8})-\w+$/)) {
     const [number, present] = [Number(digits), parts.get(from!)?.present ?? 0]

@@ -1,4 +1,4 @@
-/** Runs up to `count` tasks at once, and commits their results in the order in which they were added. */
+/** Runs up to `count` tasks concurrently, and commits their results in the order in which the tasks were added. */
 export class OrderedTasks implements AsyncDisposable {
   readonly #count: number
   readonly #pending: Promise<void>[] = []
@@ -8,7 +8,10 @@ export class OrderedTasks implements AsyncDisposable {
     this.#count = count
   }
 
-  /** Resolves when the task has begun. After a task or commit has failed, it rejects, and nothing more is committed. */
+  /**
+   * Waits for a free slot, and resolves once the task has started. After any task or commit has failed, `add` rejects
+   * and no further result is committed.
+   */
   async add<T>(task: () => Promise<T>, commit: (result: T) => unknown): Promise<void> {
     await this.finish(this.#count - 1)
     const committed = Promise.allSettled([task(), this.#pending.at(-1)]).then(([outcome]) => {
@@ -21,7 +24,7 @@ export class OrderedTasks implements AsyncDisposable {
     this.#pending.push(committed.then(() => {}, fail))
   }
 
-  /** Waits until at most `left` tasks are not committed. */
+  /** Waits until at most `left` tasks remain uncommitted. Throws the first failure, if any. */
   async finish(left = 0): Promise<void> {
     while (this.#pending.length > left) await this.#pending.shift()
     if (this.#failure !== undefined) throw this.#failure.error

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/** Keeps work at a rate. Time in which less was done gives no credit beyond a second. */
+/** A rate limiter in bytes per second. Idle time earns at most one second of burst credit. */
 export class Pace {
   readonly #bytesPerSecond: number
   #dueMs = performance.now()
 
-  /** 0: no limit. */
+  /** A rate of 0 means no limit. */
   constructor(bytesPerSecond: number) {
     this.#bytesPerSecond = bytesPerSecond || Number.POSITIVE_INFINITY
   }
@@ -17,7 +17,7 @@ export class Pace {
   }
 }
 
-/** Rejects with the reason of the signal. */
+/** Sleeps for `ms` milliseconds. If the signal aborts, rejects with its reason. */
 export async function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
   if (ms > 0) await sleep(ms, undefined, { signal }).catch(() => {})
   signal?.throwIfAborted()

@@ -9,10 +9,10 @@ import type { Source } from './source.js'
 import type { SourceLineage } from './source-lineage.js'
 import type { UnsureSpanWriter } from './unsure-span-writer.js'
 
-/** A piece ends at the first commit beyond it. */
+/** Target size of a piece. A piece is written at a commit boundary once this many bytes are buffered. */
 const pieceBytes = 8 << 20
 
-/** The first byte of a piece. */
+/** Values of a piece's first byte, which says whether the piece has a predecessor. */
 export const pieceStart = { followsAnother: 0, beginsChain: 1 } as const
 
 export const gapReasons = {
@@ -28,14 +28,21 @@ interface PieceWriterDeps {
   readonly unsure: UnsureSpanWriter
 }
 
-/** Writes the history to a target, piece by piece. */
+/**
+ * Archives the database's history to the target as pieces (incremental backups). `BackupRun` calls `catchUp`
+ * periodically.
+ *
+ * The target always holds every commit in (`chainStart`, `written`], and each piece ends at a commit boundary and lies
+ * within one timeline. If changes are unavailable, because of a reset or trimmed history, the writer begins a new chain
+ * and calls `onGap`.
+ */
 export class PieceWriter {
   readonly #deps: PieceWriterDeps
   readonly #onGap: (reason: string) => void
-  /** The target has all commits after `chainStart`, up to `written`. */
+  /** Start of the current chain. The target holds all commits after this time, up to `written`. */
   chainStart: number
   written: TimelinePoint
-  /** Read, and not written yet. */
+  /** Changes that have been read from the history but not yet uploaded. */
   #changes: BackupRecord[] = []
   #bytes = 0
 
@@ -46,7 +53,10 @@ export class PieceWriter {
     this.written = written
   }
 
-  /** Writes all that was committed before the call, as far as its time is closed. The last piece gets the present settings. */
+  /**
+   * Uploads everything committed before the call, up to the history's closed timestamp. The last piece includes the
+   * current database settings.
+   */
   async catchUp(signal: AbortSignal): Promise<void> {
     try {
       await this.#follow(signal)
@@ -85,8 +95,9 @@ export class PieceWriter {
   }
 
   /**
-   * Acknowledged writes may be lost before a reset. A store alone has lost those after its last commit. A partition may have
-   * lost any after `start`, while others went on.
+   * Ends the chain at a reset, which means that acknowledged writes may be lost. A standalone store can lose only
+   * writes after its last commit. In a cluster, one partition may have lost any write after `start` while others kept
+   * committing, so that span is recorded as inexact.
    */
   async #endChain(reset: HistoryChange, start: number): Promise<void> {
     const { lineage, unsure } = this.#deps
@@ -95,11 +106,14 @@ export class PieceWriter {
       if (lineage.isCluster) await unsure.add({ from: start, to })
       await this.#writeUpTo(to)
     }
-    // The reset for a cursor of another past is no commit.
+    // A reset at the end of a timestamp is not a commit: it is the response to a cursor from another lineage.
     this.#beginChain(reset.time, isEndOfTime(reset) ? gapReasons.otherLineage : gapReasons.reset)
   }
 
-  /** One piece for each timeline. The last one begins with `first`. */
+  /**
+   * Uploads the buffered changes up to `end`, as one piece per timeline. The last piece begins with the records in
+   * `first`.
+   */
   async #writeUpTo(end: number, first: readonly BackupRecord[] = []): Promise<void> {
     const { lineage, unsure, repository } = this.#deps
     await lineage.revalidate()

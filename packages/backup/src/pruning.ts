@@ -2,7 +2,7 @@ import { hybridTimeOf } from '@caskade/engine'
 import { pruneBefore } from './coverage-policy.js'
 import type { Repository } from './repository.js'
 
-/** Removes what only moments before `oldestMs` need. Resolves to the number of objects. */
+/** Deletes the objects that only recovery points before `oldestMs` need. Resolves to the number of deleted objects. */
 export async function pruneRepository(repository: Repository, oldestMs: number): Promise<number> {
   const contents = await repository.contents()
   const { bases, pieces, unsure, takeovers } = contents
@@ -11,7 +11,7 @@ export async function pruneRepository(repository: Repository, oldestMs: number):
   const parts = await repository.target.list('parts')
   const keptTimelines = new Set([...pieces, ...unsure].filter(({ to }) => to > before).map(({ timeline }) => timeline))
   const namesOf = (objects: readonly { name: string }[]) => objects.map(({ name }) => name)
-  // In this order, so that an interruption leaves no base without its parts.
+  // Delete summaries first, so that an interrupted prune leaves no base backup without its parts.
   const groups = [
     namesOf(bases.filter(({ from }) => from < before)),
     parts.filter((name) => Number(/^parts\/(\d{16})\//.exec(name)?.[1]) < before),

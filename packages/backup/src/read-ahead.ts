@@ -1,4 +1,4 @@
-/** The results in the order of the items. Up to `count` are under way or wait. */
+/** Yields the results of `fetch` in the order of `items`, with up to `count` of them in flight or buffered. */
 export async function* readAhead<Item, Result>(
   items: readonly Item[],
   count: number,
@@ -9,7 +9,7 @@ export async function* readAhead<Item, Result>(
     for (let next = 0; next < items.length || pending.length > 0; ) {
       while (next < items.length && pending.length < count) {
         pending.push(fetch(items[next++]!))
-        // It is awaited in its turn.
+        // Prevent an unhandled rejection. The error is thrown when the promise is awaited below.
         pending.at(-1)!.catch(() => {})
       }
       yield await pending.shift()!

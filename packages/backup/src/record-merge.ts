@@ -3,27 +3,27 @@ import { compareBytes, copyBytes } from '@caskade/engine'
 import { compareSlices } from '@caskade/engine/internal'
 import { RecordCursor } from './backup-record-format.js'
 
-/** `lt` is empty if it has no end. */
+/** A deleted key range. An empty `lt` means that the range has no upper bound. */
 export interface DeletedRange {
   readonly gte: Uint8Array
   readonly lt: Uint8Array
 }
 
 interface Layer {
-  /** Lists of records. Apart from siblings, their keys ascend. */
+  /** Encoded lists of records, in ascending key order except for siblings. */
   readonly lists: readonly Uint8Array[]
-  /** These delete the records of earlier layers. */
+  /** Range tombstones, which delete records of earlier layers only. */
   readonly ranges?: readonly DeletedRange[]
 }
 
-/** The input of a merge. A record replaces those with its key in earlier layers. */
+/** The input of one merge. A record replaces any record with the same key in an earlier layer. */
 export interface MergeWindow {
   readonly layers: readonly Layer[]
-  /** Only keys after `after`, up to `last`, are merged. Siblings have no order, so these bounds are not for them. */
+  /** Only keys in (`after`, `last`] are merged. These bounds do not apply to siblings, which are not in key order. */
   readonly after?: Uint8Array | undefined
   readonly last?: Uint8Array | undefined
   readonly keepsDeletions?: boolean
-  /** Siblings with these prefixes are left out. */
+  /** Prefixes of the multi-master buckets whose siblings are dropped. */
   readonly omittedBuckets?: readonly Uint8Array[]
 }
 
@@ -38,7 +38,7 @@ const isBelow = (key: Uint8Array, lt: Uint8Array) => lt.length === 0 || compareB
 export const rangesWithin = (ranges: readonly DeletedRange[], { after, last }: MergeWindow): DeletedRange[] =>
   ranges.filter(({ gte, lt }) => (!after || isBelow(after, lt)) && (!last || compareBytes(gte, last) <= 0))
 
-/** The result ascends, without overlaps. */
+/** Merges overlapping ranges. The result is sorted and disjoint. */
 export function mergeRanges(ranges: readonly DeletedRange[]): DeletedRange[] {
   const joined: DeletedRange[] = []
   for (const range of ranges.toSorted((a, b) => compareBytes(a.gte, b.gte))) {
@@ -53,7 +53,7 @@ export function mergeRanges(ranges: readonly DeletedRange[]): DeletedRange[] {
 interface MergeHead {
   readonly cursor: RecordCursor
   readonly layer: number
-  /** The ranges of later layers that the cursor has not passed, in descending order. */
+  /** Range tombstones of later layers that the cursor has not yet passed, in descending order. */
   readonly deleted: DeletedRange[]
 }
 
@@ -65,7 +65,7 @@ function isDeleted({ cursor, deleted }: MergeHead): boolean {
   return false
 }
 
-/** By key, and the latest layer first. */
+/** Orders merge inputs by their current key, and the newest layer first for equal keys. */
 const compareHeads = ({ cursor: a, layer }: MergeHead, { cursor: b, layer: other }: MergeHead): number =>
   compareSlices(a.bytes, a.keyStart, a.keyEnd, b.bytes, b.keyStart, b.keyEnd) || other - layer
 
@@ -79,7 +79,7 @@ function siftDown(heap: MergeHead[], head: MergeHead): void {
   heap[at] = head
 }
 
-/** One list with the latest record of each key in key order, and the siblings. */
+/** Merges a window into one list that holds the newest record of each key, in key order, and all siblings. */
 export function mergeWindow(window: MergeWindow): Uint8Array {
   const { layers, after, last, keepsDeletions = false, omittedBuckets = [] } = window
   const merged = Buffer.allocUnsafe(bytesOfWindow(window))

@@ -11,20 +11,29 @@ import { readAhead } from './read-ahead.js'
 import type { MergeWindow } from './record-merge.js'
 import type { BasePart, BaseSummary, DatabaseSettings, Repository } from './repository.js'
 
+/** Progress of a restore or verification, as passed to `onProgress`. */
 export interface RestoreProgress {
-  /** Objects that are read, of all that are needed. */
+  /** Number of backup objects processed so far, out of `total`. */
   readonly done: number
+  /** Total number of backup objects to process. */
   readonly total: number
+  /** Number of records restored or verified so far. */
   readonly records: number
-  /** As `done / total`, but it also counts the bytes of changes that are merged with the base. */
+  /**
+   * Estimated progress from 0 to 1. It is more accurate than `done / total`, because it also counts the bytes of
+   * changes merged into the base backup. Absent before the merge begins.
+   */
   readonly fraction?: number
 }
 
-/** How far the records of a moment are read. A slice is the key range of a part, or the keys after all parts. */
+/**
+ * How far a restore has read. The key space is divided into slices: the key range of each part of the base backup, and
+ * then the keys after the last part.
+ */
 export interface RestorePosition {
-  /** So many slices are complete. */
+  /** Number of complete slices. */
   readonly slices: number
-  /** In base64: so is the next one up to this key. */
+  /** Key up to which the next slice is complete, in base64. */
   readonly after?: string | undefined
 }
 
@@ -33,11 +42,11 @@ export interface RecoveryPointOptions {
   readonly recoveryPoint: RecoveryPoint
   readonly summary: BaseSummary
   readonly pool: JobPool
-  /** For the sorted changes. The caller removes it. */
+  /** Work directory for the sorted changes. The caller deletes it. */
   readonly directory: string
-  /** The key of the files there is derived from it. */
+  /** Secret from which the encryption key of the work files is derived. */
   readonly secret: string | Uint8Array | undefined
-  /** Siblings with these prefixes are left out. */
+  /** Prefixes of the multi-master buckets whose siblings are dropped. */
   readonly omittedBuckets: readonly Uint8Array[]
   readonly signal: AbortSignal | undefined
   readonly onProgress: ((progress: RestoreProgress) => void) | undefined
@@ -45,7 +54,7 @@ export interface RecoveryPointOptions {
 
 interface RecoveryPointWindow {
   readonly window: MergeWindow
-  /** These two hold when the window is written. */
+  /** The position to save, and the `progress` to report, once the window has been written. */
   readonly position: RestorePosition
   readonly progress: Omit<RestoreProgress, 'records'>
 }
@@ -53,10 +62,13 @@ interface RecoveryPointWindow {
 const jobBytes = 8 << 20
 const fanIn = 32
 const noKey = new Uint8Array()
-/** For `omittedBuckets`. */
+/** A value for `omittedBuckets` that drops all siblings, because the empty prefix matches every key. */
 export const allBuckets: readonly Uint8Array[] = [noKey]
 
-/** The last that a runner has noted up to the moment. `undefined`: none since its base began. */
+/**
+ * Returns the last database settings that a runner recorded up to the recovery point, or `undefined` if it recorded
+ * none since the base backup began.
+ */
 export async function settingsAt(
   repository: Repository,
   { base, chain, time }: RecoveryPoint,
@@ -69,7 +81,7 @@ export async function settingsAt(
   return undefined
 }
 
-/** Sorts the changes since the base. `pieces`: how many have them. */
+/** Sorts the changes since the base backup into runs. Also returns the number of pieces that hold these changes. */
 async function sortedChanges(options: RecoveryPointOptions): Promise<{ runs: ChangeRuns; pieces: number }> {
   const { repository, recoveryPoint, summary, pool, directory, secret = 'none', signal, onProgress } = options
   const { base, chain, time } = recoveryPoint
@@ -91,7 +103,10 @@ async function sortedChanges(options: RecoveryPointOptions): Promise<{ runs: Cha
   return { runs, pieces: pieces.length }
 }
 
-/** The records of a moment from `start` on, as consecutive key ranges. Each has a part of the base and the changes to it. */
+/**
+ * Yields the records of a recovery point as merge windows over consecutive key ranges, beginning at `start`. Each
+ * window holds a part of the base backup and the changes in its key range.
+ */
 export async function* recoveryPointWindows(
   options: RecoveryPointOptions,
   start: RestorePosition,
@@ -116,7 +131,7 @@ export async function* recoveryPointWindows(
       if (isSliceDone) done++
       const merged = (done * jobBytes + changes.bytesRead) / (slices.length * jobBytes + changes.bytes)
       yield {
-        // The siblings of a part go with its last window.
+        // A part's siblings are emitted only with the part's last window, so that they are written once.
         window: {
           layers: [{ lists: [records] }, ...layers],
           after,

@@ -8,14 +8,20 @@ import { type Base, contentsOf, type RepositoryContents, timeText } from './obje
 import { readAhead } from './read-ahead.js'
 import { openTarget, type S3Options, type Target } from './target.js'
 
+/** Options that all backup functions accept. */
 export interface TargetOptions {
-  /** The text of a key file. */
+  /**
+   * Contents of a key file, as `newKeys` returns them. `backup` accepts the write key or the restore key, while
+   * `restore` and `verifyBackup` need the restore key. Omit it for an unencrypted target.
+   */
   key?: string | undefined
+  /** Connection settings for an `s3://` target. */
   s3?: S3Options | undefined
+  /** Cancels the operation, which then rejects with the signal's reason. A continuous `backup` resolves instead. */
   signal?: AbortSignal | undefined
 }
 
-/** As the HTTP API has it, without its state. */
+/** A bucket's settings in the form of the HTTP API, without its state. */
 export interface BucketSettings {
   readonly prefix: string
   readonly kind: 'strong' | 'multi-master'
@@ -28,7 +34,7 @@ export interface BucketSettings {
 export const multiMasterPrefixes = ({ buckets }: DatabaseSettings): string[] =>
   buckets.filter(({ kind }) => kind === 'multi-master').map(({ prefix }) => prefix)
 
-/** What a database has besides its records. */
+/** A database's metadata: its catalog and bucket settings. */
 export interface DatabaseSettings {
   readonly catalog: Catalog | undefined
   readonly buckets: readonly BucketSettings[]
@@ -36,10 +42,10 @@ export interface DatabaseSettings {
 
 export interface BasePart {
   readonly name: string
-  /** Of the object. */
+  /** SHA-256 of the stored object, in hexadecimal. */
   readonly sha256: string
   readonly records: number
-  /** In base64: the last key of a strong bucket in this part or an earlier one. */
+  /** The last key of a strong bucket in this part or an earlier one, in base64. */
   readonly lastKey: string
 }
 
@@ -48,7 +54,7 @@ export interface BaseSummary extends DatabaseSettings {
 }
 
 const metadataName = 'repository.json'
-/** 2: names may have timelines. */
+/** Newest format version of a target. Version 2 allows timeline ids in object names. */
 const format = 2
 
 interface RepositoryMetadata {
@@ -57,7 +63,13 @@ interface RepositoryMetadata {
   readonly keyFingerprint: string | null
 }
 
-/** The objects of one database in a target: docs/operations/backup-formats.md. */
+/**
+ * One database's backup in a target: see docs/operations/backup-formats.md. It owns the connection to the target and
+ * the key, maintains `repository.json`, and encrypts and decrypts objects.
+ *
+ * Backups, restores, verification and pruning all access the target through it. Objects are bound to the database id,
+ * so `claim` or `attach` must be called before any object is read or written.
+ */
 export class Repository implements Disposable {
   readonly location: string
   readonly target: Target
@@ -72,7 +84,7 @@ export class Repository implements Disposable {
     this.#key = key
   }
 
-  /** Call `claim` or `attach` next. */
+  /** Parses the key and opens the target. Call `claim` (to write) or `attach` (to read) next. */
   static async open(location: string, { key, s3, signal }: TargetOptions): Promise<Repository> {
     const parsed = key === undefined ? undefined : parseKey(key)
     return new Repository(await openTarget(location, s3, signal), parsed, key)
@@ -82,11 +94,13 @@ export class Repository implements Disposable {
     return this.#databaseId
   }
 
-  /** For a writer. An empty target becomes that of this database. */
+  /**
+   * Checks that the target belongs to this database and key, before writing. An empty target is initialised for them.
+   */
   async claim(databaseId: string): Promise<void> {
     let metadata = await this.#readMetadata()
     if (metadata === undefined) {
-      // A runner that has seen the description knows whose bases these are.
+      // Bases without `repository.json` could belong to any database, unless this runner has claimed the target before.
       if (this.#databaseId !== databaseId && (await this.target.list('bases')).length > 0)
         throw damaged(metadataName, 'is missing')
       const initial: RepositoryMetadata = { format: 1, databaseId, keyFingerprint: this.#key?.fingerprint ?? null }
@@ -97,7 +111,10 @@ export class Repository implements Disposable {
     this.#databaseId = databaseId
   }
 
-  /** Before the first name with a timeline. Releases of format 1 would pass over such objects, and restore an old moment. */
+  /**
+   * Raises the target's format. Call it before writing the first name with a timeline: releases that know only format 1
+   * would ignore such objects and silently restore an older recovery point.
+   */
   async raiseFormat(): Promise<void> {
     const metadata = await this.#readMetadata()
     if (metadata !== undefined && metadata.format < format) await this.#putMetadata({ ...metadata, format })
@@ -107,7 +124,10 @@ export class Repository implements Disposable {
     return this.target.put(metadataName, Buffer.from(`${JSON.stringify(metadata)}\n`))
   }
 
-  /** `needs`: the names of the objects are not encrypted. */
+  /**
+   * Checks that the target holds a backup, before reading. The restore key is required only if `needs` is `'contents'`,
+   * because object names are not encrypted.
+   */
   async attach(needs: 'names' | 'contents'): Promise<void> {
     const metadata = await this.#readMetadata()
     if (metadata === undefined)
@@ -119,7 +139,10 @@ export class Repository implements Disposable {
       throw new BackupError('CASKADE_WRONG_KEY', 'a write key cannot read backups: give the restore key')
   }
 
-  /** Refuses a target or key that cannot work, before the database gets a history and with it an id. False: it has no description. */
+  /**
+   * Throws if the target belongs to another database or key. A backup calls it before enabling history, which gives the
+   * database an id. Resolves to whether `repository.json` exists.
+   */
   async probe(databaseId: () => Promise<string | undefined>): Promise<boolean> {
     const metadata = await this.#readMetadata()
     if (metadata !== undefined) this.#checkWriter(metadata, await databaseId())
@@ -157,18 +180,21 @@ export class Repository implements Disposable {
     throw damaged(metadataName, 'is damaged')
   }
 
-  /** With `from`, only the bases, and the pieces and parts from this hybrid time on. */
+  /**
+   * Lists the target. With the hybrid timestamp `from`, lists all bases but no markers, and may omit earlier pieces and
+   * parts.
+   */
   async contents(from?: number): Promise<RepositoryContents> {
     const { target } = this
     const newer = (folder: string) =>
       target.list(folder, from === undefined ? undefined : `${folder}/${timeText(from)}`)
-    // In the reverse order of writing, so that nothing is listed without what it needs.
+    // List in the reverse order of writing, so that no object is listed without the objects that it depends on.
     const lists = [await target.list('bases'), await newer('parts'), await newer('changes')]
     if (from === undefined) lists.push(await target.list('unsure'), await target.list('takeovers'))
     return contentsOf(lists.flat())
   }
 
-  /** When a restore has last proven the target, in milliseconds since 1970. 0: never. */
+  /** Returns the time of the last successful test restore, in milliseconds since the epoch, or 0 if there was none. */
   async lastProof(): Promise<number> {
     const times = (await this.target.list('proofs')).map((name) => Number(/^proofs\/(\d+)$/.exec(name)?.[1] ?? 0))
     return times.reduce((a, b) => Math.max(a, b), 0)
@@ -178,7 +204,7 @@ export class Repository implements Disposable {
     return { databaseId: this.#databaseId, name, key: this.#key, isForWriter: name.endsWith('.progress') }
   }
 
-  /** For a job that seals or opens the object. */
+  /** Returns the object's binding in a form that can be sent to a job that encrypts or decrypts it. */
   serializedBindingOf(name: string): SerializedBinding {
     return { ...this.#bindingOf(name), key: this.#keyText }
   }
@@ -199,7 +225,7 @@ export class Repository implements Disposable {
     return openObject(object, this.#bindingOf(name))
   }
 
-  /** As `read`, in a job. */
+  /** Reads an object like `read`, but verifies, decrypts and decompresses it in the job pool. */
   async readInJob(pool: JobPool, name: string, sha256?: string): Promise<Uint8Array> {
     const bytes = await this.#get(name)
     return (await pool.run('open', { bytes, sha256, binding: this.serializedBindingOf(name) }, bytes.length)).bytes

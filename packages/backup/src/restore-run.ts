@@ -34,50 +34,111 @@ import { type DatabaseSettings, multiMasterPrefixes, Repository, type TargetOpti
 import { ServerDestination } from './server-destination.js'
 import { clientOf, type Database } from './source.js'
 
+/** Options of `restore`. */
 export interface RestoreOptions extends TargetOptions {
-  /** All writes up to the end of this millisecond. Default: the newest moment. */
+  /**
+   * The point in time to restore. The result includes all writes up to the end of this millisecond.
+   * @default the newest recovery point
+   */
   at?: Date | undefined
-  /** Also restores a moment `at` that may lack earlier writes, because a clock was wrong. */
+  /**
+   * Allows an `at` whose restore may miss earlier writes, because a clock was wrong or writes were lost.
+   * @default false
+   */
   inexact?: boolean | undefined
-  /** A directory can have no buckets. A backup with some is restored to one only if this is false. */
+  /**
+   * Set to `false` to restore a backup that has buckets to a directory, which cannot hold buckets. Bucket settings and
+   * multi-master keys are then omitted. Restores to a server ignore this option.
+   * @default true
+   */
   buckets?: boolean | undefined
-  /** So fast records are sent to a server. Default 0: no limit. */
+  /**
+   * Maximum rate at which records are sent to a server, in bytes per second. 0 means no limit. Restores to a directory
+   * ignore this option.
+   * @default 0
+   */
   bytesPerSecond?: number | undefined
-  /** For a server: where the changes since the base are sorted. Default: the directory for temporary files. */
+  /**
+   * Directory in which a restore to a server sorts the changes since the base backup. A restore to a directory sorts
+   * them inside that directory.
+   * @default os.tmpdir()
+   */
   workDirectory?: string | undefined
-  /** The keys for the files of a directory, as in the option `encryption` of a store. */
+  /**
+   * Keys for encrypting the restored directory at rest, in the form of the `encryption` option of `openStore`.
+   * @default undefined (the directory is not encrypted)
+   */
   fileEncryption?: EncryptionOptions | undefined
-  /** Threads that decrypt, sort and merge. Default: the number of cores, at most 8. */
+  /**
+   * Number of worker threads that decrypt, sort and merge records, from 1 to 64.
+   * @default the number of CPU cores, at most 8
+   */
   jobs?: number | undefined
+  /** Called repeatedly with the progress of the restore. */
   onProgress?: ((progress: RestoreProgress) => void) | undefined
 }
 
+/** The result of `restore`. */
 export interface Restored {
-  /** All writes that were acknowledged up to this moment are restored. */
+  /** The restored point in time. All writes acknowledged up to this time are included. */
   readonly at: Date
-  /** Only after a wrong clock: so are those later writes whose own times are up to this one. */
+  /**
+   * Present only after a wrong clock or lost writes. Writes acknowledged after `at` are also included if their
+   * timestamps are not later than this time.
+   */
   readonly inexactUpTo?: Date
+  /** Number of records restored. */
   readonly records: number
-  /** Only with multi-master buckets: their keys have the writes up to this time, when the base began. */
+  /**
+   * Start time of the base backup, present only if multi-master buckets were restored. Their keys include the writes up
+   * to this time.
+   */
   readonly multiMasterAt?: Date
-  /** Prefixes of the buckets that a directory has not got. */
+  /** Prefixes of the buckets that were omitted because the destination is a directory. */
   readonly omittedBuckets: readonly string[]
-  /** Prefixes of the multi-master buckets whose N was above the replication factor of the destination, and is that now. */
+  /**
+   * Prefixes of the multi-master buckets whose replica count (N) was lowered to the destination's replication factor.
+   */
   readonly loweredBuckets?: readonly string[]
-  /** The original had a `maxmemory`, which no restore sets. */
+  /**
+   * Present if the original database had a `maxmemory` limit. A restore never enables eviction, so set the limit again.
+   */
   readonly omitsEviction?: true
 }
 
 /**
- * Restores into a new or empty directory, or into an empty node or cluster that `open('caskade://…')` has returned. After an
- * interruption, the same call goes on.
+ * Restores a backup from `target`, which is `s3://BUCKET/PATH` or a directory, to any point in time. `to` is the path
+ * of a new or empty directory, or an empty node or cluster from `open('caskade://…')`. To resume an interrupted
+ * restore, repeat the call.
+ *
+ * Indexes are rebuilt. Users and history settings are not restored.
+ *
+ * @throws `CASKADE_BAD_TARGET` if the target is invalid, has no backup, or rejects the credentials.
+ * @throws `CASKADE_WRONG_KEY` if `key` is missing, is not the target's, or is a write key.
+ * @throws `CASKADE_NO_SUCH_MOMENT` if the requested time cannot be restored. The message names the nearest recovery
+ * points or the missing changes.
+ * @throws `CASKADE_BAD_DESTINATION` if `to` is not empty, holds a different unfinished restore, or is a directory and
+ * the backup has buckets (see `buckets`).
+ * @throws `CASKADE_CORRUPTION` if a required object is missing or corrupt.
+ * @throws `CASKADE_UNAVAILABLE` if the object store is unreachable, or the destination cluster stays unavailable for 5
+ * minutes.
+ * @throws `TypeError` or `RangeError` if an argument is invalid.
+ * @example
+ * ```ts
+ * import { readFile } from 'node:fs/promises'
+ * import { restore } from '@caskade/backup'
+ *
+ * const key = await readFile('restore.key', 'utf8')
+ * const { at, records } = await restore('./backups', './restored', { key })
+ * console.log(`restored ${records} records as of ${at.toISOString()}`)
+ * ```
  */
 export async function restore(target: string, to: string | Database, options: RestoreOptions = {}): Promise<Restored> {
   const { at, signal, workDirectory = tmpdir(), bytesPerSecond = 0 } = options
   if (at !== undefined && !(at instanceof Date && Number.isFinite(at.getTime())))
     throw new TypeError('at is a valid Date')
   checkNonNegative('bytesPerSecond', bytesPerSecond)
-  // Otherwise the directory would be plain.
+  // Reject file keys passed as `encryption`. Ignoring them would silently leave the restored directory unencrypted.
   if ('encryption' in options && typeof options.encryption === 'object')
     throw new TypeError('the keys for the files of a restored directory are the option fileEncryption')
   const client = typeof to === 'object' && to !== null ? clientOf(to) : undefined
@@ -123,7 +184,7 @@ export async function restoreTo(
     slices: 0,
     records: 0,
     ...interrupted,
-    // The plans of earlier releases have none.
+    // Plans saved by earlier releases have no id, so generate one.
     id: /^[0-9a-f]{12}$/.exec(interrupted?.id ?? '')?.[0] ?? randomBytes(6).toString('hex'),
   }
   await destination.begin(plan, settings)
@@ -140,7 +201,8 @@ export async function restoreTo(
     signal,
     onProgress,
   }).catch(async (error: unknown) => {
-    // After a failure, there may be no next run that removes them from the work directory.
+    // After a failure, delete the sorted runs from a server restore's work directory, because the restore may never be
+    // rerun.
     if (destination.leaders !== undefined && !signal?.aborted) await removeRuns()
     throw error
   })
@@ -168,7 +230,10 @@ function loweredBuckets({ buckets }: DatabaseSettings, restored: DatabaseSetting
     .map(({ prefix }) => prefix)
 }
 
-/** Prefixes of the multi-master buckets that were deleted after the base. Each was empty then. */
+/**
+ * Returns the prefixes of the multi-master buckets that were deleted after the base backup. Only an empty bucket can be
+ * deleted, so their keys must not be restored.
+ */
 export function deletedBuckets(base: DatabaseSettings, { buckets }: DatabaseSettings): Buffer[] {
   return base.buckets
     .filter(({ kind }) => kind === 'multi-master')
@@ -179,7 +244,10 @@ export function deletedBuckets(base: DatabaseSettings, { buckets }: DatabaseSett
     .map(({ prefix }) => Buffer.from(prefix))
 }
 
-/** Merges in the jobs and writes, both in parallel. The plan advances in key order. Resolves to the number of all records. */
+/**
+ * Merges windows in the job pool while writing earlier ones to the destination. Progress is saved in key order.
+ * Resolves to the total number of restored records.
+ */
 async function writeRecords(
   destination: Destination,
   plan: RestorePlan,
@@ -205,7 +273,7 @@ async function writeRecords(
       () => pool.run('batch', { window, leaders: destination.leaders?.() }, bytesOfWindow(window)),
       async (batch) => {
         pendingBatches.push(batch)
-        // A merge that drops most records still holds the memory for all.
+        // Count the underlying buffers, because a merge that drops most records still holds memory for all of them.
         const heldBytes = pendingBatches.reduce((sum, { bytes }) => sum + bytes.buffer.byteLength, 0)
         if (heldBytes >= destination.batchBytes || progress.done === progress.total)
           await write(pendingBatches.splice(0))
@@ -217,7 +285,10 @@ async function writeRecords(
   return records
 }
 
-/** That of an interrupted restore, which must be the one that is asked for. */
+/**
+ * Returns the recovery point of an interrupted restore. Throws `CASKADE_BAD_DESTINATION` if it differs from the
+ * requested one or is missing from the target.
+ */
 function recoveryPointOf(
   plan: RestorePlan,
   databaseId: string,

@@ -3,15 +3,18 @@ import type { BackupState, Source } from './source.js'
 
 type RunnerTask = 'backup' | 'target' | 'format' | 'prune' | 'proofs' | 'report' | 'clocks'
 
-/** What a runner tells its database and its caller. It outlasts the runner's failures. */
+/**
+ * The status that a backup runner reports to the database and, through `onEvent`, to its caller. It is shared by
+ * successive `BackupRun`s, so it survives their failures.
+ */
 export class RunnerReport {
-  /** In milliseconds since 1970. 0: none. */
+  /** Newest recovery point, in milliseconds since the epoch, or 0 if there is none. */
   restorableAt = 0
   provenAt = 0
   multiMasterAt: number | undefined
   readonly #source: Source
   readonly #onEvent: ((event: BackupEvent) => void) | undefined
-  /** Of the tasks whose last attempt has failed. */
+  /** The error message of each task whose last attempt failed. */
   readonly #problems = new Map<RunnerTask, string>()
   #failures = 0
   #lastFailure: BackupState['lastFailure']
@@ -36,7 +39,10 @@ export class RunnerReport {
     return this.#problems.has(task)
   }
 
-  /** For work whose failure must not hold up the pieces. Resolves to `undefined` then. */
+  /**
+   * Runs work whose failure must not delay the upload of pieces. On failure, records the error and resolves to
+   * `undefined`.
+   */
   async runNonFatal<T>(
     task: RunnerTask,
     signal: AbortSignal | undefined,
@@ -60,7 +66,7 @@ export class RunnerReport {
 
   send(): Promise<void> {
     const { restorableAt, provenAt } = this
-    // If it arrives, the report itself has worked.
+    // Omit an earlier failure to send the report: if this report arrives, reporting works.
     const problems = [...this.#problems].filter(([task]) => task !== 'report').map(([, reason]) => reason)
     return this.#source.report({
       restorableAt,

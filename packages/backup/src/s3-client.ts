@@ -6,7 +6,7 @@ import { loadConfig, NODE_REGION_CONFIG_FILE_OPTIONS, NODE_REGION_CONFIG_OPTIONS
 import type { S3Options } from './target.js'
 
 const attemptsMax = 8
-/** An attempt fails if its connection is silent for so long. */
+/** An attempt fails if its connection is idle for this long. */
 const socketTimeoutMs = 60_000
 
 interface HttpResponse {
@@ -14,7 +14,10 @@ interface HttpResponse {
   body: Readable
 }
 
-/** The SDK repeats requests, and corrects its clock. Each new client reads the files with credentials again. */
+/**
+ * Creates an S3 client. The SDK retries requests and corrects for clock skew. Each new client rereads the credential
+ * files.
+ */
 export function newS3Client({ endpoint, credentials, region: given }: S3Options): S3Client {
   const configuredRegion = loadConfig(
     { ...NODE_REGION_CONFIG_OPTIONS, default: 'us-east-1' },
@@ -27,7 +30,7 @@ export function newS3Client({ endpoint, credentials, region: given }: S3Options)
     followRegionRedirects: true,
     ...(endpoint !== undefined && { endpoint, forcePathStyle: true }),
     credentials: credentials ?? defaultProvider({ ignoreCache: true }),
-    // Other stores refuse the SDK's own checksums.
+    // Use the SDK's checksums only where required, because other S3-compatible stores reject them.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
     ...(process.env.AWS_MAX_ATTEMPTS === undefined && { maxAttempts: attemptsMax }),
@@ -37,9 +40,9 @@ export function newS3Client({ endpoint, credentials, region: given }: S3Options)
     (next) => async (args) => {
       const result = await next(args)
       const response = result.response as HttpResponse
-      // The SDK would ask the wrong region first each time.
+      // Remember the bucket's region. Otherwise the SDK would send every request to the wrong region first.
       redirectedRegion = response.headers['x-amz-bucket-region'] ?? redirectedRegion
-      // The SDK repeats a request whose answer breaks off only if that happens within the attempt.
+      // Buffer the body here, because the SDK retries a truncated response only if it fails within the attempt.
       const chunks: Buffer[] = []
       for await (const chunk of response.body) pushChunk(chunks, chunk)
       response.body = Readable.from(chunks, { objectMode: false })

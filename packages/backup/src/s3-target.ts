@@ -10,7 +10,7 @@ import { BackupError, TransientRefusal } from './errors.js'
 import { newS3Client } from './s3-client.js'
 import type { S3Options, Target } from './target.js'
 
-/** For a request with all its attempts. An object of 8 MiB needs 28 KB a second. */
+/** Timeout for a request, including all retries. An 8 MiB object needs at least 28 KB/s to meet it. */
 const requestMsMax = 300_000
 
 interface S3Error extends Error {
@@ -22,12 +22,16 @@ type Send<T> = (options: { abortSignal: AbortSignal }) => Promise<T>
 const isCredentialsError = ({ name, $metadata }: S3Error): boolean =>
   [401, 403].includes($metadata?.httpStatusCode ?? 0) || /^(ExpiredToken|InvalidToken|TokenRefreshRequired)$/.test(name)
 
+/**
+ * A backup target in an S3 bucket. It maps SDK errors to `BackupError`s, and reloads rejected credentials once per
+ * request.
+ */
 export class S3Target implements Target {
   readonly place: string
   readonly #options: S3Options
   #client: S3Client
   readonly #bucket: string
-  /** Empty, or it ends with a slash. */
+  /** Key prefix within the bucket. It is empty or ends with a slash. */
   readonly #prefix: string
   readonly #signal: AbortSignal | undefined
 
@@ -114,7 +118,7 @@ export class S3Target implements Target {
       clearTimeout(timer)
       signal?.removeEventListener('abort', abort)
     }
-    // The credentials may have been renewed in their file.
+    // Retry with a new client, because the credentials file may have been updated.
     if (client === this.#client) {
       this.#client = newS3Client(this.#options)
       setTimeout(() => client.destroy(), requestMsMax).unref()

@@ -9,11 +9,11 @@ import { Pace, pause } from './pace.js'
 import type { BucketSettings, DatabaseSettings } from './repository.js'
 import { callOptionsWith, clientSource, type RawClient } from './source.js'
 
-/** So many commands of one batch are under way to each leader. */
+/** Maximum number of commands of one batch in flight to each leader. */
 const commandsMax = 2
-/** Errors that end with a change of the leader, or when a node is back or less busy. */
+/** Errors that are retried, because they end with a leader change, or when a node recovers or is less busy. */
 const transientCodes: readonly unknown[] = ['CASKADE_UNCERTAIN', 'CASKADE_UNAVAILABLE', 'CASKADE_OVERLOADED']
-/** So long one step is tried again. */
+/** Maximum time for which one step is retried. */
 const retryTimeoutMs = 300_000
 const pauseMsMax = 2000
 
@@ -23,11 +23,14 @@ export interface ServerOptions {
   readonly signal: AbortSignal | undefined
 }
 
-/** Loads a node or a cluster. Each key is written with one value only, so a write that is repeated or late does no harm. */
+/**
+ * Restores to a running node or cluster. Each key is only ever written with one value, so a repeated or delayed write
+ * is harmless.
+ */
 export class ServerDestination implements Destination {
   readonly copyMethod = 'targetToServer'
   readonly batchBytes = 0
-  /** Leaders that have finished a batch go on with the next. */
+  /** Two writes overlap, so that leaders that have finished one batch can start on the next. */
   readonly writesMax = 2
   readonly #workDirectory: string
   readonly #client: RawClient
@@ -51,7 +54,7 @@ export class ServerDestination implements Destination {
   }
 
   async unfinishedPlan(): Promise<RestorePlan | undefined> {
-    // The client knows no null, which GET would answer.
+    // Use `GETRANGE`, because the client cannot parse the null reply that `GET` gives for a missing key.
     const plan = String(await this.#request(['GETRANGE', restoreKey, 0, -1]))
     if (plan !== '') return JSON.parse(plan)
     const source = clientSource(this.#client, this.#signal)
@@ -77,7 +80,10 @@ export class ServerDestination implements Destination {
     await this.createBuckets(settings)
   }
 
-  /** The expiry of a bucket comes last: it would be given to the records that have none. */
+  /**
+   * Creates the multi-master buckets without their TTL, which `finish` sets. Otherwise restored records without an
+   * expiry would get one.
+   */
   async createBuckets({ buckets }: DatabaseSettings): Promise<void> {
     for (const bucket of buckets)
       if (bucket.kind === 'multi-master') await this.#putBucket({ ...bucket, ttlSeconds: 0 })

@@ -3,31 +3,34 @@ import { RecordCursor } from './backup-record-format.js'
 import type { MergeWindow } from './record-merge.js'
 import type { DumpPage } from './source.js'
 
-/** Reads the next page of a stream in key order. Calls do not overlap. */
+/** Reads the page of a sorted stream that follows the key `after`. Calls never overlap. */
 export type ReadPage = (after: Uint8Array) => Promise<DumpPage>
 
 interface Stream {
   readonly read: ReadPage
   readonly prefetched: Promise<DumpPage>[]
-  /** Those that may have keys of the next window. Never empty. */
+  /** Pages that may hold keys of the next window. Never empty. */
   pages: DumpPage[]
-  /** Length of the last page, including what earlier windows have taken. */
+  /** Size of the last page in bytes, including records that earlier windows have consumed. */
   pageBytes: number
 }
 
 const pagesAhead = 4
-/** A stream reads less ahead at first, and after a longer page. */
+/** A stream prefetches only one page after a page larger than this, and at its start. */
 const longPageBytes = 2 << 20
-/** Empty pages take memory too. */
+/** Bytes counted for each page in addition to its records, because empty pages also use memory. */
 const pageOverheadBytes = 256
 const noRecords = new Uint8Array()
 const endPage: DumpPage = { records: noRecords, last: undefined }
 
-/** `undefined` is after all keys. */
+/** Whether key `a` sorts before key `b`, where `undefined` sorts after all keys. */
 const isBefore = (a: Uint8Array | undefined, b: Uint8Array | undefined): boolean =>
   a !== undefined && (b === undefined || compareBytes(a, b) < 0)
 
-/** The records up to the key, and the others. The first are copied, because a thread gets the whole buffer of a view. */
+/**
+ * Splits a list into the records up to `key` and the rest. The first half is copied, because sending a view to a worker
+ * thread would copy its entire buffer.
+ */
 function splitAt(records: Uint8Array, key: Uint8Array | undefined): [Uint8Array, Uint8Array] {
   for (const cursor = new RecordCursor(records); key !== undefined && cursor.next(); )
     if (cursor.compareKey(key) > 0) return [cursor.bytes.slice(0, cursor.start), records.subarray(cursor.start)]
@@ -35,8 +38,8 @@ function splitAt(records: Uint8Array, key: Uint8Array | undefined): [Uint8Array,
 }
 
 /**
- * Reads sorted streams concurrently, and cuts them into consecutive key ranges that can be merged independently. It reads
- * the records only of the pages at a cut.
+ * Reads sorted streams concurrently, and cuts them into windows: consecutive key ranges that can be merged
+ * independently. It parses only the pages that straddle a cut.
  */
 export class SortedStreams implements AsyncDisposable {
   readonly #streams: Stream[]
@@ -53,13 +56,16 @@ export class SortedStreams implements AsyncDisposable {
   #readAhead({ read, prefetched, pageBytes }: Stream): void {
     while (prefetched.length <= (pageBytes > 0 && pageBytes <= longPageBytes ? pagesAhead : 1)) {
       const page = prefetched.at(-1)!.then(({ last }) => (last === undefined || this.#isClosed ? endPage : read(last)))
-      // It is awaited in its turn.
+      // Prevent an unhandled rejection. The error is thrown when `take` awaits the page.
       page.catch(() => {})
       prefetched.push(page)
     }
   }
 
-  /** The next window, of about `bytesMax`. If it reaches `limit`, its `last` is that same object. */
+  /**
+   * Returns the next window, of about `bytesMax` bytes. If the window reaches `limit`, its `last` is the `limit` object
+   * itself, so callers can compare by identity.
+   */
   async take(bytesMax: number, limit?: Uint8Array): Promise<MergeWindow> {
     const endOf = (stream: Stream | undefined) => stream?.pages.at(-1)?.last
     for (let bytes = 0; ; ) {

@@ -4,22 +4,26 @@ import type { TimelinePoint } from './object-name-format.js'
 import type { DatabaseSettings } from './repository.js'
 import type { Source } from './source.js'
 
-/** No failure: the runner compares the database with the target again, as at its start. */
+/**
+ * Thrown to restart the backup run, which then compares the database with the target again. It is not reported as a
+ * failure.
+ */
 export class RestartRun extends Error {}
 
 /**
- * The past of a database, as a runner has found it. A database that has started again may have another one. So the runner
- * calls `revalidate` between each read and the write that makes it count.
+ * The database's sequence of timelines, as of the start of a backup run. A database that restarts may have been rolled
+ * back or replaced by a copy. The runner therefore calls `revalidate` between reading data and writing the object that
+ * makes the data restorable.
  */
 export class SourceLineage {
   readonly #source: Source
   readonly #catalog: Catalog
   readonly #timelines: readonly Timeline[]
-  /** As of the last `revalidate`. */
+  /** Spans in which commit timestamps ran ahead of the clock, as of the last `revalidate`. */
   spansAheadOfClock: readonly TimeSpan[] = []
   isCluster = false
 
-  /** The history must have been read before, which gives the timeline its id. */
+  /** Read the history before fetching `catalog`, because a timeline may get its id only at the first read. */
   constructor(source: Source, catalog: Catalog) {
     this.#source = source
     this.#catalog = catalog
@@ -30,7 +34,7 @@ export class SourceLineage {
     return this.#timelines.at(-1) ?? { id: '', from: 0, began: 0 }
   }
 
-  /** Resolves to the present settings. Throws `RestartRun` if the database has begun another timeline. */
+  /** Resolves to the current database settings. Throws `RestartRun` if the database's id or timeline has changed. */
   async revalidate(): Promise<DatabaseSettings> {
     const { catalog, buckets, isCluster = false } = await this.#source.settings()
     const history = catalog?.history
@@ -48,12 +52,15 @@ export class SourceLineage {
     return { time, timeline: timelineAt({ timelines: this.#timelines }, time)?.id ?? '' }
   }
 
-  /** The last time of the timeline that has this one. */
+  /** Returns the last timestamp of the timeline that contains `time`, or infinity for the newest timeline. */
   endOfTimelineAt(time: number): number {
     return this.#timelines.find(({ from }) => from >= time)?.from ?? Number.POSITIVE_INFINITY
   }
 
-  /** Of a point without a timeline, only the database can tell: it answers its cursor with a reset. */
+  /**
+   * Whether the point may belong to this lineage. A point without a timeline always may: the database detects a
+   * mismatch later, and responds to its cursor with a reset.
+   */
   mayContain({ time, timeline }: TimelinePoint): boolean {
     return timeline === '' || timeline === this.pointAt(time).timeline
   }

@@ -7,7 +7,7 @@ import { listedFraction } from './listed-fraction.js'
 import { argumentsOf } from './load-commands.js'
 import type { DatabaseSettings } from './repository.js'
 
-/** What `open()` of the package `caskade` has returned, for a directory or for a URL. */
+/** A database as returned by `open()` of the `caskade` package, for a directory or a URL. */
 export interface Database {
   close(): Promise<void>
 }
@@ -17,13 +17,13 @@ interface CallOptions {
   readonly signal?: AbortSignal
 }
 
-/** A request outlasts a change of leaders. */
+/** Returns call options with a timeout long enough to outlast a leader change. */
 export const callOptionsWith = (signal: AbortSignal | undefined): CallOptions => ({
   timeoutMs: 60_000,
   ...(signal && { signal }),
 })
 
-/** A part of `Client` of `@caskade/client`. */
+/** The subset of `Client` from `@caskade/client` that backups use. */
 export interface RawClient {
   history(call: CallOptions): StoreHistory
   indexes(call: CallOptions): StoreIndexes
@@ -36,42 +36,49 @@ export interface RawClient {
 }
 
 export interface DumpPage {
-  /** A list of records. Those of strong buckets ascend by their keys. */
+  /** An encoded list of records. Records of strong buckets are in ascending key order. */
   readonly records: Uint8Array
-  /** The next page begins after it. `undefined`: nothing follows. */
+  /** Key after which the next page begins, or `undefined` if this is the last page. */
   readonly last: Uint8Array | undefined
 }
 
-/** Times are in milliseconds since 1970. 0: none. */
+/**
+ * The status that a backup runner reports to the database. Times are in milliseconds since the epoch, and 0 means none.
+ */
 export interface BackupState {
+  /** Newest recovery point in the target. */
   readonly restorableAt: number
+  /** Time of the last successful test restore. */
   readonly provenAt: number
-  /** Only with multi-master buckets: the backup has their writes up to this time. */
+  /** Time up to which the backup includes writes to multi-master buckets. Absent if there are no such buckets. */
   readonly multiMasterAt?: number | undefined
-  /** What does not work now. */
+  /** Error messages of the runner's tasks that are currently failing. */
   readonly problems: readonly string[]
-  /** Since the start of the runner. */
+  /** Number of failures since the runner started. */
   readonly failures: number
   readonly lastFailure?: { readonly at: number; readonly reason: string } | undefined
 }
 
-/** A database, as backups read it. */
+/** The interface through which a backup reads an embedded or remote database. */
 export interface Source {
   readonly history: StoreHistory
-  /** The clock that the times of the database are compared with. */
+  /** Returns the wall-clock time in milliseconds, against which the database's timestamps are checked. */
   clockMs(): number
   settings(): Promise<DatabaseSettings & { readonly isCluster?: boolean }>
   dump(after: Uint8Array): Promise<DumpPage>
-  /** About which part of the strong buckets a listing has passed at this key. `undefined`: the database does not tell. */
+  /**
+   * Estimates the fraction of the strong buckets that a scan has covered at this key. Resolves to `undefined` if the
+   * database gives no estimate.
+   */
   fractionAt(after: Uint8Array): Promise<number | undefined>
-  /** Absent for a directory. */
+  /** Calls for reading leaders in parallel. Absent for an embedded database. */
   readonly cluster?: {
-    /** By partition. Empty for a node alone. */
+    /** Returns the leader of each partition, or an empty array for a standalone node. */
     leaders(): number[]
-    /** CASKADE.DUMP with these arguments, at the leader of the slot if that is reachable. */
+    /** Sends `CASKADE.DUMP` with these arguments, to the slot's leader if that node is reachable. */
     dump(slot: number, args: readonly (string | Uint8Array)[]): Promise<DumpPage>
   }
-  /** For the metrics of its nodes. */
+  /** Sends the runner's status to the database, whose nodes expose it in their metrics. */
   report(state: BackupState): Promise<void>
 }
 
@@ -83,7 +90,7 @@ export function clientOf(database: Database): RawClient | undefined {
   return client !== undefined && client.rawLeaders === undefined ? adaptedClient(client) : client
 }
 
-/** The client of version 0.2 knows no leaders, and encodes commands itself. */
+/** Adapts a client of release 0.2, which does not expose the leaders and cannot send pre-encoded commands. */
 const adaptedClient = (client: RawClient): RawClient => ({
   history: (call) => client.history(call),
   indexes: (call) => client.indexes(call),
@@ -122,7 +129,7 @@ export function clientSource(client: RawClient, signal: AbortSignal | undefined)
       if (health.failures + health.problems.length === 0 && health.multiMasterAt === undefined)
         return void (await client.rawCommand(args, call))
       await client.rawCommand([...args, JSON.stringify(health)], call).catch((error: unknown) => {
-        // A node of the release before takes only the times.
+        // Retry without the health argument, because nodes of older releases accept only the two times.
         if (codeOf(error) === 'CASKADE_BAD_REQUEST') return client.rawCommand(args, call)
         throw error
       })

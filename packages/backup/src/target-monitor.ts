@@ -3,15 +3,18 @@ import { completeBases } from './coverage-policy.js'
 import { type Base, contentsOf, type TimelinePoint } from './object-name-format.js'
 import type { Repository } from './repository.js'
 
-/** The objects are listed after so many times `pieceEveryMs`, and after `listEveryMsMax` at the latest. */
+/** Interval between listings of the target, as a multiple of `pieceEveryMs`. `listEveryMsMax` caps it. */
 const listEveryPieces = 4
 const listEveryMsMax = 20_000
 
-/** Checks that a target still holds what its runner has written. People and rules of a bucket delete objects. */
+/**
+ * Checks that a target still holds the objects that its runner has written, since operators or bucket lifecycle rules
+ * may delete them.
+ */
 export class TargetMonitor {
   readonly #repository: Repository
   readonly #listEveryMs: number
-  /** The last listing that had all. The objects that were needed begin at the hybrid time `from`. */
+  /** The last listing that found all required objects. Those objects begin at the hybrid timestamp `from`. */
   #listed: { base: Base; atMs: number; from: number } | undefined
 
   constructor(repository: Repository, pieceEveryMs: number) {
@@ -19,7 +22,10 @@ export class TargetMonitor {
     this.#listEveryMs = Math.min(listEveryPieces * pieceEveryMs, listEveryMsMax)
   }
 
-  /** `lost`: `written` cannot be restored. `taken`: the last takeover is no longer that of `timeline`. */
+  /**
+   * Resolves to `lost` if the point `written` can no longer be restored, to `taken` if the last takeover marker is not
+   * for `timeline`, and otherwise to `held`.
+   */
   async check(timeline: string, base: Base | undefined, written: TimelinePoint): Promise<'held' | 'lost' | 'taken'> {
     const { takeovers } = contentsOf(await this.#repository.target.list('takeovers'))
     const isTakenOver = (takeovers.at(-1)?.timeline ?? '') !== timeline
@@ -27,7 +33,7 @@ export class TargetMonitor {
     const isRecent = listed !== undefined && listed.base === base && performance.now() - listed.atMs < this.#listEveryMs
     if (base !== undefined && (isTakenOver || !isRecent)) {
       const atMs = performance.now()
-      // Older objects are listed only if the newer ones are not enough.
+      // List only the newer objects first, and the entire target only if those are not enough.
       const from = (listed && (await this.#neededFrom(written, listed.from))) ?? (await this.#neededFrom(written))
       if (from === undefined || !(await this.#repository.probe(async () => this.#repository.databaseId))) return 'lost'
       this.#listed = { base, atMs, from }
@@ -37,7 +43,7 @@ export class TargetMonitor {
 
   async #neededFrom({ time, timeline }: TimelinePoint, listedFrom?: number): Promise<number | undefined> {
     const usable = completeBases(await this.#repository.contents(listedFrom)).findLast(
-      // A spare runner may have replaced the base by a later one.
+      // Accept any complete base of this lineage, because a standby runner may have replaced the base with a later one.
       ({ chain }) => (time <= chain.from ? chain.timeline : timelineIn(chain, time)) === timeline,
     )
     return usable && piecesBetween(usable.chain, usable.base.from, usable.base.to)[0]!.from

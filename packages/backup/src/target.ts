@@ -4,33 +4,43 @@ import { fileURLToPath } from 'node:url'
 import { syncDirectory, temporaryNamePattern, writeAtomically } from './atomic-file.js'
 import { BackupError, codeOf } from './errors.js'
 
-/** Where objects are kept. Names have `/` between their parts. */
+/** The object store that holds a backup: S3 or a directory. Object names use `/` as their separator. */
 export interface Target {
-  /** A URL or an absolute path, for people. */
+  /** The target's URL or absolute path, for messages. */
   readonly place: string
-  /** Afterwards it is durable. Nobody sees a part of it. */
+  /** Stores an object atomically. It is durable when the promise resolves. */
   put(name: string, bytes: Uint8Array): Promise<void>
   get(name: string): Promise<Buffer | undefined>
-  /** The names below this folder, in any order. Those up to `after` may be left out. */
+  /** Lists the object names under a folder, in any order. Names up to `after` may be omitted. */
   list(folder: string, after?: string): Promise<string[]>
-  /** Also if there is none. */
+  /** Deletes an object. It also succeeds if the object does not exist. */
   delete(name: string): Promise<void>
   close(): void
 }
 
+/** Connection settings for an `s3://` backup target. */
 export interface S3Options {
-  /** Of a store other than Amazon's, such as `http://127.0.0.1:9000`. */
+  /**
+   * URL of an S3-compatible store other than Amazon's, such as `http://127.0.0.1:9000`.
+   * @default the environment variable `AWS_ENDPOINT_URL_S3` or `AWS_ENDPOINT_URL`, else Amazon S3
+   */
   endpoint?: string | undefined
-  /** Default: `AWS_REGION`, else that of the AWS profile, else us-east-1. A redirect to the region of the bucket is followed. */
+  /**
+   * Region of the bucket. A redirect to the bucket's actual region is followed.
+   * @default `AWS_REGION`, `AWS_DEFAULT_REGION` or the AWS profile's region, else 'us-east-1'
+   */
   region?: string | undefined
-  /** Default: as the AWS SDK finds them. */
+  /**
+   * Static credentials for the object store.
+   * @default the AWS SDK's credential chain: environment variables, shared files and roles
+   */
   credentials?: { accessKeyId: string; secretAccessKey: string; sessionToken?: string } | undefined
 }
 
 /**
- * Whether this is meant as an address, and not as a path. So are near misses: `s3:bucket` and `remote:bucket` of other tools,
- * `s3:/bucket` as `path.join` leaves it, and `s3//bucket`. One letter before a colon is a drive of Windows,
- * and two digits after it are the minutes of a time.
+ * Whether `location` looks like a remote address rather than a path. Near misses count too: `s3:bucket` and
+ * `remote:bucket` from other tools, `s3:/bucket` as `path.join` leaves it, and `s3//bucket`. A single letter before the
+ * colon (a Windows drive) or two digits after it (a time of day) indicates a path.
  */
 export const isAddress = (location: string): boolean =>
   /^[\s"']*(s3(:|;?\/\/)|\w[\w+.@-]+:(?!\d\d(\D|$)))|[\\/]s3:[\\/]/i.test(location)
@@ -39,7 +49,7 @@ export async function openTarget(location: string, s3: S3Options = {}, signal?: 
   const [, scheme, bucket = '', path = ''] = /^(s3|file):\/\/([^/]*)(.*)$/s.exec(location) ?? []
   const refusal = (message: string) => new BackupError('CASKADE_BAD_TARGET', message)
   if (scheme === 'file' || (location !== '' && !isAddress(location))) {
-    // A relative path looks like BUCKET/PATH.
+    // Reject a relative path with an S3 endpoint, because the user probably meant BUCKET/PATH and forgot `s3://`.
     if (s3.endpoint !== undefined && scheme === undefined && !isAbsolute(location) && !location.startsWith('.'))
       throw refusal(
         `${JSON.stringify(location)} is a directory, but an S3 endpoint is given: write s3://BUCKET/PATH, or leave the endpoint out`,
@@ -50,7 +60,7 @@ export async function openTarget(location: string, s3: S3Options = {}, signal?: 
     throw refusal(
       `a target is s3://BUCKET/PATH or a directory, not ${JSON.stringify(location)}. For a directory of such a name, give a file:// URL`,
     )
-  // The SDK takes long to load.
+  // Import lazily, because the AWS SDK is slow to load.
   const { S3Target } = await import('./s3-target.js')
   return new S3Target(bucket, path, s3, signal)
 }
@@ -96,7 +106,7 @@ class DirectoryTarget implements Target {
   async delete(name: string): Promise<void> {
     const path = join(this.#root, name)
     await rm(path, { force: true })
-    // That of a base, once it is empty.
+    // Remove a base backup's parts directory once it is empty.
     if (name.split('/').length > 2) await rmdir(dirname(path)).catch(() => {})
   }
 

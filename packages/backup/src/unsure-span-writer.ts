@@ -5,17 +5,20 @@ import { endOfMs, isoTimeOf } from './coverage-policy.js'
 import { type RepositoryContents, unsureName } from './object-name-format.js'
 import type { Repository } from './repository.js'
 
-/** Notes in a target which moments may lack writes that were acknowledged before them. */
+/**
+ * Records in the target the "unsure" time spans, in which a recovery point may miss writes that were acknowledged
+ * before it.
+ */
 export class UnsureSpanWriter {
-  /** Those that count for the chain, joined. */
+  /** The merged spans that apply to the current chain. */
   spans: readonly TimeSpan[]
-  /** At the last comparison, the database had times ahead of the runner's clock. */
+  /** Whether the database's timestamps were ahead of the runner's clock at the last `compareClocks`. */
   isAheadOfClock = false
   readonly #repository: Repository
   readonly #timeline: string
-  /** Those of this timeline, which also count for a new chain. */
+  /** Spans recorded under the current timeline. They also apply to a new chain. */
   #written: readonly TimeSpan[]
-  /** Up to this hybrid time it had none. */
+  /** Hybrid timestamp up to which the database's timestamps were not ahead of the clock. */
   #clocksAgreedUpTo: number
 
   constructor(
@@ -32,7 +35,10 @@ export class UnsureSpanWriter {
     this.#clocksAgreedUpTo = clocksAgreedUpTo
   }
 
-  /** `latest` is of a page of the history, and `clockMs` was read after that page. */
+  /**
+   * Records a span if the database's timestamps are ahead of the clock. `latest` comes from a history page, and
+   * `clockMs` must have been read after that page.
+   */
   async compareClocks(latest: number, clockMs: number): Promise<void> {
     this.isAheadOfClock = isAheadOfClock(latest, clockMs)
     if (this.isAheadOfClock) await this.add({ from: this.#clocksAgreedUpTo, to: endOfMs(wallMsOf(latest)) })
@@ -46,7 +52,7 @@ export class UnsureSpanWriter {
     this.spans = mergeSpans([...this.spans, span])
   }
 
-  /** Why the moment of this time is not offered. `undefined`: it is. */
+  /** Explains why `time` cannot be restored exactly, or returns `undefined` if it can. */
   problemAt(time: number): string | undefined {
     const span = this.spans.find(({ from, to }) => from < time && time <= to)
     return (

@@ -1,6 +1,9 @@
 import { isThenable } from './argument-types.js'
 
-/** Calls the function given to `atomic`. Refuses an `async` one: part of it would run after the batch has ended. */
+/**
+ * Calls the function passed to `atomic`. Throws a `TypeError` if it is asynchronous, because part of it would run after
+ * the batch has ended.
+ */
 export function applySync<T>(apply: () => T): T {
   const result = apply()
   if (!isThenable(result)) return result

@@ -15,8 +15,9 @@ import {
   writtenAtMax,
 } from './store.js'
 
-// Checks of the arguments of reads and writes. They throw a TypeError or RangeError before anything has changed.
+// Argument checks for reads and writes. They throw a `TypeError` or `RangeError` before anything is changed.
 
+/** Throws a `TypeError` unless `key` is a `Uint8Array`, and a `RangeError` unless it has 1 to 65,535 bytes. */
 export function checkKey(key: Uint8Array): void {
   if (!isUint8Array(key)) throw new TypeError(`a key is a Uint8Array, not ${kindOf(key)}`)
   checkKeyLength(key.length)
@@ -44,7 +45,10 @@ export function checkExpiresAt(expiresAt: number): void {
     )
 }
 
-/** The time at which a record that lives for `ttl` milliseconds from `now` on expires. */
+/**
+ * Returns the expiry time for a record that lives for `ttl` milliseconds from `now`. Throws a `TypeError` or
+ * `RangeError` unless `ttl` is a positive number.
+ */
 export function expiryAfter(ttl: number, now: number): number {
   if (typeof ttl !== 'number') throw new TypeError(`ttl is a number of milliseconds, not ${kindOf(ttl)}`)
   const expiresAt = Math.ceil(now + ttl)
@@ -80,7 +84,10 @@ export function checkedStamp({ writtenAt, version }: WriteOptions): number {
   return version
 }
 
-/** Programs pass entries and changes as options, so other names are allowed, but for those of the package `caskade`. */
+/**
+ * Validates write options. Unknown properties are allowed, because applications pass entries and changes as options.
+ * The exceptions are `ttl` and the conditions of the `caskade` package, which the engine would silently ignore.
+ */
 export function checkWriteOptions(options: WriteOptions): void {
   checkOptionsObject('a write', options)
   if (options.expiresAt === null || options.tag === null)
@@ -95,7 +102,7 @@ function refuseConditions(options: object): void {
     throw new TypeError('a write of the engine has no conditions: read and write inside atomic()')
 }
 
-/** `undefined`: the newest state is read. */
+/** Validates read options and returns their snapshot, or `undefined` to read the latest state. */
 export function checkedSnapshot(options: ReadOptions | undefined): Snapshot | undefined {
   if (options === undefined) return undefined
   checkOptionsObject('a read', options)
@@ -105,7 +112,10 @@ export function checkedSnapshot(options: ReadOptions | undefined): Snapshot | un
 
 const boundNames: readonly string[] = ['prefix', 'gt', 'gte', 'lt', 'lte']
 
-/** For a range of any type of keys. Throws for all that would be taken as "no bound", and so delete more than was meant. */
+/**
+ * Validates the bounds of a range deletion, for any key type. Throws a `TypeError` for an `undefined` bound or an
+ * unknown property, which would otherwise mean "unbounded" and delete more than intended.
+ */
 export function checkDeletedBounds(range: object): void {
   if (!isOptionsObject(range))
     throw new TypeError(`a range to delete is an object with bounds, such as { prefix }, not ${kindOf(range)}`)
@@ -135,6 +145,7 @@ export function checkRange(range: KeyRange): void {
   }
 }
 
+/** Throws a `TypeError` or `RangeError` if the options of a scan are invalid. */
 export function checkScan(options: ScanOptions): void {
   checkRange(options)
   const { limit, after, onDamage, reverse, keysOnly } = options

@@ -1,9 +1,10 @@
-/** After so many batches that were taken back, no earlier batch counts any more. */
+/** Maximum number of rolled-back batches to track. Beyond it, all earlier batches are invalidated. */
 const rolledBackMax = 4096
 
 /**
- * Numbers the atomic batches of a store, or the commands of a leader. The versions of a batch that is taken back are given again,
- * to other bytes. So a cache notes `current` beside each version, and trusts the version only while that batch `isValid`.
+ * Numbers the atomic batches of a store, or the commands of a leader, so that caches can detect rollbacks. A
+ * rolled-back batch's versions are reused for different data. A cache therefore stores `current` with each version, and
+ * trusts the version only while `isValid` holds for that number.
  */
 export class Batches {
   current = 1
@@ -11,18 +12,22 @@ export class Batches {
   #lastRolledBack = 0
   readonly #rolledBack = new Set<number>()
 
-  /** Not for a batch within another one. */
+  /** Starts a new batch. Do not call it for a nested batch. */
   begin(): void {
     this.current++
   }
 
-  /** Some or all writes of the current batch are taken back. What it does from now on has a new number. */
+  /**
+   * Records that some or all writes of the current batch were rolled back. The batch's later writes get a new number.
+   */
   rollBack(): void {
     this.#lastRolledBack = this.current++
     if (this.#rolledBack.add(this.#lastRolledBack).size > rolledBackMax) this.invalidateAll()
   }
 
-  /** Any record may have been replaced by another one with the same version. */
+  /**
+   * Invalidates all batches so far. Call it when any record may have been replaced by another with the same version.
+   */
   invalidateAll(): void {
     this.#firstValid = ++this.current
     this.#rolledBack.clear()

@@ -1,126 +1,173 @@
 import type { StoreHistory } from './store-history.js'
 import type { StoreIndexes } from './store-indexes.js'
 
+/** Retention settings of the history (change log). Changes are deleted as soon as either limit is exceeded. */
 export interface HistorySettings {
-  /** Older changes are removed. */
+  /**
+   * How long changes are retained, in milliseconds. At least 1000.
+   * @default 86_400_000 (one day)
+   */
   readonly keepMs: number
-  /** The oldest changes are removed when the history takes more of one disk. */
+  /**
+   * Maximum disk space for the history on each node, in bytes. Beyond it, the oldest changes are deleted. At least 1
+   * MiB.
+   * @default 4 GiB
+   */
   readonly bytesMax: number
 }
 
-/** Both are hybrid times. */
+/** A span between two hybrid timestamps. */
 export interface TimeSpan {
   readonly from: number
   readonly to: number
 }
 
-/** The part of a history from one start of the database to the next. It has the hybrid times after `from`. */
+/**
+ * The part of the history between one start of the database and the next. It covers the hybrid timestamps after `from`,
+ * up to the next timeline's `from`.
+ */
 export interface Timeline {
-  /** 12 random hexadecimal digits. Empty: several opens share it, and it gets its id with the first reader. */
+  /**
+   * 12 random hexadecimal digits. Empty while several opens share the timeline, until the first reader assigns the id.
+   */
   readonly id: string
   readonly from: number
-  /** The latest time from before the start, if that is after `from`: a cluster may have commits that no reader has got. */
+  /**
+   * The latest hybrid timestamp from before the restart. It can be later than `from`, because a cluster may hold
+   * commits that no reader has received.
+   */
   readonly stopped?: number
-  /** When the database started. */
+  /** Hybrid timestamp at which the database started. */
   readonly began: number
 }
 
+/** The history's settings and state, as stored in the catalog. */
 export interface CatalogHistory extends HistorySettings {
-  /** A hybrid time: every later commit is in the history. 0: a cluster is switching it on. */
+  /** Hybrid timestamp after which every commit is in the history. It is 0 while a cluster is enabling the history. */
   readonly since: number
-  /** The oldest first. */
+  /** The database's timelines, oldest first. */
   readonly timelines?: readonly Timeline[] | undefined
-  /** Writes that were acknowledged within one of these spans may have any time up to its end. */
+  /**
+   * Spans in which commit timestamps ran ahead of the clock. A write acknowledged within such a span may have any
+   * timestamp up to the span's end.
+   */
   readonly ahead?: readonly TimeSpan[] | undefined
 }
 
+/** The definition and build state of a secondary index, as stored in the catalog. */
 export interface CatalogIndex {
   readonly name: string
   readonly prefix: string
   readonly paths: readonly string[]
-  /** Its entries have it in their keys. No other index gets it, nor this one if it is built again. */
+  /**
+   * Unique number that prefixes the keys of the index's entries. It is never reused, and a rebuild assigns a new one.
+   */
   readonly number: number
-  /** Absent: it is ready. `after`: in base64, the last key of the records that have been indexed. */
+  /**
+   * Build progress, absent once the index is ready. `after` is the last indexed key in base64, and `scanned` counts the
+   * records so far.
+   */
   readonly building?: { readonly after: string; readonly scanned: number } | undefined
 }
 
-/** Rights, as rules of Redis's ACL. Text is latin1. */
+/** A set of permissions, as Redis ACL rules. Strings are latin1-encoded bytes. */
 export interface CatalogSelector {
-  /** Such as `~app:*` or `%R~*`. */
+  /** Key rules, such as `~app:*` or `%R~*`. */
   readonly keys: readonly string[]
-  /** Patterns. */
+  /** Glob patterns of the permitted publish/subscribe channels. */
   readonly channels: readonly string[]
-  /** Such as `+@read` or `-keys`. They apply in order, beginning with no command. */
+  /** Command rules, such as `+@read` or `-keys`. They apply in order, starting with no command allowed. */
   readonly commands: readonly string[]
 }
 
-/** A user of a server. A store keeps it, and checks no rights. */
+/** A server's user account. The store only persists it, and enforces no permissions. */
 export interface CatalogUser {
   readonly name: string
-  /** A user that is deleted and created again gets another one. */
+  /** Unique id. A user that is deleted and recreated gets a new one. */
   readonly id: string
   readonly isOn: boolean
-  /** Each is `scrypt:SALT:HASH`. */
+  /** Password hashes, each in the form `scrypt:SALT:HASH`. */
   readonly passwords: readonly string[]
   readonly takesAnyPassword?: true
-  /** A request needs one that allows all of it. */
+  /** The user's permissions. A request is allowed only if a single selector permits all of it. */
   readonly selectors: readonly CatalogSelector[]
 }
 
-/** Redis's names. Each evicts the least recently used keys: `allkeys` any, `volatile` only those with an expiry. */
+/**
+ * An eviction policy, named as in Redis. `allkeys-` policies may evict any key, and `volatile-` policies only keys with
+ * an expiry. LFU policies run as LRU.
+ */
 export type EvictionPolicy = `${'allkeys' | 'volatile'}-${'lru' | 'lfu' | 'random'}` | 'volatile-ttl' | 'noeviction'
 
+/** The size limit and eviction policy of a database that is used as a cache. */
 export interface EvictionSettings {
-  /** Bytes of live keys and values, in one copy. 0: there is no limit. */
+  /** Limit on the bytes of live keys and values, counting one replica. 0 means no limit. */
   readonly maxmemory: number
   readonly policy: EvictionPolicy
 }
 
 /**
- * What a database knows besides its records, as plain JSON. A store alone keeps it in its manifest, a cluster in its
- * topology. A change keeps the fields that it does not know.
+ * A database's metadata, as plain JSON. A standalone store keeps the catalog in its manifest, and a cluster in its
+ * topology. Code that edits the catalog must preserve unknown fields.
  */
 export interface Catalog {
-  /** 32 hexadecimal digits. It stays when a directory becomes a cluster. A checkpoint gets a new one. */
+  /**
+   * Database id of 32 hexadecimal digits. It is preserved when a standalone store becomes a cluster. A checkpoint gets
+   * a new id.
+   */
   readonly id: string
   readonly indexes?: readonly CatalogIndex[] | undefined
-  /** So many numbers have been given to indexes. */
+  /** Number of index numbers assigned so far. */
   readonly indexCount?: number
-  /** Absent: history is off. */
+  /** History settings and state. Absent while the history is off. */
   readonly history?: CatalogHistory | undefined
-  /** In a cluster: how often the history was set, and up to which time it was last on (0: that is not known yet). */
+  /** In a cluster, the number of times that the history has been switched or reconfigured. */
   readonly switched?: number
+  /**
+   * In a cluster, the hybrid timestamp up to which the history was last on, or 0 while that is still being determined.
+   */
   readonly historyEnd?: number
-  /** Whether only backups want the history. It counts while `number` equals `switched`. */
+  /** Records whether the history is on only for backups. It is valid only while `number` equals `switched`. */
   readonly lastSwitch?: { readonly number: number; readonly isTemporary: boolean }
   readonly users?: readonly CatalogUser[]
-  /** How often they were changed. */
+  /** Number of times that `users` has been changed. */
   readonly userChanges?: number
-  /** Of a server. A store keeps it, and evicts nothing. `flags`: those with which a node has last set it, as JSON. */
+  /**
+   * A server's eviction settings. The store only persists them, and evicts nothing. `flags` holds, as JSON, the
+   * command-line flags from which a node last set them.
+   */
   readonly eviction?: (EvictionSettings & { readonly flags?: string }) | undefined
 }
 
-/** The catalog of a store, and what it switches on. */
+/** Access to a store's catalog (its metadata), and to the features that the catalog enables: history and indexes. */
 export interface StoreCatalog {
+  /** The store's secondary indexes. */
   readonly indexes: StoreIndexes
-  /** `undefined`: no feature has ever been switched on. */
+  /** The current catalog, or `undefined` if the store has never had one. */
   readonly value: Catalog | undefined
-  /** The hybrid time of the latest commit, or a later one. 0: the store gives no such times. */
+  /** Upper bound on the hybrid timestamps of all commits so far, or 0 if the store does not assign such timestamps. */
   readonly latest: number
+  /** The store's history (change log). */
   readonly history: StoreHistory
-  /** About how much disk space the history takes, and how many readers wait for changes. */
+  /** History statistics: its approximate disk usage in bytes, and the number of readers waiting for changes. */
   readonly figures: { readonly bytes: number; readonly readers: number }
   /**
-   * Puts the result of `edit` in force at once, and resolves when it is on disk. With the first catalog the directory gets
-   * format 2, and versions become hybrid times. Then the keys of `derivedKeys` are the store's own: writes to them are
-   * refused, deleted ranges keep them, and a scan yields them only if its range has no other keys.
+   * Applies `edit` to the catalog immediately, and resolves when the result is on disk.
+   *
+   * The first call raises the directory to format 2, and makes record versions hybrid timestamps. It also reserves the
+   * key range `derivedKeys`: writes to it are rejected, range deletions skip it, and a scan yields its keys only if the
+   * scan's range lies entirely within it.
    */
   change(edit: (catalog: Catalog) => Catalog): Promise<void>
   /**
-   * From now on a cluster writes versions and derived records, and the store takes them as any others, also after the next
-   * open. Returns the latest hybrid time that the store has used; 0: it has no catalog.
+   * Hands the catalog over to a cluster, which then writes versions, history and index entries itself. The store treats
+   * those as ordinary records, even after reopening. Returns the latest hybrid timestamp that the store has used, or 0
+   * if it has no catalog.
    */
   handOver(): number
-  /** The reverse, for a directory that is used alone again. If a cluster has written to it, it gets a new id and history. */
+  /**
+   * Reverses `handOver`, for a directory that becomes standalone again. If a cluster has written to the directory, it
+   * gets a new id and an empty history.
+   */
   takeBack(): void
 }

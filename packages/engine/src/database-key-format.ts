@@ -2,20 +2,20 @@ import { crc16 } from './bytes/key-slot.js'
 
 /* docs/server/internals.md#database-key-format */
 
-/** A server has so many databases for Redis clients. */
+/** Number of logical databases that Redis clients can choose with `SELECT`. */
 export const databaseCount = 16
 
 const commonPrefix = Buffer.from('\0caskade\0db')
 
-/** The keys of databases 1 to 15 are in this range, and none of database 0. */
+/** The key range that holds all keys of Redis databases 1 to 15, and no key of database 0. */
 export const databaseKeys: { readonly gte: Uint8Array; readonly lt: Uint8Array } = {
   gte: commonPrefix,
   lt: Buffer.from('\0caskade\0dc'),
 }
 
 /**
- * By database: what its keys begin with in the store. Bytes that end with their own CRC have the CRC 0, so a key has the
- * same slot with each prefix.
+ * The prefix of each Redis database's keys in the store, indexed by database number. Each non-empty prefix ends with
+ * its own CRC16, which makes its CRC 0, so a key hashes to the same slot in every database.
  */
 export const databasePrefixes: readonly Uint8Array[] = Array.from({ length: databaseCount }, (_, database) => {
   if (database === 0) return new Uint8Array()
@@ -23,7 +23,10 @@ export const databasePrefixes: readonly Uint8Array[] = Array.from({ length: data
   return Uint8Array.of(...commonPrefix, database, crc >> 8, crc & 255)
 })
 
-/** The database of a key in the store. -1: it is in the range `databaseKeys`, but of no database. */
+/**
+ * Returns the Redis database number of a stored key, or -1 if the key lies in `databaseKeys` but belongs to no
+ * database.
+ */
 export function databaseOfKey(bytes: Uint8Array, start = 0, end: number = bytes.length): number {
   if (bytes[start] !== 0 || commonPrefix.compare(bytes, start, Math.min(end, start + commonPrefix.length)) !== 0)
     return 0

@@ -1,8 +1,9 @@
 let memoryBytes: number | undefined
 
 /**
- * For a server, before it opens a store: steady latency matters more in this process than giving back what is idle. Mappings
- * are pooled, background threads stay, and other threads close all segments. See docs/design.md.
+ * Tunes the engine for a server process, where steady latency matters more than releasing idle resources: mappings are
+ * pooled, background threads stay alive, and all segments are closed off the main thread. Call it before opening a
+ * store. See docs/design.md.
  */
 export function dedicateProcess(limitBytes = Infinity): void {
   memoryBytes = limitBytes
@@ -10,5 +11,5 @@ export function dedicateProcess(limitBytes = Infinity): void {
 
 export const isProcessDedicated = (): boolean => memoryBytes !== undefined
 
-/** The memory limit of a dedicated process. `undefined` in any other. */
+/** Returns the memory limit passed to `dedicateProcess`, or `undefined` if that was not called. */
 export const dedicatedMemoryBytes = (): number | undefined => memoryBytes

@@ -3,7 +3,7 @@ import { dedicateProcess } from './dedicated-process.js'
 import { enableCpuYield, yieldCpu } from './jobs/cpu-yield.js'
 import { RecordChecksums } from './lsm/memtable/record-checksums.js'
 
-// These tests change the process into that of a server.
+// These tests switch the process into server mode, which cannot be undone.
 
 test('a background thread pauses often only while other threads use its pauses', () => {
   let [nowMs, pauseMs] = [0, 0]
@@ -13,7 +13,7 @@ test('a background thread pauses often only while other threads use its pauses',
     nowMs += pauseMs
     return 'timed-out'
   })
-  /** During a second of work. */
+  /** Counts the pauses during one second of simulated work, if each pause lasts `eachMs`. */
   function pauses(eachMs: number) {
     pauseMs = eachMs
     wait.mockClear()

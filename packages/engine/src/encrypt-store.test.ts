@@ -63,7 +63,7 @@ test('without koffi, space is allocated by writing zeros, and never over the fra
   await using first = await open(directory)
   for (let i = 0; i < 3000; i++) first.putSync(bytes(`key ${i}`), bytes('value'))
   cpSync(directory, killed, { recursive: true })
-  // It seals the segment, and would flush it only later.
+  // Opening the crashed copy seals its segment. Holding back the background jobs delays the segment's flush.
   const jobs: (() => void)[] = []
   const second = await open(killed, (run) => jobs.push(run))
   second.putSync(bytes('later'), bytes('value'))

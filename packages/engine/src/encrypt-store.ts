@@ -10,8 +10,20 @@ import { storeKind } from './open.js'
 import { hasBitcaskFiles } from './repair.js'
 
 /**
- * Encrypts a store or record log in place, or changes its key: each file that is not encrypted with the first key is written
- * anew. Returns these files, as they were. It must not be open (`LockedError`). If it is interrupted, call it again.
+ * Encrypts a closed LSM store or record log in place, or rotates its key. Every file that is not encrypted with the
+ * first key is rewritten. Resolves to those files, with their previous key ids. If the call is interrupted, repeat it.
+ *
+ * @throws `CASKADE_LOCKED` if the directory is open.
+ * @throws `CASKADE_WRONG_KEY` if a file is encrypted with a key that is not in `keys`.
+ * @throws `CASKADE_WRONG_STORE` for a Bitcask store, which cannot be encrypted.
+ * @example
+ * ```ts
+ * import { encryptStore, newEncryptionKey, openStore } from '@caskade/engine'
+ *
+ * await (await openStore('./private')).close()
+ * const keys = [newEncryptionKey()] // keep the key safe: the store cannot be opened without it
+ * await encryptStore('./private', { keys })
+ * ```
  */
 export async function encryptStore(directory: string, encryption: EncryptionOptions): Promise<FileKey[]> {
   checkOptionsObject('encryptStore', encryption)
@@ -31,7 +43,10 @@ export async function encryptStore(directory: string, encryption: EncryptionOpti
   }
 }
 
-/** A damaged store is encrypted as it is, and can be repaired afterwards. */
+/**
+ * Whether the manifest describes a Bitcask store. A corrupt manifest counts as LSM, so that the store can be encrypted
+ * as it is and repaired afterwards.
+ */
 function isBitcask(directory: string): boolean {
   try {
     return storeKind(directory) === 'bitcask'
@@ -41,11 +56,17 @@ function isBitcask(directory: string): boolean {
   }
 }
 
-/** The key of each file in a directory that can have keys or values. It needs no key, and takes no lock. */
+/**
+ * Lists the files in a directory that can hold keys or values, each with the id of its encryption key. It needs no key
+ * and takes no lock.
+ */
 export const fileKeys = (directory: string): FileKey[] =>
   fileKeysIn(openNodeStorage({ mmap: 'off' }), resolve(directory))
 
-/** Throws what opening the store or record log would throw for a wrong or missing key. Changes no file. */
+/**
+ * Checks the encryption keys for a store or record log without opening it or changing any file.
+ * @throws `CASKADE_WRONG_KEY` if a required key is missing, or a key is given for unencrypted files.
+ */
 export function checkEncryption(directory: string, encryption: EncryptionOptions | undefined): void {
   checkKeys(openNodeStorage({ mmap: 'off' }), resolve(directory), keyRingOf(encryption))
 }

@@ -1,7 +1,7 @@
 import { versionOf, writtenAtOf } from './bytes/hybrid-time.js'
 import type { BorrowedRecord, Entry } from './store.js'
 
-/** An entry with the record's properties. */
+/** Builds an `Entry` from a key, a value and the record's metadata. */
 export function entryOf(
   record: Pick<BorrowedRecord, 'sequence' | 'expiresAt' | 'tag' | 'stamp'>,
   key: Uint8Array,

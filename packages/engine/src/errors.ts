@@ -1,6 +1,7 @@
 /**
- * Codes of the errors that an operator or a program can act on. They never change their meaning. Wrong arguments (a
- * wrong type, a key that is too long) are a `TypeError` or `RangeError` instead.
+ * The `code` of a `CaskadeError`, for errors that an operator or application can act on. A code never changes its
+ * meaning. Invalid arguments, such as a wrong type or an oversized key, throw a `TypeError` or `RangeError` instead.
+ * See docs/server/errors.md.
  */
 export type ErrorCode =
   | 'CASKADE_CORRUPTION'
@@ -21,7 +22,7 @@ export type ErrorCode =
   | 'CASKADE_UNKNOWN_INDEX'
   | 'CASKADE_INDEX_EXISTS'
   | 'CASKADE_INDEX_NOT_READY'
-  // Only with a server.
+  // The remaining codes occur only with a server.
   | 'CASKADE_UNAVAILABLE'
   | 'CASKADE_UNAUTHORIZED'
   | 'CASKADE_FORBIDDEN'
@@ -33,8 +34,10 @@ export type ErrorCode =
   | 'CASKADE_TOO_MANY_SIBLINGS'
   | 'CASKADE_UPGRADE_NEEDED'
 
+/** Base class of Caskade's operational errors. Check `code`, which is stable, rather than the message. */
 export class CaskadeError extends Error {
   override readonly name: string = 'CaskadeError'
+  /** Stable identifier of the kind of error, such as `CASKADE_DISK_FULL`. */
   readonly code: ErrorCode
 
   constructor(code: ErrorCode, message: string, options?: { cause?: unknown }) {
@@ -43,17 +46,23 @@ export class CaskadeError extends Error {
   }
 }
 
+/** Whether `error` is a `CaskadeError` with the code `CASKADE_DISK_FULL`. */
 export const isDiskFull = (error: unknown): error is CaskadeError =>
   error instanceof CaskadeError && error.code === 'CASKADE_DISK_FULL'
 
-/** Whether the same call may succeed later: with free disk space, or with free file descriptors. */
+/**
+ * Whether `error` is transient (`CASKADE_DISK_FULL` or `CASKADE_EXHAUSTED`). The call may succeed once disk space, file
+ * descriptors or threads are available.
+ */
 export const isPassing = (error: unknown): error is CaskadeError =>
   isDiskFull(error) || (error instanceof CaskadeError && error.code === 'CASKADE_EXHAUSTED')
 
-/** Bytes do not match their checksum or format. `offset` is where the damaged record, block or header begins. */
+/** Stored bytes do not match their checksum or format. The code is `CASKADE_CORRUPTION`. */
 export class CorruptionError extends CaskadeError {
   override readonly name = 'CorruptionError'
+  /** Path of the corrupt file. */
   readonly file: string
+  /** Byte offset in the file at which the corrupt record, block or header begins. */
   readonly offset: number
 
   constructor(file: string, offset: number, what: string, options?: { cause?: unknown }) {
@@ -63,7 +72,10 @@ export class CorruptionError extends CaskadeError {
   }
 }
 
-/** A file of an open store is no longer in its directory, so the next open would not find what is written. */
+/**
+ * A file of an open store was deleted, moved or replaced, so the next open would not find new writes. The code is
+ * `CASKADE_IO`.
+ */
 export class FilesLostError extends CaskadeError {
   override readonly name = 'FilesLostError'
 
@@ -72,10 +84,10 @@ export class FilesLostError extends CaskadeError {
   }
 }
 
-/** Some of the changes requested are no longer kept. */
+/** Some of the writes requested from `Store.changes` are no longer retained. The code is `CASKADE_TOO_OLD`. */
 export class TooOldError extends CaskadeError {
   override readonly name = 'TooOldError'
-  /** The smallest `since` that `changes` accepts now. */
+  /** The smallest `since` that `changes` currently accepts. */
   readonly oldest: number
 
   constructor(since: number, oldest: number) {
@@ -88,9 +100,10 @@ export class TooOldError extends CaskadeError {
   }
 }
 
-/** The directory is open in another process, or as another store in this one. `pid`: of that process, if known. */
+/** The directory is already open, in another process or in this one. The code is `CASKADE_LOCKED`. */
 export class LockedError extends CaskadeError {
   override readonly name = 'LockedError'
+  /** Id of the process that holds the lock, if known. */
   readonly pid: number | undefined
 
   constructor(directory: string, pid: number | undefined) {
@@ -105,7 +118,10 @@ export class LockedError extends CaskadeError {
   }
 }
 
-/** A file needs an encryption key that was not given, or it is not encrypted although a key was. Nothing was changed. */
+/**
+ * A file needs an encryption key that was not given, or is unencrypted although a key was given. Nothing was changed.
+ * The code is `CASKADE_WRONG_KEY`.
+ */
 export class WrongKeyError extends CaskadeError {
   override readonly name = 'WrongKeyError'
 
@@ -135,7 +151,10 @@ export class WrongKeyError extends CaskadeError {
   }
 }
 
-/** The directory was written by a newer version of this library. */
+/**
+ * The directory was written by a newer release, in a format that this release cannot read. The code is
+ * `CASKADE_NEWER_FORMAT`.
+ */
 export class NewerFormatError extends CaskadeError {
   override readonly name = 'NewerFormatError'
 
@@ -148,5 +167,5 @@ export class NewerFormatError extends CaskadeError {
   }
 }
 
-/** What was asked for is valid, but more than a limit allows. */
+/** A `RangeError` for a request that is well-formed but exceeds a limit, such as the size of an atomic batch. */
 export class LimitError extends RangeError {}

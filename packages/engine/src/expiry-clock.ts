@@ -1,27 +1,28 @@
 import type { StoreClock } from './store.js'
 
-/** Keeps a time for the next process. */
+/** Persists the store's time across restarts. */
 export interface ClockPersistence {
-  /** The latest that an earlier process has kept; 0: none. */
+  /** The latest time that an earlier process persisted, or 0 if there is none. */
   readonly recoveredMs: number
-  /** Never throws: a read must not fail for it. */
+  /** Persists a time. It never throws, because it is called during reads, which must not fail for this reason. */
   persist(timeMs: number): void
 }
 
 /**
- * The time by which the records of a store expire. If the clock is set back, the time stands still until the clock has
- * reached it again.
+ * The clock by which a store's records expire. If the system clock is set back, this clock stands still until the
+ * system clock catches up, so expired records stay expired. Each store owns one, and reports to it the expiry times
+ * that it reads and writes.
  *
- * The next process begins at the time that is kept here. That is no later than the latest expiry that this process has
- * met, because a later time would hide no more of those records. So a store keeps nothing before a record expires, and a
- * clock that was years ahead holds the time back only as far as records reach.
+ * The next process starts from the persisted time. That time is capped at the latest expiry that this process has seen,
+ * since a later time would hide no more of those records. Nothing is therefore persisted until a record expires, and a
+ * system clock that was years ahead freezes time only up to the latest expiry.
  */
 export class ExpiryClock implements StoreClock {
   latestMs: number
   readonly #clock: () => number
   readonly #persistence: ClockPersistence | undefined
   #persistedMs: number
-  /** Of the records that were met, and expire after the time that is kept. */
+  /** Bounds on the observed expiry times that are later than the persisted time. */
   #soonestExpiry = Infinity
   #latestExpiry = 0
 
@@ -37,7 +38,6 @@ export class ExpiryClock implements StoreClock {
     return this.latestMs
   }
 
-  /** By how much the clock is behind. */
   get behindMs(): number {
     return Math.max(0, this.latestMs - this.#clock())
   }
@@ -50,26 +50,26 @@ export class ExpiryClock implements StoreClock {
     if (expiresAt <= this.#persistedMs && nowMs === undefined) return true
     this.observeExpiry(expiresAt)
     if (expiresAt > (nowMs ?? this.now())) return false
-    // Before anybody learns of it.
+    // Persist the time before any caller can observe the expiry, so that a restart cannot revive the record.
     if (expiresAt > this.#persistedMs) this.#persist()
     return true
   }
 
-  /** A record with this expiry is written or read. */
+  /** Records the expiry time of a record that is being written or read. */
   observeExpiry(expiresAt: number): void {
     if (expiresAt <= this.#persistedMs) return
     if (expiresAt < this.#soonestExpiry) this.#soonestExpiry = expiresAt
     if (expiresAt > this.#latestExpiry) this.#latestExpiry = expiresAt
   }
 
-  /** Keeps the present time, also for records that nobody has read since they expired. */
+  /** Persists the current time if an observed record has expired, even if it has not been read since. */
   persistNow(): void {
     if (this.#soonestExpiry < Infinity && this.now() >= this.#soonestExpiry) this.#persist()
   }
 
   #persist(): void {
     this.#persistedMs = Math.min(this.latestMs, this.#latestExpiry)
-    // Which of the others expires next is not known.
+    // The next expiry among the remaining records is unknown, so assume the earliest possible one.
     this.#soonestExpiry = this.#latestExpiry > this.#persistedMs ? this.#persistedMs + 1 : Infinity
     this.#persistence?.persist(this.#persistedMs)
   }

@@ -7,7 +7,7 @@ import { databaseKeys } from './database-key-format.js'
  *   "\0caskade\0db" | space u8 | any bytes without "{" | slot mark | any bytes
  */
 
-/** What a hidden record is for. Spaces 1 to 15 are the databases of Redis clients. */
+/** The key spaces of hidden (internal) records, by purpose. Spaces 1 to 15 are the Redis databases. */
 export const hiddenSpace = { page: 16, owner: 17, index: 32, history: 40 } as const
 
 const commonPrefix = databaseKeys.gte
@@ -15,19 +15,24 @@ const spaceAt = commonPrefix.length
 const firstSpace = 16
 const lastSpace = 254
 
+/** Length of a key space's prefix, in bytes. */
 export const hiddenPrefixBytes: number = spaceAt + 1
+/** Length in bytes of a slot mark: the hash tag that places a hidden record in a given hash slot. */
 export const slotMarkBytes = 4
 
-/** What the keys of a space begin with. */
+/** Returns the prefix of all keys in a key space. */
 export const hiddenPrefix = (space: number): Uint8Array => Uint8Array.of(...commonPrefix, space)
 
-/** Spaces 32 to 47: the records that are derived from the writes of users. Their tag is `valueTag.derived`. */
+/**
+ * The key range of spaces 32 to 47, which hold the records derived from user writes: history and index entries. Their
+ * tag is `valueTag.derived`.
+ */
 export const derivedKeys: { readonly gte: Uint8Array; readonly lt: Uint8Array } = {
   gte: hiddenPrefix(32),
   lt: hiddenPrefix(48),
 }
 
-/** The space of a key, hidden or of a database. 0: it is in none. */
+/** Returns the key space of a hidden key or of a key in Redis databases 1 to 15, and 0 for any other key. */
 export function spaceOf(bytes: Uint8Array, start: number, end: number): number {
   if (bytes[start] !== 0 || end - start <= spaceAt) return 0
   for (let i = 1; i < spaceAt; i++) if (bytes[start + i] !== commonPrefix[i]) return 0
@@ -35,24 +40,29 @@ export function spaceOf(bytes: Uint8Array, start: number, end: number): number {
   return space <= lastSpace ? space : 0
 }
 
-/** The space of a hidden key. 0: it is another key. */
+/** Returns the key space of a hidden (internal) key, or 0 if the key is not hidden. */
 export function hiddenSpaceOf(bytes: Uint8Array, start: number, end: number): number {
   const space = spaceOf(bytes, start, end)
   return space >= firstSpace ? space : 0
 }
 
+/** Whether the key belongs to a hidden (internal) record, such as a collection page, an index entry or the history. */
 export const isHiddenKey = (bytes: Uint8Array, start = 0, end: number = bytes.length): boolean =>
   hiddenSpaceOf(bytes, start, end) !== 0
 
+/** Whether the key space lies within `derivedKeys`. */
 export const isDerivedSpace = (space: number): boolean => space >> 4 === 2
 
-/** Whether the key is in `derivedKeys`. */
+/** Whether the key lies in `derivedKeys`, the range of history and index entries. */
 export const isDerivedKey = (bytes: Uint8Array, start = 0, end: number = bytes.length): boolean =>
   isDerivedSpace(hiddenSpaceOf(bytes, start, end))
 
 export const transactionKeyPrefix: Uint8Array = Buffer.from('\0caskade\0{')
 
-/** Whether the key is one of a lock, an outcome or a token. They begin with "\0caskade\0{". */
+/**
+ * Whether the key belongs to a transaction lock, a transaction outcome or an idempotency token. Such keys begin with
+ * "\0caskade\0{".
+ */
 export function isTransactionKey(bytes: Uint8Array, start = 0, end: number = bytes.length): boolean {
   const braceAt = spaceAt - 2
   if (bytes[start] !== 0 || end - start <= braceAt || bytes[start + braceAt] !== openBrace) return false
@@ -64,7 +74,10 @@ const openBrace = 0x7b
 const closeBrace = 0x7d
 let marks: Uint16Array | undefined
 
-/** The lowest two bytes without "}" that a hash tag can have to bring a key into this slot, as one number. */
+/**
+ * Returns the two-byte hash tag that maps a key to this hash slot, as a 16-bit number. It is the lowest such value that
+ * contains no "}".
+ */
 export function slotMark(slot: number): number {
   marks ??= findMarks()
   return marks[slot]!
@@ -81,14 +94,14 @@ function findMarks(): Uint16Array {
   return markBySlot
 }
 
-/** Where the bytes after the slot mark of a hidden key begin. */
+/** Returns the offset just after the slot mark (hash tag) in a hidden key. */
 export function afterSlotMark(bytes: Uint8Array, start: number, end: number): number {
   let at = start + hiddenPrefixBytes
   while (at < end && bytes[at] !== openBrace) at++
   return Math.min(at + slotMarkBytes, end)
 }
 
-/** Writes "{", the two bytes of `mark` and "}". Returns where they end. */
+/** Writes the hash tag for `mark` at offset `at`: "{", the mark's two bytes and "}". Returns the end offset. */
 export function writeSlotMark(target: Uint8Array, at: number, mark: number): number {
   target[at] = openBrace
   target[at + 1] = mark >> 8

@@ -1,4 +1,4 @@
-// What Caskade's other packages need of the engine. This entry promises nothing: any release may change it.
+// Engine internals for Caskade's other packages. This entry point is unstable: any release may change it.
 
 export { Batches } from './batches.js'
 export { compareSlices } from './bytes/bytes.js'

@@ -20,7 +20,9 @@ import { type RemoveJob, runRemove } from './manifest/live-files.js'
 
 export type StoreJob = SegmentJob | CopyJob | RemoveJob | LsmJob | BitcaskJob
 
-/** Runs one background job. `stopping` is shared memory: when it is not 0, long jobs end early with an error. */
+/**
+ * Runs one background job. `stopping` is a flag in shared memory: once it is nonzero, long jobs abort with an error.
+ */
 export function runJob(storage: Storage, job: StoreJob, stopping?: Int32Array): unknown {
   switch (job.type) {
     case 'create':

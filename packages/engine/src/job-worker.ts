@@ -8,34 +8,34 @@ import { ThreadGarbage } from './jobs/thread-garbage.js'
 import type { PostedJob, ThreadStart } from './jobs/worker-pool.js'
 import { dropKernel } from './kernel/kernel.js'
 
-// A background thread: runs one job after the other.
+// Entry point of a background worker thread, which runs posted jobs one at a time.
 
-/** The kernel gives such a thread a tenth of the CPU time of one at 0 when both want to run. */
+/** At this nice value, the kernel gives a thread about a tenth of the CPU time of a competing thread at nice 0. */
 const niceness = 10
-/** The dead buffers that a thread may keep where memory is ample. */
+/** Maximum bytes of unreachable buffers that a thread may accumulate before collecting them, when memory is ample. */
 const garbageBytesMax = 64 << 20
 
 const { port, done, queue, dedicatedBytes, idleMs } = workerData as ThreadStart
 const isDedicated = dedicatedBytes !== undefined
 
-// On a busy machine, reads and writes on the main thread go first. The write throttle keeps this thread from starving.
-// Healing keeps its priority, because reads and writes may be waiting for it. So does the warm-up: a cold store
-// keeps the main thread busy, and nothing throttles reads.
-// Only Linux has a priority for each thread: elsewhere this would set that of the whole process.
+// Lower the priority of background threads, so that reads and writes on the main thread go first on a busy machine. The
+// write throttle keeps these threads from starving. Healing keeps its priority, because reads and writes may be waiting
+// for it. So does the warm-up, because a cold store keeps the main thread busy and nothing throttles reads. Only Linux
+// has per-thread priorities: elsewhere the call would affect the entire process.
 const isBackground = queue !== 'healing' && queue !== 'warmup' && process.platform === 'linux'
 if (isBackground && isDedicated) enableCpuYield()
 try {
-  // Lowering the niceness needs a privilege, and whoever started the process with a higher one meant it.
+  // Only ever raise the nice value. Lowering it needs a privilege, and a higher inherited value is deliberate.
   if (isBackground && os.getPriority() < niceness) os.setPriority(niceness)
 } catch {
-  // A sandbox may forbid the call. The priority is only a wish.
+  // A sandbox may forbid the call. The lower priority is optional, so ignore the error.
 }
 
 function bufferBytes(): number {
   try {
     return process.memoryUsage().arrayBuffers
   } catch {
-    // The call opens a file in /proc, which fails when descriptors run out.
+    // `memoryUsage` opens a file in /proc, which fails when file descriptors run out.
     return 0
   }
 }
@@ -48,7 +48,7 @@ const garbage = isDedicated
 port.on('message', (posted: PostedJob) => {
   const response = runPostedJob(posted)
   port.postMessage(response)
-  // Only after the message: a thread that waits for this count then finds the answer in its port.
+  // Increment the counter only after posting, so that a thread waiting on the counter finds the response in its port.
   Atomics.add(done, 0, 1)
   Atomics.notify(done, 0)
   garbage?.afterJob([posted.job, response.result])

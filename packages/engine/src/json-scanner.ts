@@ -1,18 +1,13 @@
-/**
- * A strict JSON parser over bytes that finds where values begin and end but does not build them. So JSON values can be
- * stored as they came, with large numbers, repeated names, lone surrogates and `__proto__`. Time is linear, nesting is
- * limited.
- */
-
-/** Deepest nesting of arrays and objects in one value. */
+/** Default limit on the nesting depth of arrays and objects in one JSON value. */
 export const jsonDepthMax = 64
-/** The same for values of the package `caskade`. */
+/** Limit on the nesting depth of JSON values that the `caskade` package stores. */
 export const storedDepthMax = 1000
 
+/** Thrown by `JsonScanner` if the input is not valid JSON or is nested too deeply. */
 export class JsonSyntaxError extends Error {
   override readonly name = 'JsonSyntaxError'
   readonly code: 'CASKADE_INVALID_JSON' | 'CASKADE_JSON_TOO_DEEP'
-  /** In bytes. */
+  /** Byte offset at which the error was found. */
   readonly offset: number
 
   constructor(message: string, offset: number, code: JsonSyntaxError['code'] = 'CASKADE_INVALID_JSON') {
@@ -22,7 +17,10 @@ export class JsonSyntaxError extends Error {
   }
 }
 
-/** Where a value is. Its text without quotes is the string itself if `kind` is `string`. */
+/**
+ * The byte range of a JSON value. If `kind` is `string`, the bytes between the quotes contain no escapes and can be
+ * used as they are.
+ */
 export interface JsonSlice {
   start: number
   end: number
@@ -42,10 +40,16 @@ const isDigit = (byte: number | undefined) => byte !== undefined && byte >= 0x30
 const isHex = (byte: number | undefined) =>
   byte !== undefined && (isDigit(byte) || (byte >= 0x41 && byte <= 0x46) || (byte >= 0x61 && byte <= 0x66))
 
-/** Open brackets of the value that is being skipped. All scanners share it, since skipping is synchronous. */
+/** Stack of the open brackets in the value being skipped. All scanners share it, since skipping is synchronous. */
 const openBrackets = new Uint8Array(storedDepthMax)
 
-/** Reads `bytes` from `start` to `end`. They must be valid UTF-8: callers check a whole body once with `isUtf8`. */
+/**
+ * A strict JSON parser over `bytes[start, end)` that finds where values begin and end without building them. Values can
+ * thus be stored verbatim, including large numbers, duplicate names, lone surrogates and `__proto__`. It runs in linear
+ * time, limits nesting, and throws `JsonSyntaxError` on invalid input.
+ *
+ * The input must be valid UTF-8, which callers check once with `isUtf8`.
+ */
 export class JsonScanner {
   readonly bytes: Buffer
   readonly #end: number
@@ -83,7 +87,7 @@ export class JsonScanner {
     this.#at = at
   }
 
-  /** The next byte that is not white space, or -1 at the end. It is not consumed. */
+  /** Returns the next byte that is not white space, without consuming it, or -1 at the end of the input. */
   peek(): number {
     this.#skipWhitespace()
     return this.#at < this.#end ? this.bytes[this.#at]! : -1
@@ -99,7 +103,10 @@ export class JsonScanner {
     if (this.peek() !== -1) this.fail('the end')
   }
 
-  /** Calls `member` with the name of each member of an object. It must consume the value. `expected`: see `string`. */
+  /**
+   * Parses an object, calling `member` with each member's name. The callback must consume the member's value.
+   * `expected` lists likely ASCII names, which are matched without decoding.
+   */
   object(member: (name: string) => void, expected?: readonly string[]): void {
     this.#expect(objectOpen, 'an object')
     if (this.peek() === objectClose) {
@@ -119,7 +126,7 @@ export class JsonScanner {
     }
   }
 
-  /** Calls `element` for each element of an array. It must consume the element. */
+  /** Parses an array, calling `element` for each element. The callback must consume the element. */
   array(element: () => void): void {
     this.#expect(arrayOpen, 'an array')
     if (this.peek() === arrayClose) {
@@ -136,7 +143,10 @@ export class JsonScanner {
     }
   }
 
-  /** The result can have lone surrogates. `expected`: likely results, in ASCII, which are recognized without decoding. */
+  /**
+   * Parses a string, which may contain lone surrogates. `expected` lists likely ASCII results, which are matched
+   * without decoding.
+   */
   string(expected?: readonly string[]): string {
     const slice = this.stringSlice()
     if (expected !== undefined && slice.kind === 'string')
@@ -159,7 +169,7 @@ export class JsonScanner {
     return Number(this.bytes.toString('latin1', start, this.#at))
   }
 
-  /** Checks and skips any value. */
+  /** Validates and skips any JSON value, and returns its byte range. */
   value(depthMax = jsonDepthMax): JsonSlice {
     if (this.peek() === quote) return this.stringSlice()
     const start = this.#at
@@ -185,7 +195,7 @@ export class JsonScanner {
           continue
         }
       } else this.#skipScalar(byte)
-      // After a value: close the brackets that end here, and go on with the next value.
+      // After a value, consume any closing brackets, then continue with the next value.
       for (;;) {
         if (depth === 0) return
         const opened = openBrackets[depth - 1]!
@@ -302,6 +312,7 @@ function isText(bytes: Buffer, start: number, end: number, ascii: string): boole
   return true
 }
 
+/** Decodes the JSON string in `slice`, resolving any escapes. */
 export function textOf(bytes: Buffer, slice: JsonSlice): string {
   return slice.kind === 'string'
     ? bytes.toString('utf8', slice.start + 1, slice.end - 1)
@@ -311,8 +322,8 @@ export function textOf(bytes: Buffer, slice: JsonSlice): string {
 const loneSurrogate = /\p{Surrogate}/u
 
 /**
- * A string as UTF-8, as a view of `bytes` if it has no escapes. `undefined` if it has a lone surrogate, which UTF-8
- * lacks.
+ * Returns the JSON string in `slice` as UTF-8, without copying if it has no escapes. Returns `undefined` if the string
+ * contains a lone surrogate, which UTF-8 cannot encode.
  */
 export function utf8Of(bytes: Buffer, slice: JsonSlice): Buffer | undefined {
   if (slice.kind === 'string') return bytes.subarray(slice.start + 1, slice.end - 1)

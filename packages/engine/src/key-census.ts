@@ -3,16 +3,21 @@ import { type Steps, visitRecords } from './listing.js'
 import { tagIs } from './spaces.js'
 import type { Store } from './store.js'
 
-/** All keys of users, or those with an expiry. Pages, index entries, history and notes of transactions never count. */
+/**
+ * Which keys to count: all user keys, or only those with an expiry. Collection pages, index entries, history and
+ * transaction records are never counted.
+ */
 export type CensusScope = 'all' | 'expiring'
 
 export interface KeyCount {
   keys: number
-  /** The sum of their expiry times, for an average. */
+  /** Sum of the counted keys' expiry times, for computing their average. */
   expirySum: number
 }
 
-/** The name of the method behind `keyCensus`, which is no part of a store's public interface. */
+/**
+ * Key of the store method that implements `keyCensus`. A symbol keeps the method out of the store's public interface.
+ */
 export const runKeyCensus: unique symbol = Symbol('runKeyCensus')
 
 type CountedStore = Pick<Store, 'scan' | 'capabilities' | 'stats'> & {
@@ -28,11 +33,17 @@ export function addKeys(count: KeyCount, keys: number, expiresAt: number): void 
   count.expirySum += keys * expiresAt
 }
 
-/** Estimates the live keys of each database. The work is bounded, whatever the size of the store. May throw `CorruptionError`. */
+/**
+ * Estimates the number of live keys in each Redis database. The work is bounded regardless of the store's size. May
+ * throw `CorruptionError`.
+ */
 export const keyCensus = (store: CountedStore, scope: CensusScope): Steps<KeyCount[]> =>
   store[runKeyCensus]?.(scope) ?? scanCensus(store, scope)
 
-/** Extrapolates from the first records of a scan. In an unordered store they are a random sample. */
+/**
+ * Estimates the key counts by extrapolating from the first records of a scan. In an unordered store, those are a random
+ * sample.
+ */
 export function* scanCensus(store: CountedStore, scope: CensusScope): Steps<KeyCount[]> {
   const census = emptyCensus()
   let seen = 0

@@ -1,28 +1,37 @@
 import { createHmac, randomBytes } from 'node:crypto'
 import { isOptionsObject } from './argument-types.js'
 
-/** 32 random bytes, or these as 64 hexadecimal digits. `caskade key new` prints one. */
+/**
+ * An encryption key: 32 random bytes, or their 64 hexadecimal digits. Generate one with `newEncryptionKey()` or
+ * `caskade key new`.
+ */
 export type EncryptionKey = Uint8Array | string
 
+/** Keys for encryption at rest. */
 export interface EncryptionOptions {
-  /** New files are encrypted with the first key. The others open files that were written before a change of keys. */
+  /**
+   * One or more keys. New files are encrypted with the first. The others decrypt files written before a key rotation.
+   */
   readonly keys: readonly EncryptionKey[]
 }
 
 export interface NamedKey {
-  /** 16 hexadecimal digits. It stands in files and messages, and tells nothing about the key. */
+  /** Key id of 16 hexadecimal digits, which appears in files and messages. It reveals nothing about the key. */
   readonly id: string
   readonly key: Uint8Array
 }
 
-/** At least one key. It is plain data, for background threads. */
+/** A non-empty list of keys, newest first. It is plain data, so that it can be sent to background threads. */
 export type KeyRing = readonly NamedKey[]
 
 const keyBytes = 32
 
+/** Generates a random 256-bit encryption key, as 64 hexadecimal digits. */
 export const newEncryptionKey = (): string => randomBytes(keyBytes).toString('hex')
 
-/** Throws a `TypeError` for wrong options. Its message never has a key. */
+/**
+ * Validates the encryption options and derives each key's id. Throws a `TypeError`, whose message never contains a key.
+ */
 export function keyRingOf(options: EncryptionOptions): KeyRing
 export function keyRingOf(options: EncryptionOptions | undefined): KeyRing | undefined
 export function keyRingOf(options: EncryptionOptions | undefined): KeyRing | undefined {
@@ -40,11 +49,16 @@ export function keyRingOf(options: EncryptionOptions | undefined): KeyRing | und
   })
 }
 
-/** A copy in memory of its own: a thread is sent all of the buffer that an array lies in. */
+/**
+ * Copies a key into a buffer of its own, because sending a view to a thread would copy the entire underlying buffer.
+ * Returns `undefined` for an invalid key.
+ */
 function bytesOf(key: unknown): Uint8Array | undefined {
   if (typeof key === 'string') return /^[0-9a-f]{64}$/i.test(key) ? new Uint8Array(Buffer.from(key, 'hex')) : undefined
   return key instanceof Uint8Array && key.length === keyBytes ? new Uint8Array(key) : undefined
 }
 
-/** The names under which files and messages speak of these keys. */
+/**
+ * Returns the id of each key, as it appears in file headers and error messages. An id reveals nothing about its key.
+ */
 export const encryptionKeyIds = (options: EncryptionOptions): string[] => keyRingOf(options).map(({ id }) => id)

@@ -6,9 +6,10 @@ import { keysExcludedFrom, type RecordPurpose, tagIs } from './spaces.js'
 import type { Entry, ReadOptions, Scan, ScanOptions, Store } from './store.js'
 
 /*
- * One step of a plain scan can take long: it may sort the memtable, or pass any number of deleted or expired records. A
- * listing yields a `Pause` after each small amount of work. Code that lists is a generator that passes the pauses on, so
- * the same code runs with `inTurns` beside other requests, and with `atOnce` inside a transaction.
+ * A listing is an incremental range scan. A single step of an ordinary scan can take long, because it may sort the
+ * memtable or skip any number of deleted or expired records. A listing instead yields a `Pause` after each small amount
+ * of work. Its consumers are generators that forward the pauses, so the same code runs interleaved with other requests
+ * under `inTurns`, or synchronously inside a transaction under `atOnce`.
  */
 
 export interface ListableStore {
@@ -16,18 +17,22 @@ export interface ListableStore {
   scan(options: ScanOptions & ReadOptions): Iterable<Entry> & Pick<Scan, 'prepareStep' | 'passedKey'>
 }
 
-/** `limit` counts the records that are listed, not those that are passed. */
+/** Options of a listing. `limit` counts only the records that are yielded, not those that are filtered out. */
 export interface ListRange extends ScanOptions, ReadOptions {
-  /** Absent: records of all kinds. */
+  /** Yields only records of the kinds that serve this purpose. If absent, all kinds are yielded. */
   readonly purpose?: RecordPurpose | undefined
-  /** Absent: of all databases, or of none. Keys and bounds are as the store has them. */
+  /**
+   * Yields only keys of this Redis database. If absent, keys are not filtered. Keys and bounds include the database
+   * prefix.
+   */
   readonly database?: number | undefined
 }
 
+/** A point at which a listing's consumer may yield to the event loop. */
 export class Pause {
-  /** A new listing can go on after this key. `undefined`: this one has not passed any key yet. */
+  /** Key after which a new listing can resume, or `undefined` if this listing has not passed any key yet. */
   readonly after: Uint8Array | undefined
-  /** The work since the last pause, as a number of small records. */
+  /** Work done since the last pause, in units of one small record read. */
   readonly work: number
 
   constructor(after: Uint8Array | undefined, work: number) {
@@ -39,24 +44,24 @@ export class Pause {
 export type Steps<T> = Generator<Pause, T, undefined>
 
 const workPerPause = 64
-/** The work of one `Scan.prepareStep`. */
+/** Units of work counted for one `Scan.prepareStep` call. */
 export const prepareStepWork = 512
-/** So many bytes take as long as a small record. */
+/** Number of key and value bytes that count as one unit of work. */
 const bytesPerWork = 512
-/** A turn ends after this work, or earlier after this time: a disk or a caller may be slow. */
+/** Maximum work per event loop turn. `turnMs` can end a turn earlier, because the disk or the consumer may be slow. */
 const workPerTurn = 8192
 const turnMs = 5
 
-/** See `Store.prepareScan`. */
+/** Sorts the store's recent writes in steps, with a pause after each. See `Store.prepareScan`. */
 export function* sortSteps(store: Pick<Store, 'prepareScan'>): Steps<void> {
   while (!store.prepareScan()) yield new Pause(undefined, workPerTurn)
 }
 
-/** Whether a listing of this range has the record, apart from the bounds. */
+/** Whether the record passes the range's `purpose` and `database` filters. The key bounds are not checked. */
 export const isListedIn = ({ purpose, database }: ListRange, { key, tag }: Pick<Entry, 'key' | 'tag'>): boolean =>
   (purpose === undefined || tagIs[purpose](tag)) && (database === undefined || databaseOfKey(key) === database)
 
-/** The records as they are at the first step, and pauses. */
+/** Yields the records of a range, interleaved with pauses. It reads a snapshot taken at its first step. */
 export function* listing(store: ListableStore, range: ListRange): Generator<Entry | Pause, undefined, undefined> {
   const scans = scanRangesOf(store, range).map((part) => store.scan(part))
   const iterators = scans.map((scan) => scan[Symbol.iterator]())
@@ -87,12 +92,15 @@ export function* listing(store: ListableStore, range: ListRange): Generator<Entr
   }
 }
 
-/** `renewedListing` keeps one scan for this much work, and for four times the work of sorting that the scan began with. */
+/**
+ * Minimum work for which `renewedListing` keeps one scan. It adds four times the work that the scan spent on its
+ * initial sort.
+ */
 const workPerScanMin = 16_384
 
 /**
- * Lists all keys for a long background task. One scan would keep the files on disk that flushes and compactions replace
- * meanwhile, so it continues with a new scan from time to time. It may therefore list records that were written after its start.
+ * Lists all keys for a long background task. It periodically switches to a new scan, because a single scan would pin
+ * the files that flushes and compactions replace. It may therefore yield records written after it started.
  */
 export function* renewedListing(
   store: ListableStore & Pick<Store, 'logged'>,
@@ -103,7 +111,8 @@ export function* renewedListing(
   do {
     const steps = listing(store, { ...range, gt: after })
     let workLeft = workPerScanMin
-    // A scan that finds only new records runs to its end. Otherwise it could follow a writer of ascending keys for ever.
+    // Renew only a scan that has found records older than the listing. Otherwise the listing could chase a writer of
+    // ascending keys forever.
     let hasOldRecords = false
     after = undefined
     for (const step of steps) {
@@ -119,7 +128,10 @@ export function* renewedListing(
   } while (after !== undefined)
 }
 
-/** In an ordered store they leave out other databases and hidden spaces. */
+/**
+ * Returns the scans that a listing needs. In an ordered store, they skip other databases and irrelevant hidden key
+ * spaces.
+ */
 function scanRangesOf({ capabilities }: ListableStore, { purpose, database, ...options }: ListRange): ScanOptions[] {
   if (purpose === undefined && database === undefined) return [options]
   if (!capabilities.ordered) return [{ ...options, limit: undefined }]
@@ -146,15 +158,17 @@ export function* visitRecords(store: ListableStore, range: ListRange, visit: (en
 }
 
 export interface PageLimits {
-  /** Of keys and values. The record that reaches it is the last one. */
+  /** Limit on the bytes of keys and values. The record that reaches the limit is the page's last. */
   readonly bytesMax?: number | undefined
-  /** The page ends after this work, also without a record, but not before it has passed a key. */
+  /**
+   * Limit on the work. It can end a page that has no records, but only after the listing has passed at least one key.
+   */
   readonly workMax?: number | undefined
 }
 
 export interface ListPage {
   readonly entries: Entry[]
-  /** The next page begins after it. `undefined`: nothing follows. */
+  /** Key after which the next page begins, or `undefined` if this is the last page. */
   readonly last: Uint8Array | undefined
 }
 
@@ -179,7 +193,7 @@ export function* firstIn(store: ListableStore, range: ListRange): Steps<Entry | 
   return (yield* listPage(store, { ...range, limit: 1, keysOnly: true })).entries[0]
 }
 
-/** `undefined`: the steps were given up, because they take more than this work. */
+/** Runs `steps` with a work budget. Abandons them and returns `undefined` once they have used `workMax`. */
 export function* withinWork<T>(workMax: number, steps: Steps<T | undefined>): Steps<T | undefined> {
   try {
     for (let work = 0; work < workMax; ) {
@@ -194,7 +208,7 @@ export function* withinWork<T>(workMax: number, steps: Steps<T | undefined>): St
   }
 }
 
-/** Holds the event loop until the end. */
+/** Runs `steps` to completion synchronously, ignoring pauses and blocking the event loop. */
 export function atOnce<T>(steps: Steps<T>): T {
   for (;;) {
     const { done, value } = steps.next()
@@ -204,7 +218,10 @@ export function atOnce<T>(steps: Steps<T>): T {
 
 type TurnScheduler = Pick<Runtime, 'nowMs' | 'nextTurn'>
 
-/** Begins at once. The result is a promise only if the work takes more than one turn of the event loop. */
+/**
+ * Runs `steps`, yielding to the event loop between slices of work. The first slice runs synchronously, so the result is
+ * a promise only if more are needed.
+ */
 export function inTurns<T>(runtime: TurnScheduler, steps: Steps<T>): T | Promise<T> {
   const first = runTurn(runtime, steps)
   return first.done ? first.value : inLaterTurns(runtime, steps)

@@ -1,13 +1,18 @@
 import { LockedError } from './errors.js'
 import { sleep } from './real-timers.js'
 
+/** Options for waiting until another user of a directory releases its lock. */
 export interface LockWaitOptions {
   /**
-   * How long to wait for a directory that is open elsewhere, before `CASKADE_LOCKED`. Default 0; `Infinity` is allowed. The wait
-   * keeps the process alive.
+   * Maximum time to wait for a directory that is open elsewhere, in milliseconds, before throwing `CASKADE_LOCKED`.
+   * `Infinity` is allowed. The wait keeps the process alive.
+   * @default 0
    */
   lockWaitMs?: number | undefined
-  /** Ends that wait with the signal's reason. It has no effect if the directory is free. */
+  /**
+   * Cancels the wait for the directory's lock, so that the open rejects with the signal's reason. It has no effect if
+   * the directory is not locked.
+   */
   signal?: AbortSignal | undefined
 }
 
@@ -20,7 +25,7 @@ export async function waitForLock<T>({ lockWaitMs = 0, signal }: LockWaitOptions
     try {
       return await open()
     } catch (error) {
-      // The sleeps count too, because fake timers stop the clock.
+      // Also count the time slept, because a test's fake timers can freeze `performance.now()`.
       const leftMs = Math.min(deadlineMs - performance.now(), lockWaitMs - sleptMs)
       if (!(error instanceof LockedError) || leftMs <= 0) throw error
       await sleep(Math.min(pollMs, Math.ceil(leftMs)))

@@ -1,11 +1,14 @@
 import { checkOptionsObject, checkSignal } from './argument-types.js'
 import type { AbortOptions } from './store.js'
 
-/** Long operations of a store, such as a checkpoint: closing the store aborts them. */
+/** Tracks a store's long-running operations, such as checkpoints, so that closing the store can abort them. */
 export class LongOperations {
   readonly #running = new Map<Promise<unknown>, AbortController>()
 
-  /** `signal` aborts when the caller aborts or the store closes. The operation must then undo what it has done. */
+  /**
+   * Runs `operation` with a signal that aborts when the caller aborts or the store closes. The operation must then undo
+   * its work.
+   */
   run<T>(options: AbortOptions | undefined, operation: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const caller = checkedSignal(options)
     if (caller?.aborted) return Promise.reject(caller.reason)
@@ -20,7 +23,7 @@ export class LongOperations {
     return running
   }
 
-  /** Aborts all, and resolves when they have ended. */
+  /** Aborts all running operations, and resolves when they have ended. */
   async stop(reason: unknown): Promise<void> {
     for (const controller of this.#running.values()) controller.abort(reason)
     await Promise.allSettled(this.#running.keys())

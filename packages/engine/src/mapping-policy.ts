@@ -2,8 +2,8 @@ import { isMainThread } from 'node:worker_threads'
 import type { OpenOptions } from './store.js'
 
 /**
- * Whether a store that this thread opens maps its files. Node runs no code in a worker that is terminated, so its mappings
- * would stay until the process ends, and keep the disk space of removed files.
+ * Resolves the `mmap` option for the current thread. By default, worker threads do not map files: a terminated worker
+ * cannot clean up, so its mappings would hold the disk space of deleted files until the process exits.
  */
 export const mappingFor = (option: OpenOptions['mmap'] = 'auto'): 'auto' | 'off' =>
   option === 'on' || (option === 'auto' && isMainThread) ? 'auto' : 'off'

@@ -1,7 +1,8 @@
 /**
- * V8 fixes the size of the objects of a class when it makes the seventh, by the fields of those that are still alive. If a full
- * collection has taken all earlier ones, it leaves room for no field. Then each later object with more than 15 fields is a hash
- * table. That happens to cursors, which are rare during a load. So this makes the first objects of a class together.
+ * Creates the first instances of a class together, so that V8 gives the class a fast object layout. V8 fixes the
+ * instance size at the seventh allocation, based on the instances still alive. If a full garbage collection has freed
+ * all earlier ones, it reserves no in-object fields, and every later instance with more than 15 fields becomes a hash
+ * table. This affects cursors, which are rarely created during a bulk load.
  */
 export function settleLayout(create: () => object): void {
   Array.from({ length: 8 }, create)

@@ -29,7 +29,7 @@ const ofType = (type: 'boolean' | 'function'): OptionRule => ({
 const rules: Record<keyof OpenOptions, OptionRule> = {
   store: oneOf('lsm', 'bitcask'),
   durability: oneOf('os', 'interval', 'sync'),
-  // With a longer delay, Node's timers fire at once.
+  // The maximum is Node's timer limit: timers with a longer delay fire immediately.
   syncIntervalMs: wholeNumber('milliseconds', 1, 2 ** 31 - 1),
   memtableBytes: wholeNumber('bytes', 8 << 10, segmentBytesMax),
   memtableBytesMax: wholeNumber('bytes', 0, segmentBytesMax),
@@ -43,7 +43,7 @@ const rules: Record<keyof OpenOptions, OptionRule> = {
   memoryGroup: { expected: 'an object', error: TypeError, allows: (value) => value instanceof Object },
   bloomBitsPerKey: wholeNumber('bits', 0, 64),
   compression: oneOf('lz4', 'none'),
-  // A block holds at least one record, however small this is.
+  // A small `blockBytes` is safe, because a block always holds at least one record.
   blockBytes: wholeNumber('bytes', 64, 1 << 20),
   tableBytes: wholeNumber('bytes', 1, Number.MAX_SAFE_INTEGER),
   mmap: oneOf('on', 'auto', 'off'),
@@ -83,7 +83,10 @@ const recordLogRules: Record<keyof RecordLogOptions, OptionRule> = {
   signal: rules.signal,
 }
 
-/** Throws a `TypeError` or `RangeError` that names the option, what it must be and what it was. */
+/**
+ * Validates the arguments of `openStore`. Throws a `TypeError` or `RangeError` that names the option, the expected
+ * value and the actual one.
+ */
 export function checkOpenOptions(directory: string, options: OpenOptions): void {
   check('openStore', rules, directory, options)
   if (options.store !== 'bitcask') return
@@ -109,7 +112,10 @@ function check(caller: string, rules: Record<string, OptionRule>, directory: str
   }
 }
 
-/** For callers that may be given all options of a store, and use only some. Names that no store has are ignored. */
+/**
+ * Validates the known store options and ignores unknown names, for callers that accept any `OpenOptions` but use only
+ * some.
+ */
 export function checkKnownOptions(caller: string, options: OpenOptions): void {
   checkOptionsObject(caller, options)
   for (const [name, rule] of Object.entries(rules)) checkValue(name, rule, options[name as keyof OpenOptions])

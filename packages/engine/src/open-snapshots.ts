@@ -1,7 +1,7 @@
 import { CaskadeError } from './errors.js'
 import type { Snapshot } from './store.js'
 
-/** The open snapshots of one store. `T` is the read view of the store: what reads with a snapshot need. */
+/** Tracks the open snapshots of one store. `T` is the read view: the backend's state that reads at a snapshot need. */
 export class OpenSnapshots<T> {
   readonly #open = new Map<Snapshot, T>()
   readonly #onClose: (view: T) => void
@@ -19,7 +19,7 @@ export class OpenSnapshots<T> {
     return snapshot
   }
 
-  /** Throws if the snapshot is closed, or belongs to another store. */
+  /** Returns the snapshot's read view. Throws if the snapshot is closed or belongs to another store. */
   readViewOf(snapshot: Snapshot): T {
     const view = this.#open.get(snapshot)
     if (view !== undefined) return view

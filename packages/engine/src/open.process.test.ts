@@ -13,7 +13,7 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(directory, { recursive: true }))
 
-// The first test: the others leave idle threads, which would be used.
+// This test must run first: the others leave idle threads, which it would reuse without noticing.
 test.each(['lsm', 'bitcask'] as const)(
   '%s: few records are compacted without a thread, into few files',
   async (store) => {
@@ -86,7 +86,8 @@ test('after the directory of an open store is deleted, reads work and a write th
   const fill = () => {
     for (let i = 0; i < 2000; i++) store.putSync(Buffer.from(`key ${i}`), Buffer.alloc(100))
   }
-  // Read-only: the job that prepares the next segment has met the missing directory before the writer.
+  // The code is `CASKADE_READ_ONLY` if the job that preallocates the next segment finds the directory missing before
+  // the writer does.
   const code = expect.stringMatching(/^CASKADE_(IO|READ_ONLY)$/)
   expect(fill).toThrow(expect.objectContaining({ code, message: expect.stringContaining(path) }))
   expect(store.getSync(Buffer.from('a'))).toEqual(Buffer.from('1'))
@@ -114,7 +115,8 @@ test('without free descriptors an open fails with advice, and it works once ther
     store.putSync(Buffer.from('a'), Buffer.from('1'))
     await store.close()
     console.log(refused > 0 ? 'first refused, then opened' : 'never refused')`
-  // Node opens over a hundred modules at once for the import. The program then takes all descriptors that are left.
+  // Leave enough descriptors for the import, during which Node opens over a hundred modules concurrently. The program
+  // then uses up the rest.
   const command = `ulimit -n 256; exec "$0" --input-type=module -e "$1" "$2"`
   const { stdout } = await promisify(execFile)('sh', ['-c', command, process.execPath, program, join(directory, 'few')])
   expect(stdout.trim()).toBe('first refused, then opened')

@@ -29,7 +29,7 @@ import { StoredRecordLog } from './records/stored-record-log.js'
 import type { OpenOptions, Store, StoreKind } from './store.js'
 import type { FeatureHost } from './store-features.js'
 
-/** The threads of this process, shared by all stores. */
+/** The background thread pool, shared by all stores. */
 const pool = new WorkerPool(new URL('./job-worker.js', import.meta.url), runPostedJob)
 
 const newSalt = () => randomBytes(4).readUInt32LE()
@@ -47,10 +47,16 @@ const newRunners = (pool: WorkerPool, mmap: 'auto' | 'off', keys: KeyRing | unde
   builder: pool.runner('background', mmap, keys),
 })
 
-/** Encrypted tables are not mapped: all their blocks are read through the cache. */
+/**
+ * Default `cacheBytes` of an encrypted store (256 MiB). It is larger because encrypted tables are not memory-mapped, so
+ * all their blocks go through the cache.
+ */
 export const encryptedCacheBytes = 256 << 20
 
-/** Refuses wrong keys before the lock is taken, which would change a file. */
+/**
+ * Returns the storage layer for a directory. It checks the encryption keys first, because taking the lock would change
+ * a file.
+ */
 function storageFor(directory: string, mmap: 'auto' | 'off', keys: KeyRing | undefined): Storage {
   const disk = openNodeStorage({ mmap })
   checkKeys(disk, directory, keys)
@@ -58,15 +64,34 @@ function storageFor(directory: string, mmap: 'auto' | 'off', keys: KeyRing | und
 }
 
 /**
- * Opens the store in a directory, or creates it. Only one process at a time can have it open. After a crash the log is
- * replayed, which takes some 100 ms for each full memtable that was not flushed. If earlier processes have left background
- * work far behind, it waits for that. Throws `LockedError`,
- * `CorruptionError`, `NewerFormatError` or `WrongKeyError`, and a `TypeError` or `RangeError` for wrong options.
+ * Opens the store in `directory`, and creates it if it does not exist. A directory can have only one writer at a time.
+ *
+ * After a crash, the write-ahead log is replayed, which takes some 100 ms for each full memtable that was not flushed.
+ * If earlier processes left compactions far behind, the open also waits for them.
+ *
+ * @throws `CASKADE_LOCKED` if the directory is open elsewhere, after waiting for `lockWaitMs`.
+ * @throws `CASKADE_CORRUPTION` if a file is corrupt or missing. See `repairStore`.
+ * @throws `CASKADE_WRONG_KEY` if an encryption key is missing, or is given for an unencrypted store.
+ * @throws `CASKADE_WRONG_STORE` if the directory holds the other backend or a record log.
+ * @throws `CASKADE_NEWER_FORMAT` if a newer release wrote the directory.
+ * @throws `CASKADE_TOO_OLD` if tables hold writes after `sequenceMax`.
+ * @throws `CASKADE_IO` if file I/O fails, the directory is an unfinished checkpoint, or `readOnly` is set and there is
+ * no store.
+ * @throws `CASKADE_DISK_FULL` or `CASKADE_EXHAUSTED` if disk space or file descriptors run out.
+ * @throws `TypeError` or `RangeError` if an option is unknown or invalid.
+ * @example
+ * ```ts
+ * import { openStore } from '@caskade/engine'
+ *
+ * const users = await openStore('./users', { durability: 'sync' })
+ * await users.put(Buffer.from('user:1'), Buffer.from('Ada'))
+ * await users.close()
+ * ```
  */
 export const openStore = (directory: string, options: OpenOptions = {}): Promise<Store> =>
   openOn(pool, directory, options)
 
-/** As `openStore`, with the background jobs on the threads of `pool`. */
+/** Opens a store like `openStore`, but runs its background jobs on the threads of `pool`. */
 export async function openOn(pool: WorkerPool, directory: string, options: OpenOptions): Promise<Store> {
   checkOpenOptions(directory, options)
   const path = resolve(directory)
@@ -77,7 +102,10 @@ export async function openOn(pool: WorkerPool, directory: string, options: OpenO
   }
 }
 
-/** A caller that does not offer `readOnly` to its users, such as the server, avoids this advice with `readOnly: false`. */
+/**
+ * Adds the advice to use `readOnly` to an error caused by a read-only file system. Callers that do not offer that
+ * option to their users, such as the server, suppress the advice by passing `readOnly: false`.
+ */
 function withReadOnlyAdvice(error: unknown, directory: string): unknown {
   if (!(error instanceof CaskadeError)) return error
   const { code, message, cause } = error
@@ -134,8 +162,27 @@ function openBitcask(
 }
 
 /**
- * Opens the record log in a directory, or creates it. Only one process at a time can have it open. After a crash, the
- * records that were not synced are replayed and synced. Throws the same errors as `openStore`.
+ * Opens the record log (a standalone write-ahead log) in `directory`, and creates it if it does not exist. Only one
+ * process can have it open at a time. After a crash, unsynced commits are replayed and fsynced.
+ *
+ * @throws `CASKADE_LOCKED` if the directory is open elsewhere, after waiting for `lockWaitMs`.
+ * @throws `CASKADE_CORRUPTION` if a file is corrupt or missing. See the `onDamage` option.
+ * @throws `CASKADE_WRONG_KEY` if an encryption key is missing, or is given for an unencrypted log.
+ * @throws `CASKADE_WRONG_STORE` if the directory holds a key-value store.
+ * @throws `CASKADE_NEWER_FORMAT` if a newer release wrote the directory.
+ * @throws `CASKADE_READ_ONLY` if the log is a cluster member's journal and `isMember` is not set.
+ * @throws `CASKADE_IO`, `CASKADE_DISK_FULL` or `CASKADE_EXHAUSTED` if file I/O fails.
+ * @throws `TypeError` or `RangeError` if an option is unknown or invalid.
+ * @example
+ * ```ts
+ * import { openRecordLog } from '@caskade/engine'
+ *
+ * const journal = await openRecordLog('./journal')
+ * const entry = Buffer.from('first entry')
+ * journal.append(entry, 0, entry.length)
+ * journal.commit()
+ * await journal.close()
+ * ```
  */
 export async function openRecordLog(directory: string, options: RecordLogOptions = {}): Promise<RecordLog> {
   checkRecordLogOptions(directory, options)
@@ -144,7 +191,8 @@ export async function openRecordLog(directory: string, options: RecordLogOptions
 }
 
 function openRecordLogNow(directory: string, options: RecordLogOptions): Promise<RecordLog> {
-  // All of its files are segments, and it must know whether they are mapped.
+  // Copy-on-write file systems get no mapped segments. A record log has only segments and must know whether they are
+  // mapped, so disable mapping entirely.
   const mmap = isCopyOnWrite(directory) ? 'off' : mappingFor(options.mmap)
   const { segmentBytes = sizeForMemory(64 << 20), onEvent = () => {}, onDamage } = options
   const resolvedOptions = { segmentBytes, onEvent, onDamage, salt: newSalt, later: inNextTurn }
@@ -156,20 +204,22 @@ function openRecordLogNow(directory: string, options: RecordLogOptions): Promise
   return StoredRecordLog.open(storage, directory, resolvedOptions, runners)
 }
 
-/** The backend of the store in a directory; `undefined` if there is no store. Takes no lock. */
+/**
+ * Returns the backend of the store in `directory`, or `undefined` if the directory holds no store. It takes no lock.
+ */
 export function storeKind(directory: string): StoreKind | undefined {
   try {
     const read = readManifest(openNodeStorage({ mmap: 'off' }), directory)
     const kind = read && kindOf(read.state)
     return kind === 'record log' ? undefined : kind
   } catch (error) {
-    // No other store can be encrypted.
+    // An encrypted store must be LSM, because Bitcask does not support encryption.
     if (error instanceof WrongKeyError) return 'lsm'
     throw error
   }
 }
 
-/** Whether there is a store in a directory. Takes no lock, and reads no file. */
+/** Whether `directory` holds a store or a record log. It takes no lock and reads no file contents. */
 export function storeExists(directory: string): boolean {
   return openNodeStorage({ mmap: 'off' }).size(join(directory, currentName)) !== undefined
 }

@@ -95,7 +95,7 @@ test('a record log verifies each record of a large frame at every read', async (
   const content = disk.contentOf(`/records/${disk.list('/records').find((name) => name.endsWith('.log'))}`)
   for (const [i, place] of appended.entries()) {
     log.read(place)
-    // Over all records, this hits each byte of header and value.
+    // Vary the offset, so that across all records every byte of the header and the value gets a bit flip.
     const at = Buffer.from(content).indexOf(records[i]!) - 20 + (i % 39)
     content[at]! ^= 1
     expect(() => log.read(place)).toThrow('is damaged')

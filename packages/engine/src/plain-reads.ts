@@ -1,18 +1,22 @@
 import type { BorrowedRecord, Store } from './store.js'
 
 /*
- * A mapped file shows whatever the disk or another program changes in it. So each read verifies the checksum of what it
- * returns: its result may be stored or sent under a new checksum, which would hide the damage for good.
+ * A mapped file reflects any later change by the disk or another program. Each read therefore verifies the checksum of
+ * the data that it returns. Otherwise corrupt data could be stored or sent under a new checksum, which would hide the
+ * corruption permanently.
  *
- * The one exception is a *plain read*, a lookup whose result goes to a client and nowhere else. It trusts bytes that this
- * process has written or verified before, because the checksum would cost more than the lookup.
+ * The one exception is a *plain read*: a lookup whose result goes only to a client. It trusts bytes that this process
+ * has already written or verified, because the checksum would take longer than the lookup.
  * docs/engine/durability.md#when-checksums-are-verified
  */
 
-/** The state of this thread. Change it only around synchronous code, and restore it in `finally`. */
+/**
+ * Whether the current thread's reads are plain reads. Change the flag only around synchronous code, and restore it in
+ * `finally`.
+ */
 export const reads = { arePlain: false }
 
-/** Runs `read` with plain reads switched on or off. */
+/** Runs `read` with plain reads, which skip checksum reverification, enabled or disabled. */
 export function withPlainReads<T>(arePlain: boolean, read: () => T): T {
   const before = reads.arePlain
   reads.arePlain = arePlain
@@ -23,7 +27,11 @@ export function withPlainReads<T>(arePlain: boolean, read: () => T): T {
   }
 }
 
-/** The same for one `store.borrow`, without the allocation of a closure. */
+/**
+ * Reads like `store.borrow`, but does not reverify the checksum of mapped data that this process has already written or
+ * verified. Use it only if the result will not be stored again, since a new checksum would hide any corruption. With
+ * `isPlain` set to `false`, it verifies as usual.
+ */
 export function borrowPlain(
   store: Pick<Store, 'borrow'>,
   source: Uint8Array,

@@ -1,15 +1,15 @@
 import { copyBytes } from './bytes/copy-bytes.js'
 import type { Store } from './store.js'
 
-/** The size of a batch: what is prefetched for it has to stay in the processor's cache until it is read. */
+/** Keys per prefetch batch. The prefetched data must stay in the CPU cache until it is read. */
 export const keysPerPrefetch = 32
 
 const bytes = Buffer.allocUnsafeSlow(keysPerPrefetch * 512)
 const bounds = new Int32Array(2 * keysPerPrefetch)
 
 /**
- * `Store.prefetch` for a loop over a list of keys: call it before the read of each `keys[index]`. Strings count as UTF-8.
- * It skips very long keys and invalid ones, which their reads report.
+ * Prefetches keys in batches during a loop over `keys`. Call it before reading each `keys[index]`. Strings are encoded
+ * as UTF-8. Very long and invalid keys are skipped, and the read reports any error.
  */
 export function prefetchAt(store: Partial<Pick<Store, 'prefetch'>>, keys: readonly unknown[], index: number): void {
   if (index % keysPerPrefetch !== 0 || keys.length - index < 2 || store.prefetch === undefined) return
@@ -27,7 +27,7 @@ export function prefetchAt(store: Partial<Pick<Store, 'prefetch'>>, keys: readon
   store.prefetch(bytes, bounds, count)
 }
 
-/** `Store.prefetch` for one batch of keys that are stored behind `prefix`. */
+/** Prefetches one batch of keys, prepending `prefix` to each. */
 export function prefetchPrefixed(
   store: Partial<Pick<Store, 'prefetch'>>,
   prefix: Uint8Array,
@@ -48,7 +48,10 @@ export function prefetchPrefixed(
   store.prefetch?.(bytes, bounds, count)
 }
 
-/** Returns the end of the text. For short ASCII keys the loop is faster than a native call. */
+/**
+ * Writes `text` to the scratch buffer, and returns the end offset. For short ASCII keys, the loop is faster than a
+ * native call.
+ */
 function writeText(text: string, start: number): number {
   for (let i = 0; i < text.length; i++) {
     const unit = text.charCodeAt(i)

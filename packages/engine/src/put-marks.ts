@@ -1,21 +1,24 @@
 import { hashKey } from './bytes/key-hash.js'
 
-/** A mark is forgotten when so many other keys have got one after it, at the earliest. */
+/** A key's mark is kept until at least this many other keys have been marked. */
 const keysMin = 1 << 18
 
-/** Small enough to need no memory of its own as the key of a map. */
+/**
+ * Hashes a key for `PutMarks`. The result has 30 bits, so that V8 stores it as a `Map` key without a heap allocation.
+ */
 export const markedHash = (source: Uint8Array, start: number, end: number): number => hashKey(source, start, end) >>> 2
 
 /**
- * Tells whether a key without a record has had one in between. The mark of a key stays the same until the key is put.
- * Only hashes are kept, and not for ever, so a mark may also change without a put. It never comes back.
+ * Detects whether an absent key was written and deleted again between two checks, as Redis's `WATCH` requires. A key's
+ * mark is a number that changes whenever the key is put, and never returns to an earlier value. Only a bounded number
+ * of key hashes is kept, so a mark can also change without a put.
  */
 export class PutMarks {
   #newer = new Map<number, number>()
   #older = new Map<number, number>()
   #count = 0
 
-  /** From 1 up. `hash`: see `markedHash`. */
+  /** Returns the current mark, a positive integer, of the key with this `markedHash`. */
   markOf(hash: number): number {
     const existing = this.#newer.get(hash)
     if (existing !== undefined) return existing
@@ -28,7 +31,7 @@ export class PutMarks {
     return mark
   }
 
-  /** Call it for each key that is put. */
+  /** Records a put of the key `source[start, end)`, which changes its mark. Call it for every put. */
   notePut(source: Uint8Array, start: number, end: number): void {
     if (this.#newer.size === 0 && this.#older.size === 0) return
     const hash = markedHash(source, start, end)
@@ -36,7 +39,7 @@ export class PutMarks {
     this.#older.delete(hash)
   }
 
-  /** Any key may have been put. */
+  /** Changes the marks of all keys. Call it when any key may have been put. */
   clear(): void {
     this.#newer.clear()
     this.#older.clear()

@@ -1,31 +1,39 @@
 import type { BorrowedEntry, BorrowedRecord } from './store.js'
 
-/** Entries of one index. */
+/** A range of entries in one index, with limits on the result page. */
 export interface QueryStepRange {
   readonly gte: Uint8Array
   readonly lt: Uint8Array
   readonly after: Uint8Array | undefined
   readonly reverse: boolean
-  /** At least 1. */
+  /** Maximum number of records, at least 1. */
   readonly limit: number
-  /** Of values. The record that reaches it is the last one. */
+  /** Limit on the bytes of values. The record that reaches the limit is the page's last. */
   readonly bytesMax: number
 }
 
-/** Gets what a step finds. It must not use the store, and all bytes are valid only during the call. */
+/**
+ * Receives the results of a query step. Its methods must not call the store, and the bytes that they receive are valid
+ * only during the call.
+ */
 export interface QueryStepSink {
-  /** Absent: all entries are wanted. */
+  /** Filters index entries before their records are read. If absent, all entries are accepted. */
   wants?(entry: Pick<BorrowedEntry, 'keyBytes' | 'keyStart' | 'keyEnd' | 'expiresAt'>): boolean
-  /** The key of the entry is `keys[entryStart, end)`, and that of its record `keys[keyStart, end)`. */
+  /**
+   * Receives one result. The index entry's key is `keys[entryStart, end)`, and the record's key is
+   * `keys[keyStart, end)`.
+   */
   take(keys: Uint8Array, entryStart: number, keyStart: number, end: number, record: BorrowedRecord): void
 }
 
 export interface QueryStepResult {
-  /** The next page begins after this entry. `undefined`: nothing follows. */
+  /** Key of the index entry after which the next page begins, or `undefined` if this is the last page. */
   readonly last: Uint8Array | undefined
 }
 
-/** The name of the method behind `queryStep`, which is no part of a store's public interface. */
+/**
+ * Key of the store method that implements `queryStep`. A symbol keeps the method out of the store's public interface.
+ */
 export const runQueryStep: unique symbol = Symbol('runQueryStep')
 
 interface QueryStepStore {
@@ -33,9 +41,10 @@ interface QueryStepStore {
 }
 
 /**
- * Reads entries of an index with their records, all of one moment, with a bounded amount of work.
+ * Fast path of index queries: reads index entries and their records in one synchronous step, with bounded work.
  *
- * `undefined`: that is not possible now, or not in this store. Then the caller drops what the sink has got, and lists the range.
+ * Returns `undefined` if the store does not support the fast path or cannot use it now. The caller must then discard
+ * what the sink has received, and scan the range instead.
  */
 export const queryStep = (store: object, range: QueryStepRange, sink: QueryStepSink): QueryStepResult | undefined =>
   (store as QueryStepStore)[runQueryStep]?.(range, sink)

@@ -1,26 +1,36 @@
 import * as timers from 'node:timers'
 import { scheduler } from 'node:timers/promises'
 
-// Test runners replace the global timers, and some also those of `node:timers`. A store that waited for such a timer would
-// never go on. So the engine takes all its timers from here.
+// The engine takes all its timers from this module. Test runners fake the global timers, and some also those of
+// `node:timers`, and a store that waited for a fake timer would hang.
 
-/** For work that no caller waits for. They are fake only if the module was patched before the engine was loaded. */
+/**
+ * Timers for work that no caller waits for. They are fake only if `node:timers` was patched before the engine was
+ * loaded.
+ */
 export const { setImmediate, setTimeout, clearTimeout, setInterval, clearInterval } = timers
 
-/** In Node the methods are on the prototype, which no runner patches. Other runtimes may lack them there. */
+/**
+ * In Node, the scheduler's methods are on its prototype, which no test runner patches. Other runtimes may not have them
+ * there.
+ */
 const unpatched: Partial<typeof scheduler> = Object.getPrototypeOf(scheduler)
 
-/** Lets the event loop handle other events first. */
+/** Resolves in the next event loop turn, after pending events have been handled. */
 export const nextTurn: () => Promise<void> =
   unpatched.yield?.bind(scheduler) ?? (() => new Promise((resolve) => setImmediate(resolve)))
 
+/** Resolves after `ms` milliseconds of real time, even under a test runner's fake timers. */
 export const sleep: (ms: number) => Promise<void> =
   unpatched.wait?.bind(scheduler) ?? ((ms) => new Promise((resolve) => setTimeout(resolve, ms)))
 
-/** As `setImmediate`. */
+/** Runs a function in the next event loop turn, like `setImmediate`, but unaffected by fake timers. */
 export function inNextTurn(run: () => void): void {
   void nextTurn().then(run)
 }
 
-/** Looks `Date` up at each call, so that a store follows a fake time that begins after it was opened. */
+/**
+ * Returns `Date.now()`. It looks up `Date` on each call, so that a store follows a fake clock installed after the store
+ * was opened.
+ */
 export const systemClock = (): number => Date.now()

@@ -28,10 +28,25 @@ import { checkKnownOptions } from './open-options.js'
 import type { OpenOptions } from './store.js'
 
 /**
- * Repairs a damaged store, so that it can be opened again. It keeps every record whose checksum matches, moves damaged
- * files to `lost/`, and reports what was wrong. No file is overwritten: the disk needs space for the copies. It reads
- * all files, and throws `LockedError` if a process has the store open, `NewerFormatError` if a newer release wrote it,
- * and `WrongKeyError` if a key is wrong or missing.
+ * Repairs a corrupt store offline, so that it can be opened again, and resolves to a report of the damage. It reads all
+ * files, keeps every record whose checksum matches, and moves corrupt files to `lost/`. No file is overwritten, so the
+ * disk needs space for the copies. Where records were lost, older values or deleted keys may reappear.
+ *
+ * @throws `CASKADE_LOCKED` if the store is open.
+ * @throws `CASKADE_WRONG_KEY` if an encryption key is wrong or missing.
+ * @throws `CASKADE_WRONG_STORE` if the directory holds a record log, which cannot be repaired.
+ * @throws `CASKADE_NEWER_FORMAT` if a newer release wrote the directory.
+ * @throws `CASKADE_IO` if the directory does not exist or holds no store, or file I/O fails.
+ * @throws `CASKADE_DISK_FULL` if there is no space for the copies.
+ * @example
+ * ```ts
+ * import { repairStore } from '@caskade/engine'
+ *
+ * await store.close()
+ * const { damage, lost } = await repairStore(store.directory)
+ * for (const { message } of damage) console.warn(message)
+ * console.log('corrupt files were moved to', lost)
+ * ```
  */
 export async function repairStore(
   directory: string,
@@ -57,16 +72,20 @@ export async function repairStore(
 }
 
 /**
- * A Bitcask store that has lost its manifest, and has no files but log segments, is repaired as an LSM store: the
- * segments have the same format, and nothing tells them apart.
+ * Whether the directory has files that only Bitcask creates. A Bitcask store that has lost its manifest and has only
+ * log segments is treated as an LSM store, because both backends use the same segment format.
  */
 export function hasBitcaskFiles(storage: Storage, directory: string): boolean {
   return storage.list(directory).some((name) => /\.(hint|data|keydir)$/.test(name))
 }
 
 /**
- * Deletes the files of a store, and the directory if it is empty then. Throws `LockedError` if a process has the store
- * open. After a crash in the middle, `openStore` refuses the directory; call this again.
+ * Deletes a store's files, and its directory if that is then empty. If a crash interrupts the call, `openStore` rejects
+ * the directory until you call this again.
+ *
+ * @throws `CASKADE_LOCKED` if the store is open.
+ * @throws `CASKADE_READ_ONLY` if the directory belongs to a cluster member.
+ * @throws `CASKADE_IO` if the directory does not exist.
  */
 export async function destroyStore(directory: string): Promise<void> {
   const storage = openNodeStorage({ mmap: 'off' })
@@ -78,7 +97,8 @@ export async function destroyStore(directory: string): Promise<void> {
 export async function destroyDirectory(storage: Storage, directory: string): Promise<void> {
   const lock = storage.lock(lockPath(directory), 'exclusive')
   try {
-    // CURRENT first: an open refuses a directory with data files but without CURRENT.
+    // Delete CURRENT first, so that a partly deleted store cannot be opened: an open rejects data files without
+    // CURRENT.
     storage.remove(join(directory, currentName))
     storage.syncDirectory(directory)
     const lost = lostPath(directory)

@@ -1,31 +1,34 @@
 import { randomUUID } from 'node:crypto'
-// The global `performance` is a getter, and a server reads the clock for each command.
+// Import `performance`, because the global is a getter and a server reads the clock for every command.
 import { performance } from 'node:perf_hooks'
 import { clearTimeout, nextTurn, setImmediate, setTimeout, sleep, systemClock } from './real-timers.js'
 
-/** Stops a timer. It does nothing if the timer has run. */
+/** Cancels a timer. It does nothing if the timer has already fired. */
 export type Cancel = () => void
 
-/** Time, timers and chance. A database or node gets one at its start, and tests and the simulator give their own. */
+/** The source of time, timers and randomness for a database or node. Tests and the simulator inject their own. */
 export interface Runtime {
-  /** Monotonic. */
+  /** Returns a monotonic time in milliseconds. */
   nowMs(): number
-  /** Milliseconds since 1970. */
+  /** Returns the wall-clock time in milliseconds since the epoch. */
   wallMs(): number
-  /** The timer keeps the process alive only with `holdsProcess`. */
+  /** Runs `task` after `ms` milliseconds. The timer keeps the process alive only if `holdsProcess` is set. */
   after(ms: number, task: () => void, holdsProcess?: boolean): Cancel
-  /** At the end of this turn of the event loop. */
+  /** Runs `task` at the end of the current event loop turn. */
   soon(task: () => void): void
-  /** These two keep the process alive, and also end under the fake timers of a test runner. */
+  /**
+   * Resolves after `ms` milliseconds. Like `nextTurn`, it keeps the process alive and ignores a test runner's fake
+   * timers.
+   */
   sleep(ms: number): Promise<void>
   nextTurn(): Promise<void>
-  /** From 0 up to 1. Not for secrets. */
+  /** Returns a random number in [0, 1). It is not cryptographically secure. */
   random(): number
-  /** No process gets the same one twice, or that of another process. */
+  /** Returns a string that is unique across all calls and processes. */
   uniqueName(): string
 }
 
-/** Node runs a longer timer at once. */
+/** Longest timer delay. Node fires a timer with a longer delay immediately. */
 const timerMsMax = 2 ** 31 - 1
 
 export const realRuntime: Runtime = {
@@ -43,7 +46,7 @@ export const realRuntime: Runtime = {
   uniqueName: () => randomUUID(),
 }
 
-/** As `setInterval`. It does not keep the process alive. */
+/** Runs `task` every `ms` milliseconds, like `setInterval`. The timer does not keep the process alive. */
 export function every(runtime: Runtime, ms: number, task: () => void): Cancel {
   const run = () => {
     cancel = runtime.after(ms, run)
@@ -53,7 +56,7 @@ export function every(runtime: Runtime, ms: number, task: () => void): Cancel {
   return () => cancel()
 }
 
-/** Resolves after this time, or as soon as the signal aborts. */
+/** Resolves after `ms` milliseconds, or as soon as the signal aborts. */
 export function sleepUnless(runtime: Runtime, ms: number, signal: AbortSignal | undefined): Promise<void> {
   return new Promise((resolve) => {
     const end = () => {
@@ -67,7 +70,7 @@ export function sleepUnless(runtime: Runtime, ms: number, signal: AbortSignal | 
   })
 }
 
-/** Asks every `everyMs` until the answer is true. False: it was not within `timeoutMs`. */
+/** Polls `predicate` every `everyMs` until it is true. Resolves to `false` if `timeoutMs` elapses first. */
 export async function until(
   runtime: Runtime,
   { timeoutMs, everyMs }: { readonly timeoutMs: number; readonly everyMs: number },

@@ -1,10 +1,10 @@
 import { nextTurn } from './real-timers.js'
 import type { Entry, Scan, Store } from './store.js'
 
-/** So many records an asynchronous scan yields before it lets the event loop handle other events. */
+/** Number of records after which an asynchronous scan yields to the event loop. */
 const recordsPerTurn = 256
 
-/** Makes a scan of an iterator. Breaking out of the iteration, synchronous or not, calls the iterator's `return`. */
+/** Wraps an iterator as a `Scan`. Breaking out of a synchronous or asynchronous loop calls the iterator's `return`. */
 export function scanFromIterator(iterator: Iterator<Entry, undefined> & Pick<Scan, 'prepareStep' | 'passedKey'>): Scan {
   const scan: Scan = {
     prepareStep: () => iterator.prepareStep?.() ?? true,
@@ -23,7 +23,10 @@ export function scanFromIterator(iterator: Iterator<Entry, undefined> & Pick<Sca
   return scan
 }
 
-/** The records of a scan, and `undefined` wherever the caller should take a break: see `Scan.prepareStep`. */
+/**
+ * Yields the records of a scan, and `undefined` wherever the caller should yield to the event loop. See
+ * `Scan.prepareStep`.
+ */
 export function* scanSteps<T = Entry>(
   scan: Iterable<T> & Pick<Scan, 'prepareStep'>,
 ): Generator<T | undefined, undefined> {
@@ -40,7 +43,10 @@ export function* scanSteps<T = Entry>(
   }
 }
 
-/** A scan first sorts the newest writes. This lets it do that in steps. */
+/**
+ * Sorts the store's recent writes in steps, yielding to the event loop in between, so that the next scan does not block
+ * on that sort.
+ */
 export async function prepareScan(store: Pick<Store, 'prepareScan'>): Promise<void> {
   while (!store.prepareScan()) await nextTurn()
 }

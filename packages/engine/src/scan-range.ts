@@ -3,7 +3,7 @@ import { keptCopy } from './bytes/copy-bytes.js'
 import { derivedKeys, hiddenPrefix, isDerivedKey, spaceOf } from './hidden-key-format.js'
 import { type Change, type KeyRange, keyBytesMax, type ScanOptions } from './store.js'
 
-/** The keys from `lower` up to, but without, `upper`. `undefined`: no bound. */
+/** The keys from `lower`, inclusive, to `upper`, exclusive. An `undefined` bound means that the side is unbounded. */
 export interface KeyInterval {
   lower: Uint8Array | undefined
   upper: Uint8Array | undefined
@@ -22,8 +22,8 @@ const lesser = (a: Uint8Array | undefined, b: Uint8Array | undefined) =>
   a === undefined ? b : b === undefined || compareBytes(a, b) <= 0 ? a : b
 
 /**
- * Shortens a bound that is longer than any key to the longest key's length, so that the same keys lie before it.
- * `undefined`: all keys do.
+ * Shortens a bound that exceeds the maximum key length, without changing which keys sort before it. Returns `undefined`
+ * if all keys sort before the bound.
  */
 function asKey(bound: Uint8Array): Uint8Array | undefined {
   return bound.length <= keyBytesMax ? bound : prefixSuccessor(bound.subarray(0, keyBytesMax))
@@ -32,8 +32,8 @@ function asKey(bound: Uint8Array): Uint8Array | undefined {
 const smallestKey = Uint8Array.of(0)
 
 /**
- * The same interval with a lower bound that can be a key, and an upper bound that is not longer than a key.
- * `undefined`: no key lies in it.
+ * Returns an equivalent interval whose lower bound is a valid key, and whose upper bound does not exceed the maximum
+ * key length. Returns `undefined` if no key can lie in the interval.
  */
 export function keysWithin({
   lower,
@@ -45,7 +45,9 @@ export function keysWithin({
   return { lower: keptCopy(from, 0, from.length), upper: to && keptCopy(to, 0, to.length) }
 }
 
-/** Combines all bounds into one interval. `after` counts as a bound, as in an ordered store. */
+/**
+ * Combines all bounds of a scan into one half-open interval. `after` counts as a bound, as it does in an ordered store.
+ */
 export function scanRange(options: KeyRange & Pick<ScanOptions, 'after' | 'reverse'>): KeyInterval {
   const { gt, gte, lt, lte, prefix, after, reverse } = options
   let lower = greater(gte, gt && successor(gt))
@@ -59,24 +61,24 @@ export function scanRange(options: KeyRange & Pick<ScanOptions, 'after' | 'rever
   return { lower, upper }
 }
 
-/** Whether the interval has no keys but those of `derivedKeys`. */
+/** Whether the interval lies entirely within `derivedKeys`, the range of history and index entries. */
 export const isWithinDerived = ({ lower, upper }: KeyInterval): boolean =>
   lower !== undefined &&
   upper !== undefined &&
   compareBytes(derivedKeys.gte, lower) <= 0 &&
   compareBytes(upper, derivedKeys.lt) <= 0
 
-/** The space that has all keys of the interval. 0: there is none. */
+/** Returns the key space that contains the entire interval, or 0 if there is none. */
 export function spaceContaining({ lower, upper }: KeyInterval): number {
   const space = lower === undefined ? 0 : spaceOf(lower, 0, lower.length)
   return space !== 0 && upper !== undefined && compareBytes(upper, hiddenPrefix(space + 1)) <= 0 ? space : 0
 }
 
-/** Whether it changes no keys but those of `derivedKeys`. */
+/** Whether the change affects only keys in `derivedKeys`, the range of history and index entries. */
 export const isDerivedChange = (change: Change): boolean =>
   change.type === 'deleteRange' ? isWithinDerived(scanRange(change.range)) : isDerivedKey(change.key)
 
-/** Whether it may change a key that begins with `prefix`. */
+/** Whether the change may affect a key that begins with `prefix`. */
 export const isChangeUnder = (change: Change, prefix: Uint8Array): boolean =>
   change.type === 'deleteRange'
     ? overlaps(change.range, prefix)

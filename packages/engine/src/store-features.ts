@@ -4,7 +4,10 @@ import type { CatalogState } from './manifest/manifest-state.js'
 import type { KeyInterval } from './scan-range.js'
 import type { BorrowedEntry, IngestRecord, KeyRange, Store, StoreEvent } from './store.js'
 
-/* All that a backend and the features in `database/` know of each other. Whoever opens a store connects the two. */
+/*
+ * The entire interface between a storage backend and the features in `database/`, such as history and indexes. The code
+ * that opens a store connects the two.
+ */
 
 type PutFrom = (
   keySource: Uint8Array,
@@ -18,66 +21,84 @@ type PutFrom = (
   stamp: number,
 ) => number
 
-/** A store without what its catalog adds. Its writes check nothing, and a disk that is nearly full takes them. */
+/**
+ * Direct access to the backend, bypassing the commit hook. These writes skip validation, and are accepted even on a
+ * nearly full disk.
+ */
 export interface PlainWrites extends Pick<Store, 'borrow' | 'deleteFrom'> {
   borrowRange(range: KeyRange): Iterable<BorrowedEntry>
   putFrom: PutFrom
   deleteRange(lower: Uint8Array, upper: Uint8Array | undefined): number
   atomic<T>(apply: () => T): T
-  /** The same for one write of a user, which fails before it has written anything unless the disk does. */
+  /** Like `atomic`, but for a single user write, which can fail after it has begun writing only on a disk error. */
   single<T>(apply: () => T): T
 }
 
-/** Takes the writes of users, and stores each together with what is derived from it. */
+/** Intercepts user writes, and stores each atomically with the history and index records derived from it. */
 export interface CommitHook extends Pick<PlainWrites, 'deleteRange' | 'atomic'> {
   put: PutFrom
   delete: Store['deleteFrom']
-  /** Whether a write of this key reads the old record. */
+  /** Whether an index covers this key, so that a write must first read the old record. */
   isIndexed(source: Uint8Array, start: number, end: number): boolean
-  /** Returns a function that checks each record of one ingest, and tells its stamp. */
+  /** Starts an ingest. Returns a function that validates each ingested record and returns its stamp (version). */
   beginIngest(): (record: IngestRecord) => number
 }
 
-/** What a backend gives the features. */
+/** The services that a backend provides to the features. */
 export interface FeatureHost {
   readonly store: Store
   readonly plain: PlainWrites
-  /** From the manifest. */
+  /** The catalog state that was read from the manifest. */
   readonly initialState: CatalogState | undefined
   readonly isReadOnly: boolean
-  /** Absent: there are no files, and nothing can be lost. */
+  /**
+   * Shared memory cells for detecting lost writes. Absent for an in-memory store, which has no files to lose writes
+   * from.
+   */
   readonly witnesses?: Witnesses
-  /** Throws unless the catalog can be changed now. */
+  /** Throws if the store cannot accept a catalog change now. */
   admit(): void
   /**
-   * Appends the state to the manifest, or throws with nothing changed. Resolves when it is on disk. `isUrgent`: it is there
-   * before the call returns.
+   * Appends the state to the manifest, and resolves once it is fsynced. If the append throws, nothing has changed. With
+   * `isUrgent`, the fsync completes before the call returns.
    */
   persist(state: CatalogState, isUrgent: boolean): Promise<void>
-  /** From now on all writes go through the hook, and scans leave out derived records. `undefined`: no longer. */
+  /** Routes all later writes through the hook, and hides derived records from scans. `undefined` removes the hook. */
   setCommitHook(hook: CommitHook | undefined): void
   isDiskFull(): boolean
   everySecond?(run: () => void): () => void
   onEvent?(event: StoreEvent): void
 }
 
-/** What a backend tells the features. */
+/** The calls that a backend makes to the features. */
 export interface StoreFeatures extends StoreCatalog {
   /** See `Store.bareCatalog`. */
   readonly bare: Store['bareCatalog']
-  /** Call it when the store can take writes. */
+  /** Starts the features. Call it once the store can accept writes. */
   open(): void
-  /** Does the background work that earlier processes have left. `tableBytesIn` measures without sorting a memtable. */
+  /**
+   * Completes overdue background work that earlier processes left. `tableBytesIn` estimates a range's size from the
+   * tables alone, without sorting a memtable.
+   */
   finishOwed(tableBytesIn: (range: KeyInterval) => number): Promise<void>
-  /** Call it before records from `first` to `last` change without a commit. Without these: any records. */
+  /**
+   * Schedules a rebuild of the indexes that cover keys from `first` to `last`, or of all indexes if no keys are given.
+   * Call it before those records change outside a commit.
+   */
   rebuildIndexes(first?: Uint8Array, last?: Uint8Array): void
-  /** For writes that go past the history. Readers get a reset, but not before the returned function is called. */
+  /**
+   * Writes a `reset` to the history, ahead of writes that bypass it. Readers do not see the reset until the returned
+   * function is called.
+   */
   beginReset(): () => void
-  /** The next open takes it that writes were lost, unless the store is closed with all of them on disk. */
+  /**
+   * Removes the history's witness. The next open then assumes that writes were lost, unless the store closes with all
+   * writes on disk.
+   */
   discardWitness(): void
-  /** Ends readers and background work. */
+  /** Stops history readers and background tasks. */
   stop(): void
-  /** After the last write. `isOnDisk`: no write can be lost any more. */
+  /** Closes the features, after the store's last write. `isOnDisk` says that all writes are durable. */
   close(isOnDisk: boolean): void
 }
 

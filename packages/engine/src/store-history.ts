@@ -1,77 +1,155 @@
 import type { HistorySettings } from './catalog.js'
 
-/** A place in the history. Changes are ordered by `time`, then by `order`. */
+/** A position in the history. Changes are ordered by `time`, then by `order`. */
 export interface HistoryPosition {
-  /** The hybrid time of the commit. */
+  /** Hybrid timestamp of the commit. `wallMsOf` converts it to milliseconds since the epoch. */
   readonly time: number
-  /** The slot mark of the commit, the place of the write in it, and for readers a tag of the timeline. */
+  /**
+   * Tie-breaker among changes with the same `time`. It encodes the commit's hash slot, the write's index in the commit
+   * and the timeline.
+   */
   readonly order: number
 }
 
-/** One write. Readers share it and its bytes: change neither. */
+/** One write in the history. The object and its bytes are shared between readers, so do not modify them. */
 export interface HistoryChange extends HistoryPosition {
-  /** `reset`: writes may be lost or have gone past the history, or the cursor is of another past. Read all records again. */
+  /**
+   * The kind of change. After a `reset`, reread all records: writes may have been lost or have bypassed the history, or
+   * the cursor belongs to changes that a rollback of the database has undone.
+   */
   readonly type: 'put' | 'delete' | 'deleteRange' | 'reset'
-  /** As stored, with the prefix of its database. Of a range: its first key. */
+  /** The key as stored, including any Redis database prefix. For `deleteRange`, the inclusive start of the range. */
   readonly key: Uint8Array
-  /** Of a range: the key after it. Empty: it has no end. */
+  /** The value of a `put`. For `deleteRange`, the exclusive end of the range, or empty if the range is unbounded. */
   readonly value: Uint8Array
+  /** The record's tag, from 0 to 15. See `valueTag`. */
   readonly tag: number
-  /** 0: never. */
+  /** Expiry time in milliseconds since the epoch, or 0 if the record never expires. */
   readonly expiresAt: number
-  /** `time`, unless the writer has given the record a version. */
+  /** The record's version. It equals `time`, unless the writer supplied a version. */
   readonly version: number
-  /** No other change of the same commit follows. */
+  /** Whether this is the last change of its commit among those that match the request. */
   readonly last: boolean
 }
 
+/** Selects the changes that `StoreHistory.read` returns. */
 export interface HistoryRequest {
   /**
-   * Changes after this cursor, or from this moment on (milliseconds since 1970). Absent: none, and the page only tells where
-   * the history ends now.
+   * Where to start: after a cursor (a string), or at a time in milliseconds since the epoch (a number). If omitted, the
+   * page has no changes and only reports the current end of the history.
    */
   readonly since?: string | number | undefined
-  /** Only changes of keys that begin with it, as stored. */
+  /**
+   * Returns only changes to keys that begin with these bytes, including any Redis database prefix. Resets and
+   * overlapping range deletions are always returned.
+   * @default undefined (all keys)
+   */
   readonly prefix?: Uint8Array | undefined
-  /** Only changes that the users of this database see: no page of a collection, and its head without bytes. Absent: all. */
+  /**
+   * Returns only changes that clients of this Redis database (0 to 15) can see. Collection pages are omitted, and a
+   * collection's head record has an empty value.
+   * @default undefined (all changes)
+   */
   readonly database?: number | undefined
-  /** At most so many changes. Default 1,000. A page also ends after about 256 KiB. */
+  /**
+   * Maximum number of changes in the page, at least 1. A page also ends after about 256 KiB.
+   * @default 1000
+   */
   readonly limit?: number | undefined
-  /** So long it waits if there is no change. Default 0. */
+  /**
+   * Maximum time to wait for a change if there is none yet, in milliseconds.
+   * @default 0
+   */
   readonly waitMs?: number | undefined
+  /** Cancels the read, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined
 }
 
+/** One page of changes, as returned by `StoreHistory.read`. */
 export interface HistoryPage {
-  /** Of the catalog. */
+  /** The database's id, which `cursorOf` needs to build a cursor. */
   readonly id: string
+  /** The changes, in commit order. */
   readonly changes: readonly HistoryChange[]
-  /** Up to here nothing is missing, and nothing will be added. `cursorOf` makes the next `since` of it. */
+  /**
+   * Position up to which the page is complete: no earlier change is missing or can still appear. Pass
+   * `cursorOf(id, end)` as the next `since`.
+   */
   readonly end: HistoryPosition
-  /** No commit was later than this hybrid time when the page was read. */
+  /** Upper bound on the hybrid timestamps of all commits at the time that the page was read. */
   readonly latest: number
-  /** Nothing follows at present. */
+  /** Whether the page reaches the current end of the history. */
   readonly isNewest: boolean
 }
 
+/** Whether the history is on and, if so, its settings and extent. */
 export type HistoryStatus =
   | { readonly isOn: false }
   | (HistorySettings & {
       readonly isOn: true
-      /** The oldest cursor from which changes can be read, and the one from which only future changes come. */
+      /** The oldest cursor from which changes can still be read. */
       readonly oldest: string
+      /** Cursor at the current end of the history. Reading from it returns only future changes. */
       readonly newest: string
-      /** The span that is really kept, from `oldest` until now. */
+      /** Time span that the history currently covers, from `oldest` to `newest`, in milliseconds. */
       readonly keptMs: number
-      /** About so much disk space it takes. In a cluster: at the node that answers. */
+      /** Approximate disk space that the history uses, in bytes. In a cluster, this covers only the responding node. */
       readonly bytes: number
     })
 
-/** Every write, once, in one order. A store, a node and a client have the same calls. */
+/**
+ * A database's change log, for change data capture: every write appears exactly once, in a single total order. Get it
+ * with `historyOf(store)`. Embedded stores, nodes and clients share this interface.
+ */
 export interface StoreHistory {
-  /** Switches it on, or changes its settings; `false` switches it off, and removes it. Resolves when that is in force. */
+  /**
+   * Enables the history or changes its retention. Omitted settings keep their current values. Passing `false` disables
+   * the history and deletes it. Resolves once the change is in effect.
+   *
+   * @throws `CASKADE_WRONG_STORE` for a Bitcask store, or a cluster member's directory that was opened directly.
+   * @throws `CASKADE_READ_ONLY` or `CASKADE_CLOSED` if the store is read-only or closed.
+   * @throws `TypeError` or `RangeError` if a setting is unknown or below its minimum.
+   * @example
+   * ```ts
+   * import { historyOf } from '@caskade/engine'
+   *
+   * await historyOf(store).set({ keepMs: 3_600_000 }) // retain one hour of changes
+   * ```
+   */
   set(settings: Partial<HistorySettings> | false): Promise<void>
+  /**
+   * Reports whether the history is on and, if so, its settings, its size, and its oldest and newest cursors.
+   *
+   * @throws `CASKADE_WRONG_STORE` for a cluster member's directory that was opened directly.
+   * @example
+   * ```ts
+   * import { historyOf } from '@caskade/engine'
+   *
+   * const status = await historyOf(store).status()
+   * if (status.isOn) console.log(`${status.keptMs} ms of changes in ${status.bytes} bytes`)
+   * ```
+   */
   status(): Promise<HistoryStatus>
-  /** Throws `CASKADE_HISTORY_OFF`, `CASKADE_BAD_CURSOR` or `CASKADE_TOO_OLD`. */
+  /**
+   * Reads one page of changes after `request.since`. To continue, pass `cursorOf(page.id, page.end)` as the next
+   * `since`.
+   *
+   * @throws `CASKADE_HISTORY_OFF` if the history is not enabled.
+   * @throws `CASKADE_BAD_CURSOR` if the cursor is malformed or belongs to another database.
+   * @throws `CASKADE_TOO_OLD` if changes after `since` are no longer retained.
+   * @throws `CASKADE_WRONG_STORE` for a Bitcask store, or a cluster member's directory that was opened directly.
+   * @throws `CASKADE_CLOSED` if the store is closed.
+   * @example
+   * ```ts
+   * import { cursorOf, historyOf } from '@caskade/engine'
+   *
+   * const history = historyOf(store)
+   * await history.set({})
+   * const start = await history.read({})
+   * await store.put(Buffer.from('user:1'), Buffer.from('Ada'))
+   * const { changes } = await history.read({ since: cursorOf(start.id, start.end) })
+   * console.log(changes.map(({ type }) => type)) // [ 'put' ]
+   * ```
+   */
   read(request: HistoryRequest): Promise<HistoryPage>
 }

@@ -1,26 +1,29 @@
 /**
- * What a record's `tag` says about its value. The server and the `caskade` package follow it, so that each can read
- * what the other wrote.
+ * The conventional values of a record's `tag`, which identify the type of its value. The server and the `caskade`
+ * package both follow them, so that each can read what the other wrote.
  */
 export const valueTag = {
-  /** Bytes as a Redis client sent them: text if they are UTF-8. */
+  /** Bytes as a Redis client sent them, treated as text if they are valid UTF-8. */
   raw: 0,
-  /** A string, as UTF-8. */
+  /** A string, encoded as UTF-8. */
   text: 1,
-  /** Another JSON value, as its text. */
+  /** A JSON value other than a string, stored as JSON text. */
   json: 2,
-  /** Bytes. */
+  /** Binary data. */
   binary: 3,
-  /** The heads of collections. */
+  /**
+   * The head record of a hash. The tags `list`, `set`, `zset` and `stream` mark the heads of the other collection
+   * types.
+   */
   hash: 8,
   list: 9,
   set: 10,
   zset: 11,
   stream: 12,
-  /** A page of a collection, or its owner record. */
+  /** A collection's page or owner record. */
   page: 13,
-  /** History and indexes: see `derivedKeys`. */
+  /** A history record or an index entry. See `derivedKeys`. */
   derived: 14,
-  /** What a cluster notes for its transactions. Nobody else writes such records, and listings leave them out. */
+  /** A cluster's internal transaction record. Only the cluster writes such records, and listings omit them. */
   hidden: 15,
 } as const

@@ -4,9 +4,9 @@ import { frameHeaderBytes } from '../log/segment-format.js'
 import { recordEnd, type SegmentBytes } from '../log/segment-record.js'
 import type { RecordFile } from './record-file.js'
 
-/** The frames that were read of one file, at their offsets. The rest is never touched, and so takes no memory. */
+/** A sparse copy of a file that holds each cached frame at its file offset. Untouched pages use no physical memory. */
 interface CachedFile extends SegmentBytes {
-  /** One bit for 32 bytes: a record that begins there is cached. */
+  /** Bitmap with one bit per 32 bytes of the file. A set bit means that the record starting there is cached. */
   readonly cachedBits: Uint8Array
   wasRead: boolean
 }
@@ -14,8 +14,9 @@ interface CachedFile extends SegmentBytes {
 const filesMax = 4
 
 /**
- * Keeps verified frames while their unmapped file is being read. A frame has the records of many partitions, and a node that catches
- * up is sent one partition after the other. Without this, each frame would be read and decrypted once for each of its records.
+ * Caches verified frames of unmapped segment files while they are being read. A frame holds records of many partitions,
+ * but a node that is catching up receives one partition at a time. Without the cache, a frame would be read and
+ * decrypted once for each of its records.
  */
 export class FrameCache {
   readonly #storage: Storage
@@ -26,14 +27,17 @@ export class FrameCache {
     this.#storage = storage
   }
 
-  /** The file with the verified record at `offset`. `undefined`: there is no room, so the caller reads it by itself. */
+  /**
+   * Caches the verified frame that contains the record at `offset`, and returns the cached file. Returns `undefined` if
+   * the cache is full, in which case the caller reads the file directly.
+   */
   load(file: RecordFile, offset: number): SegmentBytes | undefined {
     const cached = this.#files.get(file) ?? this.#add(file)
     if (cached === undefined) return undefined
     const { bytes, view, cachedBits } = cached
     cached.wasRead = true
     if ((cachedBits[offset >>> 8]! & (1 << ((offset >>> 5) & 7))) !== 0) return cached
-    // The frame is at the beginning of the file's window.
+    // `file.load` puts the frame at the start of the file's read window, and returns the record's offset within it.
     const start = offset - file.load(offset)
     const length = frameHeaderBytes + file.view.getUint32(4, true)
     bytes.set(file.bytes.subarray(0, length), start)

@@ -2,11 +2,11 @@ import { SegmentChain } from '../log/segment-chain.js'
 import { recordHeaderBytes, segmentBytesMax, segmentCapacityFor, valueLengthAt } from '../log/segment-format.js'
 import type { RecordSegment } from './record-segment.js'
 
-/** The segments that a record log writes. */
+/** The record log's active segment, and the sealed segments that the manifest does not yet list as synced. */
 export class RecordChain extends SegmentChain<RecordSegment> {
   /**
-   * A frame lies in one segment, so that a commit is atomic. When it outgrows its own, it moves to a new one. Its
-   * records keep their places.
+   * Ensures free space for `bytes` more bytes. A frame must lie in one segment for its commit to be atomic, so an open
+   * frame that outgrows its segment is moved to a new one. The moved records keep their positions.
    */
   override makeRoom(bytes: number): void {
     const old = this.active
@@ -22,7 +22,7 @@ export class RecordChain extends SegmentChain<RecordSegment> {
     const records = old.openRecords()
     old.abortFrame()
     try {
-      // It overwrites only the frame's header: the records behind it can still be read.
+      // Sealing overwrites only the aborted frame's header, so its records can still be copied below.
       old.seal()
     } catch (error) {
       old.openFrame()

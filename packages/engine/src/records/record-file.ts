@@ -1,23 +1,24 @@
 import { framesStart, sequenceHighAt, sequenceLowAt } from '../log/segment-format.js'
 import { SegmentReader } from '../log/segment-reader.js'
 
-/** Places are 4 bytes apart, and a segment has less than 2 GiB. */
+/** Log positions per segment. A position addresses 4 bytes, and a segment is smaller than 2 GiB. */
 const positionsPerSegment = 2 ** 29
 
 export const firstPosition = (segment: number) => segment * positionsPerSegment
 
-/** Numbers of segments are smaller. So places are safe integers. */
+/** Exclusive upper limit on segment numbers, which keeps log positions within the safe integers. */
 export const segmentNumberEnd = 2 ** 24
 
 /**
- * A segment of a record log, open for reading. Its places follow from its number. If its first frame has moved there
- * from the segment before it, they follow from those that the records had: then they are lower, but still above all
- * others of that segment.
+ * A record log segment that is open for reading. It maps between file offsets and log positions (the public "places").
+ *
+ * Positions normally derive from the segment number. If the first frame was moved here from the previous segment, they
+ * continue from that frame's original position instead, and so still exceed all positions left in the previous segment.
  */
 export class RecordFile extends SegmentReader {
-  /** Offsets of the records that were verified in this turn of the event loop. */
+  /** Offsets of the records that have been verified in the current event loop turn. */
   readonly verifiedInTurn = new Set<number>()
-  /** The place of offset 0. */
+  /** Log position that corresponds to file offset 0. */
   #base = firstPosition(this.number)
 
   positionOf(offset: number): number {
@@ -28,17 +29,20 @@ export class RecordFile extends SegmentReader {
     return (position - this.#base) * 4
   }
 
-  /** No record lies before it. */
+  /** Lower bound on the positions of this segment's records. */
   get start(): number {
     return this.positionOf(framesStart)
   }
 
-  /** The first frame has moved here from `position`. */
+  /** Renumbers the segment so that its first frame, moved from the previous segment, keeps its `position`. */
   startAt(position: number): void {
     this.#base = position - framesStart / 4
   }
 
-  /** Finds out where the places begin. Each record has its own as sequence; `offset` is that of any record. */
+  /**
+   * Recovers the segment's base position from the record at `offset`. Every record stores its own position in its
+   * sequence field.
+   */
   locate(offset: number): void {
     const at = this.load(offset)
     const high = this.view.getUint32(at + sequenceHighAt, true)

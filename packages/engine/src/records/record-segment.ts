@@ -7,10 +7,10 @@ import { SegmentWriter } from '../log/segment-writer.js'
 import { valueBytesMax } from '../store.js'
 import { RecordFile } from './record-file.js'
 
-/** A segment that takes records, and the same file for reading. */
+/** A writable record log segment, with a reader for the same file. */
 export class RecordSegment extends SegmentWriter {
   readonly reader: RecordFile
-  /** Of the record that `extend` may add to. */
+  /** Offset of the last record if `extend` may append to it, otherwise 0. */
   #lastOffset = 0
 
   constructor(number: number, file: SegmentFile, salt: number, window: ReadWindow) {
@@ -20,7 +20,9 @@ export class RecordSegment extends SegmentWriter {
     this.reader.enableVerification(file.capacity)
   }
 
-  /** Appends a record to the open frame, and returns its place. The caller has made sure of room. */
+  /**
+   * Appends a record to the open frame, and returns its log position. The caller must have ensured enough free space.
+   */
   add(source: Uint8Array, start: number, end: number): number {
     if (this.openFrameStart === 0) this.openFrame()
     const position = this.reader.positionOf(this.end)

@@ -16,14 +16,15 @@ import { RecordFile } from './record-file.js'
 
 export interface RecoveredLog {
   manifest: ManifestLog
-  /** Oldest first. All are synced, and listed with their ends. */
+  /** The segments, oldest first. All are fsynced, and the manifest lists their end offsets. */
   files: RecordFile[]
   lostUnsynced: boolean
 }
 
 /**
- * Opens the segments of a record log. Those that are listed with an end are complete. The others are replayed, and
- * synced before the new manifest lists their ends. docs/engine/record-log.md has a table of what each crash leaves.
+ * Recovers a record log and opens its segments. A segment whose end offset is in the manifest is complete. The others
+ * are replayed, and fsynced before the new manifest lists their ends. See docs/engine/record-log.md for what survives
+ * each kind of crash.
  */
 export async function recover(
   storage: Storage,
@@ -37,7 +38,7 @@ export async function recover(
   const files: RecordFile[] = []
   const addFile = (number: number, end: number) => {
     const first = framesStart + frameHeaderBytes
-    // It has only a seal, because its first record did not fit.
+    // Skip a segment without records. It holds only a seal, because its first record did not fit.
     if (end < first + recordHeaderBytes) return
     const path = segmentPath(directory, number)
     const { source, salt } = openSynced(storage, path, { ...state.segments.get(number)!, end })
@@ -70,7 +71,7 @@ export async function recover(
     const isUnchanged = replayed.length === 0 && files.length === state.segments.size
     for (const { segment, walk } of replayed) {
       state.segments.set(segment.number, { number: segment.number, salt: segment.salt })
-      // Before it is mapped for reads: reading a page that was cut off after mapping kills the process.
+      // Truncate before mapping the file for reads, because touching a page truncated after mapping raises SIGBUS.
       truncateAfter(storage, segment.path, walk.end)
       addFile(segment.number, walk.end)
     }
@@ -79,10 +80,12 @@ export async function recover(
     const end = last?.positionOf(last.end) ?? 0
     const lostUnsynced = unsyncedIn !== undefined && end < (storage.witnesses.read(unsyncedIn) ?? Infinity)
     const isLossStateStored = lostUnsynced || unsyncedIn === undefined
-    // A loss stays noted until a record is committed. Without one, everything that there is has just been synced.
+    // Keep a loss recorded in the manifest until the next commit. If nothing was lost, clear the unsynced marker, since
+    // all records have just been fsynced.
     if (!lostUnsynced) state.recordLog = {}
     const manifest = beginManifest(storage, directory, state, isLossStateStored && isUnchanged ? read : undefined)
-    // Later records will lie beyond the end that this witness has.
+    // Remove the witness (the end position in shared memory), because it does not cover the records appended from now
+    // on.
     if (unsyncedIn !== undefined) storage.witnesses.remove(unsyncedIn)
     const details = { segments: files.length, lostUnsynced: lostUnsynced ? 1 : 0 }
     if (!isNew) onEvent({ level: 'info', name: 'recovered', details })

@@ -5,7 +5,10 @@ const record = Buffer.alloc(150, 'a journal entry ')
 const turnRecords = 20
 const segmentBytes = 64 << 20
 
-/** In memory. What is measured is encoding, checksum and copy, as with a mapping that is resident. */
+/**
+ * Opens a log on in-memory storage. The benchmarks thus measure encoding, checksums and copying, as with a resident
+ * mapping.
+ */
 const open = () => openInlineRecordLog(new PowerCutStorage({ mapped: true }), { segmentBytes })
 
 export const cases = {

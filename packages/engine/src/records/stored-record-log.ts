@@ -34,34 +34,38 @@ import { firstPosition, type RecordFile, segmentNumberEnd } from './record-file.
 import { RecordSegment } from './record-segment.js'
 import { type RecoveredLog, recover } from './recovery.js'
 
-/** Records this close to the end of the log count as new. */
+/** A record within this distance of the log's end counts as recent, and partial reads of it share one verification. */
 const recentBytes = 1 << 20
 
 export interface StoredRecordLogOptions {
   segmentBytes: number
-  /** A number from 0 up to 2^32, not guessable from the data. */
+  /** Returns a random 32-bit salt, which must not be predictable from the data. */
   salt: () => number
   onEvent: (event: StoreEvent) => void
-  /** See `RecordLogOptions`. */
+  /** See `RecordLogOptions.onDamage`. */
   onDamage?: ((error: CorruptionError) => void) | undefined
-  /** Runs something after the current turn. */
+  /** Schedules a function for a later event loop turn. */
   later: (run: () => void) => void
 }
 
 export interface RecordLogRunners {
-  /** Allocates space ahead of the writer. */
+  /** Runs the jobs that preallocate segment space ahead of the writer. */
   allocator: JobRunner
-  /** Removes files. */
+  /** Runs the jobs that delete files. */
   remover: JobRunner
 }
 
-/** Space is prepared after so many bytes, if a commit comes then. */
+/** Minimum number of bytes written between two commits that trigger preallocation. */
 const prepareEveryBytes = 64 << 10
 
 /**
- * A record log in the segments of the engine: a record is a put without a key, and a commit ends a frame. There is no
- * index, because a place tells the segment and the offset. docs/engine/record-log.md has the files, and what each crash
- * leaves.
+ * The implementation of `RecordLog`, created by `openRecordLog`. It owns the directory lock, the manifest and the
+ * segments, which use the stores' format: a record is a put without a key, and a commit ends a frame. It needs no
+ * index, because a log position determines the segment and offset.
+ *
+ * Before the first record is written, the manifest names a witness: a shared memory cell that holds the end of the last
+ * commit, from which the next open detects lost commits. After a storage failure, the log rejects writes until it is
+ * reopened. See docs/engine/record-log.md.
  */
 export class StoredRecordLog implements RecordLog {
   readonly directory: string
@@ -77,19 +81,19 @@ export class StoredRecordLog implements RecordLog {
   readonly #space: DiskSpace
   readonly #groupSync: GroupSync
   readonly #chain: RecordChain
-  /** Oldest first. */
+  /** The readable segments, oldest first. */
   readonly #files: RecordFile[]
-  /** `end` before the first record of this process. */
+  /** Value of `end` until this process appends its first record. */
   readonly #openedEnd: number
   readonly #borrowed: BorrowedBytes = { bytes: noBytes, start: 0, end: 0 }
-  /** Why the log takes no records. */
+  /** The error that writes throw once the log has failed or been closed. */
   #refusal: CaskadeError | undefined
-  /** Whether the manifest says that there may be unsynced records of this process. */
+  /** Whether the manifest records that this process may have unsynced commits. */
   #isUnsyncedRecorded = false
-  /** Has the end of the last commit. */
+  /** Shared memory cell that holds the end position of the last commit. */
   #witness: Witness | undefined
   #prepareAt = 0
-  /** Files that are no longer listed, but still mapped, and what lets them be removed. */
+  /** Dropped segments that are still mapped. Each one's `unpin` allows its file to be deleted. */
   readonly #dropped: { file: RecordFile; unpin: () => void }[] = []
   #closing: Promise<void> | undefined
 
@@ -124,7 +128,7 @@ export class StoredRecordLog implements RecordLog {
     const host = {
       create: (capacityMin: number) => this.#create(capacityMin),
       discard: (segment: RecordSegment) => this.#discard(segment),
-      // So that not much is unsynced at any time, and an open has little to replay.
+      // Fsync when a segment is sealed, to limit both the unsynced data and the replay at the next open.
       onSealed: () => void this.#groupSync.syncTo(this.#committedEnd)?.catch(() => {}),
     }
     this.#chain = new RecordChain(host, new RecordSegment(0, blankSegment(directory), 0, window), [])
@@ -166,7 +170,7 @@ export class StoredRecordLog implements RecordLog {
     const { manifest } = this.#live
     if (!this.#isUnsyncedRecorded && !this.lostUnsynced) {
       this.#recordUnsynced(0)
-      // Before there is a record that a power cut could take.
+      // Fsync the unsynced marker before writing any record that a power loss could drop.
       this.#orFail(() => manifest.sync())
     }
     const make = (number: number, file: RecordSegment['file'], salt: number) => {
@@ -183,7 +187,10 @@ export class StoredRecordLog implements RecordLog {
     return segment
   }
 
-  /** If it stays listed, later segments would seem to follow a hole. */
+  /**
+   * Drops a segment that was created but not used. If the manifest kept listing it, recovery would see a gap before
+   * later segments.
+   */
   #discard({ number, file, reader }: RecordSegment): void {
     if (number === 0) return
     this.#files.pop()
@@ -191,7 +198,10 @@ export class StoredRecordLog implements RecordLog {
     this.#orFail(() => this.#live.apply({ dropSegments: [number] }, [file.path]))
   }
 
-  /** `end`: of the records that this process has committed. */
+  /**
+   * Sets the witness to `end`, the position up to which this process has committed, and records the witness in the
+   * manifest.
+   */
   #recordUnsynced(end: number): void {
     this.#witness ??= this.#storage.witnesses.create()
     this.#witness?.set(end)
@@ -221,8 +231,8 @@ export class StoredRecordLog implements RecordLog {
   }
 
   /**
-   * The first commit after a loss removes the note of it from the manifest. If the disk is full, the next one tries
-   * again.
+   * Clears a recorded loss from the manifest, at the first commit after that loss. If the disk is full, the next commit
+   * retries.
    */
   #clearLoss(): void {
     try {
@@ -262,11 +272,15 @@ export class StoredRecordLog implements RecordLog {
   }
 
   verifyPart(position: number, from: number, to: number): void {
-    // Of any other file, `read` has copied and verified the whole frame.
+    // Only a resident file needs the check. For any other file, `read` has already copied and verified the entire
+    // frame.
     if (this.#fileWith(position)?.isResident === true) this.read(position, from, to)
   }
 
-  /** All parts of a new record are read at about the same time, so one check of the whole serves them until the turn ends. */
+  /**
+   * Verifies part of a record. The parts of a recent record are all read at about the same time, so it is verified
+   * entirely, once per event loop turn.
+   */
   #loadPart(file: RecordFile, offset: number, from: number, to: number | undefined): number {
     if (file !== this.#chain.active.reader || file.end - offset > recentBytes)
       return file.loadVerified(offset, from, to)
@@ -287,7 +301,7 @@ export class StoredRecordLog implements RecordLog {
     while (file !== undefined) {
       const { number, end } = file
       if (file.positionOf(end) > from) yield* this.#recordsOf(file, from)
-      // There may be other files than before.
+      // Search again by number, because segments may have been added or dropped while the generator was suspended.
       file = this.#files.find((each) => each.number > number)
     }
   }
@@ -346,7 +360,7 @@ export class StoredRecordLog implements RecordLog {
     return { bytes, view: viewOf(bytes) }
   }
 
-  /** Committed records lie before it. */
+  /** Returns the file offset at which the committed records end. */
   #committedOffset(file: RecordFile): number {
     const { active } = this.#chain
     return file === active.reader ? active.committedEnd : file.end
@@ -396,19 +410,22 @@ export class StoredRecordLog implements RecordLog {
     try {
       this.#listSynced()
     } catch (error) {
-      // They stay in the chain: the next sync tries again, or the next open replays them.
+      // The segments stay in the chain, so the next sync retries, or the next open replays them.
       this.#warn('segments-not-listed', error)
     }
     return end
   }
 
-  /** Takes sealed segments that are synced out of the chain: the next open need not replay them. */
+  /**
+   * Records the end offsets of sealed, fsynced segments in the manifest, and removes them from the chain. The next open
+   * need not replay them.
+   */
   #listSynced(): void {
     const synced = this.#chain.sealed.filter(({ syncedEnd, end }) => syncedEnd === end)
     if (synced.length === 0) return
     this.#live.apply({ addSegments: synced.map(({ number, salt, end }) => ({ number, salt, end })) })
     this.#chain.drop(synced)
-    // Without a mapping, the bytes of each segment that was written would stay in memory.
+    // Without mmap, switch the readers to the files. Otherwise the write buffer of every segment would stay in memory.
     if (this.#storage.mapped) return
     for (const { reader } of synced) {
       reader.finalize(this.#storage.open(reader.path))
@@ -416,10 +433,13 @@ export class StoredRecordLog implements RecordLog {
     }
   }
 
-  /** After a failed sync nobody knows what is on disk. */
+  /**
+   * Makes the log read-only after a storage failure. After a failed fsync, for example, the state on disk is unknown.
+   */
   #fail(error: unknown): void {
     this.#live.halt()
-    // The system may go on showing records that are on no disk.
+    // Remove the witness so that the next open assumes a loss: the page cache may keep showing records that never
+    // reached the disk.
     this.#removeWitness()
     if (this.#refusal !== undefined) return
     const reason = error instanceof Error ? error.message : String(error)
@@ -477,12 +497,15 @@ export class StoredRecordLog implements RecordLog {
     if (this.#dropped.push(...dropped) === dropped.length) this.#options.later(() => this.#closeDropped())
   }
 
-  /** Where records after those of a file begin, which is followed by `next`. Nothing follows the active one. */
+  /**
+   * Returns the position at which the records after a segment begin, given the segment that follows it. For the active
+   * segment, which has no successor, it returns infinity.
+   */
   #startAfter(next: RecordFile | undefined): number {
     return next?.start ?? (this.#chain.active.number === 0 ? this.#openedEnd : Infinity)
   }
 
-  /** On a full disk it uses the space of the reserve file. */
+  /** Applies a manifest edit. On a full disk, it frees the reserve file and retries. */
   #apply(edit: ManifestEdit, obsolete: readonly RecordFile[] = []): void {
     const paths = obsolete.map(({ path }) => path)
     try {
@@ -494,8 +517,8 @@ export class StoredRecordLog implements RecordLog {
   }
 
   /**
-   * Closes one file after the other in small steps, and only then lets them be removed: both take the kernel
-   * milliseconds for a large file that is mapped.
+   * Unmaps dropped segments one at a time, in small steps, and only then allows their deletion. For a large mapped
+   * file, both operations take the kernel milliseconds.
    */
   #closeDropped(): void {
     const [next] = this.#dropped
@@ -549,8 +572,8 @@ export class StoredRecordLog implements RecordLog {
   }
 
   /**
-   * Syncs everything, and then notes that a power cut can take nothing. The next open finds nothing to replay. False:
-   * this process has written no records.
+   * Fsyncs the log and records a clean shutdown in the manifest, so that the next open has nothing to replay. Resolves
+   * to `false` if this process has written no records.
    */
   async #sealAll(): Promise<boolean> {
     const { active } = this.#chain
@@ -562,7 +585,7 @@ export class StoredRecordLog implements RecordLog {
     return true
   }
 
-  /** Gives back the space that was allocated ahead. */
+  /** Truncates the segment to release its preallocated space. */
   #truncate({ file, end }: RecordSegment): void {
     try {
       truncateAfter(this.#storage, file.path, end)
@@ -576,7 +599,10 @@ export class StoredRecordLog implements RecordLog {
   }
 }
 
-/** The record at `at` of a segment. It has no key, and no times. */
+/**
+ * Points `borrowed` at the value of the record at offset `at`. The value directly follows the header, because these
+ * records have no key or timestamps.
+ */
 function fillBorrowed<T extends BorrowedBytes>({ bytes, view }: SegmentBytes, at: number, borrowed: T): T {
   borrowed.bytes = bytes
   borrowed.start = at + recordHeaderBytes
