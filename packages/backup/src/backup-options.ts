@@ -26,8 +26,8 @@ export type BackupEvent =
 /** Options of `backup`. */
 export interface BackupOptions extends TargetOptions {
   /**
-   * Whether to encrypt the backup. Set it to `false` if and only if you pass no `key`. Anyone with access to the target
-   * can then read the data.
+   * Whether to encrypt the backup, which requires `key`. For an unencrypted backup, which anyone with access to the
+   * target can read, pass `false` and no `key`.
    * @default true
    */
   encryption?: boolean | undefined

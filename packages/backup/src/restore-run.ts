@@ -231,8 +231,8 @@ function loweredBuckets({ buckets }: DatabaseSettings, restored: DatabaseSetting
 }
 
 /**
- * Returns the prefixes of the multi-master buckets that were deleted after the base backup. Only an empty bucket can be
- * deleted, so their keys must not be restored.
+ * Returns the prefixes of the multi-master buckets that were deleted after the base backup. Each was empty when it was
+ * deleted, so its keys in the base must not be restored.
  */
 export function deletedBuckets(base: DatabaseSettings, { buckets }: DatabaseSettings): Buffer[] {
   return base.buckets

@@ -30,7 +30,10 @@ export interface PlainWrites extends Pick<Store, 'borrow' | 'deleteFrom'> {
   putFrom: PutFrom
   deleteRange(lower: Uint8Array, upper: Uint8Array | undefined): number
   atomic<T>(apply: () => T): T
-  /** Like `atomic`, but for a single user write, which can fail after it has begun writing only on a disk error. */
+  /**
+   * Like `atomic`, but for a single user write. Such a write either fails before it has written anything, or fails on a
+   * disk error.
+   */
   single<T>(apply: () => T): T
 }
 

@@ -25,8 +25,8 @@ export interface StoreCapabilities {
 /** Metadata to store with a record. */
 export interface WriteOptions {
   /**
-   * Expiry time in milliseconds since the epoch. 0 means that the record never expires. For a TTL, add it to
-   * `store.clock.now()`.
+   * Expiry time in milliseconds since the epoch. 0 means that the record never expires. For a TTL, pass
+   * `store.clock.now() + ttlMs`.
    * @default 0
    */
   expiresAt?: number
@@ -345,7 +345,7 @@ export interface Store extends AsyncDisposable {
   readonly warmupBytesLeft?: number
   /**
    * Reserves a disk space margin, for an application that acknowledges writes before applying them, as a replica does.
-   * The returned function returns the disk-full error once free space falls to twice the store's own threshold, and
+   * The returned function returns the disk-full error once free space falls below twice the store's own threshold, and
    * otherwise `undefined`. The store itself still accepts puts down to its usual threshold.
    *
    * With `checksNow`, the function measures the free space immediately. Otherwise the store measures it about once per
@@ -358,9 +358,10 @@ export interface Store extends AsyncDisposable {
    */
   putReserved?(source: Uint8Array, start: number, end: number, value: Uint8Array): number
   /**
-   * The store's metadata, history and indexes. Absent in a Bitcask store. After the first `catalog.change`, which
-   * enabling history or creating an index also makes, puts and deletes return hybrid timestamps instead of sequence
-   * numbers.
+   * The store's metadata, history and indexes. Absent in a Bitcask store.
+   *
+   * Enabling history, creating an index or calling `catalog.change` switches the store to hybrid timestamps. Puts and
+   * deletes then return those instead of sequence numbers, while `write` still returns a sequence number.
    */
   readonly catalog?: StoreCatalog
   /**
@@ -455,9 +456,13 @@ export interface Store extends AsyncDisposable {
    */
   put(key: Uint8Array, value: Uint8Array, options?: WriteOptions): Promise<number>
   /**
-   * Stores a value synchronously, with the same result and errors as `put`. On return, the write is visible and
-   * survives a process crash. Await `durable()` for the configured durability or `sync()` to survive a power loss, and
-   * `backpressure()` to let compaction keep up.
+   * Stores a value synchronously, with the same result as `put`. On return, the write is visible and survives a process
+   * crash. Await `durable()` for the configured durability or `sync()` to survive a power loss, and `backpressure()` to
+   * let compaction keep up.
+   *
+   * @throws `CASKADE_DISK_FULL` if the disk is nearly full. Nothing is written.
+   * @throws `CASKADE_READ_ONLY` or `CASKADE_CLOSED` if the store is read-only or closed.
+   * @throws `TypeError` or `RangeError` if the key, the value or an option is invalid.
    */
   putSync(key: Uint8Array, value: Uint8Array, options?: WriteOptions): number
   /**
