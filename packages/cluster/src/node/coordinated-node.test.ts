@@ -42,7 +42,7 @@ test('a new node joins through a seed, and refuses requests until it is a member
   cluster.run(3000)
   expect(cluster.node(4).topology!.members[3]).toMatchObject({ number: 4, id: idOf(4), incarnation: 1 })
   expect(cluster.node(1).topology!.members).toHaveLength(4)
-  // After a restart it is still the same member.
+  // After a restart, the node is still the same member.
   cluster.crash(4)
   cluster.start(4)
   cluster.run(3000)
@@ -155,7 +155,7 @@ test('two nodes that join an empty cluster own all strong partitions within a se
   }
 })
 
-/** Sends a write to a partition that node 3 leads, and returns what becomes of it within a second. */
+/** Sends a write to a partition that node 3 leads, and returns the outcomes reported within a second. */
 function writeAtLeader3(cluster: CoordinatedCluster, from: number, meanwhile = () => {}) {
   const partition = cluster.node(from).topology!.rows.findIndex((configs) => configs.at(-1)!.leader === 3)
   expect(partition).not.toBe(-1)

@@ -46,62 +46,78 @@ export const defaultCoordinatedNodeConfig: CoordinatedNodeConfig = {
 }
 
 export interface CoordinatedNodeSink extends NodeSink {
-  /** The answer to the topology change with this id. Called once for each change. */
+  /** Reports the result of the topology change with this id. Called once for each change. */
   changed(id: number, result: ChangeResult): void
-  /** Called for each topology that this node takes over, in order of epochs. */
+  /** Called for each topology that this node adopts, in epoch order. */
   adopted(topology: Topology): void
 }
 
 export interface CoordinatedNodeOptions {
-  /** 16 random hex digits, chosen when the cluster is created. A node needs them to join. */
+  /** The cluster id: 16 random hex digits, chosen when the cluster is created. A node needs the id to join. */
   readonly clusterId: string
   readonly id: NodeId
   readonly host: string
   readonly zone: string
   readonly address: string
   readonly config: CoordinatedNodeConfig
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number
   readonly store: ReplicaStore
   readonly sink: CoordinatedNodeSink
-  /** Nodes that may be asked to let this node join. */
+  /** Seed nodes to which this node may send its join request. */
   readonly seeds: readonly NodeId[]
-  /** The member whose place this node takes when it joins. */
+  /** The member that this node replaces when it joins. */
   readonly replaces?: number | undefined
   /**
-   * The first topology of a new cluster, the same for all of its first nodes. Pass it only at the very first start of a
-   * node. A node that has lost its data must join instead, because it has forgotten its votes and writes. Ignored if
+   * The first topology of a new cluster, which must be the same on all founders. Pass it only at a node's very first
+   * start. A node that has lost its data must join instead, because it has forgotten its votes and writes. Ignored if
    * the disk already has an identity.
    */
   readonly create?: Topology
-  /** Absent: the voters keep the register. */
+  /** The etcd key that stores the topology. Without it, the voters store the topology register. */
   readonly etcdKey?: EtcdKey | undefined
   readonly merges?: ReadonlyMap<string, MergeFunction>
-  /** Absent: the node takes no part in strong partitions. */
+  /** Options for strong partitions. Without them, the node takes no part in strong partitions. */
   readonly strong?: StrongOptions
-  /** Absent: the node has no health verdict, uses `Now.wallMs` unchecked, and takes no part in relaying. */
+  /**
+   * Options for health monitoring. Without them, the node has no health verdict, uses `Now.wallMs` unchecked, and takes
+   * no part in relaying.
+   */
   readonly health?: HealthOptions | undefined
-  /** Relayed frames of such a node are dropped. The caller drops its direct ones. */
+  /**
+   * Whether the cluster has given up a node as lost. Relayed frames from such a node are dropped here; the caller must
+   * drop its direct frames.
+   */
   readonly isGivenUp?: (id: NodeId) => boolean
-  /** Absent: the disk has room for anything. */
+  /** Reports disk usage. Without it, the disk counts as having unlimited space. */
   readonly diskUse?: () => DiskUse
-  /** About how many records the store of the strong partitions has, to tell the progress of copies. */
+  /** Estimates the number of records in the store of the strong partitions, for reporting re-replication progress. */
   readonly recordCount?: () => number
 }
 
-/** Delay before the next try to store the number of this start, for example after the disk was full. */
+/**
+ * Delay before retrying a startup step that failed with a store error, such as a full disk: storing the boot number, or
+ * starting the strong partitions.
+ */
 const bootRetryMs = 500
 const readdressTimeoutMs = 30_000
 const readdressRetryMs = 500
-/** After this time without success, the topology is read again. */
+/** Timeout for reading the topology register. The read is then retried. */
 const readTimeoutMs = 2000
-/** See `SyncSource.quietMs`. The journal is synced every 5 seconds anyway, to reserve times. */
+/**
+ * Time without a journal fsync after which the health check forces one (see `SyncSource.quietMs`). The journal is
+ * fsynced every 5 seconds anyway, to reserve timestamps.
+ */
 const journalQuietMs = 4000
 const storeQuietMs = 10_000
 
 /**
- * A complete member of a cluster: a `MultiMasterNode`, which serves requests, with the node's stored identity, joining,
- * membership and the agreed topology around it. It has the same inputs and effects as `MultiMasterNode`, and `change`.
+ * The state machine of a complete cluster member. It owns the node's stored identity, and wires together joining,
+ * membership, topology coordination, health, relaying, the `MultiMasterNode` and the `StrongPartitions`.
+ *
+ * `RunningNode` drives it with the same inputs as a `MultiMasterNode`, plus `change`. It sends only through the sink,
+ * and takes the time from its caller. Until the node is a member, only `JoiningNode` runs. Membership, coordination and
+ * strong partitions start only once the boot number is durable. After halting, the node serves no more requests.
  */
 export class CoordinatedNode {
   readonly #options: CoordinatedNodeOptions
@@ -114,22 +130,27 @@ export class CoordinatedNode {
   #recopy: Recopy | undefined
   #health: Health | undefined
   #relay: Relay | undefined
-  /** Multi-master requests that wait for the time. */
+  /** Multi-master requests that wait until cluster time is confirmed. */
   readonly #heldRequests: ClientRequest[] = []
-  /** The first of their deadlines. */
+  /** Earliest deadline among `#heldRequests`. */
   #heldUntilMs = Number.POSITIVE_INFINITY
   #strongAtMs = 0
-  /** The strong partitions start when the time is known. `Health` asks for the turns until then. */
+  /**
+   * Whether the start of the strong partitions is waiting for cluster time. Meanwhile `Health` schedules the wake-ups.
+   */
   #awaitsTime = false
-  /** The topology has been read from its register since the start. */
+  /** Whether this process has read the topology from the consensus register. */
   #hasReadRegister = false
-  /** How often this node's process has been started. 0 until it has been read and stored. */
+  /** The boot number, which counts this node's process starts. 0 until it has been incremented in the store. */
   #boot = 0
   #bootLsn = 0
   #bootAtMs = 0
   #clientAddresses: ClientAddresses | undefined
   #readdressAtMs = Number.POSITIVE_INFINITY
-  /** Of the topology with which the addresses were compared last. A later protocol may hold more of them. */
+  /**
+   * Protocol of the topology against which this node's addresses were last compared. A later protocol may be able to
+   * store more addresses.
+   */
   #readdressProtocol = Number.POSITIVE_INFINITY
   readonly #earlyChanges: TopologyChangeRequest[] = []
   #halted: string | undefined
@@ -155,46 +176,49 @@ export class CoordinatedNode {
     else this.#joining = this.#makeJoining()
   }
 
-  /** `undefined` until this node is a member. */
+  /** The current topology, or `undefined` until this node is a member. */
   get topology(): Topology | undefined {
     return this.#node?.topology
   }
 
-  /** `undefined` until this node is a member. */
+  /** The multi-master node, or `undefined` until this node is a member. */
   get node(): MultiMasterNode | undefined {
     return this.#node
   }
 
-  /** `undefined` until this node takes part in them. */
+  /** The strong partitions, or `undefined` before they have started and after the node has halted. */
   get strong(): StrongPartitions | undefined {
     return this.#halted === undefined ? this.#strong : undefined
   }
 
   /**
-   * Set when this node serves no more requests and its process should end. `removed`: the topology no longer contains
-   * it. `supplanted`: a later process of this node exists, so this disk is an old copy.
+   * The reason why this node has stopped serving requests and its process should exit, or `undefined` while it runs.
+   * - `removed`: the topology does not contain this member any more.
+   * - `supplanted`: a later process of this node exists, so this disk is an old copy.
    */
   get halted(): string | undefined {
     return this.#halted
   }
 
-  /** `undefined` until this node is a member. */
+  /** The health monitor, or `undefined` until this node is a member. */
   get health(): Health | undefined {
     return this.#health
   }
 
-  /** 0 until this node is a member. */
+  /** This node's member number, or 0 until it has joined. */
   get member(): number {
     return this.#identity.member
   }
 
-  /** They get into the topology, so that all nodes know them, also while this one is away. */
+  /**
+   * Publishes this node's client addresses in the topology, so that all nodes know them even while this node is down.
+   */
   set clientAddresses(addresses: ClientAddresses) {
     this.#clientAddresses = addresses
     this.#readdressAtMs = 0
   }
 
-  /** `undefined` until this node takes part in the strong partitions. */
+  /** This node's view of the cluster, or `undefined` until its strong partitions have started. */
   get overview(): ClusterOverview | undefined {
     const [overview, etcdProblem] = [this.strong?.overview(), this.etcdProblem]
     if (overview === undefined) return undefined
@@ -211,22 +235,22 @@ export class CoordinatedNode {
     return this.#relay?.brokenLinks ?? []
   }
 
-  /** See `JoiningNode.refusal`. */
+  /** Why this node can never join with its current settings, if a member has rejected it permanently. */
   get joinRefusal(): string | undefined {
     return this.#joining?.refusal
   }
 
-  /** See `JoiningNode.addSeed`. */
+  /** Adds a member to which this node may send its join request. */
   addSeed(id: NodeId): void {
     this.#joining?.addSeed(id)
   }
 
-  /** See `EtcdRegister.problem`. */
+  /** Why this node currently cannot change the topology in etcd, if there is a problem. */
   get etcdProblem(): string | undefined {
     return this.#coordination?.etcdProblem
   }
 
-  /** The address that the node itself has announced, or else the one in the topology. */
+  /** Returns the address that the given node has announced through gossip, or else its address in the topology. */
   addressOf(id: NodeId): string | undefined {
     return (
       this.#membership?.addressOf(id) ??
@@ -267,13 +291,19 @@ export class CoordinatedNode {
     }
   }
 
-  /** The connection to a node has ended, or could not be made. `wasSent`: what was sent there may have arrived. */
+  /**
+   * Handles a closed or failed connection to a node. `wasSent` is true if frames sent on that connection may have
+   * arrived.
+   */
   disconnected(id: NodeId, wasSent: boolean, now: Now): void {
     const mayHaveArrived = this.#relay === undefined ? wasSent : this.#relay.disconnected(id, wasSent)
     if (mayHaveArrived !== undefined) this.#interrupt(id, mayHaveArrived, now)
   }
 
-  /** The node's machine refuses connections. Its process has ended, unless it answers through a relay. */
+  /**
+   * Handles a refused connection to a node. The node's process counts as ended, unless the node responds through a
+   * relay.
+   */
   absent(id: NodeId): void {
     if (this.#relay?.isRelayed(id) !== true) this.strong?.absent(id)
   }
@@ -283,7 +313,7 @@ export class CoordinatedNode {
     this.#node?.disconnected(id, mayHaveArrived, now)
   }
 
-  /** The answer is given to the sink, possibly before this call returns. */
+  /** Starts a multi-master request. The result goes to the sink's `reply`, possibly before this call returns. */
   request(request: ClientRequest, now: Now): void {
     if (this.#joining === undefined && this.#halted === undefined) this.#requestWhenTimeKnown(request, now)
     else
@@ -303,7 +333,10 @@ export class CoordinatedNode {
     }
   }
 
-  /** Returns `now` with any correction of the clock. */
+  /**
+   * Runs the health timers, and releases the held requests once cluster time is known or their first deadline has
+   * passed. Returns the current time with any clock correction applied.
+   */
   #tickHealth(options: HealthOptions, inputNow: Now): Now {
     const { clock } = options
     this.#health ??= this.#makeHealth(options, this.#node!, inputNow)
@@ -320,7 +353,7 @@ export class CoordinatedNode {
     return now
   }
 
-  /** The answer is given to the sink, possibly before this call returns. */
+  /** Proposes a topology change. The result goes to the sink's `changed`, possibly before this call returns. */
   change(request: TopologyChangeRequest, now: Now): void {
     const { id, change, changeId = this.#randomId(), deadlineMs } = request
     if (this.#coordination !== undefined && this.#halted === undefined)
@@ -343,8 +376,8 @@ export class CoordinatedNode {
   }
 
   /**
-   * Announces to the other nodes that this process stops. The node still owns its partitions; only a topology change
-   * can move them.
+   * Announces to the other nodes that this process is stopping. The node remains a replica of its partitions; only a
+   * topology change can move them.
    */
   announceStop(now: Now): void {
     this.#membership?.leave(now)
@@ -368,8 +401,8 @@ export class CoordinatedNode {
       this.#tickStrong(now)
     }
     this.#node!.tick(now)
-    // If the store syncs at once, the answers of this node's own voter are durable now and can be sent in the same
-    // turn.
+    // If the store syncs synchronously, the responses of this node's own voter are already durable, and can be sent in
+    // the same turn.
     if (this.#coordination?.onDurable(now)) this.#node!.tick(now)
   }
 
@@ -403,7 +436,8 @@ export class CoordinatedNode {
     const { number, incarnation } = topology.members.find((each) => each.id === id && each.life === life)!
     const identity = { ...this.#identity, member: number, incarnation }
     try {
-      // The identity is stored last. After a crash in between, the node asks again and gets the same member number.
+      // The identity is stored last. After a crash in between, the node repeats its join request and gets the same
+      // member number.
       storeTopology(store, topology)
       storeIdentity(store, identity)
     } catch (error) {
@@ -499,8 +533,8 @@ export class CoordinatedNode {
   }
 
   /**
-   * Starts membership and coordination once the number of this start is durable. Before that, other nodes could not
-   * distinguish this process from the one before.
+   * Starts membership and coordination once the boot number is durable. Before that, other nodes could not distinguish
+   * this process from the previous one.
    */
   #startCoordination(now: Now): void {
     const { store, sink } = this.#options
@@ -604,7 +638,10 @@ export class CoordinatedNode {
     this.#strong?.tick(now)
   }
 
-  /** If the disk is full, it is tried again later. */
+  /**
+   * Starts the strong partitions once cluster time is known. After a store error, such as a full disk, the start is
+   * retried later.
+   */
   #startStrong(strong: StrongOptions, node: MultiMasterNode, now: Now): void {
     this.#awaitsTime = this.#health?.awaitsTime(now) === true
     if (now.monotonicMs < this.#strongAtMs || this.#awaitsTime) return
@@ -624,7 +661,10 @@ export class CoordinatedNode {
     }
   }
 
-  /** A change that changes nothing reads the register. The damaged journals may have lost promises up to its latest terms. */
+  /**
+   * Reads the consensus register by proposing an empty topology change. Damaged journals may have lost promises up to
+   * the latest terms in the register, so the node must know those terms before it starts.
+   */
   #readRegister(now: Now): void {
     const onDone = (result: ChangeResult) => {
       if (result.status !== 'ok' || this.#node!.topology.epoch < result.epoch) return
@@ -692,8 +732,8 @@ export class CoordinatedNode {
   }
 
   /**
-   * The disk is an old copy. Which votes, dots and deletions it lacks is unknown, so its data must not be used. The
-   * next start joins as a new member.
+   * Wipes the member state and halts, because the disk is an old copy. The disk may be missing any votes, dots and
+   * deletions, so its data must not be used. The next start joins as a new member.
    */
   #onSupplanted(): void {
     const { store, sink } = this.#options
@@ -712,7 +752,7 @@ export class CoordinatedNode {
     this.#options.sink.event('halted', { why })
   }
 
-  /** 16 hex digits. */
+  /** Returns a random id of 16 hex digits. */
   #randomId(): string {
     const half = () =>
       Math.floor(this.#options.random() * 2 ** 32)

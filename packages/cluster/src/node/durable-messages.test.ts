@@ -4,7 +4,8 @@ import { SmallCluster, text, valuesOf } from '../testing/small-cluster.js'
 import { frameHeaderBytes, messageHeaderBytes } from '../wire/frame-format.js'
 import { messageType } from '../wire/message-type.js'
 
-// What a node tells others of its store must not be undone by a crash. Each test keeps a store from becoming durable.
+// A crash must not undo anything that a node has told other nodes about its store. Each test keeps a store from
+// becoming durable.
 
 function typesIn(frame: Uint8Array): number[] {
   const types: number[] = []
@@ -14,7 +15,7 @@ function typesIn(frame: Uint8Array): number[] {
   return types
 }
 
-/** Member 1 has a record that is not durable, and that no other member has. */
+/** Gives member 1 a record that is not durable, and that no other member has. */
 function withUndurableRecord(cluster: SmallCluster): void {
   cluster.put(1, 'other', 'makes the minting epoch durable', { level: 'all' })
   cluster.stores[1]!.slow = true
@@ -61,7 +62,7 @@ test('a report of a repair round does not leave before its fence is durable', ()
   cluster.run(1000)
   cluster.stores[1]!.slow = true
   cluster.stores[1]!.putMeta('any', text('write'))
-  // What is on its way arrives.
+  // Let the messages in flight arrive.
   cluster.run(5)
   const reports = () =>
     cluster.sent.filter(({ from, frame }) => from === 1 && typesIn(frame).includes(messageType.repairReport))

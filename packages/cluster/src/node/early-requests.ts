@@ -4,7 +4,10 @@ import { strongType } from '../strong/commands/command-format.js'
 import type { FrameHeader } from '../wire/frame-format.js'
 import { messageType } from '../wire/message-type.js'
 
-/** Clients wait for the answers to these. All other messages are sent again. */
+/**
+ * The message types that are buffered, because a client waits for their response. All other messages are resent by
+ * their senders.
+ */
 const requestTypes: ReadonlySet<number> = new Set([
   messageType.get,
   messageType.replicate,
@@ -15,7 +18,7 @@ const requestTypes: ReadonlySet<number> = new Set([
 ])
 const bufferedMsMax = 5000
 const bufferedBytesMax = 16 << 20
-/** What a request takes besides its body. */
+/** Estimated memory of a buffered request, excluding its body. */
 const overheadBytes = 256
 
 export interface EarlyRequest {
@@ -25,7 +28,10 @@ export interface EarlyRequest {
   readonly body: Uint8Array
 }
 
-/** Requests that have come before this node could answer them. Without an answer, a client would wait until its deadline. */
+/**
+ * Buffers peer requests that arrive before this node can handle them, for example during startup. If such a request
+ * were dropped, its client would wait until the deadline.
+ */
 export class EarlyRequests {
   #buffered: (EarlyRequest & { readonly untilMs: number })[] = []
   #bytes = 0
@@ -34,7 +40,7 @@ export class EarlyRequests {
     return this.#buffered.length === 0
   }
 
-  /** Keeps a copy, if the message is a request and there is room. */
+  /** Buffers a copy of the message, if the message is a request and the buffer is not full. */
   add({ from, header, type, body }: EarlyRequest, now: Now): void {
     if (!requestTypes.has(type) || this.#bytes > bufferedBytesMax) return
     const untilMs = now.monotonicMs + bufferedMsMax
@@ -42,7 +48,7 @@ export class EarlyRequests {
     this.#bytes += overheadBytes + body.length
   }
 
-  /** Removes those that are no longer early, and returns them in the order of their arrival. Old ones are dropped. */
+  /** Removes the requests that can be handled now, and returns them in arrival order. Expired requests are dropped. */
   takeReady(isEarly: (request: EarlyRequest) => boolean, now: Now): EarlyRequest[] {
     const recent = this.#buffered.filter(({ untilMs }) => now.monotonicMs < untilMs)
     this.#buffered = recent.filter(isEarly)

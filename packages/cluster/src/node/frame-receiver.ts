@@ -28,7 +28,7 @@ import {
 import { EarlyRequests } from './early-requests.js'
 import { hasKey, prefetchKeys } from './key-prefetch.js'
 
-/** The state machines that receive messages of client requests. */
+/** The state machines that handle the messages of multi-master requests. */
 export interface Receivers {
   readonly gets: GetCoordinator
   readonly forwarder: Forwarder
@@ -39,12 +39,21 @@ export interface Receivers {
   readonly repair: Pick<Repair, 'poll'>
 }
 
-/** Decodes frames and passes each message to the state machine that handles it. */
+/**
+ * Decodes incoming frames for `MultiMasterNode`, and dispatches each message to the state machine that handles its
+ * type. Multi-master requests and replies are decoded here. Types from 32 up go to registered receivers as bytes.
+ *
+ * Requests that arrive before this node can handle them are buffered in `EarlyRequests`. At the first malformed
+ * message, the rest of the frame is dropped with a `frame-refused` event.
+ */
 export class FrameReceiver {
   newerEpoch: ((from: NodeId, epoch: number, now: Now) => void) | undefined
-  /** Whether forwarded writes must wait, because this node could give them a wrong stamp. */
+  /**
+   * Whether forwarded writes must wait, because cluster time is unknown and this node could give them a wrong
+   * timestamp.
+   */
   isAwaitingTime = (_now: Now): boolean => false
-  /** Reads and writes of multi-master buckets that other nodes have sent since the start. */
+  /** Number of multi-master reads and replicated writes received from other nodes since startup. */
   requests = 0
   readonly #deps: MultiMasterDeps
   readonly #ownHeader: FrameHeader
@@ -70,7 +79,10 @@ export class FrameReceiver {
     for (const type of types) this.#coldReceivers.set(type, receiver)
   }
 
-  /** `frame` is valid until this returns. Whoever needs a part of it later copies that part. */
+  /**
+   * Dispatches the messages of a frame. `frame` is valid only during this call, so a handler must copy any bytes that
+   * it keeps.
+   */
   receive(from: NodeId, frame: Uint8Array, now: Now): void {
     this.dispatchEarly(now)
     try {
@@ -80,7 +92,10 @@ export class FrameReceiver {
     }
   }
 
-  /** Passes on the requests that have waited for a newer topology, or for their receiver. */
+  /**
+   * Dispatches the buffered requests that were waiting for a newer topology, for their receiver to start, or for
+   * cluster time.
+   */
   dispatchEarly(now: Now): void {
     if (this.#early.isEmpty) return
     const ready = this.#early.takeReady(
@@ -124,14 +139,18 @@ export class FrameReceiver {
       const isHeld = this.#isHeld(type, now)
       if (isHeld || this.#isEarly(member, header, type))
         this.#early.add({ from, header, type, body: frame.subarray(start, reader.end) }, now)
-      // A request keeps its key and value, and the records that owners have answered.
+      // These messages are copied, because a pending request retains its key and value, and the records that replicas
+      // return.
       if (type === messageType.forward || type === messageType.reply) reader.reset(ownedCopy(frame, start, reader.end))
       if (!isHeld) this.#dispatch(from, member, type, now)
       reader.reset(frame, start + length, end)
     }
   }
 
-  /** Its sender may be a member in the next topology, or its receiver has not started yet. */
+  /**
+   * Whether a message has arrived too early: its unknown sender may be a member in a newer topology, or its receiver
+   * has not started yet.
+   */
   #isEarly(member: MemberNumber, { epoch }: FrameHeader, type: number): boolean {
     return member === 0 ? epoch > this.#ownHeader.epoch : type >= 32 && !this.#coldReceivers.has(type)
   }
@@ -140,14 +159,17 @@ export class FrameReceiver {
     return type === messageType.forward && this.isAwaitingTime(now)
   }
 
-  /** The reader has the body. */
+  /** Dispatches one message. `#reader` must be positioned at the message body. */
   #dispatch(from: NodeId, member: MemberNumber, type: number, now: Now): void {
     const reader = this.#reader
     if (type >= 32) this.#coldReceivers.get(type)?.receive(from, type, reader.bytes(reader.remaining), now, member)
     else if (member !== 0) this.#dispatchHot(type, member, now)
   }
 
-  /** The sender's member number, or 0 if it is not a present member. Messages about records are ignored then. */
+  /**
+   * Returns the sender's member number, or 0 if the sender is not a current member. Multi-master requests and replies
+   * from such a sender are ignored.
+   */
   #memberOf(from: NodeId, { member, incarnation }: FrameHeader): MemberNumber {
     const known = this.#deps.routes.member(member)
     return known !== undefined && known.id === from && known.incarnation === incarnation && known.state !== 'removed'
@@ -155,7 +177,7 @@ export class FrameReceiver {
       : 0
   }
 
-  /** Other types are from a node with a newer version, and are skipped. */
+  /** Decodes and handles a multi-master request or reply. Unknown types come from a newer version, and are skipped. */
   #dispatchHot(type: number, from: MemberNumber, now: Now): void {
     const reader = this.#reader
     const { replica, minter, messenger } = this.#receivers
@@ -169,13 +191,13 @@ export class FrameReceiver {
     else if (type === messageType.ping) messenger.reply(from, { requester: requesterKind.ping, id: 0 }, replyStatus.ok)
   }
 
-  /** Returns the last part of a message, and throws if bytes follow it. */
+  /** Returns `part`, which must be the last part of a message. Throws if any bytes follow. */
   #expectEnd<Part>(part: Part): Part {
     this.#reader.expectEnd()
     return part
   }
 
-  /** As `last`, and throws if its record is not valid. */
+  /** Returns `part`, which must be the last part of a message. Throws if its record is invalid or any bytes follow. */
   #checkRecordAndEnd<Part extends Pick<Reply, 'record'>>(part: Part): Part {
     if (part.record !== undefined) checkRecord(part.record)
     return this.#expectEnd(part)

@@ -36,7 +36,7 @@ export function decodeIdentity(stored: Uint8Array): StoredIdentity | undefined {
 }
 
 export interface StoredPromise {
-  /** Of the node that has promised. */
+  /** Id of the node that made the promise. */
   readonly id: NodeId
   readonly founding: FoundingPlan
 }
@@ -44,7 +44,7 @@ export interface StoredPromise {
 export const encodePromise = (promise: StoredPromise): Uint8Array =>
   Buffer.from(JSON.stringify({ version: 1, ...promise }))
 
-/** Returns `undefined` for another version. */
+/** Decodes a stored bootstrap promise. Returns `undefined` for another format version. */
 export function decodePromise(stored: Uint8Array): StoredPromise | undefined {
   const { version, ...promise } = JSON.parse(Buffer.from(stored).toString())
   return version === 1 ? promise : undefined

@@ -8,18 +8,23 @@ const identityName = 'identity'
 const bootName = 'boot'
 const foundingName = 'founding'
 const wipedName = 'forgotten'
-/** Entries removed per scan. */
+/** Number of metadata entries that a wipe removes per scan. */
 const scanPageSize = 256
 
 /** The identity as stored on the node's disk. `member` and `incarnation` are 0 until the node has joined. */
 export interface StoredIdentity extends NodeIdentity {
   /**
-   * Random, chosen when the disk was empty. A node that lost its data has another value, and becomes another member.
+   * Id of the data directory, chosen at random when the disk was empty. A node that has lost its data gets a new id,
+   * and so joins as a new member.
    */
   readonly life: string
 }
 
-/** @throws CASKADE_CORRUPTION if the stored identity is unreadable. The node must not start then. */
+/**
+ * Returns the stored identity, or `undefined` if there is none.
+ *
+ * @throws CASKADE_CORRUPTION if the stored identity is unreadable. The node must not start then.
+ */
 export function storedIdentity(store: Pick<ReplicaStore, 'getMeta'>): StoredIdentity | undefined {
   const bytes = store.getMeta(identityName)
   if (bytes === undefined) return undefined
@@ -36,12 +41,15 @@ export function storeIdentity(store: ReplicaStore, identity: StoredIdentity): vo
   store.putMeta(identityName, encodeIdentity(identity))
 }
 
-/** For a node that has not joined, so that it can join another cluster. */
+/** Removes the identity of a node that has not joined yet, so that the node can join a different cluster. */
 export function dropIdentity(store: ReplicaStore): void {
   store.removeMeta(identityName)
 }
 
-/** The last plan that this node has promised to found a cluster with. It stays when the node is a member. */
+/**
+ * Returns this node's latest promise to bootstrap a cluster with a given plan. The promise is kept after the node
+ * becomes a member.
+ */
 export function storedPromise(store: ReplicaStore): StoredPromise | undefined {
   const bytes = store.getMeta(foundingName)
   return bytes === undefined ? undefined : decodePromise(bytes)
@@ -52,8 +60,8 @@ export function storePromise(store: ReplicaStore, promise: StoredPromise): void 
 }
 
 /**
- * Increments the number of starts and returns it. The caller must wait until it is durable before it sends a message
- * with it, so that no two processes of this node use the same number.
+ * Increments the boot number and returns it. The caller must wait until the write is durable before sending the number
+ * in a message, so that no two processes of this node use the same number.
  */
 export function incrementBoot(store: ReplicaStore): number {
   const stored = store.getMeta(bootName)
@@ -65,9 +73,9 @@ export function incrementBoot(store: ReplicaStore): number {
 }
 
 /**
- * Empties a disk that is an old copy, so that the next start joins as a new member. Otherwise records could come back
- * whose deletion the disk does not know. The identity is removed last: after a crash in between, the node finds itself
- * supplanted again and repeats this.
+ * Wipes a disk that is an old copy, so that the next start joins as a new member. Otherwise the disk could resurrect
+ * records whose deletion it has missed. The identity is removed last: after a crash in between, the node finds itself
+ * supplanted again and repeats the wipe.
  */
 export function wipeMemberState(store: ReplicaStore, partitions: number): void {
   for (let partition = 0; partition < partitions; partition++) store.dropPartition(partition)
@@ -77,7 +85,7 @@ export function wipeMemberState(store: ReplicaStore, partitions: number): void {
   store.removeMeta(identityName)
 }
 
-/** See `wipeMemberState`. */
+/** Whether `wipeMemberState` has wiped this disk, and the node has no new identity yet. */
 export const wasWiped = (store: ReplicaStore): boolean =>
   store.getMeta(wipedName) !== undefined && store.getMeta(identityName) === undefined
 

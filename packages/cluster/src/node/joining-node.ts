@@ -17,16 +17,16 @@ import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { Outbox, PeerQueue } from '../wire/outbox.js'
 import type { StoredIdentity } from './identity-store.js'
 
-/** Delay before the next seed is asked. */
+/** Average delay between two join requests. */
 const requestIntervalMs = 1000
-/** Delay after a refusal. An operator may remove its cause. */
+/** Delay before retrying a rejected join request. An operator may fix the cause meanwhile. */
 const refusedIntervalMs = 10_000
 
 export interface JoiningNodeDeps {
   readonly identity: StoredIdentity
   readonly labels: Omit<JoinMessage, 'life' | 'after' | 'etcd'>
   readonly seeds: readonly NodeId[]
-  /** See `Topology.etcd`. */
+  /** Name of the etcd that stores the topology, if any. See `Topology.etcd`. */
   readonly etcd: string | undefined
   readonly store: ReplicaStore
   readonly sink: NodeSink
@@ -35,17 +35,22 @@ export interface JoiningNodeDeps {
   readonly joined: (topology: Topology, now: Now) => void
 }
 
-/** A node that is not a member yet. It asks random seeds to let it join, and ignores everything but their answers. */
+/**
+ * The state machine of a node that is not a member yet. `CoordinatedNode` runs it until `joined` is called.
+ *
+ * It sends join requests to random seed nodes, and ignores all messages except topologies and join rejections. A
+ * request leaves only after the node's identity is durable.
+ */
 export class JoiningNode {
   wakeAtMs = 0
-  /** Why this node can never join with its settings. */
+  /** Why this node can never join with its current settings, if a member has rejected it permanently. */
   refusal: string | undefined
   readonly #deps: JoiningNodeDeps
   readonly #outbox: Outbox
   readonly #header: FrameHeader
   readonly #queues = new Map<NodeId, PeerQueue>()
   readonly #reader = new ByteReader()
-  /** The newest incarnation of this node that the cluster knows. This node asks for the next one. */
+  /** The newest incarnation of this node that the cluster knows. The join request asks for the next incarnation. */
   #knownIncarnation = 0
   readonly #seeds: Set<NodeId>
   #replaces: JoinMessage['replaces']
@@ -65,7 +70,7 @@ export class JoiningNode {
     this.#outbox = new Outbox(this.#header, 1 << 20)
   }
 
-  /** One more member that may be asked. */
+  /** Adds a member to which join requests may be sent. */
   addSeed(id: NodeId): void {
     this.#seeds.add(id)
   }
@@ -102,7 +107,8 @@ export class JoiningNode {
       ...labels,
       replaces: this.#replaces,
     })
-    // Sent after a sync: the random `life` in the message must be durable, or a restart could join a second time.
+    // The request is sent only after a sync: its random `life` must be durable, or the node could join a second time
+    // after a restart.
     this.#outbox.begin(queue, coordinationType.join, body.length, true)?.bytes(body)
     this.#outbox.end()
   }
@@ -127,7 +133,7 @@ export class JoiningNode {
     const { code, incarnation } = refusal
     if (code === 'CASKADE_OTHER_REGISTER') this.refusal = refusal.message
     if (code === 'CASKADE_NO_SUCH_MEMBER' && this.#replaces !== undefined) {
-      // It was removed meanwhile.
+      // The member to replace has been removed meanwhile, so join without replacing it.
       this.#replaces = undefined
       this.wakeAtMs = now.monotonicMs
     } else if (code !== 'CASKADE_OTHER_LIFE') {

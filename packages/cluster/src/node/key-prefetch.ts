@@ -2,7 +2,7 @@ import type { ReplicaStore } from '../store/replica-store.js'
 import { messageType } from '../wire/message-type.js'
 import { keyMessageLayout } from '../wire/replication-messages.js'
 
-/** The type and the length of a message. */
+/** Size of a message header: type and body length. */
 const headBytes = 5
 
 /** Whether messages of this type begin with a `KeyMessage`. */
@@ -10,8 +10,8 @@ export const hasKey = (type: number): boolean =>
   type === messageType.get || type === messageType.replicate || type === messageType.forward
 
 /**
- * Prefetches the records of one batch of messages, from the offset `from` of a frame. Returns the offset at which the batch
- * ends. It skips what is malformed, which the decoder reports.
+ * Prefetches the records for one batch of messages, starting at offset `from` of a frame. Returns the offset at which
+ * the batch ends. Malformed messages are skipped; the decoder reports them.
  */
 export function prefetchKeys(store: ReplicaStore, frame: Uint8Array, from: number): number {
   if (store.announce === undefined) return frame.length

@@ -3,16 +3,16 @@ import { MultiMasterLoad } from '../testing/multi-master-load.js'
 
 let load: MultiMasterLoad | undefined
 
-/** What all nodes together need for an operation. */
+/** Measures the cost of one operation, summed over all nodes. */
 const costOf = (type: 'get' | 'put', atMinter: boolean) => async () => {
   load ??= await MultiMasterLoad.start()
   const results: number[] = []
   for (let i = 0; i < 60; i++) {
     results.push(load.measure(type, atMinter, 6))
-    // As in a server, the stores hear between turns that their background jobs have ended.
+    // As in a server, the stores handle the completion of their background jobs between turns.
     await nextTurn()
   }
-  // The first ones include the compiler's work.
+  // The first measurements include JIT compilation.
   return results.slice(20)
 }
 

@@ -38,7 +38,7 @@ import { RequestIntake } from './request-intake.js'
 export interface MultiMasterNodeOptions {
   readonly identity: NodeIdentity
   readonly config: NodeConfig
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number
   readonly store: ReplicaStore
   readonly sink: NodeSink
@@ -49,11 +49,12 @@ export interface MultiMasterNodeOptions {
 }
 
 /**
- * One node of the cluster. It connects the state machines with each other, with the store and with the sink, and
- * contains no protocol logic itself.
+ * The multi-master part of a node. It owns the state machines for requests, hints, repair and rebalancing, and connects
+ * them with each other, the store and the sink. It contains no protocol logic itself. `CoordinatedNode` drives it, and
+ * also sends and receives all other peer messages through it.
  *
- * Each input is a method call with the current time. After all inputs of one turn of the event loop, the caller calls
- * `tick`. It asks the store for durability and sends the gathered messages: at most one frame to each peer.
+ * Each input is a method call with the current time. After all inputs of an event loop turn, the caller calls `tick`,
+ * which syncs the store and sends the queued messages: at most one frame to each peer.
  */
 export class MultiMasterNode {
   readonly gets: GetCoordinator
@@ -142,7 +143,7 @@ export class MultiMasterNode {
     }
   }
 
-  /** By the verdicts of membership. */
+  /** The members that the membership protocol does not consider alive. */
   get dead(): MemberNumber[] {
     return this.topology.members.map(({ number }) => number).filter((member) => !isAlive(this.#deps, member))
   }
@@ -152,7 +153,8 @@ export class MultiMasterNode {
   }
 
   /**
-   * Takes over a newer topology and ignores an older one. Open requests of partitions with other owners start again.
+   * Adopts a newer topology, and ignores an older one. In-flight requests restart if the replicas of their partition
+   * have changed.
    */
   adoptTopology(topology: Topology, now: Now): void {
     if (topology.epoch <= this.topology.epoch) return
@@ -166,19 +168,20 @@ export class MultiMasterNode {
     this.rebalance.adopt()
   }
 
-  /** Messages of these types are passed on to `receiver`. */
+  /** Registers `receiver` as the handler of these message types. */
   register(types: readonly number[], receiver: ColdReceiver): void {
     this.#frames.register(types, receiver)
   }
 
   /**
-   * The listener is called when a frame shows that its sender knows a newer topology, which can be fetched from there.
+   * Sets the listener that is called when a frame shows that its sender has a newer topology, which can then be fetched
+   * from that sender.
    */
   onNewerEpoch(listener: (from: NodeId, epoch: number, now: Now) => void): void {
     this.#frames.newerEpoch = listener
   }
 
-  /** See `FrameReceiver.lacksTime`. */
+  /** Holds forwarded writes while `isAwaitingTime` returns true, because they could get a wrong timestamp. */
   holdWritesWhile(isAwaitingTime: (now: Now) => boolean): void {
     this.#frames.isAwaitingTime = isAwaitingTime
   }
@@ -191,35 +194,35 @@ export class MultiMasterNode {
     return true
   }
 
-  /** Must be called before any other input. */
+  /** Starts the node. Must be called before any other input. */
   start(now: Now): void {
     this.hintReplay.onTimer(now)
   }
 
-  /** The node keeps references into the frame. The caller must not change it. */
+  /** Handles a frame from a peer. The frame needs to be valid only during this call. */
   receive(from: NodeId, frame: Uint8Array, now: Now): void {
     this.#frames.receive(from, frame, inWholeMs(now))
   }
 
-  /** See `FrameReceiver.dispatchEarly`. */
+  /** Dispatches the buffered peer requests that can be handled now. See `FrameReceiver.dispatchEarly`. */
   dispatchEarly(now: Now): void {
     this.#frames.dispatchEarly(inWholeMs(now))
   }
 
-  /** The answer is given to `NodeSink.reply`, possibly before this call returns. */
+  /** Starts a client request. The result goes to `NodeSink.reply`, possibly before this call returns. */
   request(request: ClientRequest, now: Now): void {
     this.#ownRequests++
     this.#intake.request(request, inWholeMs(now))
   }
 
-  /** Of clients and of other nodes, since the start. */
+  /** Number of requests from clients and from other nodes since startup. */
   get requestCount(): number {
     return this.#ownRequests + this.#frames.requests
   }
 
   /**
-   * The connection to a node has ended, or could not be made: requests ask others at once. `mayHaveArrived` is false if
-   * none of the frames sent since the last such call has left this process.
+   * Handles a closed or failed connection to a node: in-flight requests immediately turn to other replicas.
+   * `mayHaveArrived` is false if none of the frames sent since the previous call has left this process.
    */
   disconnected(id: NodeId, mayHaveArrived: boolean, now: Now): void {
     const peer = this.#deps.peers.of(this.#deps.routes.memberOf(id)?.number ?? 0)
@@ -232,7 +235,7 @@ export class MultiMasterNode {
     this.forwarder.onDisconnected(peer, mayHaveArrived, inWholeMs(now))
   }
 
-  /** Call this when the store's `durableTicket` has risen. */
+  /** Resumes the requests that wait for durability. Call it when the store's `durableTicket` has risen. */
   onDurable(now: Now): void {
     const { durableTicket: durableLsn } = this.#store
     if (durableLsn === this.#seenDurable) return
@@ -242,8 +245,7 @@ export class MultiMasterNode {
   }
 
   /**
-   * Ends a turn of the event loop: runs due timers, asks for one sync, and sends one frame to each peer that has
-   * messages.
+   * Ends an event loop turn: runs due timers, requests one sync, and sends one frame to each peer that has messages.
    */
   tick(exactNow: Now): void {
     const now = inWholeMs(exactNow)

@@ -3,62 +3,67 @@ import type { MemberNumber, NodeId } from '../port/identity.js'
 import { keepsMajority } from '../port/partition-config.js'
 import type { MemberState, Topology } from '../port/topology.js'
 
-/** What a node tells another one that knows the secret, outside of any cluster: docs/cluster/topology.md#founding. */
+/**
+ * The self-description that nodes with the same secret exchange for discovery, even across clusters. See
+ * docs/cluster/topology.md#founding.
+ */
 export type NodeInfo = NewNodeInfo | MemberNodeInfo | { readonly state: 'joining' | 'stranger' }
 
-/** A node without data that looks for its cluster. */
+/** Describes an empty node that is looking for its cluster. */
 export interface NewNodeInfo {
   readonly state: 'new'
   readonly self: NewNode
   readonly terms: FoundingSettings
-  /** Is on its disk. */
+  /** The bootstrap plan that the node has promised and stored on its disk. */
   readonly promise?: FoundingPlan | undefined
 }
 
-/** All founders must have the same. */
+/** The settings on which all founders of a cluster must agree. */
 export interface FoundingSettings {
-  /** The addresses of `--join`, sorted, each once. */
+  /** The addresses of `--join`, sorted and without duplicates. */
   readonly join: readonly string[]
   readonly partitions: number
   readonly protocol: number
-  /** See `Topology.etcd`. */
+  /** Name of the etcd that stores the topology, if any. See `Topology.etcd`. */
   readonly etcd?: string | undefined
-  /** The replication factor. Absent if it is the default, because older programs compare the terms as JSON. */
+  /** The replication factor. Absent if it is the default, because older releases compare these settings as JSON. */
   readonly replicas?: number | undefined
 }
 
-/** All that the first topology of a cluster is made from. */
+/** A cluster bootstrap plan: everything from which the first topology is derived. */
 export interface FoundingPlan {
-  /** Each promise of a node has a higher one than its promise before. */
+  /** Ballot number. Each promise of a node has a higher ballot than the node's previous promise. */
   readonly ballot: number
-  /** Ascending by id. */
+  /** The first nodes of the cluster, in ascending order of id. */
   readonly founders: readonly NewNode[]
   readonly terms: FoundingSettings
 }
 
-/** A node that others can join: a member of a cluster, or a node that is alone. */
+/** Describes a node that others can join: a cluster member or a standalone node. */
 export interface MemberNodeInfo {
   readonly state: 'member'
   readonly clusterId: string
-  /** Where other nodes reach it. */
+  /** The address at which other nodes reach the node. */
   readonly address: string
-  /** Of its topology. 0: it is alone. */
+  /** Epoch of the node's topology, or 0 if the node is standalone. */
   readonly epoch: number
-  /** Of its cluster. A node with another number cannot join it. Absent: not known. */
+  /**
+   * Number of partitions in the cluster, or absent if unknown. A node configured with a different number cannot join.
+   */
   readonly partitions?: number
-  /** Without removed ones. */
+  /** The cluster's members, excluding removed ones. */
   readonly members: readonly MemberSummary[]
-  /** It takes part in its cluster, and considers a majority of the voters alive. */
+  /** Whether the node is active in its cluster and considers a majority of the voters alive. */
   readonly hasMajority: boolean
-  /** Each partition has a leader. Absent: not known. */
+  /** Whether every partition has a leader. Absent if unknown. */
   readonly hasLeaders?: boolean
-  /** If it is one of the founders. */
+  /** The cluster's bootstrap plan, if the node is one of the founders. */
   readonly founding?: FoundingPlan | undefined
-  /** It has no others yet, and looks for records that they could not get. */
+  /** Set while a node without peers checks whether it has records that are too large to replicate. */
   readonly isChecking?: true
-  /** It has found one, so no node can join it. */
+  /** Why no node can join: this node has found a record that is too large to replicate. */
   readonly refusal?: string
-  /** Of a caller: it looks for this member at the called address. */
+  /** Set only by the calling node: the missing member that it expects at the called address. */
   readonly misses?: MemberNumber | undefined
 }
 
@@ -71,19 +76,23 @@ export interface MemberSummary {
   readonly isDead: boolean
 }
 
-/** Why a node with this setting cannot be in a cluster with that number of partitions. `undefined`: it can. */
+/**
+ * Returns why a node configured with `own` partitions cannot join a cluster with `clusterPartitions`, or `undefined` if
+ * it can.
+ */
 export const partitionsRefusal = (own: number, clusterPartitions = own): string | undefined =>
   own === clusterPartitions
     ? undefined
     : `the cluster has ${clusterPartitions} partition${clusterPartitions === 1 ? '' : 's'}, and this node is set to ${own}: start it with --partitions ${clusterPartitions}. The number cannot change`
 
-/** The cluster of a node. One that is alone has no members. */
+/** The cluster to which a node belongs. `members` is empty for a standalone node. */
 export type ClusterAffiliation = Pick<MemberNodeInfo, 'clusterId' | 'members'>
 
 /**
- * Whether the called node must stop serving, because another cluster has a member at its address. A cluster of several nodes
- * stops only for one that works, and that misses a member at each of its addresses. Any other caller may as well be left
- * over from an earlier cluster.
+ * Whether the called node must stop serving, because another cluster expects one of its members at this node's address.
+ *
+ * A node in a cluster of several nodes stops only if the caller's cluster has a majority, and has a dead member at
+ * every address of this node's cluster. Any other caller might itself be left over from an earlier cluster.
  */
 export function isStranger(own: ClusterAffiliation, caller: MemberNodeInfo): boolean {
   if (caller.misses === undefined || caller.clusterId === own.clusterId) return false
@@ -92,7 +101,10 @@ export function isStranger(own: ClusterAffiliation, caller: MemberNodeInfo): boo
   return own.members.length <= 1 || (caller.hasMajority && own.members.every(isMissed))
 }
 
-/** Whether the cluster of this member goes on with all records without the node that `former` describes as far as it can. */
+/**
+ * Whether the cluster that `nodeInfo` reports keeps serving all records without the node `former`. `former` is matched
+ * by its ids if they are known, and otherwise by its address.
+ */
 export function canRunWithout(
   nodeInfo: NodeInfo,
   former: { clusterId?: string; id?: NodeId; address: string },
@@ -105,7 +117,10 @@ export function canRunWithout(
   )
 }
 
-/** What a card says of a topology. `dead`: `undefined` while the node takes no part yet. Without a topology it is alone. */
+/**
+ * Returns the fields of a node info that come from the topology. `topology` is `undefined` for a standalone node, and
+ * `dead` is `undefined` while the node is not active in its cluster yet.
+ */
 export function membershipInfoOf(
   topology: Topology | undefined,
   dead: readonly MemberNumber[] | undefined,

@@ -44,7 +44,7 @@ function loadedCluster(nodes: number, partitions: number, rate: number, config: 
     )
     return isPlaced && Math.min(...led) >= Math.floor(partitions / size)
   }
-  /** Starts these nodes, and returns the seconds until all have their share. */
+  /** Starts these nodes, and returns the number of seconds until all nodes have their share of the partitions. */
   const secondsToAdd = (...numbers: number[]): number => {
     const beganMs = cluster.nowMs
     for (const number of numbers) cluster.start(number)
@@ -56,7 +56,10 @@ function loadedCluster(nodes: number, partitions: number, rate: number, config: 
   return { cluster, seen, submit, run, secondsToAdd }
 }
 
-/** At the base rate, a pass over these records takes about 20 seconds. */
+/**
+ * Returns the seconds needed to add a fourth node. At the base rate, one scan of the test's records takes about 20
+ * seconds.
+ */
 function secondsForFourthNode(rate: number, config: Partial<StrongConfig> = {}, frameMs = 1): number {
   const { cluster, submit, run, secondsToAdd } = loadedCluster(3, 16, rate, { passBytesPerSecond: 1000, ...config })
   for (let i = 0; i < 480; i++) submit(i % 16, Uint8Array.of(i % 16, 1 + (i >> 4)))

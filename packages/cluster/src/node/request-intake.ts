@@ -26,11 +26,17 @@ import { type ClientWrite, variableBytesOf } from '../wire/replication-messages.
 class BadRequest extends Error {}
 
 const noValue = new Uint8Array(0)
-/** r and w of each level. 0: that of the bucket, which may change while the request is open. */
+/**
+ * Read and write quorum for each consistency level. 0 means the bucket's quorum, which may change while the request is
+ * in flight.
+ */
 const readQuorums = { one: 1, quorum: 0, all: membersMax, eventual: 1, session: 1 }
 const writeQuorums = { one: 1, quorum: 0, all: membersMax, eventual: 0, session: 0 }
 
-/** Checks client requests, and starts the valid ones. */
+/**
+ * Validates the multi-master requests of this node's clients for `MultiMasterNode`. It starts valid reads in
+ * `GetCoordinator` and valid writes in `Forwarder`, and answers invalid requests with `CASKADE_BAD_REQUEST`.
+ */
 export class RequestIntake {
   readonly #deps: MultiMasterDeps
   readonly #gets: GetCoordinator
@@ -67,7 +73,10 @@ export class RequestIntake {
     }
   }
 
-  /** An owner first loads its record, which it needs to mint or to merge the write. */
+  /**
+   * Starts a write. If this node is a replica of the key, it first loads its record from disk, because minting or
+   * merging the write needs that record.
+   */
   #write(id: number, bucket: Bucket, key: Uint8Array, write: ClientWrite, deadlineMs: number, now: Now): void {
     const { routes, loads, self, store } = this.#deps
     if (store.needsLoads && now.monotonicMs < deadlineMs) {
@@ -103,7 +112,9 @@ export class RequestIntake {
     else if (this.#admitsReads(id, remaining)) for (const read of reads) this.#gets.start(read, now)
   }
 
-  /** Answers the request if there is no room for so many reads. */
+  /**
+   * Whether `count` more reads fit within the in-flight limit. If not, answers the request with `CASKADE_OVERLOADED`.
+   */
   #admitsReads(id: number, count: number): boolean {
     if (this.#gets.table.pending.size + count <= this.#deps.config.requestsInFlightMax) return true
     this.#deps.sink.reply(id, errorResult('CASKADE_OVERLOADED', 'too many reads are open: retry later'))

@@ -9,14 +9,19 @@ import {
 } from './node-info.js'
 
 /*
- * What a node with `--join` does while it is no member: docs/cluster/topology.md#founding.
+ * Decides what a node with `--join` does until it is a member. `ClusterBootstrap` executes the steps. See
+ * docs/cluster/topology.md#founding.
  *
- * A new node cannot tell a cluster that is down from one that never was. So no majority is enough to found one: every
- * address of the list must answer "I am new". Then each node notes the same plan on its disk, and only after that any of
- * them begins. So whoever has begun finds the others ready to follow, also after they were killed.
+ * A new node cannot distinguish a cluster that is down from one that never existed. A majority is therefore not enough
+ * to bootstrap a cluster: every address in the list must report a new node. Each node then stores the same plan on its
+ * disk, and no node starts before all have done so. A node that has started thus always finds the others ready to
+ * follow, even if they were killed meanwhile.
  */
 
-/** A node has answered at `address`, which is `entry` of the list, or one of the addresses of that name. */
+/**
+ * A node that responded at `address`. `entry` is the `--join` entry that was probed: that address itself, or a host
+ * name that resolves to it.
+ */
 export interface ReachedNode {
   readonly entry: string
   readonly address: string
@@ -28,17 +33,20 @@ export type DiscoveryResult = ReachedNode | { readonly entry: string; readonly f
 
 export interface StartingNode {
   readonly nodeInfo: NewNodeInfo
-  /** It has begun to join this cluster before a restart. */
+  /** The cluster that the node had begun to join before a restart, if any. */
   readonly clusterId: string | undefined
-  /** It has listened long enough for the members of an earlier cluster to call it. */
+  /** Whether the node has listened long enough for the members of an existing cluster to contact it. */
   readonly hasListened: boolean
 }
 
 export type StartStep =
-  /** `reason` has no addresses before its first colon. */
+  /**
+   * Wait and probe again. `reason` must have no addresses before its first colon, because untrusted clients see that
+   * part.
+   */
   | { readonly do: 'wait'; readonly reason: string }
   | { readonly do: 'refuse'; readonly reason: string }
-  /** Sync it, and only then show it in the card. */
+  /** Promise this plan. The caller must fsync the plan before showing it in the node info. */
   | { readonly do: 'promise'; readonly founding: FoundingPlan }
   | { readonly do: 'found'; readonly founding: FoundingPlan }
   | {
@@ -60,7 +68,10 @@ const isNew = (result: DiscoveryResult): result is ReachedNodeWith<NewNodeInfo> 
 const isMember = (result: DiscoveryResult): result is ReachedNodeWith<MemberNodeInfo> =>
   isReached(result) && result.nodeInfo.state === 'member'
 
-/** Each founder computes the same one. It is random, because the ids are. */
+/**
+ * Derives the cluster id from a bootstrap plan, so that all founders compute the same id. The id is random because the
+ * node ids are.
+ */
 export const clusterIdOf = ({ ballot, founders }: FoundingPlan): string =>
   founders
     .reduce((mixed, { id }) => mixed ^ BigInt(`0x${id}`), BigInt(ballot))
@@ -68,8 +79,9 @@ export const clusterIdOf = ({ ballot, founders }: FoundingPlan): string =>
     .padStart(16, '0')
 
 /**
- * `results`: of all entries of the list, asked after the step before. `callers`: of members that have lately called
- * the address of this node.
+ * Returns the next step of a node that is not a member yet. `results` holds the probe results for all `--join` entries,
+ * gathered after the previous step. `callers` holds the probe results for members that have recently contacted this
+ * node's address.
  */
 export function nextStartStep(
   startingNode: StartingNode,
@@ -81,7 +93,7 @@ export function nextStartStep(
     .filter(isMember)
     .filter((each) => each.nodeInfo.clusterId === (clusterId ?? each.nodeInfo.clusterId))
   if (members.length > 0) return stepForExistingCluster(startingNode, members)
-  // A node that is alone has another cluster id after each start.
+  // A standalone node has a new cluster id after each start, so it is accepted regardless of `clusterId`.
   const standalone = results
     .filter(isMember)
     .filter((each) => each.nodeInfo.members.length === 0 && each.nodeInfo.address !== '')
@@ -114,7 +126,10 @@ function problemOf(result: DiscoveryResult): string {
   }[result.nodeInfo.state]
 }
 
-/** A cluster exists. If there are several, the others are probably emptied nodes without `--join`. */
+/**
+ * Returns the next step when members of a cluster have responded. Of several clusters, the largest is chosen: the
+ * others are probably wiped nodes without `--join`.
+ */
 function stepForExistingCluster(
   { nodeInfo: own, clusterId }: StartingNode,
   members: readonly ReachedNodeWith<MemberNodeInfo>[],
@@ -126,7 +141,8 @@ function stepForExistingCluster(
   const { nodeInfo } = seeds.reduce((best, each) => (each.nodeInfo.epoch > best.nodeInfo.epoch ? each : best))
   const mismatch = partitionsRefusal(own.terms.partitions, nodeInfo.partitions)
   if (mismatch !== undefined) return { do: 'refuse', reason: mismatch }
-  // It may have promised another plan since, but that one lacks the promise of the member.
+  // This node may be a founder of the member's cluster. It may have promised another plan since, but that plan cannot
+  // get the member's promise.
   const founding = [own.promise, ...seeds.map((each) => each.nodeInfo.founding)].find(
     (each) =>
       each !== undefined &&
@@ -139,7 +155,8 @@ function stepForExistingCluster(
   if (nodeInfo.isChecking)
     return wait(`it waits while the first node checks that its records fit into a cluster: ${nodeInfo.address}`)
   const former = formerMember(own.self, nodeInfo)
-  // Otherwise the member may only be slow, or may have moved without the cluster knowing it yet.
+  // A former member is replaced only once a majority considers it dead. Until then it may just be slow, or may have
+  // moved without the cluster knowing yet.
   if (former !== undefined && !nodeInfo.hasMajority)
     return wait(`it waits for a majority of its cluster, to replace node ${former.number}: start the other nodes`)
   if (former?.isDead === false)
@@ -147,20 +164,23 @@ function stepForExistingCluster(
   return { do: 'join', clusterId: nodeInfo.clusterId, seeds, replaces: former?.number }
 }
 
-/** The member that ran here before the data directory was emptied. An address alone may have gone to another machine. */
+/**
+ * Returns the member that ran here before the data directory was wiped. The host must match too, because an address may
+ * have been reassigned to another machine.
+ */
 const formerMember = (self: NewNode, { members }: MemberNodeInfo) =>
   members.findLast(
     ({ id, address, host, state }) =>
       id !== self.id && address === self.address && host === self.host && state !== 'leaving',
   )
 
-/** All entries lead to new nodes, and one of them to this node. */
+/** Returns the next bootstrap step when all `--join` entries lead to new nodes, including this node. */
 function stepForFounding(
   { nodeInfo: own, hasListened }: StartingNode,
   newNodes: readonly ReachedNodeWith<NewNodeInfo>[],
 ): StartStep {
   const { terms } = own
-  // Such a node would found a second cluster each time that it is emptied.
+  // A node that lists only itself would bootstrap a second cluster each time that it is wiped.
   if (terms.join.length === 1)
     return wait('it waits for a member, and --join has one address: to found a cluster, name each of its first nodes')
   const other = newNodes.find(({ nodeInfo }) => !same(nodeInfo.terms, terms))
@@ -181,7 +201,8 @@ function stepForFounding(
     ? { ...plan, ballot: highest + 1 }
     : plan
   if (!same(own.promise, founding)) return { do: 'promise', founding }
-  // The first of two nodes serves alone. So it begins last: then the cluster is known to a second disk.
+  // The founder with the lowest id starts last, because in a two-node cluster it can serve by itself. By then, a second
+  // disk has recorded the cluster.
   const mayBegin = promises.every((each) => same(each, founding)) && founders[0]!.id !== own.self.id
   return mayBegin ? { do: 'found', founding } : wait(awaitingFoundersReason)
 }

@@ -1,23 +1,23 @@
 import type { MemberNumber, NodeId } from '../port/identity.js'
 
-/* Times are counted in rounds of `Relay`, so a pause of this process counts as one round at most. */
+/* Times in this file are counted in rounds of `Relay`, so a pause of this process counts as at most one round. */
 
-/** Rounds without a direct frame after which relays are asked. Health pings arrive every two rounds. */
+/** Rounds without a direct frame after which a relay is sought. Health pings arrive every two rounds. */
 const silentRounds = 3
-/** Rounds without an answer after which a relay is given up. */
+/** Rounds without a reply after which a relay is abandoned. */
 const replyRounds = 2
-/** Rounds for which a request is valid. */
+/** Rounds for which a peer's request to use a relay stays valid. */
 const leaseRounds = 4
 
-/** One use of a relay, for one direction. Like a TCP connection, it delivers a prefix of its frames, in order. */
+/** One use of a relay, for one direction. Like a TCP connection, a route delivers a prefix of its frames, in order. */
 export interface Route {
   readonly number: number
   readonly relay: LinkState
-  /** Number of frames that were sent, or received. */
+  /** Number of frames sent on an outbound route, or received on an inbound route. */
   sequence: number
 }
 
-/** What this node knows of its link to one other member. The two directions are independent. */
+/** The state of this node's link to one other member. The two directions are independent. */
 export class LinkState {
   readonly member: MemberNumber
   readonly id: NodeId
@@ -27,11 +27,11 @@ export class LinkState {
   outbound: Route | undefined
   /** The highest route number that the peer has requested. */
   lastOutbound = 0
-  /** The relay that `link-broken` has named, until `link-restored`. */
+  /** The relay reported in the last `link-broken` event, until `link-restored` is reported. */
   reportedRelay: LinkState | undefined
-  /** Frames were relayed since the last disconnect that was reported, so they may have arrived. */
+  /** Whether frames were relayed since the last reported disconnect. Those frames may have arrived. */
   hasRelayed = false
-  /** The first relay that has answered since the last direct frame, while it goes on answering. */
+  /** The first relay through which the peer has replied since its last direct frame, as long as replies keep coming. */
   workingRelay: LinkState | undefined
   #roundsWithoutFrame = 0
   #roundsWithoutReply = Number.POSITIVE_INFINITY
@@ -46,12 +46,18 @@ export class LinkState {
     return this.#roundsWithoutFrame > silentRounds
   }
 
-  /** The peer has lately answered through a relay. It stays true while another relay is sought. */
+  /**
+   * Whether the peer has recently replied through a relay instead of directly. Stays true while a replacement relay is
+   * sought.
+   */
   get isRelayed(): boolean {
     return this.isSilent && this.#roundsWithoutReply <= replyRounds + leaseRounds
   }
 
-  /** The lease has ended. Frames wait until those that were relayed have arrived, so that they keep their order. */
+  /**
+   * Whether the outbound route's lease has expired. New frames then wait until the relayed frames have arrived, to
+   * preserve their order.
+   */
   get isDraining(): boolean {
     return this.outbound !== undefined && this.#roundsWithoutRequest > leaseRounds
   }

@@ -6,23 +6,24 @@ import { messageTypeBase } from '../wire/message-type.js'
 
 /* docs/cluster/peer-formats.md#relay-format */
 
-/** The body of each is an envelope. */
+/** Message types of the relay protocol. The body of each message is an `Envelope`. */
 export const relayType = {
-  /** On its way to the relay. Its `member` is the receiver. */
+  /** The first hop, from the sender to the relay. The envelope's `member` is the final receiver. */
   forward: messageTypeBase.relay,
-  /** On its last hop. Its `member` is the sender. */
+  /** The last hop, to the receiver. The envelope's `member` is the original sender. */
   deliver: messageTypeBase.relay + 1,
 } as const
 
 /**
- * - `frame`, `bulk`: a whole frame, for the ordinary or the bulk connection.
- * - `query`: the sender hears nothing from the receiver, which answers with a `reply` and a direct `probe`.
- * - `request`: as `query`, and the receiver is to send its frames through this relay. It answers `refused` if it has left
- *   that route.
- * - `drain`: no more frames follow on this route. The receiver answers `drained` if it has got them all.
- * - `resume`: sent directly, ahead of the first direct frame after the route.
+ * Envelope kinds, in the order of their numbers in the format.
  *
- * The order is that of their numbers in the format.
+ * - `frame`, `bulk`: carries a complete frame of the ordinary or the bulk connection.
+ * - `query`: the sender receives nothing from the receiver directly. The receiver responds with a `reply` and a direct
+ *   `probe`.
+ * - `request`: like `query`, but also asks the receiver to send its frames through this relay. The receiver responds
+ *   with `refused` if it has already left that route.
+ * - `drain`: no more frames follow on this route. The receiver responds with `drained` if it has received them all.
+ * - `resume`: sent directly, ahead of the first direct frame after the route has ended.
  */
 const kinds = ['frame', 'bulk', 'query', 'request', 'reply', 'refused', 'probe', 'drain', 'drained', 'resume'] as const
 export type EnvelopeKind = (typeof kinds)[number]
@@ -34,7 +35,7 @@ export interface Envelope {
   readonly route: number
   /** The number of frames that were sent on the route before this envelope. */
   readonly sequence: number
-  /** Empty unless the kind is `frame` or `bulk`. */
+  /** The relayed frame. Empty unless the kind is `frame` or `bulk`. */
   readonly frame: Uint8Array
 }
 
@@ -47,7 +48,7 @@ export const encodeEnvelope = ({ kind, member, route, sequence, frame }: Envelop
     writer.bytes(frame)
   })
 
-/** The frame is a view of `body`. */
+/** Decodes an envelope. The returned `frame` is a view of `body`, not a copy. */
 export function decodeEnvelope(body: Uint8Array): Envelope {
   const reader = new ByteReader()
   reader.reset(body)

@@ -7,7 +7,10 @@ import { decodeEnvelope, encodeEnvelope } from './relay-format.js'
 const pingType = 1
 const dataType = 2
 
-/** Nodes 1 to `count` that ping each other once a second. A frame is its type and its body, and takes 10 ms. */
+/**
+ * Creates nodes 1 to `count`, which ping each other once a second. A frame consists of a type and a body, and takes 10
+ * ms to arrive.
+ */
 function cluster(count: number, protocol = 9) {
   const numbers = Array.from({ length: count }, (_, i) => i + 1)
   const topology = createTopology({
@@ -59,7 +62,7 @@ function cluster(count: number, protocol = 9) {
     else if (frame[0] !== pingType) node(to).receive(from, frame[0]!, frame.subarray(1), now(), Number(from))
   }
   let sent = 0
-  /** Node 1 sends a numbered frame to node 2 every 10 ms. */
+  /** Runs the cluster for `ms`, while node 1 sends a numbered frame to node 2 every 10 ms. */
   function run(ms: number): void {
     for (const untilMs = nowMs + ms; nowMs < untilMs; nowMs += 10) {
       const due = flying.filter(({ atMs, to }) => atMs <= nowMs && !paused.has(to))

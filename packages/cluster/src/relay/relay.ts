@@ -8,7 +8,7 @@ import { frameBytesMaxOf } from '../wire/frame-format.js'
 import { LinkState, type Route } from './link-state.js'
 import { decodeEnvelope, type Envelope, type EnvelopeKind, encodeEnvelope, relayType } from './relay-format.js'
 
-/** A member whose frames reach this node only through a third one. */
+/** A member whose frames reach this node only through a relay. */
 export interface BrokenLink {
   readonly node: MemberNumber
   readonly relay: MemberNumber
@@ -16,39 +16,46 @@ export interface BrokenLink {
 
 export interface RelayDeps {
   readonly self: MemberNumber
-  /** The number of this start of the node. It is known before the first `adopt`. */
+  /** Returns this node's boot number, which is known before the first `adopt`. */
   readonly boot: () => number
-  /** The direct connections. */
+  /** Sends on the direct connections. */
   readonly sink: Omit<NodeSink, 'reply'>
-  /** Makes a frame with one message. */
+  /** Builds a frame that contains one message. */
   readonly frameOf: (type: number, body: Uint8Array) => Uint8Array
-  /** No relay is sought for a dead node. */
+  /** Whether a node is dead. No relay is sought for a dead node. */
   readonly isDead: (id: NodeId) => boolean
-  /** Nothing from such a node is delivered. */
+  /** Whether a node is barred from the cluster. Nothing is relayed from or to such a node. */
   readonly isRefused: (id: NodeId) => boolean
-  /** Frames to or from the node may be lost, or may still arrive. */
+  /** Called when the path to or from a node changes: frames in flight may be lost, or may still arrive. */
   readonly interrupted: (id: NodeId, now: Now) => void
-  /** The node has answered through a relay, so its process runs. */
+  /** Called when a node has replied through a relay, which proves that its process is running. */
   readonly reached: (id: NodeId) => void
 }
 
 const roundMs = 500
 /** Number of members that are tried as a relay in one round. */
 const queriesPerRound = 3
-/** A process makes at most one route per link and round, so these last for 17 years. */
+/**
+ * Route numbers reserved for each boot. A process creates at most one route per link and round, so this range lasts for
+ * 17 years.
+ */
 const routesPerBoot = 2 ** 30
 const noBytes = new Uint8Array()
 
 /**
- * Sends whole frames through a third member while the direct link to a peer is broken: docs/cluster/health.md#broken-links.
- * The node that hears nothing finds a relay and asks the peer to use it. A relay forwards only directly.
+ * Sends frames through a third member while the direct link to a peer is broken. See
+ * docs/cluster/health.md#broken-links.
+ *
+ * It owns one `LinkState` per peer. `CoordinatedNode` places it between the node's outgoing frames and the transport.
+ * The node that receives nothing finds a relay, and asks the peer to send through that relay. A relay forwards only
+ * over direct links, and keeps no queue. Each route delivers a prefix of its frames, in order.
  */
 export class Relay implements ColdReceiver {
   readonly #deps: RelayDeps
-  /** Empty while the cluster's protocol has no relays. */
+  /** Link state by peer. Empty while the cluster's protocol does not support relaying. */
   #links = new Map<NodeId, LinkState>()
   #frameBytesMax = 0
-  /** Relayed frames that wait until the frame around them has been handled. */
+  /** Relayed frames that wait until their enclosing frame has been handled. */
   readonly #arrived: [from: NodeId, frame: Uint8Array][] = []
   #round = 0
   #roundAtMs = 0
@@ -74,7 +81,7 @@ export class Relay implements ColdReceiver {
     )
   }
 
-  // The sink of the other state machines
+  // Outgoing frames of the other state machines
 
   readonly send = (to: NodeId, frame: Uint8Array): void => {
     const link = this.#links.get(to)
@@ -97,20 +104,23 @@ export class Relay implements ColdReceiver {
     return link?.isDraining === true || this.#deps.sink.isFull?.(link?.outbound?.relay.id ?? to) === true
   }
 
-  // News from the transport
+  // Transport events
 
   onDirectFrame(from: NodeId): void {
     this.#links.get(from)?.onDirectFrame()
   }
 
-  /** Whether the node answers through a relay. Then a refused connection is the work of a firewall. */
+  /**
+   * Whether the node replies through a relay. If so, a refused connection is caused by a firewall, not by a dead
+   * process.
+   */
   isRelayed(id: NodeId): boolean {
     return this.#links.get(id)?.isRelayed === true
   }
 
   /**
-   * The direct connection to the node has ended. Returns whether frames for it may have arrived, or `undefined` if they
-   * do not take that connection.
+   * Handles the end of the direct connection to a node. Returns whether frames for that node may have arrived, or
+   * `undefined` if they are being relayed and so are unaffected.
    */
   disconnected(id: NodeId, wasSent: boolean): boolean | undefined {
     const link = this.#links.get(id)
@@ -123,14 +133,14 @@ export class Relay implements ColdReceiver {
 
   // Rounds
 
-  /** `Health` asks for enough turns. */
+  /** Runs a round if one is due. The relay needs no wake-up of its own, because `Health` schedules enough turns. */
   onTimer(now: Now): void {
     if (now.monotonicMs < this.#roundAtMs) return
     this.#roundAtMs = now.monotonicMs + roundMs
     this.#round++
     for (const link of this.#links.values()) {
       link.nextRound()
-      // A long frame may take seconds to arrive.
+      // A large frame may take seconds to arrive, so a partly received frame also proves that the link works.
       if (link.isSilent && this.#deps.sink.isReceiving?.(link.id) === true) link.onDirectFrame()
     }
     for (const link of this.#links.values()) {
@@ -165,7 +175,7 @@ export class Relay implements ColdReceiver {
 
   #candidates(): LinkState[] {
     const responsive = [...this.#links.values()].filter(({ isSilent, outbound }) => !isSilent && outbound === undefined)
-    // Nodes begin at different members, so that they do not all choose the same relay.
+    // Each node starts at a different member, so that the nodes do not all choose the same relay.
     const first = this.#deps.self + this.#round * queriesPerRound
     return responsive.slice(0, queriesPerRound).map((_, i) => responsive[(first + i) % responsive.length]!)
   }
@@ -179,12 +189,13 @@ export class Relay implements ColdReceiver {
     const link = [...this.#links.values()].find((each) => each.member === envelope.member)
     if (link === undefined || this.#deps.isRefused(link.id)) return
     if (type === relayType.deliver) this.#onEnvelope(envelope, link, hop, now)
-    // The relay keeps no queue. The receiver notices a frame that was dropped, and begins a new route.
+    // A relay keeps no queue, so it drops the frame if the link is full. The receiver notices the gap and starts a new
+    // route.
     else if (envelope.kind !== 'frame' || this.#deps.sink.isFull?.(link.id) !== true)
       this.#transmit(link, relayType.deliver, { ...envelope, member })
   }
 
-  /** The next relayed frame to handle. It is valid as long as the frame that has brought it. */
+  /** Returns the next relayed frame to handle. Its bytes are valid only as long as the enclosing frame. */
   takeArrived(): [from: NodeId, frame: Uint8Array] | undefined {
     return this.#arrived.length === 0 ? undefined : this.#arrived.shift()
   }
@@ -223,16 +234,20 @@ export class Relay implements ColdReceiver {
 
   #accept(link: LinkState, route: Route, sequence: number, frame: Uint8Array): void {
     link.onRelayedFrame(route.relay)
-    // After a gap, later commands must not run: those that are lost may be sent again.
+    // A gap ends the route. Commands after the gap must not run, because the lost commands may be resent.
     if (sequence !== route.sequence) link.inbound = undefined
     else {
-      // Nor may earlier ones run later, when TCP retransmits them on the direct connection.
+      // The first relayed frame closes the direct connection, or TCP could retransmit earlier commands after later
+      // ones.
       if (route.sequence++ === 0) this.#deps.sink.disconnect?.(link.id)
       this.#arrived.push([link.id, frame])
     }
   }
 
-  /** Sends on the requested route from now on. Returns false if this node has left that route already. */
+  /**
+   * Switches outgoing frames to the requested route, or renews its lease. Returns false if this node has already left
+   * that route.
+   */
   #useRoute(link: LinkState, { relay, number }: Route, now: Now): boolean {
     if (number > link.lastOutbound) {
       link.lastOutbound = number

@@ -25,7 +25,7 @@ test('equal copies are never taken for different ones, whenever each is read', (
       })
     for (let round = 0; round < 8; round++) {
       const [firsts, seconds] = [readAll(), readAll()]
-      // After a reported loss, copies differ until their owners hear of the new leader.
+      // After a reported loss, replicas differ until they learn of the new leader.
       if (world.partitions[0]!.hasLosses) break
       const readings = firsts.flatMap((first, i) =>
         first && seconds[i] ? [{ member: i + 1, first, second: seconds[i] }] : [],
@@ -48,7 +48,7 @@ const put = (list: WriteListBuilder, key: Uint8Array, value: Uint8Array, version
   list.put(key, 0, key.length, value, 0, value.length, expiresAt, tag, version)
 const hole: Change = (list, { key }) => list.delete(key, 0, key.length)
 
-/** Changes the record `a` at some members, and compares the copies while the record `b` is written. */
+/** Changes the record `a` on some members, and compares the replicas while the record `b` is being written. */
 function verdictAfter(changes: Record<number, Change>) {
   const history = new StrongHistory()
   const write = (key: string) => {

@@ -1,16 +1,16 @@
 import type { MemberNumber } from '../port/identity.js'
 import { outlives, type RecordFingerprint } from './record-marks.js'
 
-/** What an owner had of one partition in a range of keys, at one moment. */
+/** One replica's records of one partition in a key range, read at a single point in time. */
 export interface CopyReading {
-  /** The last entry that it had applied. A `time` of 0 is not known. */
+  /** The last entry that the replica had applied. `time` is 0 if unknown. */
   readonly applied: { readonly number: number; readonly time: number }
-  /** Records that expire before this time may be missing. */
+  /** Records that expire by this time may be missing from the reading, in milliseconds since 1970. */
   readonly livesUntilMs: number
   readonly marks: readonly RecordFingerprint[]
 }
 
-/** Each owner was read twice: all of them once, and then all of them again. */
+/** The two readings of one replica. All replicas are read once, and then all are read again. */
 export interface ReplicaReadings {
   readonly member: MemberNumber
   readonly first: CopyReading
@@ -18,19 +18,24 @@ export interface ReplicaReadings {
 }
 
 export interface CopyVerdict {
-  /** The keys whose records differ, sorted. Empty: the copies are equal. */
+  /** The sorted keys whose records differ. Empty if the replicas are equal. */
   readonly keys: readonly string[]
-  /** The owners that differ from the majority. Empty if no majority agrees. */
+  /** The replicas that differ from the majority. Empty if no majority agrees. */
   readonly wrong: readonly MemberNumber[]
-  /** A wrong copy has a write that the others lack. */
+  /**
+   * Whether a divergent replica has a write that the majority is missing, so that replacing the replica would lose that
+   * write.
+   */
   readonly mayLoseWrites: boolean
 }
 
 /**
- * Compares the copies of a partition while writes go on. `undefined`: an owner is too far behind, so read them again.
+ * Compares the replicas of a partition while writes continue. Returns `undefined` if a replica lags too far, in which
+ * case the caller must read all replicas again.
  *
- * No two owners are read after the same entry. But if one owner has a record, then the record was there after every entry
- * since the one that wrote it. So an owner that was read after such an entry must have had it too.
+ * Replicas are generally not read at the same entry. But if one replica has a record, then that record existed after
+ * every entry since the one that wrote it. Any replica that was read after such an entry must therefore have had the
+ * record too.
  */
 export function judgeCopies(readings: readonly ReplicaReadings[]): CopyVerdict | undefined {
   const newest = Math.max(...readings.map(({ first }) => first.applied.number))
@@ -43,7 +48,7 @@ export function judgeCopies(readings: readonly ReplicaReadings[]): CopyVerdict |
   const reference = readings.reduce((a, b) => (votesOf(b) > votesOf(a) ? b : a))
   if (2 * votesOf(reference) <= readings.length) return { keys, wrong: [], mayLoseWrites: false }
   const wrong = readings.filter((replica) => !agree(reference, replica))
-  // One owner agrees with two that differ: the key was written between the readings.
+  // One replica agrees with two replicas that differ from each other, so the key was written between the readings.
   if (wrong.length === 0) return { keys: [], wrong: [], mayLoseWrites: false }
   const versions = new Map(reference.first.marks.map(({ key, version }) => [key, version]))
   const hasMore = ({ second }: ReplicaReadings) =>
@@ -51,7 +56,7 @@ export function judgeCopies(readings: readonly ReplicaReadings[]): CopyVerdict |
   return { keys, wrong: wrong.map(({ member }) => member), mayLoseWrites: wrong.some(hasMore) }
 }
 
-/** The records of `later` that `earlier` must have had, and did not. */
+/** Returns the records of `later` that `earlier` should have contained, but does not. */
 function missingIn(earlier: CopyReading, later: CopyReading): RecordFingerprint[] {
   const hashes = new Set(earlier.marks.map(({ hash }) => hash))
   const isSameEntry = earlier.applied.number === later.applied.number

@@ -4,25 +4,28 @@ import { sharedVersionOf } from '../strong/journal/command-view.js'
 import type { StrongStore } from '../strong/journal/journal-storage.js'
 import { keyText } from '../strong/journal/pending-writes.js'
 
-/** Keys of all partitions. They are Latin-1 text, so that a range can be sent as JSON. */
+/** A key range to scrub, across all partitions. Keys are Latin-1 strings, so that the range can be sent as JSON. */
 export interface ScrubRange {
-  /** Empty: from the first key on. */
+  /** Exclusive lower bound, or empty to start at the first key. */
   readonly after: string
-  /** Absent: up to the last key. */
+  /** Inclusive upper bound, or absent to continue to the last key. */
   readonly upTo?: string | undefined
-  /** Records that expire before this time are left out: some owners may have dropped them. */
+  /**
+   * Records that expire by this time are skipped, because some replicas may already have dropped them. In milliseconds
+   * since 1970.
+   */
   readonly livesUntilMs: number
 }
 
 export interface RangeDigests {
-  /** For each partition with records in the range: a hash of them all. */
+  /** One hash per partition that has records in the range, covering all of those records. */
   readonly digests: readonly (readonly [partition: number, digest: number])[]
   readonly records: number
-  /** The range has more records than were asked for. The digests cover it up to this key. */
+  /** The last key that the digests cover. Set only if the scan stopped early at the record limit. */
   readonly stoppedAt?: string
 }
 
-/** What tells a record from any other one. */
+/** Identifies a record and its content, for comparing replicas. */
 export interface RecordFingerprint {
   readonly partition: number
   readonly key: string
@@ -33,10 +36,10 @@ export interface RecordFingerprint {
 
 type Records = Pick<StrongStore, 'records' | 'partitionOf'>
 
-/** A record counts as one more for each so many of its bytes. */
+/** Number of value bytes that count as one extra record against the scan limit. */
 const bytesPerRecord = 512
 
-/** Reads about `recordsMax` records at most. */
+/** Computes a digest for each partition's records in a key range. Stops after about `recordsMax` records. */
 export function digestRange(store: Records, range: ScrubRange, recordsMax: number): RangeDigests {
   const digests = new Map<number, number>()
   let [records, weight] = [0, 0]
@@ -55,7 +58,10 @@ export function digestRange(store: Records, range: ScrubRange, recordsMax: numbe
   return { digests: [...digests], records }
 }
 
-/** The records of these partitions, in a range that `digestRange` has read to its end. */
+/**
+ * Returns the fingerprints of these partitions' records in a range. There is no record limit, so pass only a range that
+ * `digestRange` has read to its end.
+ */
 export function markRange(store: Records, range: ScrubRange, partitions: readonly number[]): RecordFingerprint[] {
   const wanted = new Set(partitions)
   const marks: RecordFingerprint[] = []
@@ -69,7 +75,10 @@ export function markRange(store: Records, range: ScrubRange, partitions: readonl
   return marks
 }
 
-/** Each node removes old history, and the entries of a dropped index, at a time of its own. */
+/**
+ * Whether a record takes part in the comparison. Records about to expire are skipped, and so are derived records: each
+ * node removes old history and the entries of a dropped index on its own schedule.
+ */
 const isCompared = ({ keyBytes, keyStart, keyEnd, expiresAt }: BorrowedEntry, { livesUntilMs }: ScrubRange): boolean =>
   outlives(expiresAt, livesUntilMs) && !isDerivedKey(keyBytes, keyStart, keyEnd)
 
@@ -84,7 +93,7 @@ const recordsIn = ({ records }: Records, { after, upTo }: ScrubRange): Iterable<
 const attributes = new DataView(new ArrayBuffer(17))
 const attributeBytes = new Uint8Array(attributes.buffer)
 
-/** 48 bits of key, value, version, expiry and tag. */
+/** Returns a 48-bit hash of the record's key, value, version, expiry and tag. */
 function hashOf(record: BorrowedEntry): number {
   const { keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag } = record
   attributes.setFloat64(0, sharedVersionOf(record), true)

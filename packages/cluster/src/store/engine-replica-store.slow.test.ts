@@ -44,7 +44,7 @@ const openOn = (storage: PowerCutStorage) => openInline(storage, { durability: '
 describe('a full disk', () => {
   const keyOf = (i: number) => bytes(`key${Math.imul(i, 0x9e3779b1) >>> 0}`)
 
-  /** Stores 1 MiB of records. Then another program takes all space but `leftBytes`. */
+  /** Stores 1 MiB of records, and then simulates another program that takes all free space except `leftBytes`. */
   async function filled(recordBytes: number, leftBytes: number) {
     const storage = new PowerCutStorage({ mapped: true })
     storage.totalBytes = 8 << 20
@@ -71,7 +71,7 @@ describe('a full disk', () => {
       await engine.reclaimer.running
       return usedBytes - storage.usedBytes
     }
-    // A job that finds the disk full is repeated by a real timer.
+    // Poll, because a job that finds the disk full is retried on a real timer.
     await expect.poll(freedInNextSecond, { interval: 1, timeout: 30_000 }).toBeGreaterThan(200 << 10)
     expect(store.refusesValues).toBe(false)
     await engine.close()
@@ -185,7 +185,7 @@ describe('damage', () => {
   const keysOf = (store: EngineReplicaStore, partition: number) =>
     store.scan(partition, undefined, 1000).map(({ key }) => text(key))
 
-  /** In pages that are shorter than a block. */
+  /** Discards a partition's corrupt ranges, in pages that are shorter than a block. */
   function discardAll(store: EngineReplicaStore, partition: number): void {
     let after: Uint8Array | undefined
     do after = store.discardDamaged(partition, after, 3).last

@@ -13,7 +13,10 @@ import {
 } from './replica-store.js'
 import { StoreError, storeErrorCode } from './store-error.js'
 
-/** The partitions of a cluster are below 2^14. These two hold the node's metadata and the data of this class. */
+/**
+ * Real partition numbers are below 2^14. These two reserved numbers hold the node's metadata and this class's own
+ * records.
+ */
 const metaPartition = 0xffff
 const ownPartition = 0xfffe
 const prefixBytes = 2
@@ -22,33 +25,37 @@ const noBytes = new Uint8Array(0)
 const closedMark = Buffer.from('closed')
 
 /**
- * Engine options that a node needs, in addition to those the operator chooses. With them a compaction sets damaged
- * tables aside, and the node replaces their records from other owners (docs/cluster/repair.md). Without them the
+ * Engine options that a node needs, in addition to those that the operator chooses. They make a compaction quarantine
+ * corrupt tables, whose records the node then refetches from other replicas (docs/cluster/repair.md). Without them, the
  * engine would become read-only.
  */
 export const replicaEngineOptions = { damagedTables: 'set-aside' } as const satisfies OpenOptions
 
-/** The metadata in such an engine store, which may be read-only. */
+/** Reads the metadata of an `EngineReplicaStore` directly from its engine store, which may be read-only. */
 export const metaOf = (store: Store): Pick<ReplicaStore, 'getMeta'> => ({
   getMeta: (name) => store.getEntry(Uint8Array.of(metaPartition >>> 8, metaPartition & 0xff, ...latin1(name)))?.value,
 })
 
 export interface EngineReplicaStoreOptions {
-  /** Called when `durableTicket` has risen after `sync` had already returned, and when a load has ended. */
+  /** Called when `durableTicket` has risen after `sync` had already returned, and when a `load` has completed. */
   onDurable: () => void
   /** Called after a failed sync. No further write becomes durable, and the engine refuses all writes. */
   onSyncFailed: (error: unknown) => void
-  /** Metadata with such a name is durable only when it is on disk, whatever the durability of the engine is. */
+  /**
+   * Selects the metadata that counts as durable only after an fsync, regardless of the engine's `durability` option.
+   */
   mustReachDisk?: (name: string) => boolean
 }
 
 /**
- * Stores a node's records and metadata in an ordered engine store. Each key begins with its partition (u16, big-endian);
- * metadata is partition 0xFFFF. The engine store must be opened with `replicaEngineOptions`, and nobody else may use it.
+ * Stores a node's multi-master records and metadata in an ordered engine store. Each key begins with its partition
+ * (u16, big-endian); metadata uses partition 0xFFFF. The engine store must be opened with `replicaEngineOptions`, and
+ * nothing else may use it.
  *
- * `markClosed` writes a mark as the very last write of a clean stop, and the constructor removes it. If the constructor
- * finds no mark, writes may have been lost. After opening, the caller must await the engine's `sync()` before the node
- * acknowledges anything. Otherwise a power cut could restore the mark, and the next open would assume a clean stop.
+ * `markClosed` writes a clean-shutdown marker as the very last write, and the constructor removes it. If the
+ * constructor finds no marker, writes may have been lost. After opening, the caller must await the engine's `sync()`
+ * before the node acknowledges anything. Otherwise a power loss could restore the marker, and the next open would
+ * assume a clean shutdown.
  */
 export class EngineReplicaStore implements ReplicaStore {
   readonly lostUnsynced: boolean
@@ -64,10 +71,10 @@ export class EngineReplicaStore implements ReplicaStore {
   #lsn = 0
   #durableLsn = 0
   #syncingLsn = 0
-  /** Of the latest write that must reach the disk. */
+  /** LSN of the latest write that must be fsynced. See `mustReachDisk`. */
   #diskLsn = 0
   #markedClosed = false
-  /** Of the metadata that must reach the disk: what this process has written or removed. */
+  /** The `mustReachDisk` metadata that this process has written, or removed (`undefined`), for `rewriteMeta`. */
   readonly #written = new Map<string, Uint8Array | undefined>()
 
   constructor(store: Store, options: EngineReplicaStoreOptions) {
@@ -135,7 +142,7 @@ export class EngineReplicaStore implements ReplicaStore {
     try {
       this.#store.putFrom(this.#key, 0, this.#compose(partition, key), record, 0, record.length, 0, 0, 0)
     } catch (error) {
-      // Another store or program may have filled the disk since the engine's last look.
+      // Refresh the free space: another store or program may have filled the disk since the engine last checked.
       if (storeErrorCode(error) === 'CASKADE_DISK_FULL') this.#fullError?.(true)
       throw error
     }
@@ -203,7 +210,7 @@ export class EngineReplicaStore implements ReplicaStore {
       return this.#store.prepareScan()
     } catch (error) {
       if (storeErrorCode(error) === undefined) throw error
-      // Sorting has met damage in the log. The scan fails too, and its caller handles that.
+      // Sorting has hit corruption in the log. The scan will fail too, and its caller handles the error.
       return true
     }
   }
@@ -215,7 +222,8 @@ export class EngineReplicaStore implements ReplicaStore {
     const page = { prefix, limit, ...(after && { gt: this.#ownedKey(partition, after) }) }
     const keys = Array.from(this.#store.scan({ ...page, onDamage: (range) => damaged.push(range) }), ({ key }) => key)
     const last = keys.length < limit ? undefined : keys.at(-1)!
-    // A block of a small table may span the whole partition. The rest of its range is left to the next pages.
+    // One corrupt block of a small table may span the entire partition, so each range is clipped to this page. Later
+    // pages handle the rest.
     const ranges = damaged
       .filter(({ gte }) => last === undefined || Buffer.compare(gte!, last) <= 0)
       .map(({ gte, lt }) => {
@@ -223,7 +231,7 @@ export class EngineReplicaStore implements ReplicaStore {
         return { prefix, gte: gte!, ...(endsLater ? { lte: last } : lt && { lt }) }
       })
     for (const range of ranges) {
-      // In a damaged range a scan may return an older version of a key. `get` never does.
+      // In a corrupt range, a scan may return an older version of a key. `get` never does, so each key is reread.
       const survivors = Array.from(this.#store.scan({ ...range, onDamage: () => {} }), ({ key }) =>
         key.subarray(prefixBytes),
       ).map((key) => ({ key, record: this.#readable(partition, key) }))
@@ -258,7 +266,10 @@ export class EngineReplicaStore implements ReplicaStore {
     if (this.#options.mustReachDisk?.(name) === true) this.#written.set(name, undefined)
   }
 
-  /** Call it before damage is removed from the log of the engine. Records and hints may go with it, but not the node's votes. */
+  /**
+   * Rewrites the metadata that must reach the disk. Call it before corruption is discarded from the engine's log:
+   * records and hints may be lost with the corrupt part, but the node's votes must not be.
+   */
   rewriteMeta(): void {
     for (const [name, bytes] of this.#written)
       if (bytes === undefined) this.#store.deleteFrom(this.#key, 0, this.#compose(metaPartition, latin1(name)))
@@ -289,8 +300,8 @@ export class EngineReplicaStore implements ReplicaStore {
   }
 
   /**
-   * Marks a clean stop. It must be the last write: later ones throw CASKADE_READ_ONLY. The caller then awaits the
-   * engine's `sync()` and closes it.
+   * Marks a clean shutdown. This must be the last write: later writes throw CASKADE_READ_ONLY. The caller then awaits
+   * the engine's `sync()` and closes the engine.
    */
   markClosed(): void {
     this.putReserved(ownPartition, closedMark, new Uint8Array())

@@ -1,7 +1,7 @@
 /** The errors that a `ReplicaStore` may throw. The codes are the same as the engine's. */
 export type StoreErrorCode = 'CASKADE_CORRUPTION' | 'CASKADE_IO' | 'CASKADE_DISK_FULL' | 'CASKADE_READ_ONLY'
 
-/** Thrown by stores that are not the engine. */
+/** A store error that does not come from the engine, but uses the same codes. */
 export class StoreError extends Error {
   override readonly name = 'StoreError'
   readonly code: StoreErrorCode
@@ -19,13 +19,13 @@ const codes: ReadonlySet<unknown> = new Set<StoreErrorCode>([
   'CASKADE_READ_ONLY',
 ])
 
-/** The code of a store's error. `undefined` for other errors, which are bugs and must be thrown on. */
+/** Returns the code of a store error, or `undefined` for any other error, which is a bug and must be rethrown. */
 export function storeErrorCode(error: unknown): StoreErrorCode | undefined {
   const code = (error as { code?: unknown } | undefined)?.code
   return codes.has(code) ? (code as StoreErrorCode) : undefined
 }
 
-/** Runs `work`, and returns the code of the store's error that has ended it, if any. Other errors are thrown on. */
+/** Runs `work`, and returns the code of the store error that it throws, if any. Other errors are rethrown. */
 export function storeErrorOf(work: () => void): StoreErrorCode | undefined {
   try {
     work()

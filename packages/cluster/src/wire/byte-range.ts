@@ -1,6 +1,6 @@
 const noBytes = new Uint8Array()
 
-/** A part of some bytes. Unlike a view, it can be set again, and so needs no memory for each use. */
+/** A range within a byte array. Unlike a typed array view, it can be reset, which avoids an allocation for each use. */
 export class ByteRange {
   bytes: Uint8Array = noBytes
   start = 0

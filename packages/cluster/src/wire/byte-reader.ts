@@ -6,13 +6,13 @@ const noBytes = new Uint8Array(0)
 /** Reads what `ByteWriter` wrote. Each length is checked against the remaining bytes before it is used. */
 export class ByteReader {
   #bytes: Uint8Array = noBytes
-  /** Asking `#bytes` for it takes as long as to create a view of it. */
+  /** Caches `#bytes.buffer`, because reading that property takes as long as creating a view. */
   #buffer: ArrayBufferLike = noBytes.buffer
   #offset = 0
   position = 0
   end = 0
 
-  /** Starts to read `bytes`. The byte fields that are returned are views of it. */
+  /** Starts reading `bytes[start, end)`. Byte fields are returned as views of `bytes`, not as copies. */
   reset(bytes: Uint8Array, start = 0, end = bytes.length): void {
     if (this.#bytes !== bytes) {
       this.#bytes = bytes
@@ -23,7 +23,7 @@ export class ByteReader {
     this.end = end
   }
 
-  /** What it reads. */
+  /** The byte array that is being read. */
   get source(): Uint8Array {
     return this.#bytes
   }
@@ -41,7 +41,7 @@ export class ByteReader {
     return start
   }
 
-  /** As `bytes`, without a view: returns where they begin in `source`. */
+  /** Skips `size` bytes and returns their offset in `source`. Unlike `bytes`, it allocates no view. */
   skip(size: number): number {
     return this.#take(size)
   }
@@ -71,9 +71,10 @@ export class ByteReader {
     return high * 0x1_0000_0000 + this.#u32At(start)
   }
 
-  /** What `ByteWriter.varint` wrote. */
+  /** Reads an integer that `ByteWriter.varint` wrote. */
   varint(): number {
-    // Up to 28 bits without floating point. Otherwise each field that keeps the number would need memory of its own.
+    // Use integer arithmetic for up to 28 bits. A floating-point result would need a heap allocation in each field that
+    // stores it.
     let value = 0
     for (let shift = 0; shift < 28; shift += 7) {
       const byte = this.u8()
@@ -96,7 +97,7 @@ export class ByteReader {
 
   bytes(size: number): Uint8Array {
     const start = this.#take(size)
-    // `subarray` of a Buffer would create another Buffer, which costs twice as much.
+    // `subarray` of a `Buffer` would create another `Buffer`, which takes twice as long.
     return new Uint8Array(this.#buffer, this.#offset + start, size)
   }
 
@@ -117,7 +118,7 @@ export class ByteReader {
     return this.bytes(this.u32())
   }
 
-  /** Throws if bytes are left over, which the sender's version of the format may cause. */
+  /** Throws if any bytes are left, which can happen if the sender uses a different version of the format. */
   expectEnd(): void {
     if (this.position !== this.end)
       throw new MalformedFrameError(this.position, `${this.end - this.position} unexpected bytes at the end`)

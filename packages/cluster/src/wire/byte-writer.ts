@@ -1,13 +1,13 @@
 import { copyBytes, copyWide, ownedCopy, SliceCopier } from '@caskade/engine'
 
-/** Longer contents are copied faster by Node. */
+/** Maximum size that `copyTo` copies in JavaScript. Node's native copy is faster for larger sizes. */
 const wideBytesMax = 512
 
 const allocate = (bytes: number) => new Uint8Array(Buffer.allocUnsafeSlow(bytes).buffer)
 
 /**
- * Returns what `write` writes. All calls share one writer, because a new one costs more than a short message. So `write`
- * must not call this function.
+ * Returns a copy of the bytes that `write` writes. All calls share one writer, because allocating a writer costs more
+ * than encoding a short message. `write` must therefore not call this function.
  */
 export function written(write: (writer: ByteWriter) => void): Uint8Array {
   shared.clear()
@@ -20,7 +20,7 @@ export function written(write: (writer: ByteWriter) => void): Uint8Array {
  * size: frames do so in `Outbox.begin`.
  */
 export class ByteWriter {
-  /** Not a `Buffer`, whose `subarray` takes longer. */
+  /** The backing array. It is a plain `Uint8Array`, because `subarray` is slower on a `Buffer`. */
   buffer: Uint8Array
   #view: DataView
   readonly #copier = new SliceCopier()
@@ -32,7 +32,7 @@ export class ByteWriter {
     this.#view = new DataView(this.buffer.buffer)
   }
 
-  /** Makes room for `bytes` more bytes. */
+  /** Ensures capacity for `bytes` more bytes. */
   reserve(bytes: number): void {
     if (this.length + bytes > this.buffer.length) this.#grow(this.length + bytes)
   }
@@ -63,7 +63,7 @@ export class ByteWriter {
     this.length += 4
   }
 
-  /** An integer up to 2^53 - 1, in 8 bytes. */
+  /** Writes an integer up to 2^53 - 1, in 8 bytes. */
   u53(value: number): void {
     this.reserve(8)
     this.#view.setUint32(this.length, value >>> 0, true)
@@ -71,12 +71,12 @@ export class ByteWriter {
     this.length += 8
   }
 
-  /** An integer up to 2^53 - 1: seven bits in each byte, the lowest first. */
+  /** Writes an integer up to 2^53 - 1, with seven bits per byte, least significant first. */
   varint(value: number): void {
     this.reserve(8)
     let rest = value
     if (value >= 0x1000_0000) {
-      // `&` only takes the lowest 32 bits.
+      // Bitwise operators see only the lowest 32 bits, so write 28 bits first and divide to get the rest.
       for (let shift = 0; shift < 28; shift += 7) this.buffer[this.length++] = ((value & 0xfff_ffff) >>> shift) | 128
       rest = Math.floor(value / 0x1000_0000)
     }
@@ -87,7 +87,7 @@ export class ByteWriter {
   bytes(source: Uint8Array): void {
     const size = source.length
     this.reserve(size)
-    // For few bytes a loop is faster than the call of `set`.
+    // For a few bytes, a loop is faster than calling `set`.
     if (size < 48) {
       const { buffer, length } = this
       for (let i = 0; i < size; i++) buffer[length + i] = source[i]!
@@ -95,7 +95,7 @@ export class ByteWriter {
     this.length += size
   }
 
-  /** As `bytes`, for a part of `source`. */
+  /** Appends `source[start, end)`. */
   slice(source: Uint8Array, start: number, end: number): void {
     const size = end - start
     this.reserve(size)
@@ -103,13 +103,13 @@ export class ByteWriter {
     this.length += size
   }
 
-  /** The length in 2 bytes, then the bytes. */
+  /** Appends the bytes with a 2-byte length prefix. */
   shortBytes(source: Uint8Array): void {
     this.u16(source.length)
     this.bytes(source)
   }
 
-  /** The length in 4 bytes, then the bytes. */
+  /** Appends the bytes with a 4-byte length prefix. */
   longBytes(source: Uint8Array): void {
     this.u32(source.length)
     this.bytes(source)
@@ -125,7 +125,10 @@ export class ByteWriter {
     return ownedCopy(this.buffer, start, end)
   }
 
-  /** Copies all bytes to `target[at]`. `view` is of all of `target`. Up to `wideBytes` after them may be overwritten. */
+  /**
+   * Copies all written bytes to `target` at offset `at`. `view` must cover all of `target`. Up to `wideBytes` bytes
+   * after the copied range may be overwritten.
+   */
   copyTo(target: Uint8Array, view: DataView, at: number): void {
     if (this.length > wideBytesMax) copyBytes(this.buffer, 0, this.length, target, at)
     else copyWide(this.#view, this.buffer.length, 0, this.length, view, at)

@@ -47,7 +47,7 @@ const write = {
   value: Uint8Array.of(0x76),
 }
 
-/** What is particular to each type of message: [type, how it is written, how it is read, its fields]. */
+/** One case for each message type: [type, write function, read function, expected fields]. */
 const messages: [number, (writer: ByteWriter) => void, (reader: ByteReader) => object, object][] = [
   [messageType.get, (to) => writeKeyMessage(to, head), readKeyMessage, head],
   [messageType.replicate, (to) => writeReplicatedRecord(to, replicated), readReplicatedRecord, replicated],

@@ -16,14 +16,14 @@ export const frameHeaderBytes = 32
 export const messageHeaderBytes = 5
 /** The largest frame that is sent or accepted. Any record of a store fits. */
 const frameBytesMax = 512 << 20
-/** The same in a cluster with this protocol. */
+/** Returns the maximum frame size in a cluster with this protocol. */
 export const frameBytesMaxOf = (protocol: number): number =>
   protocol >= gates.longFrames.protocol ? frameBytesMax : 32 << 20
-/** The largest record. Two of them fit into a frame. */
+/** Maximum size of a multi-master record. Two such records fit into a frame. */
 export const recordBytesMax = 15 << 20
 
 export interface FrameHeader {
-  /** The cluster's 64-bit id as two numbers, so that no string is made for each frame. */
+  /** The cluster's 64-bit id as two 32-bit halves, which avoids allocating a string for each frame. */
   clusterLow: number
   clusterHigh: number
   member: MemberNumber
@@ -51,9 +51,9 @@ export function sealFrame(frame: Uint8Array): void {
 }
 
 /**
- * Checks a frame and reads its header. `reader` is then at the first message.
+ * Validates a frame and reads its header, leaving `reader` at the first message.
  *
- * @throws MalformedFrameError if the frame has another format or is damaged. Nothing of it may be used.
+ * @throws MalformedFrameError if the frame has another format or is corrupt. No part of such a frame may be used.
  */
 export function readFrameHeader(frame: Uint8Array, reader: ByteReader, into: FrameHeader): void {
   if (frame.length > frameBytesMax)
@@ -71,7 +71,10 @@ export function readFrameHeader(frame: Uint8Array, reader: ByteReader, into: Fra
   into.epoch = reader.u53()
 }
 
-/** The `member` of the header, without any check. 0: the sender has not joined yet. */
+/**
+ * Returns the sender's member number from a frame header, without validating the frame. 0 if the sender has not joined
+ * yet.
+ */
 export const senderOfFrame = (frame: Uint8Array): MemberNumber =>
   frame[16]! | (frame[17]! << 8) | (frame[18]! << 16) | (frame[19]! << 24)
 

@@ -1,6 +1,6 @@
 /**
- * A frame that does not follow the format. The whole frame is refused, because nothing after the first error can be
- * trusted.
+ * Thrown for a frame that does not follow the format. The frame is rejected, because nothing after the first error can
+ * be trusted.
  */
 export class MalformedFrameError extends Error {
   override readonly name = 'MalformedFrameError'

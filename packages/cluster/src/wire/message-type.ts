@@ -1,4 +1,7 @@
-/** The first byte of every message. All numbers are assigned here, and none is reused within a version of frames. */
+/**
+ * The type byte with which every message begins. All numbers and ranges are assigned here, and none is reused within a
+ * frame format version.
+ */
 export const messageType = {
   get: 1,
   replicate: 2,
@@ -10,8 +13,8 @@ export const messageType = {
   pull: 75,
   pulled: 76,
   repairReport: 77,
-  // 32-47 membership, 48-63 coordination, 80-95 rebalance, 96-111 strong partitions, 112-119 health, 120-121 relay.
-  // Each of these has its own list in its *-format.ts.
+  // Reserved ranges: 32-47 membership, 48-63 coordination, 80-95 rebalance, 96-111 strong partitions, 112-119 health,
+  // 120-121 relay. Each module lists its types in its own *-format.ts.
 } as const
 
 /** The first type of each module that registers its own messages. */
@@ -31,5 +34,8 @@ const durableTypes: ReadonlySet<number> = new Set([
   messageType.repairReport,
 ])
 
-/** Messages of these types tell what their sender has stored. They leave only when all its writes so far are durable. */
+/**
+ * Whether messages of this type report the sender's stored state. Such a message is sent only when all of the sender's
+ * earlier writes are durable.
+ */
 export const waitsForSync = (type: number): boolean => durableTypes.has(type)

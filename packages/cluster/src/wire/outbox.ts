@@ -14,27 +14,29 @@ import {
   writeFrameHeader,
 } from './frame-format.js'
 
-/** Messages that can wait are refused while others take more than this part of the room: 1 / 8. */
+/** Messages that can wait are rejected while a peer's queue is more than 1 / `waitingShare` full. */
 const waitingShare = 8
 
-/** Frames share it: new memory for each would cost more than sending it. */
+/** Shared buffers for outgoing frames, because a separate allocation would cost more than sending the frame. */
 const frameMemory = new OwnedMemory(120 << 10)
 
 /** Messages that are waiting to be sent to one peer. */
 export class PeerQueue {
   readonly id: NodeId
-  /** The next frame. It is sent at the end of the turn. */
+  /** The next frame, which is sent at the end of the turn. */
   readonly ready = new ByteWriter()
   /** Messages that must not be sent before certain writes are durable. */
   readonly unsynced = new ByteWriter()
   /**
-   * Pairs (ticket, offset in `unsynced`), ascending: messages before the offset may be sent once the ticket is durable.
+   * Ascending pairs of LSN and offset in `unsynced`. The messages before an offset may be sent once its LSN is durable.
    */
   readonly marks: number[] = []
-  /** Of the one long message in `ready`, if it has one. */
+  /**
+   * Size of the one oversized message in `ready`, which does not count towards the queue's limit. 0 if there is none.
+   */
   longBytes = 0
   isBusy = false
-  /** How many frames were sent. */
+  /** Number of frames sent. */
   frames = 0
 
   constructor(id: NodeId) {
@@ -43,18 +45,18 @@ export class PeerQueue {
 }
 
 /**
- * Gathers the messages of a turn and sends one frame to each peer. Messages that acknowledge a write, or contain one
- * that a crash could still undo, wait until the store is durable up to their ticket. All others are sent at the end of
- * the turn.
+ * Batches the messages of a turn into one frame per peer. `MultiMasterNode` and `JoiningNode` each own an outbox, and
+ * flush it in `tick`. Messages that acknowledge a write, or contain a write that a crash could still undo, wait until
+ * the store is durable up to their LSN. All others are sent at the end of the turn.
  *
  * The memory for each peer is bounded. Messages that do not fit are dropped and counted, as if the network had lost
- * them. The state machines send them again or give up. A message that takes more than half of the room might never fit,
- * so one such message may wait besides the others.
+ * them, and the state machines retry or give up. A message larger than half of the limit might never fit, so one such
+ * message may be queued in addition to the others.
  */
 export class Outbox {
-  /** Messages that were dropped because a peer's queue was full. */
+  /** Number of messages dropped because a peer's queue was full. */
   dropped = 0
-  /** Of the cluster. It limits the length of frames. */
+  /** The cluster's protocol, which determines the maximum frame size. */
   protocol: number = lowestProtocol
   readonly #header: FrameHeader
   readonly #bytesMax: number
@@ -63,15 +65,16 @@ export class Outbox {
   #writer = new ByteWriter(16)
   #start = 0
 
-  /** The caller may change `header.epoch` between turns. */
+  /** `bytesMax` is the memory limit per peer. The caller may change `header.epoch` between turns. */
   constructor(header: FrameHeader, bytesMax: number) {
     this.#header = header
     this.#bytesMax = bytesMax
   }
 
   /**
-   * Begins a message with a body of at most `bytesMax` bytes, and returns the writer for it. The caller must then call
-   * `end`. Returns `undefined` if there is no room. A message that `canWait` leaves most of the room to others.
+   * Begins a message with a body of at most `bytesMax` bytes, and returns the writer for the body. The caller must then
+   * call `end`. Returns `undefined` if the queue is full. A message with `canWait` is rejected much earlier, which
+   * leaves most of the queue to other messages.
    */
   begin(queue: PeerQueue, type: number, bytesMax: number, afterSync: boolean, canWait = false): ByteWriter | undefined {
     const waiting = queue.ready.length + queue.unsynced.length
@@ -98,7 +101,7 @@ export class Outbox {
     endMessage(this.#writer, this.#start)
   }
 
-  /** A frame with one message, outside of all queues. */
+  /** Builds a frame with a single message, bypassing the queues. */
   bulkFrame(type: number, body: Uint8Array): Uint8Array {
     const writer = new ByteWriter(frameHeaderBytes + messageHeaderBytes + body.length)
     writeFrameHeader(writer, this.#header)
@@ -111,8 +114,8 @@ export class Outbox {
   }
 
   /**
-   * Call this at the end of a turn with the store's newest ticket. Messages that were added with `afterSync` since the
-   * last call wait for it, because they may depend on any write up to it.
+   * Makes the messages added with `afterSync` since the last call wait until `lsn` is durable, because they may depend
+   * on any write up to that LSN. Call it at the end of a turn with the store's newest LSN.
    */
   mark(lsn: number): void {
     for (let i = 0; i < this.#busy.length; i++) {
@@ -122,7 +125,7 @@ export class Outbox {
     }
   }
 
-  /** Sends everything that does not wait for a later ticket, or for the connection. */
+  /** Sends all queued messages, except those that wait for an LSN after `durableLsn` or for a full connection. */
   flush(durableLsn: number, sink: Pick<NodeSink, 'send' | 'isFull'>): void {
     let kept = 0
     for (let i = 0; i < this.#busy.length; i++) {
@@ -144,7 +147,7 @@ export class Outbox {
       if (queue.unsynced.length > 0) this.#busy[kept++] = queue
       else queue.isBusy = false
     }
-    // Unlike a new length, this keeps the memory for the next turn.
+    // Unlike setting `length`, `pop` keeps the array's capacity for the next turn.
     while (this.#busy.length > kept) this.#busy.pop()
   }
 

@@ -3,23 +3,24 @@ import type { MemberNumber } from '../port/identity.js'
 import type { ByteReader } from './byte-reader.js'
 import type { ByteWriter } from './byte-writer.js'
 
-// The messages of multi-master requests: docs/cluster/multi-master-formats.md. Decoded bytes are views into the frame.
+// Encodes the messages of multi-master requests. Decoded byte fields are views into the frame. See
+// docs/cluster/multi-master-formats.md.
 
 /** The state machines that send requests to other nodes. */
 export const requesterKind = { reads: 0, minter: 1, forwarder: 2, hints: 3, ping: 4, repair: 5 } as const
 
-/** The most bytes of a message without its key, context, value and record. */
+/** Maximum size of a message, excluding its key, context, value and record. */
 export const fixedBytesMax = 96
 
-/** Identifies a request at the node that has sent it. The reply returns both numbers. */
+/** Identifies a request at the node that sent it. The reply echoes both numbers. */
 export interface RequestRef {
   readonly requester: number
   readonly id: number
 }
 
-/** The beginning of `replicate` and `forward`, and all of `get`. */
+/** The common header of `replicate` and `forward` messages, and the entire body of a `get`. */
 export interface KeyMessage extends RequestRef {
-  /** The epoch since which the partition has its present owners, as the sender knows them. */
+  /** The topology epoch since which the partition has had its current replicas, according to the sender. */
   readonly replicaEpoch: number
   readonly partition: number
   readonly key: Uint8Array
@@ -41,12 +42,12 @@ export const readKeyMessage = (reader: ByteReader): KeyMessage => ({
   key: reader.shortBytes(),
 })
 
-/** Offsets in a `KeyMessage`, for a reader that wants only its key. */
+/** Field offsets in an encoded `KeyMessage`, for reading the key without decoding the message. */
 export const keyMessageLayout = { partitionAt: 9, keyLengthAt: 11, keyAt: 13 } as const
 
-/** The rest of `replicate`. */
+/** The part of a `replicate` message that follows the `KeyMessage`. */
 export interface ReplicatedRecord {
-  /** The owner for which the receiver shall keep the record as a hint. 0: the receiver itself is the owner. */
+  /** The replica for which the receiver must keep the record as a hint, or 0 if the receiver itself is the replica. */
   readonly hintFor: MemberNumber
   readonly record: Uint8Array
 }
@@ -61,31 +62,31 @@ export const readReplicatedRecord = (reader: ByteReader): ReplicatedRecord => ({
   record: reader.longBytes(),
 })
 
-/** A client's write that has been checked. It is the rest of `forward`. */
+/** A validated client write. It is also the last part of a `forward` message. */
 export interface ClientWrite {
-  /** When the client stops waiting, by the wall clock of the node that it has asked. */
+  /** The client's deadline, on the wall clock of the node that received the request. */
   readonly endsAtMs: number
-  /** 0: the w of the bucket. */
+  /** The write quorum, or 0 for the bucket's default. */
   readonly w: number
-  /** Hints on fallbacks count as acknowledgements. */
+  /** Whether the quorum is sloppy: hints stored on fallback nodes count as acknowledgements. */
   readonly sloppy: boolean
   readonly tombstone: boolean
   readonly expiresAt: number
   readonly requestHigh: number
   readonly requestLow: number
-  /** The version that the key must have. -1: any. */
+  /** The version that the key must have, or -1 for an unconditional write. */
   readonly ifVersion: number
   readonly context: Uint8Array | undefined
   readonly value: Uint8Array
-  /** Written instead of `value`. */
+  /** The siblings of a restored or imported record, which are written instead of `value`. */
   readonly restoredRecord?: RestoredRecord | undefined
 }
 
 const writeKind = { put: 0, tombstone: 1, addingCopy: 2, replacingCopy: 3 } as const
-/** The expiry and length of a copied value. */
+/** Maximum encoded size of the expiry and length of one value of a restored record. */
 const copiedFixedBytesMax = 12
 
-/** The most bytes of a write beyond `fixedBytesMax`. */
+/** Returns an upper bound on a write's encoded size beyond `fixedBytesMax`. */
 export const variableBytesOf = ({ context, value, restoredRecord }: ClientWrite): number =>
   (context?.length ?? 0) +
   value.length +
@@ -139,9 +140,17 @@ export function readClientWrite(reader: ByteReader): ClientWrite {
 
 export interface Reply extends RequestRef {
   readonly status: number
-  /** Only to `get`: every owner has had all writes stamped up to this time. */
+  /**
+   * The repair watermark: every replica has received all writes with timestamps up to this time. Set only in a reply to
+   * `get`.
+   */
   readonly repairedMs: number
-  /** To `get`: the owner's record. To `forward`: the minted one. To `replicate`: one with a later stamp, which stays. */
+  /**
+   * The returned record, which depends on the request:
+   * - `get`: the replica's record.
+   * - `forward`: the minted record.
+   * - `replicate`: the replica's record, if it has a later timestamp and so is kept.
+   */
   readonly record: Uint8Array | undefined
 }
 

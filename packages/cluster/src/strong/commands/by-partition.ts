@@ -10,7 +10,7 @@ export function byPartition<T>(items: Iterable<T>, partitionOf: (item: T) => num
   return parts
 }
 
-/** The groups of `byPartition` in ascending order of partitions, which is the lock order. */
+/** Groups items by partition, in ascending partition order, which is the lock order. */
 export function sortedByPartition<T>(
   items: Iterable<T>,
   partitionOf: (item: T) => number,

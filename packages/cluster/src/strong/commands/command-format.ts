@@ -9,40 +9,49 @@ import { messageTypeBase } from '../../wire/message-type.js'
 /* docs/cluster/strong-formats.md#command-format */
 
 export const strongType = {
-  /** Messages of strong partitions: `writeStrong`. */
+  /** Replication messages, encoded by `writeStrong`. */
   partitions: messageTypeBase.strong,
   commands: messageTypeBase.strong + 1,
   commandResponses: messageTypeBase.strong + 2,
   configSteps: messageTypeBase.strong + 3,
-  /** What only the other node itself can tell. */
+  /** A request for information that only the receiving node has. See `StrongPartitions.ask`. */
   nodeRequest: messageTypeBase.strong + 4,
   nodeResponse: messageTypeBase.strong + 5,
-  /** Of a listing: page-format.ts. */
+  /** A request for a page of a listing. See page-format.ts. */
   pageRequest: messageTypeBase.strong + 6,
   pageResponse: messageTypeBase.strong + 7,
-  /** `writeKeepalive`. */
+  /** Keepalive of a long transaction attempt, encoded by `writeKeepalive`. */
   keepalive: messageTypeBase.strong + 8,
-  /** The id of a page request whose leader is still sorting. */
+  /**
+   * Reports that the leader is still working on a page request, so that the requester extends its timeout. The body is
+   * the request's id.
+   */
   pagePending: messageTypeBase.strong + 9,
 } as const
 
-/** A longer command or reply fits into no message. */
+/** Maximum size of a forwarded command or its reply. Anything larger does not fit into a message. */
 export const forwardedBytesMax = 12 << 20
-/** Of a key with its value. The rest is for what commands, replies and entries put around them. */
+/**
+ * Maximum size of a key plus its value in a cluster. The remaining bytes are for the framing of commands, replies and
+ * entries.
+ */
 export const clusterRecordBytesMax: number = forwardedBytesMax - 256
 
-/** A command on its way to the leader of its partition. */
+/** A command that is forwarded to the leader of its partition. */
 export class ForwardedCommand {
-  /** Given by the node that passes it on. */
+  /** Request id, assigned by the forwarding node. */
   id = 0
   partition = 0
-  /** It is a step of a transaction: see transaction-format.ts. */
+  /** Whether the command is a transaction step. See transaction-format.ts. */
   isStep = false
-  /** No earlier command of this node for the partition is under way. Steps and other commands count separately. */
+  /**
+   * Whether the forwarding node has no earlier command in flight for this partition. Steps and other commands count
+   * separately.
+   */
   isFirst = false
-  /** See `Asker.client`. */
+  /** Id of the client whose commands must stay in order, or 0 for none. See `Asker.client`. */
   client = 0
-  /** So long the client still waits. */
+  /** Time left until the client's deadline, in milliseconds. */
   remainingMs = 0
   /** The command is `bytes[start, end)`. */
   bytes: Uint8Array = new Uint8Array()
@@ -55,21 +64,26 @@ export class ForwardedCommand {
 }
 
 /**
- * - `elsewhere`: the command has not run, and will not.
- * - `refused`: it has written nothing, because the disk of the leader is full.
- * - `too long`: it has no effect, because its reply or its writes have more than 12 MiB.
- * - `locked`: it has not run, because a transaction has locked a key for too long.
- * - `large`: as `elsewhere`, but its node must run it as a large command.
+ * The statuses of a command response, in the order of their numbers in the format.
+ *
+ * - `elsewhere`: the command has not run at this leader and never will, so it can be resent.
+ * - `refused`: the command has written nothing, because the leader's disk is full.
+ * - `too long`: the command has had no effect, because its reply or its writes exceed 12 MiB.
+ * - `locked`: the command has not run, because a transaction has locked a key for too long.
+ * - `large`: the command has had no effect, and the forwarding node must run it as a large command.
  */
 const statuses = ['ok', 'elsewhere', 'uncertain', 'refused', 'too long', 'locked', 'large'] as const
 export type CommandStatus = (typeof statuses)[number]
 
-/** What became of a command that was passed on. */
+/** The leader's response to a forwarded command. */
 export class CommandResponse {
   id = 0
   partition = 0
   status: CommandStatus = 'ok'
-  /** The client has seen the partition up to this version. 0 if the command has not run. */
+  /**
+   * The partition version up to which the client has now seen all writes, for `session` reads. 0 if the command has not
+   * run.
+   */
   version = 0
   reply: ByteRange = new ByteRange()
 }
@@ -87,7 +101,7 @@ export function writeCommand(
   writer.slice(bytes, start, end)
 }
 
-/** The command is a part of the frame. */
+/** Decodes a forwarded command into `into`. The command's bytes are not copied, and point into the frame. */
 export function readCommand(reader: ByteReader, into: ForwardedCommand): ForwardedCommand {
   into.id = reader.varint()
   into.partition = reader.varint()
@@ -122,7 +136,7 @@ export function readResponse(reader: ByteReader, into: CommandResponse): Command
   return into
 }
 
-/** A change of rows that the sender wishes. */
+/** Encodes a partition configuration change that the sender wants to have proposed. */
 export function writeConfigStep(writer: ByteWriter, step: ConfigStep): void {
   writer.varint(step.partition)
   writer.varint(step.term)

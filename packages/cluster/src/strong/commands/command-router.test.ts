@@ -6,7 +6,7 @@ import { writeStep } from '../journal/transaction-format.js'
 import { type Asker, Command } from './command.js'
 import { CommandRouter } from './command-router.js'
 
-/** Member 1 passes commands on to member 2. Messages wait until the test delivers them. */
+/** Creates two routers: member 1 forwards commands to member 2. Messages wait until the test delivers them. */
 function pair() {
   const now = { monotonicMs: 1000, wallMs: 0 }
   const ran: string[] = []
@@ -63,26 +63,26 @@ function pair() {
       this.submit(command, writes)
       this.turn()
     },
-    /** Runs it where it is parsed. False: that is not possible. */
+    /** Runs a command locally through `beginHere`. Returns false if that is not possible. */
     runHere(command: string) {
       const encoded = { bytes: Buffer.from(`<${command}>`), start: 1, end: command.length + 1 }
       return client.beginHere(5, now) !== undefined && client.endHere(asker, 0, encoded, true, 1000) === 'ran'
     },
     readsNow: () => client.readNow(5, new Uint8Array(1), 0, 1, now) !== undefined,
-    /** Member 1 hears of a leader. */
+    /** Sets the leader that member 1 knows. */
     adopt(number: number) {
       client.adopt(() => number)
     },
-    /** The commands that member 1 has run are answered. */
+    /** Reports the commit outcome of the commands that member 1 has run. */
     end(response: CommitOutcome) {
       for (const id of leader.done.splice(0)) client.answered(id, response)
     },
-    /** What is under way between the members is lost. */
+    /** Drops the commands in flight between the members, and reports the disconnect. */
     disconnect(hasLeft = true) {
       commands.length = 0
       client.disconnected(2, hasLeft)
     },
-    /** Another process of member 1, which counts its commands from 1 again. */
+    /** Restarts member 1, whose new process numbers its commands from 1 again. */
     restart() {
       client = make(1, 2)
       client.adopt(() => 2)
@@ -95,7 +95,7 @@ function pair() {
     arrive() {
       server.onCommands(1, readerOf(commands.shift()!), now)
     },
-    /** The commands that have run are committed, and all answers arrive. */
+    /** Commits the commands that have run, and delivers all responses. */
     answer() {
       for (const id of leader.done.splice(0)) server.answered(id, 'ok')
       server.flush()
@@ -193,7 +193,7 @@ test('no command outlives its deadline', () => {
   while (of.isSending) of.arrive()
   of.answer()
   expect(of.replied).toEqual([])
-  // Nobody leads.
+  // The partition has no leader.
   of.adopt(0)
   of.send('waits')
   of.now.monotonicMs += 1000

@@ -37,22 +37,26 @@ import { ResponseOutbox } from './response-outbox.js'
 import { SentCommands } from './sent-commands.js'
 import type { StallWatch } from './stall-watch.js'
 
-/** The commands of a partition that have no answer yet, or its steps of transactions. */
+/** The queue of this node's unanswered commands for one partition. Transaction steps have a separate route. */
 class Route {
   readonly partition: number
   readonly isStep: boolean
-  /** Where those are that were sent, or run. */
+  /** The leader that has the route's in-flight commands, which may be this node. */
   leader: MemberNumber = 0
+  /** Number of the route's commands that are in flight. */
   sent = 0
-  /** Not sent yet, oldest first. */
+  /** Commands that have not been sent yet, oldest first. */
   waiting: Command[] = []
-  /** The leader has refused one, and refuses all that were sent after it. They are sent again in order. */
+  /**
+   * Whether the leader has rejected a command. It then also rejects all commands sent after that one, and they are
+   * resent in order.
+   */
   isRefused = false
-  /** Not before this time. */
+  /** Earliest time at which the waiting commands may be sent. */
   retryAtMs = 0
-  /** One of those that wait may be large. */
+  /** Whether one of the waiting commands may be marked as large. */
   hasLarge = false
-  /** It is among those with commands that wait. */
+  /** Whether the route is in the router's list of routes with waiting commands. */
   isQueued = false
 
   constructor(partition: number, isStep: boolean) {
@@ -60,21 +64,27 @@ class Route {
     this.isStep = isStep
   }
 
-  /** Whether a command that goes to this leader now overtakes no earlier one. */
+  /** Whether a command sent to `leader` now would overtake no earlier command. */
   isFreeFor(leader: MemberNumber): boolean {
     return this.waiting.length === 0 && (this.sent === 0 || (this.leader === leader && !this.isRefused))
   }
 }
 
-/** The commands of a client that wait for an earlier one of their partition, which runs as a transaction. */
+/**
+ * A client's commands that wait for its earlier command `after` in the same partition, while `after` runs as a
+ * transaction or large command.
+ */
 interface HeldBackCommands {
   readonly after: Command
   waiting: Command[]
 }
 
-/** After a refusal the next attempt waits so long: a new leader may be about to finish recovery. */
+/**
+ * Delay before resending after a rejection, because a new leader may be about to finish recovery. Also the interval of
+ * deadline checks.
+ */
 const retryMs = 10
-/** Commands that would have to wait are refused while those without an answer take so much memory. */
+/** Memory limit for unanswered commands. Above it, a command that would have to wait fails with `unavailable`. */
 export const waitingBytesMax = 512 << 20
 const noReply = new ByteRange()
 const noAsker: Asker = { answered: () => {} }
@@ -83,55 +93,65 @@ const isLong = ({ start, end }: Command) => end - start > forwardedBytesMax
 const clientInPartition = ({ client, partition }: Command): string => `${client} ${partition}`
 
 /**
- * Brings commands to the leaders of their partitions, and the answers back. Commands for one partition run in the order of
- * their ids: while some are at one leader, no others go to its successor. Steps of transactions are not in this order.
+ * Routes this node's commands to the leaders of their partitions, and delivers the responses. It owns the per-partition
+ * queues and the table of in-flight commands. Commands for partitions that this node leads run in `PendingCommands`.
+ * `StrongPartitions` submits client commands, and `StepSender` submits transaction steps.
+ *
+ * A partition's commands run in submission order: while some are in flight at one leader, none is sent to its
+ * successor. Transaction steps are queued separately, outside this order. A write whose outcome is unknown is never
+ * resent (rule 28 of docs/cluster/strong.md).
  */
 export class CommandRouter implements PendingCommandHost {
-  /** The time of the present input. */
+  /** The time of the input that is being handled. */
   now: Now
   prefetch: PrefetchCommands | undefined
   runInPlace: RunInPlace | undefined
   stalls: StallWatch | undefined
   hasLargeCommands = false
-  /** It must answer in a later turn. */
+  /** Starts a large command. The command must be answered in a later turn. */
   submitLarge: ((command: LargeCommand) => void) | undefined
-  /** Must be set before the first step of a transaction arrives. */
+  /** Executes transaction steps. Must be set before the first step arrives. */
   runStep: RunStep | undefined
   readonly #self: MemberNumber
-  /** Added to the ids of commands on their way, so that nobody answers a command of an earlier process. */
+  /**
+   * Offset added to the ids of forwarded commands, so that a response to an earlier process of this node matches no
+   * command.
+   */
   readonly #firstId: number
   readonly #strong: StrongNode
   readonly #sink: CommandSink
   readonly #responses = new ResponseOutbox()
   readonly #pendingCommands: PendingCommands
-  /** By `routeNumber`. */
+  /** All routes, indexed by `routeNumber`. */
   readonly #routes: Route[] = []
-  /** Those with commands that wait. */
+  /** The routes that have waiting commands. */
   readonly #waiting: Route[] = []
-  /** By partition: its route was found free for this node, and nothing has waited or been refused since. */
+  /**
+   * Caches, per partition, that a local command would overtake no other. Cleared when a command waits or is rejected.
+   */
   readonly #isFree: boolean[] = []
   readonly #sent = new SentCommands()
   readonly #forwarded = new ForwardedCommand()
   readonly #response = new CommandResponse()
   #lastId = 0
-  /** When the deadlines were looked at last. */
+  /** When deadlines were last checked. */
   #expiredAtMs = Number.NEGATIVE_INFINITY
-  /** See `Command.isPooled`. */
+  /** Reusable `Command` objects. See `Command.isPooled`. */
   readonly #pool: Command[] = []
-  /** By `clientInPartition`. */
+  /** Commands held back by `holdBack`, keyed by `clientInPartition`. */
   readonly #heldBack = new Map<string, HeldBackCommands>()
-  /** Whose asker is being answered. */
+  /** The command whose `Asker` callback is currently running. */
   #answering: Command | undefined
   readonly #commands = new Map<MemberNumber, ByteWriter>()
-  /** When the leader may have room again. */
+  /** For each leader whose send queue was full, the time of the next attempt to send. */
   readonly #fullUntilMs = new Map<MemberNumber, number>()
-  /** Commands wait only because the message of this turn is full. */
+  /** Whether commands are waiting only because this turn's message is full. */
   #hasMore = false
   #leaderOf: (partition: number) => MemberNumber = () => 0
-  /** Memory of commands without an answer, about. */
+  /** Estimated memory of all unanswered commands. */
   #bytes = 0
 
-  /** `boot`: higher at each start of the node. */
+  /** `boot` is the node's boot number, which rises with each start. */
   constructor(self: MemberNumber, boot: number, strong: StrongNode, run: RunCommand, now: Now, sink: CommandSink) {
     this.#firstId = boot * 2 ** 32
     this.#self = self
@@ -141,7 +161,7 @@ export class CommandRouter implements PendingCommandHost {
     this.now = now
   }
 
-  /** `leaderOf` tells what a newer topology says. 0: nobody leads. */
+  /** Adopts the leaders of a new topology. `leaderOf` returns a partition's leader, or 0 if there is none. */
   adopt(leaderOf: (partition: number) => MemberNumber): void {
     this.#leaderOf = leaderOf
     for (const route of this.#waiting) route.retryAtMs = 0
@@ -151,7 +171,7 @@ export class CommandRouter implements PendingCommandHost {
     return this.#pendingCommands.hasPendingResponses
   }
 
-  /** The partitions of this node's writes that wait for a leader or a lock. */
+  /** The partitions in which writes from this node are waiting for a leader or a lock. */
   get awaited(): number[] {
     const all = [
       ...this.#sent.all(),
@@ -166,8 +186,8 @@ export class CommandRouter implements PendingCommandHost {
   }
 
   /**
-   * Runs the command at the leader of its partition: at once if that is this node, and no earlier command waits. Commands of
-   * one partition run in the order in which they are submitted.
+   * Runs the command at the leader of its partition. It runs immediately if this node is the leader and no earlier
+   * command is waiting. Commands for one partition run in submission order.
    */
   submit(command: Command, now: Now): void {
     const { partition, isStep } = command
@@ -179,7 +199,8 @@ export class CommandRouter implements PendingCommandHost {
     if (route.isFreeFor(this.#self) && this.#leaderOf(partition) === this.#self && this.#runLocal(route, command))
       return
     if (this.#bytes > waitingBytesMax) {
-      // Its client may be gone long before the deadline, and the next one may send as much.
+      // Reject the command instead of queueing it: its client may disconnect long before the deadline, and the next
+      // client may send just as much.
       this.#reply(command, 'unavailable')
       return
     }
@@ -187,7 +208,7 @@ export class CommandRouter implements PendingCommandHost {
     this.#enqueue(route)
   }
 
-  /** See `StrongPartitions.pass`. */
+  /** Submits a command using a pooled `Command` object. See `StrongPartitions.pass`. */
   submitPooled(
     asker: Asker,
     replySlot: number,
@@ -235,7 +256,7 @@ export class CommandRouter implements PendingCommandHost {
     this.#setFree(route.partition, false)
   }
 
-  /** Whether a command of this node may run here now, and overtakes no other one. */
+  /** Whether a local command may run in the partition now without overtaking another command. */
   #isNext(partition: number): boolean {
     if (this.#isFree[partition] !== true)
       this.#setFree(partition, this.#routeAt(partition, false).isFreeFor(this.#self))
@@ -249,19 +270,22 @@ export class CommandRouter implements PendingCommandHost {
     this.#isFree[partition] = isFree
   }
 
-  /** See `StrongPartitions.readNow`. */
+  /**
+   * Returns a store for reading one key immediately, or `undefined` if the command must be submitted. See
+   * `StrongPartitions.readNow`.
+   */
   readNow(partition: number, source: Uint8Array, start: number, end: number, now: Now): PartitionStore | undefined {
     return this.#isNext(partition) ? this.#strong.readNow(partition, source, start, end, now) : undefined
   }
 
-  /** See `StrongPartitions.beginHere`. */
+  /** Begins a command that runs locally where it is parsed. See `StrongPartitions.beginHere`. */
   beginHere(partition: number, now: Now): CommandView | undefined {
     if (this.#leaderOf(partition) !== this.#self || !this.#isNext(partition)) return undefined
     this.now = now
     return this.#pendingCommands.begin(partition)
   }
 
-  /** See `StrongPartitions.endHere`. */
+  /** Ends a command that was begun with `beginHere`. See `StrongPartitions.endHere`. */
   endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
     const { view, isHealing } = this.#strong
     const mustWait = view.blockedBy !== undefined || isHealing
@@ -288,7 +312,7 @@ export class CommandRouter implements PendingCommandHost {
     return 'ran'
   }
 
-  /** Its asker has kept the reply. */
+  /** Finishes a command that ran through `beginHere`. No reply is passed, because the command's `Asker` has kept it. */
   answeredHere(run: Command, status: CommitOutcome): void {
     const { effect } = run
     run.effect = undefined
@@ -296,9 +320,9 @@ export class CommandRouter implements PendingCommandHost {
     this.finish(run, status, noReply, 0)
   }
 
-  // Commands that run here
+  // Local execution
 
-  /** Runs a command of this node. False: this is not possible now. */
+  /** Runs one of this node's commands locally. Returns false if the partition cannot run commands now. */
   #runLocal(route: Route, command: Command): boolean {
     const { partition, isStep } = command
     const store = this.#pendingCommands.begin(partition, isStep)
@@ -318,7 +342,7 @@ export class CommandRouter implements PendingCommandHost {
     this.#pendingCommands.onCommands(from, reader)
   }
 
-  /** An answer of the `StrongNode`. */
+  /** Handles the commit outcome that `StrongNode` reports for a command that ran here. */
   answered(replySlot: number, status: CommitOutcome): void {
     this.#pendingCommands.answered(replySlot, status)
   }
@@ -334,8 +358,9 @@ export class CommandRouter implements PendingCommandHost {
   }
 
   /**
-   * Call it in `Asker.answered` for a command that was handed back. The later commands of its client for its partition wait until
-   * the result is called, and then get that time back.
+   * Holds back the client's later commands for the same partition, until the returned function is called. Their
+   * deadlines are then extended by the time that they waited. Call this from `Asker.answered` for a command that the
+   * leader has handed back to run as a transaction.
    */
   holdBack(after: Command = this.#answering!): () => void {
     const held: HeldBackCommands = { after, waiting: [] }
@@ -351,7 +376,7 @@ export class CommandRouter implements PendingCommandHost {
     }
   }
 
-  /** Keeps the command if it must wait so. */
+  /** Queues the command and returns true if `holdBack` applies to its client and partition. */
   #holdsBack(command: Command): boolean {
     const held = this.#heldBack.get(clientInPartition(command))
     if (held === undefined || command.id < held.after.id) return false
@@ -367,14 +392,18 @@ export class CommandRouter implements PendingCommandHost {
 
   // Large commands
 
-  /** For one that waits. */
+  /** Marks a waiting command as large, and pauses its route. */
   #markLarge(command: Command): void {
     const route = this.#routeOf(command)
     command.isLarge = route.hasLarge = true
     this.#refuse(route)
   }
 
-  /** Rule 17, when none of the route is under way. One that is behind another command of its client is sent again with that. */
+  /**
+   * Starts the route's large commands, once none of its commands is in flight (rule 17 of
+   * docs/cluster/transactions.md). A large command behind another command of the same client is instead resent with
+   * that command.
+   */
   #beginLarge(route: Route): void {
     const clients = new Set<number>()
     route.hasLarge = false
@@ -399,14 +428,14 @@ export class CommandRouter implements PendingCommandHost {
     this.submitLarge!({ command: sliceOf(command), home, isSpanning: false, writes, keys: [], answered })
   }
 
-  /** Rule 16: the commands for these partitions get more time. */
+  /** Extends the deadlines of all commands for these partitions by `ms` (rule 16 of docs/cluster/transactions.md). */
   extend(partitions: ReadonlySet<number>, ms: number): void {
     this.#pendingCommands.extend(partitions, ms)
     for (const command of [...this.#sent.all(), ...this.#waiting.flatMap(({ waiting }) => waiting)])
       if (partitions.has(command.partition)) command.deadlineMs += ms
   }
 
-  // Answers
+  // Responses
 
   onResponses(from: MemberNumber, reader: ByteReader, now: Now): void {
     this.now = now
@@ -420,7 +449,7 @@ export class CommandRouter implements PendingCommandHost {
     this.#response.reply.set(noBytes)
   }
 
-  /** The leader has answered. */
+  /** Handles the leader's response to a command: answers the client, or requeues the command if it can be retried. */
   finish(command: Command, status: CommandStatus, reply: ByteRange, version: number): void {
     const route = this.#routeOf(command)
     route.sent--
@@ -469,7 +498,7 @@ export class CommandRouter implements PendingCommandHost {
     this.#pool.push(command)
   }
 
-  /** Nobody waits any more for what the leader answers. */
+  /** Removes a command from the in-flight table, so that a late response from the leader is ignored. */
   #removeSent(command: Command): Route {
     const route = this.#routeOf(command)
     this.#sent.delete(command)
@@ -477,11 +506,15 @@ export class CommandRouter implements PendingCommandHost {
     return route
   }
 
-  /** The connection to the node has ended, or it seems dead. `mayHaveArrived`: what it was sent may have run, or may still run. */
+  /**
+   * Fails or requeues the commands in flight to a node that has disconnected or seems dead. `mayHaveArrived` is true if
+   * those commands may have run, or may still run.
+   */
   disconnected(from: MemberNumber, mayHaveArrived: boolean): void {
     this.#responses.forget(from)
     this.#pendingCommands.dropHeld(from)
-    // By partition: whose writes may have run. Reads from before them would come too late.
+    // Per partition, the clients with a write that may have run. Their earlier reads must not be retried, because a
+    // retry could see that write.
     const uncertain: Set<Asker | number>[] = []
     for (const command of this.#sent.all().reverse()) {
       const { partition, writes, asker } = command
@@ -500,8 +533,8 @@ export class CommandRouter implements PendingCommandHost {
   // Turns
 
   /**
-   * Call it after the `tick` of the `StrongNode`: sends waiting commands, or runs them. Reads that run now must be answered
-   * by a later clock.
+   * Expires overdue commands, and sends or runs the waiting ones. Call it after `StrongNode.tick`, because a read that
+   * runs here must have its lease checked against a later clock reading.
    */
   tick(now: Now): void {
     this.now = now
@@ -514,7 +547,7 @@ export class CommandRouter implements PendingCommandHost {
     this.#pendingCommands.runLoaded(now)
     const routes = this.#waiting
     let kept = 0
-    // Sending may add routes.
+    // The list may grow during the loop, because sending can queue more routes.
     for (let i = 0; i < routes.length; i++) {
       const route = routes[i]!
       if (route.hasLarge && route.sent === 0) this.#beginLarge(route)
@@ -558,21 +591,25 @@ export class CommandRouter implements PendingCommandHost {
       isFirst = false
     }
     forwarded.bytes = noBytes
-    // Unlike `splice`, `pop` keeps the memory for the next commands.
+    // Unlike `splice`, `pop` keeps the array's capacity for the next commands.
     if (count < route.waiting.length) route.waiting.splice(0, count)
     else while (route.waiting.length > 0) route.waiting.pop()
   }
 
   #runWaiting(route: Route): void {
     const { waiting } = route
-    // Earlier ones that have waited for a transaction may come back.
+    // Running a command may requeue earlier commands that were waiting for a transaction, so collect them in a new list
+    // and merge by id.
     route.waiting = []
     let ran = 0
     while (ran < waiting.length && (ran === 0 || !route.isRefused) && this.#runLocal(route, waiting[ran]!)) ran++
     route.waiting = [...route.waiting, ...waiting.slice(ran)].sort((a, b) => a.id - b.id)
   }
 
-  /** How many of the waiting commands fit into the message of this turn. Those that fit into none are large, or end here. */
+  /**
+   * Returns how many of the route's waiting commands fit into this turn's message. A command too large for any message
+   * is marked as large, or fails with `too long`.
+   */
   #countFitting(leader: MemberNumber, route: Route): number {
     if (this.now.monotonicMs < (this.#fullUntilMs.get(leader) ?? 0)) return 0
     if ((route.isStep || !this.hasLargeCommands) && route.waiting.some(isLong)) {
@@ -591,7 +628,10 @@ export class CommandRouter implements PendingCommandHost {
     return count
   }
 
-  /** `StrongNode` answers the commands that run here in time. */
+  /**
+   * Fails the waiting and forwarded commands whose deadlines have passed. `StrongNode` enforces the deadlines of
+   * commands that have run here.
+   */
   #expire(): void {
     const isExpired = ({ deadlineMs }: Command) => deadlineMs <= this.now.monotonicMs
     for (const route of [...this.#waiting]) {
@@ -606,7 +646,7 @@ export class CommandRouter implements PendingCommandHost {
     }
   }
 
-  /** Call it at the end of a turn: sends commands and answers. */
+  /** Sends this turn's commands and responses. Call it at the end of each turn. */
   flush(): void {
     for (const [to, writer] of this.#commands) {
       if (writer.length === 0) continue
@@ -617,7 +657,10 @@ export class CommandRouter implements PendingCommandHost {
     this.#responses.flush(this.#sink)
   }
 
-  /** There was no room for these commands. They wait, and go to whoever leads then. */
+  /**
+   * Requeues the commands of a message that did not fit into the send queue. They are later sent to whichever node
+   * leads by then.
+   */
   #onSendFailed(leader: MemberNumber, body: Uint8Array): void {
     this.#fullUntilMs.set(leader, this.now.monotonicMs + retryMs)
     const reader = new ByteReader()

@@ -3,19 +3,20 @@ import type { CommandView, PartitionStore } from '../journal/command-view.js'
 import type { ForwardedCommand } from './command-format.js'
 
 export const noBytes = new Uint8Array()
-/** Memory that a command or a waiting reply takes besides its bytes, about. */
+/** Estimated memory of a command or a pending reply, excluding its bytes. */
 export const overheadBytes = 200
-/** So many objects are kept for the next commands. */
+/** Maximum number of command objects that are pooled for reuse. */
 export const poolSizeMax = 4096
-/** A message has about so many bytes. More commands wait for the next turn. */
+/** Target size of a message with commands or responses. Further commands wait for the next turn. */
 export const bodyBytes = 1 << 20
 
-/** Runs a command at its leader, in one go. It must not throw after it has written something. */
+/** Runs a command synchronously at its leader, and returns the reply. Must not throw after it has written anything. */
 export type RunCommand = (store: PartitionStore, command: Uint8Array, partition: number) => Uint8Array
 
 /**
- * The same for a command of another node, without views or copies: it is a part of a message, and the reply is valid until
- * the next command runs. `undefined`: nothing has happened, and `RunCommand` must run it.
+ * Fast path for running a forwarded command without creating views or copies. `command` points into the message, and
+ * the reply is valid until the next command runs. Returns `undefined`, without any effect, if `RunCommand` must run the
+ * command instead.
  */
 export type RunInPlace = (
   store: PartitionStore,
@@ -23,58 +24,67 @@ export type RunInPlace = (
   partition: number,
 ) => EncodedCommand | undefined
 
-/** These commands of another node will run next. It has no effect but on speed. */
+/** Prefetches the records of forwarded commands that are about to run. Affects only speed. */
 export type PrefetchCommands = (
   commands: readonly Pick<ForwardedCommand, 'command' | 'isStep' | keyof EncodedCommand>[],
 ) => void
 
 /**
- * - `ok`: `reply` is the answer of the leader.
- * - `unavailable`: the command has not run, because the partition had no leader until the deadline, or there was no room
- *   for it, here or at the leader, or because a transaction has locked a key for too long.
- * - `uncertain`: it may have run, or may still run.
- * - `too long`: it has no effect, because it is beyond the limits of a large command. Without those: it would write more than 12 MiB,
- *   or it, its reply or what it reads in other partitions would take a message of more than 12 MiB.
- * - `refused`: it has written nothing, because the disk of the leader is full.
+ * The outcome of a submitted command.
+ *
+ * - `ok`: the command has run, and `reply` is the leader's reply.
+ * - `unavailable`: the command has not run, because the partition had no leader until the deadline, a queue was full
+ *   here or at the leader, or a transaction has locked a key for too long.
+ * - `uncertain`: the command may have run, or may still run.
+ * - `too long`: the command has had no effect, because it exceeds the limits for large commands. Where large commands
+ *   are unsupported, the limit is 12 MiB: for its writes, and for a message with the command, its reply or the records
+ *   that it reads in other partitions.
+ * - `refused`: the command has written nothing, because the leader's disk is full.
  */
 export type CommandOutcome = 'ok' | 'unavailable' | 'uncertain' | 'too long' | 'refused'
 
 /**
- * Of a command that has run where it was parsed.
- * - `ran`: the asker is answered as after `submit`, in a later turn. An empty reply then means that the one of this run holds.
+ * The result of `StrongPartitions.endHere`, for a command that has run locally where it was parsed.
+ *
+ * - `ran`: the `Asker` is called in a later turn, as after `submit`. An empty reply then means that the reply of this
+ *   run is valid.
  * - `submit`: the run has had no effect, and the command must be submitted.
- * - The others are as above. The asker gets no answer.
+ * - `too long`, `refused`: the command has failed as described in `CommandOutcome`. The `Asker` is not called.
  */
 export type HereOutcome = 'ran' | 'submit' | 'too long' | 'refused'
 
-/** Gets the answers to commands. */
+/** The requester of commands, which receives their outcomes and replies. */
 export interface Asker {
   /**
-   * Commands of the same client for one partition run in the order in which they are submitted. Absent or 0: if one of them
-   * waits for a transaction, later ones may overtake it.
+   * Client id. One client's commands for one partition run in submission order. If the id is absent or 0, later
+   * commands may overtake a command that waits for a transaction.
    */
   readonly client?: number
   /**
-   * Called once for each command, perhaps before `submit` returns. It must not submit commands. `place`: as given to
-   * `submit`. `version`: see `StrongPartitions.readHere`.
+   * Receives a command's outcome. Called once for each command, possibly before `submit` returns, and must not submit
+   * commands. `replySlot` is the value that was submitted with the command. `version` is the version for `session`
+   * reads: see `StrongPartitions.readHere`.
    */
   answered(replySlot: number, outcome: CommandOutcome, reply: Uint8Array, version: number): void
-  /** In place of `answered`, if a command of `pass` is `ok`. The bytes stay, but `reply` is used again. */
+  /**
+   * Called instead of `answered` when a command submitted with `pass` succeeds, to avoid creating a view of the reply.
+   * The bytes stay valid, but the `reply` object is reused.
+   */
   answeredIn?(replySlot: number, reply: EncodedCommand, version: number): void
 }
 
 export interface CommandSink {
   /**
-   * Commands for the other node, or answers to its commands. The bytes are valid until it returns. False: there is no room
-   * now, and nothing was sent.
+   * Sends a batch of commands to another node; `sendResponses` does the same for responses. `body` is valid only during
+   * the call. Returns false if the send queue is full and nothing was sent.
    */
   sendCommands(to: MemberNumber, body: Uint8Array): boolean
   sendResponses(to: MemberNumber, body: Uint8Array): boolean
 }
 
-/** A command of a client of this node. */
+/** A command submitted by a client of this node. `place` is the reply slot that is passed back to the `Asker`. */
 export class Command implements EncodedCommand {
-  /** The router numbers them: later commands have higher ones. */
+  /** Sequence number, assigned by the router in submission order. */
   id = 0
   asker: Asker
   place: number
@@ -82,16 +92,19 @@ export class Command implements EncodedCommand {
   bytes: Uint8Array
   start = 0
   end: number
-  /** If its outcome is unknown, it must not run again. */
+  /** Whether the command may write. If so, it must not be retried when its outcome is unknown. */
   writes: boolean
   deadlineMs: number
-  /** It is a step of a transaction. It does not wait for other commands, which may wait for the end of the transaction. */
+  /**
+   * Whether the command is a transaction step. Steps do not queue behind other commands, which may be waiting for the
+   * transaction to end.
+   */
   readonly isStep: boolean
-  /** The router has made it, and uses it for another command after the answer. */
+  /** Whether the router owns this object, and reuses it for another command after the reply. */
   isPooled = false
-  /** It waits to be run as a large command. */
+  /** Whether the command is waiting to be run as a large command. */
   isLarge = false
-  /** See `afterCommit`. Only if it has run where it was parsed. */
+  /** The side effect registered with `afterCommit`. Set only if the command ran through `beginHere`. */
   effect: (() => void) | undefined
 
   constructor(
@@ -117,7 +130,7 @@ export class Command implements EncodedCommand {
     return this.asker.client ?? 0
   }
 
-  /** The memory that it takes, about. */
+  /** Estimated memory of the command, in bytes. */
   get memory(): number {
     return overheadBytes + this.end - this.start
   }
@@ -133,15 +146,15 @@ export interface EncodedCommand {
 export const routeNumber = ({ partition, isStep }: { readonly partition: number; readonly isStep: boolean }): number =>
   2 * partition + (isStep ? 1 : 0)
 
-/** A command that is too large for a leader. */
+/** A command that is too large to run on a leader's event loop, and runs in a worker thread instead. */
 export interface LargeCommand {
   readonly command: Uint8Array
   readonly home: number
-  /** See `PartitionStore`. */
+  /** Whether the command may use keys of any partition. See `PartitionStore.isSpanning`. */
   readonly isSpanning: boolean
   readonly writes: boolean
   readonly token?: Uint8Array | undefined
-  /** Those that it is known to use, besides the ones that it names. */
+  /** Keys that the command is known to use, in addition to its declared keys. */
   readonly keys: readonly Uint8Array[]
   answered(outcome: CommandOutcome, reply: Uint8Array, version: number): void
 }

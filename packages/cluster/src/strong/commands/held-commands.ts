@@ -1,29 +1,38 @@
 import type { TransactionRecord } from '../journal/locks.js'
 import type { PendingCommand } from './pending-command.js'
 
-/** So many commands wait in a partition. Others are refused. */
+/** Maximum number of commands that wait in one partition. Further commands are rejected. */
 const countMax = 50_000
-/** So many of them may be steps of transactions, except behind a large command. They get a lock one by one, so more would wait too long. */
+/**
+ * Maximum number of transaction steps that wait in one partition, except behind a large command. Steps get a lock one
+ * at a time, so a longer queue would wait too long.
+ */
 const stepsMax = 1000
-/** Behind a large command, a queue with more batches than `manyBatches` is looked through at the rate `batchesCheckedPerMs`. */
+/**
+ * While a large command holds a lock, a queue with more than `manyBatches` batches is rescanned at a rate of only
+ * `batchesCheckedPerMs`.
+ */
 const manyBatches = 1000
 const batchesCheckedPerMs = 100
 
 const senderOf = ({ from, client }: PendingCommand): number => client * 2 ** 16 + from
 
-/** Commands of one client that have arrived one after another. None has less time than the one before it. */
+/** Consecutive waiting commands of one client, whose `heldUntilMs` never decreases. */
 export interface HeldBatch {
   readonly commands: PendingCommand[]
-  /** Those before this index have left. */
+  /** Index of the first command that is still waiting. */
   first: number
 }
 
 const continuesBatch = (pending: PendingCommand, last: PendingCommand): boolean =>
   pending.client !== 0 && senderOf(pending) === senderOf(last) && pending.heldUntilMs >= last.heldUntilMs
 
-/** The commands that wait at the leader of one partition. They are in batches, so that a look can skip a long pipeline. */
+/**
+ * The queue of commands that wait at the leader of one partition. Commands are grouped into batches, so that a scan of
+ * the queue can skip a client's long pipeline in one step.
+ */
 export class HeldCommands {
-  /** Oldest first. */
+  /** The waiting batches, oldest first. */
   #batches: HeldBatch[] = []
   #count = 0
   #steps = 0
@@ -43,7 +52,10 @@ export class HeldCommands {
     return this.#count < countMax && (!isStep || this.#steps < stepsMax || this.#largeLock !== undefined)
   }
 
-  /** While this lock is open, it is too early for another look at all of them. */
+  /**
+   * Returns a large command's lock if the queue is long and was scanned only recently. While that lock is held, the
+   * caller skips the scan.
+   */
   throttledBy(nowMs: number): TransactionRecord | undefined {
     const { length } = this.#batches
     return length > manyBatches && nowMs < this.#drainedAtMs + length / batchesCheckedPerMs
@@ -65,13 +77,13 @@ export class HeldCommands {
     if (pending.lock?.isEarly) this.#largeLock = pending.lock
   }
 
-  /** Puts back the rest of a batch from `drain`. An earlier command of its client must be in the queue. */
+  /** Requeues the rest of a batch from `drain`. An earlier command of the same client must already be in the queue. */
   addRest(batch: HeldBatch): void {
     this.#batches.push(batch)
     this.#count += batch.commands.length - batch.first
   }
 
-  /** Empties the queue. */
+  /** Empties the queue, and returns its batches. */
   drain(nowMs: number): readonly HeldBatch[] {
     this.#drainedAtMs = nowMs
     const batches = this.#batches

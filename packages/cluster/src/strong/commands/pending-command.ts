@@ -8,7 +8,7 @@ import type { ForwardedCommand } from './command-format.js'
 const replyMemory = new OwnedMemory()
 const copier = new SliceCopier()
 
-/** A command for a partition that this node leads. One object serves many of them, one after another. */
+/** A command that is waiting or running in a partition that this node leads. The objects are pooled and reused. */
 export class PendingCommand {
   from: MemberNumber = 0
   id = 0
@@ -16,9 +16,12 @@ export class PendingCommand {
   isStep = false
   client = 0
   deadlineMs: number = Number.POSITIVE_INFINITY
-  /** Until then the command waits for locks: half of the time, so that its client hears before the deadline that nothing has happened. */
+  /**
+   * The time until which the command may wait for locks: half of its timeout, so that the client learns before the
+   * deadline that the command has not run.
+   */
   heldUntilMs: number = Number.POSITIVE_INFINITY
-  /** Set if the command was submitted on this node. */
+  /** The original command, if it was submitted on this node. */
   command: Command | undefined
   /** The encoded command, kept until it has run for the last time. */
   readonly body: ByteRange = new ByteRange()
@@ -27,7 +30,7 @@ export class PendingCommand {
   effect: (() => void) | undefined
   /** The lock that last blocked the command. */
   lock: TransactionRecord | undefined
-  /** A command that has waited keeps its place, even in a full queue. */
+  /** Whether the command has waited before. If so, it is requeued even if the queue is full. */
   hasWaited = false
   #isReplyBorrowed = false
 
@@ -42,12 +45,16 @@ export class PendingCommand {
     this.body.set(source.bytes, source.start, source.end)
   }
 
-  /** The bytes are valid until the next command runs. */
+  /**
+   * Sets the reply without copying it. The bytes are valid only until the next command runs, so call `keepReply` to
+   * retain them.
+   */
   borrowReply({ bytes, start, end }: EncodedCommand): void {
     this.reply.set(bytes, start, end)
     this.#isReplyBorrowed = true
   }
 
+  /** Copies a borrowed reply into memory that stays valid. */
   keepReply(): void {
     if (!this.#isReplyBorrowed) return
     this.#isReplyBorrowed = false

@@ -28,55 +28,66 @@ import { HeldCommands } from './held-commands.js'
 import { PendingCommand } from './pending-command.js'
 import type { ResponseOutbox } from './response-outbox.js'
 
-/** What the commands that run here need of their router. */
+/** The part of `CommandRouter` that `PendingCommands` uses. */
 export interface PendingCommandHost {
   readonly now: Now
   readonly prefetch: PrefetchCommands | undefined
   readonly runInPlace: RunInPlace | undefined
   readonly runStep: RunStep | undefined
-  /** All nodes can run large commands. */
+  /** Whether the cluster's protocol supports large commands. */
   readonly hasLargeCommands: boolean
-  /** These are for commands of this node. */
+  /** Delivers the result of a command submitted on this node. The methods below also apply only to such commands. */
   finish(command: Command, status: CommandStatus, reply: ByteRange, version: number): void
   answeredHere(run: Command, status: CommitOutcome): void
   refuseAfter(command: Command): void
   isRefused(command: Command): boolean
 }
 
-/** A command that waits for the disk is tried again after so long. */
+/** Retry interval for a command that waits for a disk read. */
 const diskRetryMs = 1
 /**
- * A leader refuses commands of others while replies of so many bytes wait for entries to be committed. Commands that wait for
- * transactions may take as much.
+ * Memory limit for replies that are uncommitted or unsent. Above it, the leader rejects further commands. The same
+ * limit applies separately to commands that wait for transactions.
  */
 const pendingBytesMax = 64 << 20
-/** So many commands that have waited run at a time, so that the leader keeps its leases. */
+/** Maximum number of waiting commands that are resumed in one pass, so that the leader can keep renewing its leases. */
 const resumedMax = 2000
-/** So many commands of a message are prefetched together. */
+/** Maximum number of a message's commands that are prefetched together. */
 const prefetchedMax = 32
 
 /**
- * Runs the commands of all nodes in the partitions that this node leads, and keeps their replies until the entries are
- * committed. A command that meets a lock waits here, and only later ones of its client wait for it.
+ * Runs local and forwarded commands in the partitions that this node leads, and holds their replies until `StrongNode`
+ * reports the commit. It owns the queues of commands that wait for a lock or the disk, and is called only by
+ * `CommandRouter`.
+ *
+ * A command that runs into a lock waits here, and only the same client's later commands wait behind it (rule 8 of
+ * docs/cluster/transactions.md). After rejecting a forwarded command with `elsewhere`, it also rejects the sender's
+ * later commands on that route, until the sender starts over. This preserves their order.
  */
 export class PendingCommands {
   readonly #strong: StrongNode
   readonly #run: RunCommand
   readonly #responses: ResponseOutbox
   readonly #host: PendingCommandHost
-  /** Commands that have run here: their places are the ids under which `StrongNode` answers them. */
+  /**
+   * Commands that have run here and await their commit, indexed by the reply slot under which `StrongNode` reports the
+   * outcome.
+   */
   readonly #commands: (PendingCommand | Command | undefined)[] = []
   readonly #pool: PendingCommand[] = []
   readonly #forwarded = Array.from({ length: prefetchedMax }, () => new ForwardedCommand())
   readonly #response = new CommandResponse()
   readonly #freeReplySlots: number[] = []
-  /** By node: the routes for which one of its commands was refused here. Later ones must not overtake it. */
+  /**
+   * For each sender, the routes on which one of its commands was rejected here. Later commands on those routes must not
+   * overtake the rejected command.
+   */
   readonly #refused = new Map<MemberNumber, Set<number>>()
   #pendingBytes = 0
-  /** By partition: commands that wait. */
+  /** The waiting commands of each partition. */
   readonly #held = new Map<number, HeldCommands>()
   #heldBytes = 0
-  /** Partitions in which some of them wait for the disk, and when they are tried again. */
+  /** Partitions in which commands wait for a disk read. They are retried at `#loadedAtMs`. */
   readonly #loading = new Set<number>()
   #loadedAtMs = 0
 
@@ -87,12 +98,12 @@ export class PendingCommands {
     this.#host = host
   }
 
-  /** Commands have run here, and have no answer yet. */
+  /** Whether any command has run here and is still waiting for its commit. */
   get hasPendingResponses(): boolean {
     return this.#pendingBytes > 0
   }
 
-  /** `store`: from `begin`. */
+  /** Runs a command that was submitted on this node. `store` must come from `begin`. */
   runLocal(store: CommandView, self: MemberNumber, command: Command): void {
     const { isStep, partition } = command
     const pending = this.#pool.pop() ?? new PendingCommand()
@@ -138,17 +149,20 @@ export class PendingCommands {
       return
     }
     this.#runHere(store, pending, true)
-    // The message is only valid now.
+    // Copy the command if it must run again, because the message's bytes are valid only during this call.
     if (pending.body.length > 0) pending.body.set(new Uint8Array(pending.body.view()))
     if (isStep) this.#runHeld(partition)
   }
 
   /**
-   * `undefined`: the command cannot run here now. Those that wait for transactions must go to the leader again, too: a refused
-   * unlock is only sent again when they have been answered, and they may wait for it.
+   * Begins a command, or returns `undefined` if the partition cannot run commands here now.
+   *
+   * In that case, the partition's waiting commands are rejected too, to avoid a deadlock: a rejected unlock step is
+   * resent only after the earlier steps are answered, and those may be waiting for that unlock.
    */
   begin(partition: number, isStep = false): CommandView | undefined {
-    // Without a majority, a step would have no outcome, and what it has locked would stay locked.
+    // Without leases from a majority, a step's outcome would stay unknown, and the keys that it locks would stay
+    // locked.
     const isMissingLease = isStep && !this.#strong.hasLease(partition)
     const isFull = this.#pendingBytes + this.#responses.unsentBytes > pendingBytesMax
     const store = isFull || isMissingLease ? undefined : this.#strong.begin(partition, this.#host.now)
@@ -157,7 +171,11 @@ export class PendingCommands {
     return store
   }
 
-  /** `hasJustArrived`: the command is from another node, and the clock was read after its message had arrived. */
+  /**
+   * Executes a command, and then answers it, queues it behind a lock, or holds its reply until the commit.
+   * `hasJustArrived` is true if the command was forwarded and the clock was read after its message arrived, so that a
+   * read can be answered immediately.
+   */
   #runHere(store: CommandView, pending: PendingCommand, hasJustArrived = false): void {
     const { reply, isStep } = pending
     if (this.#isBehindHeldCommand(pending)) {
@@ -177,7 +195,8 @@ export class PendingCommands {
     }
     if (store.isHandedBack) this.#refuseLater(pending)
     const hasLongReply = pending.command === undefined && reply.length > forwardedBytesMax
-    // An entry with longer writes would fit into no message to the other owners. Steps look at that themselves.
+    // An oversized reply or entry would not fit into a message. Transaction steps check the size of their writes
+    // themselves.
     if (hasLongReply || (!isStep && store.isTooLong)) {
       this.#strong.abort()
       this.#tooLong(store, pending)
@@ -200,7 +219,7 @@ export class PendingCommands {
     this.#finish(pending, 'large')
   }
 
-  /** Sets its reply. False: the store could not be read. */
+  /** Executes the command and sets its reply. Returns false after a store error. */
   #tryRun(store: CommandView, pending: PendingCommand): boolean {
     const { isStep, body, reply, partition, command } = pending
     try {
@@ -215,7 +234,10 @@ export class PendingCommands {
     }
   }
 
-  /** `bytes`: of its reply, if that is kept here. False: the disk is full, and the command has written nothing. */
+  /**
+   * Submits the command's writes for replication, and holds the command until the commit. `bytes` is the size of the
+   * reply, if the reply is held here. Returns false, with nothing written, if the disk is full.
+   */
   end(pending: PendingCommand | Command, bytes: number): boolean {
     const replySlot = this.#freeReplySlots.pop() ?? this.#commands.length
     try {
@@ -230,17 +252,17 @@ export class PendingCommands {
     return true
   }
 
-  /** The command has not run. */
+  /** Answers a command that has had no effect. */
   #reject(pending: PendingCommand, status: 'elsewhere' | 'locked' | 'refused' | 'too long'): void {
     if (pending.command === undefined && status === 'elsewhere') this.#refusedOf(pending.from).add(routeNumber(pending))
     this.#finish(pending, status)
   }
 
-  /** Answers it. The next command that arrives may use the object. */
+  /** Answers the command, and returns its object to the pool, where the next command may reuse it. */
   #finish(pending: PendingCommand, status: CommandStatus): void {
     const { command, partition, reply } = pending
     if (status !== 'ok') pending.dropReply()
-    // What the command has read or written has been applied.
+    // Everything that the command has read or written is applied by now, so the applied time covers it.
     const version = status === 'ok' ? this.#strong.appliedTime(partition) : 0
     if (command !== undefined) this.#host.finish(command, status, reply, version)
     else {
@@ -256,13 +278,13 @@ export class PendingCommands {
     if (this.#pool.length < poolSizeMax) this.#pool.push(pending)
   }
 
-  /** Its node sends the later commands of the route again when it has all answers. */
+  /** Rejects the sender's later commands on this route. The sender resends them once it has all responses. */
   #refuseLater(pending: PendingCommand): void {
     if (pending.command !== undefined) this.#host.refuseAfter(pending.command)
     else this.#refusedOf(pending.from).add(routeNumber(pending))
   }
 
-  /** An answer of the `StrongNode`. */
+  /** Handles the commit outcome that `StrongNode` reports for a command. */
   answered(replySlot: number, status: CommitOutcome): void {
     const pending = this.#commands[replySlot]!
     this.#commands[replySlot] = undefined
@@ -276,13 +298,13 @@ export class PendingCommands {
     const { reply, effect } = pending
     this.#pendingBytes -= reply.length
     const isOk = status === 'ok'
-    // See `CommandView.isUnfinished`.
+    // A command that has done only part of its work runs again. See `CommandView.isUnfinished`.
     if (isOk && pending.body.length > 0) return void this.#hold(pending)
     if (isOk) effect?.()
     this.#finish(pending, status)
   }
 
-  // Commands that wait for a transaction, for the disk or for their turn
+  // Commands that wait for a lock, for the disk, or behind an earlier command
 
   get holdsAny(): boolean {
     return this.#held.size > 0
@@ -296,7 +318,7 @@ export class PendingCommands {
     return [...this.#held.values()].flatMap(({ all }) => all).flatMap(({ command }) => command ?? [])
   }
 
-  /** When `runLoaded` has work. */
+  /** The time at which `runLoaded` should be called next, or `undefined` if no command waits for the disk. */
   get loadedAtMs(): number | undefined {
     return this.#loading.size > 0 ? this.#loadedAtMs : undefined
   }
@@ -321,7 +343,7 @@ export class PendingCommands {
       })
   }
 
-  /** Whether an earlier command of its client waits. */
+  /** Whether an earlier command of the same client is waiting in the partition. */
   #isBehindHeldCommand(pending: PendingCommand): boolean {
     if (this.#held.size === 0 || pending.client === 0) return false
     return this.#held.get(pending.partition)?.hasClientOf(pending) === true
@@ -329,7 +351,8 @@ export class PendingCommands {
 
   #hold(pending: PendingCommand): void {
     const others = this.#held.get(pending.partition) ?? new HeldCommands()
-    // The others may wait for the transaction of such a step.
+    // A step that is not waiting for locked keys is queued even if the queue is full, because the other commands may be
+    // waiting for its transaction.
     const waitsForNoLock = pending.isStep && !pending.lock?.keys.length
     if (
       !pending.hasWaited &&
@@ -347,7 +370,10 @@ export class PendingCommands {
     this.#heldBytes += pending.body.length
   }
 
-  /** `visit` may hold them again. Then later ones of the same client stay without a visit, while they have time. */
+  /**
+   * Removes the partition's waiting commands and passes each to `visit`, which may requeue it. Later commands of a
+   * requeued command's client stay queued without a visit, unless their wait has timed out.
+   */
   #drainHeld(partition: number, visit: (pending: PendingCommand) => void): void {
     const nowMs = this.#host.now.monotonicMs
     for (const batch of this.#held.get(partition)?.drain(nowMs) ?? [])
@@ -363,13 +389,16 @@ export class PendingCommands {
     if (!this.holdsIn(partition)) this.#held.delete(partition)
   }
 
-  /** After a refusal, its node sends nothing for the partition until it has all answers. A lock may last too long for that. */
+  /**
+   * Whether the command's route has had a rejection. The sender then sends nothing on that route until it has all
+   * responses, so the command must not keep waiting for a lock.
+   */
   #blocksRoute(pending: PendingCommand): boolean {
     const { command, from } = pending
     return command === undefined ? this.#refusedOf(from).has(routeNumber(pending)) : this.#host.isRefused(command)
   }
 
-  /** See `CommandRouter.extend`. */
+  /** Extends the deadlines of the commands that wait in these partitions by `ms`. See `CommandRouter.extend`. */
   extend(partitions: ReadonlySet<number>, ms: number): void {
     for (const partition of partitions)
       for (const pending of this.#held.get(partition)?.all ?? []) {
@@ -379,7 +408,9 @@ export class PendingCommands {
       }
   }
 
-  /** A transaction may have ended. Those that have waited for it run before later commands. */
+  /**
+   * Retries the partition's waiting commands, because a transaction may have ended. They run ahead of later commands.
+   */
   #runHeld(partition: number): void {
     if (!this.holdsIn(partition)) return
     let store = this.begin(partition)

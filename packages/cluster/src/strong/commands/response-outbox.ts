@@ -3,12 +3,12 @@ import { ByteWriter } from '../../wire/byte-writer.js'
 import { bodyBytes, type CommandSink } from './command.js'
 import { type CommandResponse, writeResponse } from './command-format.js'
 
-/** The answers to commands of other nodes, until there is room to send them. */
+/** Buffers the responses to forwarded commands until the peer's send queue accepts them. */
 export class ResponseOutbox {
   unsentBytes = 0
-  /** Several messages, if they are long or had to wait. */
+  /** Unsent message bodies for each peer. A peer has several if its responses are large or have had to wait. */
   readonly #responses = new Map<MemberNumber, ByteWriter[]>()
-  /** Empty ones for the next answers: new memory costs more than a short message. */
+  /** Empty writers for reuse, because allocating a writer costs more than encoding a short message. */
   readonly #bodyPool: ByteWriter[] = []
 
   add(to: MemberNumber, response: CommandResponse): void {

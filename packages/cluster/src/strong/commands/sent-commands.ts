@@ -2,13 +2,16 @@ import type { Command } from './command.js'
 
 const slotCount = 8192
 
-/** The commands that are at other leaders, by id. Ids rise, so most have a slot of their own. A map would allocate all the time. */
+/**
+ * The commands that are in flight at other leaders, by id. Ids are sequential, so most commands get their own slot in a
+ * fixed array, which avoids the constant allocation of a `Map`.
+ */
 export class SentCommands {
   size = 0
   readonly #slots = new Array<Command | undefined>(slotCount).fill(undefined)
-  /** Their slots were in use. */
+  /** The commands whose slot was already occupied. */
   readonly #overflow = new Map<number, Command>()
-  /** No command has an earlier one. */
+  /** A lower bound on the deadlines of all commands in the table. */
   #deadlineMs = Number.POSITIVE_INFINITY
 
   add(command: Command): void {
@@ -24,7 +27,7 @@ export class SentCommands {
     return command !== undefined && command.id === id ? command : this.#overflow.get(id)
   }
 
-  /** It must be one of them. */
+  /** Removes a command, which must be in the table. */
   delete(command: Command): void {
     const slot = command.id & (slotCount - 1)
     if (this.#slots[slot] === command) this.#slots[slot] = undefined
@@ -32,13 +35,13 @@ export class SentCommands {
     if (--this.size === 0) this.#deadlineMs = Number.POSITIVE_INFINITY
   }
 
-  /** Oldest first. */
+  /** Returns all commands, oldest first. */
   all(): Command[] {
     if (this.size === 0) return []
     return [...this.#slots.filter((each) => each !== undefined), ...this.#overflow.values()].sort((a, b) => a.id - b.id)
   }
 
-  /** Those whose deadlines have passed. The caller must delete them. */
+  /** Returns the commands whose deadlines have passed. The caller must delete them. */
   expired(nowMs: number): Command[] {
     if (nowMs < this.#deadlineMs) return []
     const all = this.all()

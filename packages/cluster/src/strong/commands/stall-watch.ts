@@ -1,13 +1,19 @@
 const checkEveryMs = 1000
-/** A partition is stalled when writes have waited at so many looks since the last one ended. A change of the leader takes less. */
+/**
+ * Number of checks that must find writes waiting, with none completing, before a partition counts as stalled. A leader
+ * change takes less time.
+ */
 const stalledChecks = 10
-/** After so many looks without a write that waits, the count begins again. */
+/** Number of consecutive checks without a waiting write after which a partition's count is reset. */
 const idleChecks = 15
 
-/** For each partition: at how many looks writes have waited in vain. Counting looks, and not time, ignores pauses of this process. */
+/**
+ * Counts, per partition, the checks that found writes waiting. Counting checks instead of time ignores pauses of this
+ * process.
+ */
 class WaitCounters {
   readonly checks: Uint32Array
-  /** Looks since a write has waited. */
+  /** Number of checks since a write last waited, per partition. */
   readonly #idle: Uint32Array
 
   constructor(partitions: number) {
@@ -23,25 +29,33 @@ class WaitCounters {
   }
 }
 
-/** What a node knows of the progress of its partitions. */
+/** The progress information that `StallWatch` polls. */
 export interface StallSources {
-  /** The partitions for which writes of this node's clients have no answer yet. */
+  /** Returns the partitions in which writes of this node's clients are still unanswered. */
   awaited(): Iterable<number>
-  /** The last entry that this node has applied, and whether it leads and has later ones. */
+  /**
+   * Returns the last entry that this node has applied, and whether the node leads the partition and has uncommitted
+   * entries.
+   */
   progress(partition: number): { readonly commit: number; readonly isPending: boolean }
 }
 
 /**
- * Finds the partitions that commit nothing although writes wait, and does not ask why. Only the leader sees an entry whose client
- * has left, and only the node of a client sees a write that reaches no leader. So it watches both.
+ * Detects partitions that commit nothing although writes are waiting, whatever the cause. `StrongPartitions` ticks it
+ * and reports the result.
+ *
+ * It watches both the leader side and the client side: only the leader sees an entry whose client has left, and only
+ * the client's node sees a write that reaches no leader.
  */
 export class StallWatch {
   readonly #sources: StallSources
   readonly #clientWaits: WaitCounters
-  /** By partition: for how many looks this leader has had entries, and committed none. */
+  /**
+   * Per partition, the number of consecutive checks at which this leader had pending entries and had committed none.
+   */
   readonly #pendingChecks: Uint32Array
   readonly #commits: Float64Array
-  /** A write has failed there since the last look. */
+  /** Partitions in which a write has failed since the last check. */
   readonly #failed = new Set<number>()
   #nextCheckAtMs = 0
 
@@ -52,7 +66,10 @@ export class StallWatch {
     this.#commits = new Float64Array(partitions)
   }
 
-  /** A write of this node has ended. */
+  /**
+   * Records the end of one of this node's writes. `isAnswered` is false if the outcome was `unavailable` or
+   * `uncertain`.
+   */
   recordWrite(partition: number, isAnswered: boolean): void {
     if (isAnswered) this.#clientWaits.checks[partition] = 0
     else this.#failed.add(partition)
@@ -68,7 +85,7 @@ export class StallWatch {
       const hasCommitted = commit !== this.#commits[partition]
       this.#commits[partition] = commit
       this.#pendingChecks[partition] = isPending && !hasCommitted ? this.#pendingChecks[partition]! + 1 : 0
-      // While writes wait, a commit proves nothing: each new leader makes one.
+      // While writes are waiting, a commit does not prove progress, because every new leader commits an empty entry.
       if (hasCommitted && !awaited.has(partition)) this.#clientWaits.checks[partition] = 0
       this.#clientWaits.check(partition, awaited.has(partition))
     }

@@ -18,7 +18,10 @@ import type { PageRange } from './page-format.js'
 
 const noKey = new Uint8Array()
 
-/** The listing of the history after a position. Without one, it only tells the times. `revision`: of the catalog. */
+/**
+ * Returns the page range for reading the history after a position. Without a position, the page has no records and
+ * reports only the times. `revision` is the catalog revision that the leaders must have.
+ */
 export const historyRange = (revision: number, after: HistoryPosition | undefined, bytesMax: number): PageRange => ({
   after: after === undefined ? noKey : historyKeyAfter(after),
   prefix: noKey,
@@ -28,14 +31,17 @@ export const historyRange = (revision: number, after: HistoryPosition | undefine
   history: revision,
 })
 
-/** Throws if a leader has removed changes after the position, or no longer writes any. */
+/**
+ * Decodes a listed page into history changes. Throws if the history is off, or if a leader has already trimmed changes
+ * after the position.
+ */
 export function historyPageOf(catalog: Catalog, after: HistoryPosition | undefined, page: ListedPage): SourcePage {
   const { since, latest, isCut } = page.history!
   if (since === 0) throw historyOff()
   if (after !== undefined && comparePositions(after, endOfTime(since)) < 0)
     throw new CursorTooOldError(cursorAfter(catalog, since))
   const changes: HistoryChange[] = []
-  // The parts of a Buffer take longer to make.
+  // Use a plain `Uint8Array`, because subarrays of a `Buffer` are slower to create.
   const bytes = new Uint8Array(page.records.buffer, page.records.byteOffset, page.records.length)
   for (const cursor = new WriteCursor().begin(bytes); cursor.next(); )
     readHistoryRecord(bytes, cursor.keyStart, bytes, cursor.valueStart, cursor.valueEnd, changes)

@@ -22,19 +22,26 @@ import { WriteCursor, WriteListBuilder } from '../journal/write-list.js'
 import { addPartition, hasPartition, noPartitions, type PageRequest, type PageResponse } from './page-format.js'
 import { extendDeadlines, type PageReplies, type QueuedPageRequest } from './queued-page-request.js'
 
-/** So long questions wait for the followers to note the time. Then they get the time of an earlier round. */
+/**
+ * Maximum time that requests wait for the followers to log the time floor. After that, they get the closed time of an
+ * earlier round.
+ */
 const roundMsMax = 200
-/** A reader that is further behind is not looked for in the journals. As a hybrid time. */
+/** Maximum lag of a reader that is served from the journals: 3 seconds, as a hybrid time. */
 const recentMax = 3000 * 4096
-/** Of the entries that one turn reads in the journals. */
+/** Maximum size of the journal entries that are read in one turn. */
 const journalBytesMax = 2 << 20
-/** Records that a scan looks at in one turn. */
+/** Maximum number of records that a scan examines in one turn. */
 const scannedMax = 3000
 const noKey = new Uint8Array()
 
 /**
- * Reads pages of the history at a leader. Each ends at the closed time of its partitions. Readers that keep up get the
- * records from the journals, because a scan would sort the memtable.
+ * Serves pages of the history for the partitions that this node leads. `StrongPartitions` passes it the page requests
+ * for the history, and ticks it.
+ *
+ * Requests are handled in rounds, each of which first asks the followers to log a time floor. A page never extends
+ * beyond the closed time of its partitions. Readers that keep up are served from the journals, because a store scan
+ * would have to sort the memtable.
  */
 export class HistoryReader {
   catalog: TopologyCatalog | undefined
@@ -44,11 +51,14 @@ export class HistoryReader {
   readonly #partitions: number
   readonly #replies: PageReplies
   readonly #list = new WriteListBuilder()
-  /** For the next round of notes. */
+  /** Requests that wait for the next time floor round. */
   #next: QueuedPageRequest[] = []
-  /** Of the round that is under way. */
+  /** Requests of the current time floor round. */
   #waiting: QueuedPageRequest[] = []
-  /** Questions that need a scan, while the store sorts in steps. They do not hold up the next round. */
+  /**
+   * Requests that need a scan, and wait while the store sorts its memtable incrementally. They do not delay the next
+   * round.
+   */
   readonly #sorting: QueuedPageRequest[] = []
   #roundEndsAtMs = 0
   #pages: { readonly queued: QueuedPageRequest; readonly response: PageResponse; readonly lsn: number }[] = []
@@ -65,7 +75,10 @@ export class HistoryReader {
     this.wakeAtMs = 0
   }
 
-  /** Call it before the `tick` of the `StrongNode`, which sends the notes. */
+  /**
+   * Starts a time floor round if requests are waiting for one. Call it before `StrongNode.tick`, which sends the
+   * round's messages.
+   */
   beginRound(now: Now): void {
     if (this.#next.length === 0 || this.#waiting.length > 0) return
     this.#waiting = this.#next
@@ -74,12 +87,12 @@ export class HistoryReader {
     this.#strong.requestTimeFloor(now)
   }
 
-  /** Call it after the `tick` of the `StrongNode`, with the same time. */
+  /** Reads and sends the pages that are due. Call it after `StrongNode.tick`, with the same time. */
   tick(now: Now): void {
     if (this.wakeAtMs === Number.POSITIVE_INFINITY) return
     const { monotonicMs } = now
     const isOver = this.#strong.closedTime.isRoundComplete || monotonicMs >= this.#roundEndsAtMs
-    // One page in each turn, and the memory for answers is bounded.
+    // Read at most one page per turn, and only when no response is unsent, to bound memory.
     for (const queue of isOver ? [this.#sorting, this.#waiting] : [this.#sorting]) {
       const queued = this.#pages.length === 0 ? queue.shift() : undefined
       if (queued !== undefined && queued.deadlineMs > monotonicMs) this.#attempt(queued, now)
@@ -95,7 +108,10 @@ export class HistoryReader {
     this.wakeAtMs = isIdle ? Number.POSITIVE_INFINITY : monotonicMs + (canContinue ? 1 : 10)
   }
 
-  /** If the store or the log fails, the partitions count as led elsewhere, and the asker tries again. */
+  /**
+   * Reads a page. After a store or log error, all partitions are reported as led elsewhere, so that the requester
+   * retries.
+   */
   #attempt(queued: QueuedPageRequest, now: Now): void {
     if (storeErrorOf(() => this.#read(queued, now)) !== undefined) this.#refuse(queued)
   }
@@ -114,7 +130,7 @@ export class HistoryReader {
     let latest = hybridTimeOf(wallMs) - 1
     for (let partition = 0; partition < this.#partitions; partition++) {
       if (!hasPartition(partitions, partition)) continue
-      // Without a lease, another leader may have later commits.
+      // Without a lease, another leader may have committed later entries.
       const leads = strong.leadsSince(partition) !== 0 && strong.hasLease(partition)
       addPartition(leads ? wanted : elsewhere, partition)
       if (leads) ledPartitions.push(partition)
@@ -144,7 +160,10 @@ export class HistoryReader {
     this.#pages.push({ queued, response, lsn })
   }
 
-  /** These two fill the list, and return the key at which they have stopped before the closed time. */
+  /**
+   * Fills `#list` with the history records in `entries`. Returns the last key if the size limit was reached before the
+   * closed time. `#scan` does the same from the store.
+   */
   #takeFromEntries(
     entries: readonly Entry[],
     after: Uint8Array,
@@ -163,7 +182,7 @@ export class HistoryReader {
         found.push({ time, mark: markOfHistoryKey(bytes, keyStart), bytes, keyStart, keyEnd, end })
       }
     }
-    // The records of one commit are in order, and stay so.
+    // The records of one commit are already in order, and the stable sort keeps that order.
     for (const { bytes, keyStart, keyEnd, end } of found.sort((a, b) => a.time - b.time || a.mark - b.mark)) {
       this.#list.put(bytes, keyStart, keyEnd, bytes, keyEnd, end, 0, valueTag.derived)
       if (this.#list.length >= bytesMax) return bytes.subarray(keyStart, keyEnd)
@@ -179,7 +198,7 @@ export class HistoryReader {
       if (hasPartition(wanted, this.#store.partitionOf(keyBytes, keyStart, keyEnd)))
         this.#list.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, 0, tag)
       scannedBytes += valueEnd - valueStart
-      // Most records may be of other leaders.
+      // Limit the scan as well as the page, because most records may belong to other leaders.
       if (this.#list.length >= bytesMax || ++scanned >= scannedMax || scannedBytes >= 4 * bytesMax)
         return Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd)
     }

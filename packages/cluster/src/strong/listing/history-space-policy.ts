@@ -1,17 +1,23 @@
 import type { MemberNumber } from '../../port/identity.js'
 import { keepsMajority, type PartitionConfigs } from '../../port/partition-config.js'
 
-/** A shorter absence is taken for a restart, which ends the wait of the writes by itself. */
+/**
+ * Time for which a member must be dead before it counts as unavailable. A shorter absence is treated as a restart,
+ * after which writes resume without help.
+ */
 const awayMs = 60_000
 
 export interface ReplicaDiskState {
   readonly number: MemberNumber
   readonly isDiskFull: boolean
-  /** `undefined`: it is alive. */
+  /** How long the member has been dead, or `undefined` if it is alive. */
   readonly deadForMs: number | undefined
 }
 
-/** Whether a partition cannot take writes without the full disk of `self`. Only then is that space worth the history of all nodes. */
+/**
+ * Whether the full disk of `self` leaves some partition without a write quorum. Only then is it justified to free space
+ * by trimming the history on all nodes.
+ */
 export function blocksWrites(
   self: MemberNumber,
   partitions: readonly PartitionConfigs[],

@@ -10,8 +10,9 @@ const first = emptyHistoryAt({ keepMs: 1e9, bytesMax: 1e9, since: 0 }, hybridTim
 const idle = { member: 1, found: [], startedMs: startMs, clockMs: startMs, isInTimeline: false, ownId: '', revision: 0 }
 
 /**
- * A model of rule 8. Three nodes stop and start, readers close times, and all disks are copied and put back. A cursor must be
- * valid exactly if the past on the disks has given it.
+ * A model of rule 8 of docs/engine/history.md. Three nodes stop and start, readers close times, and all disks are
+ * backed up and restored. A cursor must be valid if and only if it was issued in the past that the disks currently
+ * hold.
  */
 function violationOf(seed: number, decide: typeof timelineStep): string | undefined {
   const random = new SeededRandom(seed)
@@ -19,7 +20,7 @@ function violationOf(seed: number, decide: typeof timelineStep): string | undefi
   let copy = structuredClone(disks)
   const running = new Map<number, TimeReport>()
   const cursors = new Map<number, string | undefined>()
-  // The clock of a leader was ahead, and has left its time in the second partition.
+  // A leader's clock was ahead, and has left a future timestamp in the second partition.
   const foundAt = (member: number) => [disks.noted.get(member) ?? 1, hybridTimeOf(startMs + 3_600_000)]
   const enter = (member: number) => running.set(member, { ...running.get(member)!, isInTimeline: true })
   for (let nowMs = startMs + 1; nowMs < startMs + 120; nowMs++) {

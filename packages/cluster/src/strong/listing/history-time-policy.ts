@@ -3,31 +3,40 @@ import { coversAheadSpan, isAheadOfClock } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import { majorityOf } from '../../port/partition-config.js'
 
-/* Rules 8 and 9 of docs/engine/history.md: when a timeline begins, and which times are ahead of the clocks. */
+/*
+ * Decides when a history timeline begins, and which timestamps are ahead of the clocks (rules 8 and 9 of
+ * docs/engine/history.md).
+ */
 
-/** What a member answers. It is sent as JSON. */
+/** A member's report of its clock and stored times. Sent as JSON. */
 export interface TimeReport {
   readonly member: MemberNumber
-  /** By partition: the latest hybrid time that its disk had when the process started. 0 or absent: it had no copy. */
+  /**
+   * Per partition, the latest hybrid time on the member's disk when its process started. 0 or absent if the member had
+   * no replica of the partition.
+   */
   readonly found: readonly number[]
   readonly startedMs: number
   readonly clockMs: number
-  /** The process has run in the newest timeline. */
+  /** Whether the member's process has run in the newest timeline. */
   readonly isInTimeline: boolean
-  /** The id that it gives to a timeline, if it begins one. */
+  /** The id that the member's process will give to a timeline that it begins. */
   readonly ownId: string
-  /** Of its catalog. */
+  /** Revision of the member's catalog. */
   readonly revision: number
 }
 
-/** The first timeline of a running cluster begins so much later, so that all members know it by then. */
+/** Delay before the first timeline of a running cluster begins, so that all members know of the timeline by then. */
 const announceMs = 2000
-/** While a clock stays ahead, its span is extended by so much at a time: each time costs a new topology. */
+/**
+ * Amount by which a span of future timestamps is extended while a clock stays ahead. Each extension needs a new
+ * topology.
+ */
 const extendMs = 10_000
 
 /**
- * What a process does before it first reads the history: go on in the newest timeline, wait for more reports, or begin one.
- * `replicas`: those of each partition.
+ * Decides what a process does before it first reads the history: continue in the newest timeline, wait for more
+ * reports, or begin the returned timeline. `replicas` lists the replicas of each partition.
  */
 export function timelineStep(
   newest: Timeline | undefined,
@@ -43,7 +52,8 @@ export function timelineStep(
     return 'wait'
   const began = hybridTimeOf(Math.min(...reports.map(({ startedMs }) => startedMs)))
   const stopped = Math.max(...reports.map(({ found }) => Math.max(0, ...found))) || began
-  // The lowest, since a clock that was ahead leaves times in some partitions that no reader has reached.
+  // Use the minimum over all partitions, because a clock that was ahead leaves times in some partitions that no reader
+  // has reached.
   return {
     from: Math.min(stopped, ...replicas.map((members, partition) => closedAtMost(partition, members, reports))),
     stopped,
@@ -52,8 +62,9 @@ export function timelineStep(
 }
 
 /**
- * Every time that a reader has got is on two disks of the partition, or on its only one. That also holds if it has got another
- * owner since. An owner that tells nothing may have any time.
+ * Returns an upper bound on the closed times that readers have received for a partition. Every such time is on two of
+ * the partition's disks, or on its only disk, even if a replica has been added since. A replica that reports no time
+ * may have any time.
  */
 function closedAtMost(partition: number, replicas: readonly MemberNumber[], reports: readonly TimeReport[]): number {
   const times = new Map(replicas.map((replica) => [replica, Number.MAX_SAFE_INTEGER]))
@@ -61,13 +72,14 @@ function closedAtMost(partition: number, replicas: readonly MemberNumber[], repo
   return [...times.values()].sort((a, b) => b - a)[replicas.length > 1 ? 1 : 0]!
 }
 
-/** The median, and of two in the middle the earlier one. */
+/** Returns the median of the reported clocks. With an even number, the earlier of the two middle clocks is used. */
 const commonClockMs = (reports: readonly TimeReport[]): number =>
   reports.map(({ clockMs }) => clockMs).sort((a, b) => a - b)[(reports.length - 1) >> 1]!
 
 /**
- * The span that the catalog lacks, if `time` is ahead of most clocks. `time` was seen before the reports were made.
- * `sinceOf` gets the present time, and tells since when it may have been ahead.
+ * Returns the span of future timestamps to add to the catalog, if `time` is ahead of most clocks and not covered yet.
+ * `time` must have been observed before the reports were made. `sinceOf` receives the current time, and returns since
+ * when timestamps may have been ahead.
  */
 export function missingAhead(
   history: CatalogHistory,

@@ -22,15 +22,15 @@ const partitions = 6
 const partitionOf = (key: Uint8Array, start = 0) => (key[start + 1]! * 7 + key[start + 2]!) % partitions
 const text = (bytes: Uint8Array) => Buffer.from(bytes).toString()
 
-/** What a leader knows of its term: it may not have heard yet that another one leads. */
+/** A leader's view of its term, which is stale until the leader learns of its successor. */
 interface LeaderState {
   readonly leader: number
   readonly since: number
 }
 
 /**
- * Three members. Each keeps old records of the partitions that it has led. Number 1 lists the records. All changes are
- * acknowledged at once.
+ * A model of three members, each of which keeps stale records of the partitions that it once led. Member 1 lists the
+ * records. All changes are acknowledged immediately.
  */
 class Cluster {
   readonly now = { monotonicMs: 0, wallMs: 0 }
@@ -57,7 +57,7 @@ class Cluster {
     })
     return { store, known, reader }
   })
-  /** No message reaches them, and none leaves. */
+  /** Dead members, which neither send nor receive messages. */
   readonly dead = new Set<number>()
   #messages: { from: number; to: number; deliver: () => void }[] = []
   readonly listing = new Listing(1, partitions, partitionOf, (leader, request) => {
@@ -66,7 +66,10 @@ class Cluster {
     this.#messages.push({ from: 1, to: leader, deliver })
     return true
   })
-  /** The number of the latest change of each key. Odd ones write the number as the value, even ones delete. */
+  /**
+   * The number of each key's latest change. Odd changes write their number as the value, and even changes delete the
+   * key.
+   */
   readonly changes = new Map<string, number>()
   #change = 0
 
@@ -87,7 +90,10 @@ class Cluster {
     this.changes.set(key, this.#change)
   }
 
-  /** The new leader gets the records. The old one keeps its own, and does not know yet. */
+  /**
+   * Moves a partition to a new leader, which gets the records. The old leader keeps its copy, and does not learn of the
+   * move yet.
+   */
   move(partition: number, leader: number): void {
     const { leader: before, since } = this.leaderStates[partition]!
     if (leader === before) return
@@ -99,7 +105,7 @@ class Cluster {
     this.#member(leader).known[partition] = this.leaderStates[partition]
   }
 
-  /** The member hears who leads. */
+  /** Tells a member which partitions it has lost. */
   syncTopology(number: number): void {
     const { known } = this.#member(number)
     for (const [partition, leaderState] of this.leaderStates.entries())
@@ -112,7 +118,7 @@ class Cluster {
     this.listing.disconnected(number)
   }
 
-  /** Number 1 reads the topology. */
+  /** Gives member 1's listing the current leaders. */
   adopt(): void {
     const leaders = this.leaderStates.map(({ leader }) => leader)
     this.listing.adopt((partition) => leaders[partition]!)
@@ -159,7 +165,7 @@ class Cluster {
     return pages[0]
   }
 
-  /** A page has no older state of a key than the one before it was asked for. */
+  /** Checks that a page shows no key in an older state than the key had when the page was requested. */
   #check(before: Map<string, number>, found: Map<string, string>, after: string, last = '~'): void {
     for (const [key, change] of before) {
       if (key <= after || key > last) continue
@@ -212,7 +218,7 @@ test('the limits of a page, a prefix, and keys without values', () => {
     expect(pages).toBeGreaterThan(some.length / members)
   }
   expect(cluster.list({ prefix, limit: 1 }).pages).toBe(some.length)
-  // Leaders read it in several turns.
+  // The result is a single page, although the leaders need several turns to read it.
   expect(cluster.list({ limit: 1000 }).pages).toBe(1)
 })
 

@@ -13,13 +13,13 @@ import {
 } from './page-format.js'
 import { mergeResponses, type PartitionOf } from './page-merge.js'
 
-/** The next records of all partitions, in key order. */
+/** One page of a listing: the next records of all partitions, in key order. */
 export interface ListedPage {
-  /** A list of writes (`WriteCursor`). There may be none, although others follow. */
+  /** The records, as a write list (see `WriteCursor`). The list may be empty even though more records follow. */
   readonly records: Uint8Array
-  /** Where the next page begins: pass it as `after`. `undefined`: nothing follows. */
+  /** The key to pass as `after` for the next page, or `undefined` if nothing follows. */
   readonly last: Uint8Array | undefined
-  /** Of all leaders together, if it is a page of the history. */
+  /** The combined history information of all leaders. Set only for a page of the history. */
   readonly history?: HistoryPageInfo
 }
 
@@ -31,15 +31,15 @@ interface SentPageRequest {
 
 interface ListRequest {
   readonly range: PageRange
-  /** Present once a leader has been asked for more: the range of that question. */
+  /** The range of the follow-up request, once a leader has been asked for more than its share. */
   refill?: PageRange
   deadlineMs: number
   readonly timeoutMs: number
   readonly listed: (page: ListedPage | undefined) => void
-  /** Partitions without an answer. */
+  /** Bitmap of the partitions for which no response has arrived yet. */
   readonly missing: Uint8Array
   readonly pages: (PageResponse & { readonly sent: SentPageRequest })[]
-  /** Questions without an answer, by id. */
+  /** The unanswered page requests, by id. */
   readonly inFlight: Map<number, SentPageRequest>
   retryAtMs: number
 }
@@ -47,11 +47,15 @@ interface ListRequest {
 const retryMs = 10
 
 /**
- * Lists the records of all partitions in key order, page by page. Each page is asked from the leaders, so it has everything
- * that was acknowledged before. It ends where the first of their answers ends, and the next page begins there: nothing is
- * kept between two pages. So a key that exists during a whole listing is in it exactly once, also if leaders change.
+ * Lists the records of all partitions in key order, page by page, by merging the leaders' responses.
+ * `StrongPartitions.list` calls it.
  *
- * Each leader is asked for its share of the limit. If one has more than that, as with a common hash tag, it is asked once for the rest.
+ * Each page is requested from the leaders, so it reflects every write acknowledged before the request. A page ends at
+ * the earliest end key among the responses, and the next page begins there: no state is kept between pages. A key that
+ * exists throughout a listing therefore appears exactly once, even if leaders change.
+ *
+ * Each leader is asked for its share of the limit. If a leader has more than its share, as with a common hash tag, one
+ * follow-up request fetches the rest.
  */
 export class Listing {
   readonly #partitions: number
@@ -59,11 +63,17 @@ export class Listing {
   readonly #sendRequest: (leader: MemberNumber, request: PageRequest) => boolean
   readonly #listRequests = new Set<ListRequest>()
   #leaderOf: (partition: number) => MemberNumber = () => 0
-  /** Answers to questions of an earlier process have lower ones. */
+  /**
+   * The last request id. Ids start from the boot number, so responses to an earlier process have lower ids and match no
+   * request.
+   */
   #id: number
   #nowMs = 0
 
-  /** `boot`: higher at each start of the node. `sendRequest` returns false if the question cannot be sent now. */
+  /**
+   * `boot` is the node's boot number, which rises with each start. `sendRequest` returns false if the request cannot be
+   * sent now.
+   */
   constructor(
     boot: number,
     partitions: number,
@@ -76,12 +86,12 @@ export class Listing {
     this.#sendRequest = sendRequest
   }
 
-  /** See `CommandRouter.adopt`. */
+  /** Adopts the leaders of a new topology. `leaderOf` returns a partition's leader, or 0 if there is none. */
   adopt(leaderOf: (partition: number) => MemberNumber): void {
     this.#leaderOf = leaderOf
     for (const listRequest of this.#listRequests) {
       listRequest.retryAtMs = 0
-      // The leader that was asked may be dead.
+      // Abandon requests to former leaders, which may be dead, so that the requests are resent.
       for (const [id, { leader, partitions }] of listRequest.inFlight)
         if (this.#some(partitions, (partition) => leaderOf(partition) !== leader)) listRequest.inFlight.delete(id)
     }
@@ -93,7 +103,10 @@ export class Listing {
     return false
   }
 
-  /** `listed` gets the page, or `undefined` if a partition has had no leader until the deadline. */
+  /**
+   * Requests one page. `listed` receives the page, or `undefined` if some partition's leader has not responded by the
+   * deadline.
+   */
   next(range: PageRange, deadlineMs: number, listed: ListRequest['listed'], { monotonicMs }: Now): void {
     this.#nowMs = monotonicMs
     const missing = noPartitions(this.#partitions)
@@ -112,7 +125,7 @@ export class Listing {
     })
   }
 
-  /** The leader is still working on this question, so the timeout of its page starts again. */
+  /** Restarts the timeout of a page, because a leader has reported that it is still working on the request `id`. */
   onPending(id: number): void {
     for (const listRequest of this.#listRequests)
       if (listRequest.inFlight.has(id)) listRequest.deadlineMs = this.#nowMs + listRequest.timeoutMs
@@ -182,14 +195,14 @@ export class Listing {
     }
   }
 
-  /** All partitions have an answer. */
+  /** Merges the responses into a page, once all partitions have responded. */
   #complete(listRequest: ListRequest): void {
     const { pages, range } = listRequest
     const direction = range.reverse ? -1 : 1
     const ends = pages.flatMap(({ last }) => (last === undefined ? [] : [bufferOf(last)]))
     const end = ends.length === 0 ? undefined : ends.reduce((a, b) => (direction * a.compare(b) <= 0 ? a : b))
     let page: ListedPage = { records: pages[0]!.records, last: end }
-    // A single answer has all partitions.
+    // A single response covers all partitions, and needs no merging.
     if (pages.length > 1) {
       const { records, count, cutAt } = mergeResponses(pages, end, range, this.#partitionOf)
       const rest = { ...range, limit: range.limit - count, bytesMax: range.bytesMax - records.length }
@@ -200,7 +213,10 @@ export class Listing {
     listRequest.listed(range.history === undefined ? page : { ...page, history: mergeHistoryInfo(pages, end!) })
   }
 
-  /** Asks for more if the page is short only because a leader has used up its share. */
+  /**
+   * Sends a follow-up request if the page is short only because a leader has used up its share of the limit. Returns
+   * whether it did.
+   */
   #refill(listRequest: ListRequest, rest: PageRange): boolean {
     const { pages, missing } = listRequest
     if (listRequest.refill !== undefined || rest.limit <= 0 || rest.bytesMax <= 0) return false
@@ -231,7 +247,7 @@ function mergeHistoryInfo(pages: readonly PageResponse[], end: Buffer): HistoryP
 
 const bufferOf = (bytes: Uint8Array) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
-/** A leader's share of a limit, and about two standard deviations more. */
+/** Returns a leader's share of a record limit, plus about two standard deviations. */
 function limitFor(limit: number, share: number): number {
   const expected = limit * share
   return Math.min(limit, Math.ceil(expected + 2 * Math.sqrt(expected * (1 - share))) + 1)

@@ -3,66 +3,78 @@ import type { ByteWriter } from '../../wire/byte-writer.js'
 
 /* docs/cluster/strong-formats.md#page-format */
 
-/** Which records of a listing are wanted next. */
+/** Selects the records of the next page of a listing. */
 export interface PageRange {
-  /** Keys that follow this one; empty: from the first one on. */
+  /** The page starts after this key, or at the first key if this is empty. */
   readonly after: Uint8Array
-  /** Only keys that start with these bytes. */
+  /** Only keys that start with these bytes are listed. */
   readonly prefix: Uint8Array
-  /** At most so many records. */
+  /** Maximum number of records. */
   readonly limit: number
-  /** About so many bytes of keys and values, but at least one record. */
+  /** Approximate maximum size of the keys and values, in bytes. A single record may exceed it. */
   readonly bytesMax: number
   readonly keysOnly: boolean
-  /** Only these, at least one. Leaders get them in `PageRequest.partitions`. Absent: all. */
+  /**
+   * The partitions to list, at least one. If absent, all partitions are listed. Leaders receive them in
+   * `PageRequest.partitions`.
+   */
   readonly partitions?: ReadonlySet<number>
-  /** Only keys from this one on, and before that one. */
+  /** Inclusive lower bound of the keys. `lt` is the exclusive upper bound. */
   readonly gte?: Uint8Array | undefined
   readonly lt?: Uint8Array | undefined
-  /** From the last key to the first. */
+  /** Whether to list in descending key order. */
   readonly reverse?: boolean
-  /** A page of the history, from leaders that know this revision of the catalog. It ends at their closed time. */
+  /**
+   * If set, the page lists the history, and this is the catalog revision that the leaders must have. The page ends at
+   * the leaders' closed time.
+   */
   readonly history?: number | undefined
-  /** Leaders leave out the records that do not pass it. It needs protocol 8. */
+  /** A filter that the leaders apply to the records. Requires protocol 8. */
   readonly filter?: PageFilter | undefined
 }
 
 export interface PageFilter {
-  /** A pattern as Redis has them, for the key without its first `skippedBytes`. */
+  /** A Redis glob pattern, matched against the key without its first `skippedBytes` bytes. */
   readonly pattern: Uint8Array
   readonly skippedBytes: number
-  /** One bit for each wanted tag. */
+  /** Bitmask of the record tags to list. */
   readonly tags: number
 }
 
-/** A question to a leader of some partitions. */
+/** A request to a leader for one page of the partitions that it leads. */
 export interface PageRequest {
   readonly id: number
-  /** One bit for each partition: its records are wanted. */
+  /** Bitmap of the partitions to list. */
   readonly partitions: Uint8Array
-  /** So long the asker still waits. */
+  /** Time left until the requester's deadline, in milliseconds. */
   readonly remainingMs: number
   readonly range: PageRange
 }
 
 export interface PageResponse {
   readonly id: number
-  /** Those of the wanted partitions that this node does not lead. Some of their records may be here, and are not valid. */
+  /**
+   * Bitmap of the requested partitions that the responding node does not lead. `records` may contain records of these
+   * partitions, which must be ignored.
+   */
   readonly elsewhere: Uint8Array
-  /** Up to this key nothing is missing. `undefined`: this was the end. */
+  /** The key up to which the response is complete, or `undefined` if no more records follow. */
   readonly last: Uint8Array | undefined
-  /** A list of writes in key order, without those that delete. */
+  /** The records, as a write list in key order, without deletions. */
   readonly records: Uint8Array
   readonly history?: HistoryPageInfo | undefined
 }
 
-/** What a page of the history tells besides its records. */
+/** The metadata of a history page. */
 export interface HistoryPageInfo {
-  /** By the catalog of the leader. 0: history is off, or not on yet. */
+  /**
+   * The hybrid time since which the history is retained, according to the leader's catalog. 0 if the history is off, or
+   * not on yet.
+   */
   readonly since: number
-  /** No entry has a later time. */
+  /** An upper bound on the hybrid times of all entries so far. */
   readonly latest: number
-  /** The page ends before the closed time. */
+  /** Whether the page was cut off before the closed time. */
   readonly isCut: boolean
 }
 
@@ -135,7 +147,7 @@ export function readPageResponse(reader: ByteReader): PageResponse {
   return { ...response, history: { since: reader.varint(), latest: reader.varint(), isCut: reader.u8() === 1 } }
 }
 
-// Partitions as bits
+// Partition bitmaps
 
 export const noPartitions = (count: number): Uint8Array => new Uint8Array(Math.ceil(count / 8))
 

@@ -8,14 +8,14 @@ export type PartitionOf = (key: Uint8Array, start: number, end: number) => numbe
 export interface MergedRecords {
   readonly records: Uint8Array
   readonly count: number
-  /** The last key, if the limit has left out others. */
+  /** The last key of the page, if the limit has cut off further records. */
   readonly cutAt: Uint8Array | undefined
 }
 
-/** Goes through the valid records of an answer. */
+/** Iterates over the records of a page response, skipping those of partitions that the responder does not lead. */
 class ResponseCursor {
   readonly record = new WriteCursor()
-  /** Where the present record begins. */
+  /** Offset at which the current record begins. */
   start = 0
   readonly #elsewhere: Uint8Array | undefined
   readonly #partitionOf: PartitionOf
@@ -37,7 +37,7 @@ class ResponseCursor {
   }
 }
 
-/** The records of all answers in key order, up to the key `end` and the limit. */
+/** Merges the records of all responses in key order, up to the key `end` and the record limit. */
 export function mergeResponses(
   responses: readonly PageResponse[],
   end: Uint8Array | undefined,

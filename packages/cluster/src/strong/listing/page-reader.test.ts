@@ -14,16 +14,19 @@ const keyOf = (i: number) => Buffer.from(`key${String(i).padStart(6, '0')}`)
 const none = new Uint8Array()
 
 let store: Store
-/** Of the present turn: records that the store has sorted, and expired ones that it has passed. */
+/**
+ * Work done in the current turn: the number of records that the store has sorted, and of expired records that it has
+ * skipped.
+ */
 let work = { sorted: 0, passed: 0 }
 
-/** The store has the keys b and z, and only expired ones between them. None is sorted. */
+/** Creates a store with the keys b and z, and only expired keys between them. No key is sorted yet. */
 beforeEach(async () => {
   const directory = await mkdtemp(join(tmpdir(), 'caskade-pages-'))
   let nowMs = 1_800_000_000_000
   store = await openStore(directory, { clock: () => nowMs, segmentGrowth: 64 })
   onTestFinished(() => store.close().then(() => rm(directory, { recursive: true, force: true })))
-  // Into the second segment, which has room for all that follows.
+  // Advance to the second segment, which is large enough for all following writes.
   for (let i = 0; i < 2; i++) store.putSync(Buffer.from('b'), Buffer.alloc(900_000))
   for (const key of ['b', 'z']) store.putSync(Buffer.from(key), none)
   for (let i = 0; i < expiring; i++) store.putSync(keyOf((i * 7919) % expiring), none, { expiresAt: nowMs + 1 })
@@ -39,7 +42,7 @@ beforeEach(async () => {
   onTestFinished(() => void Reflect.deleteProperty(Uint32Array, 'from'))
 })
 
-/** Lists all keys at a leader, with one turn in each millisecond. */
+/** Lists all keys at a leader, with one turn per millisecond. */
 function list(reverse: boolean, remainingMs: number, meanwhile = () => {}) {
   const strong = { leadsSince: () => 1, hasLease: () => true, mayMissTransaction: () => false } as unknown as StrongNode
   const records = { records: store, partitionOf: () => 0 } as unknown as StrongStore

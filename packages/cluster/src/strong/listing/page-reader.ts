@@ -33,10 +33,10 @@ export interface KeyFilter {
   readonly steps: number
 }
 
-/** For the pattern of a `PageFilter`. `undefined`: all keys pass. */
+/** Compiles the pattern of a `PageFilter`. Returns `undefined` if all keys match. */
 export type CompilePattern = (pattern: Uint8Array) => KeyFilter | undefined
 
-/** A page that takes several turns, until all of it has been read. */
+/** The state of a page that is still being read, which may take several turns. */
 interface OpenPage {
   readonly wanted: Uint8Array
   readonly elsewhere: Uint8Array
@@ -45,57 +45,68 @@ interface OpenPage {
   readonly keyFilter: KeyFilter | undefined
   /** The next scan begins after this key. */
   after: Uint8Array
-  /** It outlasts a turn only while it prepares its next step. */
+  /** The open scan. It is kept across turns only while it is still preparing its next step. */
   scan: BorrowingScan | undefined
-  /** So many more records may be taken from it. */
+  /** Number of records that may still be read from `scan`. */
   scanLeft: number
-  /** Number of records that have been looked at. */
+  /** Number of records examined so far. */
   scanned: number
 }
 
 interface FinishedPage {
   readonly queued: QueuedPageRequest
   readonly response: PageResponse
-  /** For each partition in the page: since which term this node has led it. */
+  /** For each partition in the page, the term since which this node has led it. */
   readonly ledPartitions: readonly (readonly [partition: number, since: number])[]
 }
 
-/** A question takes at least as long as so many records. */
+/** Minimum cost charged for a request, in records. */
 const requestCost = 50
-/** For each record that a query finds, it also passes the entries of about two other leaders. */
+/**
+ * Cost of one result of an index query, in records: for each result, the query also skips about two index entries of
+ * other leaders.
+ */
 const joinedCost = 3
-/** A page passes up to so many records for each wanted one: the store also has the copies that this node follows. */
+/**
+ * Maximum number of records examined per requested record, because the store also holds the partitions that this node
+ * only follows.
+ */
 const scannedPerWanted = 4
-/** So many comparisons with a pattern take as long as a record. */
+/** Number of pattern comparisons that cost as much as one record. */
 const stepsPerRecord = 256
-/** If an answer cannot be given yet, the next attempt is so much later. */
+/** Delay before retrying a response that cannot be sent yet. */
 const retryMs = 10
-/** So long other questions wait for a page that passes deleted keys. */
+/** Maximum time for which a page that is skipping deleted keys may delay other requests. */
 const stallMsMax = 20
-/** Space 47 has no records. */
+/** A key after all history and index records: 47 is the last derived key space, and has no records. */
 const lastDerivedKey = hiddenPrefix(47)
 
 /**
- * Reads pages of a listing from the records of a leader: a long page in several turns. It is answered in a later one. If the
- * node has led a partition all the time, and its leases run, the page has all that was acknowledged before.
+ * Serves the pages of listings from this node's store, for the partitions that it leads. `StrongPartitions` passes it
+ * the page requests, and ticks it.
+ *
+ * Requests are handled in order, with a bounded amount of work per turn, so a long page takes several turns. A page is
+ * sent in a later turn than it was read. If the node has led a partition throughout and still holds its leases then,
+ * the page reflects every write acknowledged before the request.
  */
 export class PageReader {
   readonly #strong: StrongNode
   readonly #store: StrongStore
   readonly #partitions: number
-  /** Records that are looked at in one turn. */
+  /** Maximum number of records examined in one turn. */
   readonly #perTurn: number
   readonly #replies: PageReplies
   readonly #compilePattern: CompilePattern | undefined
   readonly #list = new WriteListBuilder()
   #queue: QueuedPageRequest[] = []
-  /** For the first question. Its records so far are in `#list`. */
+  /** The page being read for the first queued request. Its records so far are in `#list`. */
   #open: OpenPage | undefined
-  /** Chooses the records of the open page, and takes the entries of an index with their records. */
+  /** Selects the records of the open page, and adds index entries together with the values of their records. */
   readonly #sink: Required<QueryStepSink> = {
     wants: ({ keyBytes, keyStart, keyEnd, expiresAt }) => {
       const partition = this.#store.partitionOf(keyBytes, keyStart, keyEnd)
-      // The store knows only the time of this node. That of an earlier leader may have been later.
+      // Check expiry against the partition's time. The store knows only this node's clock, and an earlier leader's
+      // clock may have been ahead.
       const hasExpired = expiresAt !== 0 && expiresAt <= wallMsOf(this.#strong.timeOf(partition))
       return !hasExpired && hasPartition(this.#open!.wanted, partition)
     },
@@ -126,13 +137,16 @@ export class PageReader {
     this.wakeAtMs = 0
   }
 
-  /** Call it after the `tick` of the `StrongNode`, with the same time. */
+  /**
+   * Sends the finished pages, and continues reading the queued requests. Call it after `StrongNode.tick`, with the same
+   * time.
+   */
   tick({ monotonicMs }: Now): void {
     if (monotonicMs < this.wakeAtMs) return
     const pages = this.#pages
     this.#pages = []
     for (const page of pages) this.#end(page, monotonicMs)
-    // The memory for answers is bounded.
+    // Read nothing while a response is unsent, to bound memory.
     const isStalled = this.#pages.length > 0
     for (let left = this.#perTurn; left > 0 && this.#queue.length > 0 && !isStalled; ) {
       if (this.#mustWait(monotonicMs)) {
@@ -151,14 +165,17 @@ export class PageReader {
     const { queued, response, ledPartitions } = page
     if (queued.deadlineMs <= nowMs) return
     let isConfirmed = true
-    // Another node may have led meanwhile.
+    // Invalidate the partitions in which another node may have led since the page was begun.
     for (const [partition, since] of ledPartitions)
       if (this.#strong.leadsSince(partition) !== since) addPartition(response.elsewhere, partition)
       else if (!this.#strong.hasLease(partition)) isConfirmed = false
     if (!isConfirmed || !this.#replies.respond(queued.from, response)) this.#pages.push(page)
   }
 
-  /** Transactions that were answered before the next question must have reached the records. */
+  /**
+   * Whether the next request must wait, because transactions that were answered before it arrived have not written
+   * their records here yet.
+   */
   #mustWait(nowMs: number): boolean {
     const [queued] = this.#queue
     if (queued === undefined || queued.deadlineMs <= nowMs || this.#open !== undefined) return false
@@ -170,7 +187,10 @@ export class PageReader {
     return false
   }
 
-  /** After damage the page begins again, without the partitions that others take over. If none does, it gets no answer. */
+  /**
+   * Continues reading a page, and returns the cost. After corruption, the page restarts without the partitions that
+   * other replicas take over. If no replica takes over, the request is dropped without a response.
+   */
   #attempt(queued: QueuedPageRequest, budget: number, nowMs: number): number {
     try {
       return this.#read(queued, budget, nowMs)
@@ -182,7 +202,10 @@ export class PageReader {
     }
   }
 
-  /** Looks at up to `budget` records, and returns at how many. A step of sorting or of passing deleted keys counts as `budget`. */
+  /**
+   * Examines up to `budget` records, and returns how many it examined. A step that sorts the memtable or skips deleted
+   * keys costs the entire budget.
+   */
   #read(queued: QueuedPageRequest, budget: number, nowMs: number): number {
     const { partitions, range } = queued.request
     const isNew = this.#open === undefined
@@ -202,7 +225,8 @@ export class PageReader {
     const list = this.#list
     for (let scanned = 1; ; scanned++) {
       if (scan.prepareStep?.() === false) {
-        // The scan stays open: a new one would also have to sort what is written meanwhile.
+        // Unless the page is late, the scan stays open: a new scan would also have to sort the records written
+        // meanwhile.
         const passedKey = this.#isLate(queued, nowMs) ? scan.passedKey?.() : undefined
         if (passedKey !== undefined) return this.#finish(passedKey, budget)
         extendDeadlines(this.#queue, this.#replies, nowMs)
@@ -212,7 +236,7 @@ export class PageReader {
       if (done) return this.#finish(undefined, scanned)
       const { keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp } = record
       if (tagIs.derived(tag) && isDerivedKey(keyBytes, keyStart, keyEnd) && !isWithinDerived(scanRange(range))) {
-        // One seek passes the history and the indexes.
+        // Skip all history and index records with one seek.
         open.after = range.reverse ? derivedKeys.gte : lastDerivedKey
         scan.return?.()
         open.scan = undefined
@@ -231,7 +255,8 @@ export class PageReader {
       if (entryKey !== undefined) this.#putRecordOf(entryKey)
       else if (isWanted) list.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
       open.scanned++
-      // Most records may be of other leaders, whose answers are short then.
+      // Limit the records examined too: most may belong to other leaders, whose responses then determine where the
+      // merged page ends.
       const isFull = list.count === limit || list.length >= bytesMax || open.scanned >= scannedMax
       if (!isFull && --open.scanLeft > 0) continue
       const last = entryKey ?? Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd)
@@ -244,7 +269,10 @@ export class PageReader {
     }
   }
 
-  /** Reads the whole page if it is a short query of an index. Returns its cost then. */
+  /**
+   * Reads the entire page in one step if it is a short index query, and returns the cost. Otherwise returns
+   * `undefined`.
+   */
   #readInOneStep({
     gte,
     lt,
@@ -265,7 +293,9 @@ export class PageReader {
     return undefined
   }
 
-  /** An entry of an index is listed with the value of its record, which may have changed since the scan began. */
+  /**
+   * Adds an index entry to the page, with the current value of its record, which may have changed since the scan began.
+   */
   #putRecordOf(entryKey: Uint8Array): void {
     const key = recordKeyOf(entryKey)
     const record = this.#store.records.borrow(key, 0, key.length)
@@ -278,15 +308,16 @@ export class PageReader {
   }
 
   /**
-   * Whether the open page must end among deleted keys. It does not end there at once, because the store remembers such a
-   * range, and jumps over it the next time, only if a scan has passed all of it.
+   * Whether the open page has run out of time, and must end in the middle of a range of deleted keys. Ending there is a
+   * last resort, because the store remembers such a range, and skips it next time, only if one scan has passed all of
+   * it.
    */
   #isLate({ receivedAtMs, deadlineMs }: QueuedPageRequest, nowMs: number): boolean {
     const stallsOthers = this.#queue.length > 1 && nowMs - this.#open!.beganAtMs >= stallMsMax
     return stallsOthers || nowMs - receivedAtMs >= (deadlineMs - receivedAtMs) / 4
   }
 
-  /** The open page has all records up to `last`. Returns `cost`. */
+  /** Finishes the open page, which is complete up to the key `last`. Returns `cost`. */
   #finish(last: Uint8Array | undefined, cost: number): number {
     const queued = this.#queue[0]!
     const { elsewhere, ledPartitions } = this.#open!
@@ -313,7 +344,7 @@ export class PageReader {
     return { wanted, elsewhere, ledPartitions, beganAtMs, keyFilter, after, scan: undefined, scanLeft: 0, scanned: 0 }
   }
 
-  /** Nothing more is read for the first question. */
+  /** Removes the first request from the queue, and discards its open page. */
   #close(): void {
     this.#queue.shift()
     this.#open?.scan?.return?.()

@@ -9,14 +9,17 @@ export interface QueuedPageRequest {
   deadlineMs: number
 }
 
-/** Both return false if the message cannot be sent now. */
+/** Sends a leader's messages about page requests. Both methods return false if the message cannot be sent now. */
 export interface PageReplies {
   respond(to: MemberNumber, response: PageResponse): boolean
-  /** See `Listing.onPending`. */
+  /** Reports that the leader is still working on the request `id`. See `Listing.onPending`. */
   pending(to: MemberNumber, id: number): boolean
 }
 
-/** Call it while the store sorts its memtables. After a bulk load, that can take longer than a request timeout. */
+/**
+ * Extends the deadlines of queued requests that have used half of their time, and notifies their requesters. Call it
+ * while the store sorts its memtables, which after a bulk load can take longer than a request timeout.
+ */
 export function extendDeadlines(queue: readonly QueuedPageRequest[], replies: PageReplies, nowMs: number): void {
   for (const queued of queue) {
     const { id, remainingMs } = queued.request

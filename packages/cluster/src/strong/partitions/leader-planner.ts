@@ -7,11 +7,14 @@ import { type ConfigPolicyView, canWait, isAlive, nextConfigSteps } from '../../
 import type { PlannedPace } from '../../rebalance/planned-pace.js'
 import type { Propose } from '../../rebalance/rebalance.js'
 
-/** Changes that are not urgent are gathered for so long: with more partitions, a new topology costs every node more time. */
+/**
+ * Batching interval for non-urgent changes, per partition of the cluster: with more partitions, each new topology costs
+ * every node more CPU time.
+ */
 const planMsPerPartition = 0.25
-/** Deadline of a proposal. Afterwards it is made again. */
+/** Timeout of a proposal, after which it is retried. */
 const proposalMs = 2000
-/** If a member's steps have had no effect for so long, it sends them to another proposer. */
+/** Time after which a member whose steps have had no effect sends them to the next proposer. */
 const proposerTimeoutMs = 2000
 
 export interface PlannerDeps {
@@ -22,17 +25,23 @@ export interface PlannerDeps {
   readonly forward: (proposer: MemberNumber, steps: readonly ConfigStep[]) => void
 }
 
-/** Runs `nextConfigSteps`, batches its steps with those of other members, and gets them into the topology. */
+/**
+ * Plans partition configuration changes (steps) with `nextConfigSteps`, and gets them into the topology.
+ * `TopologyReconciler` calls it.
+ *
+ * To avoid competing proposals, a member forwards its steps to one voter, which batches them with the steps of other
+ * members. At most one proposal of this member is in flight, and at most one step per partition is pending.
+ */
 export class LeaderPlanner {
-  /** When steps that are not urgent are planned next. */
+  /** The time at which non-urgent steps are planned next. */
   plansAtMs = 0
   isProposing = false
-  /** See `nextConfigSteps`. */
+  /** Maximum number of unsettled leadership transfers while this node shuts down. See `nextConfigSteps`. */
   leaderTransfersMax = Number.POSITIVE_INFINITY
   readonly #deps: PlannerDeps
-  /** By partition: steps that are not proposed yet. */
+  /** The steps that have not been proposed yet, by partition. */
   readonly #pending = new Map<number, ConfigStep>()
-  /** Since when this member's own steps have had no effect. */
+  /** The time since which this member's own steps have had no effect. */
   #waitsSinceMs = Number.POSITIVE_INFINITY
 
   constructor(deps: PlannerDeps) {
@@ -47,12 +56,16 @@ export class LeaderPlanner {
     this.#pending.set(step.partition, step)
   }
 
-  /** Returns whether there were any steps. Do not call it while `isProposing`. */
+  /**
+   * Plans steps, and proposes or forwards them. Returns whether there were any steps. Must not be called while
+   * `isProposing` is true.
+   */
   plan(topology: Topology, now: Now): boolean {
     const { view, pace, forward } = this.#deps
     const plans = now.monotonicMs >= this.plansAtMs
     if (plans) {
-      // All leaders plan at about the same time, so that their changes share a topology.
+      // Align with the wall clock, so that all leaders plan at about the same time and their changes share one
+      // topology.
       const periodMs = planMsPerPartition * topology.rows.length * pace.intervalFactor
       this.plansAtMs = now.monotonicMs + periodMs - (now.wallMs % periodMs)
     }
@@ -66,7 +79,7 @@ export class LeaderPlanner {
     if (this.#pending.size === 0) return false
     const steps = [...this.#pending.values()]
     const proposer = hasForwardedSteps ? view.self : this.#proposer(topology, now)
-    // The steps of the others will be here at the next call.
+    // Defer non-urgent steps to the next call, by which time the other members' steps will have arrived.
     if (!hasForwardedSteps && proposer === view.self && !steps.some(isUrgent)) return true
     this.#pending.clear()
     if (proposer === view.self) this.#propose(steps, now)
@@ -75,8 +88,8 @@ export class LeaderPlanner {
   }
 
   /**
-   * The living, fit voters, one after the other, then this member. If all members proposed their own changes at the same
-   * time, they would hold each other up.
+   * Returns the member that should propose this member's steps: each live, fit voter in turn, and finally this member
+   * itself. If all members proposed their own changes concurrently, the proposals would keep preempting each other.
    */
   #proposer(topology: Topology, { monotonicMs }: Now): MemberNumber {
     const { view } = this.#deps

@@ -4,7 +4,13 @@ import type { Now } from '../../port/now.js'
 import { presentMembers, type Topology } from '../../port/topology.js'
 import { SilenceWatch } from './silence-watch.js'
 
-/** Tracks which members this node considers dead: by membership's verdict, an ended process, or missing heartbeats. */
+/**
+ * Tracks which members this node considers dead, for failover and routing. A member is dead if the membership protocol
+ * says so, if its process has ended, or if `SilenceWatch` finds it unreachable.
+ *
+ * `StrongPartitions` feeds it, and `TopologyReconciler` calls `update`, which is the only place where `isDead` changes.
+ * A node never considers itself dead.
+ */
 export class MemberWatch {
   readonly #self: MemberNumber
   readonly #liveness: Liveness
@@ -12,9 +18,9 @@ export class MemberWatch {
   readonly #silence: SilenceWatch
   #members: Topology['members'] = []
   readonly #ids = new Map<MemberNumber, NodeId>()
-  /** Since when a member is considered dead. */
+  /** For each dead member, the time since which it has been considered dead. */
   readonly #deadSinceMs = new Map<MemberNumber, number>()
-  /** When a member that was considered dead has come back. */
+  /** For each member that was considered dead, the time at which it last came back. */
   readonly #returnedAtMs = new Map<MemberNumber, number>()
   /** Members whose process has ended, and that have had no connection since. */
   readonly #absent = new Set<MemberNumber>()
@@ -26,7 +32,10 @@ export class MemberWatch {
     this.#silence = new SilenceWatch(liveness)
   }
 
-  /** Node ids by member, updated in place. A member whose node has lost its data has none: the node is another member now. */
+  /**
+   * The node id of each member, updated in place. A member whose node has lost its data is not in the map, because that
+   * node has become a different member.
+   */
   get ids(): ReadonlyMap<MemberNumber, NodeId> {
     return this.#ids
   }
@@ -54,24 +63,24 @@ export class MemberWatch {
     this.#silence.recordMessage(member, now)
   }
 
-  /** The node's process has ended. */
+  /** Records that a node's process has ended. */
   absent(id: NodeId): void {
     for (const [member, each] of this.#ids) if (each === id) this.#absent.add(member)
   }
 
-  /** There is a connection to the node. Returns whether the node was absent. */
+  /** Records that there is a connection to a node. Returns whether the node was marked absent. */
   present(id: NodeId): boolean {
     let wasAbsent = false
     for (const [member, each] of this.#ids) if (each === id && this.#absent.delete(member)) wasAbsent = true
     return wasAbsent
   }
 
-  /** Checks for missing heartbeats, in each turn. Returns whether `update` is due. */
+  /** Checks for missing heartbeats. Call it in each turn. Returns whether `update` must be called. */
   checkSilence(now: Now): boolean {
     return this.#silence.check(this.#ids, now)
   }
 
-  /** Brings `isDead` up to date. Returns whether it has changed for a member. */
+  /** Reevaluates which members are dead. Returns whether any member's state has changed. */
   update({ monotonicMs }: Now): boolean {
     let hasChanged = false
     for (const { number } of this.#members) {

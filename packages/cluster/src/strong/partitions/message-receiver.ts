@@ -10,19 +10,28 @@ import type { StrongMessage } from '../journal/strong-message.js'
 import { type AttemptKeepalive, readKeepalive } from '../journal/transaction-format.js'
 import { type PageRequest, type PageResponse, readPageRequest, readPageResponse } from '../listing/page-format.js'
 
-/** Entries are needed until they are applied, which is soon. So many messages can share their memory. */
+/**
+ * Shared buffers for copies of replication messages. Entries are needed only until they are applied, which is soon, so
+ * many messages can share one buffer.
+ */
 const entryMemory = new OwnedMemory(120 << 10)
-/** Replies and pages are needed after their message has ended. One copy of it serves all of them. */
+/**
+ * Message types that are copied on arrival, because their replies and pages outlive the frame. One copy of the message
+ * serves all its parts.
+ */
 const copiedTypes: ReadonlySet<number> = new Set([
   strongType.commandResponses,
   strongType.pageRequest,
   strongType.pageResponse,
 ])
 
-/** Commands and their answers are decoded in place by the router, without an object for each. */
+/** The router decodes commands and their responses in place, without allocating an object for each. */
 type CommandHandlers = Pick<CommandRouter, 'onCommands' | 'onResponses'>
 
-/** Handlers of all other messages, named as in `MessageSender`. Bytes of `nodeRequest` and `nodeResponse` are valid only during the call. */
+/**
+ * Handlers for all messages except commands and their responses, named as in `MessageSender`. The bytes passed to
+ * `nodeRequest` and `nodeResponse` are valid only during the call.
+ */
 export interface MessageHandlers {
   replication(from: MemberNumber, messages: StrongMessage[], now: Now): void
   pageRequest(from: MemberNumber, request: PageRequest, now: Now): void
@@ -34,7 +43,10 @@ export interface MessageHandlers {
   nodeResponse(id: number, response: Uint8Array): void
 }
 
-/** Decodes and dispatches the messages of strong partitions. It copies those whose bytes are needed after the call. */
+/**
+ * Decodes and dispatches the messages that `StrongPartitions` receives. Messages whose bytes are needed after the call
+ * are copied first.
+ */
 export class MessageReceiver {
   readonly #router: CommandHandlers
   readonly #handlers: MessageHandlers

@@ -8,21 +8,27 @@ import type { StrongMessage } from '../journal/strong-message.js'
 import { type AttemptKeepalive, writeKeepalive } from '../journal/transaction-format.js'
 import { type PageRequest, type PageResponse, writePageRequest, writePageResponse } from '../listing/page-format.js'
 
-/** Pieces of snapshots share a frame until it has so many bytes. */
+/** Size up to which snapshot chunks are batched into one frame. */
 const bulkBytes = 64 << 10
-/** From so many bytes on, the next entries go into another message: with its history, an entry can take most of a frame. */
+/**
+ * Size at which a replication message is sent and a new one begun, because one entry with its history records can fill
+ * most of a frame.
+ */
 const messageBytesMin = 4 << 20
 
 export interface SenderOptions {
   readonly self: MemberNumber
   readonly send: SendCold
-  /** See `NodeSink.sendBulk`. */
+  /** Sends a message on the bulk connection. See `NodeSink.sendBulk`. */
   readonly sendBulk?: ((to: NodeId, type: number, body: Uint8Array) => void) | undefined
 }
 
-/** Encodes the messages of strong partitions and sends them to members. A result of false means that nothing was sent. */
+/**
+ * Encodes the messages of strong partitions and sends them to members. Methods that return a boolean return false if
+ * nothing was sent.
+ */
 export class MessageSender {
-  /** Bytes of snapshots sent since the start. */
+  /** Snapshot bytes sent since startup. */
   snapshotBytes = 0
   readonly #ids: ReadonlyMap<MemberNumber, NodeId>
   readonly #options: SenderOptions
@@ -64,7 +70,7 @@ export class MessageSender {
     this.#sendNumbered(to, strongType.nodeResponse, id, response)
   }
 
-  /** Tells all other members that a long transaction is still running. */
+  /** Broadcasts to all other members that a long transaction attempt is still running. */
   keepalive(attempt: AttemptKeepalive): void {
     const { self, send } = this.#options
     const body = this.#written((writer) => writeKeepalive(writer, attempt))
@@ -104,7 +110,7 @@ export class MessageSender {
     bulk.clear()
   }
 
-  /** The returned bytes are valid until the next message. */
+  /** Encodes a message body into the shared writer. The returned bytes are valid until the next message is encoded. */
   #written(write: (writer: ByteWriter) => void): Uint8Array {
     const writer = this.#writer
     writer.clear()

@@ -27,12 +27,12 @@ test.for([
 test.for([3, 5])('of %i nodes that were all cut off a moment ago, others lead just as soon', (nodes) => {
   const { cluster, rows } = settledCluster(nodes)
   for (const cut of [1, 2, 1, 2]) {
-    // Each node takes itself for slow, because its probes fail.
+    // Each node considers itself slow, because its probes fail.
     cluster.link = () => false
     cluster.run(9000)
     cluster.link = () => true
     const waiting = () => rows().filter(({ leader, settled }) => leader === cut || !settled)
-    // Nodes that still take each other for dead would first have to find each other again.
+    // Wait until no node is considered dead. Such nodes would first have to rediscover each other.
     const isWhole = () => waiting().length > 0 && deadAtAny(cluster).length === 0
     for (let ms = 0; ms < 3000 || (ms < 20_000 && !isWhole()); ms += 100) cluster.run(100)
     expect(waiting()).not.toEqual([])
@@ -52,7 +52,7 @@ test('two nodes that reach all but each other keep their partitions', () => {
 
 test.for([700, 1200, 4000])('nodes whose turns all take %i ms take no other for dead', (pauseMs) => {
   const { cluster } = settledCluster(3)
-  // As behind a long value, which is read in several turns.
+  // Delay frames, as if they were queued behind a large value that takes several turns to read.
   cluster.frameMs = 6
   for (let turn = 0; turn < 30; turn++) {
     cluster.pause(pauseMs)

@@ -3,27 +3,30 @@ import type { Liveness } from '../../port/liveness.js'
 import type { Now } from '../../port/now.js'
 
 const checkEveryMs = 100
-/** Several heartbeats are missing by then. */
+/** Time without a message after which a member is probed. Several heartbeats have been missed by then. */
 const probeAfterMs = 700
 const silentMsMin = 2000
-/** A suspect that can be reached refutes within this time. */
+/** Minimum time for which a member must be suspected. A reachable member refutes a suspicion within this time. */
 const suspectMsMin = 500
-/** A longer time between two looks is a pause of this node, in which it has read no messages. It counts only so much. */
+/** Maximum time counted between two checks. A longer gap is a pause of this node, during which it read no messages. */
 const gapMsMax = 250
 
 /**
- * Finds members that are cut off or paused, seconds before membership declares them dead: their heartbeats are missing,
- * and probes through other nodes have failed too. Silence alone is not enough. Two nodes that reach all but each other
- * would take each other's partitions again and again.
+ * Detects members that are cut off or paused, seconds before the membership protocol declares them dead. `MemberWatch`
+ * calls it.
+ *
+ * A member is unreachable only if its heartbeats are missing and probes through other nodes have failed too. Missing
+ * heartbeats alone are not enough: two nodes that can reach everyone except each other would keep taking over each
+ * other's partitions.
  */
 export class SilenceWatch {
   readonly #liveness: Liveness
-  /** These two have times of `#awakeMs`. */
+  /** When each member's last message arrived. This map and `#suspectSinceMs` use the `#awakeMs` clock. */
   readonly #receivedAtMs = new Map<MemberNumber, number>()
   readonly #suspectSinceMs = new Map<MemberNumber, number>()
   readonly #unreachable = new Set<MemberNumber>()
   #checkedAtMs = 0
-  /** A clock that stands still during the pauses of this node. As of the last look. */
+  /** A clock that stands still while this node is paused, as of the last check. */
   #awakeMs = 0
 
   constructor(liveness: Liveness) {
@@ -38,7 +41,7 @@ export class SilenceWatch {
     return this.#unreachable.has(member)
   }
 
-  /** Call it in each turn. Returns whether `isUnreachable` has changed for a member. */
+  /** Checks for silent members. Call it in each turn. Returns whether `isUnreachable` has changed for any member. */
   check(members: ReadonlyMap<MemberNumber, NodeId>, now: Now): boolean {
     if (now.monotonicMs < this.#checkedAtMs + checkEveryMs) return false
     const nowMs = this.#awakeMsAt(now)

@@ -11,15 +11,15 @@ import { defaultStrongConfig } from '../journal/strong-deps.js'
 import { StrongNode } from '../journal/strong-node.js'
 import { StrongPartitions } from './strong-partitions.js'
 
-/** A member, by default with one partition. What it sends to others is lost. */
+/** Creates a member, by default with one partition. Its messages to other members are dropped. */
 function member(nodes: number, leader: number, self = 1, count = 1, isRecopying = () => false) {
   const now = { monotonicMs: 1000, wallMs: 1_800_000_000_000 }
   const events: string[] = []
-  /** Who was to propose changes of the topology. */
+  /** The members that were asked to propose topology changes. */
   const proposers = new Set<string>()
-  /** What this member has proposed. */
+  /** The steps that this member has proposed. */
   const steps: ConfigStep[] = []
-  /** Of the leader. */
+  /** The membership verdict about the leader. */
   const verdict = { now: 'alive' as Verdict }
   const ids = Array.from({ length: nodes }, (_, i) => `node${i + 1}`)
   const created = createTopology({
@@ -72,7 +72,7 @@ function member(nodes: number, leader: number, self = 1, count = 1, isRecopying 
 
 test('a command that a turn runs is answered by the clock of the next one', () => {
   const { partitions, asker, events, now, turn } = member(1, 1)
-  // Nobody leads yet.
+  // The partition has no serving leader yet.
   partitions.submit(new Command(asker, 0, 0, new Uint8Array(), false, 5000), now)
   for (let i = 0; i < 50; i++) turn()
   expect(events.join(' ')).toMatch(/^(turn )*runs turn ok/)
@@ -115,7 +115,7 @@ test('a proposer with clients and few partitions proposes what can wait', () => 
   for (let i = 0; i < 5000; i++) {
     partitions.submit(new Command(asker, 0, 0, new Uint8Array(), false, 60_000), now)
     turn()
-    // The row is never settled here, so it is proposed again and again.
+    // The configuration never becomes settled in this test, so the step is proposed repeatedly.
     if (i === 3000) proposers.clear()
   }
   expect([...proposers]).toEqual(['node1'])
@@ -153,7 +153,7 @@ test('a member with clients gathers erasers only while new topologies come', () 
   expect([gathersAfter(1000), gathersAfter(4000)]).toEqual([true, false])
 })
 
-/** Member 1 of three leads 64 partitions, in which the others are level. */
+/** Creates member 1 of three as the leader of 64 partitions, in which both followers are caught up. */
 function busyLeader(hasClients: boolean) {
   vi.spyOn(StrongNode.prototype, 'isCaughtUp').mockReturnValue(true)
   vi.spyOn(PlannedPace.prototype, 'update').mockImplementation(function (this: PlannedPace) {
@@ -162,10 +162,10 @@ function busyLeader(hasClients: boolean) {
   onTestFinished(() => void vi.restoreAllMocks())
   const { partitions, created, steps, now, turn } = member(3, 1, 1, 64)
   const rows = created.rows.map(([partitionConfig]) => [{ ...partitionConfig!, leader: 1, settled: true }])
-  /** By partition: the leaders that it proposes in this time. */
+  /** Runs for `ms`, and returns the leaders that the member proposes, by partition. */
   const proposedIn = (ms: number) => {
     steps.length = 0
-    // Without a new topology, it would soon leave its proposals to another member.
+    // Without a new topology, the member would soon forward its proposals to another member.
     partitions.adopt({ ...created, rows }, now)
     for (let i = 0; i < ms; i++) turn()
     return new Map(steps.flatMap((step) => ('leader' in step ? [[step.partition, step.leader]] : [])))

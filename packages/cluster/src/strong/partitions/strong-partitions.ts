@@ -48,35 +48,46 @@ import { type MessageHandlers, MessageReceiver } from './message-receiver.js'
 import { MessageSender, type SenderOptions } from './message-sender.js'
 import { type ReconcilerOptions, TopologyReconciler } from './topology-reconciler.js'
 
-/** What a node needs for strong partitions. */
+/** The storage, configuration and callbacks that a node needs for strong partitions. */
 export interface StrongOptions {
   readonly config: StrongConfig
   readonly storage: JournalStorage
   readonly store: StrongStore
-  /** See `StrongNodeOptions`. */
+  /**
+   * Storage for the entries kept for absent replicas. Without it, a replica that needs trimmed entries gets a snapshot.
+   */
   readonly backlog?: BacklogStorage | undefined
   readonly run: RunCommand
   readonly runInPlace?: RunInPlace | undefined
   readonly prefetch?: PrefetchCommands | undefined
-  /** Absent: large commands are refused. */
+  /** Runs large commands off the event loop. Without it, large commands are rejected. */
   readonly largeRunner?: LargeRunner | undefined
-  /** Absent: listings ignore the pattern of a filter. */
+  /** Compiles key patterns for listings. Without it, listings ignore the pattern of a filter. */
   readonly compilePattern?: CompilePattern | undefined
-  /** Answers a question of `ask`. Absent: the answer is empty. */
+  /**
+   * Handles a request that another node has sent with `ask`, and returns the response. Without it, the response is
+   * empty.
+   */
   readonly tell?: (request: Uint8Array) => Uint8Array
-  /** Gets what another node has answered to `ask`. It may never come, and its bytes are valid only now. */
+  /**
+   * Receives another node's response to `ask`. A response may never arrive, and its bytes are valid only during the
+   * call.
+   */
   readonly told?: (id: number, response: Uint8Array) => void
 }
 
 export interface StrongPartitionsOptions extends StrongOptions, ReconcilerOptions, SenderOptions {
-  /** Higher at each start of the node. */
+  /** The node's boot number, which rises with each start. */
   readonly boot: number
-  /** See `StrongNodeOptions.terms`. */
+  /**
+   * The initial topology. If the journal is damaged, this process must have read it from the consensus register: see
+   * `StrongNodeOptions.terms`.
+   */
   readonly topology: Topology
   readonly liveness: Liveness
-  /** While the time is not known, this node neither leads nor follows. */
+  /** The cluster clock. While the time is unknown, this node neither leads nor follows. */
   readonly clock?: { readonly isKnown: boolean } | undefined
-  /** Entries are kept for so long for a dead member. */
+  /** How long journal entries are kept for a dead member, in milliseconds. */
   readonly recopyAfterMs?: number
   readonly event: NodeSink['event']
 }
@@ -86,17 +97,25 @@ const lossReasons = {
   damaged: 'the records of all owners are damaged',
 }
 
-/** What a node knows of damage. */
+/** The corruption status of a node. */
 export interface DamageState {
-  /** So many partitions it is learning again. */
+  /** Number of partitions that are damaged or are still being refetched. */
   readonly partitions: number
-  /** Where records are damaged that no other node has. */
+  /** Describes corruption in records that no other node has, if there is any. */
   readonly ofOnlyCopy: string | undefined
-  /** In so many partitions it has reported since its start that writes may be lost. */
+  /** Number of partitions for which the node has reported possibly lost writes since startup. */
   readonly withLosses: number
 }
 
-/** The strong partitions of a node, their commands, and what the topology says of them. */
+/**
+ * A node's entry point to its strong partitions: commands, transactions, listings and status. It owns the `StrongNode`,
+ * which replicates the journals, and the components for routing, transactions, listings, failure detection and leader
+ * placement.
+ *
+ * `CoordinatedNode` passes it messages and topologies, and calls `tick` at the end of each turn. The server submits
+ * commands to it. All methods are synchronous, and results that need other nodes arrive through callbacks. See
+ * docs/cluster/strong.md.
+ */
 export class StrongPartitions implements ColdReceiver {
   readonly #options: StrongPartitionsOptions
   readonly #node: StrongNode
@@ -110,7 +129,10 @@ export class StrongPartitions implements ColdReceiver {
   readonly #sender: MessageSender
   readonly #receiver: MessageReceiver
   #topology: Topology
-  /** By partition. Each command asks, and the rows would take three more cache misses. */
+  /**
+   * The leader of each partition. Every command looks this up, and going through the topology would cost three more
+   * cache misses.
+   */
   #leaders: readonly MemberNumber[] = []
   /** Partitions in which writes may be lost. */
   readonly #losses = new Set<number>()
@@ -235,7 +257,7 @@ export class StrongPartitions implements ColdReceiver {
 
   #onNodeRequest(from: MemberNumber, id: number, request: Uint8Array): void {
     let response: Uint8Array | undefined
-    // If the store cannot be read, the answer is empty.
+    // After a store error, the response is empty.
     storeErrorOf(() => {
       response = this.#options.tell?.(request)
     })
@@ -254,7 +276,7 @@ export class StrongPartitions implements ColdReceiver {
     reader.enqueue(from, request, now)
   }
 
-  // The topology
+  // Topology
 
   adopt(topology: Topology, now: Now): void {
     this.#topology = topology
@@ -276,7 +298,7 @@ export class StrongPartitions implements ColdReceiver {
     this.#reconciler.adopt(topology, now)
     this.#leaders = topology.rows.map((configs) => configs.at(-1)!.leader)
     const leaderOf = (partition: number) => this.#leaders[partition]!
-    // What is sent to a dead leader has an uncertain outcome. So commands wait for the next one.
+    // A write sent to a dead leader would have an uncertain outcome, so commands wait for the next leader instead.
     this.#router.adopt((partition) => {
       const leader = leaderOf(partition)
       return this.#members.isDead(leader) ? 0 : leader
@@ -284,7 +306,7 @@ export class StrongPartitions implements ColdReceiver {
     this.#listing.adopt(leaderOf)
   }
 
-  /** The verdict about a node has changed. */
+  /** Reevaluates leadership in the next tick, because a node's membership or health verdict has changed. */
   onVerdict(): void {
     this.#reconciler.reconcileNow()
   }
@@ -295,7 +317,10 @@ export class StrongPartitions implements ColdReceiver {
     if (member !== 0) this.#receiver.receive(member, type, body, now)
   }
 
-  /** There is no connection to the node. What was sent there may be lost. `mayHaveArrived`: it may also have arrived. */
+  /**
+   * Handles a lost connection to a node. Messages sent to that node may be lost. `mayHaveArrived` is true if they may
+   * also have been delivered.
+   */
   disconnected(from: NodeId, mayHaveArrived: boolean): void {
     for (const [member, id] of this.#members.ids) if (id === from) this.#disconnected(member, mayHaveArrived)
   }
@@ -305,25 +330,34 @@ export class StrongPartitions implements ColdReceiver {
     this.#listing.disconnected(member)
   }
 
-  /** The node's process has ended. Others may lead at once: a mistake costs nothing but the change. */
+  /**
+   * Marks a node's process as ended, so that other replicas can take over immediately. A false alarm only causes an
+   * unnecessary leader change.
+   */
   absent(id: NodeId): void {
     this.#members.absent(id)
     this.#reconciler.reconcileNow()
   }
 
-  /** There is a connection to the node. */
+  /** Records that there is a connection to a node, which undoes `absent`. */
   present(id: NodeId): void {
     if (this.#members.present(id)) this.#reconciler.reconcileNow()
   }
 
   // Commands
 
-  /** See `CommandRouter.submit`. */
+  /**
+   * Runs a command at the leader of its partition, forwarding it if necessary. Commands for one partition run in
+   * submission order.
+   */
   submit(command: Command, now: Now): void {
     this.#router.submit(command, now)
   }
 
-  /** As `submit`, without a new object. The bytes must not change. See `Asker.answeredIn`. */
+  /**
+   * Runs or forwards a command like `submit`, but without allocating a `Command`. The command's bytes must not change
+   * until it is answered. See `Asker.answeredIn`.
+   */
   pass(
     asker: Asker,
     replySlot: number,
@@ -337,87 +371,105 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   /**
-   * The store for a command that only reads the key `source[start, end)`, if this node leads its partition and the reply may
-   * go out at once. Otherwise the command must be submitted. `now` must be read after the command has arrived.
+   * Fast path for a command that only reads the key `source[start, end)`. Returns the store if this node leads the
+   * partition and the reply may be sent immediately. Otherwise returns `undefined`, and the command must be submitted.
+   * `now` must have been read after the command arrived.
    */
   readNow(partition: number, source: Uint8Array, start: number, end: number, now: Now): PartitionStore | undefined {
     return this.isLeader(partition) ? this.#router.readNow(partition, source, start, end, now) : undefined
   }
 
-  /** See `CommandRouter.holdBack`. */
+  /**
+   * Holds back the client's later commands for the partition of the command being answered, until the returned function
+   * is called. See `CommandRouter.holdBack`.
+   */
   holdBack(): () => void {
     return this.#router.holdBack()
   }
 
-  /** Whether this node is to lead the partition. */
+  /** Whether the topology names this node as the partition's leader. The node may not be serving yet. */
   isLeader(partition: number): boolean {
     return this.#leaders[partition] === this.#options.self
   }
 
-  /** @deprecated Writes no longer need this hint, and it does nothing. */
+  /** @deprecated Does nothing, because writes do not need this hint. */
   prefetch(_partitions: Int32Array, _count: number): void {}
 
   /**
-   * The store for a command that runs where it is parsed, if this node leads its partition and no earlier command is in its
-   * way. Otherwise the command must be submitted. Call `endHere` when it has run, before anything else.
+   * Begins a command that runs locally where it is parsed. Returns the store if this node leads the partition and no
+   * earlier command is waiting. Otherwise returns `undefined`, and the command must be submitted. After running the
+   * command, call `endHere` before anything else.
    */
   beginHere(partition: number, now: Now): PartitionStore | undefined {
     return this.#router.beginHere(partition, now)
   }
 
-  /** The bytes of `command` must not change, because it runs again if another node becomes the leader before the commit. */
+  /**
+   * Ends a command that was begun with `beginHere`. The bytes of `command` must not change, because the command runs
+   * again if another node becomes the leader before the commit.
+   */
   endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
     return this.#router.endHere(asker, replySlot, command, writes, timeoutMs)
   }
 
   /**
-   * Runs a command over keys of any partitions: completely or not at all, and nobody sees a part of it. It has no order with
-   * commands that have no answer yet. See `Asker` and `CommandOutcome`.
+   * Runs a command atomically and in isolation over keys of any partitions. The transaction is not ordered relative to
+   * commands that are still unanswered. See `Asker` and `CommandOutcome`.
    */
   transact(transaction: Transaction, now: Now): void {
     this.#transactions.submit(transaction, now)
   }
 
   /**
-   * The records that this node has, if it has all of the partition up to the version `since`; `undefined` otherwise. No
-   * message is needed, but newer writes may be missing. Use them at once, and only for keys of this partition.
+   * Follower read: returns this node's records of the partition if they are complete up to the version `since`, and
+   * otherwise `undefined`. No message is needed, but newer writes may be missing. Use the view immediately, and only
+   * for keys of this partition.
    *
-   * A client that passes the highest version it has seen never goes back behind its own writes and reads. That version is
-   * given with each answer. After a read here, it is `status(partition).appliedTime`.
+   * A client that passes the highest version that it has seen gets read-your-writes and monotonic reads. Each reply
+   * comes with that version. After a read through this method, the version is `status(partition).appliedTime`.
    */
   readHere(partition: number, since: number, now: Now): RecordView | undefined {
     return this.#node.readHere(partition, since, now)
   }
 
   /**
-   * The next records of all partitions in key order: see `Listing`. `listed` gets `undefined` if a partition has had no
-   * leader until the deadline.
+   * Requests the next page of records from all partitions, in key order (see `Listing`). `listed` receives `undefined`
+   * if some partition's leader has not responded by the deadline.
    */
   list(range: PageRange, deadlineMs: number, listed: (page: ListedPage | undefined) => void, now: Now): void {
     this.#listing.next(range, deadlineMs, listed, now)
   }
 
-  /** What this node knows of a partition. */
+  /** Returns the status of this node's replica of a partition, or `undefined` if it has none. */
   status(partition: number): PartitionStatus | undefined {
     return this.#node.status(partition)
   }
 
-  /** See `StrongNode.leadsSince`. */
+  /**
+   * Returns the first term of this node's uninterrupted leadership of the partition, or 0 if the node is not serving as
+   * leader.
+   */
   leadsSince(partition: number): number {
     return this.#node.leadsSince(partition)
   }
 
-  /** Whether the leader of a partition and a majority of its owners are considered alive. */
+  /** Whether a partition is available: its leader and a majority of its replicas are considered alive. */
   works(partition: number): boolean {
     return isAvailable(this.#view, this.#topology.rows[partition]!.at(-1)!)
   }
 
-  /** See `StrongNode.copies`. */
+  /**
+   * Returns the followers that have all entries up to `number`, or `undefined` unless this node leads the partition.
+   * See `StrongNode.copies`.
+   */
   copies(partition: number, number: number): ReturnType<StrongNode['copies']> {
     return this.#node.copies(partition, number)
   }
 
-  /** Begins to sync the journals of this node. Ask again with the same ticket until they are. */
+  /**
+   * Starts an fsync of this node's journals up to `lsn`. Call it again with the returned `ticket`, which is that LSN,
+   * until `isSynced` is true.
+   */
   syncJournals(lsn: number = this.#options.storage.lsn): { ticket: number; isSynced: boolean } {
     const { storage } = this.#options
     const isSynced = storage.syncedLsn >= lsn
@@ -429,12 +481,17 @@ export class StrongPartitions implements ColdReceiver {
     return { ticket: lsn, isSynced }
   }
 
-  /** See `PlannedPace`. */
+  /**
+   * The factor, at least 1, by which the rebalancing pace slows down moves. Multi-master rebalancing divides its limit
+   * on concurrent moves by this factor.
+   */
   get intervalFactor(): number {
     return Math.max(1, this.#reconciler.pace.intervalFactor)
   }
 
-  /** See `PlannedPace.pullShare`. */
+  /**
+   * The factor, at least 1, by which the rebalancing pace speeds up multi-master pulls. See `PlannedPace.pullShare`.
+   */
   get pullBoost(): number {
     return this.#reconciler.pace.pullShare
   }
@@ -443,9 +500,12 @@ export class StrongPartitions implements ColdReceiver {
     return this.#options.self
   }
 
-  // Damage
+  // Corruption
 
-  /** See `StrongNode.isHealing`. Look at it after a read of `readNow` or `readHere`: if it is true, submit the command. */
+  /**
+   * Whether the store has found corruption that it is about to remove. Check this after reading through `readNow` or
+   * `readHere`: if it is true, discard the result and submit the command.
+   */
   get isHealing(): boolean {
     return this.#node.isHealing
   }
@@ -460,35 +520,41 @@ export class StrongPartitions implements ColdReceiver {
     }
   }
 
+  /** Records and reports that acknowledged writes of a partition may have been lost. */
   noteLoss(partition: number, details: Readonly<Record<string, string | number>>): void {
     this.#losses.add(partition)
     this.#options.event('writes-may-be-lost', { partition, ...details })
   }
 
-  /** See `StrongNode.distrust`. Without partitions: see `StrongNode.distrustJournal`. False: the disk is full. */
+  /**
+   * Marks these partitions as damaged, so that this node refetches them. Without `partitions`, handles journal
+   * corruption instead (see `StrongNode.distrustJournal`). Returns false if the disk is full.
+   */
   distrust(partitions?: readonly number[]): boolean {
     this.#reconciler.changed(this.#now)
     return partitions === undefined ? this.#node.distrustJournal() : this.#node.distrust(partitions)
   }
 
-  /** For the scrub. */
+  /** Read access to this node's records, for the scrub. */
   get store(): Pick<StrongStore, 'records' | 'partitionOf'> {
     return this.#options.store
   }
 
-  /** See `StrongNode.times`. */
+  /** Times for the history's timeline and clock checks. See `StrongNode.times`. */
   get times(): StrongNode['times'] {
     return this.#node.times
   }
 
-  /** See `StrongNode.appliedEntry`. */
+  /**
+   * Returns the last applied entry, if the store reflects exactly the entries up to it. See `StrongNode.appliedEntry`.
+   */
   appliedEntry(partition: number): ReturnType<StrongNode['appliedEntry']> {
     return this.#node.appliedEntry(partition)
   }
 
-  // For people who look after the cluster
+  // Status and administration
 
-  /** What this node knows of all partitions and members. */
+  /** Returns this node's view of all partitions and members. */
   overview(): ClusterOverview {
     const { self } = this.#options
     return clusterOverview(
@@ -500,14 +566,20 @@ export class StrongPartitions implements ColdReceiver {
     )
   }
 
-  /** Only the leader and the learner know it. Others assume that it is so. */
+  /**
+   * Whether a learner has copied the partition. Only the leader and the learner know this; other nodes assume that it
+   * has.
+   */
   readonly #isCopied = (partition: number, learner: MemberNumber): boolean => {
     const status = this.status(partition)
     if (learner === this.self) return status !== undefined && status.applied > 0
     return status?.leads !== true || this.#node.copiedFraction(partition, learner, Number.POSITIVE_INFINITY) === 1
   }
 
-  /** How far this node is with the copies that it makes for learners, if its store has so many records. */
+  /**
+   * Returns the progress of this node's snapshots to learners. `records` is the approximate number of records in this
+   * node's store.
+   */
   copying(records: number, partitions = ledBy(this.#topology, this.self)): Copying {
     const copied: Copying['copied'] = {}
     for (const partition of partitions)
@@ -517,8 +589,9 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   /**
-   * This node is about to stop, and others should lead. Call it until it returns true: there is nothing to wait for.
-   * `hasTime`: if it has clients, it hands over a few partitions at a time.
+   * Transfers leadership to other replicas because this node is about to stop. Call it repeatedly until it returns
+   * true, which means that there is nothing left to wait for. If `hasTime` is true and the node has clients, only a few
+   * partitions are transferred at a time.
    */
   handOver(now: Now, hasTime: boolean): boolean {
     this.#node.refusals.isStopping = true
@@ -528,7 +601,7 @@ export class StrongPartitions implements ColdReceiver {
     return stillLeads || !this.#router.hasPendingResponses
   }
 
-  /** This node leads a partition, or has once been level in each of its partitions that works. */
+  /** Whether this node leads a partition, or has caught up at least once in each of its available partitions. */
   get hasCaughtUp(): boolean {
     const last = this.#topology.rows.map((configs) => configs.at(-1)!)
     const isBehind = (partitionConfig: PartitionConfig, partition: number) =>
@@ -538,15 +611,17 @@ export class StrongPartitions implements ColdReceiver {
     return last.some((_, partition) => this.#node.leadsSince(partition) > 0) || !last.some(isBehind)
   }
 
-  /** See `StrongNode.partitionsBehind`. */
+  /** Number of partitions in which this node is behind its leader. See `StrongNode.partitionsBehind`. */
   get partitionsBehind(): number {
     return this.#node.partitionsBehind
   }
 
-  /** As `partitionsBehind`, without the partitions that have no other active leader to fetch from. */
+  /**
+   * Number of partitions in which this node is behind and can catch up, because another node is their active leader.
+   */
   get partitionsCatchingUp(): number {
     const { rows } = this.#topology
-    // After a power cut, a leader that is not settled may be waiting for a dead owner.
+    // After a power loss, the leader of an unsettled configuration may be waiting for a dead replica.
     const canFetch = (partitionConfig: PartitionConfig): boolean =>
       partitionConfig.leader !== this.self &&
       isAvailable(this.#view, partitionConfig) &&
@@ -560,50 +635,60 @@ export class StrongPartitions implements ColdReceiver {
     return this.#node.backlog.bytes
   }
 
-  /** Those that commit nothing although writes wait: see `StallWatch`. */
+  /** The partitions that commit nothing although writes are waiting. See `StallWatch`. */
   get stalledPartitions(): number[] {
     return this.#stalls.stalled
   }
 
-  /** The disk of this node has refused a write in the last seconds. */
+  /** Whether this node's disk has rejected a write in the last few seconds. */
   get refusesWrites(): boolean {
     return !this.isHealing && this.#node.refusals.refuses(this.#options.self)
   }
 
+  /** The status of each replica that this node holds. */
   get ownCopies(): PartitionCopy[] {
     return this.#node.ownCopies
   }
 
-  /** The other members. */
+  /** All current members except this node. */
   get others(): MemberNumber[] {
     return [...this.#members.ids.keys()].filter((member) => member !== this.#options.self)
   }
 
-  /** See `MemberWatch`. */
+  /** Whether this node considers the member dead. See `MemberWatch`. */
   isDead(member: MemberNumber): boolean {
     return this.#members.isDead(member)
   }
 
-  /** Those that are not considered dead. */
+  /** The other members that are not considered dead. */
   get livingOthers(): MemberNumber[] {
     return this.others.filter((member) => !this.#members.isDead(member))
   }
 
-  /** The members that are considered dead, and not removed yet. Also those whose node has come back without its data. */
+  /**
+   * The members that are considered dead and have not been removed yet, including those whose node has returned without
+   * its data.
+   */
   get dead(): MemberNumber[] {
     return this.#topology.members
       .filter(({ number, state }) => state !== 'removed' && this.#members.isDead(number))
       .map(({ number }) => number)
   }
 
-  /** Asks another member for what only it can tell: see `StrongOptions.tell` and `StrongOptions.told`. */
+  /**
+   * Sends a request to another member for information that only that member has. `StrongOptions.tell` handles the
+   * request there, and `StrongOptions.told` receives the response here.
+   */
   ask(id: number, to: MemberNumber, request: Uint8Array): void {
     this.#sender.nodeRequest(to, id, request)
   }
 
   // Turns
 
-  /** Ends a turn. `now` must be read after its commands have run. */
+  /**
+   * Ends an event loop turn: runs timers and waiting commands, and sends the messages. `now` must have been read after
+   * the turn's commands ran.
+   */
   tick(now: Now): void {
     this.#now = now
     this.#reconciler.tick(now)

@@ -17,15 +17,24 @@ import type { StrongNode } from '../journal/strong-node.js'
 import { LeaderPlanner } from './leader-planner.js'
 import type { MemberWatch } from './member-watch.js'
 
-/** How often the node looks whether the topology needs other leaders or owners: soon after a change, and otherwise. */
+/** Interval of the reconciliation loop for `soonMs` after a change. Otherwise the interval is `reconcileIdleMs`. */
 const reconcileEveryMs = 50
 const reconcileIdleMs = 1000
 const soonMs = 3000
-/** A node without clients removes moved partitions when no topology has come for so long, so that they share one pass. */
+/**
+ * Time without a new topology after which a node without clients deletes moved partitions. The delay lets the deletions
+ * share one store scan.
+ */
 const deleteBatchIdleMs = 500
-/** A node that is about to stop hands over so many partitions at a time. Each of them pauses until all have their new leader. */
+/**
+ * Maximum number of concurrent leadership transfers of a node that is about to stop. Each of these partitions pauses
+ * until all have their new leader.
+ */
 const leaderTransfersAtOnce = 16
-/** A member that is back takes no partitions over for so long: it can promise nothing for a lease, and still compiles its code. */
+/**
+ * Time for which a returning member is given no leadership: it cannot promise for one lease period, and its code is
+ * still being JIT-compiled.
+ */
 const returnMs = 3000
 
 export interface ReconcilerOptions {
@@ -34,11 +43,11 @@ export interface ReconcilerOptions {
   readonly topology: Topology
   readonly fitness?: Fitness | undefined
   readonly propose: Propose
-  /** Multi-master requests since the start. They count as commands for the pace of moves. */
+  /** Returns the number of multi-master requests since startup. They count as commands for the rebalancing pace. */
   readonly multiMasterRequests?: () => number
-  /** See `PullScheduler.filledBytes`. */
+  /** Returns the bytes pulled for multi-master moves since startup. See `PullScheduler.filledBytes`. */
   readonly filledBytes?: () => number
-  /** Whether the cluster makes new copies in place of a member that is out. */
+  /** Whether the cluster is re-replicating the partitions of a member that has been down for too long. */
   readonly isRecopying?: () => boolean
   readonly now: Now
 }
@@ -51,15 +60,21 @@ type PaceMembers = 'commands' | 'heartbeats' | 'scannedBytes' | 'isRepairing' | 
 
 export interface ReconcilerDeps {
   readonly members: MemberWatch
-  /** The node is created after the reconciler, because it reports to the reconciler from its start. */
+  /**
+   * Returns the `StrongNode`. The node is created after the reconciler, because it reports to the reconciler from its
+   * start.
+   */
   readonly node: () => ReconciledNode
-  /** See `PlannerDeps.forward`. */
+  /** Asks another member to propose the steps. */
   readonly forward: (proposer: MemberNumber, steps: readonly ConfigStep[]) => void
 }
 
 /**
- * The control loop for leaders and owners. It gives the node the rows and learners of the topology, sets the pace of moves,
- * and decides when `LeaderPlanner` runs and what it sees.
+ * The control loop for partition leaders and replicas, owned and ticked by `StrongPartitions`. It passes the topology's
+ * partition configurations and learners to the `StrongNode`, sets the rebalancing pace, and runs `LeaderPlanner` on
+ * this node's view of the cluster.
+ *
+ * New configurations are passed on immediately. Only new learners may be delayed, to limit concurrent snapshots.
  */
 export class TopologyReconciler {
   readonly view: ConfigPolicyView
@@ -69,13 +84,16 @@ export class TopologyReconciler {
   readonly #node: () => ReconciledNode
   readonly #planner: LeaderPlanner
   readonly #formerLeaders: MemberNumber[] = []
-  /** By partition: the term in which this node has finished leader recovery. */
+  /** Per partition, the term in which this node has finished leader recovery. */
   readonly #settled = new Map<number, number>()
-  /** By partition: the term in which this node cannot lead, and who can. */
+  /** Per partition, the term in which this node cannot lead, and the replica that can. */
   readonly #unfit = new Map<number, { readonly term: number; readonly better: MemberNumber }>()
-  /** Partitions that this node leads, and whose new learners have to wait. */
+  /** Partitions that this node leads, and whose new learners have not been passed to the `StrongNode` yet. */
   readonly #unadopted = new Set<number>()
-  /** See `postponedBy`. */
+  /**
+   * Partitions whose learners are postponed during re-replication, so that partitions with fewer replicas go first. See
+   * `postponedBy`.
+   */
   #postponed: ReadonlySet<number> = new Set()
   #topology: Topology
   #now: Now
@@ -110,14 +128,14 @@ export class TopologyReconciler {
     this.#planner = new LeaderPlanner({ view: this.view, pace: this.pace, propose, forward })
   }
 
-  /** `MemberWatch` must have adopted the topology first. */
+  /** Adopts a new topology. `MemberWatch` must have adopted it first. */
   adopt(topology: Topology, now: Now): void {
     const before = this.#topology
     this.#topology = topology
     this.#adoptedAtMs = now.monotonicMs
     this.#planner.onTopology()
     this.changed(now)
-    // The first call passes the topology that the constructor has got.
+    // The first call passes the same topology as the constructor, so no partition has been adopted yet.
     const isAllNew = this.#members.update(now) || before === topology
     this.#adoptConfigs(now, isAllNew ? undefined : before)
     for (const [partition, configs] of before.rows.entries()) {
@@ -126,30 +144,33 @@ export class TopologyReconciler {
     }
   }
 
-  /** See `ConfigPolicyView.isSettled`. */
+  /** Records that this node has finished leader recovery in `term`. See `ConfigPolicyView.isSettled`. */
   settled(partition: number, term: number): void {
     this.#settled.set(partition, term)
   }
 
-  /** See `ConfigPolicyView.betterLeader`. */
+  /** Records that this node cannot lead in `term`, but `better` can. See `ConfigPolicyView.betterLeader`. */
   unfit(partition: number, term: number, better: MemberNumber): void {
     this.#unfit.set(partition, { term, better })
   }
 
-  /** Another member asks this one to propose its steps. */
+  /** Queues the steps that another member has asked this member to propose. */
   onForwarded(steps: readonly ConfigStep[], now: Now): void {
     for (const step of steps) this.#planner.onForwarded(step)
     this.changed(now)
   }
 
-  /** See `StrongPartitions.handOver`. */
+  /**
+   * Sets the limit on concurrent leadership transfers for a shutdown, and schedules planning. See
+   * `StrongPartitions.handOver`.
+   */
   transferLeadership(now: Now, hasTime: boolean): void {
     this.#planner.leaderTransfersMax =
       hasTime && this.pace.hasClients ? leaderTransfersAtOnce : Number.POSITIVE_INFINITY
     this.changed(now)
   }
 
-  /** An input of the plan has changed: the loop runs at its short interval for a while. */
+  /** Runs the loop at its short interval for a while, because an input of the plan has changed. */
   changed({ monotonicMs }: Now): void {
     this.#changedAtMs = monotonicMs
     this.#reconcilesAtMs = Math.min(this.#reconcilesAtMs, monotonicMs + reconcileEveryMs)
@@ -200,7 +221,10 @@ export class TopologyReconciler {
     node.batchRangeDeleters(monotonicMs - this.#adoptedAtMs < (this.pace.hasClients ? soonMs : deleteBatchIdleMs))
   }
 
-  /** Leaves out the partitions that are as `before`. If only their learners are new, they may wait: see `PlannedPace.learners`. */
+  /**
+   * Passes the partition configurations to the `StrongNode`, skipping those that are unchanged since `before`. A
+   * partition in which only the learners are new may be deferred: see `PlannedPace.learners`.
+   */
   #adoptConfigs(now: Now, before?: Topology): void {
     const { rows, target } = this.#topology
     for (let partition = 0; partition < rows.length; partition++)

@@ -1,6 +1,9 @@
-/* Work that waits for answers, written as a sequence. Promises would go on outside of the node's turns. */
+/*
+ * Generator-based coroutines, for writing work that waits for responses as sequential code. Promises are not used,
+ * because they would resume outside the node's turns.
+ */
 
-/** Begins something, and calls `ended` later. */
+/** Starts an asynchronous operation, and calls `ended` with its result later. */
 type Suspension = (ended: (result: unknown) => void) => void
 
 export type Coroutine<T = void> = Generator<Suspension, T, unknown>
@@ -18,7 +21,7 @@ export function start(work: Coroutine, ended: () => void): void {
   next()
 }
 
-/** Works on the items in their order, on up to `concurrencyMax` at the same time. */
+/** Runs `work` for each item in order, with at most `concurrencyMax` items in progress at a time. */
 export function* forEach<T>(items: readonly T[], concurrencyMax: number, work: (item: T) => Coroutine): Coroutine {
   let next = 0
   let running = Math.min(concurrencyMax, items.length)

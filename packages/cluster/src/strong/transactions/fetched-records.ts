@@ -12,16 +12,19 @@ import { keyText } from '../journal/pending-writes.js'
 import { WriteCursor } from '../journal/write-list.js'
 import type { RecordRequest, RecordResponse } from './large-run.js'
 
-/** A page comes with those that have near numbers: at first so many, and twice as many each time. */
+/**
+ * Read-ahead for collection pages: the first fetch includes `nearPagesMin` pages with nearby numbers, and each later
+ * fetch twice as many, up to `nearPagesMax`.
+ */
 const nearPagesMin = 16
 const nearPagesMax = 1024
 
 export const nameOf = (key: Uint8Array): string => keyText(key, 0, key.length)
 
-/** Names the collection of a page or an owner record. */
+/** Returns a string that identifies the collection of a page or owner record. */
 export const collectionOfPage = (key: Uint8Array): string => nameOf(inSpace(key, hiddenSpace.page))
 
-/** The same for its head. `undefined`: the record has no pages. */
+/** Returns a string that identifies the collection of a head record, or `undefined` if the record has no pages. */
 export function collectionOfHead(key: Uint8Array, record: BorrowedRecord): string | undefined {
   if (collectionTypeOf(record.tag) === undefined) return undefined
   const { id } = decodeHead(record.bytes, record.valueStart, record.valueEnd)
@@ -43,20 +46,23 @@ const recordAt = ({ bytes, valueStart, valueEnd, expiresAt, tag, stamp }: WriteC
   isUsed: false,
 })
 
-/** The stored records that a large command has got. They are locked, so they serve all its runs. */
+/**
+ * Caches the stored records that a large command has fetched. The records are locked, so they stay valid for all runs
+ * of the command.
+ */
 export class FetchedRecords {
-  /** Of the records that the command has read. */
+  /** Total value size of the records that the command has read. */
   usedBytes = 0
-  /** Without pages. */
+  /** Number of keys fetched, not counting pages. */
   keyCount = 0
   #bytes = 0
   readonly #fetch: (request: RecordRequest) => RecordResponse
   readonly #aheadBytesMax: number
   readonly #records = new Map<string, FetchedRecord | undefined>()
-  /** By collection: how many pages come with the next one. */
+  /** Per collection, the number of pages to read ahead in the next fetch. */
   readonly #nearPages = new Map<string, number>()
 
-  /** `aheadBytesMax`: of pages that the command may never read. */
+  /** `aheadBytesMax` limits the size of pages that have been read ahead, and that the command may never use. */
   constructor(fetch: (request: RecordRequest) => RecordResponse, aheadBytesMax: number) {
     this.#fetch = fetch
     this.#aheadBytesMax = aheadBytesMax
@@ -66,7 +72,7 @@ export class FetchedRecords {
     return this.#records.has(name)
   }
 
-  /** False: the command has made this collection. */
+  /** Whether the collection was fetched from the store, as opposed to created by the command. */
   isStored(collection: string): boolean {
     return this.#nearPages.has(collection)
   }
@@ -90,7 +96,7 @@ export class FetchedRecords {
     }
   }
 
-  /** The record that a key has now, without a lock. It is not kept. */
+  /** Reads a key's current record without locking the key. The result is not cached. */
   guess(key: Uint8Array): BorrowedRecord | undefined {
     const cursor = new WriteCursor().begin(this.#fetch({ kind: 'guess', keys: [key] }).lists[0]!)
     return cursor.next() ? recordAt(cursor) : undefined

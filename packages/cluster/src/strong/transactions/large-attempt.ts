@@ -33,25 +33,36 @@ export interface LargeCommandDeps {
   readonly partitionOf: (key: Uint8Array, start: number, end: number) => number
 }
 
-/** For each step. The whole command has no deadline. */
+/** Timeout of each step. The client's deadline does not apply to a large command. */
 const stepTimeoutMs = 10_000
 const stepsAtOnce = 32
 const stagedBatchesAtOnce = 2
 const fetchedKeysMax = 1024
 const pageOfKeys = { after: noBytes, prefix: noBytes, bytesMax: 1 << 20, keysOnly: true }
-/** The lock of a partition is one record, and all keys may be in one. */
+/**
+ * Maximum total size of an attempt's keys. A partition's lock is a single record, and all keys may be in one partition.
+ */
 const keyBytesMax = 8 << 20
-/** Of records other than pages. */
+/** Maximum total size of the records that an attempt fetches, not counting pages. */
 const recordBytesMax = 512 << 20
 
-/** One attempt to run a large command: rules 17 to 21 of docs/cluster/transactions.md. After a failure it sends no more steps. */
+/**
+ * One attempt to run a large command (rules 17 to 21). `LargeCommands` creates and runs it.
+ *
+ * The attempt locks the keys, serves the worker thread's requests for records, stages new pages, and commits at the
+ * home partition. After a failure, it sends no more steps except to unlock. If the commit's outcome is uncertain, it
+ * leaves the locks for the leaders to resolve (rule 3).
+ */
 export class LargeAttempt implements LongAttempt {
   readonly id: AttemptId
   readonly isLarge = true
-  /** `busy`: another transaction has a key. `interrupted`: a step has got no answer, or the attempt was given up. */
+  /**
+   * The attempt's outcome. `busy` means that another transaction has locked a key. `interrupted` means that a step got
+   * no response, or that the attempt was aborted.
+   */
   outcome: CommandOutcome | 'busy' | 'interrupted' = 'ok'
   reply: Uint8Array = noBytes
-  /** The client has seen the partitions up to this version. */
+  /** The highest version that any step has returned, which the client gets for `session` reads. */
   version = 0
   readonly #deps: LargeCommandDeps
   readonly #command: LargeCommand
@@ -59,7 +70,9 @@ export class LargeAttempt implements LongAttempt {
   readonly #limitMs: number
   readonly #untilMs: number
   readonly #bucketsChecksum: number
-  /** By partition: how many keys it has locked. 0: it was asked to. */
+  /**
+   * Per partition, the number of keys that the attempt has locked. 0 means that a lock was requested but not confirmed.
+   */
   readonly #locked = new Map<number, number>()
   #homeVersion = 0
   #keyBytes = 0
@@ -67,7 +80,7 @@ export class LargeAttempt implements LongAttempt {
   #advancedAtMs: number
   #run: LargeRun | undefined
 
-  /** `keys`: by name. It adds those that the command wants. */
+  /** `keys` holds the keys to lock, by `nameOf`. The attempt adds any further keys that the command needs. */
   constructor(deps: LargeCommandDeps, command: LargeCommand, keys: Map<string, Uint8Array>) {
     this.id = deps.steps.newId()
     this.#deps = deps
@@ -87,13 +100,16 @@ export class LargeAttempt implements LongAttempt {
     return nowMs - this.#advancedAtMs < stepTimeoutMs / 4
   }
 
-  /** `waits`: for locks, and so asks one partition after another. */
+  /**
+   * Runs the attempt. If `waits` is true, it waits for conflicting locks, and therefore locks one partition after
+   * another.
+   */
   *run(waits: boolean): Coroutine {
     yield* this.#lock([...this.#keys.values()], waits)
     const result = yield* this.#compute()
     const partitionWrites = result === undefined ? [] : yield* this.#commit(result)
     this.#run?.end()
-    // Rule 3.
+    // Unlock only if the outcome is known. Otherwise the leaders resolve the locks (rule 3).
     if (this.outcome !== 'uncertain')
       this.#deps.steps.end(this.id, this.#command.home, [...this.#locked.keys()], partitionWrites, this.version)
   }
@@ -102,13 +118,13 @@ export class LargeAttempt implements LongAttempt {
     if (this.outcome === 'ok') this.outcome = outcome
   }
 
-  /** It fails here if its time is over. */
+  /** Whether the attempt may send another step. Fails the attempt if its time limit has passed. */
   #canContinue(): boolean {
     if (this.#deps.steps.now.monotonicMs > this.#untilMs) this.#fail('unavailable')
     return this.outcome === 'ok'
   }
 
-  /** Returns the rest of its result. `undefined`: the attempt has failed. */
+  /** Sends a step, and returns the payload of its result, or `undefined` if the attempt has failed. */
   *#step(partition: number, step: TransactionStep): Coroutine<Uint8Array | undefined> {
     const { steps } = this.#deps
     if (!this.#canContinue()) return undefined
@@ -132,7 +148,7 @@ export class LargeAttempt implements LongAttempt {
     return key === everyKey ? this.#command.home : this.#deps.partitionOf(key, 0, key.length)
   }
 
-  /** Locks those that no lock of the attempt covers yet. */
+  /** Locks those of `keys` that the attempt's locks do not cover yet. */
   *#lockMore(keys: readonly Uint8Array[]): Coroutine {
     const fullyLockedPartition = this.#keys.has(nameOf(everyKey)) ? this.#command.home : undefined
     const added = keys.filter((key) => this.#partitionOf(key) !== fullyLockedPartition && !this.#keys.has(nameOf(key)))
@@ -193,7 +209,10 @@ export class LargeAttempt implements LongAttempt {
     return { count: keys.length, lists }
   }
 
-  /** Rule 21. If the lock is lost meanwhile, the attempt was given up, and its commit fails. */
+  /**
+   * Locks all keys of the home, and lists one page of them (rule 21). If the lock is lost meanwhile, the attempt has
+   * been aborted, and its commit will fail.
+   */
   *#list(range: RequestedRange): Coroutine<RecordResponse | undefined> {
     const { steps, list } = this.#deps
     yield* this.#lockMore([everyKey])
@@ -213,7 +232,10 @@ export class LargeAttempt implements LongAttempt {
     }
   }
 
-  /** Adds the records of the first keys to `lists`. Returns how many keys these are. */
+  /**
+   * Fetches the records of as many leading keys as fit into one response, and adds them to `lists`. Returns the number
+   * of keys covered.
+   */
   *#fetch(partition: number, keys: readonly Uint8Array[], lists: Uint8Array[]): Coroutine<number> {
     const payload = yield* this.#step(partition, { kind: 'fetch', ...this.#lockOf(partition), keys })
     if (payload === undefined) return 0
@@ -230,7 +252,10 @@ export class LargeAttempt implements LongAttempt {
     yield* this.#step(partition, { kind: 'stage', ...this.#lockOf(partition), writes })
   }
 
-  /** Returns the writes for the unlocks. */
+  /**
+   * Stages pages, upgrades the early locks, and commits at the home (rules 19 and 20). Returns the writes that the
+   * unlock steps must apply.
+   */
   *#commit({ staged, parts: partitionWrites, reply }: LargeResult): Coroutine<readonly PartitionWrites[]> {
     const { home, token = noBytes } = this.#command
     yield* forEach(staged, stagedBatchesAtOnce, (batch) => this.#stage(batch))
@@ -250,7 +275,7 @@ export class LargeAttempt implements LongAttempt {
     const payload = yield* this.#step(home, step)
     if (payload === undefined) return []
     const runResult = readRunResult(payload)
-    // An earlier command has had the token.
+    // A reply in the result means that an earlier command has already used the idempotency token.
     const isRepeated = runResult.reply.length > 0
     this.reply = isRepeated ? runResult.reply : reply
     if (!isRepeated) this.#run!.committed()

@@ -7,18 +7,26 @@ import { LargeAttempt, type LargeCommandDeps } from './large-attempt.js'
 import type { LongAttempts } from './long-attempts.js'
 import { attemptTimeoutMs } from './step-sender.js'
 
-/** So many attempts of a command may end because nodes fail. */
+/** Maximum number of a command's attempts that may be interrupted by node failures. */
 const interruptionsMax = 5
-/** With more keys, the first attempt asks all partitions at once, and does not wait. */
+/**
+ * Maximum number of keys for which the first attempt waits for locks. With more keys, it locks all partitions in
+ * parallel without waiting.
+ */
 const fewKeys = 8
-/** Of the commands that wait for their turn. Others must still have room. */
+/** Memory limit for queued large commands. It is half of the router's limit, which leaves space for other commands. */
 const queuedBytesMax = waitingBytesMax / 2
 
-/** The large commands of this node's clients. They run one after another, which bounds their memory. */
+/**
+ * Queues and runs the large commands of this node's clients. `Transactions` and `CommandRouter` submit them.
+ *
+ * Only one command runs at a time, which bounds memory. A command is retried with a new `LargeAttempt` after a lock
+ * conflict or an interruption.
+ */
 export class LargeCommands {
   readonly #deps: LargeCommandDeps
   readonly #long: LongAttempts
-  /** The first one is running. */
+  /** The queued commands. The first one is running. */
   readonly #queue: { readonly work: Coroutine; readonly bytes: number }[] = []
 
   constructor(deps: LargeCommandDeps, long: LongAttempts) {
@@ -26,7 +34,7 @@ export class LargeCommands {
     this.#long = long
   }
 
-  /** It is answered in a later turn. */
+  /** Queues a large command. The command is always answered in a later turn. */
   submit(command: LargeCommand): void {
     const { steps, runner } = this.#deps
     const named = runner.keysOf(command.command)
@@ -46,7 +54,7 @@ export class LargeCommands {
     this.#deps.steps.later(() => start(this.#queue[0]!.work, ended))
   }
 
-  /** No attempt begins after `untilMs`. */
+  /** Runs attempts of the command until one gives a final outcome. No attempt begins after `untilMs`. */
   *#run(command: LargeCommand, named: readonly Uint8Array[], untilMs: number): Coroutine {
     const { steps } = this.#deps
     const keys = new Map([...named, ...command.keys].map((key) => [nameOf(key), key]))

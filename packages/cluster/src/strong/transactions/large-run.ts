@@ -1,29 +1,39 @@
 import type { PartitionWrites } from '../journal/transaction-format.js'
 
-/* What a large transaction and the thread that runs its command tell each other: docs/cluster/transactions.md#large-commands */
+/*
+ * The messages between a `LargeAttempt` and the worker thread that runs its command. See
+ * docs/cluster/transactions.md#large-commands.
+ */
 
 export interface LargeJob {
   readonly command: Uint8Array
-  /** Those that are locked. */
+  /** The keys that the attempt has locked. */
   readonly keys: readonly Uint8Array[]
-  /** Its home. */
+  /** The command's home partition. */
   readonly partition: number
-  /** See `PartitionStore`. */
+  /** Whether the command may use keys of any partition. See `PartitionStore.isSpanning`. */
   readonly isSpanning: boolean
   readonly nowMs: number
-  /** Higher than the versions of the records. */
+  /** The version that the command sees for its own writes. It is higher than the versions of the locked records. */
   readonly version: number
 }
 
-/** The run waits for these records. Pages are of one collection, and it needs only the first. A guess is one key, which is not locked. */
+/**
+ * A request for records, on which the worker thread blocks.
+ *
+ * - `keys`: lock and read these keys.
+ * - `pages`: read these pages of one collection. Only the first is required; the rest are read-ahead.
+ * - `guess`: read one key without locking it.
+ * - `listing`: list the first page of `range`.
+ */
 export interface RecordRequest {
   readonly kind: 'keys' | 'pages' | 'guess' | 'listing'
   readonly keys: readonly Uint8Array[]
-  /** Only for `listing`: the range whose first page is wanted. */
+  /** The range whose first page is requested. Set only for `listing`. */
   readonly range?: RequestedRange
 }
 
-/** Of the keys of the home. */
+/** A range of the home partition's keys to list. */
 export interface RequestedRange {
   readonly gte: Uint8Array
   readonly lt: Uint8Array | undefined
@@ -31,20 +41,26 @@ export interface RequestedRange {
   readonly limit: number
 }
 
-/** The first `count` of the wanted keys were read. Their records are in these lists of writes. */
+/**
+ * The response to a `RecordRequest`. The first `count` requested keys were read, and `lists` holds their records as
+ * write lists.
+ */
 export interface RecordResponse {
   readonly count: number
   readonly lists: readonly Uint8Array[]
-  /** Of a listing: see `ListedPage`. */
+  /** For a listing, the key after which the next page starts. See `ListedPage.last`. */
   readonly last?: Uint8Array | undefined
 }
 
 export interface LargeResult {
   readonly kind: 'done'
   readonly reply: Uint8Array
-  /** Pages under new ids, in pieces. Each piece begins with their owner record. */
+  /**
+   * Batches of pages to write under new collection ids before the commit. Each batch begins with the collection's owner
+   * record.
+   */
   readonly staged: readonly PartitionWrites[]
-  /** All other writes. */
+  /** The writes that are not staged, by partition. */
   readonly parts: readonly PartitionWrites[]
 }
 
@@ -52,21 +68,21 @@ export type LargeRunEvent = RecordRequest | LargeResult | { readonly kind: 'too 
 
 export interface LargeRun {
   supply(response: RecordResponse): void
-  /** Its result is committed. */
+  /** Called when the run's result has been committed. */
   committed(): void
-  /** Called in any case, also while it runs. */
+  /** Ends the run. Always called, possibly while the command is still running. */
   end(): void
 }
 
-/** Runs commands beside the event loop, one at a time. */
+/** Runs large commands off the event loop, one at a time. */
 export interface LargeRunner {
-  /** The keys that the command names. `undefined`: it cannot run so. */
+  /** Returns the command's declared keys, or `undefined` if the command cannot run as a large command. */
   keysOf(command: Uint8Array): readonly Uint8Array[] | undefined
-  /** `onEvent` is called once, and once more after each `supply`. */
+  /** Starts a run. `onEvent` is called once, and once more after each `supply`. */
   begin(job: LargeJob, onEvent: (event: LargeRunEvent) => void): LargeRun
 }
 
-/** Calls `wake` after each piece of news. */
+/** Wraps a runner so that `wake` is called after each event of a run. */
 export const waking = (runner: LargeRunner, wake: () => void): LargeRunner => ({
   keysOf: (command) => runner.keysOf(command),
   begin: (job, onEvent) =>

@@ -18,25 +18,37 @@ import { ListedKeys } from './listed-keys.js'
 import { MissingKeys } from './missing-keys.js'
 
 export interface LargeRules extends WriteRules {
-  /** A command may read so many bytes, and write as many. */
+  /** Maximum number of bytes that a command may read. The same limit applies separately to its writes. */
   readonly bytesMax: number
 }
 
-/** Estimated memory of a write besides its bytes. */
+/** Estimated memory of a write, excluding its key and value. */
 const writeBytes = 100
 
-/** A run that has wanted fewer keys has probably ended at a wrong guess. */
+/**
+ * If a run misses fewer keys than this, it has probably stopped early because of a wrong guess, so later runs read
+ * undeclared keys instead of guessing that they are absent.
+ */
 const fewKeys = 64
 
-/** What a run does with undeclared keys. */
+/** How a run handles undeclared keys (rule 18). */
 interface KeyPlan {
-  /** It waits for the locks of the first so many. Without that, a script that draws their names would never end. */
+  /**
+   * Number of undeclared keys that the run locks and fetches as soon as it uses them. Without this, a script that picks
+   * random key names would never finish.
+   */
   readonly awaited: number
-  /** It reads the others without locks. Otherwise it guesses that they are absent, which takes no time. */
+  /**
+   * Whether the run reads the remaining undeclared keys without locks. Otherwise it guesses that they are absent, which
+   * needs no round trip.
+   */
   readonly readsGuesses: boolean
 }
 
-/** Runs a large command until it has missed no key. `fetch` blocks the thread, and its keys are valid until it returns. */
+/**
+ * Runs a large command repeatedly until a run has missed no key. `fetch` blocks the thread, and the keys in its request
+ * are valid only until it returns.
+ */
 export function runLarge(
   job: LargeJob,
   rules: LargeRules,
@@ -46,7 +58,7 @@ export function runLarge(
   const fetched = new FetchedRecords(fetch, rules.bytesMax / 4)
   for (let keys = job.keys, plan: KeyPlan = { awaited: 4, readsGuesses: false }; ; ) {
     fetched.fetchKeys(keys)
-    // Each run lists anew, so that it finds no key that has expired before it was fetched.
+    // Each run lists the keys afresh, so that it does not find a key that expired before it was fetched.
     const store = new LargeStore(job, fetched, new ListedKeys(fetch), plan, rules.bytesMax)
     try {
       const reply = run(store)
@@ -63,14 +75,17 @@ export function runLarge(
   }
 }
 
-/** For a large command: the keys of its home, without its own writes. Until it ends, no other command writes there. */
+/**
+ * Iterates over the stored keys of a large command's home partition, excluding the command's own writes. No other
+ * command writes to that partition until the large command ends.
+ */
 export function storedKeys(store: PartitionStore, range: ScanOptions): Iterable<Entry> {
   const { missing, listed } = store as LargeStore
   missing.hasListed = true
   return listed.within(range)
 }
 
-/** What one run of a large command sees. Its writes stay in memory. */
+/** The store for one run of a large command. Reads go through `FetchedRecords`, and writes are buffered in memory. */
 class LargeStore implements PartitionStore {
   readonly isSpanning: boolean
   readonly nowMs: number
@@ -78,19 +93,22 @@ class LargeStore implements PartitionStore {
   readonly missing: MissingKeys
   readonly listed: ListedKeys
   readonly written: WriteSet = new Map()
-  /** For `hasEffect`. Whoever runs the command sees to it. */
+  /**
+   * The side effect registered with `afterCommit`. It is kept only for `hasEffect`: the code that runs the command is
+   * responsible for the effect.
+   */
   effect: (() => void) | undefined
   readonly #version: number
   readonly #fetched: FetchedRecords
   readonly #bytesMax: number
-  /** What each write has replaced in `written`. */
+  /** Undo log: for each write, the previous value in `written`. */
   readonly #replaced: [name: string, record: BorrowedRecord | null | undefined][] = []
-  /** The keys of the first `#sortedCount` of these writes, without pages. */
+  /** The sorted keys of the first `#sortedCount` writes in `#replaced`, excluding pages. */
   readonly #sorted: Uint8Array[] = []
   #sortedCount = 0
   readonly #guesses: Map<string, BorrowedRecord | undefined> | undefined
   #awaited: number
-  /** With those of guesses. */
+  /** Estimated memory of the writes, plus the records that were read without locks. */
   #writtenBytes = 0
 
   constructor(job: LargeJob, fetched: FetchedRecords, listed: ListedKeys, plan: KeyPlan, bytesMax: number) {
@@ -126,7 +144,7 @@ class LargeStore implements PartitionStore {
 
   #guess(name: string, key: Uint8Array): void {
     const record = this.#fetched.guess(key)
-    // Only a lock keeps pages as their head knows them.
+    // A collection must be locked, because only a lock keeps its pages consistent with its head.
     if (record !== undefined && collectionOfHead(key, record) !== undefined) return void this.#fetched.fetchKeys([key])
     this.missing.add(name)
     this.#guesses!.set(name, record)
@@ -147,7 +165,7 @@ class LargeStore implements PartitionStore {
     return record && entryOf(key, record)
   }
 
-  /** It may also have keys whose writes were taken back. */
+  /** Returns the sorted keys that this run has written. The result may include keys whose writes were rolled back. */
   unappliedKeys(): Uint8Array[] {
     const sorted = this.#sorted
     const names = this.#replaced.slice(this.#sortedCount).map(([name]) => name)

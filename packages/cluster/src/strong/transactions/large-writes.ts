@@ -15,16 +15,16 @@ import { WriteListBuilder } from '../journal/write-list.js'
 import { collectionOfHead, collectionOfPage, type FetchedRecords, nameOf } from './fetched-records.js'
 import type { LargeResult } from './large-run.js'
 
-/** By key, as latin1. `null`: a deletion. */
+/** Buffered writes, keyed by the key as a Latin-1 string. `null` is a deletion. */
 export type WriteSet = Map<string, BorrowedRecord | null>
 
 export interface WriteRules {
   readonly partitionOf: (key: Uint8Array, start: number, end: number) => number
-  /** Returns 8 random bytes. */
+  /** Returns a new collection id: 8 random bytes. */
   readonly newId: () => Buffer
-  /** Of a staged piece. */
+  /** Target size of one batch of staged pages. */
   readonly stagedBatchBytes: number
-  /** With more, collections are staged. */
+  /** Target maximum size of the commit. Above it, collections are staged instead. */
   readonly commitBytes: number
 }
 
@@ -33,16 +33,19 @@ export const defaultWriteSizes: Pick<WriteRules, 'stagedBatchBytes' | 'commitByt
   commitBytes: 10 << 20,
 }
 
-/** Keys of `WriteSet`, and what their writes take. */
+/** A group of keys in a `WriteSet`, with the encoded size of their writes. */
 interface WriteGroup {
   readonly names: string[]
   bytes: number
 }
 
-/** Of a write in a list, with its version. */
+/** Size of a write's header in a write list, including its version. */
 const headerBytes = 16
 
-/** So many writes of pages hold up their owners, however short they are. A copy does not, and is preferred up to `copiedPagesMax`. */
+/**
+ * Number of page writes above which a commit would stall the replicas, however small the pages are. Staging a copy of
+ * the collection does not stall them, and is preferred for collections of up to `copiedPagesMax` pages.
+ */
 const manyWrites = 16_384
 const copiedPagesMax = 400_000
 
@@ -52,8 +55,9 @@ const isCheapToCopy = (head: BorrowedRecord | null | undefined): boolean =>
 const keyOf = (name: string): Buffer => Buffer.from(name, 'latin1')
 
 /**
- * Rule 19 of docs/cluster/transactions.md: takes the pages of collections out of the commit, the largest first, until that is short
- * enough. `undefined`: the other writes, or one page, are too long.
+ * Splits a large command's writes into staged pages and the commit (rule 19). Collections are staged, largest first,
+ * until the commit is small enough. Returns `undefined` if the writes other than pages, or any single record, are too
+ * large.
  */
 export function divideWrites(
   store: CommandStore & { readonly written: WriteSet },
@@ -79,7 +83,7 @@ export function divideWrites(
       continue
     }
     left -= bytes
-    // The collector removes what is stored under an id without a head.
+    // Without a head, the writes can be dropped: the collector removes any pages stored under that collection id.
     if (head === undefined) continue
     staged.push(
       ...stagedBatchesOf(isStored ? copyUnderNewId(store, head, written.get(head)!, rules) : names, written, rules),
@@ -88,7 +92,10 @@ export function divideWrites(
   return { staged, parts: writesByPartition(committed.flat(), written, rules) }
 }
 
-/** `heads`: by collection, the key that has it in the end. */
+/**
+ * Groups the writes into the pages of each collection and all other writes. `heads` maps each collection to the key
+ * that finally holds its head.
+ */
 function groupsOf(written: WriteSet): {
   others: WriteGroup
   collections: Map<string, WriteGroup>
@@ -113,7 +120,7 @@ function groupsOf(written: WriteSet): {
   return { others, collections, heads }
 }
 
-/** Copies a collection onto its own key. Returns the names of the new hidden records. */
+/** Copies a collection under a new collection id, keeping its key. Returns the keys of the new hidden records. */
 function copyUnderNewId(store: CommandStore, name: string, head: BorrowedRecord, { newId }: WriteRules): string[] {
   const key = keyOf(name)
   const names: string[] = []
@@ -133,7 +140,10 @@ function add(builder: WriteListBuilder, name: string, written: WriteSet): void {
   else builder.put(key, 0, key.length, record.bytes, record.valueStart, record.valueEnd, record.expiresAt, record.tag)
 }
 
-/** Of one collection. With the owner record in each piece, the collector finds the pages whenever they arrive. */
+/**
+ * Splits one collection's pages into batches for staging. Each batch includes the owner record, so that the collector
+ * can find orphaned pages however late the batch arrives.
+ */
 function stagedBatchesOf(
   names: readonly string[],
   written: WriteSet,

@@ -8,25 +8,27 @@ import type { RecordRequest, RecordResponse, RequestedRange } from './large-run.
 interface Page {
   readonly gte: Uint8Array
   readonly entries: readonly Entry[]
-  /** See `ListedPage`. */
+  /** The key after which the next page starts, or `undefined` at the end. See `ListedPage.last`. */
   readonly last: Uint8Array | undefined
 }
 
 const cachedPagesMax = 32
-/** The first page of a scan is short: RANDOMKEY needs few keys of many ranges. */
+/**
+ * Page sizes of a scan. The first page is short, because `RANDOMKEY` needs only a few keys from each of many ranges.
+ */
 const [firstKeysMax, laterKeysMax] = [300, 8192]
 
-/** The stored keys of the home of a large command: rule 21 of docs/cluster/transactions.md. */
+/** Lists the stored keys of a large command's home partition, page by page (rule 21). */
 export class ListedKeys {
   readonly #fetch: (request: RecordRequest) => RecordResponse
-  /** The latest page for each upper bound. A loop of SCAN takes only a few keys of it at a time. */
+  /** The latest page for each upper bound, because a `SCAN` loop consumes only a few keys of a page per call. */
   readonly #cache = new Map<string, Page>()
 
   constructor(fetch: (request: RecordRequest) => RecordResponse) {
     this.#fetch = fetch
   }
 
-  /** Of the records, only the keys, tags and times of expiry are known. */
+  /** Iterates over the records in a range. The entries have only their key, tag and expiry time, and no value. */
   *within(options: Omit<ScanOptions, 'limit'>): Generator<Entry> {
     let { after } = options
     let limit = firstKeysMax
@@ -42,7 +44,7 @@ export class ListedKeys {
     } while (after !== undefined)
   }
 
-  /** It may begin before the range. */
+  /** Returns a page that covers the start of the range. A cached page may begin before the range. */
   #pageWith(range: RequestedRange): Page {
     const name = nameOf(range.lt ?? noBytes)
     const cached = this.#cache.get(name)

@@ -1,34 +1,45 @@
 import type { AttemptId, AttemptKeepalive } from '../journal/transaction-format.js'
 import { nameOf } from './fetched-records.js'
 
-/** An attempt of this node that may take long. */
+/** A long-running transaction attempt that this node coordinates. */
 export interface LongAttempt {
   readonly id: AttemptId
-  /** Its steps take long, also the unlock after its end. So its last announcement is never withdrawn. */
+  /**
+   * Whether the attempt runs a large command. Its steps are slow, including the unlock after it ends, so its last
+   * keepalive is never withdrawn.
+   */
   readonly isLarge?: boolean
-  /** Where it has locks. */
+  /** Returns the partitions in which the attempt holds locks. */
   locked(): Iterable<number>
-  /** False while it only waits, perhaps for a partition that has no leader. */
+  /**
+   * Whether the attempt is making progress. False while it only waits, for example for a partition without a leader.
+   */
   isProgressing(nowMs: number): boolean
 }
 
 const keepaliveEveryMs = 200
-/** So long an announcement counts. */
+/** How long a keepalive stays valid. */
 const keepaliveTtlMs = 2000
 
-/** Rule 16 of docs/cluster/transactions.md: which attempts of all nodes are still at work. Only their speed depends on it. */
+/**
+ * Tracks which long attempts of all nodes are still running, and broadcasts keepalives for this node's own attempts
+ * (rule 16).
+ *
+ * `Transactions` ticks it, and uses it to exempt live attempts from resolution and to extend the deadlines of commands
+ * that wait for them. Safety never depends on a keepalive.
+ */
 export class LongAttempts {
   readonly #announce: (attempt: AttemptKeepalive) => void
-  /** With the time of the next announcement. */
+  /** This node's long attempts, each with the time of its next keepalive. */
   readonly #own = new Map<LongAttempt, number>()
   readonly #keepalives = new Map<string, { readonly partitions: readonly number[]; readonly untilMs: number }>()
 
-  /** `announce` tells all other nodes. */
+  /** `announce` broadcasts a keepalive to all other nodes. */
   constructor(announce: (attempt: AttemptKeepalive) => void) {
     this.#announce = announce
   }
 
-  /** Returns what to call at its end. */
+  /** Starts sending keepalives for an attempt. Returns a function to call when the attempt ends. */
   add(attempt: LongAttempt, nowMs: number): () => void {
     this.#own.set(attempt, nowMs + keepaliveEveryMs)
     return () => {
@@ -37,7 +48,7 @@ export class LongAttempts {
     }
   }
 
-  /** The deadlines in its partitions run again. */
+  /** Withdraws an attempt's keepalive, so that the timeouts of commands in its partitions resume. */
   #withdraw({ id, isLarge }: LongAttempt): void {
     const known = this.#keepalives.get(nameOf(id))
     if (isLarge || known === undefined || known.partitions.length === 0) return
@@ -45,7 +56,10 @@ export class LongAttempts {
     this.#announce({ id, partitions: [] })
   }
 
-  /** Without partitions, it withdraws the announcement before. Rule 7 spares the attempt as long as that said. */
+  /**
+   * Records a keepalive. One without partitions withdraws the previous keepalive, but the attempt stays exempt from
+   * resolution (rule 7) until that previous keepalive expires.
+   */
   onKeepalive({ id, partitions }: AttemptKeepalive, nowMs: number): void {
     const name = nameOf(id)
     const untilMs =
@@ -57,7 +71,10 @@ export class LongAttempts {
     return this.#keepalives.has(nameOf(id))
   }
 
-  /** Announces those of this node. Returns the partitions in which any has locks. */
+  /**
+   * Sends the due keepalives of this node's attempts. Returns the partitions in which any node's long attempt holds
+   * locks.
+   */
   tick(nowMs: number): Set<number> {
     for (const [attempt, atMs] of this.#own) {
       const isProgressing = attempt.isProgressing(nowMs)

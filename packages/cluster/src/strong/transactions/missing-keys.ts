@@ -1,14 +1,23 @@
 import { notLent } from '../journal/command-view.js'
 
-/** A run may want so many keys, or three times as many as it has. */
+/** A run may miss up to `countMin` keys, or three times as many as it already has, whichever is more. */
 const countMin = 2048
 const bytesMax = 1 << 20
-/** Without a limit on their count, if it has listed keys: each further run would list them again. */
+/**
+ * Size limit for the missed keys of a run that has listed keys. Such a run has no count limit, because each further run
+ * would repeat the listing.
+ */
 const listedBytesMax = 16 << 20
-/** A script that waits for a key in a loop would never end. */
+/**
+ * Average number of accesses allowed per missing key. Without this limit, a script that polls a missing key in a loop
+ * would never end.
+ */
 const usesPerKey = 16
 
-/** The records that a run of a command has missed: rule 14 of docs/cluster/transactions.md. With any, the run does not count. */
+/**
+ * Collects the keys that one run of a command has needed but did not have (rule 14). If there are any, the run is
+ * discarded.
+ */
 export class MissingKeys {
   hasListed = false
   readonly #names = new Set<string>()
@@ -16,7 +25,7 @@ export class MissingKeys {
   #bytes = 0
   #uses = 0
 
-  /** `known`: how many keys the run has. */
+  /** `known` is the number of keys that the run already has. */
   constructor(known: number) {
     this.#countMax = Math.max(countMin, 3 * known)
   }
@@ -25,12 +34,12 @@ export class MissingKeys {
     return this.#names.size
   }
 
-  /** In the order of their first use. */
+  /** The missed keys, in order of first use. */
   get keys(): Uint8Array[] {
     return Array.from(this.#names, (name) => Buffer.from(name, 'latin1'))
   }
 
-  /** Throws `notLent` when the run has guessed enough. */
+  /** Records a missed key. Throws `notLent` to abort the run once it has exceeded a limit. */
   add(name: string): void {
     if (++this.#uses > usesPerKey * Math.max(this.#countMax, this.size)) throw notLent
     if (this.#names.has(name)) return

@@ -9,21 +9,27 @@ import {
 } from '@caskade/engine'
 import type { CommandView } from '../journal/command-view.js'
 
-/* Which pages of a collection a partition lends: docs/cluster/transactions.md, rule 13. */
+/* Chooses which pages of a collection a participant sends along with a requested record (rule 13). */
 
-/** With a head come all its pages, if they are no more than these. */
+/** Maximum number of pages for which a head is sent together with all its pages. */
 export const firstPagesMax = 64
-/** A page comes with those whose numbers differ by at most this. In lists and streams, these are its neighbours. */
+/**
+ * A requested page is sent with the pages whose numbers differ by at most this distance. In lists and streams, those
+ * are its neighbours.
+ */
 const nearPages = 16
 
-/** `undefined`: there are more. */
+/** Returns all page numbers of a collection, or `undefined` if there are more than `pagesMax`. */
 function allPages(collection: Collection, pagesMax: number): number[] | undefined {
   const pages: number[] = []
   for (const page of collection.pageNumbers()) if (pages.push(page) > pagesMax) return undefined
   return pages
 }
 
-/** The keys of the pages that go with this record, if it is a head: all, or those at the ends of its trees. */
+/**
+ * Returns the keys of the pages to send with a record, if it is a collection head: all pages, or those at both ends of
+ * its trees.
+ */
 export function pagesWith(view: CommandView, key: Uint8Array, record: BorrowedRecord): Uint8Array[] {
   const collection = storedCollection(view, key, record)
   const prefix = collection?.pagesPrefix
@@ -32,7 +38,10 @@ export function pagesWith(view: CommandView, key: Uint8Array, record: BorrowedRe
   return pages.map((page) => pageKey(prefix, page))
 }
 
-/** The keys of the pages that go with one that is wanted: all of its collection, or those near it. Not all of them need exist. */
+/**
+ * Returns the keys of the pages to send with a requested page: the entire collection if it has at most `pagesMax`
+ * pages, or else the nearby pages. Some of the keys may not exist.
+ */
 export function pagesNear(view: CommandView, wanted: Uint8Array, pagesMax: number): Uint8Array[] {
   const key = view.getEntry(inSpace(wanted, hiddenSpace.owner))?.value
   const head = key && view.borrow(key, 0, key.length)

@@ -18,7 +18,7 @@ interface FetchedKey {
   readonly key: Uint8Array
   readonly partition: number
   readonly isRead: boolean
-  /** As the commands see it. */
+  /** The record as the transaction's commands see it, including their own writes. */
   readonly record: BorrowedRecord | undefined
   readonly isWritten: boolean
 }
@@ -31,19 +31,26 @@ const membersOf = (record: BorrowedRecord | undefined): number =>
     : (decodeHead(record.bytes, record.valueStart, record.valueEnd).trees[0]?.count ?? 0)
 
 /**
- * What the commands of a transaction see: the records of one partition, and keys that others have lent. Writes to lent
- * keys are collected. The versions that they return are those that the records will have only if history is on.
+ * The store on which a transaction's commands run at the home: the home partition's records, plus the records fetched
+ * from other partitions. `runStep` creates one for each `run` step.
+ *
+ * Writes to the home's keys go to its `CommandView`. Writes to fetched keys are buffered for `partitionWrites`, and the
+ * versions that they return are the records' final versions only if the history is on. A key that has not been fetched
+ * is recorded in `missing`, and the run is then discarded.
  */
 export class SpanningStore implements PartitionStore {
   readonly isSpanning = true
   readonly missing: MissingKeys
   readonly #home: CommandView
-  /** The home has lent keys too. Then all its keys count as those of another partition. */
+  /**
+   * Whether keys of the home were locked and fetched too (rule 14). All its keys are then treated like those of another
+   * partition.
+   */
   readonly #isHomeFetched: boolean
-  /** The keys of the home that the commands have used, unless it has lent them. */
+  /** The home's keys that the commands have used. Stays empty if `#isHomeFetched` is true. */
   readonly #usedAtHome: string[] = []
   readonly #fetched = new Map<string, FetchedKey>()
-  /** What each write to a lent key has replaced. */
+  /** Undo log: for each write to a fetched key, the previous state of that key. */
   readonly #replaced: [name: string, fetched: FetchedKey | undefined][] = []
 
   constructor(home: CommandView, fetched: readonly FetchedKeys[]) {
@@ -58,7 +65,7 @@ export class SpanningStore implements PartitionStore {
         const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, stamp } = cursor
         const name = keyText(bytes, keyStart, keyEnd)
         const record = { bytes, valueStart, valueEnd, sequence: 0, expiresAt, tag, stamp }
-        // Pages come without being asked for.
+        // The records may include collection pages that are not in `keys`, because pages are sent unrequested.
         this.#fetched.set(name, {
           key: bytes.subarray(keyStart, keyEnd),
           partition,
@@ -86,7 +93,7 @@ export class SpanningStore implements PartitionStore {
     return { ...loader, load }
   }
 
-  /** Only the keys of the home partition are read from this node's store. */
+  /** Prefetches the keys of the home partition. Other keys are not read from this node's store. */
   prefetch(source: Uint8Array, bounds: Int32Array, count: number): void {
     const home = this.#home
     const own: number[] = []
@@ -108,13 +115,19 @@ export class SpanningStore implements PartitionStore {
     return Array.from(new Set(this.#usedAtHome), (name) => Buffer.from(name, 'latin1')).filter((key) => !isPageKey(key))
   }
 
-  /** What it has missed. With any key, also those that it has used at the home, which will have to lend them. */
+  /**
+   * The keys that the next run needs: the missed keys and, unless those are all pages, the keys used at the home, which
+   * must then be locked and fetched too.
+   */
   get neededKeys(): Uint8Array[] {
     const { keys } = this.missing
     return keys.every(isPageKey) ? keys : [...keys, ...this.#keysAtHome]
   }
 
-  /** Among the home and the partitions of wanted pages, that of the collection with the most members. */
+  /**
+   * The best home for the next attempt: among the current home and the partitions of missed pages, the one that has the
+   * collection with the most members.
+   */
   get bestHome(): number {
     const home = this.#home
     const pages = this.missing.keys.filter(isPageKey)
@@ -129,7 +142,10 @@ export class SpanningStore implements PartitionStore {
     return best.partition
   }
 
-  /** What was written to lent keys, by partition. `stamp`: the version of the records; 0: their partitions choose it. */
+  /**
+   * Returns the buffered writes to fetched keys, by partition. `stamp` is the version for the records, or 0 to let each
+   * partition choose it.
+   */
   partitionWrites(stamp: number): PartitionWrites[] {
     const partitionWrites: PartitionWrites[] = []
     if (this.#replaced.length === 0) return partitionWrites
@@ -147,7 +163,10 @@ export class SpanningStore implements PartitionStore {
     return partitionWrites
   }
 
-  /** `undefined`: the key is of the home. `isWrite`: a page need not have been lent for that, because its head is locked. */
+  /**
+   * Returns the state of a fetched key, or `undefined` if the home's own store handles the key. Any other key is
+   * recorded as missing, except a page that is written (`isWrite`), because the lock on its head covers it.
+   */
   #find(name: string, source: Uint8Array, start: number, end: number, isWrite: boolean): FetchedKey | undefined {
     const fetched = this.#fetched.get(name)
     if (fetched !== undefined) return fetched
@@ -161,7 +180,7 @@ export class SpanningStore implements PartitionStore {
       this.missing.add(name)
       throw notLent
     }
-    // Rule 14: the run goes on with a guess, to find the other keys.
+    // Continue the run with a guess, to discover the other missing keys (rule 14).
     this.missing.add(name)
     const record = isWrite ? undefined : this.#home.borrowUnlocked(source, start, end)
     return record === undefined || collectionOfHead(key, record) !== undefined ? missed : { ...missed, record }
@@ -172,7 +191,7 @@ export class SpanningStore implements PartitionStore {
     if (fetched === undefined) return this.#home.borrow(source, start, end)
     const { record, isRead, isWritten } = fetched
     if (!isRead && !isWritten) throw new Error('a transaction reads a key that it only announced to write')
-    // Whether a record that was lent has expired was judged by the clock of its partition.
+    // Check expiry only for this run's writes. A fetched record was already checked against its own partition's clock.
     const hasExpired = isWritten && record !== undefined && record.expiresAt !== 0 && record.expiresAt <= this.nowMs
     return hasExpired ? undefined : record && { ...record }
   }
@@ -220,7 +239,7 @@ export class SpanningStore implements PartitionStore {
     this.#fetched.set(name, { ...fetched, record, isWritten: true })
   }
 
-  /** For `writeNothing`. */
+  /** Deletes a hidden record at the home. `writeNothing` needs this method. */
   deleteHidden(...args: Parameters<CommandView['deleteHidden']>): void {
     this.#home.deleteHidden(...args)
   }

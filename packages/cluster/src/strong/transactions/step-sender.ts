@@ -14,34 +14,48 @@ import {
 
 type StepCallback = (outcome: CommandOutcome, reply: Uint8Array, version: number) => void
 
-/** So long after it has begun an attempt may run. */
+/** Maximum time between the start of an attempt and its commit (rule 4). */
 export const attemptTimeoutMs = 600_000
-/** Nobody waits for the steps after the answer. If they fail, the leaders repeat them. */
+/** Timeout of the cleanup steps after the client's reply. If those steps fail, the leaders repeat them. */
 export const cleanupTimeoutMs = 2000
-/** So long the removal of an outcome waits for another step of its partition, so that it needs no entry of its own. */
+/**
+ * How long the removal of an outcome record waits to be piggybacked on another step for the same partition, which saves
+ * a journal entry.
+ */
 export const forgetDelayMs = 1500
 
-/** Sends the steps of this node's transactions, and ends their attempts. */
+/**
+ * Sends the steps of this node's transactions through the `CommandRouter`, and cleans up after their attempts by
+ * unlocking the participants and removing outcome records. `Transactions` and `LargeAttempt` call it.
+ *
+ * Callbacks always run in a later `tick`, because an `Asker` must not submit commands while it is being answered.
+ */
 export class StepSender implements Asker {
-  /** History is on, so each transaction has one time: docs/engine/history.md. */
+  /**
+   * Whether the history is on, in which case all writes of a transaction get the same timestamp. See
+   * docs/engine/history.md.
+   */
   hasHistory = false
-  /** See `CommandView.bucketsChecksum`. */
+  /** Checksum of this node's bucket definitions, which `commit` steps carry. See `CommandView.bucketsChecksum`. */
   bucketsChecksum = 0
   now: Now
   readonly #self: MemberNumber
   readonly #router: CommandRouter
   #number: number
-  /** Of the steps that have no answer. Their places are the indexes. */
+  /** Callbacks of the unanswered steps, indexed by reply slot. */
   readonly #callbacks: (StepCallback | undefined)[] = []
   readonly #freeReplySlots: number[] = []
-  /** For the next `tick`. */
+  /** Actions to run in the next `tick`. */
   #actions: (() => void)[] = []
-  /** Outcomes that are not needed any more, by home. */
+  /** Outcome records that can be removed, by home partition. */
   readonly #forgotten = new Map<number, { readonly ids: AttemptId[]; readonly atMs: number }>()
-  /** The latest time that a home has told. */
+  /**
+   * The latest time that a home has reported when rejecting an attempt. It corrects `limitMs` if this node's clock
+   * lags.
+   */
   #latestMs = 0
 
-  /** `boot`: higher at each start of the node. */
+  /** `boot` is the node's boot number, which rises with each start. */
   constructor(self: MemberNumber, boot: number, router: CommandRouter, now: Now) {
     this.#self = self
     this.#number = boot * 2 ** 32
@@ -53,17 +67,20 @@ export class StepSender implements Asker {
     return attemptId(this.#self, ++this.#number)
   }
 
-  /** Of an attempt that begins now. By the clock of its home, it cannot run from then on. */
+  /** The limit of an attempt that begins now: the time on the home's clock from which the attempt can no longer run. */
   get limitMs(): number {
     return Math.floor(Math.max(this.now.wallMs, this.#latestMs)) + attemptTimeoutMs
   }
 
-  /** The field `after` of a step. */
+  /** Returns the value for a step's `after` field: `time` if the history is on, and otherwise `undefined`. */
   after(time: number): number | undefined {
     return this.hasHistory ? time : undefined
   }
 
-  /** `callback` is called in a later `tick`. */
+  /**
+   * Sends a step to the partition's leader, piggybacking any pending removals of outcome records. `callback` is called
+   * in a later `tick`.
+   */
   send(partition: number, step: TransactionStep, deadlineMs: number, callback: StepCallback): void {
     const replySlot = this.#freeReplySlots.pop() ?? this.#callbacks.length
     this.#callbacks[replySlot] = callback
@@ -98,7 +115,10 @@ export class StepSender implements Asker {
     for (const action of actions) action()
   }
 
-  /** Unlocks these partitions with the writes in `partitionWrites`, and then removes the outcome. */
+  /**
+   * Ends an attempt: unlocks the `locked` partitions with their writes from `partitionWrites`, and then removes the
+   * outcome record.
+   */
   end(
     id: AttemptId,
     home: number,
@@ -113,7 +133,10 @@ export class StepSender implements Asker {
     })
   }
 
-  /** Rule 5. `done` is called if all have done it. */
+  /**
+   * Makes each participant apply its writes and release its lock (rule 5). Calls `done` if all succeed, and otherwise
+   * `failed`.
+   */
   unlock(
     id: AttemptId,
     partitionWrites: readonly PartitionWrites[],
@@ -133,14 +156,14 @@ export class StepSender implements Asker {
       })
   }
 
-  /** Rule 6. */
+  /** Schedules the removal of an outcome record, with the next step for its home or after `afterMs` (rule 6). */
   forget(home: number, id: AttemptId, afterMs: number): void {
     const others = this.#forgotten.get(home)
     if (others === undefined) this.#forgotten.set(home, { ids: [id], atMs: this.now.monotonicMs + afterMs })
     else others.ids.push(id)
   }
 
-  /** For outcomes that no other step has taken along in time. */
+  /** Sends `forget` steps for the outcome records whose removal was not piggybacked on another step in time. */
   sendForgotten(): void {
     const { monotonicMs } = this.now
     for (const [home, { atMs }] of this.#forgotten)

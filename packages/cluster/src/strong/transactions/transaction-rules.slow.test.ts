@@ -18,7 +18,7 @@ import { runStep } from './transaction-steps.js'
 const id = attemptId(1, 1)
 const limitMs = 1_800_000_600_000
 
-/** Of the empty partition 1. */
+/** Returns a command view of the empty partition 1. */
 function viewAt(nowMs: number): CommandView {
   const storage = new ModelJournalStorage()
   const store = new ModelStrongStore(storage)
@@ -30,7 +30,7 @@ function viewAt(nowMs: number): CommandView {
 const withoutLimit = 'an attempt has no limit'
 
 test(`an exact history finds that ${withoutLimit}`, async () => {
-  /** The attempt arrives after its limit. The mark that it was given up has expired. */
+  /** Runs an attempt that arrives after its limit, when its abort marker has expired. */
   const runLate = (run: typeof runStep) => {
     const step = writeStep({ kind: 'run', id, limitMs, waits: false, token: noBytes, fetched: [], command: noBytes })
     return readResult(run(viewAt(limitMs), step, 1, () => noBytes)).result
@@ -63,7 +63,10 @@ test(`an exact history finds that ${givenUp}`, async () => {
 const readAfterCommit = 'a lock on all keys lets others read after its commit'
 
 test(`an exact history finds that ${readAfterCommit}`, async () => {
-  /** The attempt locks all keys early, and again before its commit. Whether a read waits after each. */
+  /**
+   * Takes an early lock on all keys, and then upgrades it for the commit. Returns whether a read must wait after each
+   * step.
+   */
   const readWaits = (locks: Locks) =>
     [true, false].map((isEarly) => {
       const lock = writeLock({ home: 1, limitMs, isEarly, keys: [everyKey] })
@@ -78,7 +81,10 @@ test(`an exact history finds that ${readAfterCommit}`, async () => {
 const keptLock = 'a leader keeps locks of entries that were never committed'
 
 test(`an exact history finds that ${keptLock}`, async () => {
-  /** Member 1 locks a key while it is cut off. Member 2 leads and replaces that entry. Then member 1 leads again. */
+  /**
+   * Member 1 locks a key while it is cut off. Member 2 becomes leader and replaces that entry. Returns whether the key
+   * is locked when member 1 leads again.
+   */
   const isLockedInTheEnd = (modules?: StrongModules) => {
     const history = new StrongHistory({ modules })
     const { partition } = history
@@ -111,7 +117,8 @@ test(`an exact history finds that ${keptLock}`, async () => {
 const exact = [withoutLimit, givenUp, readAfterCommit, keptLock]
 const others = Object.entries(transactionBugs).filter(([name]) => !exact.includes(name))
 
-// These test the checks. transactions.slow.test.ts runs the histories without a bug. Some bugs need hundreds of seeds.
+// These cases verify that the checks catch each deliberate bug. transactions.slow.test.ts runs the histories without a
+// bug. Some bugs need hundreds of seeds.
 test.each(ciCases(others, 0))('random histories find that %s', { timeout: 900_000 }, async (_, bug) => {
   const modules = await withStrongBug(bug)
   const runAll = () => {

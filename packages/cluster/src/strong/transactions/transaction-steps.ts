@@ -27,15 +27,19 @@ import { SpanningStore } from './spanning-store.js'
 
 type StepOf<Kind extends TransactionStep['kind']> = Extract<TransactionStep, { readonly kind: Kind }>
 
-/** Keys stay locked until their entries of indexes are written. The old and the new ones each have at most so many bytes in a partition. */
+/**
+ * Maximum size of a transaction's old index entries in one partition, and separately of its new ones. The limit exists
+ * because keys stay locked until their index entries are written.
+ */
 const indexBytesMax = 4 << 20
 
-/** Shared by all steps: a new one costs more than a short list. */
+/** A builder shared by all steps, because allocating one costs more than building a short list. */
 const builder = new WriteListBuilder()
 
 /**
- * Runs a step of a transaction at the leader of a partition, as one command. If `view.blockedBy` is set then, the step must
- * wait, and run again. docs/cluster/transactions.md has the protocol, and the numbers of rules in comments.
+ * Runs a transaction step at the leader of a partition, as one command, and returns its encoded result. If
+ * `view.blockedBy` is set afterwards, the step must wait and run again. docs/cluster/transactions.md describes the
+ * protocol, and the rules that comments cite by number.
  */
 export function runStep(
   view: CommandView,
@@ -48,15 +52,15 @@ export function runStep(
   const result = runAny(view, step, partition, run, unlockBytes)
   for (const id of forgotten) view.deleteHidden(hiddenKind.outcome, id)
   const isBlocked = view.blockedBy !== undefined
-  // Waiting for the disk, or for a later turn, cannot close a circle.
+  // A step may always wait for the disk or for a later turn, because that cannot cause a deadlock.
   const waits = view.blockedBy?.keys.length === 0 || ('waits' in step ? step.waits : step.kind === 'read')
   if (isBlocked && waits) return result
-  // The end of a transaction cannot be refused.
+  // Only steps up to the commit can be rejected as too long. The steps that finish a transaction must succeed.
   const isTooLong = view.isTooLong && (step.kind === 'lock' || step.kind === 'run' || step.kind === 'commit')
   if (!isBlocked && !isTooLong) return result
   view.clear()
   view.blockedBy = undefined
-  // It does not wait for the end of another transaction.
+  // A blocked step that may not wait for another transaction fails with `busy`.
   return writeResult(isBlocked ? 'busy' : 'too long')
 }
 
@@ -82,11 +86,11 @@ function runAny(
   return writeResult('done')
 }
 
-/** The records of the keys that are read, as a list of writes. `undefined`: they fit into no message. */
+/** Returns the records of the keys that are read, as a write list, or `undefined` if they do not fit into a message. */
 function recordsOf(view: CommandView, keys: readonly LockedKey[], versions?: number[]): Uint8Array | undefined {
   builder.clear()
   const { loader } = view
-  // The step waits for the disk, so its result is not used.
+  // If a record must be loaded, the step waits for the disk and runs again, so this result is not used.
   if (loader !== undefined && keys.filter(({ key }) => loader.load(key, 0, key.length)).length > 0)
     return builder.copy()
   const names = keys.map(({ key }) => key)
@@ -107,7 +111,9 @@ function addRecord(key: Uint8Array, record: BorrowedRecord): void {
   builder.put(key, 0, key.length, bytes, valueStart, valueEnd, expiresAt, tag, sharedVersionOf(record))
 }
 
-/** Those that have room. A page with a long entry is only lent when it is wanted. */
+/**
+ * Adds the pages that fit into the size budget. A page with a large entry is sent only when it is explicitly requested.
+ */
 function addPages(view: CommandView, keys: readonly Uint8Array[], pagesMax: number): void {
   if (keys.length === 0) return
   const end = builder.length + 2 * pagesMax * defaultPageBytes
@@ -117,7 +123,7 @@ function addPages(view: CommandView, keys: readonly Uint8Array[], pagesMax: numb
   }
 }
 
-/** Rule 13. The lock of the head covers its pages. */
+/** Returns a requested page and the pages near it (rule 13). The lock on the collection's head covers its pages. */
 function pages(view: CommandView, { key, pagesMax }: StepOf<'pages'>): Uint8Array {
   builder.clear()
   const record = view.borrow(key, 0, key.length)
@@ -127,7 +133,7 @@ function pages(view: CommandView, { key, pagesMax }: StepOf<'pages'>): Uint8Arra
   return builder.length > forwardedBytesMax ? writeResult('too long') : writeResult('done', builder.copy())
 }
 
-/** Rules 13 and 18. */
+/** Returns the records of as many leading keys as fit into one response (rules 13 and 18). */
 function fetchRecords(view: CommandView, { keys }: StepOf<'fetch'>): Uint8Array {
   builder.clear()
   const { loader } = view
@@ -144,14 +150,16 @@ function fetchRecords(view: CommandView, { keys }: StepOf<'fetch'>): Uint8Array 
   return writeResult('done', writeFetchResult(count, builder.bytes.subarray(0, builder.length)))
 }
 
-/** Rule 12. */
+/**
+ * Returns the records and versions of the keys without locking them, for an optimistic read-only transaction (rule 12).
+ */
 function read(view: CommandView, { keys }: StepOf<'read'>): Uint8Array {
   const versions: number[] = []
   const records = recordsOf(view, keys, versions)
   return records === undefined ? writeResult('too long') : writeResult('done', writeVersionedRecords(versions, records))
 }
 
-/** Rules 1 and 21. */
+/** Locks the keys and returns their records (rule 1). An empty key locks all keys of the partition (rule 21). */
 function lock(view: CommandView, { id, home, limitMs, keys, isEarly }: StepOf<'lock'>): Uint8Array {
   const named = keys.filter(({ key }) => key.length > 0)
   if (keys.length > 0) view.checkOtherAttempts(id, named.length < keys.length)
@@ -160,7 +168,7 @@ function lock(view: CommandView, { id, home, limitMs, keys, isEarly }: StepOf<'l
   const hasIndexEntries = view.hasIndexes && view.blockedBy === undefined
   if (hasIndexEntries && hasTooManyIndexEntries(view, named)) return writeResult('too long')
   view.ignoreLocks()
-  // Rule 14: the attempt may have keys here already.
+  // The attempt may already hold locks in this partition, which the new lock record must keep (rule 14).
   const known = view.getHidden(hiddenKind.lock, id)
   const before =
     known === undefined ? [] : lockedKeys(known, 0, known.length).map((name) => Buffer.from(name, 'latin1'))
@@ -174,16 +182,19 @@ function lock(view: CommandView, { id, home, limitMs, keys, isEarly }: StepOf<'l
 
 const abortedResult = (view: CommandView): Uint8Array => writeResult('aborted', writeTime(view.nowMs))
 
-/** The result if the attempt must not be committed. */
+/**
+ * Returns a result if the attempt must not commit: because it has been aborted, its token was already used, or it must
+ * be retried. Otherwise returns `undefined`.
+ */
 function earlyResult(view: CommandView, step: StepOf<'run' | 'commit'>): Uint8Array | undefined {
   const { id, limitMs, token, after } = step
-  // Its node does not know of the history yet.
+  // The coordinator does not know yet that the history is on, so it must retry.
   if (after === undefined && (step.kind === 'commit' || step.fetched.length > 0) && view.hasHistory)
     return writeResult('busy')
   if (after !== undefined) view.advanceTimePast(after)
   const known = token.length === 0 ? undefined : view.getHidden(hiddenKind.token, token)
   if (known !== undefined) return writeResult('done', writeRunResult(writePartitionWrites([]), known))
-  // Rule 4.
+  // An attempt cannot run after its limit, or once it has an outcome record (rule 4).
   return view.nowMs >= limitMs || view.getHidden(hiddenKind.outcome, id) !== undefined ? abortedResult(view) : undefined
 }
 
@@ -197,7 +208,7 @@ function runAtHome(view: CommandView, step: StepOf<'run'>, partition: number, ru
   return writeResult('missing many', writeMissingRecords({ bestHome: store.bestHome, keys: store.neededKeys }))
 }
 
-/** Rule 20. */
+/** Commits the writes of a large command, provided that the coordinator has the same bucket definitions (rule 20). */
 function commit(view: CommandView, step: StepOf<'commit'>): Uint8Array {
   if (step.bucketsChecksum !== view.bucketsChecksum) return writeResult('busy')
   const stamped = ({ partition, writes }: PartitionWrites): PartitionWrites => {
@@ -213,7 +224,10 @@ function commit(view: CommandView, step: StepOf<'commit'>): Uint8Array {
   )
 }
 
-/** Rule 2. The node of a `commit` has the reply already. */
+/**
+ * Makes the commit decision by writing the outcome record and the token's reply (rule 2). The result of a `commit` step
+ * omits the reply, because the coordinator already has it.
+ */
 function decide(
   view: CommandView,
   { kind, id, token }: StepOf<'run' | 'commit'>,
@@ -232,7 +246,7 @@ function decide(
   return writeResult('done', writeRunResult(partitionWrites, kind === 'run' ? reply : noBytes))
 }
 
-/** `undefined`: the command has needed a record that was not lent. */
+/** Runs the command and returns its reply, or `undefined` if the command needed a record that was not fetched. */
 function tryRun(store: SpanningStore, run: () => Uint8Array): Uint8Array | undefined {
   try {
     const reply = run()
@@ -243,7 +257,10 @@ function tryRun(store: SpanningStore, run: () => Uint8Array): Uint8Array | undef
   }
 }
 
-/** Whether the entries of these records take too many bytes. Without a record: the one that the key has now. */
+/**
+ * Whether the index entries of these records exceed `indexBytesMax`. For a key without a given record, its current
+ * record is used.
+ */
 function hasTooManyIndexEntries(
   view: CommandView,
   all: readonly { readonly key: Uint8Array; readonly record?: BorrowedRecord | undefined }[],
@@ -255,7 +272,7 @@ function hasTooManyIndexEntries(
 
 interface Write {
   readonly key: Uint8Array
-  /** `undefined`: it is a deletion. */
+  /** The new record, or `undefined` for a deletion. */
   readonly record: BorrowedRecord | undefined
 }
 
@@ -272,8 +289,11 @@ function writesIn(list: Uint8Array): Write[] {
 const putsIn = (list: Uint8Array): Write[] => writesIn(list).filter(({ record }) => record !== undefined)
 
 /**
- * Rule 5. Without the lock this has already happened. It cannot be refused, and an index may have been created since the lock. So
- * the writes that change indexes go first, about `unlockBytes` in each run. The others have no entries to derive.
+ * Applies an attempt's writes and releases its lock (rule 5). If the lock is gone, the step has already run.
+ *
+ * The step cannot be rejected as too long, although an index may have been created since the lock was taken. Writes
+ * that change indexes therefore go first, about `unlockBytes` in each run. The remaining writes produce no index
+ * entries.
  */
 function unlock(view: CommandView, { id, writes, after = 0 }: StepOf<'unlock'>, unlockBytes: number): void {
   if (view.getHidden(hiddenKind.lock, id) === undefined) return
@@ -282,7 +302,8 @@ function unlock(view: CommandView, { id, writes, after = 0 }: StepOf<'unlock'>, 
   const bytesMax = view.writtenBytes + unlockBytes
   for (const given of writesIn(writes)) {
     const { key, record } = given
-    // The next run would not find such a record, and write its entries again.
+    // Turn an expired, indexed record into a deletion. Otherwise the next run would not find the record, and would
+    // write its index entries again.
     const hasExpired = record !== undefined && record.expiresAt !== 0 && record.expiresAt <= view.nowMs
     const write = hasExpired && view.isIndexed(key) ? { key, record: undefined } : given
     if (!view.changesIndexes(key, write.record)) others.push(write)
@@ -297,7 +318,7 @@ function unlock(view: CommandView, { id, writes, after = 0 }: StepOf<'unlock'>, 
     for (const write of others) apply(view, write)
   }
   view.discardHistory()
-  // They are committed already.
+  // These writes are already committed, so a nearly full disk must not reject them.
   view.addsValues = false
 }
 
@@ -308,10 +329,13 @@ function apply(view: CommandView, { key, record }: Write): void {
   view.advanceTimePast(stamp)
 }
 
-/** Rule 4. The result has the writes for the partition that asks. */
+/**
+ * Resolves an in-doubt attempt at its home, and aborts the attempt if it has no outcome yet (rule 4). The result
+ * contains the writes for the requesting partition.
+ */
 function resolveAttempt(view: CommandView, { id, limitMs, partition }: StepOf<'resolve'>): Uint8Array {
   const outcome = view.getHidden(hiddenKind.outcome, id)
-  // After the limit, it cannot run any more.
+  // After its limit, the attempt cannot run anyway, so no abort marker is needed.
   if (outcome === undefined && view.nowMs < limitMs)
     view.putHidden(hiddenKind.outcome, id, writePartitionWrites([]), limitMs)
   const group = readPartitionWrites(outcome ?? writePartitionWrites([])).find((each) => each.partition === partition)

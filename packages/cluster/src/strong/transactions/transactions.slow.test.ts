@@ -43,14 +43,16 @@ test.each([
 })
 
 const bytes = (text: string) => Buffer.from(text, 'latin1')
-/** The first byte is the partition. */
+/** The first byte of a key is its partition. */
 const a = '\u0000a'
 const b = '\u0001b'
 const c = '\u0002c'
 
 type Run = (store: PartitionStore) => string | undefined
 
-/** Member 1 leads all partitions but those of `elsewhere`, which member 2 leads. Nobody hears from that one. */
+/**
+ * Creates member 1, which leads all partitions except those in `elsewhere`. Member 2 leads those, and never responds.
+ */
 function node(elsewhere: readonly number[] = [], isDead = false, count = 4) {
   const now = { monotonicMs: 1000, wallMs: 1_800_000_000_000 }
   const ids = ['node1', 'node2']
@@ -124,7 +126,7 @@ function node(elsewhere: readonly number[] = [], isDead = false, count = 4) {
     homes,
     begin,
     entries: () => [0, 1, 2, 3].reduce((sum, partition) => sum + partitions.status(partition)!.applied, 0),
-    /** Returns the answers, which come later. */
+    /** Submits a command, and returns the array in which its replies appear later. */
     submit(key: string, run: Run, client?: number): string[] {
       const { name, asker, answers } = begin(run, client)
       partitions.submit(new Command(asker, 0, key.charCodeAt(0), name, true, now.monotonicMs + 10_000), now)

@@ -31,26 +31,32 @@ import { LongAttempts } from './long-attempts.js'
 import { firstPagesMax } from './page-prefetch.js'
 import { attemptTimeoutMs, cleanupTimeoutMs, forgetDelayMs, StepSender } from './step-sender.js'
 
-/** A command over keys of several partitions. */
+/** A command over keys of several partitions. `place` is the reply slot that is passed back to the `Asker`. */
 export interface Transaction {
   readonly asker: Asker
   readonly place: number
   /** The keys that the command uses. */
   readonly keys: readonly LockedKey[]
-  /** It may use others too, which only the command can tell. */
+  /** Whether the command may also use undeclared keys, which are discovered only by running it. */
   readonly hasOtherKeys?: boolean
   readonly command: Uint8Array
   readonly writes: boolean
   readonly deadlineMs: number
-  /** A command with the same token that has written anything is not repeated for 10 minutes: its reply comes again. */
+  /**
+   * Idempotency token. If a command with the same token has written anything in the last 10 minutes, that command's
+   * reply is returned, and this command does not run.
+   */
   readonly token?: Uint8Array
-  /** Returns a token of this partition, which takes the place of the one before. Absent: the home of a token stays. */
+  /**
+   * Returns a replacement token in the partition `home`, so that the transaction can move there. Without this function,
+   * a transaction with a token stays in the token's partition.
+   */
   readonly tokenAt?: (home: number) => Uint8Array
 }
 
 export interface TransactionsOptions {
   readonly self: MemberNumber
-  /** Higher at each start of the node. */
+  /** The node's boot number, which rises with each start. */
   readonly boot: number
   readonly router: CommandRouter
   readonly strong: StrongNode
@@ -58,28 +64,32 @@ export interface TransactionsOptions {
   readonly partitionOf: (key: Uint8Array, start: number, end: number) => number
   readonly runner: LargeRunner | undefined
   readonly list: Listing['next']
-  /** Tells all other nodes. */
+  /** Broadcasts a keepalive to all other nodes. */
   readonly announce: (attempt: AttemptKeepalive) => void
   readonly now: Now
 }
 
-/** The memory that it takes, about. */
+/** Estimates the memory of a transaction, in bytes. */
 export const transactionMemory = ({ keys, command }: Transaction): number => 200 + 100 * keys.length + command.length
 
-/** A transaction that has no answer yet. */
+/** The coordinator's state of an unanswered transaction, kept across its attempts. */
 interface PendingTransaction {
   readonly transaction: Transaction
   /** The partition where the command runs. */
   home: number
+  /** Whether the home has been moved, which happens at most once (rule 13). */
   hasMoved: boolean
   token: Uint8Array | undefined
   deadlineMs: number
-  /** The others, in ascending order, and what it needs of them. After rule 14 the home is one of them too. */
+  /**
+   * The participants other than the home, in ascending order, each with its keys. Once undeclared keys are found, the
+   * home may be a participant too (rule 14).
+   */
   others: readonly Participant[]
   attempts: number
-  /** The lowest partition that has refused the last attempt. */
+  /** The lowest participant that rejected the last attempt because of a lock conflict. */
   refusedAt?: Participant | undefined
-  /** The next attempt takes no locks, and does not count as one of `attempts`. */
+  /** Whether the next attempt is optimistic: it takes no locks, and does not count towards `attempts`. */
   isOptimistic: boolean
 }
 
@@ -88,48 +98,60 @@ type Participant = readonly [partition: number, keys: readonly LockedKey[]]
 interface Attempt {
   readonly pending: PendingTransaction
   readonly id: AttemptId
-  /** By the clock of the home: from then on the attempt cannot run any more. */
+  /** The time on the home's clock from which the attempt can no longer run. */
   readonly limitMs: number
-  /** It waits only there, before it has any lock. Then it asks all other partitions at once. */
+  /**
+   * The only participant at which the attempt waits, before it holds any lock. The attempt then locks all other
+   * participants in parallel (rule 1).
+   */
   readonly gate: Participant | undefined
   readonly fetched: FetchedKeys[]
-  /** Of their records. */
+  /** Total size of the records in `fetched`. */
   fetchedBytes: number
-  /** Only if it reads without locks: the versions that it has found, by partition. */
+  /** The versions that an optimistic attempt has read, by partition. `undefined` for an attempt that takes locks. */
   readonly readVersions: Map<number, Uint8Array> | undefined
-  /** How often the command has wanted a record that it did not have, and how often that was a page. */
+  /** Number of runs that have missed records. `pageMisses` counts the runs that have missed pages. */
   misses: number
   pageMisses: number
   /** When a step was last answered. */
   advancedAtMs: number
-  /** Only if it is one of the `LongAttempts`. */
+  /** Stops the attempt's keepalives. Set only if the attempt is registered in `LongAttempts`. */
   endLong: (() => void) | undefined
-  /** How many partitions have not answered. */
+  /** Number of steps that are still in flight. */
   pendingSteps: number
-  /** Why it cannot run. */
+  /** Why the attempt cannot proceed, if a step has failed. */
   failure: Failure | undefined
-  /** The client has seen the partitions up to this version. */
+  /** The highest version that any step has returned, which the client gets for `session` reads. */
   version: number
 }
 
-/** `busy`: another transaction has locked a key, or the attempt was given up. */
+/**
+ * Why an attempt has failed. `busy` means that another transaction has locked a key or that the attempt was aborted,
+ * and leads to a retry.
+ */
 type Failure = Exclude<CommandOutcome, 'ok'> | 'busy'
 
-/** If a transaction is open for so long, the leaders of its partitions end it. */
+/** Age at which the leaders resolve an unfinished transaction without its coordinator (rule 7). */
 const resolveAfterMs = 1000
-/** Each partition is looked at about every `sweepSteps` times `sweepEveryMs`. */
+/** Interval of the sweep for abandoned transactions. Each partition is checked about once in `sweepSteps` sweeps. */
 const sweepEveryMs = 100
 const sweepSteps = 5
-/** Between two attempts. */
+/** Maximum delay between two attempts. */
 const backoffMaxMs = 20
-/** With more other partitions, asking one after another takes long. So `gatedMax` attempts wait at one of them only. */
+/**
+ * With more than `fewPartitions` participants, locking them one after another is slow. The first `gatedMax` attempts
+ * therefore wait at only one participant.
+ */
 const fewPartitions = 8
 const gatedMax = 8
-/** After so many wants of an attempt, or with so many keys, the command goes on as a large one. */
+/**
+ * Limits on an attempt's runs with missed records, its runs with missed pages, and its keys. Beyond any of them, the
+ * command continues as a large command.
+ */
 const missesMax = 32
 const pageMissesMax = 8
 const keysMax = 8192
-/** With each page that is wanted, four times as many may come, up to these. */
+/** Maximum number of pages to fetch at a time. The read-ahead quadruples with each page miss, up to this limit. */
 const fetchedPagesMax = 4096
 const noRunner: LargeRunner = {
   keysOf: () => undefined,
@@ -139,13 +161,20 @@ const noRunner: LargeRunner = {
 }
 
 /**
- * Runs commands over several partitions, so that nobody sees a part of them: docs/cluster/transactions.md. All that it needs
- * of the partitions are commands: the steps.
+ * Coordinates this node's cross-partition transactions, with two-phase locking and two-phase commit. Rule numbers in
+ * this folder refer to docs/cluster/transactions.md.
+ *
+ * `StrongPartitions` submits transactions and calls `tick`. The coordinator keeps no durable state, and acts on
+ * partitions only by sending steps, which are routed like commands. It never retries a write whose outcome is unknown
+ * (rule 3). It also resolves abandoned transactions in the partitions that this node leads (rule 7).
  */
 export class Transactions {
   readonly steps: StepSender
   readonly long: LongAttempts
-  /** Partitions that have lost writes. Their leaders are asked to put a reset into the history, until that has worked. */
+  /**
+   * Partitions that have lost writes. Their leaders are asked to write a reset to the history, with retries until they
+   * succeed.
+   */
   readonly resets = new Set<number>()
   readonly #large: LargeCommands
   readonly #router: CommandRouter
@@ -153,14 +182,14 @@ export class Transactions {
   readonly #partitions: number
   readonly #partitionOf: (key: Uint8Array, start: number, end: number) => number
   readonly #pending = new Set<PendingTransaction>()
-  /** When the next attempt begins. */
+  /** The transactions that are backing off, each with the time of its next attempt. */
   readonly #retryAtMs = new Map<PendingTransaction, number>()
-  /** Open transactions that this node is ending for others. */
+  /** Abandoned transactions that this node is currently resolving. */
   readonly #resolving = new Set<string>()
-  /** Memory of transactions without an answer. The router only counts their steps. */
+  /** Estimated memory of the unanswered transactions. The router counts only their steps. */
   #bytes = 0
   #sweepsAtMs = 0
-  /** The next partition to look at. */
+  /** The next partition to sweep. */
   #next = 0
   #jitterSeed: number
 
@@ -204,7 +233,7 @@ export class Transactions {
     }
   }
 
-  /** The homes of transactions that write, and cannot begin because nobody leads there. */
+  /** The home partitions of writing transactions that cannot start because the home has no leader. */
   get awaited(): number[] {
     return [...this.#retryAtMs.keys()]
       .filter(({ home, transaction }) => transaction.writes && !this.#router.hasLeader(home))
@@ -219,15 +248,15 @@ export class Transactions {
     })
   }
 
-  // An attempt
+  // Attempts
 
-  /** Rule 1. */
+  /** Starts a new attempt by locking the participants (rule 1), or by reading them if the attempt is optimistic. */
   #begin(pending: PendingTransaction): void {
     const { home, others, isOptimistic } = pending
     pending.isOptimistic = false
     if (!isOptimistic) pending.attempts++
     if (!this.#router.hasLeader(home)) {
-      // Otherwise keys would be locked for nothing.
+      // Wait until the home has a leader, or keys would be locked for an attempt that cannot commit.
       this.#backOff(pending)
       return
     }
@@ -255,7 +284,7 @@ export class Transactions {
     else for (const participant of pending.attempts <= 1 ? others : others.slice(0, 1)) this.#lock(attempt, participant)
   }
 
-  /** Rule 16. */
+  /** Starts sending keepalives for the attempt (rule 16). */
   #markLong(attempt: Attempt): void {
     if (attempt.readVersions || attempt.endLong !== undefined || !this.#router.hasLargeCommands) return
     const locked = (): number[] => attempt.fetched.map(({ partition }) => partition)
@@ -284,7 +313,7 @@ export class Transactions {
       if (result === 'busy' && (pending.refusedAt === undefined || partition < pending.refusedAt[0]))
         pending.refusedAt = participant
       if (attempt.pendingSteps > 0) return
-      // From here on the router counts them, in the step at the home.
+      // From here on, the router accounts for the fetched records, as part of the `run` step.
       if (attempt.failure !== undefined || fetched.length === others.length) this.#bytes -= attempt.fetchedBytes
       if (attempt.failure !== undefined) this.#abort(attempt, attempt.failure)
       else if (participant === gate)
@@ -307,13 +336,13 @@ export class Transactions {
     }
   }
 
-  /** Rule 2. */
+  /** Sends the `run` step, with which the home executes the command and commits the transaction (rule 2). */
   #run(attempt: Attempt): void {
     const { pending, id, limitMs, fetched } = attempt
     const { home, others, token = noBytes, deadlineMs } = pending
     const { command, writes } = pending.transaction
     const allowsManyMissing = this.#router.hasLargeCommands
-    // It holds only locks in lower partitions.
+    // The step may wait for a lock only if all locks of the attempt are in lower partitions, which rules out deadlock.
     const waits = others.every(([partition]) => partition < home)
     const step = {
       kind: 'run',
@@ -345,7 +374,10 @@ export class Transactions {
     })
   }
 
-  /** Rules 13 and 14: gets the records that the command has missed, and runs it again. The attempt keeps its locks. */
+  /**
+   * Fetches the records that the command has missed, and runs the command again (rules 13 and 14). The attempt keeps
+   * its locks.
+   */
   #fetchMissing(attempt: Attempt, { bestHome, keys }: MissingRecords): void {
     const { pending, id, limitMs, readVersions } = attempt
     const missing = keys.map((key) => ({ key, isRead: true }))
@@ -400,7 +432,10 @@ export class Transactions {
     })
   }
 
-  /** Rule 13: the next attempt has this home, and locks all keys. False: it stays where it is. */
+  /**
+   * Ends the attempt, and starts a new one with `home` as its home and all keys locked (rule 13). Returns false if the
+   * home cannot or need not move.
+   */
   #moveHome(attempt: Attempt, home: number): boolean {
     const { pending } = attempt
     const { tokenAt } = pending.transaction
@@ -416,8 +451,8 @@ export class Transactions {
   }
 
   /**
-   * From now on, attempts lock these keys too, and those at the home: the command may have chosen the new ones by them.
-   * Returns all that are new, by partition.
+   * Adds keys that the attempts must lock from now on. The home's declared keys are added too, because the command may
+   * have derived the new keys from their values. Returns all added keys, by partition.
    */
   #addKeys(pending: PendingTransaction, keys: readonly LockedKey[]): Participant[] {
     const { home, others, transaction } = pending
@@ -431,7 +466,10 @@ export class Transactions {
     return added
   }
 
-  /** Rule 12: the reply counts if the keys that were read without locks have not changed since. */
+  /**
+   * Validates an optimistic attempt: its reply is returned only if the keys that were read without locks have not
+   * changed since (rule 12).
+   */
   #validate(attempt: Attempt, reply: Uint8Array): void {
     const { pending, readVersions } = attempt
     attempt.pendingSteps = pending.others.length
@@ -447,7 +485,10 @@ export class Transactions {
     }
   }
 
-  /** Rule 3: it has not run, and never will. */
+  /**
+   * Aborts an attempt that has not committed at the home and never will (rule 3). The transaction is then retried, run
+   * as a large command, or failed.
+   */
   #abort(attempt: Attempt, failure: Failure): void {
     const { pending } = attempt
     this.#end(attempt, [])
@@ -464,7 +505,7 @@ export class Transactions {
     this.#large.submit({ command, home, token, writes, keys, isSpanning: true, answered })
   }
 
-  /** A random time, which is longer after several attempts. */
+  /** Schedules the next attempt after a random delay, which grows with the number of attempts. */
   #backOff(pending: PendingTransaction): void {
     this.#jitterSeed = (Math.imul(this.#jitterSeed, 1103515245) + 12345) & 0x7fffffff
     const ms = 1 + ((this.#jitterSeed >>> 8) % Math.min(2 ** pending.attempts, backoffMaxMs))
@@ -492,7 +533,9 @@ export class Transactions {
 
   // Turns
 
-  /** Call it after the `tick` of the `StrongNode`, and before that of the router. */
+  /**
+   * Runs step callbacks, due retries and the sweep. Call it after `StrongNode.tick` and before `CommandRouter.tick`.
+   */
   tick(now: Now): void {
     this.steps.tick(now)
     for (const [pending, untilMs] of this.#retryAtMs) {
@@ -504,7 +547,7 @@ export class Transactions {
     if (now.monotonicMs >= this.#sweepsAtMs) this.#sweep()
   }
 
-  /** Rule 7: ends transactions that others have left. */
+  /** Resolves transactions that their coordinators have abandoned (rule 7), and runs the other periodic work. */
   #sweep(): void {
     const { monotonicMs } = this.#now
     this.#extend(this.long.tick(monotonicMs), monotonicMs - this.#sweepsAtMs + sweepEveryMs)
@@ -518,7 +561,7 @@ export class Transactions {
     }
   }
 
-  /** Rule 16. */
+  /** Extends the deadlines of commands and transactions in partitions where a long attempt holds locks (rule 16). */
   #extend(partitions: ReadonlySet<number>, ms: number): void {
     if (partitions.size === 0) return
     this.#router.extend(partitions, ms)
